@@ -37,7 +37,9 @@ class Disk:
                 "-device", f"virtio-blk-pci,drive={name},addr=0{self.slot}.0,write-cache=on"]
 
     def read_requests(self):
-        """Yield what was recorded: the flags, the place on the disk in bytes, and the data."""
+        """Yield what was recorded: the flags, the place on the disk in bytes, and the data. QEMU
+        records requests in parallel, so an unfinished one may leave zeros before a finished flush.
+        Each such sector is a request without flags and data."""
         with open(self.requests, "rb") as log:
             size = os.fstat(log.fileno()).st_size
             at = SECTOR_BYTES
@@ -46,7 +48,7 @@ class Disk:
                 sector, sectors, flags, _ = ENTRY.unpack(log.read(ENTRY.size))
                 at += SECTOR_BYTES
                 data_bytes = 0 if flags & DISCARD else sectors * SECTOR_BYTES
-                if at + data_bytes > size or (flags == 0 and data_bytes == 0):
+                if at + data_bytes > size:
                     return  # QEMU ended while it recorded this request.
                 log.seek(at)
                 yield flags, sector * SECTOR_BYTES, log.read(data_bytes)

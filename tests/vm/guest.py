@@ -10,20 +10,22 @@ from segment import BOUND
 BOOT_SECONDS = 300  # An emulated guest is slow, and other programs may use the CPUs.
 MEMORY_MIB = 512
 FLOOR_DISK_BYTES = 96 << 20  # What `thole floor disk` needs, and a filesystem.
+IOMMU = ["-M", "kernel-irqchip=split", "-device", "intel-iommu,intremap=on"]
 
 
 class Guest:
     """`enter` is a function: the command line that runs a command on the guest's host."""
 
-    def __init__(self, name, folder, enter, image, accel, ignores_flushes=False):
+    def __init__(self, name, folder, enter, image, options):
         self.name = name
         self.number = int(name[2:])
         self.folder = folder / f"{name}-guest"
         self.folder.mkdir()
         self.enter = enter
         self.kernel, self.filesystem = image
-        self.accel = accel
-        self.disk = Disk(folder / name / "log", 4, ignores_flushes)
+        self.accel = options.accel
+        self.has_iommu = options.net == "vfio"
+        self.disk = Disk(folder / name / "log", 4, options.ignore_flushes)
         self.floor_disk = Disk(self.folder / "floor", 5)
         with open(self.floor_disk.path, "wb") as file:
             file.truncate(FLOOR_DISK_BYTES)
@@ -37,8 +39,11 @@ class Guest:
         arguments = []
         for card, tap in enumerate(["node", "kernel"]):
             mac = f"52:54:00:77:0{card}:{self.number:02x}"
+            device = f"virtio-net-pci,netdev={tap},addr=0{card + 2}.0,mac={mac}"
+            if self.has_iommu and tap == "node":
+                device += ",iommu_platform=on,disable-legacy=on"
             arguments += ["-netdev", f"tap,id={tap},ifname={tap},script=no,downscript=no",
-                          "-device", f"virtio-net-pci,netdev={tap},addr=0{card + 2}.0,mac={mac}"]
+                          "-device", device]
         return arguments
 
     def start(self):
@@ -49,7 +54,8 @@ class Guest:
             "qemu-system-x86_64", "-accel", self.accel, "-cpu", "max", "-smp", "1",
             "-m", str(MEMORY_MIB), "-M", "q35", "-nodefaults", "-no-user-config", "-no-reboot",
             "-display", "none", "-kernel", self.kernel, "-initrd", self.filesystem,
-            "-append", "console=ttyS0 quiet panic=-1 mitigations=off tsc=reliable",
+            "-append", "console=ttyS0 quiet panic=-1 mitigations=off tsc=reliable intel_iommu=on",
+            *(IOMMU if self.has_iommu else []),
             *self.serial_port("console", f",logfile={self.folder}/console.txt,logappend=on"),
             *self.serial_port("control", ""), *self.disk.start(),
             *self.floor_disk.start(), *self.cards()]
@@ -75,7 +81,8 @@ class Guest:
             said = (self.folder / "qemu.txt").read_text(errors="replace")
             raise RuntimeError(f"{self.name}: QEMU ended: {said.strip()}")
         if time.monotonic() > end:
-            raise TimeoutError(f"{self.name} {what}: see {self.folder}/console.txt")
+            said = (self.folder / "console.txt").read_text(errors="replace")
+            raise TimeoutError(f"{self.name} {what}. Its console ends with:\n{said[-2000:]}")
 
     def read_until(self, mark, end):
         """What the guest writes before `mark`."""

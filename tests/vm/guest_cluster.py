@@ -1,4 +1,5 @@
 """A cluster whose first nodes run in guests, and the others on hosts of the same segment."""
+import json
 import os
 import subprocess
 
@@ -11,17 +12,21 @@ LOG_SIZE = "64MiB"
 HEALTHY_WITHIN = "120s"
 HUGE_PAGES = 64  # DPDK's virtio driver needs memory that is physically contiguous.
 
-# How a guest gives the node's card to the port, and the port.
+# How a guest gives the node's card to the port, and the port. docs/VMS.md has the same commands.
+BIND = f"""
+    echo {HUGE_PAGES} >/proc/sys/vm/nr_hugepages
+    modprobe DRIVER
+    echo {CARD} >/sys/bus/pci/devices/{CARD}/driver/unbind
+    echo DRIVER >/sys/bus/pci/devices/{CARD}/driver_override
+    echo {CARD} >/sys/bus/pci/drivers_probe"""
 PREPARE = {
-    "virtio": f"""
-        echo {HUGE_PAGES} >/proc/sys/vm/nr_hugepages
-        echo {CARD} >/sys/bus/pci/devices/{CARD}/driver/unbind
-        echo uio_pci_generic >/sys/bus/pci/devices/{CARD}/driver_override
-        echo {CARD} >/sys/bus/pci/drivers_probe""",
+    "virtio": BIND.replace("DRIVER", "uio_pci_generic"),
+    "vfio": "modprobe vfio_iommu_type1" + BIND.replace("DRIVER", "vfio-pci"),
     "af_xdp": "ip link set eth0 up",
     "af_packet": "ip link set eth0 up",
 }
-SPECS = {"virtio": f"pci:{CARD}", "af_xdp": "af_xdp:eth0", "af_packet": "af_packet:eth0"}
+SPECS = {"virtio": f"pci:{CARD}", "vfio": f"pci:{CARD}", "af_xdp": "af_xdp:eth0",
+         "af_packet": "af_packet:eth0"}
 
 
 class GuestCluster:
@@ -35,8 +40,7 @@ class GuestCluster:
         self.names = guests + hosts
         self.processes = {}
         self.segment = Segment(thole, folder, guests, hosts)
-        self.guests = [Guest(name, folder, self.segment.enter, image, options.accel,
-                             options.ignore_flushes) for name in guests]
+        self.guests = [Guest(name, folder, self.segment.enter, image, options) for name in guests]
         self.config = folder / "cluster.ini"
         self.config.write_text(self.text(lambda name: folder / name))
 
@@ -89,7 +93,26 @@ class GuestCluster:
                     self.processes[name] = subprocess.Popen(
                         self.segment.enter(name, *BOUND, *command), stdin=subprocess.DEVNULL,
                         stdout=output, stderr=output)
-        self.check(self.client("check", "-c", self.config, "--wait", HEALTHY_WITHIN))
+        try:
+            self.check(self.client("check", "-c", self.config, "--wait", HEALTHY_WITHIN))
+        except RuntimeError as error:
+            said = "\n".join(f"{name}: {line}" for name, line in self.node_lines())
+            raise RuntimeError(f"{error}{said}") from None
+
+    def node_lines(self):
+        """Yield what the nodes have printed: the name of a guest or host, and a line."""
+        texts = {guest.name: guest.run("cat /tmp/node.txt") for guest in self.guests}
+        texts.update({name: (self.folder / f"{name}.txt").read_text() for name in self.processes})
+        for name, text in texts.items():
+            for line in text.splitlines():
+                yield name, line
+
+    def leading_guest(self):
+        """The guest whose node leads; the last guest if none does."""
+        done = subprocess.run(self.client("status", "-c", self.config, "--json"),
+                              stdout=subprocess.PIPE)
+        leader = json.loads(done.stdout)["leader"]
+        return next((guest for guest in self.guests if guest.number == leader), self.guests[-1])
 
     def close(self):
         for guest in self.guests:

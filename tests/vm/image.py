@@ -3,6 +3,7 @@
 The kernel and busybox are unpacked from their packages, not installed. The filesystem also has the
 program, the libraries and drivers that it needs, and `init` of this folder. Both are kept in a
 folder and made anew when a package, the program or this folder has changed."""
+import gzip
 import hashlib
 import os
 import pathlib
@@ -17,7 +18,8 @@ DRIVERS = pathlib.Path("/usr/lib/x86_64-linux-gnu/dpdk/pmds-23.0")
 # Ports of thole, the buses that find their devices, and the pool of their buffers.
 DRIVER_NAMES = ["bus_pci", "bus_vdev", "mempool_ring", "net_virtio", "net_af_xdp", "net_af_packet"]
 XDP_PROGRAMS = pathlib.Path("/usr/lib/x86_64-linux-gnu/bpf")
-MODULES = ["virtio_pci", "virtio_blk", "virtio_net", "uio_pci_generic"]
+MODULES = ["virtio_pci", "virtio_blk", "virtio_net", "uio_pci_generic", "vfio_pci",
+           "vfio_iommu_type1"]
 
 
 def output(*command, **options):
@@ -132,7 +134,6 @@ def make(thole, cache, folder):
 
 def write_archive(root, path):
     """busybox has no option to write an archive, so this needs cpio's simplest format: `newc`."""
-    import gzip
     with gzip.open(path, "wb", compresslevel=1) as archive:
         for number, file in enumerate([root, *sorted(root.rglob("*"))], start=1):
             found = file.lstat()

@@ -86,10 +86,13 @@ def append(cluster, name, interrupt):
 
 
 def count_lost(cluster, acknowledged):
-    """How many acknowledged records are not in the log, or not as they were sent."""
-    command = cluster.client("read", "-c", cluster.config, "--linearizable", "--json")
-    found = {}
-    for line in cluster.check(command).splitlines():
-        record = json.loads(line)
-        found[record["offset"]] = record.get("data")  # Records of `bench run` are no text.
-    return sum(found.get(offset) != line for offset, line in acknowledged.items())
+    """How many acknowledged records some node lacks, or does not have as they were sent."""
+    lost = set()
+    for node in range(1, len(cluster.names) + 1):
+        command = cluster.client("read", "-c", cluster.config, "--linearizable", "--json",
+                                 "--node", str(node))
+        records = map(json.loads, cluster.check(command).splitlines())
+        # The records of `bench run` are no text, so they have no "data".
+        found = {record["offset"]: record.get("data") for record in records}
+        lost.update(offset for offset, line in acknowledged.items() if found.get(offset) != line)
+    return len(lost)

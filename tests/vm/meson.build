@@ -1,7 +1,7 @@
 # Clusters in QEMU guests. They take minutes where the CPU is emulated.
 foreach name : [
   'virtio', 'af_xdp', 'a_guest_and_two_processes', 'power_cut_of_the_only_node',
-  'disks_that_ignore_flushes_lose_records',
+  'disks_that_ignore_flushes_lose_records', 'shell_is_a_client',
 ]
   test(
     'vm_' + name,

@@ -4,9 +4,20 @@ here=$PWD
 cd "$(dirname "$0")/../.." || exit 3
 root=$PWD
 source tests/packages.sh
+
+build_program() {
+    local output
+    [ -x build/thole ] || echo "building into build/" >&2
+    if ! output=$({ [ -f build/build.ninja ] || meson setup build; } && ninja -C build thole); then
+        tail -n 50 <<<"$output" >&2
+        return 1
+    fi
+}
+
 case " $* " in
 *" --help "* | *" -h "*) ;;
-*) packages_install "${packages_vm[@]}" || exit 3 ;;
+*" --thole"[\ =]*) packages_install "${packages_vm[@]}" || exit 3 ;;
+*) packages_install "${packages_build[@]}" "${packages_vm[@]}" && build_program || exit 3 ;;
 esac
 cd "$here" || exit 3
 exec python3 "$root/tests/vm/vm.py" "$@"

@@ -18,10 +18,10 @@ class Guests(unittest.TestCase):
         if shutil.which("qemu-system-x86_64") is None:
             self.skipTest("missing: qemu-system-x86_64 (Debian package qemu-system-x86)")
 
-    def run_guests(self, *options, code=0):
+    def run_guests(self, *options, code=0, typed=""):
         """Returns what the run printed."""
         done = subprocess.run([sys.executable, os.path.join(HERE, "vm.py"), "--thole", THOLE,
-                               *options], text=True, capture_output=True, timeout=800)
+                               *options], input=typed, text=True, capture_output=True, timeout=800)
         print(done.stdout)
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done.stdout
@@ -37,7 +37,14 @@ class Guests(unittest.TestCase):
         self.assertEqual(said.count("driver net_af_xdp"), 3)
 
     def test_a_guest_and_two_processes(self):
-        self.assertRegex(self.run_guests("--guests", "1", "--hosts", "2"), ALL_READ)
+        said = self.run_guests("--guests", "1", "--hosts", "2", "--net", "vfio")
+        self.assertRegex(said, ALL_READ)
+        self.assertEqual(re.findall(r"^(\w+): disk ", said, re.M), ["vm1", "host2", "host3"])
+
+    def test_shell_is_a_client(self):
+        said = self.run_guests("--up", "--guests", "1", "--net", "af_packet",
+                               typed="echo hello | thole append && thole read\n")
+        self.assertRegex(said, r"\n0\nhello\n")
 
     def test_power_cut_of_the_only_node(self):
         said = self.run_guests("--guests", "1", "--cut", "all")

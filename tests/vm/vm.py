@@ -61,10 +61,9 @@ def start(cluster):
 
 def show_nodes(cluster):
     """What each node prints about its driver and its disk."""
-    for guest in cluster.guests:
-        for line in guest.run("cat /tmp/node.txt").splitlines():
-            if line.startswith(("port ", "disk ")):
-                say(f"{guest.name}: {line}")
+    for name, line in cluster.node_lines():
+        if line.startswith(("port ", "disk ")):
+            say(f"{name}: {line}")
 
 
 def run(cluster, cut_all):
@@ -75,7 +74,7 @@ def run(cluster, cut_all):
     show_nodes(cluster)
     for line in [*floor, load.measure_commits(cluster)]:
         say(line)
-    victims = cluster.guests if cut_all else cluster.guests[-1:]
+    victims = cluster.guests if cut_all else [cluster.leading_guest()]
 
     def cut_power():
         for guest in victims:
@@ -87,7 +86,7 @@ def run(cluster, cut_all):
     cluster.boot(victims)
     cluster.start_nodes(victims)
     lost = load.count_lost(cluster, acknowledged)
-    say(f"{len(acknowledged) - lost} of them read back after the restart")
+    say(f"{len(acknowledged) - lost} of them read back from every node after the restart")
     say(f"in {time.monotonic() - begun:.0f} s")
     return 0 if acknowledged and lost == 0 else 1
 
@@ -141,20 +140,21 @@ def parse():
     parser.add_argument("--hosts", type=int, default=0, metavar="N",
                         help="more nodes, as processes of this machine (0)")
     parser.add_argument("--net", choices=list(SPECS), default="virtio",
-                        help="the port of the guests' nodes (virtio: DPDK's driver)")
+                        help="the port of the guests' nodes: DPDK's driver with uio_pci_generic "
+                             "(virtio, the default) or with an IOMMU (vfio), or a socket")
     parser.add_argument("--accel", choices=["tcg", "kvm"],
                         help="emulate the CPU, or use KVM (KVM if a guest boots with it)")
     parser.add_argument("--cut", choices=["one", "all"], default="one",
-                        help="cut the power of the last guest or of all at once (one)")
+                        help="cut the power of the leader's guest or of all at once (one)")
     parser.add_argument("--ignore-flushes", action="store_true",
                         help="disks that ignore flushes: with `--cut all` records are lost")
     parser.add_argument("--thole", type=pathlib.Path, default=REPOSITORY / "build/thole",
-                        help="the program (build/thole)")
+                        help="the program (build/thole, which run.sh builds)")
     options = parser.parse_args()
     if options.guests < 1 or options.hosts < 0 or options.guests + options.hosts > 7:
         parser.error("1 to 7 nodes, and at least one guest")
     if not options.thole.is_file():
-        parser.error(f"{options.thole} does not exist: build it with `ninja -C build`")
+        parser.error(f"{options.thole} does not exist")
     return options
 
 
