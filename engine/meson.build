@@ -43,6 +43,8 @@ engine_sources = files(
   'replica/repair.c',
   'replica/replica.c',
   'replica/session_list.c',
+  'replica/snapshot_in.c',
+  'replica/snapshot_out.c',
   'replica/stages.c',
   'replica/stats.c',
   'replica/status.c',

@@ -11,6 +11,7 @@ local MAGIC = 0x464f4854 -- "THOF"
 local VERSION = 1
 local HEADER_BYTES = 88
 local CRC_AT = 16
+local SNAPSHOT_KIND = 13
 local FIRST_CLIENT_KIND = 32
 local NODE_HEADER_BYTES = 64
 local PAGE_BYTES = 4096
@@ -115,6 +116,10 @@ local KINDS = {
         {"what", 1, {names = REPAIR_RESULTS}}, zero(7), {"term", 8}, {"index", 8}, {"last_term", 8},
         {"last_index", 8},
     }, summary = {"what", "term", "index"}},
+    [SNAPSHOT_KIND] = {"SNAPSHOT", "snapshot", {
+        {"last_term", 8}, {"last_index", 8}, {"position", 8}, {"start_offset", 8},
+        {"crc", 4, {hex = true}}, {"bytes", 2}, {"piece", 1}, {"incomplete", 1},
+    }, payload = "piece", summary = {"last_index", "piece"}},
     [32] = {"REQUEST", "request", {
         {"session", 8, {hex = true}}, {"first_sequence", 8}, {"expected_offset", 8, {any = true}},
         {"epoch", 4}, {"record_count", 4}, {"request_bytes", 4}, {"offset", 4},
@@ -450,6 +455,10 @@ function payloads.fragment(tree, tvb, at, last)
     add_marks(tree, tvb, at, last, first)
 end
 
+function payloads.piece(tree, tvb, at, last)
+    tree:add(fields["thole.payload"], tvb(at, last - at))
+end
+
 function payloads.padding(tree, tvb, at, last)
     local range = tvb(at, last - at)
     tree:add(fields["thole.payload"], range)
@@ -509,7 +518,8 @@ function payloads.sessions(tree, tvb, at, last)
 end
 
 local function check_crc(tree, tvb, kind, head_bytes, frame_bytes)
-    local covered = kind >= FIRST_CLIENT_KIND and frame_bytes or head_bytes
+    local covers_payload = kind >= FIRST_CLIENT_KIND or kind == SNAPSHOT_KIND
+    local covered = covers_payload and frame_bytes or head_bytes
     local status = "unchecked"
     if thole.prefs.check_crc and covered <= tvb:captured_len() then
         local found = crc32c(tvb, covered, CRC_AT)

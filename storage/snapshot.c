@@ -21,7 +21,7 @@ uint32_t snapshot_encode(uint8_t *pages,
                          const void *bytes,
                          uint32_t byte_count)
 {
-    ASSERT(byte_count <= SNAPSHOT_SLOT_BYTES - PAGE_BYTES);
+    ASSERT(byte_count <= SNAPSHOT_BYTES_MAX);
     uint32_t total_bytes = (PAGE_BYTES + byte_count + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
     ASSERT(total_bytes <= SNAPSHOT_SLOT_BYTES);
     struct snapshot_header header = {
@@ -66,7 +66,7 @@ const char *snapshot_check(const uint8_t *pages,
         header.offset != boundary->offset) {
         return "of another boundary";
     }
-    if (header.byte_count > SNAPSHOT_SLOT_BYTES - PAGE_BYTES) {
+    if (header.byte_count > SNAPSHOT_BYTES_MAX) {
         return "too long";
     }
     if (header.bytes_crc != crc32c(0, pages + PAGE_BYTES, header.byte_count)) {
@@ -80,7 +80,7 @@ uint32_t snapshot_used_bytes(const uint8_t *head)
 {
     struct snapshot_header header;
     memcpy(&header, head, sizeof header);
-    if (!layout_page_valid(head) || header.byte_count > SNAPSHOT_SLOT_BYTES - PAGE_BYTES) {
+    if (!layout_page_valid(head) || header.byte_count > SNAPSHOT_BYTES_MAX) {
         return PAGE_BYTES;
     }
     return PAGE_BYTES + (header.byte_count + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;

@@ -2,8 +2,8 @@
  * checked, read and repaired.
  *
  * Each snapshot has two copies, in different halves of their region. The log's start moves to a
- * boundary only when both copies are durable. So a bad copy there means corruption and not a crash,
- * and the other copy restores it.
+ * boundary only when both copies are durable. So a bad copy there means corruption, or a crash in
+ * wal_install(). The other copy restores it.
  *
  * It must not know what the bytes of a snapshot mean.
  */

@@ -10,7 +10,7 @@
  *   - The durable watermark is the end of the contiguous prefix of completed writes.
  *   - The two copies of a superblock slot or of a snapshot are written one after the other. An
  *     update counts when both copies are durable. The start moves to a boundary only when both
- *     copies of its snapshot are durable.
+ *     copies of its snapshot are durable; wal_install() has an order of its own.
  *   - A truncation begins only when everything below it is durable and no log write is in flight.
  *   - No entry is written before the superblock has the version of its feature level.
  *   - A position is overwritten only after the superblock durably has a start above it.
@@ -72,6 +72,14 @@ struct wal_durable {
     uint64_t position; /* The end of the entry with that index. */
 };
 
+/* The start of a log with its snapshot: all that another log needs to begin there. */
+struct wal_snapshot {
+    struct log_start start;
+    bool incomplete; /* See wal_trim_incomplete(). */
+    uint32_t byte_count;
+    uint8_t bytes[SNAPSHOT_BYTES_MAX];
+};
+
 /* What wal_create() allocates from `mem`. */
 uint64_t wal_memory_bytes(void);
 struct wal *wal_create(struct mem *mem, const struct wal_config *config);
@@ -130,7 +138,7 @@ void wal_trim(struct wal *wal, const struct log_start *start);
  * restart recovery.start_incomplete reports it. */
 void wal_trim_incomplete(struct wal *wal, const struct log_start *start);
 
-/* Queue the snapshot of a segment boundary. `bytes`, at most SNAPSHOT_SLOT_BYTES - PAGE_BYTES, are
+/* Queue the snapshot of a segment boundary. `bytes`, at most SNAPSHOT_BYTES_MAX, are
  * copied. False: another snapshot is being written or checked; try again after polling. */
 MUST_USE bool wal_put_snapshot(struct wal *wal,
                                const struct log_start *boundary,
@@ -141,6 +149,16 @@ MUST_USE bool wal_put_snapshot(struct wal *wal,
  * counters show the result. The log must have been trimmed. False: nothing was begun; try again
  * after polling. */
 MUST_USE bool wal_check_snapshot(struct wal *wal);
+
+/* The same, and a later wal_poll() fills `snapshot` from a valid copy. If both copies are bad,
+ * `snapshot` does not change. */
+MUST_USE bool wal_read_snapshot(struct wal *wal, struct wal_snapshot *snapshot);
+
+/* Replace the log with an empty one that begins at the snapshot, above the present start. The wal
+ * must be idle. `snapshot` is copied. It is done when wal_epoch() has risen by one; until then the
+ * caller must not write entries, truncate or trim. After a power cut the disk has the old log or
+ * the new one. */
+void wal_install(struct wal *wal, const struct wal_snapshot *snapshot);
 
 /* Write page `number` of a durable, committed entry in its place, because the page there is not
  * intact. `entry` has passed entry_check(), and must not change until wal_repairing() is false. It

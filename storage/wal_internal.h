@@ -27,9 +27,10 @@ enum io_kind {
 
 enum snapshot_work {
     SNAPSHOT_NONE,
-    SNAPSHOT_WRITE, /* Both copies are being written, one after the other. */
-    SNAPSHOT_CHECK, /* The copies of the start's snapshot are being read and checked. */
-    SNAPSHOT_REPAIR /* A bad copy is being overwritten with the valid one. */
+    SNAPSHOT_WRITE,   /* Both copies are being written, one after the other. */
+    SNAPSHOT_CHECK,   /* The copies of the start's snapshot are being read and checked. */
+    SNAPSHOT_INSTALL, /* Copy 1, the superblock and copy 0 are being written, in this order. */
+    SNAPSHOT_REPAIR   /* A bad copy is being overwritten with the valid one. */
 };
 
 /* The snapshot that is being written or checked, one at a time. Its bytes are in
@@ -41,6 +42,7 @@ struct snapshot_job {
     bool bad[SNAPSHOT_COPIES]; /* While checking: the copies found bad. */
     struct snapshot_id id;
     struct log_start boundary;
+    struct wal_snapshot *result; /* While checking: gets a valid copy; NULL: none is wanted. */
 };
 
 /* A log write that is queued or in flight. */
@@ -81,6 +83,7 @@ struct wal {
     bool want_hard_state;
     bool want_truncate;
     bool want_start;
+    bool want_install;     /* Truncation and start at `start`, wherever the log ends. */
     uint16_t want_version; /* At least the durable one. */
     struct hard_state hard;
     struct entry_id truncate_keep;
@@ -161,6 +164,12 @@ static inline bool version_is_pending(const struct wal *wal)
     return UNLIKELY(wal->want_version > wal->current.version);
 }
 
+/* Whether wal_install() was called, and the durable superblock still has the old log. */
+static inline bool install_is_pending(const struct wal *wal)
+{
+    return UNLIKELY(wal->snapshot.work == SNAPSHOT_INSTALL) && wal->snapshot.copy == 1;
+}
+
 /* Whether no log write and no superblock update is under way or requested. Watermark pages wait for
  * that. */
 static inline bool log_is_quiet(const struct wal *wal)
@@ -188,8 +197,8 @@ static inline uint64_t wal_earlier_ns(uint64_t a_ns, uint64_t b_ns)
     return b_ns != 0 && b_ns < a_ns ? b_ns : a_ns;
 }
 
-/* Whether a read of the running log uses pages that a write there would overwrite: they were
- * trimmed since the read began. */
+/* Whether a read of the running log uses pages that a write there would overwrite: the log's
+ * start has passed them since the read began. */
 bool wal_read_is_in_place(const struct wal *wal, uint64_t position, uint32_t byte_count);
 
 /* Whether [position, position + bytes) holds the page that is being repaired. */
@@ -200,6 +209,9 @@ bool wal_bounds_change(const struct wal *wal);
 
 /* A copy of a snapshot is durable: write the other one, or end the work. */
 void wal_snapshot_write_done(struct wal *wal);
+
+/* The superblock names the snapshot of wal_install(): write its other copy. */
+void wal_snapshot_installed(struct wal *wal);
 
 /* A read of the snapshot check has ended: read on, or judge the copy. */
 void wal_snapshot_read_done(struct wal *wal, int32_t result);

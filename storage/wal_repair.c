@@ -49,7 +49,8 @@ static bool is_being_read(const struct wal *wal, uint64_t position)
 bool wal_bounds_change(const struct wal *wal)
 {
     bool moves = wal->updating && wal->next.start_position != wal->current.start_position;
-    return moves || wal->truncating || wal->want_truncate || wal->want_start;
+    return moves || wal->truncating || wal->want_truncate || wal->want_start ||
+           install_is_pending(wal);
 }
 
 bool wal_repair(struct wal *wal, uint8_t *entry, uint32_t number)

@@ -5,9 +5,15 @@
  * does not move. So the start moves to a boundary only when both copies of its snapshot are
  * durable, and a copy that is restored still belongs to the start.
  *
+ * The snapshot of another node may belong into a slot that the old log still needs. So
+ * wal_install() writes one copy before the superblock and one after it: either log always has a
+ * valid copy, and an opening restores the other.
+ *
  * It must not know what the bytes of a snapshot mean.
  */
 #include "storage/wal_internal.h"
+
+#include <string.h>
 
 static struct snapshot_id snapshot_id_at(const struct wal *wal, uint64_t position)
 {
@@ -50,10 +56,41 @@ bool wal_put_snapshot(struct wal *wal,
     return true;
 }
 
+void wal_install(struct wal *wal, const struct wal_snapshot *snapshot)
+{
+    const struct log_start *start = &snapshot->start;
+    ASSERT(wal->open);
+    ASSERT(wal->failed == 0);
+    ASSERT(wal_is_idle(wal));
+    ASSERT(start->position > wal->current.start_position);
+    ASSERT(start->last.term <= wal->current.entry_term);
+    wal->start = *start;
+    wal->start_incomplete = snapshot->incomplete;
+    wal->truncate_position = start->position;
+    wal->truncate_keep = start->last;
+    struct snapshot_job *job = &wal->snapshot;
+    *job = (struct snapshot_job){
+        .work = SNAPSHOT_INSTALL, .copy = 1, .id = snapshot_id_at(wal, start->position)};
+    job->bytes = snapshot_encode(wal->snapshot_pages, &job->id, start, snapshot->bytes,
+                                 snapshot->byte_count);
+    request_queue(wal, IO_SNAPSHOT_WRITE, 0, job->bytes);
+    wal->counters.states++;
+}
+
+void wal_snapshot_installed(struct wal *wal)
+{
+    wal->snapshot.copy = 0;
+    request_queue(wal, IO_SNAPSHOT_WRITE, 0, wal->snapshot.bytes);
+}
+
 void wal_snapshot_write_done(struct wal *wal)
 {
     struct snapshot_job *job = &wal->snapshot;
-    ASSERT(job->work == SNAPSHOT_WRITE || job->work == SNAPSHOT_REPAIR);
+    ASSERT(job->work != SNAPSHOT_NONE && job->work != SNAPSHOT_CHECK);
+    if (install_is_pending(wal)) {
+        wal->want_install = true;
+        return;
+    }
     if (job->work == SNAPSHOT_WRITE && job->copy + 1 < SNAPSHOT_COPIES) {
         job->copy++;
         request_queue(wal, IO_SNAPSHOT_WRITE, 0, job->bytes);
@@ -73,6 +110,11 @@ static void copy_read(struct wal *wal, uint32_t copy)
 
 bool wal_check_snapshot(struct wal *wal)
 {
+    return wal_read_snapshot(wal, NULL);
+}
+
+bool wal_read_snapshot(struct wal *wal, struct wal_snapshot *snapshot)
+{
     ASSERT(wal->open);
     ASSERT(wal->current.start_position > 0);
     if (wal->snapshot.work != SNAPSHOT_NONE || wal->failed != 0 || wal->stopping ||
@@ -80,8 +122,10 @@ bool wal_check_snapshot(struct wal *wal)
         return false;
     }
     const struct log_start start = wal_start_durable(wal);
-    wal->snapshot = (struct snapshot_job){
-        .work = SNAPSHOT_CHECK, .id = snapshot_id_at(wal, start.position), .boundary = start};
+    wal->snapshot = (struct snapshot_job){.work = SNAPSHOT_CHECK,
+                                          .id = snapshot_id_at(wal, start.position),
+                                          .boundary = start,
+                                          .result = snapshot};
     copy_read(wal, 0);
     return true;
 }
@@ -126,5 +170,12 @@ void wal_snapshot_read_done(struct wal *wal, int32_t result)
         return;
     }
     uint32_t byte_count = 0;
-    copy_checked(wal, snapshot_check(wal->snapshot_pages, &job->id, &job->boundary, &byte_count));
+    const char *wrong = snapshot_check(wal->snapshot_pages, &job->id, &job->boundary, &byte_count);
+    if (wrong == NULL && job->result != NULL) {
+        job->result->start = job->boundary;
+        job->result->incomplete = wal->current.start_incomplete != 0;
+        job->result->byte_count = byte_count;
+        memcpy(job->result->bytes, wal->snapshot_pages + PAGE_BYTES, byte_count);
+    }
+    copy_checked(wal, wrong);
 }

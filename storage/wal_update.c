@@ -50,7 +50,7 @@ void wal_update_begin(struct wal *wal)
         superblock_set_hard_state(&wal->next, &wal->hard);
         wal->want_hard_state = false;
     }
-    if (truncate_may_begin(wal)) {
+    if (wal->want_install || truncate_may_begin(wal)) {
         wal->next.epoch++;
         wal->next.truncate_position = wal->truncate_position;
         wal->next.truncate_term = wal->truncate_keep.term;
@@ -58,13 +58,14 @@ void wal_update_begin(struct wal *wal)
         wal->want_truncate = false;
         wal->truncating = true;
     }
-    if (start_may_move(wal)) {
+    if (wal->want_install || start_may_move(wal)) {
         wal->next.start_position = wal->start.position;
         wal->next.start_term = wal->start.last.term;
         wal->next.start_index = wal->start.last.index;
         wal->next.start_offset = wal->start.offset;
         wal->next.start_incomplete = wal->start_incomplete ? 1 : 0;
         wal->want_start = false;
+        wal->want_install = false;
     }
     if (memcmp(&wal->next, &wal->current, sizeof wal->next) == 0) {
         return;
@@ -88,6 +89,9 @@ static void truncate_done(struct wal *wal)
     wal->durable_last = wal->queued_last;
     wal->recorded_position = wal->next_position;
     wal->counters.cuts++;
+    if (install_is_pending(wal)) {
+        wal_snapshot_installed(wal);
+    }
 }
 
 void wal_update_copy_done(struct wal *wal, uint64_t now_ns)

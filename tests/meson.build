@@ -11,7 +11,8 @@ endforeach
 # assert_fail() by a function that ends a seed and not the program, and needs no DPDK.
 sim = executable(
   'sim',
-  'sim/answer.c', 'sim/chaos.c', 'sim/check.c', 'sim/client.c', 'sim/corruption.c', 'sim/disk.c', 'sim/ledger.c', 'sim/link.c',
+  'sim/answer.c', 'sim/behind.c',
+  'sim/chaos.c', 'sim/check.c', 'sim/client.c', 'sim/corruption.c', 'sim/disk.c', 'sim/ledger.c', 'sim/link.c',
   'sim/main.c', 'sim/minority.c', 'sim/node.c', 'sim/queue.c', 'sim/rollback.c', 'sim/rot.c', 'sim/run.c', 'sim/swarm.c',
   'sim/unknown_sender.c', 'sim/upgrade.c', 'sim/writer.c', 'support/frames.c',
   include_directories: root,
@@ -22,6 +23,7 @@ test('sim', sim, args: ['--seeds', '1:300', '--covered', '--json'], suite: 'sim'
 test('sim_rot', sim, args: ['--seeds', '1:100', '--rot', '--covered', '--json'], suite: 'sim', timeout: 300)
 test('sim_back', sim, args: ['--seeds', '1:150', '--back', '--covered', '--json'], suite: 'sim', timeout: 300)
 test('sim_minority', sim, args: ['--seeds', '1:80', '--minority', '--covered', '--json'], suite: 'sim', timeout: 600)
+test('sim_behind', sim, args: ['--seeds', '1:60', '--behind', '--covered', '--json'], suite: 'sim', timeout: 300)
 # A leader read an unreadable page for a peer again and again, and never repaired it.
 foreach seed : ['900321', '900385']
   test('sim_rot_' + seed, sim, args: ['--seeds', seed + ':1', '--rot'], suite: 'sim', timeout: 300)
@@ -43,6 +45,10 @@ test(
 test('sim_long', sim, args: ['--seeds', '1:5000', '--covered', '--json'], suite: 'long', timeout: 7200)
 test(
   'sim_back_long', sim, args: ['--seeds', '151:2000', '--back', '--covered', '--json'],
+  suite: 'long', timeout: 7200,
+)
+test(
+  'sim_behind_long', sim, args: ['--seeds', '61:1000', '--behind', '--covered', '--json'],
   suite: 'long', timeout: 7200,
 )
 test(

@@ -3,6 +3,7 @@
 
 #include "engine/admin/health_members.h"
 #include "engine/base/assert.h"
+#include "engine/base/level.h"
 #include "engine/client/unavailable.h"
 
 #include <stdarg.h>
@@ -322,8 +323,11 @@ static void note_leader(struct health *health,
     if (leader->behind != 0) {
         health_note(health,
                     "%s fell behind the log start of node %u: the entries that it needs are "
-                    "trimmed, and nodes cannot send a snapshot yet",
-                    health_name_nodes(leader->behind, names), health->leader);
+                    "trimmed, %s",
+                    health_name_nodes(leader->behind, names), health->leader,
+                    health->level >= LEVEL_SNAPSHOTS
+                        ? "so the leader sends it a snapshot"
+                        : "and the leader sends a snapshot only after `thole upgrade`");
     }
     if (leader->full) {
         note_full(health, leader->smallest);

@@ -15,7 +15,8 @@
 #define LEVEL_FIRST 1u /* Version 0.1.0. */
 /* Configurations that contain a level; records that restate or end a session
  * (engine/log/session.h). */
-#define LEVEL_SESSIONS 2u
-#define LEVEL_NEWEST   2u
+#define LEVEL_SESSIONS  2u
+#define LEVEL_SNAPSHOTS 3u /* SNAPSHOT frames. */
+#define LEVEL_NEWEST    3u
 
 #endif

@@ -139,6 +139,7 @@
 #define SEGMENTS_MAX          65536u
 #define SNAPSHOT_SLOT_BYTES   65536u /* One copy of the snapshot of one segment boundary. */
 #define SNAPSHOT_COPIES       2u
+#define SNAPSHOT_BYTES_MAX    (SNAPSHOT_SLOT_BYTES - PAGE_BYTES) /* Behind the header page. */
 #define WRITES_MAX            32u /* Log writes in flight on one disk. */
 #define WRITE_BYTES_MAX       (1024u * 1024u)
 
@@ -215,6 +216,11 @@
 #define CAPTURE_BYTES_MAX     (1ull << 40)
 #define CAPTURE_SNAP_MIN      64u /* Bytes of a packet: all headers. */
 #define CAPTURE_SNAP_MAX      9216u
+
+/* ---- Snapshots between nodes ---- */
+
+#define SNAPSHOT_PIECE_BYTES    1024u /* So small that every path carries the frame. */
+#define SNAPSHOT_PIECES_PER_ACK 16u
 
 /* ---- Statistics ---- */
 
@@ -314,6 +320,9 @@ _Static_assert(ENTRY_BODY_OFFSET + RECORD_HEADER_BYTES + RECORD_BYTES_MAX +
                        ENTRY_PAGES_MAX * PAGE_MARK_BYTES <=
                    ENTRY_BYTES_MAX,
                "the largest record fits an entry of its own");
+_Static_assert(SNAPSHOT_BYTES_MAX / SNAPSHOT_PIECE_BYTES < 64, "a set of pieces is one word");
+_Static_assert(SNAPSHOT_PIECES_PER_ACK <= STREAM_FRAGMENTS_PER_DRAIN,
+               "a peer gets pieces instead of fragments, and no more of them");
 _Static_assert(FRAGMENTS_MAX *FRAGMENT_BYTES_MIN >= ENTRY_BYTES_MAX,
                "the fragments of an entry fit its bitmap");
 _Static_assert(ENTRY_RECORDS_MAX *RECORD_HEADER_BYTES <= ENTRY_BYTES_MAX, "records fit an entry");

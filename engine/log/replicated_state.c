@@ -62,14 +62,23 @@ void replicated_begin(struct replicated_state *replicated, const struct replicat
     ASSERT(is_valid);
 }
 
+bool replicated_check_snapshot(const uint8_t *state,
+                               uint32_t state_bytes,
+                               struct raft_configuration *configuration)
+{
+    return state_bytes >= CONFIGURATION_BODY_BYTES &&
+           configuration_decode(state, CONFIGURATION_BODY_BYTES, configuration) &&
+           sessions_check_encoded(state + CONFIGURATION_BODY_BYTES,
+                                  state_bytes - CONFIGURATION_BODY_BYTES);
+}
+
 bool replicated_begin_snapshot(struct replicated_state *replicated,
                                const struct replicated_origin *origin,
                                const uint8_t *state,
                                uint32_t state_bytes)
 {
     struct raft_configuration configuration;
-    if (state_bytes < CONFIGURATION_BODY_BYTES ||
-        !configuration_decode(state, CONFIGURATION_BODY_BYTES, &configuration)) {
+    if (!replicated_check_snapshot(state, state_bytes, &configuration)) {
         return false;
     }
     begin(replicated, origin, &configuration);

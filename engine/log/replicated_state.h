@@ -81,6 +81,12 @@ struct replicated_origin {
 /* Begin at `origin`, without sessions. */
 void replicated_begin(struct replicated_state *replicated, const struct replicated_origin *origin);
 
+/* Check the snapshot of another node, and decode its configuration. Returns false for bytes that
+ * replicated_begin_snapshot() would refuse. */
+MUST_USE bool replicated_check_snapshot(const uint8_t *state,
+                                        uint32_t state_bytes,
+                                        struct raft_configuration *configuration);
+
 /* Begin at `origin` with the snapshot there, which replaces origin->configuration. Returns false if
  * the snapshot is invalid. */
 MUST_USE bool replicated_begin_snapshot(struct replicated_state *replicated,

@@ -483,31 +483,47 @@ void sessions_evict_until(struct sessions *sessions, uint64_t index)
     sessions->last_evicting_index = index;
 }
 
-bool sessions_begin(struct sessions *sessions, const uint8_t *bytes, uint32_t count)
+bool sessions_check_encoded(const uint8_t *bytes, uint32_t count)
 {
-    begin(sessions);
-    if (count == 0) {
-        return true;
-    }
     uint64_t session_count;
     if (count < sizeof session_count) {
-        return false;
+        return count == 0;
     }
     memcpy(&session_count, bytes, sizeof session_count);
-    uint32_t used = sizeof session_count;
     if (session_count > SESSIONS_FIRST_MAX) {
         return false;
     }
+    uint64_t ids[SESSIONS_FIRST_MAX];
+    uint32_t used = sizeof session_count;
     for (uint32_t i = 0; i < session_count; i++) {
         struct session session;
         uint32_t used_bytes = session_decode(&session, bytes + used, count - used);
-        if (used_bytes == 0 || session_table_find(sessions->committed, session.id) != NULL) {
+        if (used_bytes == 0) {
             return false;
         }
-        *session_table_add(sessions->committed, session.id, session.name, session.name_bytes) =
-            session;
+        for (uint32_t k = 0; k < i; k++) {
+            if (ids[k] == session.id) {
+                return false;
+            }
+        }
+        ids[i] = session.id;
         used += used_bytes;
     }
-    session_table_copy(sessions->tail, sessions->committed);
     return used == count;
+}
+
+bool sessions_begin(struct sessions *sessions, const uint8_t *bytes, uint32_t count)
+{
+    begin(sessions);
+    if (!sessions_check_encoded(bytes, count)) {
+        return false;
+    }
+    for (uint32_t used = sizeof(uint64_t); used < count;) { /* Behind the number of sessions. */
+        struct session session;
+        used += session_decode(&session, bytes + used, count - used);
+        *session_table_add(sessions->committed, session.id, session.name, session.name_bytes) =
+            session;
+    }
+    session_table_copy(sessions->tail, sessions->committed);
+    return true;
 }

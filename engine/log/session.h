@@ -80,6 +80,8 @@ void sessions_init(struct sessions *sessions, struct mem *mem);
 /* Begin at the start of a log. `bytes` is the table there from sessions_encode(); with `count` 0
  * the table is empty. Returns false if the bytes are invalid. */
 MUST_USE bool sessions_begin(struct sessions *sessions, const uint8_t *bytes, uint32_t count);
+/* Whether sessions_begin() would accept these bytes. */
+MUST_USE bool sessions_check_encoded(const uint8_t *bytes, uint32_t count);
 
 /* The log begins at `position` with LEVEL_SESSIONS, so its entries restate the sessions. */
 void sessions_begin_restated(struct sessions *sessions, uint64_t position);

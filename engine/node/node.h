@@ -68,9 +68,10 @@ struct node {
     struct replica *replica;
     struct poll_loop loop;
     bool started;
-    FILE *out;                      /* For reports from the loop's thread. */
-    uint64_t report_ns;             /* When the progress of a repair is reported next. */
-    bool has_threshold;             /* The replica has a vote threshold. */
+    FILE *out;          /* For reports from the loop's thread. */
+    uint64_t report_ns; /* When the progress of a repair is reported next. */
+    bool has_threshold; /* The replica has a vote threshold. */
+    uint64_t snapshots_reported;
     struct replica_dispute dispute; /* As reported last. */
     _Atomic bool repairing;         /* The log is damaged, and the node does not serve yet. */
     _Atomic int failure;            /* 0, or the negative errno of the disk. */

@@ -174,6 +174,18 @@ static void report_rolled_back(struct node *node, const struct replica_status *s
         (unsigned long long)status->vote_threshold.term);
 }
 
+static void watch_snapshots(struct node *node, const struct replica_status *status)
+{
+    uint64_t count = replica_counters(node->replica)->snapshots_installed;
+    if (UNLIKELY(count != node->snapshots_reported)) {
+        node->snapshots_reported = count;
+        fprintf(node->out,
+                "node %u lacked trimmed entries and has installed the leader's snapshot: its log "
+                "begins at offset %llu\n",
+                status->id, (unsigned long long)status->log_start_offset);
+    }
+}
+
 /* ---- The first start of a cluster. ---- */
 
 /* Report a dispute about the members when it begins, changes or ends. */
@@ -245,6 +257,7 @@ void node_report_poll(struct node *node, uint64_t now_ns, uint32_t work)
     watch_missing(node, now_ns);
     struct replica_status status;
     replica_status(node->replica, &status);
+    watch_snapshots(node, &status);
     if (UNLIKELY(status.vote_threshold.index != 0) && !node->has_threshold) {
         report_rolled_back(node, &status);
     }

@@ -19,7 +19,8 @@
 
 /* A truncation waits (WANTED) until every entry that it keeps is durable, because their writes may
  * be in flight. Meanwhile no entry above `truncate_keep` is written, acknowledged or committed.
- * Once TRUNCATE_LOG is drained (WRITING) the core's log ends at `truncate_keep`. */
+ * Once TRUNCATE_LOG is drained (WRITING) the core's log ends at `truncate_keep`. The stage is also
+ * WRITING while the caller replaces the log with a snapshot. */
 enum truncate_stage { TRUNCATE_NONE, TRUNCATE_WANTED, TRUNCATE_WRITING };
 
 /* A leader first finds where a peer's log matches its own, then streams entries to it. */
@@ -273,6 +274,10 @@ void follower_truncate_begin(struct raft *r);
 void follower_meet_threshold(struct raft *r);
 void follower_truncate_durable(struct raft *r, uint64_t epoch);
 
+/* install.c */
+enum raft_result install_on_snapshot(struct raft *r, const struct raft_snapshot *snapshot);
+void install_durable(struct raft *r, const struct raft_snapshot *snapshot);
+
 /* progress.c */
 void progress_probe(struct raft *r, uint8_t id, uint64_t index);
 bool progress_finds_violation(const struct raft *r, const struct raft_message *m);
@@ -297,6 +302,7 @@ void membership_append(struct raft *r,
                        const struct raft_configuration *configuration,
                        uint64_t index);
 void membership_truncate(struct raft *r, uint64_t keep_index);
+void membership_replace(struct raft *r, const struct raft_configuration *committed);
 uint64_t membership_store(const struct raft_configuration *configuration, uint8_t id);
 bool membership_votes(const struct raft *r, uint8_t id);
 raft_set membership_voters(const struct raft *r);

@@ -97,6 +97,17 @@ void membership_truncate(struct raft *r, uint64_t keep_index)
     membership_refresh(r);
 }
 
+/* The configuration of a snapshot replaces those of the log (rule I11). */
+void membership_replace(struct raft *r, const struct raft_configuration *committed)
+{
+    membership_check(committed);
+    ASSERT(committed->voters != 0);
+    ASSERT(committed->index <= r->commit_index);
+    r->configuration = *committed;
+    r->configuration_before = (struct raft_configuration){0};
+    membership_refresh(r);
+}
+
 bool membership_accepts_nonmember(const struct raft *r, uint8_t id)
 {
     return r->configuration.member_count == 0 ||

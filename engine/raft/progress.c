@@ -55,7 +55,7 @@ static void progress_on_probe_reply(struct raft *r, const struct raft_message *m
         peer->next_index = raft_max(peer->next_index, r->match[m->from]) + 1;
         return;
     }
-    /* The peer lacks an entry that this leader has trimmed, so no stream can help it. */
+    /* The peer lacks an entry that this leader has trimmed, so it needs a snapshot. */
     peer->behind = peer->behind || (r->start.index > 0 && peer->probe_index <= r->start.index);
     uint64_t index = progress_backtrack(r, m);
     if (index < peer->probe_index) {

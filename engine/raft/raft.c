@@ -394,6 +394,12 @@ enum raft_result raft_step(struct raft *r, const struct raft_event *event)
     case RAFT_EVENT_PROPOSE:
         result = leader_propose(r, event);
         break;
+    case RAFT_EVENT_SNAPSHOT:
+        result = install_on_snapshot(r, event->snapshot);
+        break;
+    case RAFT_EVENT_SNAPSHOT_DURABLE:
+        install_durable(r, event->snapshot);
+        break;
     case RAFT_EVENT_LOG_DURABLE:
         raft_on_log_durable(r, event->log_durable.epoch, event->log_durable.index);
         break;

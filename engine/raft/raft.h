@@ -183,11 +183,15 @@ enum raft_event_kind {
     RAFT_EVENT_MESSAGE,
     RAFT_EVENT_ENTRY,   /* A whole entry from a leader, after all checks of its bytes. */
     RAFT_EVENT_PROPOSE, /* The caller has created the entry after the last one. */
+    /* A whole snapshot from a leader. If it is accepted, the caller must replace its log with the
+     * snapshot, in a new epoch, and report SNAPSHOT_DURABLE. */
+    RAFT_EVENT_SNAPSHOT,
 
     /* The caller's disk. */
     RAFT_EVENT_STATE_DURABLE,    /* The last WRITE_STATE is durable. */
     RAFT_EVENT_LOG_DURABLE,      /* All entries up to index are durable, as written in epoch. */
     RAFT_EVENT_TRUNCATE_DURABLE, /* The last TRUNCATE_LOG is durable, and its epoch is in force. */
+    RAFT_EVENT_SNAPSHOT_DURABLE, /* The accepted snapshot has replaced the log. */
     RAFT_EVENT_TRIMMED,          /* The log no longer has the entries up to and with `start`. */
     /* The disk stalls. A leader transfers leadership or steps down, and the node does not campaign
      * before HEALTHY (rule B8). */
@@ -202,6 +206,12 @@ enum raft_event_kind {
     /* First start of a cluster: this voter's log was never opened, so the first entry can commit
      * without it. */
     RAFT_EVENT_NEW_LOG,
+};
+
+/* What the core needs of a snapshot. */
+struct raft_snapshot {
+    struct entry_id last;                    /* The last entry that it replaces; committed. */
+    struct raft_configuration configuration; /* In force at that entry. */
 };
 
 struct raft_event {
@@ -223,6 +233,7 @@ struct raft_event {
         struct {
             const struct raft_configuration *configuration; /* NULL: another kind of entry. */
         } propose;
+        const struct raft_snapshot *snapshot; /* SNAPSHOT and SNAPSHOT_DURABLE. */
         struct hard_state state_durable;
         struct {
             uint64_t epoch;
@@ -244,12 +255,13 @@ struct raft_event {
     };
 };
 
-/* What raft_step() did with an ENTRY, PROPOSE, READ or NEW_LOG. Other events give RAFT_REFUSED. */
+/* What raft_step() did with an ENTRY, SNAPSHOT, PROPOSE, READ or NEW_LOG. Other events give
+ * RAFT_REFUSED. */
 enum raft_result {
     RAFT_REFUSED,  /* Not now or not at all, for example from an older term: drop the bytes. */
     RAFT_ACCEPTED, /* The entry is the log's new last one: keep the bytes. */
     RAFT_KNOWN,    /* The log has this entry already: drop the bytes. */
-    RAFT_WAIT, /* The end of the log conflicts and is truncated first: pass the entry again then. */
+    RAFT_WAIT,     /* A truncation or another write must end first: pass the event again then. */
 };
 
 /* Effects. */
@@ -382,7 +394,7 @@ struct raft_replication {
     uint64_t incarnation; /* The peer's. */
     uint64_t next_index;  /* The first entry of this session. */
     uint64_t match_index; /* Acknowledged by the peer. */
-    bool behind; /* The peer needs entries that this node has trimmed: no stream can help. */
+    bool behind; /* The peer lacks entries that this node has trimmed: it needs a snapshot. */
 };
 struct raft_replication raft_replication(const struct raft *r, uint8_t peer);
 

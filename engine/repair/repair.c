@@ -26,6 +26,7 @@ void repair_init(struct repair *repair, struct mem *mem)
 /* Request the next entry that the repair of the log needs, if there is one. */
 static void request_next(struct repair *repair)
 {
+    repair->trimmed_by = 0;
     requester_want(&repair->requester,
                    repair->log_repair.state == LOG_REPAIR_WANTS ? &repair->log_repair.want : NULL);
 }
@@ -76,6 +77,14 @@ int repair_receive(struct repair *repair,
     return result;
 }
 
+/* Whether a snapshot may replace this log. Its intact entries are dropped too, so a majority of the
+ * nodes must have them, or the only peer. */
+static bool is_replaceable(const struct repair *repair, const struct replica_context *context)
+{
+    uint32_t count = (uint32_t)__builtin_popcountll(repair->trimmed_by);
+    return 2 * count > context->peer_count + 1 || count == context->peer_count;
+}
+
 void repair_refused(struct repair *repair,
                     const struct replica_context *context,
                     const struct wire_frame *frame)
@@ -88,10 +97,13 @@ void repair_refused(struct repair *repair,
                      reply->id.term == log_repair->want.id.term &&
                      reply->id.index == log_repair->want.id.index;
     /* A log that ends at the vote threshold or above has every entry that was committed with this
-     * node's acknowledgement. The peer's log lacks the wanted entry, so this node may drop it, too
+     * node's acknowledgement. If it lacks the wanted entry, this node may drop that entry, too
      * (docs/STORAGE.md, "Repair"). */
-    if (is_wanted && reply->what == WIRE_REPAIR_ABSENT &&
-        entry_id_compare(last, log_repair->found.vote_threshold) >= 0) {
+    bool has_all = is_wanted && entry_id_compare(last, log_repair->found.vote_threshold) >= 0;
+    if (has_all && reply->what == WIRE_REPAIR_TRIMMED) {
+        repair->trimmed_by |= 1ull << frame->header.from;
+    }
+    if (has_all && (reply->what == WIRE_REPAIR_ABSENT || is_replaceable(repair, context))) {
         context->counters->mends_given_up++;
         log_repair_give_up(&repair->log_repair);
         request_next(repair);

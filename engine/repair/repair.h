@@ -38,6 +38,7 @@ struct repair {
     bool active; /* The log is being repaired, and there is no core. */
     struct log_repair log_repair;
     struct entry_requester requester;
+    raft_set trimmed_by; /* Peers that have trimmed the wanted entry, and have all later ones. */
     /* Requests of other nodes. */
     uint32_t answered;    /* In this iteration; the replica resets it. */
     uint64_t read_due_ns; /* When the catch-up rate allows the next read. */

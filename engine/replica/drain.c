@@ -195,7 +195,7 @@ static uint32_t send_streams(struct replica *r)
         for (uint32_t i = 0; i < r->context.peer_count; i++) {
             sent += stream_out_send(&r->outs[i], &r->context);
         }
-        return sent;
+        return sent + replica_snapshot_send(r);
     }
     struct raft_message reply;
     (void)stream_in_deliver(&r->in, &r->context);

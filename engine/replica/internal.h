@@ -100,6 +100,25 @@ struct log_sizes {
     uint64_t query_ns;
 };
 
+/* The snapshot that a leader sends; see snapshot_out.c. */
+struct snapshot_out {
+    raft_set due;                    /* Peers whose last ACK showed that they need it. */
+    uint32_t pieces_sent[PEERS_MAX]; /* Selects the next piece for the peer of outs[i]. */
+    uint64_t sent_ns[PEERS_MAX];     /* When the last one was sent; 0: never. */
+    struct wal_snapshot *snapshot;   /* As last read from the disk. */
+};
+
+enum snapshot_in_state { SNAPSHOT_IN_COLLECTING, SNAPSHOT_IN_COMPLETE, SNAPSHOT_IN_WRITING };
+
+/* The snapshot that a follower receives; see snapshot_in.c. */
+struct snapshot_in {
+    enum snapshot_in_state state;
+    struct wire_snapshot first; /* The first piece that arrived. */
+    uint64_t missing;           /* Bit i: piece i. 0: no snapshot is being collected. */
+    struct wal_snapshot *snapshot;
+    struct raft_snapshot decoded; /* From COMPLETE on. */
+};
+
 struct replica_facts {
     uint32_t count;
     struct wire_item items[REPLICA_FACTS_MAX + REPLICA_PORT_FACTS_MAX]; /* The port's come last. */
@@ -164,6 +183,9 @@ struct replica {
     struct log_sizes log_sizes;
     uint64_t smallest_ring_bytes; /* Of the voters in step; 0: the size of one is unknown. */
 
+    struct snapshot_out snapshot_out;
+    struct snapshot_in snapshot_in;
+
     /* Leadership. */
     uint64_t noop_term; /* The no-op of this term is due, but had no room yet. */
     bool was_leader;
@@ -215,6 +237,8 @@ uint32_t replica_peer_place(const struct replica *r, uint8_t node);
 
 /* Set what identifies this node in frames. */
 void replica_identify(struct replica *r, uint64_t store, uint64_t incarnation);
+/* The disk has replaced the log with this snapshot: do the same in memory. */
+void replica_log_replace(struct replica *r, const struct wal_snapshot *snapshot);
 /* Recover the log and start the core. Blocks. 0, or a negative errno with `fault` set. */
 MUST_USE int replica_log_open(struct replica *r, enum wal_accept accept, struct fault *fault);
 
@@ -358,6 +382,21 @@ uint64_t replica_sizes_deadline_ns(const struct replica *r);
 void replica_sizes_receive(struct replica *r, uint32_t place, const struct wire_frame *stats);
 /* The size of the log of the peer at `place`; 0: unknown. */
 uint64_t replica_peer_ring_bytes(const struct replica *r, uint32_t place);
+
+/* snapshot_out.c */
+
+/* Leader: send pieces of the snapshot to the peers in snapshot_out.due. Returns their number. */
+uint32_t replica_snapshot_send(struct replica *r);
+/* Whether the peer at `place` is receiving the snapshot, so that the log should keep its start. */
+bool replica_snapshot_is_under_way(const struct replica *r, uint32_t place);
+
+/* snapshot_in.c */
+
+void replica_snapshot_receive(struct replica *r, const struct wire_frame *frame);
+/* Begin to write a complete snapshot, if the core and the disk are ready. */
+void replica_snapshot_install(struct replica *r);
+/* Call this after every wal_poll(): the snapshot may be durable now. */
+void replica_snapshot_follow(struct replica *r);
 
 /* log_space.c */
 

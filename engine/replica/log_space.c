@@ -134,7 +134,8 @@ struct retention_needs replica_retention_needs(const struct replica *r)
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         uint8_t peer = r->outs[i].peer;
         struct raft_replication replication = raft_replication(r->raft, peer);
-        bool can_follow = set_has(members & ~r->other_stores, peer) && !replication.behind;
+        bool can_follow = set_has(members & ~r->other_stores, peer) &&
+                          (!replication.behind || replica_snapshot_is_under_way(r, i));
         if (!can_follow) {
             continue;
         }

@@ -22,25 +22,27 @@ static struct raft_configuration file_configuration(const struct replica *r)
 }
 
 /* Begin the log in memory at its start. A snapshot, if there is one, replaces the configuration. */
-static struct replicated_origin begin_log(struct replica *r)
+static struct replicated_origin
+begin_log(struct replica *r, const struct log_start *start, bool incomplete)
 {
-    log_begin(&r->log, &r->found.start, r->found.ring_bytes);
-    r->context.commit_position = r->found.start.position;
-    r->context.committed_offset = r->found.start.offset;
+    log_begin(&r->log, start, r->found.ring_bytes);
+    r->context.commit_position = start->position;
+    r->context.committed_offset = start->offset;
+    r->context.applied_index = start->last.index;
     r->begun = true;
     return (struct replicated_origin){
-        .start = r->found.start,
+        .start = *start,
         .configuration = file_configuration(r),
         .ring_bytes = r->found.ring_bytes,
         .segment_bytes = r->found.segment_bytes,
-        .incomplete = r->found.start_incomplete,
+        .incomplete = incomplete,
     };
 }
 
 /* Without a snapshot: nothing was trimmed. */
 static void begin_untrimmed(struct replica *r)
 {
-    struct replicated_origin origin = begin_log(r);
+    struct replicated_origin origin = begin_log(r, &r->found.start, r->found.start_incomplete);
     replicated_begin(&r->replicated, &origin);
 }
 
@@ -49,7 +51,7 @@ visit_snapshot(void *context, const struct log_start *start, const void *bytes, 
 {
     struct replica *r = context;
     ASSERT(start->position == r->found.start.position);
-    struct replicated_origin origin = begin_log(r);
+    struct replicated_origin origin = begin_log(r, &r->found.start, r->found.start_incomplete);
     bool good = replicated_begin_snapshot(&r->replicated, &origin, bytes, count);
     ASSERT(good); /* Its checksum is right, so a replica encoded it. */
 }
@@ -82,6 +84,16 @@ static void visit_entry(void *context, const uint8_t *entry)
     r->recovered_run_count = count + 1;
 }
 
+/* The core, the log in memory and the disk have the same entries. */
+static void begin_writing(struct replica *r)
+{
+    r->reported_durable = wal_durable(r->wal);
+    r->reported_start = wal_start_durable(r->wal);
+    r->write_first = r->log.last.index + 1;
+    r->write_last = r->log.last.index;
+    replicated_opened(&r->replicated, r->log.end_position);
+}
+
 static void start_core(struct replica *r, uint64_t now_ns)
 {
     struct hard_state hard = wal_hard_durable(r->wal);
@@ -112,11 +124,16 @@ static void start_core(struct replica *r, uint64_t now_ns)
     }
     raft_init(r->raft, &config, &recovered, now_ns);
     r->reported_hard = hard;
-    r->reported_durable = wal_durable(r->wal);
-    r->reported_start = wal_start_durable(r->wal);
-    r->write_first = r->log.last.index + 1;
-    r->write_last = r->log.last.index;
-    replicated_opened(&r->replicated, r->log.end_position);
+    begin_writing(r);
+}
+
+void replica_log_replace(struct replica *r, const struct wal_snapshot *snapshot)
+{
+    struct replicated_origin origin = begin_log(r, &snapshot->start, snapshot->incomplete);
+    bool good =
+        replicated_begin_snapshot(&r->replicated, &origin, snapshot->bytes, snapshot->byte_count);
+    ASSERT(good); /* It has passed replicated_check_snapshot(). */
+    begin_writing(r);
 }
 
 /* The log decides who the members are; the configuration file must have their addresses. */

@@ -44,9 +44,11 @@ static void receive_ack(struct replica *r, const struct wire_frame *frame)
     wire_ack_message(frame, &message);
     step_message(r, &message);
     uint32_t place = replica_peer_place(r, from);
+    struct raft_replication replication = raft_replication(r->raft, from);
     if (place < r->context.peer_count && raft_is_leader(r->raft) && !has_other_store(r, from) &&
         frame->header.term == raft_term(r->raft) &&
-        frame->header.from_incarnation == raft_replication(r->raft, from).incarnation) {
+        frame->header.from_incarnation == replication.incarnation) {
+        r->snapshot_out.due |= replication.behind ? set_of(from) : 0;
         stream_out_ack(&r->outs[place], &r->context, &frame->ack);
         replica_stage_ended(r, STAGE_FOLLOWER_DURABLE, frame->ack.durable_index);
     }
@@ -56,6 +58,13 @@ static void receive_probe(struct replica *r, const struct wire_frame *frame)
 {
     if (!has_other_store(r, frame->header.from)) {
         stream_in_probe(&r->in, &r->context, frame);
+    }
+}
+
+static void receive_snapshot(struct replica *r, const struct wire_frame *frame)
+{
+    if (!has_other_store(r, frame->header.from)) {
+        replica_snapshot_receive(r, frame);
     }
 }
 
@@ -165,6 +174,9 @@ static bool receive(struct replica *r, const struct nic_frame *received)
         break;
     case WIRE_PROBE:
         receive_probe(r, &frame);
+        break;
+    case WIRE_SNAPSHOT:
+        receive_snapshot(r, &frame);
         break;
     case WIRE_REPAIR_REQUEST:
         repair_answer(&r->repair, &r->context, &frame);

@@ -1,7 +1,8 @@
 /* replica.c: one iteration of a replica, and how it stops. See replica.h.
  *
  * Invariant: between iterations the core, the log in memory and the wal have the same last entry.
- * Only report_durable() and follow_trim() tell the core what is durable and where the log starts.
+ * Only report_durable(), follow_trim() and snapshot_in.c tell the core what is durable and where
+ * the log starts.
  */
 #include "engine/replica/internal.h"
 
@@ -24,7 +25,8 @@ uint64_t replica_memory_bytes(const struct replica_config *config)
                      batcher_memory_bytes() + reader_memory_bytes() +
                      stream_memory_bytes(peers_of(config)) + repair_memory_bytes() +
                      scrub_memory_bytes() + TERM_RUNS_MAX * sizeof(struct raft_term_run) +
-                     STAGE_COUNT * sizeof(struct histogram) + 64ull * PAGE_BYTES;
+                     2 * sizeof(struct wal_snapshot) + STAGE_COUNT * sizeof(struct histogram) +
+                     64ull * PAGE_BYTES;
     return (bytes + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
 }
 
@@ -62,6 +64,9 @@ struct replica *replica_create(struct mem *mem,
     stream_in_init(&r->in, mem);
     repair_init(&r->repair, mem);
     scrub_init(&r->scrub, mem);
+    r->snapshot_out.snapshot = mem_alloc(mem, "sent snapshot", 1, sizeof(struct wal_snapshot), 64);
+    r->snapshot_in.snapshot =
+        mem_alloc(mem, "received snapshot", 1, sizeof(struct wal_snapshot), 64);
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct replica_node *node = &config->nodes[i];
         if (node->id != config->self) {
@@ -130,6 +135,9 @@ static void report_durable(struct replica *r)
  * everything below are durable on this node. */
 static void follow_trim(struct replica *r)
 {
+    if (UNLIKELY(r->snapshot_in.state == SNAPSHOT_IN_WRITING)) {
+        return;
+    }
     replica_full_discard(r);
     const struct log_start *wanted = &r->replicated.wanted_start;
     bool has_snapshot =
@@ -168,6 +176,7 @@ void replica_follow_disk(struct replica *r)
 uint32_t replica_poll_disk(struct replica *r)
 {
     uint32_t work = wal_poll(r->wal, r->context.now_ns);
+    replica_snapshot_follow(r);
     replica_follow_disk(r);
     return work;
 }
@@ -230,6 +239,7 @@ uint32_t replica_poll(struct replica *r, uint64_t now_ns)
     if (r->failed != 0) {
         return work;
     }
+    replica_snapshot_install(r);
     work += replica_propose(r);
     if (now_ns >= raft_deadline_ns(r->raft)) {
         replica_notify(r, (struct raft_event){.kind = RAFT_EVENT_TICK});

@@ -161,6 +161,9 @@ void stream_in_probe(struct stream_in *in,
  * a truncation. Returns how many the core accepted or had already. */
 uint32_t stream_in_deliver(struct stream_in *in, const struct replica_context *context);
 
+/* Follower: discard all fragments, and the entries that the core has not accepted. */
+void stream_in_discard(struct stream_in *in);
+
 /* Follower: fill in the stream's part of an ACK, which the caller must send. */
 void stream_in_fill_ack(struct stream_in *in,
                         const struct replica_context *context,

@@ -45,6 +45,12 @@ static void release_reassembly(struct stream_in *in, struct reassembly *reassemb
     *reassembly = (struct reassembly){0};
 }
 
+void stream_in_discard(struct stream_in *in)
+{
+    memset(in->reassemblies, 0, REASSEMBLY_MAX * sizeof *in->reassemblies);
+    in->staging_used = false;
+}
+
 /* Accept frames only from the leader that the core follows, of the core's term and of that leader's
  * newest replication session. On the first frame of another leader, term or later session, discard
  * what the earlier one left: fragments, and complete entries that the core has not accepted.
@@ -64,12 +70,11 @@ static bool accept_sender(struct stream_in *in,
         return false;
     }
     if (!is_same || session > in->session) {
-        memset(in->reassemblies, 0, REASSEMBLY_MAX * sizeof *in->reassemblies);
+        stream_in_discard(in);
         in->leader = header->from;
         in->term = term;
         in->session = session;
         in->probe_number = 0;
-        in->staging_used = false;
         in->seen_index = 0;
         in->seen_bitmap = 0;
         in->gap_since_ns = 0;

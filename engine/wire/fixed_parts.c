@@ -249,6 +249,32 @@ static enum wire_reason probe_decode(const struct head_layout *head, struct wire
     return WIRE_DROP_ok;
 }
 
+static enum wire_reason piece_decode(const struct head_layout *head, struct wire_frame *out)
+{
+    const struct snapshot_layout *fixed = &head->snapshot;
+    out->snapshot = (struct wire_snapshot){
+        .last = {fixed->last_term, fixed->last_index},
+        .position = fixed->position,
+        .start_offset = fixed->start_offset,
+        .crc = fixed->crc,
+        .bytes = fixed->bytes,
+        .piece = fixed->piece,
+        .incomplete = fixed->incomplete == 1,
+    };
+    /* Every entry takes at least a page, and a superblock must hold the numbers. */
+    if (fixed->last_index == 0 || fixed->last_index > fixed->position / PAGE_BYTES ||
+        fixed->position % PAGE_BYTES != 0 ||
+        (fixed->position | fixed->start_offset) >= WIRE_COMMIT_LIMIT) {
+        return WIRE_DROP_bad_field;
+    }
+    if (fixed->incomplete > 1 || fixed->bytes > SNAPSHOT_BYTES_MAX ||
+        fixed->piece >= wire_snapshot_pieces(&out->snapshot) ||
+        out->payload_bytes != wire_snapshot_piece_bytes(&out->snapshot)) {
+        return WIRE_DROP_bad_field;
+    }
+    return id_check(out->snapshot.last, head->header.term);
+}
+
 enum wire_reason wire_fixed_decode(const struct head_layout *head, struct wire_frame *out)
 {
     switch (head->header.kind) {
@@ -274,6 +300,8 @@ enum wire_reason wire_fixed_decode(const struct head_layout *head, struct wire_f
         return repair_entry_decode(head, out);
     case WIRE_REPAIR_REPLY:
         return repair_reply_decode(head, out);
+    case WIRE_SNAPSHOT:
+        return piece_decode(head, out);
     default:
         return wire_client_decode(head, out);
     }
@@ -337,6 +365,18 @@ static void append_encode(const struct raft_message *message, struct append_layo
     fixed->rolled_back = message->append.rolled_back;
 }
 
+static void piece_encode(const struct wire_snapshot *snapshot, struct snapshot_layout *fixed)
+{
+    fixed->last_term = snapshot->last.term;
+    fixed->last_index = snapshot->last.index;
+    fixed->position = snapshot->position;
+    fixed->start_offset = snapshot->start_offset;
+    fixed->crc = snapshot->crc;
+    fixed->bytes = snapshot->bytes;
+    fixed->piece = snapshot->piece;
+    fixed->incomplete = snapshot->incomplete ? 1 : 0;
+}
+
 void wire_fixed_encode(const struct wire_frame *frame, struct head_layout *head)
 {
     switch (head->header.kind) {
@@ -383,6 +423,9 @@ void wire_fixed_encode(const struct wire_frame *frame, struct head_layout *head)
         head->repair_reply.index = frame->repair_reply.id.index;
         head->repair_reply.last_term = frame->repair_reply.last.term;
         head->repair_reply.last_index = frame->repair_reply.last.index;
+        return;
+    case WIRE_SNAPSHOT:
+        piece_encode(&frame->snapshot, &head->snapshot);
         return;
     default:
         wire_client_encode(frame, head);

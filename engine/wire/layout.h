@@ -136,6 +136,17 @@ struct repair_reply_layout {
     uint64_t last_index;
 };
 
+struct snapshot_layout {
+    uint64_t last_term;
+    uint64_t last_index;
+    uint64_t position;
+    uint64_t start_offset;
+    uint32_t crc;
+    uint16_t bytes;
+    uint8_t piece;
+    uint8_t incomplete;
+};
+
 struct request_layout {
     uint64_t session;
     uint64_t first_sequence;
@@ -295,6 +306,7 @@ struct head_layout {
         struct probe_layout probe;
         struct repair_request_layout repair_request;
         struct repair_reply_layout repair_reply;
+        struct snapshot_layout snapshot;
         struct request_layout request;
         struct reply_layout reply;
         struct read_layout read;

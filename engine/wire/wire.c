@@ -22,6 +22,10 @@ _Static_assert(sizeof(struct timeout_now_layout) == 16, "no padding");
 _Static_assert(sizeof(struct probe_layout) == 8, "no padding");
 _Static_assert(sizeof(struct repair_request_layout) == 24, "no padding");
 _Static_assert(sizeof(struct repair_reply_layout) == 40, "no padding");
+_Static_assert(sizeof(struct snapshot_layout) == 40, "no padding");
+_Static_assert(WIRE_HEADER_BYTES + sizeof(struct snapshot_layout) + SNAPSHOT_PIECE_BYTES <=
+                   ENTRY_FRAME_BYTES_MIN,
+               "every port accepts a piece");
 _Static_assert(sizeof(struct request_layout) == 40, "no padding");
 _Static_assert(sizeof(struct reply_layout) == 40, "no padding");
 _Static_assert(sizeof(struct read_layout) == 16, "no padding");
@@ -61,6 +65,7 @@ static const uint8_t fixed_bytes[] = {
     [WIRE_REPAIR_REQUEST] = sizeof(struct repair_request_layout),
     [WIRE_REPAIR_ENTRY] = sizeof(struct entry_layout),
     [WIRE_REPAIR_REPLY] = sizeof(struct repair_reply_layout),
+    [WIRE_SNAPSHOT] = sizeof(struct snapshot_layout),
     [WIRE_REQUEST] = sizeof(struct request_layout),
     [WIRE_REPLY] = sizeof(struct reply_layout),
     [WIRE_READ] = sizeof(struct read_layout),
@@ -118,7 +123,12 @@ static bool kind_has_payload(uint8_t kind)
 {
     return kind == WIRE_ENTRY || kind == WIRE_REPAIR_ENTRY || kind == WIRE_PROBE ||
            kind == WIRE_REQUEST || kind == WIRE_READ_REPLY || kind == WIRE_STATS_REPLY ||
-           kind == WIRE_SESSIONS_REPLY;
+           kind == WIRE_SESSIONS_REPLY || kind == WIRE_SNAPSHOT;
+}
+
+static bool crc_covers_payload(uint8_t kind)
+{
+    return kind_is_client(kind) || kind == WIRE_SNAPSHOT;
 }
 
 uint32_t wire_head_bytes(enum wire_kind kind)
@@ -203,7 +213,7 @@ head_decode(const uint8_t *data, uint32_t bytes, struct head_layout *head, uint3
     uint32_t crc = header->crc;
     header->crc = 0;
     uint32_t computed_crc = crc32c(0, head, *head_bytes);
-    if (kind_is_client(header->kind)) {
+    if (crc_covers_payload(header->kind)) {
         computed_crc = crc32c(computed_crc, data + *head_bytes, bytes - *head_bytes);
     }
     return computed_crc == crc ? WIRE_DROP_ok : WIRE_DROP_wrong_crc;
@@ -361,7 +371,7 @@ uint32_t wire_encode(const struct wire_frame *frame, uint8_t *head)
     wire_fixed_encode(frame, &layout);
     layout.header.frame_bytes = head_bytes + frame->payload_bytes;
     uint32_t crc = crc32c(0, &layout, head_bytes);
-    if (kind_is_client(kind) && frame->payload_bytes > 0) {
+    if (crc_covers_payload(kind) && frame->payload_bytes > 0) {
         crc = crc32c(crc, frame->payload, frame->payload_bytes);
     }
     layout.header.crc = crc;

@@ -8,8 +8,8 @@
  *     frame = header (WIRE_HEADER_BYTES) | fixed part of its kind | payload
  *
  * Between nodes the CRC covers the header and the fixed part; the page marks protect the payload of
- * an ENTRY. In frames to and from clients it covers everything. Must not know the rules of Raft,
- * devices or the log.
+ * an ENTRY. In a SNAPSHOT, and in frames to and from clients, it covers everything. Must not know
+ * the rules of Raft, devices or the log.
  */
 #ifndef ENGINE_WIRE_WIRE_H
 #define ENGINE_WIRE_WIRE_H
@@ -44,6 +44,7 @@ enum wire_kind {
     WIRE_REPAIR_REQUEST, /* Requests an entry for a damaged log. */
     WIRE_REPAIR_ENTRY,   /* One fragment of that entry. */
     WIRE_REPAIR_REPLY,   /* The node cannot send it, and why. */
+    WIRE_SNAPSHOT,       /* One piece of the snapshot at the start of the leader's log. */
     WIRE_REQUEST = 32,   /* Client: append records. */
     WIRE_REPLY,
     WIRE_READ, /* Client: read from an offset. */
@@ -138,6 +139,31 @@ struct wire_repair_reply {
     /* The last entry of its log; {0,0}: the log is damaged, empty, or lost its end. */
     struct entry_id last;
 };
+
+/* SNAPSHOT: one piece of the snapshot at which the leader's log begins. All pieces but the last
+ * have SNAPSHOT_PIECE_BYTES. */
+struct wire_snapshot {
+    struct entry_id last;  /* The last entry that the snapshot replaces. */
+    uint64_t position;     /* Where that entry ends. */
+    uint64_t start_offset; /* Of the first record from there on. */
+    uint32_t crc;          /* CRC-32C of all pieces together. */
+    uint16_t bytes;        /* Of all pieces together. */
+    uint8_t piece;         /* From 0. */
+    bool incomplete;       /* The log from there on may lack client sessions until its next trim. */
+};
+
+static inline uint32_t wire_snapshot_pieces(const struct wire_snapshot *snapshot)
+{
+    return (snapshot->bytes + SNAPSHOT_PIECE_BYTES - 1) / SNAPSHOT_PIECE_BYTES;
+}
+
+/* The size of the payload. */
+static inline uint32_t wire_snapshot_piece_bytes(const struct wire_snapshot *snapshot)
+{
+    ASSERT(snapshot->piece < wire_snapshot_pieces(snapshot));
+    uint32_t rest_bytes = snapshot->bytes - snapshot->piece * SNAPSHOT_PIECE_BYTES;
+    return rest_bytes < SNAPSHOT_PIECE_BYTES ? rest_bytes : SNAPSHOT_PIECE_BYTES;
+}
 
 /* REQUEST: append records. The payload of all fragments together is records as in the body of an
  * entry (struct record_header, bytes, padding), which the leader copies unchanged. The sequence
@@ -396,6 +422,7 @@ struct wire_frame {
         struct wire_probe probe;
         struct wire_repair_request repair_request;
         struct wire_repair_reply repair_reply;
+        struct wire_snapshot snapshot;
         struct wire_request request;
         struct wire_reply reply;
         struct wire_read read;
@@ -453,7 +480,7 @@ MUST_USE enum wire_reason wire_decode(const struct wire_self *self,
                                       struct wire_counters *counters);
 
 /* Encode the header and the fixed part into `head`, which has WIRE_HEAD_BYTES_MAX bytes. Returns
- * their size. The caller sends the payload behind them; for client kinds the checksum includes it.
+ * their size. The caller sends the payload behind them.
  *
  * The kinds of raft.h take kind, from, to, term, token, from_store and from_incarnation from
  * `message`. header.kind must then be 0 or any of these kinds.

@@ -285,6 +285,13 @@ static void put_probe(const struct wire_probe *probe)
     put("probe.number", probe->number);
 }
 
+static void put_open(const struct wire_open *open)
+{
+    put("open.epoch", open->epoch);
+    put("open.name_bytes", open->name_bytes);
+    put_bytes("open.name", open->name, SESSION_NAME_MAX);
+}
+
 static void put_open_reply(const struct wire_open_reply *reply)
 {
     put("open_reply.session", reply->session);
@@ -294,8 +301,13 @@ static void put_open_reply(const struct wire_open_reply *reply)
     put("open_reply.leader", reply->leader);
 }
 
-static void put_transfer_reply(const struct wire_transfer_reply *reply)
+static void put_transfer(const struct wire_frame *frame)
 {
+    if (frame->header.kind == WIRE_TRANSFER) {
+        put("transfer.to", frame->transfer.to);
+        return;
+    }
+    const struct wire_transfer_reply *reply = &frame->transfer_reply;
     put("transfer_reply.outcome", reply->outcome);
     put("transfer_reply.leader", reply->leader);
     put("transfer_reply.to", reply->to);
@@ -369,6 +381,18 @@ static void put_sessions(const struct wire_frame *frame)
     }
 }
 
+static void put_snapshot(const struct wire_snapshot *snapshot)
+{
+    put("snapshot.last_term", snapshot->last.term);
+    put("snapshot.last_index", snapshot->last.index);
+    put("snapshot.position", snapshot->position);
+    put("snapshot.start_offset", snapshot->start_offset);
+    put("snapshot.crc", snapshot->crc);
+    put("snapshot.bytes", snapshot->bytes);
+    put("snapshot.piece", snapshot->piece);
+    put("snapshot.incomplete", snapshot->incomplete);
+}
+
 /* The fixed part of the frame, by kind. */
 static void put_fixed(const struct wire_frame *frame)
 {
@@ -388,6 +412,9 @@ static void put_fixed(const struct wire_frame *frame)
     case WIRE_REPAIR_REQUEST:
     case WIRE_REPAIR_REPLY:
         put_repair(frame);
+        return;
+    case WIRE_SNAPSHOT:
+        put_snapshot(&frame->snapshot);
         return;
     case WIRE_ACK:
         put_ack(&frame->ack);
@@ -413,18 +440,14 @@ static void put_fixed(const struct wire_frame *frame)
         put_status_reply(&frame->status_reply);
         return;
     case WIRE_OPEN:
-        put("open.epoch", frame->open.epoch);
-        put("open.name_bytes", frame->open.name_bytes);
-        put_bytes("open.name", frame->open.name, SESSION_NAME_MAX);
+        put_open(&frame->open);
         return;
     case WIRE_OPEN_REPLY:
         put_open_reply(&frame->open_reply);
         return;
     case WIRE_TRANSFER:
-        put("transfer.to", frame->transfer.to);
-        return;
     case WIRE_TRANSFER_REPLY:
-        put_transfer_reply(&frame->transfer_reply);
+        put_transfer(frame);
         return;
     case WIRE_STATS:
     case WIRE_STATS_REPLY:

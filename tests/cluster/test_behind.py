@@ -4,6 +4,7 @@ import threading
 
 import cluster
 from cluster import Case, thole
+from test_level import Level
 from test_records import Stream, record_of, run
 
 
@@ -24,9 +25,34 @@ class Behind(Case):
         self.assertEqual(len(done.stdout.splitlines()), len(lines))
 
 
-class LogStart(Behind):
-    def test_a_follower_whose_entries_are_trimmed_is_named_and_the_others_go_on(self):
+class LogStart(Behind, Level):
+    def test_a_follower_whose_entries_are_trimmed_gets_a_snapshot_and_can_lead(self):
         made, away = self.one_away(size="16MiB", storage="retention = 4MiB\n")
+        once = ["append", "-c", made.path, "--session", "once", "--first", "1"]
+        self.assertEqual(run(*once, stdin=b"first\n").stdout, b"0\n")
+        lines = [b"%d" % i + b"x" * 50000 for i in range(400)]
+        self.append(made, lines)
+        leader = made.status()["leader"]
+        made[leader].kill()  # So the quorum needs the follower.
+        made[away].start()
+        made.wait(lambda: "installed the leader's snapshot" in made[away].said(), "it says so")
+        self.append(made, [b"last"])
+        made[leader].start()
+        made[away].kill()
+        made[away].start()
+        made.wait_healthy()
+        made.wait(lambda: thole("leader", "transfer", str(away), "-c", made.path).returncode == 0,
+                  "the follower leads")
+        self.assertEqual(run(*once, stdin=b"first\n").stdout, b"0\n")
+        done = run("read", "-c", made.path, "--node", str(away), "--from", "351")
+        self.assertEqual(done.stdout.splitlines(), lines[350:] + [b"last"], done.stderr)
+        made.stop()
+        self.assert_exit(thole("log", "verify", made[away].data), 0)
+
+    def test_at_the_first_level_such_a_follower_is_named_until_an_upgrade(self):
+        made = self.first_level(size="16MiB", storage="retention = 4MiB\n")
+        away = made.status()["leader"] % 3 + 1
+        made[away].kill()
         lines = [b"%d" % i + b"x" * 50000 for i in range(400)]
         self.append(made, lines)
         found = made.status()
@@ -43,7 +69,7 @@ class LogStart(Behind):
         self.assertEqual([node["id"] for node in found["nodes"] if node["behind"]], [away])
         words = f"node {away} fell behind the log start of node {leader}"
         self.assertIn(words, found["notes"])
-        self.assertIn("snapshot", found["notes"])
+        self.assertIn("snapshot only after `thole upgrade`", found["notes"])
         done = thole("status", "-c", made.path)
         self.assert_exit(done, 1)
         self.assertIn(words, done.stdout)
@@ -58,6 +84,8 @@ class LogStart(Behind):
         found = made.status()
         self.assertTrue(found["nodes"][away - 1]["behind"])
         self.assertEqual(found["leader"], leader)
+        self.assert_exit(self.upgrade(made, "--yes"), 0)
+        made.wait_healthy()
 
 
 class CatchUp(Behind):

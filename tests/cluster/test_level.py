@@ -11,7 +11,7 @@ import subprocess
 import cluster
 from cluster import Case, thole
 
-NEWEST = 2
+NEWEST = 3
 NEW_ID = "00000000000000b7"
 
 
@@ -28,12 +28,12 @@ class Level(Case):
     def level(self, made):
         return made.status()["level"]
 
-    def first_level(self):
+    def first_level(self, **more):
         """A cluster of three nodes at level 1."""
         old, _ = self.healthy()
         path = os.path.join(old.folder, "log.bak")
         self.assert_exit(thole("backup", "-c", old.path, "--output", path), 0)
-        made = self.cluster()
+        made = self.cluster(**more)
         with open(made.path, encoding="ascii") as file:
             text = file.read()
         with open(made.path, "w", encoding="ascii") as file:

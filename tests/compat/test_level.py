@@ -5,7 +5,7 @@ import released
 from released import cluster
 
 thole = cluster.thole
-NEWEST = 2
+NEWEST = 3
 
 
 class Level(cluster.Case):
@@ -55,7 +55,7 @@ class Level(cluster.Case):
         self.assertEqual(made.wait_healthy()["level"], NEWEST)
         made.stop()
         for node in made.nodes:
-            words = ["format version 3", "reads version 2", "start it with the newer program"]
+            words = ["format version 4", "reads version 2", "start it with the newer program"]
             self.assert_exit(thole("log", "ls", node.data, program=self.old), 3, *words)
             self.assert_exit(thole("start", "-c", made.path, "--node", str(node.number),
                                    program=self.old), 3, *words)

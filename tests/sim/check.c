@@ -127,6 +127,7 @@ static void frame_check(struct sim *sim, struct sim_node *node, const struct wir
     case WIRE_ENTRY:
     case WIRE_TIMEOUT_NOW:
     case WIRE_PROBE:
+    case WIRE_SNAPSHOT:
         leader_check(sim, node->disk.node, term);
         return;
     case WIRE_ACK:
@@ -337,7 +338,7 @@ static void table_check(struct sim *sim, struct sim_node *node, bool always)
     }
     node->table_index = index;
     if (sim->committed[index].level >= LEVEL_SESSIONS &&
-        sim->committed[index].start_position < replica_found(node->replica)->start.position) {
+        sim->committed[index].start_position < node->first_position) {
         /* The table is complete once the node has applied the trim to its log start. */
         sim->totals->covers.tables_partial++;
         return;
@@ -385,6 +386,32 @@ void check_snapshot(struct sim *sim, struct sim_node *node, const uint8_t *pages
     sim->totals->covers.states_compared += bytes > 8;
 }
 
+/* A snapshot that has replaced the node's log must be on its disk, and end at a committed entry. */
+static void install_check(struct sim *sim, struct sim_node *node)
+{
+    uint64_t count = replica_counters(node->replica)->snapshots_installed;
+    if (count == node->snapshots_installed) {
+        return;
+    }
+    const struct superblock *superblock = &node->disk.superblock;
+    struct entry_id start = raft_start(replica_raft(node->replica));
+    SIM_TRACE(sim, "node %u: its log begins with a snapshot of entry %lu", node->disk.node + 1,
+              start.index);
+    if (start.index > sim->commit_index || start.term != sim->committed[start.index].term ||
+        start.index != superblock->start_index) {
+        sim_violation(sim,
+                      "node %u uses a snapshot of entry %lu that is not committed or not durable",
+                      node->disk.node + 1, start.index);
+    }
+    if (superblock->version < layout_version(sim->committed[start.index].level)) {
+        sim_violation(sim, "node %u installs a snapshot of feature level %u under version %u",
+                      node->disk.node + 1, sim->committed[start.index].level, superblock->version);
+    }
+    node->snapshots_installed = count;
+    node->first_position = superblock->start_position;
+    sim->totals->covers.snapshots_installed++;
+}
+
 void check_polled(struct sim *sim, uint32_t number)
 {
     struct sim_node *node = &sim->nodes[number];
@@ -396,6 +423,7 @@ void check_polled(struct sim *sim, uint32_t number)
     if (raft_is_leader(raft)) {
         election_check(sim, node);
     }
+    install_check(sim, node);
     commit_check(sim, node);
     log_end_check(sim, node);
     uint64_t durable = raft_durable_index(raft);
@@ -459,6 +487,8 @@ void check_opened(struct sim *sim, uint32_t number)
     }
     node->last_index = raft_last(raft).index;
     node->term = raft_term(raft);
+    node->snapshots_installed = 0;
+    node->first_position = replica_found(node->replica)->start.position;
     table_check(sim, node, false);
 }
 

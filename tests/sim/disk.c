@@ -484,6 +484,27 @@ static void repair_check(struct sim *sim, const struct sim_node *node, const str
     }
 }
 
+/* Whether the node installs the snapshot that it writes: the snapshot lies above its commit index.
+ */
+static bool is_install(const struct sim_node *node, const struct disk_io *io)
+{
+    struct snapshot_header header;
+    memcpy(&header, io->buffer, sizeof header);
+    return header.last_index > node->commit_index;
+}
+
+/* An installation takes four writes. In half of them the power fails after one of these. */
+static void install_interrupt(struct sim *sim, struct sim_node *node, bool begins)
+{
+    if (begins && !sim->calm && prng_below(&sim->random_disk, 2) == 0) {
+        node->writes_until_crash = (uint32_t)prng_between(&sim->random_disk, 1, 4);
+    }
+    if (node->writes_until_crash > 0 && --node->writes_until_crash == 0 && !sim->calm) {
+        sim->totals->covers.crash_in_install++;
+        node->crash_now = true;
+    }
+}
+
 void sim_disk_complete(struct sim *sim, struct sim_node *node, uint32_t slot)
 {
     struct sim_disk *disk = &node->disk;
@@ -496,9 +517,11 @@ void sim_disk_complete(struct sim *sim, struct sim_node *node, uint32_t slot)
                           disk->node + 1);
         }
         overtake_count(disk, io);
-        if (!is_log(disk, io->io.offset) && io->io.offset >= LAYOUT_SNAPSHOTS_AT) {
+        bool is_snapshot = !is_log(disk, io->io.offset) && io->io.offset >= LAYOUT_SNAPSHOTS_AT;
+        if (is_snapshot) {
             check_snapshot(sim, node, io->io.buffer);
         }
+        install_interrupt(sim, node, is_snapshot && is_install(node, &io->io));
         if (!sim->calm && sim_happens(&sim->random_disk, sim->swarm.write_error_ppm)) {
             sim->totals->faults.write_error++;
             node->write_failed = true;

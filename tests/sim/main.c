@@ -6,6 +6,7 @@
  *     sim --seeds FIRST:COUNT --rot             corruption on running nodes
  *     sim --seeds FIRST:COUNT --back            one disk is replaced by an older copy
  *     sim --seeds FIRST:COUNT --minority        a minority of the nodes stays down at the end
+ *     sim --seeds FIRST:COUNT --behind          nodes stay down until they need a snapshot
  *
  * Exit code 0: no violation. With --covered also: every state that the mode must reach was reached.
  * 1: otherwise. 2: wrong usage.
@@ -32,6 +33,7 @@ struct options {
     bool rot;
     bool rollback;
     bool minority;
+    bool behind;
 };
 
 static struct sim sim;
@@ -39,7 +41,7 @@ static struct sim_totals totals;
 
 static const char usage[] =
     "usage: sim --seeds FIRST:COUNT | --seed N  [--json] [--hash] [--events-max N] [--covered]\n"
-    "       [--harm STRIDE | --rot | --back | --minority]\n";
+    "       [--harm STRIDE | --rot | --back | --minority | --behind]\n";
 
 static bool number_parse(const char *text, char until, uint64_t *number, const char **rest)
 {
@@ -53,10 +55,10 @@ static bool option_parse(struct options *options, int count, char **texts, int *
 {
     const char *name = texts[(*at)++];
     const char *rest = NULL;
-    bool *flags[] = {&options->json, &options->hash,     &options->covered,
-                     &options->rot,  &options->rollback, &options->minority};
-    static const char *const flag_names[] = {"--json", "--hash", "--covered",
-                                             "--rot",  "--back", "--minority"};
+    bool *flags[] = {&options->json,     &options->hash,     &options->covered, &options->rot,
+                     &options->rollback, &options->minority, &options->behind};
+    static const char *const flag_names[] = {"--json", "--hash",     "--covered", "--rot",
+                                             "--back", "--minority", "--behind"};
     for (uint32_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
         if (strcmp(name, flag_names[i]) == 0) {
             *flags[i] = true;
@@ -149,7 +151,7 @@ static const char *const wanted_states[] = {
     "tails_rebuilt", "crowded_entries", "slots_pinned", "frames_grown", "frames_shrunk",
     "stranger_answers", "frames_foreign", "mendings", "mended", "entries_mended",
     "crash_in_mending", "opened_bounded", "bounds_met", "levels_begun", "levels_raised",
-    "levels_refused", "restated", "tables_partial", NULL,
+    "levels_refused", "restated", "tables_partial", "snapshots_installed", NULL,
 };
 static const char *const wanted_rare_states[] = {
     "mend_denials", NULL,
@@ -162,7 +164,10 @@ static const char *const wanted_rollback_states[] = {
     "lacking", "regressions", "regressed_ignored", "regained", "bounds_met", "trims", NULL,
 };
 static const char *const wanted_minority_states[] = {
-    "kept_down", "quota_pauses", "trims", "wraps", NULL,
+    "kept_down", "quota_pauses", "trims", "wraps", "snapshots_installed", NULL,
+};
+static const char *const wanted_behind_states[] = {
+    "snapshots_installed", "crash_in_install", "levels_raised", NULL,
 };
 /* clang-format on */
 
@@ -193,6 +198,9 @@ static bool is_covered(const struct options *options)
     if (options->minority) {
         return states_are_covered(wanted_minority_states);
     }
+    if (options->behind) {
+        return states_are_covered(wanted_behind_states);
+    }
     if (options->rot) {
         return states_are_covered(wanted_rot_states);
     }
@@ -209,9 +217,10 @@ static bool is_covered(const struct options *options)
 
 static bool seed_run(const struct options *options, uint64_t seed)
 {
-    static const struct sim_mode *const modes[] = {&rot_mode, &rollback_mode, &minority_mode};
-    static const char *const names[] = {"--rot", "--back", "--minority"};
-    const bool chosen[] = {options->rot, options->rollback, options->minority};
+    static const struct sim_mode *const modes[] = {&rot_mode, &rollback_mode, &minority_mode,
+                                                   &behind_mode};
+    static const char *const names[] = {"--rot", "--back", "--minority", "--behind"};
+    const bool chosen[] = {options->rot, options->rollback, options->minority, options->behind};
     for (uint32_t i = 0; i < sizeof chosen / sizeof chosen[0]; i++) {
         if (chosen[i]) {
             sim.flag = names[i];

@@ -9,8 +9,6 @@
 
 #include "engine/raft/quorum.h"
 
-#define SEGMENTS_LEAST 5u /* With fewer a log cannot be trimmed. */
-
 /* How many nodes may fail while the others keep a quorum. */
 static uint32_t tolerated(const struct sim_swarm *swarm)
 {
@@ -31,7 +29,7 @@ static void draw_logs(struct sim_swarm *swarm, struct prng *prng)
 {
     bool differ = prng_below(prng, 2) == 0;
     for (uint32_t i = 0; differ && i < swarm->node_count; i++) {
-        swarm->segments[i] = (uint32_t)prng_between(prng, SEGMENTS_LEAST, SIM_SEGMENTS);
+        swarm->segments[i] = (uint32_t)prng_between(prng, SIM_SEGMENTS_MIN, SIM_SEGMENTS);
     }
     uint64_t draw = prng_below(prng, 3);
     if (swarm->retention_bytes != 0 && draw == 0) {

@@ -17,6 +17,17 @@ static void plan(struct sim *sim, uint64_t from_ns)
     queue_push(&sim->queue, &(struct sim_event){.at_ns = from_ns + gap_ns, .kind = SIM_UPGRADE});
 }
 
+void upgrade_from(struct sim *sim, uint64_t at_ns)
+{
+    sim->upgrade_ns = at_ns;
+    plan(sim, at_ns);
+}
+
+bool upgrade_is_done(const struct sim *sim)
+{
+    return sim->committed[sim->applied_index].level == LEVEL_NEWEST;
+}
+
 void upgrade_begin(struct sim *sim)
 {
     uint64_t draw = prng_below(&sim->random_upgrade, 8);
@@ -24,8 +35,7 @@ void upgrade_begin(struct sim *sim)
         sim->upgrade_ns = 0;
     } else if (draw < 6) {
         uint64_t most_ns = ELECTIONS_MAX * sim->swarm.election_max_ns;
-        sim->upgrade_ns = sim->now_ns + prng_below(&sim->random_upgrade, most_ns);
-        plan(sim, sim->upgrade_ns);
+        upgrade_from(sim, sim->now_ns + prng_below(&sim->random_upgrade, most_ns));
     }
 }
 
@@ -52,7 +62,7 @@ static bool restart_one(struct sim *sim)
 
 void upgrade_act(struct sim *sim)
 {
-    if (sim->calm || sim->committed[sim->applied_index].level == LEVEL_NEWEST) {
+    if (sim->calm || upgrade_is_done(sim)) {
         return;
     }
     plan(sim, sim->now_ns);

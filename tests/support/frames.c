@@ -14,7 +14,7 @@ const enum wire_kind frame_kinds[] = {
     WIRE_TRANSFER, WIRE_TRANSFER_REPLY, WIRE_STATS,        WIRE_STATS_REPLY,
     WIRE_PROBE,    WIRE_REPAIR_REQUEST, WIRE_REPAIR_ENTRY, WIRE_REPAIR_REPLY,
     WIRE_UPGRADE,  WIRE_UPGRADE_REPLY,  WIRE_SESSIONS,     WIRE_SESSIONS_REPLY,
-    WIRE_END,
+    WIRE_END,      WIRE_SNAPSHOT,
 };
 const uint32_t frame_kind_count = sizeof frame_kinds / sizeof frame_kinds[0];
 
@@ -101,8 +101,27 @@ static void entry_random(struct prng *prng, struct wire_frame *frame)
     frame->payload_bytes = rest_bytes < entry->fragment_bytes ? rest_bytes : entry->fragment_bytes;
 }
 
+static void snapshot_random(struct prng *prng, struct wire_frame *frame)
+{
+    struct wire_snapshot *snapshot = &frame->snapshot;
+    uint64_t pages = prng_between(prng, 1, WIRE_COMMIT_LIMIT / PAGE_BYTES - 1);
+    snapshot->last.term = prng_between(prng, 1, frame->header.term);
+    snapshot->last.index = prng_between(prng, 1, pages);
+    snapshot->position = pages * PAGE_BYTES;
+    snapshot->start_offset = prng_below(prng, WIRE_COMMIT_LIMIT);
+    snapshot->crc = (uint32_t)prng_next(prng);
+    snapshot->bytes = (uint16_t)prng_between(prng, 1, SNAPSHOT_BYTES_MAX);
+    snapshot->piece = (uint8_t)prng_below(prng, wire_snapshot_pieces(snapshot));
+    snapshot->incomplete = prng_below(prng, 2) == 0;
+    frame->payload_bytes = wire_snapshot_piece_bytes(snapshot);
+}
+
 static void repair_random(struct prng *prng, enum wire_kind kind, struct wire_frame *frame)
 {
+    if (kind == WIRE_SNAPSHOT) {
+        snapshot_random(prng, frame);
+        return;
+    }
     if (kind == WIRE_REPAIR_REQUEST) {
         frame->repair_request.id = id_random(prng, frame->header.term, false);
         frame->repair_request.end_position = page_aligned(prng) / 2 / PAGE_BYTES * PAGE_BYTES;
@@ -500,8 +519,7 @@ void frame_random(struct prng *prng,
 {
     memset(frame, 0, sizeof *frame);
     header_random(prng, kind, frame);
-    frame->payload = payload;
-    memset(payload, 0xa5, FRAME_BYTES_MAX);
+    frame->payload = memset(payload, 0xa5, FRAME_BYTES_MAX);
     switch (kind) {
     case WIRE_PRE_VOTE:
     case WIRE_VOTE:
@@ -521,6 +539,7 @@ void frame_random(struct prng *prng,
     case WIRE_REPAIR_REQUEST:
     case WIRE_REPAIR_ENTRY:
     case WIRE_REPAIR_REPLY:
+    case WIRE_SNAPSHOT:
         repair_random(prng, kind, frame);
         return;
     case WIRE_ACK:
@@ -598,7 +617,7 @@ void frame_reseal(uint8_t *bytes, uint32_t frame_bytes)
     uint8_t kind = bytes[FRAME_KIND_AT];
     uint32_t covered = frame_bytes;
     for (uint32_t i = 0; i < frame_kind_count; i++) {
-        if (frame_kinds[i] == kind && kind < WIRE_REQUEST) {
+        if (frame_kinds[i] == kind && kind < WIRE_REQUEST && kind != WIRE_SNAPSHOT) {
             covered = wire_head_bytes(frame_kinds[i]);
         }
     }

@@ -1,5 +1,5 @@
 /* test_storage_snapshot.c: repair of the start's snapshot, at an opening and while the log is
- * open. */
+ * open; reading it, and installing that of another node. */
 #include "storage/snapshot.h"
 #include "storage/superblock.h"
 #include "tests/support/log_fixture.h"
@@ -195,6 +195,70 @@ static void a_check_and_a_new_start_wait_for_each_other(void **state)
     assert_int_equal(wal_start_durable(fixture.wal).position, next.position);
 }
 
+/* ---- Between nodes ---- */
+
+static void a_read_returns_the_snapshot_if_one_copy_is_valid(void **state)
+{
+    (void)state;
+    static struct wal_snapshot snapshot;
+    for (uint32_t bad = 0; bad < 4; bad++) { /* A set of copies. */
+        memset(&snapshot, 0, sizeof snapshot);
+        for (uint32_t copy = 0; copy < SNAPSHOT_COPIES; copy++) {
+            if ((bad >> copy & 1) != 0) {
+                corrupt(copy, 1);
+            }
+        }
+        assert_true(wal_read_snapshot(fixture.wal, &snapshot));
+        log_settle(&fixture);
+        assert_int_equal(snapshot.start.position, bad == 3 ? 0 : trimmed.position);
+        assert_int_equal(snapshot.byte_count, bad == 3 ? 0 : PAGE_BYTES + 100);
+        assert_memory_equal(snapshot.bytes, kept + PAGE_BYTES, snapshot.byte_count);
+    }
+}
+
+/* Cut the power after so many writes of an installation. Returns whether the new log opens. */
+static bool install_until_power_cut(const struct wal_snapshot *snapshot, uint32_t writes)
+{
+    fixture.model.automatic = false;
+    wal_install(fixture.wal, snapshot);
+    log_poll(&fixture);
+    for (uint32_t i = 0; i < writes; i++) {
+        assert_int_equal(fixture.model.flight_count, 1);
+        disk_model_complete(&fixture.model, 0, &fixture.prng, 0);
+        log_poll(&fixture);
+    }
+    disk_model_crash(&fixture.model, &fixture.prng, 300000);
+    fixture.model.automatic = true;
+    assert_int_equal(log_open(&fixture, &found, &fault), 0);
+    log_expect(&fixture, &found, RECOVER_CLEAN);
+    assert_false(recover_snapshot_is_bad(&found));
+    bool is_new = found.start.position != trimmed.position;
+    assert_int_equal(found.last.index, is_new ? snapshot->start.last.index : 6);
+    assert_int_equal(found.end_position, is_new ? snapshot->start.position : pages(12));
+    assert_int_equal(found.start_incomplete, is_new);
+    return is_new;
+}
+
+/* The new start lies within the old log, or in any segment above it. So its snapshot gets every
+ * slot, also that of the old start. */
+static void a_power_cut_during_an_installation_leaves_the_old_log_or_the_new_one(void **state)
+{
+    static struct wal_snapshot snapshot = {.incomplete = true, .byte_count = 2 * PAGE_BYTES};
+    for (uint64_t segment = 1; segment <= 2 + LOG_SEGMENTS + LAYOUT_SNAPSHOTS_EXTRA; segment++) {
+        for (uint32_t seed = 0; seed < 20; seed++) {
+            uint32_t writes = seed % 5;
+            prng_init(&fixture.prng, seed);
+            log_term(&fixture, 2);
+            snapshot.start = (struct log_start){
+                .position = pages(segment * LOG_SEGMENT_PAGES + 2), .last = {2, 5}, .offset = 5};
+            bool is_new = install_until_power_cut(&snapshot, writes);
+            assert_true(writes == 1 || is_new == (writes > 1));
+            assert_int_equal(log_teardown(state), 0);
+            assert_int_equal(fixture_open(state), 0);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -204,6 +268,8 @@ int main(void)
         LOG_TEST(a_check_restores_a_bad_copy_from_the_other),
         LOG_TEST(a_check_writes_nothing_if_both_copies_are_valid_or_both_bad),
         LOG_TEST(a_check_and_a_new_start_wait_for_each_other),
+        LOG_TEST(a_read_returns_the_snapshot_if_one_copy_is_valid),
+        LOG_TEST(a_power_cut_during_an_installation_leaves_the_old_log_or_the_new_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

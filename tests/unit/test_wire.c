@@ -291,7 +291,7 @@ static void frame_with_any_flipped_bit_in_its_head_is_dropped(void **state)
     for (uint32_t k = 0; k < frame_kind_count; k++) {
         struct wire_self self;
         uint32_t frame_bytes = encode_random_frame(&prng, frame_kinds[k], bytes, &self);
-        bool covers_all = frame_kinds[k] >= WIRE_REQUEST;
+        bool covers_all = frame_kinds[k] >= WIRE_REQUEST || frame_kinds[k] == WIRE_SNAPSHOT;
         uint32_t covered = covers_all ? frame_bytes : wire_head_bytes(frame_kinds[k]);
         for (uint32_t bit = 0; bit < covered * 8; bit++) {
             bytes[bit / 8] ^= (uint8_t)(1u << bit % 8);
@@ -346,7 +346,7 @@ static void frame_with_a_foreign_header_is_dropped_with_its_reason(void **state)
                      WIRE_DROP_newer_version);
     assert_int_equal(decode_changed_frame(WIRE_VOTE, 4, 0, 2), WIRE_DROP_wrong_version);
     assert_int_equal(decode_changed_frame(WIRE_VOTE, 6, 0, 1), WIRE_DROP_unknown_kind);
-    assert_int_equal(decode_changed_frame(WIRE_VOTE, 6, 13, 1), WIRE_DROP_unknown_kind);
+    assert_int_equal(decode_changed_frame(WIRE_VOTE, 6, 14, 1), WIRE_DROP_unknown_kind);
     assert_int_equal(decode_changed_frame(WIRE_VOTE, 6, 31, 1), WIRE_DROP_unknown_kind);
     assert_int_equal(decode_changed_frame(WIRE_VOTE, 6, 255, 1), WIRE_DROP_unknown_kind);
     assert_int_equal(decode_changed_frame(WIRE_VOTE, 7, 1, 1), WIRE_DROP_bad_field);
@@ -495,7 +495,8 @@ static void payload_of_a_kind_without_one_is_dropped(void **state)
         frame_reseal(bytes, frame_bytes);
         enum wire_reason reason = frame_decode(&self, bytes, frame_bytes);
         bool carries = frame_kinds[k] == WIRE_ENTRY || frame_kinds[k] == WIRE_READ_REPLY ||
-                       frame_kinds[k] == WIRE_REPAIR_ENTRY || frame_kinds[k] == WIRE_SESSIONS_REPLY;
+                       frame_kinds[k] == WIRE_REPAIR_ENTRY ||
+                       frame_kinds[k] == WIRE_SESSIONS_REPLY || frame_kinds[k] == WIRE_SNAPSHOT;
         assert_int_equal(reason, carries ? WIRE_DROP_bad_field : WIRE_DROP_wrong_length);
     }
 }
@@ -675,7 +676,7 @@ static void fragment_size_follows_the_frame_size(void **state)
     expect_assert_failure(wire_fragment_bytes(FRAME_BYTES_MAX + 8));
     assert_int_equal(wire_request_bytes(1472), 1344);
     assert_int_equal(wire_head_bytes(WIRE_ACK), 184);
-    expect_assert_failure(wire_head_bytes((enum wire_kind)13));
+    expect_assert_failure(wire_head_bytes((enum wire_kind)14));
 }
 
 /* Not a claim: prints what a decode costs on this machine. */

@@ -1,0 +1,74 @@
+/* snapshot_out.c: a leader sends the snapshot at the start of its log to peers that lack entries
+ * below that start (rules K4 and K5).
+ *
+ * Such a peer rejects every heartbeat. Each of these ACKs makes the leader send the next pieces, in
+ * a circle, so a lost piece comes again and a peer that is down gets none. The first ACK that
+ * matches ends this, and begins an ordinary stream.
+ */
+#include "engine/base/crc.h"
+#include "engine/replica/internal.h"
+
+static uint32_t send_pieces(struct replica *r, uint32_t place)
+{
+    struct snapshot_out *out = &r->snapshot_out;
+    const struct wal_snapshot *snapshot = out->snapshot;
+    const struct replica_peer *peer = &r->context.peers[place];
+    struct wire_frame frame = {
+        .header = replica_context_header(&r->context, WIRE_SNAPSHOT, peer->id),
+        .snapshot = {.last = snapshot->start.last,
+                     .position = snapshot->start.position,
+                     .start_offset = snapshot->start.offset,
+                     .crc = crc32c(0, snapshot->bytes, snapshot->byte_count),
+                     .bytes = (uint16_t)snapshot->byte_count,
+                     .incomplete = snapshot->incomplete},
+    };
+    frame.header.to_incarnation = raft_replication(r->raft, peer->id).incarnation;
+    uint32_t pieces = wire_snapshot_pieces(&frame.snapshot);
+    uint32_t count = pieces < SNAPSHOT_PIECES_PER_ACK ? pieces : SNAPSHOT_PIECES_PER_ACK;
+    for (uint32_t i = 0; i < count; i++) {
+        /* Each round begins one piece later: a path may always lose the end of a burst. */
+        uint32_t sent = out->pieces_sent[place]++;
+        frame.snapshot.piece = (uint8_t)((sent + sent / pieces) % pieces);
+        frame.payload = snapshot->bytes + frame.snapshot.piece * SNAPSHOT_PIECE_BYTES;
+        frame.payload_bytes = wire_snapshot_piece_bytes(&frame.snapshot);
+        outbox_put(&r->outbox, peer->address, &frame);
+    }
+    out->sent_ns[place] = r->context.now_ns;
+    r->counters.snapshot_pieces_sent += count;
+    return count;
+}
+
+/* The level is that of the last configuration, committed or not. All members knew it when it was
+ * proposed, and its commit may need the very peer that is behind. */
+static bool may_send(const struct replica *r)
+{
+    return configuration_level(replicated_configuration(&r->replicated)) >= LEVEL_SNAPSHOTS;
+}
+
+uint32_t replica_snapshot_send(struct replica *r)
+{
+    struct snapshot_out *out = &r->snapshot_out;
+    if (LIKELY(out->due == 0) || !may_send(r)) {
+        return 0;
+    }
+    if (out->snapshot->start.position != r->context.start.position) {
+        /* The next ACK finds the snapshot, or repeats the read. */
+        out->due = wal_read_snapshot(r->wal, out->snapshot) ? 0 : out->due;
+        return 0;
+    }
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        uint8_t peer = r->context.peers[i].id;
+        if (set_has(out->due, peer) && raft_replication(r->raft, peer).behind) {
+            count += send_pieces(r, i);
+        }
+    }
+    out->due = 0;
+    return count;
+}
+
+bool replica_snapshot_is_under_way(const struct replica *r, uint32_t place)
+{
+    uint64_t sent_ns = r->snapshot_out.sent_ns[place];
+    return sent_ns != 0 && r->context.now_ns - sent_ns <= 2 * r->config.election_max_ns;
+}
