@@ -44,7 +44,9 @@ BUGS = [
     "session_not_restated",  # A trim takes the only records of a session.
     "session_not_fenced",  # An older writer of a session is not told from the newest.
     "session_tail_not_rebuilt",  # A cut leaves the sessions' tail as it was.
+    "snapshot_without_sessions",  # A follower installs a snapshot, but not its sessions.
     "stale_completion",  # A completion from before a cut is accepted.
+    "start_before_snapshot",  # The superblock names a snapshot before any copy is durable.
     "vote_before_durable",  # A vote is answered before it is durable.
 ]
 RIG_BUGS = [
@@ -63,6 +65,8 @@ GAMES = {
     "accused_is_not_bound": "--back",
     "repair_of_what_stands": "--rot",
     "scrub_before_durable": "--rot",
+    "snapshot_without_sessions": "--behind",
+    "start_before_snapshot": "--behind",
 }
 CHUNK = 25  # Seeds of one call of the simulator: none begins after one that found the bug.
 WORKERS = os.cpu_count() or 1
