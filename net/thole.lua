@@ -35,6 +35,7 @@ local OUTCOMES = {
 }
 local UPGRADES = {
     [0] = "done", "possible", "under way", "asking", "older", "busy", "not leader", "full",
+    "no follower", "too few", "too late",
 }
 local ENTRY_KINDS = {"no-op", "client records", "configuration", "trim"}
 local RECORD_KINDS = {[0] = "append", "registration", "refusal"}
@@ -165,7 +166,7 @@ local KINDS = {
     [43] = {"STATS_REPLY", "stats_reply", {
         {"total", 2}, {"first", 2}, {"count", 2}, zero(2),
     }, payload = "items", summary = {"first", "count", "total"}},
-    [44] = {"UPGRADE", "upgrade", {{"level", 4}, zero(4)}, summary = {"level"}},
+    [44] = {"UPGRADE", "upgrade", {{"level", 4}, {"remove", 1}, zero(3)}, summary = {"level"}},
     [45] = {"UPGRADE_REPLY", "upgrade_reply", {
         {"outcome", 1, {names = UPGRADES}}, {"leader", 1}, zero(6), {"level", 4}, {"wanted", 4},
         {"nodes", 8, {set = true}},

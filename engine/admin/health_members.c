@@ -38,6 +38,13 @@ static void note_other_members(struct health *health,
     char own[HEALTH_NAMES_BYTES];
     char usual[HEALTH_NAMES_BYTES];
     health->mismatch = true;
+    if (status->bootstrapped && status->voters == (members | 1ull << id)) {
+        health_note(health,
+                    "node %u is not a member for the other nodes: if it was removed, stop it and "
+                    "delete [node %u] from every configuration file",
+                    id, id);
+        return;
+    }
     health_note(health, "node %u has other members (%s) than the other nodes (%s): %s", id,
                 health_name_nodes(status->voters, own), health_name_nodes(members, usual),
                 status->bootstrapped

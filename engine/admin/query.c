@@ -259,11 +259,11 @@ bool query_transfer(struct query *query,
 
 bool query_upgrade(struct query *query,
                    uint8_t node,
-                   uint32_t level,
+                   struct wire_upgrade request,
                    uint64_t timeout_ns,
                    struct wire_upgrade_reply *reply)
 {
-    struct wire_frame frame = {.header = {.kind = WIRE_UPGRADE}, .upgrade = {.level = level}};
+    struct wire_frame frame = {.header = {.kind = WIRE_UPGRADE}, .upgrade = request};
     bool replied = query_one(query, node, timeout_ns, &frame);
     *reply = frame.upgrade_reply;
     return replied;

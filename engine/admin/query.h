@@ -134,11 +134,11 @@ MUST_USE bool query_transfer(struct query *query,
                              uint64_t timeout_ns,
                              struct wire_transfer_reply *reply);
 
-/* Ask `node` to raise the feature level to `level`; with 0 it only reports what is possible.
+/* Ask `node` to raise the feature level; for level 0 it only reports what is possible.
  * Returns false without a reply in time; versions without feature levels never reply. */
 MUST_USE bool query_upgrade(struct query *query,
                             uint8_t node,
-                            uint32_t level,
+                            struct wire_upgrade request,
                             uint64_t timeout_ns,
                             struct wire_upgrade_reply *reply);
 

@@ -9,6 +9,7 @@
 #include "engine/admin/command.h"
 #include "engine/admin/payload.h"
 #include "engine/base/clock.h"
+#include "engine/base/units.h"
 #include "engine/cli/cluster_query.h"
 
 #include <stdio.h>
@@ -22,16 +23,19 @@ struct upgrade {
     const char *path;
     bool confirmed; /* By --yes. */
     bool json;
+    uint8_t remove; /* By --remove; 0: no node. */
     struct cluster_query cluster;
     struct wire_upgrade_reply reply; /* The latest; level 0: none was received. */
     bool raised;                     /* By this command. */
 };
 
-enum { KEY_JSON = 256, KEY_YES };
+enum { KEY_JSON = 256, KEY_YES, KEY_REMOVE };
 
 static const struct argp_option upgrade_options[] = {
     COMMAND_OPTION_CONFIG,
     {"yes", KEY_YES, NULL, 0, "Do not ask for a confirmation", 0},
+    {"remove", KEY_REMOVE, "ID", 0,
+     "Also remove this member for good, so that it need not answer or know the level", 0},
     {"json", KEY_JSON, NULL, 0, "Print one JSON object", 0},
     {0},
 };
@@ -39,9 +43,19 @@ static const struct argp_option upgrade_options[] = {
 static error_t upgrade_parse(int key, char *value, struct argp_state *state)
 {
     struct upgrade *upgrade = state->input;
+    uint64_t node = 0;
     switch (key) {
     case KEY_YES:
         upgrade->confirmed = true;
+        return 0;
+    case KEY_REMOVE:
+        if (upgrade->remove != 0) {
+            argp_error(state, "--remove: an upgrade removes at most one member");
+        }
+        if (!units_parse_number(value, 1, NODE_ID_MAX, &node)) {
+            argp_error(state, "--remove: `%s` is not a node's number, 1 to %u", value, NODE_ID_MAX);
+        }
+        upgrade->remove = (uint8_t)node;
         return 0;
     case KEY_JSON:
         upgrade->json = true;
@@ -62,7 +76,8 @@ static const struct argp upgrade_argp = {
            "confirmation; elsewhere it needs --yes. If the cluster is at that level already, "
            "nothing changes. docs/UPGRADING.md describes an upgrade."
            "\vExit codes: 0 the level is in force; 1 a member does not know the level, the log is "
-           "full, or the upgrade was not confirmed; 2 neither a terminal nor --yes; 4 there is no "
+           "full, the member cannot be removed, or the upgrade was not confirmed; 2 neither a "
+           "terminal nor --yes; 4 there is no "
            "leader, a member does not answer, or the level was not seen in force in time.\n\n"
            "Example:\n  thole upgrade -c cluster.ini",
 };
@@ -85,12 +100,34 @@ static void fault_no_answer(struct cluster_query *cluster)
               health->leader, cluster->path);
 }
 
-/* The reply says why the level is not raised. */
-static void fault_refused(const struct wire_upgrade_reply *reply, struct cluster_query *cluster)
+/* Why the leader does not remove the node; NULL: the reply has another outcome. */
+static const char *removal_refusal(const struct upgrade *upgrade)
 {
+    switch (upgrade->reply.outcome) {
+    case WIRE_UPGRADE_NO_FOLLOWER:
+        return upgrade->remove == upgrade->reply.leader
+                   ? "it leads. Run `thole leader transfer` first"
+                   : "it is not a member. `thole status` lists the members";
+    case WIRE_UPGRADE_TOO_FEW:
+        return "at least two voters must remain";
+    case WIRE_UPGRADE_TOO_LATE:
+        return "the feature level is raised already, and only an upgrade removes a member";
+    default:
+        return NULL;
+    }
+}
+
+/* The reply says why the level is not raised. */
+static void fault_refused(struct upgrade *upgrade)
+{
+    const struct wire_upgrade_reply *reply = &upgrade->reply;
+    struct cluster_query *cluster = &upgrade->cluster;
     struct fault *fault = &cluster->fault;
     char names[HEALTH_NAMES_BYTES];
-    if (reply->outcome == WIRE_UPGRADE_OLDER) {
+    if (removal_refusal(upgrade) != NULL) {
+        fault_set(fault, FAULT_FAILED, "nothing was changed, because node %u cannot be removed: %s",
+                  upgrade->remove, removal_refusal(upgrade));
+    } else if (reply->outcome == WIRE_UPGRADE_OLDER) {
         fault_set(fault, FAULT_FAILED,
                   "the cluster stays at feature level %u: the version on %s does not know level "
                   "%u. Install a newer one there, restart it, then repeat this command",
@@ -99,7 +136,8 @@ static void fault_refused(const struct wire_upgrade_reply *reply, struct cluster
         fault_set(
             fault, FAULT_UNAVAILABLE,
             "the cluster stays at feature level %u: the leader gets no answer from %s, which may "
-            "run a version that does not know level %u. Start it, then repeat this command",
+            "run a version that does not know level %u. Start it, then repeat this command. "
+            "If one member is lost for good, add --remove ID",
             reply->level, health_name_nodes(reply->nodes, names), reply->wanted);
     } else if (reply->outcome == WIRE_UPGRADE_FULL) {
         fault_set(fault, FAULT_FAILED,
@@ -120,6 +158,7 @@ static void fault_refused(const struct wire_upgrade_reply *reply, struct cluster
 static bool request_upgrade(struct upgrade *upgrade, uint32_t level)
 {
     struct cluster_query *cluster = &upgrade->cluster;
+    const struct wire_upgrade request = {.level = level, .remove = upgrade->remove};
     uint64_t end_ns = clock_now_ns() + UPGRADE_TIMEOUT_S * CLOCK_NS_PER_S;
     upgrade->reply = (struct wire_upgrade_reply){0};
     while (clock_now_ns() < end_ns) {
@@ -127,12 +166,13 @@ static bool request_upgrade(struct upgrade *upgrade, uint32_t level)
         cluster_query_status(cluster, UPGRADE_QUERY_NS);
         uint8_t leader = cluster->health.leader;
         if (leader != 0 &&
-            query_upgrade(&cluster->query, leader, level, UPGRADE_QUERY_NS, &reply)) {
+            query_upgrade(&cluster->query, leader, request, UPGRADE_QUERY_NS, &reply)) {
             upgrade->reply = reply;
             if (reply.outcome == WIRE_UPGRADE_DONE || reply.outcome == WIRE_UPGRADE_POSSIBLE) {
                 return true;
             }
-            if (reply.outcome == WIRE_UPGRADE_OLDER || reply.outcome == WIRE_UPGRADE_FULL) {
+            if (reply.outcome == WIRE_UPGRADE_OLDER || reply.outcome == WIRE_UPGRADE_FULL ||
+                removal_refusal(upgrade) != NULL) {
                 break;
             }
         }
@@ -141,7 +181,7 @@ static bool request_upgrade(struct upgrade *upgrade, uint32_t level)
     if (upgrade->reply.level == 0) {
         fault_no_answer(cluster);
     } else {
-        fault_refused(&upgrade->reply, cluster);
+        fault_refused(upgrade);
     }
     return false;
 }
@@ -152,6 +192,12 @@ static bool confirm(struct upgrade *upgrade)
     const struct wire_upgrade_reply *reply = &upgrade->reply;
     if (upgrade->confirmed) {
         return true;
+    }
+    if (upgrade->remove != 0) {
+        fprintf(stderr,
+                "The upgrade removes node %u for good. No command adds a member, so the cluster "
+                "may\ntolerate fewer failures from then on.\n",
+                upgrade->remove);
     }
     if (isatty(STDIN_FILENO) != 1) {
         fault_set(&upgrade->cluster.fault, FAULT_USAGE,
@@ -204,6 +250,12 @@ static int print_result(const struct upgrade *upgrade)
     if (upgrade->cluster.fault.code == 0) {
         printf("the cluster is at feature level %u%s\n", reply->level,
                upgrade->raised ? "" : " already");
+    }
+    if (upgrade->cluster.fault.code == 0 &&
+        (query_all_nodes(&upgrade->cluster.config) >> upgrade->remove & 1) != 0) {
+        printf("node %u is not a member: stop it, and delete [node %u] from every configuration "
+               "file\n",
+               upgrade->remove, upgrade->remove);
     }
     return 0;
 }

@@ -96,6 +96,7 @@ answer_status(struct replica *r, const struct wire_frame *frame, struct nic_addr
     struct replica_status status;
     replica_status(r, &status);
     const struct raft_configuration *configuration = raft_configuration(r->raft);
+    raft_set members = configuration->voters | configuration->outgoing | configuration->learners;
     bool accepts = status.accepts_proposals && !r->context.stopping;
     replica_update_limits(r);
     bool full = accepts && batcher_is_full(&r->batcher, &r->context);
@@ -121,7 +122,7 @@ answer_status(struct replica *r, const struct wire_frame *frame, struct nic_addr
         .end_offset = status.log_end_offset,
         .voters = configuration->voters | configuration->outgoing,
         .waiting = bootstrap_waits_for(r),
-        .strangers = r->other_stores | replica_outsiders(r),
+        .strangers = (r->other_stores & members) | replica_outsiders(r),
         .behind = left_behind(r),
         .frames_dropped = r->counters.frames_dropped,
         .rolled_back = raft_rolled_back(r->raft),

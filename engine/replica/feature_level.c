@@ -2,8 +2,9 @@
  *
  * The first entry of a log names the newest level that every voter knows. A voter that never ran
  * counts as one that knows only LEVEL_FIRST. Later only an operator raises the level (UPGRADE), by
- * a configuration with the same members. So neither a restart nor a new program version raises it,
- * and until then every node can go back to an older version.
+ * a configuration with the same members, or without one that cannot be upgraded. So neither a
+ * restart nor a new program version raises it, and until then every node can go back to an older
+ * version.
  *
  * Nodes report the newest level that they know in STATS; older versions report none. A report is
  * valid for a limited time and for one incarnation, because a node may restart with another
@@ -99,7 +100,7 @@ struct unready {
     raft_set silent;
 };
 
-static struct unready unready_for(const struct replica *r, uint32_t level)
+static struct unready unready_for(const struct replica *r, uint32_t level, uint8_t removed)
 {
     struct unready unready = {0};
     const struct raft_configuration *configuration = raft_configuration(r->raft);
@@ -109,7 +110,7 @@ static struct unready unready_for(const struct replica *r, uint32_t level)
     for (uint32_t i = 0; i < configuration->member_count; i++) {
         uint8_t id = configuration->members[i].id;
         uint32_t place = replica_peer_place(r, id);
-        if (place < r->context.peer_count) {
+        if (place < r->context.peer_count && id != removed) {
             uint32_t known = known_by(r, place);
             unready.silent |= known == 0 ? set_of(id) : 0;
             unready.older |= known != 0 && known < level ? set_of(id) : 0;
@@ -128,18 +129,51 @@ static bool has_room(struct replica *r)
            r->batcher.limits.space_position;
 }
 
-/* Raise the level to `requested`. 0: only report whether the newest level is possible. */
-static struct wire_upgrade_reply upgrade(struct replica *r, uint32_t requested)
+/* Why the entry that raises the level cannot remove this node; POSSIBLE: it can, or has done so.
+ * Two voters must remain, because a cluster of one stops while another node sends to it. */
+static enum wire_upgrade_outcome
+check_removal(const struct replica *r, uint32_t level, uint8_t node)
+{
+    const struct raft_configuration *last = replicated_configuration(&r->replicated);
+    if (node == RAFT_NO_NODE) {
+        return WIRE_UPGRADE_POSSIBLE;
+    }
+    if (configuration_level(last) >= level) {
+        return set_has(last->voters, node) ? WIRE_UPGRADE_TOO_LATE : WIRE_UPGRADE_POSSIBLE;
+    }
+    if (!set_has(last->voters, node) || node == r->config.self) {
+        return WIRE_UPGRADE_NO_FOLLOWER;
+    }
+    return set_count(last->voters) <= 2 ? WIRE_UPGRADE_TOO_FEW : WIRE_UPGRADE_POSSIBLE;
+}
+
+/* One voter leaves, so every old majority overlaps every new one (rule I3). */
+static void remove_voter(struct raft_configuration *configuration, uint8_t node)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < configuration->member_count; i++) {
+        if (configuration->members[i].id != node) {
+            configuration->members[count++] = configuration->members[i];
+        }
+    }
+    configuration->member_count = count;
+    configuration->voters &= ~set_of(node);
+}
+
+static struct wire_upgrade_reply upgrade(struct replica *r, struct wire_upgrade request)
 {
     struct wire_upgrade_reply reply = {
         .outcome = WIRE_UPGRADE_DONE,
         .leader = raft_leader(r->raft),
         .level = replicated_level(&r->replicated),
-        .wanted = requested == 0 ? replica_level_newest(r) : requested,
+        .wanted = request.level == 0 ? replica_level_newest(r) : request.level,
     };
-    const struct unready unready = unready_for(r, reply.wanted);
+    const struct unready unready = unready_for(r, reply.wanted, request.remove);
+    enum wire_upgrade_outcome removal = check_removal(r, reply.wanted, request.remove);
     if (!raft_is_leader(r->raft)) {
         reply.outcome = WIRE_UPGRADE_NOT_LEADER;
+    } else if (removal != WIRE_UPGRADE_POSSIBLE) {
+        reply.outcome = (uint8_t)removal;
     } else if (reply.level >= reply.wanted) {
         reply.outcome = WIRE_UPGRADE_DONE;
     } else if (configuration_level(replicated_configuration(&r->replicated)) >= reply.wanted) {
@@ -155,11 +189,11 @@ static struct wire_upgrade_reply upgrade(struct replica *r, uint32_t requested)
         reply.outcome = r->config.retention_bytes == 0 ? WIRE_UPGRADE_FULL : WIRE_UPGRADE_BUSY;
     } else if (!raft_accepts_configurations(r->raft)) {
         reply.outcome = WIRE_UPGRADE_BUSY;
-    } else if (requested == 0) {
+    } else if (request.level == 0) {
         reply.outcome = WIRE_UPGRADE_POSSIBLE;
     } else {
         reply.outcome = WIRE_UPGRADE_UNDER_WAY;
-        r->levels.raise = requested;
+        r->levels.raise = request;
     }
     return reply;
 }
@@ -170,19 +204,23 @@ void replica_answer_upgrade(struct replica *r,
 {
     ASSERT(frame->header.kind == WIRE_UPGRADE);
     struct wire_frame reply = replica_reply(r, frame, WIRE_UPGRADE_REPLY);
-    reply.upgrade_reply = upgrade(r, frame->upgrade.level);
+    reply.upgrade_reply = upgrade(r, frame->upgrade);
     outbox_put(&r->outbox, from, &reply);
 }
 
 bool replica_level_raise(struct replica *r, struct raft_configuration *configuration)
 {
-    const struct unready unready = unready_for(r, r->levels.raise);
+    const struct wire_upgrade request = r->levels.raise;
+    const struct unready unready = unready_for(r, request.level, request.remove);
     const struct raft_configuration *current = replicated_configuration(&r->replicated);
-    if ((unready.older | unready.silent) != 0 || configuration_level(current) >= r->levels.raise) {
-        r->levels.raise = 0; /* It is done, or the operator must repeat the request. */
+    if ((unready.older | unready.silent) != 0 || configuration_level(current) >= request.level) {
+        r->levels.raise.level = 0; /* It is done, or the operator must repeat the request. */
         return false;
     }
     *configuration = *current;
-    configuration->level = r->levels.raise;
+    configuration->level = request.level;
+    if (request.remove != RAFT_NO_NODE) {
+        remove_voter(configuration, request.remove);
+    }
     return raft_accepts_configurations(r->raft) && has_room(r);
 }

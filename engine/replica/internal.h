@@ -55,7 +55,7 @@ struct levels {
     uint64_t incarnations[PEERS_MAX]; /* Its incarnation at that time. */
     uint64_t query_ns;                /* When the next queries are due. */
     uint64_t wanted_ns;               /* An operator needs the levels until then. */
-    uint32_t raise;                   /* The level to propose; 0: none. */
+    struct wire_upgrade raise;        /* What to propose; level 0: nothing. */
 };
 
 /* How long a new leader waits for silent voters before replica_missing() names them. */

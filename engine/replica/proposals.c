@@ -197,7 +197,7 @@ static bool propose_trim(struct replica *r)
 static bool propose_level(struct replica *r)
 {
     struct raft_configuration configuration;
-    return UNLIKELY(r->levels.raise != 0) && !batcher_is_open(&r->batcher) &&
+    return UNLIKELY(r->levels.raise.level != 0) && !batcher_is_open(&r->batcher) &&
            replica_level_raise(r, &configuration) && propose_configuration(r, &configuration);
 }
 
@@ -254,7 +254,7 @@ uint32_t replica_propose(struct replica *r)
     bool leader = raft_is_leader(r->raft);
     if (leader != r->was_leader) {
         r->was_leader = leader;
-        r->levels.raise = 0;
+        r->levels.raise.level = 0;
         begin_retention(r);
         drop_open(r);
         replica_stages_reset(r);

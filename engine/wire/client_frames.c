@@ -400,6 +400,15 @@ static enum wire_reason stats_reply_decode(const struct head_layout *head, struc
                                                                            : WIRE_DROP_bad_field;
 }
 
+static enum wire_reason upgrade_decode(const struct head_layout *head, struct wire_frame *out)
+{
+    const struct upgrade_layout *fixed = &head->upgrade;
+    out->upgrade = (struct wire_upgrade){.level = fixed->level, .remove = fixed->remove};
+    return fixed->remove <= NODE_ID_MAX && wire_all_zero(fixed->reserved, sizeof fixed->reserved)
+               ? WIRE_DROP_ok
+               : WIRE_DROP_bad_field;
+}
+
 static enum wire_reason upgrade_reply_decode(const struct head_layout *head, struct wire_frame *out)
 {
     const struct upgrade_reply_layout *fixed = &head->upgrade_reply;
@@ -449,8 +458,7 @@ enum wire_reason wire_client_decode(const struct head_layout *head, struct wire_
     case WIRE_STATS_REPLY:
         return stats_reply_decode(head, out);
     case WIRE_UPGRADE:
-        out->upgrade.level = head->upgrade.level;
-        return head->upgrade.reserved == 0 ? WIRE_DROP_ok : WIRE_DROP_bad_field;
+        return upgrade_decode(head, out);
     case WIRE_UPGRADE_REPLY:
         return upgrade_reply_decode(head, out);
     case WIRE_SESSIONS:
@@ -624,6 +632,7 @@ void wire_client_encode(const struct wire_frame *frame, struct head_layout *head
         return;
     case WIRE_UPGRADE:
         head->upgrade.level = frame->upgrade.level;
+        head->upgrade.remove = frame->upgrade.remove;
         return;
     case WIRE_UPGRADE_REPLY:
         upgrade_reply_encode(&frame->upgrade_reply, &head->upgrade_reply);

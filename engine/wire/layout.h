@@ -255,7 +255,8 @@ struct stats_reply_layout {
 
 struct upgrade_layout {
     uint32_t level;
-    uint32_t reserved;
+    uint8_t remove;
+    uint8_t reserved[3];
 };
 
 struct upgrade_reply_layout {

@@ -348,17 +348,21 @@ struct wire_item {
 /* UPGRADE: raise the feature level of the cluster (engine/base/level.h), which never falls. */
 struct wire_upgrade {
     uint32_t level; /* The new level; 0: only report whether an upgrade is possible. */
+    uint8_t remove; /* A member that the same entry removes, so that it need not know the level. */
 };
 
 enum wire_upgrade_outcome {
-    WIRE_UPGRADE_DONE,       /* This or a higher level is in force. */
-    WIRE_UPGRADE_POSSIBLE,   /* All members know the level. Only in reply to level 0. */
-    WIRE_UPGRADE_UNDER_WAY,  /* The entry that raises the level is not committed yet. */
-    WIRE_UPGRADE_ASKING,     /* `nodes` have not reported their levels yet: try again. */
-    WIRE_UPGRADE_OLDER,      /* `nodes` do not know the level. */
-    WIRE_UPGRADE_BUSY,       /* The leader cannot append the entry now: try again. */
-    WIRE_UPGRADE_NOT_LEADER, /* `leader` may be the leader. */
-    WIRE_UPGRADE_FULL,       /* The log has no room for what the level needs. */
+    WIRE_UPGRADE_DONE,        /* This or a higher level is in force. */
+    WIRE_UPGRADE_POSSIBLE,    /* All members know the level. Only in reply to level 0. */
+    WIRE_UPGRADE_UNDER_WAY,   /* The entry that raises the level is not committed yet. */
+    WIRE_UPGRADE_ASKING,      /* `nodes` have not reported their levels yet: try again. */
+    WIRE_UPGRADE_OLDER,       /* `nodes` do not know the level. */
+    WIRE_UPGRADE_BUSY,        /* The leader cannot append the entry now: try again. */
+    WIRE_UPGRADE_NOT_LEADER,  /* `leader` may be the leader. */
+    WIRE_UPGRADE_FULL,        /* The log has no room for what the level needs. */
+    WIRE_UPGRADE_NO_FOLLOWER, /* The node to remove is no member, or is the leader. */
+    WIRE_UPGRADE_TOO_FEW,     /* One voter would remain. */
+    WIRE_UPGRADE_TOO_LATE,    /* Another entry raises the level, and does not remove the node. */
     WIRE_UPGRADE_OUTCOME_COUNT
 };
 

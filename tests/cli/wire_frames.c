@@ -344,6 +344,7 @@ static void put_upgrade(const struct wire_frame *frame)
 {
     if (frame->header.kind == WIRE_UPGRADE) {
         put("upgrade.level", frame->upgrade.level);
+        put("upgrade.remove", frame->upgrade.remove);
         return;
     }
     put("upgrade_reply.outcome", frame->upgrade_reply.outcome);

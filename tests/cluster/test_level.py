@@ -6,6 +6,7 @@ those.
 import json
 import os
 import pty
+import re
 import subprocess
 
 import cluster
@@ -108,6 +109,30 @@ class Upgrade(Level):
         made[away].start()
         made.wait_healthy()
         self.assert_exit(self.upgrade(made, "--yes"), 0)
+
+    def test_a_member_that_the_upgrade_removes_need_not_answer(self):
+        made = self.first_level()
+        leader = made.status()["leader"]
+        lost = leader % 3 + 1
+        self.assert_exit(self.upgrade(made, "--yes", "--remove", "9"), 1, "not a member")
+        self.assert_exit(self.upgrade(made, "--remove", "1", "--remove", "2"), 2, "at most one")
+        made[lost].kill()
+        self.assert_exit(self.upgrade(made, "--remove", str(lost)), 2, "for good", "--yes")
+        for _ in range(2):  # The command can be repeated.
+            done = self.upgrade(made, "--yes", "--remove", str(lost))
+            self.assert_exit(done, 0)
+            self.assertIn(f"delete [node {lost}]", done.stdout)
+        self.assert_exit(self.upgrade(made, "--yes", "--remove", str(leader)), 1, "raised already")
+        with open(made.path, encoding="ascii") as file:
+            text = file.read()
+        with open(made.path, "w", encoding="ascii") as file:
+            file.write(re.sub(rf"\[node {lost}\][^[]*", "", text))
+        self.assertEqual(made.wait_healthy()["level"], NEWEST)
+        for node in made.nodes:
+            if node.number != lost:
+                node.kill()
+                node.start()
+                self.assertEqual(len(made.wait_healthy()["nodes"]), 2)
 
     def test_it_is_refused_while_nobody_leads(self):
         made = self.cluster()

@@ -62,6 +62,20 @@ class Level(cluster.Case):
         made.start()  # And has changed nothing.
         made.wait_healthy()
 
+    def test_a_node_of_500b0a7_that_the_upgrade_removes_does_not_count(self):
+        made = self.old_cluster()
+        self.change(made, 1, cluster.THOLE)
+        self.lead(made, 1)
+        remove = ["upgrade", "-c", made.path, "--yes", "--remove", "3"]
+        self.assert_exit(thole(*remove), 1, "the version on node 2 ")
+        self.change(made, 2, cluster.THOLE)
+        self.lead(made, 1)
+        self.assert_exit(thole(*remove), 0)
+        made.wait_status(lambda found: found["available"] and found["level"] == NEWEST
+                         and found["nodes"][2]["role"] == "candidate", "it campaigns in vain")
+        self.assertIn("stop it and delete [node 3]", thole("check", "-c", made.path).stdout)
+        self.assertEqual(made[3].stop(), 0, made[3].said())
+
     def test_a_log_that_is_formatted_today_serves_in_a_cluster_of_500b0a7(self):
         made = self.cluster(size="8MiB")
         made.format()

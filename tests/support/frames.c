@@ -307,6 +307,7 @@ static void upgrade_random(struct prng *prng, enum wire_kind kind, struct wire_f
 {
     if (kind == WIRE_UPGRADE) {
         frame->upgrade.level = (uint32_t)prng_next(prng);
+        frame->upgrade.remove = (uint8_t)(frame->upgrade.level % (NODE_ID_MAX + 1));
         return;
     }
     struct wire_upgrade_reply *reply = &frame->upgrade_reply;

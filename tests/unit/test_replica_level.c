@@ -246,6 +246,51 @@ static void upgrade_of_a_full_log_waits_for_a_retention(void **state)
     world_close(w);
 }
 
+static uint8_t upgrade_without(struct world *w, uint32_t leader, uint32_t level, uint32_t node)
+{
+    struct wire_frame frame = {.header = {.kind = WIRE_UPGRADE, .token = 1},
+                               .upgrade = {.level = level, .remove = (uint8_t)(node + 1)}};
+    for (uint32_t i = 0; i < 10; i++) {
+        world_ask(w, leader, &frame);
+        world_run_by(w, 10, WORLD_MS);
+    }
+    return w->upgrade_reply.outcome;
+}
+
+/* I3 */
+static void member_that_an_upgrade_removes_neither_counts_nor_disturbs(void **state)
+{
+    (void)state;
+    struct world *w = world_open_levels(all_old);
+    (void)world_wait_leader(w);
+    static const uint32_t mixed[WORLD_NODES] = {0, 0, LEVEL_FIRST};
+    uint32_t leader = restart_with(w, mixed);
+    check_levels(w, LEVEL_FIRST);
+    (void)world_ask_transfer(w, leader, 1);
+    world_run_by(w, 100, WORLD_MS);
+    assert_int_equal(upgrade_without(w, 0, LEVEL_SESSIONS, 0), WIRE_UPGRADE_NO_FOLLOWER);
+    assert_int_equal(upgrade_without(w, 0, LEVEL_SESSIONS, 1), WIRE_UPGRADE_OLDER);
+    assert_int_equal(upgrade_without(w, 0, LEVEL_SESSIONS, 2), WIRE_UPGRADE_DONE);
+    assert_int_equal(upgrade_without(w, 0, LEVEL_SESSIONS, 1), WIRE_UPGRADE_TOO_LATE);
+    assert_int_equal(upgrade_without(w, 0, LEVEL_NEWEST, 1), WIRE_UPGRADE_TOO_FEW);
+
+    uint64_t term = world_ask_status(w, 0).term;
+    world_run_by(w, 3000, WORLD_MS);
+    assert_int_equal(world_ask_status(w, 0).term, term);
+    assert_int_equal(world_ask_status(w, 1).voters, 1u << 1 | 1u << 2);
+    assert_int_equal(level_of(w, 2), LEVEL_FIRST);
+
+    w->net.lose = lose_one;
+    w->net.context = w;
+    isolated = 2;
+    world_run_by(w, 3000, WORLD_MS);
+    assert_int_equal(world_ask_status(w, 0).strangers, 0);
+    isolated = 1; /* Node 3 is no part of a quorum any more. */
+    world_run_by(w, 3000, WORLD_MS);
+    assert_int_equal(world_leader(w), WORLD_NODES);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -256,6 +301,7 @@ int main(void)
         cmocka_unit_test(uncommitted_level_is_truncated_with_its_entry),
         cmocka_unit_test(level_rises_under_load_and_no_record_is_lost),
         cmocka_unit_test(upgrade_of_a_full_log_waits_for_a_retention),
+        cmocka_unit_test(member_that_an_upgrade_removes_neither_counts_nor_disturbs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

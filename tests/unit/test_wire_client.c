@@ -235,7 +235,10 @@ static void upgrade_with_a_bad_field_is_dropped(void **state)
     (void)state;
     assert_int_equal(decode_changed_frame(WIRE_UPGRADE, 9, 0, 1), WIRE_DROP_ok);
     assert_int_equal(decode_changed_frame(WIRE_UPGRADE, 88, 0, 4), WIRE_DROP_ok);
-    assert_int_equal(decode_changed_frame(WIRE_UPGRADE, 92, 1, 1), WIRE_DROP_bad_field);
+    assert_int_equal(decode_changed_frame(WIRE_UPGRADE, 92, NODE_ID_MAX, 1), WIRE_DROP_ok);
+    assert_int_equal(decode_changed_frame(WIRE_UPGRADE, 92, NODE_ID_MAX + 1, 1),
+                     WIRE_DROP_bad_field);
+    assert_int_equal(decode_changed_frame(WIRE_UPGRADE, 93, 1, 1), WIRE_DROP_bad_field);
     assert_int_equal(decode_changed_frame(WIRE_UPGRADE_REPLY, 88, WIRE_UPGRADE_OUTCOME_COUNT, 1),
                      WIRE_DROP_bad_field);
     assert_int_equal(decode_changed_frame(WIRE_UPGRADE_REPLY, 89, NODE_ID_MAX + 1, 1),
