@@ -1,15 +1,8 @@
-/* cmd_log_backup.c: `thole log backup`: copy every record in the log of a stopped node to one file.
- *
- * `thole backup` copies what a running node knows to be committed. When the other logs are lost,
- * the last entries of the remaining log may be committed too, so this command copies them as well.
- */
+/* cmd_log_backup.c: `thole log backup`: copy every record of a stopped node to one file. */
 #include "engine/admin/command.h"
 #include "engine/admin/payload.h"
-#include "engine/cli/backup_file.h"
-#include "engine/cli/backup_output.h"
-#include "engine/cli/offline.h"
+#include "engine/cli/backup_log.h"
 
-#include "engine/base/entry.h"
 #include "engine/base/units.h"
 
 #include <inttypes.h>
@@ -21,11 +14,7 @@ struct log_backup {
     const char *path; /* Of the backup. */
     bool replace;
     bool json;
-    struct offline offline;
-    struct backup_output output;
-    struct backup_writer writer;
-    uint64_t uncommitted_count; /* Records that are not known to be committed. */
-    uint8_t *payload;           /* RECORD_BYTES_MAX. */
+    struct backup_log log;
 };
 
 enum { KEY_REPLACE = 256 };
@@ -85,56 +74,10 @@ static const struct argp log_backup_argp = {
            "Example:\n  thole log backup n1 --output cluster.bak",
 };
 
-static void copy_entry(struct log_backup *backup, const struct walk_item *item)
-{
-    uint32_t cursor = 0;
-    uint32_t payload_offset = 0;
-    struct record_header record;
-    while (entry_append_next(item->entry, &cursor, &record, &payload_offset)) {
-        entry_body_read(item->entry, payload_offset, backup->payload, record.bytes);
-        backup_put(&backup->writer, backup->payload, record.bytes);
-    }
-    if (item->header.index > backup->offline.commit_index) {
-        backup->uncommitted_count += item->header.record_count;
-    }
-}
-
-/* Copy the part of the log that recovery has proven. Returns the code of the fault. */
-static int copy_records(struct log_backup *backup, struct fault *fault)
-{
-    const struct recovery *found = &backup->offline.found;
-    const struct backup_header header = {
-        .node = found->node,
-        .cluster = found->cluster,
-        .first_offset = found->start.offset,
-        .end_offset = found->next_offset,
-    };
-    struct walk walk;
-    struct walk_item item;
-    backup_begin(&backup->writer, backup->output.file, &header);
-    walk_init(&walk, backup->offline.tool.disk, found, backup->offline.buffer);
-    while (backup->writer.next_offset < header.end_offset && walk_next(&walk, &item) &&
-           item.status == WALK_OK) {
-        copy_entry(backup, &item);
-    }
-    if (backup->writer.next_offset < header.end_offset && backup->writer.error == 0) {
-        fault_set(
-            fault, FAULT_ENVIRONMENT,
-            "offset %" PRIu64
-            " in %.200s cannot be read any more, although it could be a moment ago: check the disk",
-            backup->writer.next_offset, backup->offline.path);
-    } else if (backup_end(&backup->writer) != 0) {
-        backup_output_fault(&backup->output, backup->writer.error, fault);
-    } else {
-        backup_output_name(&backup->output, fault);
-    }
-    return fault->code;
-}
-
 static int print_summary(const struct log_backup *backup)
 {
-    const struct recovery *found = &backup->offline.found;
-    const struct backup_writer *writer = &backup->writer;
+    const struct recovery *found = &backup->log.offline.found;
+    const struct backup_writer *writer = &backup->log.writer;
     char size[UNITS_TEXT_BYTES];
     if (!recover_is_whole(found)) {
         fprintf(stderr, "thole: records from offset %" PRIu64 " on are left out: %s\n",
@@ -145,7 +88,7 @@ static int print_summary(const struct log_backup *backup)
                 "copied %" PRIu64 " records of node %u, offsets %" PRIu64 " to before %" PRIu64
                 ", %s; the last %" PRIu64 " of them are not known to be committed\n",
                 writer->record_count, found->node, found->start.offset, writer->end_offset,
-                units_format_size(writer->file_bytes, size), backup->uncommitted_count);
+                units_format_size(writer->file_bytes, size), backup->log.uncommitted_count);
         return 0;
     }
     return payload_print_json(
@@ -153,30 +96,10 @@ static int print_summary(const struct log_backup *backup)
                   payload_id(found->cluster), "node", (json_int_t)found->node, "first_offset",
                   (json_int_t)found->start.offset, "end_offset", (json_int_t)writer->end_offset,
                   "records", (json_int_t)writer->record_count, "records_uncommitted",
-                  (json_int_t)backup->uncommitted_count, "payload_bytes",
+                  (json_int_t)backup->log.uncommitted_count, "payload_bytes",
                   (json_int_t)writer->payload_bytes, "file_bytes", (json_int_t)writer->file_bytes,
                   "whole", recover_is_whole(found), "file", payload_path(backup->path)),
         JSON_INDENT(2));
-}
-
-/* Returns the exit code; the fault is set if the log could not be copied. */
-static int copy_log(struct log_backup *backup, struct fault *fault)
-{
-    const struct recovery *found = &backup->offline.found;
-    const struct backup_extent extent = {.cluster = found->cluster,
-                                         .end_offset = found->next_offset};
-    if (found->refused == FAULT_ENVIRONMENT) {
-        fault_set(fault, FAULT_ENVIRONMENT, "%s", found->what); /* The text of `thole start`. */
-        return fault->code;
-    }
-    if (backup_output_open(&backup->output, backup->path, backup->replace ? NULL : &extent,
-                           fault) != 0) {
-        return fault->code;
-    }
-    int code = copy_records(backup, fault);
-    backup_output_close(&backup->output, code != 0);
-    code = code == 0 ? print_summary(backup) : code;
-    return code == 0 && !recover_is_whole(found) ? FAULT_FAILED : code;
 }
 
 static int log_backup_run(int argc, char **argv)
@@ -184,13 +107,17 @@ static int log_backup_run(int argc, char **argv)
     static struct log_backup backup = {.path = "-"};
     struct fault fault = {0};
     command_parse_arguments(&log_backup_argp, argc, argv, &backup);
-    if (offline_open(&backup.offline, backup.data, NULL, RECORD_BYTES_MAX + PAGE_BYTES, &fault) !=
-        0) {
+    if (backup_log_open(&backup.log, backup.data, &fault) != 0) {
         return command_fail(&fault);
     }
-    backup.payload = mem_alloc(&backup.offline.tool.mem, "payload", 1, RECORD_BYTES_MAX, 64);
-    int code = copy_log(&backup, &fault);
-    code = offline_close(&backup.offline, code, &fault);
+    int code = backup_log_copy(&backup.log, backup.path, backup.replace, &fault);
+    if (code == 0) {
+        code = print_summary(&backup);
+    }
+    if (code == 0 && !recover_is_whole(&backup.log.offline.found)) {
+        code = FAULT_FAILED;
+    }
+    code = offline_close(&backup.log.offline, code, &fault);
     return fault.code != 0 ? command_fail(&fault) : code;
 }
 

@@ -16,6 +16,7 @@ build_source = vcs_tag(
 cli_sources = files(
   'append_fault.c',
   'backup_file.c',
+  'backup_log.c',
   'backup_output.c',
   'cluster_query.c',
   'cmd_append.c',
@@ -39,6 +40,7 @@ cli_sources = files(
   'cmd_net.c',
   'cmd_net_stat.c',
   'cmd_read.c',
+  'cmd_recover.c',
   'cmd_restore.c',
   'cmd_sessions.c',
   'cmd_start.c',
@@ -62,6 +64,7 @@ cli_sources = files(
   'recall.c',
   'restore_id.c',
   'restore_log.c',
+  'restore_nodes.c',
   'restore_place.c',
   'slow_disk.c',
   'status_print.c',

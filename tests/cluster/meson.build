@@ -11,7 +11,7 @@ cluster_tests = {
   'history': true, 'interrupts': true, 'lab': true, 'leader': true, 'library': true, 'log': true, 'members': true,
   'mend': true, 'messages': true, 'hosts': true, 'identity': true, 'level': true,
   'network': true, 'partitions': true, 'ports': false, 'processes': true, 'reads': true, 'records': true,
-  'routes': true,
+  'recover': true, 'routes': true,
   'scrub': true, 'sessions': true, 'start': false, 'storm': false, 'wire': true,
 }
 foreach name, waits : cluster_tests
