@@ -83,5 +83,6 @@ install_data(
   install_dir: python_folder == '' ? system_python.get_install_dir(pure: true) : python_folder,
 )
 install_data(
-  'example.c', install_dir: get_option('datadir') / 'doc' / 'libthole', install_tag: 'devel',
+  'example.c', 'example_kv.c', 'example_kv.py',
+  install_dir: get_option('datadir') / 'doc' / 'libthole', install_tag: 'devel',
 )

@@ -251,7 +251,7 @@ class Source(Case):
                      for path in self.introspect("build", "installed").values()}
         self.assertEqual(installed, {"libthole.so.0.1.0", "libthole.so.0", "libthole.so",
                                      "libthole.a", "libthole.pc", "thole.h", "thole.py",
-                                     "example.c"})
+                                     "example.c", "example_kv.c", "example_kv.py"})
 
     def test_unless_tests_are_asked_for_only_the_program_is_linked(self):
         self.meson("build", support.REPOSITORY)

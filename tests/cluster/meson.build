@@ -2,6 +2,10 @@ storm = executable(
   'storm', 'storm.c', '../support/frames.c',
   include_directories: root, dependencies: [engine, base], override_options: gnu11,
 )
+example_kv = executable(
+  'example_kv', '../../engine/client/example_kv.c', thole_header,
+  include_directories: thole_include, link_with: libthole,
+)
 # Real processes over loopback or in network namespaces, started, killed, paused and cut off by the
 # tests. Most of them wait most of the time, so two run at once, but for those that measure, which
 # are of the suite `alone` too. The suite `long` runs those of faults once more, longer.
@@ -11,7 +15,7 @@ cluster_tests = {
   'history': true, 'interrupts': true, 'lab': true, 'leader': true, 'library': true, 'log': true, 'members': true,
   'mend': true, 'messages': true, 'hosts': true, 'identity': true, 'level': true,
   'network': true, 'partitions': true, 'ports': false, 'processes': true, 'reads': true, 'records': true,
-  'recover': true, 'routes': true,
+  'kv': true, 'recover': true, 'routes': true,
   'scrub': true, 'sessions': true, 'start': false, 'storm': false, 'wire': true,
 }
 foreach name, waits : cluster_tests
@@ -19,7 +23,7 @@ foreach name, waits : cluster_tests
     'cluster_' + name,
     find_program('python3'),
     args: [files('test_' + name + '.py'), thole],
-    depends: storm,
+    depends: [storm, example_kv],
     suite: waits ? ['cluster'] : ['cluster', 'alone'],
     is_parallel: waits,
     timeout: 300,
@@ -38,12 +42,12 @@ test(
   timeout: 900,
   workdir: meson.project_build_root(),
 )
-foreach name : ['faults', 'partitions', 'storm']
+foreach name : ['faults', 'kv', 'partitions', 'storm']
   test(
     'cluster_' + name + '_long',
     find_program('python3'),
     args: [files('test_' + name + '.py'), thole, '--long'],
-    depends: storm,
+    depends: [storm, example_kv],
     suite: 'long',
     is_parallel: false,
     timeout: 3600,

@@ -1,0 +1,114 @@
+"""The key-value examples in C and Python, with killed nodes and killed applications."""
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import cluster
+from cluster import Case, main
+from test_library import BUILD, CLIENT, thole
+
+PROGRAMS = {"c": [os.path.join(BUILD, "tests", "cluster", "example_kv")],
+            "python": [sys.executable, os.path.join(CLIENT, "example_kv.py")]}
+ROUNDS = 30 if cluster.LONG else 2
+
+
+class KeyValue(Case):
+    def serve(self, count: int, storage: str = "") -> None:
+        self.made = self.cluster(count, storage=storage, size="64MiB" if cluster.LONG else "16MiB")
+        self.made.format()
+        self.made.start()
+        self.log = self.enterContext(thole.Client(self.made.path))
+
+    def append(self, records: list[bytes]) -> None:
+        for append in [self.log.submit(record) for record in records]:
+            append.result()
+
+    def start(self, language: str, state: str, *session: str) -> "subprocess.Popen[str]":
+        process = self.enterContext(subprocess.Popen(
+            [*PROGRAMS[language], self.made.path, state, *session], cwd=self.made.folder, text=True,
+            bufsize=1, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE))
+        self.addCleanup(process.kill)
+        return process
+
+    def ask(self, process: "subprocess.Popen[str]", command: str) -> str:
+        process.stdin.write(command + "\n")
+        return (process.stdout.readline() or self.fail(process.stderr.read())).strip()
+
+    def finish(self, process: "subprocess.Popen[str]", commands: str, code: int = 0) -> str:
+        out, error = process.communicate(commands, timeout=120)
+        self.assertEqual(process.returncode, code, error)
+        return error if code else out
+
+    def test_each_copy_reads_the_latest_write_of_any_copy_while_leaders_die(self) -> None:
+        self.serve(3)
+        rng = cluster.rng(self)
+        copies = [self.start(language, language) for language in PROGRAMS]
+        model = {}
+        for _ in range(ROUNDS):
+            leader = self.made[self.made.wait_healthy()["leader"]]
+            kill_at = rng.randrange(20)
+            for step in range(20):
+                key, number = rng.choice("abc"), rng.randrange(1000)
+                command, model[key] = rng.choice([
+                    (f"set {key} {number}", number), (f"del {key}", ""),
+                    (f"incr {key}", (model.get(key) or 0) + 1)])
+                self.assertEqual(self.ask(rng.choice(copies), command), "ok")
+                if step == kill_at:
+                    leader.kill()
+                for copy in copies:
+                    self.assertEqual(self.ask(copy, f"get {key}"), str(model[key]))
+            leader.start()
+
+    def test_increments_count_once_although_applications_and_nodes_are_killed(self) -> None:
+        self.serve(3)
+        rng = cluster.rng(self)
+        for round_number in range(1, ROUNDS + 1):
+            self.append([b"incr n"] * 1000)  # So that each run saves a state.
+            commands = "incr n\nget n\n" * 40 * round_number
+            leader = self.made[self.made.wait_healthy()["leader"]]
+            for language in rng.sample(list(PROGRAMS), 2):
+                process = self.start(language, language, language)
+                process.stdin.write(commands)
+                for _ in range(80 * (round_number - 1) + rng.randrange(2, 40)):
+                    self.assertTrue(process.stdout.readline())
+                if leader.process is not None:
+                    leader.kill()
+                process.kill()
+                process.wait()
+                saved = Path(self.made.folder, language).read_text().split()
+                self.assertEqual(saved, ["set", "n", saved[-1], "offset", saved[-1]])
+            leader.start()
+        for language in PROGRAMS:
+            answers = self.finish(self.start(language, language, language), commands)
+            self.assertIn("skipped", answers)
+        for language in PROGRAMS:
+            self.assertEqual(int(self.finish(self.start(language, language), "get n")),
+                             ROUNDS * (1000 + 2 * 40))
+
+    def test_a_restart_continues_from_the_saved_offset_of_a_trimmed_log(self) -> None:
+        self.serve(1, "retention = 2MiB\n")
+        for count, language in enumerate(list(PROGRAMS) * 3, 1):
+            self.append([b"x" * 60000] * 12)
+            self.assertEqual(self.finish(self.start(language, "state"), "incr n\nget n\n"),
+                             f"ok\n{count}\n")
+        for language in PROGRAMS:
+            self.assertIn("is trimmed", self.finish(self.start(language, "empty"), "get n", 1))
+            self.assertEqual(self.finish(self.start(language, "state"), "get n"), "6\n")
+
+    def test_both_programs_treat_odd_records_and_bad_input_alike(self) -> None:
+        self.serve(1)
+        self.append([b"set a 1", b"", b"set a", b"set a 2 3", b"set  a 4", b"set a 5\n", b"get a",
+                     b"set a 6\0", b"set a \xff", b"incr a 7", b"del a ", b"set a " + b"8" * 64,
+                     b"set " + b"k" * 64, b"set b -5", b"incr b", b"set c " + b"9" * 19, b"incr c"])
+        for language in PROGRAMS:
+            state = Path(self.made.folder, language)
+            self.finish(self.start(language, language), "")
+            self.assertEqual(state.read_text(), "set a 1\nset b 1\nset c 1\noffset 17\n")
+            self.assertIn("`put a 1`", self.finish(self.start(language, language), "put a 1\n", 2))
+            state.write_text(state.read_text()[:-2])
+            self.assertIn("not a complete", self.finish(self.start(language, language), "", 1))
+
+
+if __name__ == "__main__":
+    main()
