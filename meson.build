@@ -52,7 +52,7 @@ subdir('engine/cli')
 thole = executable(
   'thole', program_sources, cli_sources, lab_sources, build_source,
   include_directories: root, dependencies: [bench, engine, storage, net, jansson, libcrypto],
-  install: true,
+  link_with: thole_objects, install: true,
 )
 subdir('engine/cli/install')
 if get_option('tests')

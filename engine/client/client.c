@@ -156,7 +156,9 @@ void client_queue(struct client *client, struct wire_frame *frame, uint32_t plac
     frame->header.to = node->id;
     frame->header.group = client->config.group;
     frame->header.cluster = client->config.cluster;
-    frame->header.from_store = client->config.id;
+    if (frame->header.kind != WIRE_OPEN || frame->header.from_store == 0) {
+        frame->header.from_store = client->config.id;
+    }
     frame->header.from_incarnation = client->config.id;
     uint8_t *head = client->heads[client->send_count];
     client->sends[client->send_count] = (struct nic_send){

@@ -162,7 +162,7 @@ void client_listen(struct client *client,
 
 /* Queue a frame for a node, or for the presumed leader if `node` is 0. The caller sets header.kind,
  * header.token and the fields of the kind. The payload must stay valid until client_flush().
- * Returns the node. */
+ * An OPEN may name another owner than this client in header.from_store. Returns the node. */
 uint8_t client_post(struct client *client, struct wire_frame *frame, uint8_t node);
 void client_flush(struct client *client);
 

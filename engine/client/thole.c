@@ -129,6 +129,7 @@ uint32_t thole_step(struct thole *client, uint64_t now_ns)
     uint32_t work = writer_poll(client->writer, now_ns, receive_outcome, client);
     work += thole_reader_step(client, now_ns);
     work += survey_poll(&client->survey, now_ns);
+    work += thole_lock_step(client);
     run_callbacks(client);
     return work;
 }
@@ -138,7 +139,9 @@ static uint64_t deadline_ns(const struct thole *client)
     uint64_t writer_ns = writer_deadline_ns(client->writer);
     uint64_t reader_ns = thole_reader_deadline_ns(client);
     uint64_t survey_ns = survey_deadline_ns(&client->survey);
+    uint64_t lock_ns = lock_deadline_ns(&client->lock);
     uint64_t earlier_ns = writer_ns < reader_ns ? writer_ns : reader_ns;
+    earlier_ns = earlier_ns < lock_ns ? earlier_ns : lock_ns;
     return earlier_ns < survey_ns ? earlier_ns : survey_ns;
 }
 
@@ -203,7 +206,8 @@ int thole_run_waiting(struct thole *client, thole_finished finished, int timeout
 
 static bool poll_finished(const struct thole *client, uint64_t events_before)
 {
-    bool idle = writer_pending(client->writer) == 0 && !thole_reader_is_active(client);
+    bool idle = writer_pending(client->writer) == 0 && !thole_reader_is_active(client) &&
+                !lock_is_active(&client->lock);
     return client->event_count > events_before || client->done_head < client->done_tail || idle;
 }
 
@@ -326,6 +330,9 @@ static int append(struct thole *client,
     if (data == NULL && bytes > 0) {
         return thole_fail(client, -EINVAL, "a record of %zu bytes, but `data` is NULL", bytes);
     }
+    if (client->lock.state != LOCK_UNUSED && thole_lock_left_ms(client) < 0) {
+        return -ENOLCK;
+    }
     if (writer_is_stopped(client->writer)) {
         return fail_stopped(client);
     }
@@ -400,6 +407,11 @@ void thole_session(const struct thole *client, struct thole_session *session)
     };
 }
 
+static int fail_uses_lock(struct thole *client)
+{
+    return thole_fail(client, -EINVAL, "only thole_lock() opens the session of this client");
+}
+
 static bool connect_finished(const struct thole *client, uint64_t events_before)
 {
     (void)events_before;
@@ -410,6 +422,9 @@ int thole_connect(struct thole *client, int timeout_ms)
 {
     if (client->in_callback) {
         return thole_fail(client, -EBUSY, "a callback must not call thole_connect()");
+    }
+    if (client->lock.state != LOCK_UNUSED) {
+        return fail_uses_lock(client);
     }
     if (writer_state(client->writer) == WRITER_IDLE) {
         writer_open(client->writer, clock_now_ns());
@@ -426,6 +441,9 @@ int thole_connect(struct thole *client, int timeout_ms)
 
 int thole_set_first(struct thole *client, uint64_t sequence)
 {
+    if (client->lock.state != LOCK_UNUSED) {
+        return fail_uses_lock(client);
+    }
     if (sequence == 0) {
         return thole_fail(client, -EINVAL, "sequence numbers start at 1");
     }
@@ -438,6 +456,9 @@ int thole_set_first(struct thole *client, uint64_t sequence)
 
 int thole_reopen(struct thole *client)
 {
+    if (client->lock.state != LOCK_UNUSED) {
+        return fail_uses_lock(client);
+    }
     if (client->done_head != writer_accepted(client->writer)) {
         return thole_fail(client, -EBUSY,
                           "some records have no outcome, or one that was not received yet: call "

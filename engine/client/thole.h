@@ -150,7 +150,8 @@ void thole_close(struct thole *client);
  * `tag`.
  *
  * Returns 0; -EAGAIN if records_max or the memory is reached: call thole_poll() and try again;
- * -EMSGSIZE if the record is too long; -ESHUTDOWN if the session has stopped: see thole_reopen().
+ * -EMSGSIZE if the record is too long; -ESHUTDOWN if the session has stopped: see thole_reopen();
+ * -ENOLCK: see thole_lock().
  */
 int thole_append(struct thole *client, const void *data, size_t bytes, uint64_t tag);
 
@@ -160,10 +161,10 @@ int thole_append_at(
     struct thole *client, const void *data, size_t bytes, uint64_t offset, uint64_t tag);
 
 /* Send queued records, process replies and call callbacks. Waits up to `timeout_ms` (-1: without
- * limit) for an event: an outcome, a record, or the end of a read.
+ * limit) for an event: an outcome, a record, the end of a read, or a lock that is acquired or lost.
  *
  * Returns the number of events that callbacks got or that thole_next() can return; 0 if the time
- * has passed, or if there is neither an append without an outcome nor a read; -EINTR if a signal
+ * has passed, or if there is no append without an outcome, no read and no lock; -EINTR if a signal
  * ended the wait.
  */
 int thole_poll(struct thole *client, int timeout_ms);
@@ -218,6 +219,50 @@ int thole_set_first(struct thole *client, uint64_t sequence);
  * Returns 0, or -EBUSY if some appends have no outcome, or one that the caller has not received.
  */
 int thole_reopen(struct thole *client);
+
+/* ---- Locks ---- */
+
+#define THOLE_LOCK_NAME_MAX    34u
+#define THOLE_LEASE_MIN_NS     100000000ull      /* 100 ms */
+#define THOLE_LEASE_DEFAULT_NS 10000000000ull    /* 10 s */
+#define THOLE_LEASE_MAX_NS     86400000000000ull /* 24 hours */
+
+/* Wait up to `timeout_ms` of real time (-1: without limit) for the lock `name`. The client must
+ * have no options.session, and has one lock at a time.
+ *
+ * From the first call on, the client appends only while it holds a lock: otherwise thole_append()
+ * returns -ENOLCK. The cluster refuses its records with THOLE_FENCED once the lock has another
+ * holder, whatever the clocks do. The `epoch` of thole_session() grows with each holder.
+ * thole_connect(), thole_set_first() and thole_reopen() return -EINVAL.
+ *
+ * The holder loses the lock if it does not renew it for `lease_ns` (0: the default). Give all
+ * contenders the same lease. Every call that waits renews it. A busy program calls
+ * thole_poll(client, 0) at least twenty times in a lease.
+ *
+ *     0              the client holds the lock
+ *     -EAGAIN        the time has passed, and the client has seen that another holder is alive
+ *     -EINPROGRESS   the time has passed before that was known, which can take over a lease
+ *     -ETIMEDOUT     the cluster did not answer within options.timeout_ns, or is too slow
+ *     -ENOSPC        the log is full, or the cluster remembers no further session name
+ *     -ENOLCK        the client held the lock already, and has just lost it
+ *     -EBUSY         the client uses another lock, or some appends have no outcome
+ *     -EINVAL, -EINTR
+ *
+ * After -EAGAIN, -EINPROGRESS and -EINTR the client still contends, also during thole_poll(). Call
+ * thole_lock() again, or give up with thole_unlock().
+ */
+int thole_lock(struct thole *client, const char *name, uint64_t lease_ns, int timeout_ms);
+
+/* The rest of the lease, or -ENOLCK if the client does not hold the lock. It does not wait. */
+int thole_lock_left_ms(struct thole *client);
+
+/* Wait until every append has an outcome. Then release the lock, or stop contending for it.
+ * thole_close() does not release a lock, so the next holder would wait for a lease.
+ *
+ * Returns 0; -EINTR: call it again; -ENOLCK if the lock was lost before; -ETIMEDOUT or -ENOSPC if
+ * the cluster has not confirmed the release.
+ */
+int thole_unlock(struct thole *client);
 
 /* ---- Reading ---- */
 

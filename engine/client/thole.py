@@ -192,6 +192,9 @@ _FUNCTIONS: Dict[str, Any] = {
     "thole_session": (None, [_Handle, ctypes.POINTER(_Session)]),
     "thole_set_first": (ctypes.c_int, [_Handle, ctypes.c_uint64]),
     "thole_reopen": (ctypes.c_int, [_Handle]),
+    "thole_lock": (ctypes.c_int, [_Handle, ctypes.c_char_p, ctypes.c_uint64, ctypes.c_int]),
+    "thole_lock_left_ms": (ctypes.c_int, [_Handle]),
+    "thole_unlock": (ctypes.c_int, [_Handle]),
     "thole_fetch": (ctypes.c_int, [_Handle, ctypes.POINTER(_Cursor), ctypes.c_uint64,
                                    ctypes.c_int]),
     "thole_status": (ctypes.c_int, [_Handle, ctypes.POINTER(_Status), ctypes.c_int]),
@@ -398,6 +401,25 @@ class _Limit:
         return max(0, round((self._end_s - time.monotonic()) * 1000))
 
 
+class Lock:
+    """A lock that Client.lock() has acquired. The end of a `with` block releases it."""
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+        self.token = client.session.epoch  # It grows with each holder.
+
+    def __enter__(self) -> Lock:
+        return self
+
+    def __exit__(self, kind: Optional[Type[BaseException]], value: Optional[BaseException],
+                 traceback: Optional[TracebackType]) -> None:
+        try:
+            self._client.unlock()
+        except Error:
+            if value is None:  # Otherwise the caller gets the exception that ended the block.
+                raise
+
+
 class Client:
     """A client of a cluster. Give either the path of its configuration, or its id as `cluster` and
     its `addresses`, "IP:PORT,IP:PORT,..."."""
@@ -478,7 +500,7 @@ class Client:
 
     def poll(self, timeout: Optional[float] = None) -> bool:
         """Send and receive, and wait for an event, at most `timeout` seconds. Returns True if there
-        was one: an outcome, or a record or the end of the current read."""
+        was one: an outcome, a record or the end of the current read, or the loss of the lock."""
         limit = _Limit(timeout)
         while True:
             left_ms = limit.left_ms()
@@ -491,7 +513,8 @@ class Client:
             else:
                 result = self._round(wait_ms)
                 came = result > 0 or read is not None and read.has_records()
-                waits = self._call(_library.thole_pending) > 0
+                waits = (self._call(_library.thole_pending) > 0 or
+                         self._call(_library.thole_lock_left_ms) >= 0)
             if came or result == -errno.EINTR:
                 return came
             if left_ms == wait_ms or not waits:
@@ -561,6 +584,36 @@ class Client:
         """Continue after the session has stopped."""
         self._settle()
         self._check(self._call(_library.thole_reopen))
+
+    def lock(self, name: str, *, lease: float = 0.0, wait: Optional[float] = None) -> Lock:
+        """Wait for a lock. From now on the client appends only while it holds one, and otherwise
+        raises Error with errno.ENOLCK. Calls that wait, and poll(), renew the `lease` (seconds; 0:
+        the default). Locks do not nest. thole.h has the details.
+
+        Raises Error with errno.EAGAIN if a holder is alive after `wait` seconds. After an exception
+        of a signal handler the client still contends: call lock() again, or unlock()."""
+        limit = _Limit(wait)
+        result = -errno.EINPROGRESS
+        while result in (-errno.EINPROGRESS, -errno.EINTR, -errno.EAGAIN):
+            result = self._call(_library.thole_lock, name.encode(), int(lease * 1e9), WAIT_MS)
+            if result == -errno.EAGAIN and limit.left_ms() == 0:
+                self.unlock()
+                raise Error(errno.EAGAIN, f"another client holds lock `{name}`")
+        self._check(result)
+        return Lock(self)
+
+    def lease_left(self) -> float:
+        """The rest of the lease in seconds; 0: the client holds no lock."""
+        return max(0, int(self._call(_library.thole_lock_left_ms))) / 1000
+
+    def unlock(self) -> None:
+        """Wait until every append has an outcome, and release the lock. Raises Error with
+        errno.ENOLCK if the lock was lost before."""
+        self.flush()
+        result = -errno.EINTR
+        while result == -errno.EINTR:  # A signal handler has run without an exception.
+            result = self._call(_library.thole_unlock)
+        self._check(result)
 
     def read(self, start: int = START, count: int = 0, *, last: int = 0, follow: bool = False,
              linearizable: bool = False, node: int = 0) -> Records:

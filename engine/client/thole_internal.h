@@ -10,6 +10,7 @@
 #include "engine/base/mem.h"
 #include "engine/client/client.h"
 #include "engine/client/fetch.h"
+#include "engine/client/lock.h"
 #include "engine/client/survey.h"
 #include "engine/client/thole.h"
 #include "engine/client/unavailable.h"
@@ -54,6 +55,8 @@ struct thole {
     struct client *core;
     struct writer *writer;
     struct survey survey;
+    struct lock lock;
+    bool has_session_name; /* From options.session. */
     struct thole_reader reader;
     uint64_t *tags;                /* Of the appends; by append number & mask. */
     struct thole_completion *done; /* Outcomes [done_head, done_tail); by append number & mask. */
@@ -61,7 +64,7 @@ struct thole {
     uint32_t records_max;
     uint64_t done_head;
     uint64_t done_tail;
-    uint64_t event_count; /* All outcomes, records and ends of reads so far. */
+    uint64_t event_count; /* All outcomes, records, ends of reads and changes of the lock. */
     bool in_callback;     /* A callback of the caller is running. */
     struct fault fault;
 };
@@ -73,8 +76,8 @@ uint64_t thole_random(void);
 int thole_fail(struct thole *client, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Poll the writer, the read and the survey once, and call the callbacks. Returns the amount of
- * work. */
+/* Poll the writer, the read, the survey and the lock once, and call the callbacks. Returns the
+ * amount of work. */
 uint32_t thole_step(struct thole *client, uint64_t now_ns);
 
 /* `events_before` is the event count at the beginning of thole_run(). */
@@ -86,6 +89,9 @@ int thole_run(struct thole *client, thole_finished finished, int timeout_ms);
 
 /* The same, but only time spent waiting for replies counts towards the timeout (wait_limit.h). */
 int thole_run_waiting(struct thole *client, thole_finished finished, int timeout_ms);
+
+/* Poll the lock, after everything that receives frames. */
+uint32_t thole_lock_step(struct thole *client);
 
 /* Poll the read, and when to do that at the latest. */
 uint32_t thole_reader_step(struct thole *client, uint64_t now_ns);

@@ -252,6 +252,7 @@ static int open_plan(struct thole **out,
     client->config = plan->config;
     client->timeout_ns = plan->client.timeout_ns;
     client->on_completion = options->on_completion;
+    client->has_session_name = options->session != NULL;
     client->context = options->context;
     if (options->config_path != NULL) {
         (void)snprintf(client->path, sizeof client->path, "%s", options->config_path);

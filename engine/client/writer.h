@@ -125,6 +125,13 @@ uint64_t writer_deadline_ns(const struct writer *writer);
  * late. The next writer_open() or append opens the session. Without a name it is a new session. */
 void writer_reopen(struct writer *writer, uint64_t client_id);
 
+/* Continue in an epoch of the session `name` that the caller has opened for `owner`, with this
+ * reply. The client gets `owner` as its id. All outcomes must be reported. */
+void writer_adopt(struct writer *writer,
+                  const char *name,
+                  uint64_t owner,
+                  const struct wire_open_reply *reply);
+
 enum writer_state writer_state(const struct writer *writer);
 bool writer_is_stopped(const struct writer *writer);
 

@@ -11,6 +11,8 @@
 
 #include "engine/base/level.h"
 
+#include <string.h>
+
 void writer_check_log(struct writer *writer)
 {
     if (writer->state != WRITER_OPEN || !writer_log_changed(writer)) {
@@ -46,6 +48,18 @@ static void session_opened(struct writer *writer, const struct wire_open_reply *
         writer->first_wanted = 0;
     }
     writer->state = WRITER_OPEN;
+}
+
+void writer_adopt(struct writer *writer,
+                  const char *name,
+                  uint64_t owner,
+                  const struct wire_open_reply *reply)
+{
+    writer_reopen(writer, owner);
+    writer->config.name_bytes = (uint32_t)strlen(name);
+    ASSERT(writer->config.name_bytes <= SESSION_NAME_MAX);
+    memcpy(writer->name, name, writer->config.name_bytes);
+    session_opened(writer, reply);
 }
 
 /* The leader refuses to open the session, because its log is full, or because the name is new

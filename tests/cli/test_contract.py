@@ -12,7 +12,7 @@ from support import Case, QUICK, thole
 COMMANDS = [["demo"], ["bench", "run"], ["floor", "disk"], ["floor", "net"],
             ["floor", "all"], ["log", "ls"], ["log", "dump"], ["log", "verify"],
             ["log", "diff"], ["log", "backup"], ["format"], ["version"], ["start"], ["status"],
-            ["check"], ["append"], ["backup"], ["restore"], ["recover"],
+            ["check"], ["append"], ["backup"], ["restore"], ["recover"], ["lock"],
             ["read"], ["tail"], ["leader", "show"], ["leader", "transfer"],
             ["upgrade"], ["sessions"],
             ["completion"], ["config"], ["doctor"], ["net", "ls"], ["net", "show"],

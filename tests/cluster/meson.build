@@ -15,7 +15,7 @@ cluster_tests = {
   'history': true, 'interrupts': true, 'lab': true, 'leader': true, 'library': true, 'log': true, 'members': true,
   'mend': true, 'messages': true, 'hosts': true, 'identity': true, 'level': true,
   'network': true, 'partitions': true, 'ports': false, 'processes': true, 'reads': true, 'records': true,
-  'kv': true, 'recover': true, 'routes': true,
+  'kv': true, 'lock': true, 'recover': true, 'routes': true,
   'scrub': true, 'sessions': true, 'start': false, 'storm': false, 'wire': true,
 }
 foreach name, waits : cluster_tests
@@ -42,7 +42,7 @@ test(
   timeout: 900,
   workdir: meson.project_build_root(),
 )
-foreach name : ['faults', 'kv', 'partitions', 'storm']
+foreach name : ['faults', 'kv', 'lock', 'partitions', 'storm']
   test(
     'cluster_' + name + '_long',
     find_program('python3'),

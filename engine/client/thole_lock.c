@@ -1,0 +1,154 @@
+/* thole_lock.c: the lock of the public library, by lock.h. */
+#include "engine/client/thole_internal.h"
+
+#include "engine/base/clock.h"
+
+#include <errno.h>
+#include <string.h>
+
+_Static_assert(THOLE_LOCK_NAME_MAX == LOCK_NAME_MAX, "both session names fit");
+
+static const char *name_of(const struct lock *lock)
+{
+    return lock->lock_name + strlen(LOCK_PREFIX);
+}
+
+/* Explain why the client does not hold the lock. Returns a negative errno. */
+static int fail_not_held(struct thole *client)
+{
+    const struct lock *lock = &client->lock;
+    const char *name = name_of(lock);
+    switch (lock->end) {
+    case LOCK_END_RELEASED:
+        break;
+    case LOCK_END_EXPIRED:
+        return thole_fail(client, -ENOLCK,
+                          "lock `%s` is lost: its lease was not renewed in time, because the "
+                          "program paused or the cluster did not answer",
+                          name);
+    case LOCK_END_FENCED:
+        return thole_fail(
+            client, -ENOLCK,
+            "lock `%s` is lost: another client has broken it, or its session has ended", name);
+    case LOCK_END_APPEND:
+        return thole_fail(client, -ENOLCK, "lock `%s` is lost: an append timed out", name);
+    case LOCK_END_FULL:
+        return thole_fail(client, -ENOSPC,
+                          "lock `%s`: the log is full, or the cluster remembers no further session "
+                          "name. See `thole check` and `thole sessions`",
+                          name);
+    case LOCK_END_UNANSWERED:
+        thole_fail_unavailable(client, &(struct unavailable){.waited_ns = client->timeout_ns,
+                                                             .any_reply = lock->swap.any_reply});
+        return -ETIMEDOUT;
+    case LOCK_END_TOO_SLOW:
+        return thole_fail(client, -ETIMEDOUT,
+                          "lock `%s`: each attempt to acquire it took more than half of the lease. "
+                          "Use a longer lease",
+                          name);
+    case LOCK_END_NO_EPOCHS:
+        return thole_fail(client, -ENOSPC, "lock `%s` has used up its epochs: use another name",
+                          name);
+    }
+    return thole_fail(client, -ENOLCK, "the client holds no lock: call thole_lock() first");
+}
+
+uint32_t thole_lock_step(struct thole *client)
+{
+    struct lock *lock = &client->lock;
+    if (!lock_is_active(lock)) {
+        return 0;
+    }
+    enum lock_state before = lock->state;
+    uint32_t work = lock_poll(lock, clock_now_ns());
+    client->event_count += lock->state != before;
+    return work;
+}
+
+/* Start to wait for the lock, unless the client waits for it or holds it already. */
+static int begin(struct thole *client, const char *name, uint64_t lease_ns)
+{
+    struct lock *lock = &client->lock;
+    if (lock_is_active(lock)) {
+        bool continues = lock->state != LOCK_RELEASING && strcmp(name, name_of(lock)) == 0 &&
+                         lease_ns == lock->config.lease_ns;
+        if (continues) {
+            return 0;
+        }
+        return thole_fail(client, -EBUSY,
+                          "the client still uses lock `%s`: call thole_unlock() first",
+                          name_of(lock));
+    }
+    if (writer_pending(client->writer) > 0) {
+        return thole_fail(client, -EBUSY, "some records have no outcome: call thole_flush() first");
+    }
+    const struct lock_config config = {
+        .client = client->core,
+        .writer = client->writer,
+        .lease_ns = lease_ns,
+        .timeout_ns = client->timeout_ns,
+        .seed = thole_random(),
+    };
+    lock_acquire(lock, &config, name, clock_now_ns());
+    return 0;
+}
+
+static bool lock_finished(const struct thole *client, uint64_t events_before)
+{
+    (void)events_before;
+    return client->lock.state != LOCK_WAITING && client->lock.state != LOCK_RELEASING;
+}
+
+int thole_lock(struct thole *client, const char *name, uint64_t lease_ns, int timeout_ms)
+{
+    const struct lock *lock = &client->lock;
+    lease_ns = lease_ns == 0 ? THOLE_LEASE_DEFAULT_NS : lease_ns;
+    if (client->in_callback) {
+        return thole_fail(client, -EBUSY, "a callback must not call thole_lock()");
+    }
+    if (name == NULL || name[0] == '\0' || strlen(name) > THOLE_LOCK_NAME_MAX) {
+        return thole_fail(client, -EINVAL, "the name of a lock has 1 to %u bytes",
+                          THOLE_LOCK_NAME_MAX);
+    }
+    if (lease_ns < THOLE_LEASE_MIN_NS || lease_ns > THOLE_LEASE_MAX_NS) {
+        return thole_fail(client, -EINVAL, "a lease lasts from 100 ms to 24 hours");
+    }
+    if (client->has_session_name) {
+        return thole_fail(client, -EINVAL,
+                          "a lock has its own session: open the client without options.session");
+    }
+    int result = begin(client, name, lease_ns);
+    if (result == 0) {
+        result = thole_run(client, lock_finished, timeout_ms);
+    }
+    if (result == -ETIMEDOUT && lock->holder_is_alive) {
+        return thole_fail(client, -EAGAIN, "another client holds lock `%s`", name);
+    }
+    if (result == -ETIMEDOUT) {
+        return thole_fail(client, -EINPROGRESS, "lock `%s` is not acquired yet", name);
+    }
+    return result != 0 || lock->state == LOCK_HELD ? result : fail_not_held(client);
+}
+
+int thole_lock_left_ms(struct thole *client)
+{
+    uint64_t left_ns = lock_check(&client->lock, clock_now_ns());
+    if (left_ns == 0) {
+        (void)fail_not_held(client);
+        return -ENOLCK;
+    }
+    return (int)(left_ns / THOLE_NS_PER_MS);
+}
+
+int thole_unlock(struct thole *client)
+{
+    if (client->in_callback) {
+        return thole_fail(client, -EBUSY, "a callback must not call thole_unlock()");
+    }
+    int result = thole_flush(client);
+    if (result == 0) {
+        lock_release(&client->lock, clock_now_ns());
+        result = thole_run(client, lock_finished, -1);
+    }
+    return result != 0 || client->lock.end == LOCK_END_RELEASED ? result : fail_not_held(client);
+}
