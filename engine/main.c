@@ -14,9 +14,6 @@
 
 #define COMMAND_NAME_BYTES 64
 
-extern const struct command command_lock;
-extern const struct command command_recover;
-
 const struct command *const command_list[] = {
     &command_start,
     &command_status,

@@ -103,6 +103,8 @@ extern const struct command command_sessions;
 extern const struct command command_start;
 extern const struct command command_status;
 extern const struct command command_tail;
+extern const struct command command_lock;
+extern const struct command command_recover;
 extern const struct command command_upgrade;
 extern const struct command command_version;
 
