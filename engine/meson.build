@@ -48,6 +48,7 @@ engine_sources = files(
   'replica/stages.c',
   'replica/stats.c',
   'replica/status.c',
+  'replica/trim_request.c',
   'node/cpu_budget.c',
   'node/cpu_sharing.c',
   'node/idle.c',

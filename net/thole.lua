@@ -37,6 +37,7 @@ local UPGRADES = {
     [0] = "done", "possible", "under way", "asking", "older", "busy", "not leader", "full",
     "no follower", "too few", "too late",
 }
+local TRIMS = {[0] = "done", "under way", "not leader", "beyond end", "old level"}
 local ENTRY_KINDS = {"no-op", "client records", "configuration", "trim"}
 local RECORD_KINDS = {[0] = "append", "registration", "refusal"}
 local ITEM_KINDS = {[0] = "fact", "counter", "drop"}
@@ -176,6 +177,10 @@ local KINDS = {
         {"named", 4}, {"max", 4}, {"level", 4}, {"leader", 1}, {"leads", 1}, {"count", 2},
     }, payload = "sessions", summary = {"named", "max", "count"}},
     [48] = {"END", "end", {{"session", 8, {hex = true}}}, summary = {"session"}},
+    [49] = {"TRIM", "trim", {{"before", 8}}, summary = {"before"}},
+    [50] = {"TRIM_REPLY", "trim_reply", {
+        {"outcome", 1, {names = TRIMS}}, zero(7), {"start_offset", 8}, {"end_offset", 8},
+    }, summary = {"outcome", "start_offset"}},
 }
 
 -- ---- Fields, from these tables ----

@@ -105,6 +105,7 @@ extern const struct command command_status;
 extern const struct command command_tail;
 extern const struct command command_lock;
 extern const struct command command_recover;
+extern const struct command command_trim;
 extern const struct command command_upgrade;
 extern const struct command command_version;
 

@@ -288,8 +288,8 @@ static void note_full(struct health *health, uint8_t smallest)
     health_note(health,
                 "the log is full%s: appends are refused. Set `retention` in [storage] of the "
                 "configuration, so that old records are trimmed, and restart all nodes, one after "
-                "the other",
-                which);
+                "the other%s",
+                which, health->level >= LEVEL_SNAPSHOTS ? "; or run `thole trim`" : "");
 }
 
 static void note_leader(struct health *health,

@@ -18,6 +18,7 @@ _Static_assert(WIRE_TRANSFER_REPLY == WIRE_TRANSFER + 1, "the same");
 _Static_assert(WIRE_STATS_REPLY == WIRE_STATS + 1, "the same");
 _Static_assert(WIRE_UPGRADE_REPLY == WIRE_UPGRADE + 1, "the same");
 _Static_assert(WIRE_SESSIONS_REPLY == WIRE_SESSIONS + 1, "the same");
+_Static_assert(WIRE_TRIM_REPLY == WIRE_TRIM + 1, "the same");
 
 int query_open(struct query *query, const struct config *config, struct fault *fault)
 {
@@ -266,6 +267,18 @@ bool query_upgrade(struct query *query,
     struct wire_frame frame = {.header = {.kind = WIRE_UPGRADE}, .upgrade = request};
     bool replied = query_one(query, node, timeout_ns, &frame);
     *reply = frame.upgrade_reply;
+    return replied;
+}
+
+bool query_trim(struct query *query,
+                uint8_t node,
+                struct wire_trim request,
+                uint64_t timeout_ns,
+                struct wire_trim_reply *reply)
+{
+    struct wire_frame frame = {.header = {.kind = WIRE_TRIM}, .trim = request};
+    bool replied = query_one(query, node, timeout_ns, &frame);
+    *reply = frame.trim_reply;
     return replied;
 }
 

@@ -142,6 +142,13 @@ MUST_USE bool query_upgrade(struct query *query,
                             uint64_t timeout_ns,
                             struct wire_upgrade_reply *reply);
 
+/* Ask `node` to trim the log below an offset. Returns false without a reply in time. */
+MUST_USE bool query_trim(struct query *query,
+                         uint8_t node,
+                         struct wire_trim request,
+                         uint64_t timeout_ns,
+                         struct wire_trim_reply *reply);
+
 /* One page of the cluster's named sessions. */
 struct query_sessions {
     struct wire_sessions_reply reply;

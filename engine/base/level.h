@@ -16,7 +16,7 @@
 /* Configurations that contain a level; records that restate or end a session
  * (engine/log/session.h). */
 #define LEVEL_SESSIONS  2u
-#define LEVEL_SNAPSHOTS 3u /* SNAPSHOT frames. */
+#define LEVEL_SNAPSHOTS 3u /* SNAPSHOT frames, and trims by command. */
 #define LEVEL_NEWEST    3u
 
 #endif

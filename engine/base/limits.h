@@ -217,6 +217,11 @@
 #define CAPTURE_SNAP_MIN      64u /* Bytes of a packet: all headers. */
 #define CAPTURE_SNAP_MAX      9216u
 
+/* ---- Trims by command ---- */
+
+/* So long after a TRIM a full log answers `busy`, and the leader may use its whole reserve. */
+#define TRIM_REQUEST_NS 2000000000ull
+
 /* ---- Snapshots between nodes ---- */
 
 #define SNAPSHOT_PIECE_BYTES    1024u /* So small that every path carries the frame. */

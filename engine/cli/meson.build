@@ -47,6 +47,7 @@ cli_sources = files(
   'cmd_start.c',
   'cmd_status.c',
   'cmd_tail.c',
+  'cmd_trim.c',
   'cmd_upgrade.c',
   'cmd_version.c',
   'connect.c',

@@ -198,7 +198,7 @@ uint64_t client_new_token(struct client *client)
 static struct listener *listener_of(struct client *client, uint8_t kind)
 {
     ASSERT(kind >= WIRE_REPLY);
-    ASSERT(kind <= WIRE_SESSIONS_REPLY);
+    ASSERT(kind <= WIRE_TRIM_REPLY);
     return &client->listeners[kind - WIRE_REPLY];
 }
 

@@ -35,7 +35,7 @@ struct open_read {
     void *context;
 };
 
-#define LISTENERS (WIRE_SESSIONS_REPLY - WIRE_REPLY + 1u) /* One for each kind of reply. */
+#define LISTENERS (WIRE_TRIM_REPLY - WIRE_REPLY + 1u) /* One for each kind of reply. */
 
 struct listener {
     client_listener receive;

@@ -6,7 +6,7 @@ client_core_sources = files(
   '../config/config.c', '../config/host_names.c', '../config/keys.c', '../config/log_size.c',
   '../config/text.c',
   '../wire/wire.c', '../wire/client_frames.c', '../wire/fixed_parts.c', '../wire/items.c',
-  '../wire/sessions.c',
+  '../wire/admin_frames.c', '../wire/sessions.c',
 )
 client_core_lib = static_library(
   'client_core', client_core_sources,

@@ -293,13 +293,21 @@ bool replicated_restores_sessions(const struct replicated_state *replicated,
            sessions_restore_index(&replicated->sessions) > boundary->last.index;
 }
 
-/* Whether the log may begin at `start`. Correct leaders trim only to such positions. */
-static bool is_boundary(const struct replicated_state *replicated, const struct log_start *start)
+/* Where this log begins after an applied trim to `start`: there or, if the leader's segments have
+ * another size, at the last boundary below. NULL: `start` contradicts this log. */
+static const struct log_start *own_start(const struct replicated_state *replicated,
+                                         const struct log_start *start)
 {
-    const struct log_start *at =
-        boundary_of(replicated, start->position / replicated->segment_bytes);
-    return at != NULL && at->position == start->position && at->offset == start->offset &&
-           at->last.term == start->last.term && at->last.index == start->last.index;
+    uint64_t segment = start->position / replicated->segment_bytes;
+    const struct log_start *at = boundary_of(replicated, segment);
+    if (at == NULL || segment > replicated->saved_segment) {
+        return NULL;
+    }
+    bool is_equal = at->position == start->position && at->offset == start->offset &&
+                    entry_id_compare(at->last, start->last) == 0;
+    bool is_below = at->position < start->position && at->offset <= start->offset &&
+                    at->last.index < start->last.index;
+    return is_equal || is_below ? at : NULL;
 }
 
 bool replicated_apply(struct replicated_state *replicated, uint64_t index)
@@ -322,8 +330,9 @@ bool replicated_apply(struct replicated_state *replicated, uint64_t index)
         if (start->position > replicated->trimmed_position) {
             replicated->trimmed_position = start->position;
         }
-        if (start->position > replicated->wanted_start.position && is_boundary(replicated, start)) {
-            replicated->wanted_start = *start;
+        const struct log_start *own = own_start(replicated, start);
+        if (own != NULL && own->position > replicated->wanted_start.position) {
+            replicated->wanted_start = *own;
             has_moved = true;
         }
         applied_count++;
@@ -405,6 +414,19 @@ bool replicated_boundary_below(const struct replicated_state *replicated,
         }
     }
     return false;
+}
+
+struct log_start replicated_boundary_before(const struct replicated_state *replicated,
+                                            uint64_t offset)
+{
+    const struct log_start *last = &replicated->wanted_start;
+    uint64_t segment = last->position / replicated->segment_bytes + 1;
+    const struct log_start *next = boundary_of(replicated, segment);
+    while (next != NULL && next->offset <= offset) {
+        last = next;
+        next = boundary_of(replicated, ++segment);
+    }
+    return *last;
 }
 
 static uint8_t *put64(uint8_t *to, uint64_t value)

@@ -161,6 +161,10 @@ MUST_USE bool replicated_boundary_below(const struct replicated_state *replicate
                                         uint64_t position,
                                         struct log_start *boundary);
 
+/* The last boundary that keeps the records from `offset` on, or wanted_start if that is later. */
+struct log_start replicated_boundary_before(const struct replicated_state *replicated,
+                                            uint64_t offset);
+
 /* The bodies of configuration and trim entries. Decoding returns false for bytes that no correct
  * leader creates. Their checksums were valid, so the entry must be refused. */
 void configuration_encode(const struct raft_configuration *configuration,

@@ -1,6 +1,6 @@
 /* answers.c: replies to operators and monitoring. Each request gets one frame.
  *
- * UPGRADE is in feature_level.c, SESSIONS in session_list.c.
+ * UPGRADE is in feature_level.c, TRIM in trim_request.c, SESSIONS in session_list.c.
  */
 #include "engine/replica/internal.h"
 
@@ -181,6 +181,9 @@ void replica_answer(struct replica *r, const struct wire_frame *frame, struct ni
         return;
     case WIRE_UPGRADE:
         replica_answer_upgrade(r, frame, from);
+        return;
+    case WIRE_TRIM:
+        replica_answer_trim(r, frame, from);
         return;
     default:
         ASSERT(frame->header.kind == WIRE_SESSIONS);

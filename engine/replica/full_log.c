@@ -4,7 +4,7 @@
  * make room is among what it lacks, and may need this node's acknowledgement to commit. So the
  * follower discards its oldest segments without that trim, one at a time. It may discard
  *
- * - what a peer has trimmed,
+ * - what a peer has trimmed, or an operator has asked the leader to trim,
  * - all committed entries, if the leader has a larger log and a retention. That leader still has
  *   them.
  *
@@ -88,6 +88,8 @@ void replica_full_receive(struct replica *r, const struct wire_frame *reply)
     }
     uint64_t index =
         is_larger_leader(r, reply) ? UINT64_MAX : replica_fact_value(reply, REPLICA_START_FACT);
+    uint64_t requested = replica_fact_value(reply, REPLICA_TRIM_FACT);
+    index = requested > index ? requested : index;
     full_log->discardable_index =
         index > full_log->discardable_index ? index : full_log->discardable_index;
 }

@@ -83,6 +83,9 @@ struct elsewhere {
 #define REPLICA_RING_FACT    "log.ring_bytes"
 #define REPLICA_SEGMENT_FACT "log.segment_bytes"
 
+/* The index of the last entry that an operator has asked this leader to trim. */
+#define REPLICA_TRIM_FACT "log.trim_index"
+
 /* The value of a fact in a STATS_REPLY; 0: it has none of that name. */
 uint64_t replica_fact_value(const struct wire_frame *stats, const char *name);
 
@@ -117,6 +120,13 @@ struct snapshot_in {
     uint64_t missing;           /* Bit i: piece i. 0: no snapshot is being collected. */
     struct wal_snapshot *snapshot;
     struct raft_snapshot decoded; /* From COMPLETE on. */
+};
+
+/* The last trim that an operator has requested from this leader; see trim_request.c. */
+struct trim_request {
+    uint64_t before;        /* The offset in the request. */
+    struct log_start start; /* Where the log is to begin. */
+    uint64_t until_ns;      /* The leader expects room until then; 0: there was no request. */
 };
 
 struct replica_facts {
@@ -178,6 +188,7 @@ struct replica {
     uint64_t hold_trim_position; /* See replica_hold_trim(). */
     struct log_start trim_goal;  /* The log's next start; position 0: none is chosen. */
     uint64_t trim_index;         /* The next trim waits until this entry is committed. */
+    struct trim_request trim_request;
     struct retention retention;
     struct full_log full_log;
     struct log_sizes log_sizes;
@@ -261,7 +272,7 @@ replica_decode(struct replica *r, const struct nic_frame *received, struct wire_
 
 /* answers.c */
 
-/* Answer STATUS, TRANSFER, STATS, UPGRADE or SESSIONS. */
+/* Answer STATUS, TRANSFER, STATS, UPGRADE, TRIM or SESSIONS. */
 void replica_answer(struct replica *r, const struct wire_frame *frame, struct nic_address from);
 void replica_answer_stats(struct replica *r,
                           const struct wire_frame *frame,
@@ -272,6 +283,16 @@ replica_reply(const struct replica *r, const struct wire_frame *request, enum wi
 
 /* status.c: the items point into `facts`, those of the port into the configuration. */
 void replica_fill_facts(const struct replica *r, struct replica_facts *facts);
+
+/* trim_request.c */
+void replica_answer_trim(struct replica *r,
+                         const struct wire_frame *frame,
+                         struct nic_address from);
+/* Whether a requested trim is under way, or the followers may still be carrying it out. */
+static inline bool replica_trim_is_requested(const struct replica *r)
+{
+    return UNLIKELY(r->context.now_ns < r->trim_request.until_ns);
+}
 
 /* session_list.c */
 void replica_answer_sessions(struct replica *r,
@@ -385,6 +406,8 @@ uint64_t replica_peer_ring_bytes(const struct replica *r, uint32_t place);
 
 /* snapshot_out.c */
 
+/* Whether the feature level allows a leader to send snapshots. */
+bool replica_has_snapshots(const struct replica *r);
 /* Leader: send pieces of the snapshot to the peers in snapshot_out.due. Returns their number. */
 uint32_t replica_snapshot_send(struct replica *r);
 /* Whether the peer at `place` is receiving the snapshot, so that the log should keep its start. */

@@ -2,8 +2,8 @@
  * leader's log.
  *
  * A voter reports in every ACK where its log is full. A voter that is down, far behind or stuck
- * must not stop the others, so its log does not count. Without a retention no log gets room again;
- * then the log of a stuck voter does count. docs/PROTOCOL.md, "Log space", has the rules.
+ * must not stop the others, so its log does not count. Without a retention only an operator makes
+ * room; then the log of a stuck voter does count. docs/PROTOCOL.md, "Log space", has the rules.
  */
 #include "engine/replica/internal.h"
 
@@ -78,7 +78,7 @@ void replica_update_limits(struct replica *r)
     /* If a voter of version 0.1.0 has the least space, the size must be estimated. */
     ring_bytes = is_known ? ring_bytes : 0;
     uint64_t sessions_bytes = sessions_reserve_bytes(&r->replicated.sessions);
-    bool trims = replica_trims(r);
+    bool trims = replica_trims(r) || replica_trim_is_requested(r);
     r->smallest_ring_bytes = ring_bytes;
     r->batcher.limits = (struct batcher_limits){
         .space_position = space,

@@ -102,6 +102,7 @@ static void begin_retention(struct replica *r)
     replica_update_limits(r);
     struct retention_view view = retention_view(r);
     r->trim_index = 0;
+    r->trim_request = (struct trim_request){0};
     r->trim_goal = (struct log_start){0};
     r->retention = (struct retention){
         .kept_bytes = r->config.retention_bytes,
@@ -120,9 +121,30 @@ static bool find_start(const struct replica *r, uint64_t limit, struct log_start
            start->position > r->retention.start_position;
 }
 
+/* The next step towards the start that an operator has requested: at most half of the log. An
+ * earlier trim may have restated the sessions into the reserve of a full log. A step that ends
+ * below these entries makes room to restate them again. */
+static bool find_requested_goal(struct replica *r)
+{
+    uint64_t limit = r->trim_request.start.position;
+    if (LIKELY(limit <= r->retention.start_position) || limit > r->context.commit_position) {
+        return false;
+    }
+    uint64_t half = r->replicated.wanted_start.position + wal_ring_bytes(r->wal) / 2;
+    struct log_start start;
+    if (!find_start(r, half < limit ? half : limit, &start)) {
+        return false;
+    }
+    r->trim_goal = start;
+    return true;
+}
+
 /* Choose the log's next start. False: nothing is to be trimmed. */
 static bool find_trim_goal(struct replica *r)
 {
+    if (find_requested_goal(r)) {
+        return true;
+    }
     struct retention_view view = retention_view(r);
     uint64_t limit = retention_limit(&r->retention, &view);
     if (limit == 0) {
@@ -208,7 +230,7 @@ static void drop_open(struct replica *r)
     sessions_truncate(&r->replicated.sessions, r->log.last.index);
 }
 
-/* The no-op of a term. Without a retention the log never gets room again, and any number of
+/* The no-op of a term. Without a retention only an operator makes room, and any number of
  * elections must leave some in the logs of a quorum for a leader that trims. So a no-op that
  * follows another one waits until a quorum has reported its free space. */
 static bool propose_noop(struct replica *r)

@@ -197,6 +197,7 @@ static bool receive(struct replica *r, const struct nic_frame *received)
     case WIRE_TRANSFER:
     case WIRE_STATS:
     case WIRE_UPGRADE:
+    case WIRE_TRIM:
     case WIRE_SESSIONS:
         replica_answer(r, &frame, received->from);
         break;
@@ -207,6 +208,7 @@ static bool receive(struct replica *r, const struct nic_frame *received)
     case WIRE_TRANSFER_REPLY:
     case WIRE_STATS_REPLY:
     case WIRE_UPGRADE_REPLY:
+    case WIRE_TRIM_REPLY:
     case WIRE_SESSIONS_REPLY:
         r->counters.frames_dropped++; /* Unreachable: wire_decode() drops replies to clients. */
         return false;

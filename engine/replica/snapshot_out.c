@@ -40,7 +40,7 @@ static uint32_t send_pieces(struct replica *r, uint32_t place)
 
 /* The level is that of the last configuration, committed or not. All members knew it when it was
  * proposed, and its commit may need the very peer that is behind. */
-static bool may_send(const struct replica *r)
+bool replica_has_snapshots(const struct replica *r)
 {
     return configuration_level(replicated_configuration(&r->replicated)) >= LEVEL_SNAPSHOTS;
 }
@@ -48,7 +48,7 @@ static bool may_send(const struct replica *r)
 uint32_t replica_snapshot_send(struct replica *r)
 {
     struct snapshot_out *out = &r->snapshot_out;
-    if (LIKELY(out->due == 0) || !may_send(r)) {
+    if (LIKELY(out->due == 0) || !replica_has_snapshots(r)) {
         return 0;
     }
     if (out->snapshot->start.position != r->context.start.position) {

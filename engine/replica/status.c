@@ -102,6 +102,7 @@ void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
     (void)add_fact(facts, REPLICA_RETENTION_FACT, r->config.retention_bytes);
     (void)add_fact(facts, REPLICA_START_FACT,
                    r->opened ? r->log.start.last.index : r->found.start.last.index);
+    (void)add_fact(facts, REPLICA_TRIM_FACT, r->trim_request.start.last.index);
     (void)add_fact(facts, REPLICA_RING_FACT, r->found.ring_bytes);
     (void)add_fact(facts, REPLICA_SEGMENT_FACT, r->found.segment_bytes);
     write_set(add_fact(facts, "peers.unheard", 0), unheard);

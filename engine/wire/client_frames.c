@@ -400,35 +400,6 @@ static enum wire_reason stats_reply_decode(const struct head_layout *head, struc
                                                                            : WIRE_DROP_bad_field;
 }
 
-static enum wire_reason upgrade_decode(const struct head_layout *head, struct wire_frame *out)
-{
-    const struct upgrade_layout *fixed = &head->upgrade;
-    out->upgrade = (struct wire_upgrade){.level = fixed->level, .remove = fixed->remove};
-    return fixed->remove <= NODE_ID_MAX && wire_all_zero(fixed->reserved, sizeof fixed->reserved)
-               ? WIRE_DROP_ok
-               : WIRE_DROP_bad_field;
-}
-
-static enum wire_reason upgrade_reply_decode(const struct head_layout *head, struct wire_frame *out)
-{
-    const struct upgrade_reply_layout *fixed = &head->upgrade_reply;
-    bool has_nodes = fixed->outcome == WIRE_UPGRADE_ASKING || fixed->outcome == WIRE_UPGRADE_OLDER;
-    if (fixed->outcome >= WIRE_UPGRADE_OUTCOME_COUNT || fixed->leader > NODE_ID_MAX ||
-        fixed->level == 0 || fixed->wanted == 0 || (fixed->nodes & 1) != 0 ||
-        has_nodes != (fixed->nodes != 0) ||
-        !wire_all_zero(fixed->reserved, sizeof fixed->reserved)) {
-        return WIRE_DROP_bad_field;
-    }
-    out->upgrade_reply = (struct wire_upgrade_reply){
-        .outcome = fixed->outcome,
-        .leader = fixed->leader,
-        .level = fixed->level,
-        .wanted = fixed->wanted,
-        .nodes = fixed->nodes,
-    };
-    return WIRE_DROP_ok;
-}
-
 enum wire_reason wire_client_decode(const struct head_layout *head, struct wire_frame *out)
 {
     ASSERT(head->header.kind >= WIRE_REQUEST);
@@ -458,9 +429,10 @@ enum wire_reason wire_client_decode(const struct head_layout *head, struct wire_
     case WIRE_STATS_REPLY:
         return stats_reply_decode(head, out);
     case WIRE_UPGRADE:
-        return upgrade_decode(head, out);
     case WIRE_UPGRADE_REPLY:
-        return upgrade_reply_decode(head, out);
+    case WIRE_TRIM:
+    case WIRE_TRIM_REPLY:
+        return wire_admin_decode(head, out);
     case WIRE_SESSIONS:
     case WIRE_SESSIONS_REPLY:
     case WIRE_END:
@@ -572,19 +544,6 @@ static void stats_reply_encode(const struct wire_stats_reply *reply,
     fixed->count = reply->count;
 }
 
-static void upgrade_reply_encode(const struct wire_upgrade_reply *reply,
-                                 struct upgrade_reply_layout *fixed)
-{
-    ASSERT(reply->outcome < WIRE_UPGRADE_OUTCOME_COUNT);
-    ASSERT(reply->level >= 1);
-    ASSERT(reply->wanted >= 1);
-    fixed->outcome = reply->outcome;
-    fixed->leader = reply->leader;
-    fixed->level = reply->level;
-    fixed->wanted = reply->wanted;
-    fixed->nodes = reply->nodes;
-}
-
 void wire_client_encode(const struct wire_frame *frame, struct head_layout *head)
 {
     switch (head->header.kind) {
@@ -631,11 +590,10 @@ void wire_client_encode(const struct wire_frame *frame, struct head_layout *head
         stats_reply_encode(&frame->stats_reply, &head->stats_reply);
         return;
     case WIRE_UPGRADE:
-        head->upgrade.level = frame->upgrade.level;
-        head->upgrade.remove = frame->upgrade.remove;
-        return;
     case WIRE_UPGRADE_REPLY:
-        upgrade_reply_encode(&frame->upgrade_reply, &head->upgrade_reply);
+    case WIRE_TRIM:
+    case WIRE_TRIM_REPLY:
+        wire_admin_encode(frame, head);
         return;
     case WIRE_SESSIONS:
     case WIRE_SESSIONS_REPLY:

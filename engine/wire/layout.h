@@ -285,6 +285,17 @@ struct end_layout {
     uint64_t session;
 };
 
+struct trim_layout {
+    uint64_t before;
+};
+
+struct trim_reply_layout {
+    uint8_t outcome;
+    uint8_t reserved[7];
+    uint64_t start_offset;
+    uint64_t end_offset;
+};
+
 /* An item in the payload of a STATS_REPLY. Name and text follow, padded with zeros to a multiple of
  * 8. */
 struct item_layout {
@@ -325,6 +336,8 @@ struct head_layout {
         struct sessions_layout sessions;
         struct sessions_reply_layout sessions_reply;
         struct end_layout end;
+        struct trim_layout trim;
+        struct trim_reply_layout trim_reply;
     };
 };
 
@@ -344,6 +357,10 @@ void wire_client_encode(const struct wire_frame *frame, struct head_layout *head
 MUST_USE enum wire_reason wire_session_decode(const struct head_layout *head,
                                               struct wire_frame *out);
 void wire_session_encode(const struct wire_frame *frame, struct head_layout *head);
+
+/* The same for UPGRADE, TRIM and their replies. */
+MUST_USE enum wire_reason wire_admin_decode(const struct head_layout *head, struct wire_frame *out);
+void wire_admin_encode(const struct wire_frame *frame, struct head_layout *head);
 
 bool wire_all_zero(const uint8_t *bytes, uint32_t count);
 

@@ -45,6 +45,8 @@ _Static_assert(sizeof(struct upgrade_reply_layout) == 24, "no padding");
 _Static_assert(sizeof(struct sessions_layout) == 8, "no padding");
 _Static_assert(sizeof(struct sessions_reply_layout) == WIRE_SESSIONS_FIXED_BYTES, "no padding");
 _Static_assert(sizeof(struct end_layout) == 8, "no padding");
+_Static_assert(sizeof(struct trim_layout) == 8, "no padding");
+_Static_assert(sizeof(struct trim_reply_layout) == 24, "no padding");
 _Static_assert(sizeof(struct head_layout) <= WIRE_HEAD_BYTES_MAX, "a head fits its buffer");
 _Static_assert(WIRE_HEADER_BYTES + sizeof(struct probe_layout) == FRAME_BYTES_MIN,
                "the shortest frame is a header and the shortest fixed part");
@@ -83,6 +85,8 @@ static const uint8_t fixed_bytes[] = {
     [WIRE_SESSIONS] = sizeof(struct sessions_layout),
     [WIRE_SESSIONS_REPLY] = sizeof(struct sessions_reply_layout),
     [WIRE_END] = sizeof(struct end_layout),
+    [WIRE_TRIM] = sizeof(struct trim_layout),
+    [WIRE_TRIM_REPLY] = sizeof(struct trim_reply_layout),
 };
 
 COUNTERS_DEFINE(wire, WIRE_COUNTERS);
@@ -116,7 +120,7 @@ static bool kind_is_client_request(uint8_t kind)
 {
     return kind == WIRE_REQUEST || kind == WIRE_READ || kind == WIRE_STATUS || kind == WIRE_OPEN ||
            kind == WIRE_TRANSFER || kind == WIRE_STATS || kind == WIRE_UPGRADE ||
-           kind == WIRE_SESSIONS || kind == WIRE_END;
+           kind == WIRE_SESSIONS || kind == WIRE_END || kind == WIRE_TRIM;
 }
 
 static bool kind_has_payload(uint8_t kind)

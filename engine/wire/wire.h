@@ -61,7 +61,9 @@ enum wire_kind {
     WIRE_UPGRADE_REPLY,
     WIRE_SESSIONS, /* Client: list the named sessions. */
     WIRE_SESSIONS_REPLY,
-    WIRE_END, /* Client: end a session. The reply is OPEN_REPLY. */
+    WIRE_END,  /* Client: end a session. The reply is OPEN_REPLY. */
+    WIRE_TRIM, /* Client: trim the log. */
+    WIRE_TRIM_REPLY,
 };
 
 /* The header of every frame. */
@@ -415,6 +417,26 @@ struct wire_end {
     uint64_t session; /* Its id, which is never reused. */
 };
 
+/* TRIM: remove the segments whose records all lie below an offset. */
+struct wire_trim {
+    uint64_t before;
+};
+
+enum wire_trim_outcome {
+    WIRE_TRIM_DONE,      /* The leader's log has no such segment. */
+    WIRE_TRIM_UNDER_WAY, /* Repeat the request. */
+    WIRE_TRIM_NOT_LEADER,
+    WIRE_TRIM_BEYOND_END, /* Refused: the log ends below the offset. */
+    WIRE_TRIM_OLD_LEVEL,  /* Refused: the feature level has no snapshots. */
+    WIRE_TRIM_OUTCOME_COUNT
+};
+
+struct wire_trim_reply {
+    uint8_t outcome; /* An enum wire_trim_outcome. */
+    uint64_t start_offset;
+    uint64_t end_offset; /* Of all records, committed or not. */
+};
+
 /* A decoded frame, or one to encode. `payload` points into the received frame, or to bytes of the
  * caller. */
 struct wire_frame {
@@ -443,6 +465,8 @@ struct wire_frame {
         struct wire_sessions sessions;
         struct wire_sessions_reply sessions_reply;
         struct wire_end end;
+        struct wire_trim trim;
+        struct wire_trim_reply trim_reply;
     };
     const uint8_t *payload;
     uint32_t payload_bytes;

@@ -32,6 +32,7 @@ WORDS_OF = {  # An enum's members, whose names are words of the dissector.
     "thole.status_reply.role": ("engine/wire/wire.h", "wire_role", "WIRE_"),
     "thole.item.kind": ("engine/wire/wire.h", "wire_item_kind", "WIRE_ITEM_"),
     "thole.upgrade_reply.outcome": ("engine/wire/wire.h", "wire_upgrade_outcome", "WIRE_UPGRADE_"),
+    "thole.trim_reply.outcome": ("engine/wire/wire.h", "wire_trim_outcome", "WIRE_TRIM_"),
 }
 OTHER_WORDS = {"ok": "OK", "condition failed": "CONDITION"}
 

@@ -394,35 +394,9 @@ static void put_snapshot(const struct wire_snapshot *snapshot)
     put("snapshot.incomplete", snapshot->incomplete);
 }
 
-/* The fixed part of the frame, by kind. */
-static void put_fixed(const struct wire_frame *frame)
+static void put_client_fixed(const struct wire_frame *frame)
 {
-    switch ((enum wire_kind)frame->header.kind) {
-    case WIRE_PRE_VOTE:
-    case WIRE_PRE_VOTE_REPLY:
-    case WIRE_VOTE:
-    case WIRE_VOTE_REPLY:
-    case WIRE_APPEND:
-    case WIRE_TIMEOUT_NOW:
-        put_message(frame);
-        return;
-    case WIRE_ENTRY:
-    case WIRE_REPAIR_ENTRY:
-        put_entry(&frame->entry);
-        return;
-    case WIRE_REPAIR_REQUEST:
-    case WIRE_REPAIR_REPLY:
-        put_repair(frame);
-        return;
-    case WIRE_SNAPSHOT:
-        put_snapshot(&frame->snapshot);
-        return;
-    case WIRE_ACK:
-        put_ack(&frame->ack);
-        return;
-    case WIRE_PROBE:
-        put_probe(&frame->probe);
-        return;
+    switch (frame->header.kind) {
     case WIRE_REQUEST:
         put_request(frame);
         return;
@@ -463,6 +437,50 @@ static void put_fixed(const struct wire_frame *frame)
     case WIRE_END:
         put_sessions(frame);
         return;
+    case WIRE_TRIM:
+        put("trim.before", frame->trim.before);
+        return;
+    case WIRE_TRIM_REPLY:
+        put("trim_reply.outcome", frame->trim_reply.outcome);
+        put("trim_reply.start_offset", frame->trim_reply.start_offset);
+        put("trim_reply.end_offset", frame->trim_reply.end_offset);
+        return;
+    default:
+        ASSERT(false);
+    }
+}
+
+/* The fixed part of the frame, by kind. */
+static void put_fixed(const struct wire_frame *frame)
+{
+    switch ((enum wire_kind)frame->header.kind) {
+    case WIRE_PRE_VOTE:
+    case WIRE_PRE_VOTE_REPLY:
+    case WIRE_VOTE:
+    case WIRE_VOTE_REPLY:
+    case WIRE_APPEND:
+    case WIRE_TIMEOUT_NOW:
+        put_message(frame);
+        return;
+    case WIRE_ENTRY:
+    case WIRE_REPAIR_ENTRY:
+        put_entry(&frame->entry);
+        return;
+    case WIRE_REPAIR_REQUEST:
+    case WIRE_REPAIR_REPLY:
+        put_repair(frame);
+        return;
+    case WIRE_SNAPSHOT:
+        put_snapshot(&frame->snapshot);
+        return;
+    case WIRE_ACK:
+        put_ack(&frame->ack);
+        return;
+    case WIRE_PROBE:
+        put_probe(&frame->probe);
+        return;
+    default:
+        put_client_fixed(frame);
     }
 }
 

@@ -1,5 +1,6 @@
 """A log without room: refused by the smallest one among the voters, and early enough that leaders
 come and go, and that a retention makes room again."""
+import json
 import re
 import subprocess
 
@@ -36,6 +37,27 @@ class Full(Records):
             self.assert_exit(thole("log", "verify", node.data), 0)
         for other in made.nodes[1:]:
             self.assert_exit(thole("log", "diff", made[1].data, other.data), 0)
+
+    def test_a_trim_by_command_makes_room_while_a_node_is_down(self):
+        made = self.cluster(size="8MiB")
+        made.format()
+        made.start()
+        away = made[made.wait_healthy()["leader"] % 3 + 1]
+        away.kill()
+        count = self.append_until_refused(made, 200)
+        trim = ["trim", "-c", made.path]
+        self.assert_exit(thole(*trim), 2, "--before OFFSET is required")
+        self.assert_exit(thole(*trim, "--before", str(count + 1)), 1, f"ends at offset {count}")
+        done = thole(*trim, "--before", str(count - 5), "--json")
+        self.assert_exit(done, 0)
+        start = json.loads(done.stdout)["log_start_offset"]
+        self.assertIn(start, range(count // 2, count - 4))
+        self.assertEqual(self.append_until_refused(made, 10), 10)
+        away.start()
+        made.wait_healthy()
+        done = thole("read", "-c", made.path, "--linearizable", "--node", str(away.number))
+        self.assertEqual(len(done.stdout.splitlines()), count + 10 - start)
+        self.check_equal(made)
 
     def test_leaders_come_and_go_over_a_full_log_until_a_retention_makes_room(self):
         made = self.cluster(size="8MiB")

@@ -2,13 +2,13 @@
  * trimmed entries that it lacks, so that it needs a snapshot (--behind).
  *
  * The logs are small and may differ in size. A quarter of the clusters stay at the first feature
- * level until a node is behind: their snapshots hold the sessions, in several pieces.
+ * level until a node is behind: their snapshots hold the sessions, in several pieces. An operator
+ * trims the log, too, and a quarter of the clusters have no retention.
  */
 #include "tests/sim/sim.h"
 
-#define ABSENCE_ELECTIONS                                                                          \
-    200u /* A cluster that does not trim gets its node back after so many.                         \
-          */
+#define ABSENCE_ELECTIONS 200u /* The longest absence, in election timeouts. */
+#define STEPS_PER_TRIM    3000u
 
 static void prepare(struct sim_swarm *swarm, struct prng *prng)
 {
@@ -16,7 +16,18 @@ static void prepare(struct sim_swarm *swarm, struct prng *prng)
     for (uint32_t i = 0; i < swarm->node_count; i++) {
         swarm->segments[i] = SIM_SEGMENTS_MIN + (uint32_t)prng_below(prng, 3);
     }
-    swarm->retention_bytes = prng_between(prng, SIM_SEGMENT_BYTES, 2 * SIM_SEGMENT_BYTES);
+    swarm->retention_bytes =
+        prng_below(prng, 4) == 0 ? 0 : prng_between(prng, SIM_SEGMENT_BYTES, 2 * SIM_SEGMENT_BYTES);
+}
+
+static void step(struct sim *sim)
+{
+    sim_step(sim);
+    if (prng_below(&sim->random_mode, STEPS_PER_TRIM) == 0) {
+        uint64_t before = prng_between(&sim->random_mode, sim->offset_end / 2, sim->offset_end + 1);
+        struct wire_frame frame = {.header = {.kind = WIRE_TRIM}, .trim = {.before = before}};
+        client_send_frame(sim, 0, sim->clients[0].plain, &frame, sim->swarm.node_count);
+    }
 }
 
 /* Whether all running nodes have trimmed the entry after this one. */
@@ -38,7 +49,7 @@ static void leave_behind(struct sim *sim, uint32_t number)
     sim->kept_down = 1ull << number;
     node_crash(sim, number, 1);
     while (sim_faults_go_on(sim) && sim->now_ns < until_ns && !is_trimmed(sim, last_index)) {
-        sim_step(sim);
+        step(sim);
     }
     sim->kept_down = 0;
     node_restart(sim, number);
@@ -51,7 +62,7 @@ static void play(struct sim *sim)
     while (sim_faults_go_on(sim)) {
         uint64_t until_ns = sim->now_ns + prng_between(prng, 1, 8 * sim->swarm.election_max_ns);
         while (sim_faults_go_on(sim) && sim->now_ns < until_ns) {
-            sim_step(sim);
+            step(sim);
         }
         uint32_t number = (uint32_t)prng_below(prng, sim->swarm.node_count);
         bool upgrades = sim->upgrade_ns != SIM_NEVER && !upgrade_is_done(sim);

@@ -161,6 +161,8 @@ static void frame_check(struct sim *sim, struct sim_node *node, const struct wir
     case WIRE_SESSIONS:
     case WIRE_SESSIONS_REPLY:
     case WIRE_END:
+    case WIRE_TRIM:
+    case WIRE_TRIM_REPLY:
         return;
     }
 }

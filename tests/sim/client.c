@@ -458,6 +458,10 @@ void client_receive(struct sim *sim, uint32_t number, const struct sim_frame *fr
         linearizable_check(sim, number, decoded.header.token, &decoded.read_reply);
         return;
     }
+    if (decoded.header.kind == WIRE_TRIM_REPLY) {
+        sim->totals->covers.trims_requested += decoded.trim_reply.outcome == WIRE_TRIM_UNDER_WAY;
+        return;
+    }
     if (decoded.header.kind == WIRE_UPGRADE_REPLY) {
         uint8_t outcome = decoded.upgrade_reply.outcome;
         sim->totals->covers.levels_refused += outcome == WIRE_UPGRADE_OLDER;

@@ -167,7 +167,7 @@ static const char *const wanted_minority_states[] = {
     "kept_down", "quota_pauses", "trims", "wraps", "snapshots_installed", NULL,
 };
 static const char *const wanted_behind_states[] = {
-    "snapshots_installed", "crash_in_install", "levels_raised", NULL,
+    "snapshots_installed", "crash_in_install", "trims_requested", "levels_raised", NULL,
 };
 /* clang-format on */
 

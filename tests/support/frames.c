@@ -14,7 +14,7 @@ const enum wire_kind frame_kinds[] = {
     WIRE_TRANSFER, WIRE_TRANSFER_REPLY, WIRE_STATS,        WIRE_STATS_REPLY,
     WIRE_PROBE,    WIRE_REPAIR_REQUEST, WIRE_REPAIR_ENTRY, WIRE_REPAIR_REPLY,
     WIRE_UPGRADE,  WIRE_UPGRADE_REPLY,  WIRE_SESSIONS,     WIRE_SESSIONS_REPLY,
-    WIRE_END,      WIRE_SNAPSHOT,
+    WIRE_END,      WIRE_SNAPSHOT,       WIRE_TRIM,         WIRE_TRIM_REPLY,
 };
 const uint32_t frame_kind_count = sizeof frame_kinds / sizeof frame_kinds[0];
 
@@ -48,7 +48,8 @@ static void header_random(struct prng *prng, enum wire_kind kind, struct wire_fr
 {
     bool from_client = kind == WIRE_REQUEST || kind == WIRE_READ || kind == WIRE_STATUS ||
                        kind == WIRE_OPEN || kind == WIRE_TRANSFER || kind == WIRE_STATS ||
-                       kind == WIRE_UPGRADE || kind == WIRE_SESSIONS || kind == WIRE_END;
+                       kind == WIRE_UPGRADE || kind == WIRE_SESSIONS || kind == WIRE_END ||
+                       kind == WIRE_TRIM;
     bool to_client = kind >= WIRE_REQUEST && !from_client;
     struct wire_header *header = &frame->header;
     header->kind = (uint8_t)kind;
@@ -118,10 +119,6 @@ static void snapshot_random(struct prng *prng, struct wire_frame *frame)
 
 static void repair_random(struct prng *prng, enum wire_kind kind, struct wire_frame *frame)
 {
-    if (kind == WIRE_SNAPSHOT) {
-        snapshot_random(prng, frame);
-        return;
-    }
     if (kind == WIRE_REPAIR_REQUEST) {
         frame->repair_request.id = id_random(prng, frame->header.term, false);
         frame->repair_request.end_position = page_aligned(prng) / 2 / PAGE_BYTES * PAGE_BYTES;
@@ -513,42 +510,10 @@ static void append_random(struct prng *prng, struct raft_message *message, uint6
     message->append.commit_index = number(prng, 0, WIRE_COMMIT_LIMIT - 1);
 }
 
-void frame_random(struct prng *prng,
-                  enum wire_kind kind,
-                  struct wire_frame *frame,
-                  uint8_t *payload)
+static void
+client_random(struct prng *prng, enum wire_kind kind, struct wire_frame *frame, uint8_t *payload)
 {
-    memset(frame, 0, sizeof *frame);
-    header_random(prng, kind, frame);
-    frame->payload = memset(payload, 0xa5, FRAME_BYTES_MAX);
-    switch (kind) {
-    case WIRE_PRE_VOTE:
-    case WIRE_VOTE:
-    case WIRE_TIMEOUT_NOW:
-        vote_random(prng, kind, frame);
-        return;
-    case WIRE_PRE_VOTE_REPLY:
-    case WIRE_VOTE_REPLY:
-        vote_reply_random(prng, &frame->message);
-        return;
-    case WIRE_APPEND:
-        append_random(prng, &frame->message, frame->header.term);
-        return;
-    case WIRE_ENTRY:
-        entry_random(prng, frame);
-        return;
-    case WIRE_REPAIR_REQUEST:
-    case WIRE_REPAIR_ENTRY:
-    case WIRE_REPAIR_REPLY:
-    case WIRE_SNAPSHOT:
-        repair_random(prng, kind, frame);
-        return;
-    case WIRE_ACK:
-        ack_random(prng, frame);
-        return;
-    case WIRE_PROBE:
-        probe_random(prng, frame, payload);
-        return;
+    switch (frame->header.kind) {
     case WIRE_REQUEST:
         request_random(prng, frame, payload);
         return;
@@ -585,6 +550,59 @@ void frame_random(struct prng *prng,
     case WIRE_END:
         sessions_random(prng, kind, frame, payload);
         return;
+    case WIRE_TRIM:
+        frame->trim.before = number(prng, 0, NUMBER_LIMIT - 1);
+        return;
+    case WIRE_TRIM_REPLY:
+        frame->trim_reply.outcome = (uint8_t)prng_below(prng, WIRE_TRIM_OUTCOME_COUNT);
+        frame->trim_reply.end_offset = number(prng, 0, NUMBER_LIMIT - 1);
+        frame->trim_reply.start_offset = number(prng, 0, frame->trim_reply.end_offset);
+        return;
+    default:
+        ASSERT(false);
+    }
+}
+
+void frame_random(struct prng *prng,
+                  enum wire_kind kind,
+                  struct wire_frame *frame,
+                  uint8_t *payload)
+{
+    memset(frame, 0, sizeof *frame);
+    header_random(prng, kind, frame);
+    frame->payload = memset(payload, 0xa5, FRAME_BYTES_MAX);
+    switch (kind) {
+    case WIRE_PRE_VOTE:
+    case WIRE_VOTE:
+    case WIRE_TIMEOUT_NOW:
+        vote_random(prng, kind, frame);
+        return;
+    case WIRE_PRE_VOTE_REPLY:
+    case WIRE_VOTE_REPLY:
+        vote_reply_random(prng, &frame->message);
+        return;
+    case WIRE_APPEND:
+        append_random(prng, &frame->message, frame->header.term);
+        return;
+    case WIRE_ENTRY:
+        entry_random(prng, frame);
+        return;
+    case WIRE_REPAIR_REQUEST:
+    case WIRE_REPAIR_ENTRY:
+    case WIRE_REPAIR_REPLY:
+        repair_random(prng, kind, frame);
+        return;
+    case WIRE_SNAPSHOT:
+        snapshot_random(prng, frame);
+        return;
+    case WIRE_ACK:
+        ack_random(prng, frame);
+        return;
+    case WIRE_PROBE:
+        probe_random(prng, frame, payload);
+        return;
+    default:
+        client_random(prng, kind, frame, payload);
     }
 }
 

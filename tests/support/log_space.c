@@ -1,6 +1,8 @@
 /* log_space.c: see log_space.h. */
 #include "tests/support/log_space.h"
 
+#include <stdio.h>
+
 struct geometry geometry_of(uint64_t disk_bytes)
 {
     struct geometry geometry;
@@ -35,6 +37,17 @@ uint32_t fill_until(struct world *w, uint32_t most, enum wire_status refusal)
 uint32_t fill(struct world *w, uint32_t most)
 {
     return fill_until(w, most, WIRE_FULL);
+}
+
+void open_names(struct world *w, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        struct wire_frame open = {.header = {.kind = WIRE_OPEN, .token = 1, .from_store = 500 + i}};
+        open.open.name_bytes =
+            (uint8_t)snprintf((char *)open.open.name, SESSION_NAME_MAX, "s%u", i);
+        world_ask(w, world_wait_leader(w), &open);
+        world_run(w, 10);
+    }
 }
 
 void check_in_step(struct world *w)

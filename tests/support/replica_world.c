@@ -242,6 +242,8 @@ static void client_receive(struct world *w)
         } else if (frame.header.kind == WIRE_UPGRADE_REPLY) {
             w->upgrade_reply = frame.upgrade_reply;
             w->upgrade_replies++;
+        } else if (frame.header.kind == WIRE_TRIM_REPLY) {
+            w->trim_reply = frame.trim_reply;
         } else if (frame.header.kind == WIRE_OPEN_REPLY) {
             w->open_replies++;
         } else {

@@ -55,6 +55,7 @@ struct world {
     uint32_t status_replies;
     struct wire_upgrade_reply upgrade_reply;
     uint32_t upgrade_replies;
+    struct wire_trim_reply trim_reply;
     uint32_t open_replies;
 
     /* For the tests' filters of frames. */

@@ -74,6 +74,7 @@ unit_tests = {
   'replica_sizes': [['test_replica_sizes.c', space_support], [engine]],
   'replica_snapshot': [['test_replica_snapshot.c', space_support], [engine]],
   'replica_space': [['test_replica_space.c', space_support], [engine]],
+  'replica_trim': [['test_replica_trim.c', space_support], [engine]],
   'idle': [['test_idle.c'], [engine, waits_known]],
   'polling_thread': [['test_polling_thread.c'], [engine, cpus_known]],
   'outbox': [['test_outbox.c'], [engine]],

@@ -3,7 +3,6 @@
 #include "engine/wire/layout.h"
 #include "tests/support/log_space.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #define RETENTION_BYTES (2ull << 20)
@@ -24,13 +23,7 @@ static uint64_t pieces_sent(const struct world *w)
 static void leave_behind(struct world *w)
 {
     isolate_second(w);
-    for (uint32_t i = 0; i < SESSIONS; i++) {
-        struct wire_frame open = {.header = {.kind = WIRE_OPEN, .token = 1, .from_store = 500 + i}};
-        open.open.name_bytes =
-            (uint8_t)snprintf((char *)open.open.name, SESSION_NAME_MAX, "s%u", i);
-        world_ask(w, world_wait_leader(w), &open);
-        world_run(w, 10);
-    }
+    open_names(w, SESSIONS);
     assert_int_equal(fill(w, 300), 300);
     assert_true(status_of(w, 0).log_start_position > status_of(w, 1).log_durable_position);
 }

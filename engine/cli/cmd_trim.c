@@ -1,0 +1,151 @@
+/* cmd_trim.c: `thole trim`: remove the oldest records of the log on all nodes.
+ *
+ * The command repeats its request until the leader has done it, so it can be run again after an
+ * interruption.
+ */
+#include "engine/admin/command.h"
+#include "engine/admin/payload.h"
+#include "engine/base/clock.h"
+#include "engine/base/level.h"
+#include "engine/cli/cluster_query.h"
+#include "engine/cli/connect.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define TRIM_TIMEOUT_S 5u
+#define TRIM_QUERY_NS  500000000u
+#define TRIM_PAUSE_NS  20000000u
+
+struct trim {
+    const char *path;
+    bool has_before;
+    bool json;
+    struct wire_trim request;
+    struct cluster_query cluster;
+};
+
+enum { KEY_BEFORE = 256, KEY_JSON };
+
+static const struct argp_option trim_options[] = {
+    COMMAND_OPTION_CONFIG,
+    {"before", KEY_BEFORE, "OFFSET", 0, "Keep the records from this offset on (required)", 0},
+    {"json", KEY_JSON, NULL, 0, "Print one JSON object", 0},
+    {0},
+};
+
+static error_t trim_parse(int key, char *value, struct argp_state *state)
+{
+    struct trim *trim = state->input;
+    if (key == ARGP_KEY_END && !trim->has_before) {
+        argp_error(state, "--before OFFSET is required");
+    }
+    switch (key) {
+    case KEY_BEFORE:
+        trim->request.before = connect_parse_number(state, "--before", value);
+        trim->has_before = true;
+        return 0;
+    case KEY_JSON:
+        trim->json = true;
+        return 0;
+    default:
+        return command_parse_config(key, value, state, &trim->path);
+    }
+}
+
+static const struct argp trim_argp = {
+    .options = trim_options,
+    .parser = trim_parse,
+    .args_doc = "[-c FILE] --before OFFSET",
+    .doc =
+        "Remove records below OFFSET from all nodes, for good, and print where the log begins. "
+        "A trim removes whole segments, so some records below OFFSET usually stay. It also works "
+        "on a full log. It waits neither for readers nor for nodes that are down."
+        "\vExit codes: 0 done; 1 OFFSET is beyond the end of the log, or the cluster needs `thole "
+        "upgrade` first; 4 there is no leader, or the trim did not end in time.\n\n"
+        "Example:\n  thole trim -c cluster.ini --before 1000000",
+};
+
+/* Repeat the request until the leader's reply is final. False: time is up. */
+static bool request_trim(struct trim *trim, struct wire_trim_reply *reply)
+{
+    struct cluster_query *cluster = &trim->cluster;
+    const uint64_t round_max_ns = 2ull * TRIM_QUERY_NS + TRIM_PAUSE_NS;
+    for (uint64_t waited_ns = 0; waited_ns < TRIM_TIMEOUT_S * CLOCK_NS_PER_S;) {
+        uint64_t begin_ns = clock_now_ns();
+        cluster_query_status(cluster, TRIM_QUERY_NS);
+        uint8_t leader = cluster->health.leader;
+        if (leader != 0 &&
+            query_trim(&cluster->query, leader, trim->request, TRIM_QUERY_NS, reply) &&
+            reply->outcome != WIRE_TRIM_UNDER_WAY && reply->outcome != WIRE_TRIM_NOT_LEADER) {
+            return true;
+        }
+        clock_sleep_ns(TRIM_PAUSE_NS);
+        /* A longer round includes time in which this process was stopped. */
+        uint64_t round_ns = clock_now_ns() - begin_ns;
+        waited_ns += round_ns < round_max_ns ? round_ns : round_max_ns;
+    }
+    return false;
+}
+
+static void fault_old_level(struct cluster_query *cluster)
+{
+    fault_set(&cluster->fault, FAULT_FAILED,
+              "nothing was trimmed: a trim by command needs feature level %u. Raise it with `thole "
+              "upgrade -c %.100s`, or set `retention` in [storage]",
+              LEVEL_SNAPSHOTS, cluster->path);
+}
+
+static void fault_timeout(struct cluster_query *cluster)
+{
+    char line[HEALTH_LINE_BYTES];
+    cluster_query_examine(cluster);
+    if (cluster->health.level != 0 && cluster->health.level < LEVEL_SNAPSHOTS) {
+        fault_old_level(cluster); /* Older versions do not answer. */
+        return;
+    }
+    fault_set(
+        &cluster->fault, FAULT_UNAVAILABLE,
+        "no leader confirmed the trim within %u s, but it may still happen. The cluster is %.300s",
+        TRIM_TIMEOUT_S, health_line(&cluster->health, line));
+}
+
+static int print_result(const struct trim *trim, const struct wire_trim_reply *reply)
+{
+    if (trim->json) {
+        return payload_print_json(
+            json_pack("{s:I}", "log_start_offset", (json_int_t)reply->start_offset), JSON_COMPACT);
+    }
+    printf("the log begins at offset %" PRIu64 "%s\n", reply->start_offset,
+           reply->start_offset < trim->request.before ? "; a trim removes whole segments" : "");
+    return 0;
+}
+
+static int trim_run(int argc, char **argv)
+{
+    static struct trim trim; /* Large. */
+    command_parse_arguments(&trim_argp, argc, argv, &trim);
+    int code = cluster_query_open(&trim.cluster, trim.path, false);
+    if (code != 0) {
+        return code;
+    }
+    struct wire_trim_reply reply;
+    if (!request_trim(&trim, &reply)) {
+        fault_timeout(&trim.cluster);
+    } else if (reply.outcome == WIRE_TRIM_OLD_LEVEL) {
+        fault_old_level(&trim.cluster);
+    } else if (reply.outcome == WIRE_TRIM_BEYOND_END) {
+        fault_set(&trim.cluster.fault, FAULT_FAILED,
+                  "nothing was trimmed: the log ends at offset %" PRIu64, reply.end_offset);
+    } else {
+        code = print_result(&trim, &reply);
+    }
+    return cluster_query_close(&trim.cluster, code);
+}
+
+const struct command command_trim = {
+    .name = "trim",
+    .summary = "Remove the oldest records of the log",
+    .argp = &trim_argp,
+    .run = trim_run,
+};

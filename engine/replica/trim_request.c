@@ -1,0 +1,44 @@
+/* trim_request.c: an operator's request to trim the log (TRIM).
+ *
+ * This file chooses the new start. proposals.c proposes it like a trim that the retention requires.
+ * The operator repeats the request until it is done, so it survives a change of leader. It does not
+ * wait for members that are down, because these get a snapshot later.
+ */
+#include "engine/replica/internal.h"
+
+static enum wire_trim_outcome request_trim(struct replica *r, uint64_t before)
+{
+    struct trim_request *request = &r->trim_request;
+    if (!raft_is_leader(r->raft)) {
+        return WIRE_TRIM_NOT_LEADER;
+    }
+    if (before > r->log.next_offset) {
+        return WIRE_TRIM_BEYOND_END;
+    }
+    if (!replica_has_snapshots(r)) {
+        return WIRE_TRIM_OLD_LEVEL;
+    }
+    /* A repeated request keeps its start. The sessions that a trim restates may fill further
+     * segments without a record, so choosing again might never end. */
+    if (!replica_trim_is_requested(r) || request->before != before) {
+        request->before = before;
+        request->start = replicated_boundary_before(&r->replicated, before);
+    }
+    if (request->start.position <= r->log.start.position) {
+        return WIRE_TRIM_DONE;
+    }
+    request->until_ns = r->context.now_ns + TRIM_REQUEST_NS;
+    r->working = true;
+    return WIRE_TRIM_UNDER_WAY;
+}
+
+void replica_answer_trim(struct replica *r, const struct wire_frame *frame, struct nic_address from)
+{
+    struct wire_frame reply = replica_reply(r, frame, WIRE_TRIM_REPLY);
+    reply.trim_reply = (struct wire_trim_reply){
+        .outcome = (uint8_t)request_trim(r, frame->trim.before),
+        .start_offset = r->log.start.offset,
+        .end_offset = r->log.next_offset,
+    };
+    outbox_put(&r->outbox, from, &reply);
+}

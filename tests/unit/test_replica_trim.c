@@ -1,0 +1,127 @@
+/* test_replica_trim.c: an operator trims a log that has no retention. */
+#include "engine/base/level.h"
+#include "tests/support/log_space.h"
+
+static const uint64_t small_disks[WORLD_NODES] = {SMALL_DISK_BYTES, SMALL_DISK_BYTES,
+                                                  SMALL_DISK_BYTES};
+
+/* Repeat the request, as `thole trim` does. */
+static enum wire_trim_outcome trim(struct world *w, uint64_t before)
+{
+    struct wire_frame frame = {.header = {.kind = WIRE_TRIM, .token = 1}, .trim = {before}};
+    w->trim_reply.outcome = WIRE_TRIM_UNDER_WAY;
+    for (uint32_t i = 0; i < 300 && w->trim_reply.outcome == WIRE_TRIM_UNDER_WAY; i++) {
+        if (status_of(w, i % WORLD_NODES).role == RAFT_LEADER) {
+            world_ask(w, i % WORLD_NODES, &frame);
+        }
+        world_run_by(w, 20, WORLD_MS);
+    }
+    return (enum wire_trim_outcome)w->trim_reply.outcome;
+}
+
+static void trim_removes_whole_segments_below_the_offset_on_all_nodes(void **state)
+{
+    (void)state;
+    struct world *w = world_open_sizes(8192, 0, small_disks);
+    assert_int_equal(fill(w, 30), 30);
+    assert_int_equal(trim(w, 31), WIRE_TRIM_BEYOND_END);
+    for (uint64_t before = 0; before <= 30; before++) {
+        assert_int_equal(trim(w, before), WIRE_TRIM_DONE);
+        uint64_t start = w->trim_reply.start_offset;
+        assert_in_range(before, start, start + SEGMENT_BYTES_MIN / LARGE_RECORD);
+        for (uint32_t i = 0; i < WORLD_NODES; i++) {
+            assert_int_equal(status_of(w, i).log_start_offset, start);
+        }
+    }
+    uint64_t committed = world_commit_index(w, 0);
+    assert_int_equal(trim(w, 5), WIRE_TRIM_DONE);
+    assert_int_equal(world_commit_index(w, 0), committed);
+    world_close(w);
+}
+
+/* L2 */
+static void trim_frees_a_full_log_that_has_no_room_for_another_leader(void **state)
+{
+    (void)state;
+    struct world *w = world_open_sizes(8192, 0, small_disks);
+    open_names(w, 200);
+    uint32_t count = fill(w, 1000);
+    for (uint32_t i = 0; world_leader(w) < WORLD_NODES; i++) {
+        assert_true(i < 1000);
+        (void)world_ask_transfer(w, world_leader(w), RAFT_NO_NODE);
+        world_run_by(w, 50, WORLD_MS);
+    }
+    assert_int_equal(trim(w, count), WIRE_TRIM_DONE);
+    assert_true(fill_until(w, 1000, WIRE_BUSY) > count / 2);
+    world_run_by(w, 3000, WORLD_MS);
+    assert_int_equal(fill(w, 1), 0); /* No further trim is expected. */
+    world_close(w);
+}
+
+static void trim_to_the_end_finishes_and_keeps_all_sessions(void **state)
+{
+    (void)state;
+    struct world *w = world_open(8192, 0);
+    open_names(w, 2000);
+    assert_int_equal(trim(w, 0), WIRE_TRIM_DONE);
+    assert_true(status_of(w, 0).log_start_position > 0);
+    world_restart(w, 0);
+    check_in_step(w);
+    struct replica_sessions sessions;
+    replica_sessions(w->replica[0], &sessions);
+    assert_int_equal(sessions.count, 2000);
+    world_close(w);
+}
+
+static void follower_with_larger_segments_trims_to_its_own_boundary(void **state)
+{
+    (void)state;
+    static const uint64_t segments[WORLD_NODES] = {0, 1u << 20, 0};
+    struct world *w = world_open_segments(0, small_disks, segments);
+    while (world_wait_leader(w) == 1) {
+        transfer_away(w);
+    }
+    assert_int_equal(fill(w, 30), 30);
+    assert_int_equal(trim(w, 28), WIRE_TRIM_DONE);
+    assert_in_range(status_of(w, 1).log_start_offset, 1, status_of(w, 0).log_start_offset - 1);
+    world_close(w);
+}
+
+static void trim_commits_with_a_follower_whose_smaller_log_is_full(void **state)
+{
+    (void)state;
+    static const uint64_t disks[WORLD_NODES] = {WORLD_DISK_BYTES, SMALL_DISK_BYTES,
+                                                WORLD_DISK_BYTES};
+    struct world *w = world_open_sizes(8192, 0, disks);
+    isolate_second(w);
+    uint32_t count = fill(w, 1000);
+    isolate(w, world_wait_leader(w));
+    world_run_by(w, 2000, WORLD_MS);
+    assert_int_equal(trim(w, count - 5), WIRE_TRIM_DONE);
+    assert_int_equal(fill(w, 10), 10);
+    assert_true(status_of(w, 1).log_start_offset <= count - 5);
+    world_close(w);
+}
+
+static void trim_is_refused_at_a_level_without_snapshots(void **state)
+{
+    (void)state;
+    static const uint32_t levels[WORLD_NODES] = {0, LEVEL_SESSIONS, 0};
+    struct world *w = world_open_levels(levels);
+    assert_int_equal(fill(w, 10), 10);
+    assert_int_equal(trim(w, 10), WIRE_TRIM_OLD_LEVEL);
+    world_close(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(trim_removes_whole_segments_below_the_offset_on_all_nodes),
+        cmocka_unit_test(trim_frees_a_full_log_that_has_no_room_for_another_leader),
+        cmocka_unit_test(trim_to_the_end_finishes_and_keeps_all_sessions),
+        cmocka_unit_test(follower_with_larger_segments_trims_to_its_own_boundary),
+        cmocka_unit_test(trim_commits_with_a_follower_whose_smaller_log_is_full),
+        cmocka_unit_test(trim_is_refused_at_a_level_without_snapshots),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
