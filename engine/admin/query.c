@@ -24,7 +24,7 @@ int query_open(struct query *query, const struct config *config, struct fault *f
 {
     ASSERT(config->node_count >= 1);
     ASSERT(config->node_count <= VOTERS_MAX);
-    *query = (struct query){.config = config, .id = random_id()};
+    *query = (struct query){.config = config, .id = random_id(), .clock_ns = clock_now_ns()};
     struct nic_address peers[VOTERS_MAX];
     for (uint32_t i = 0; i < config->node_count; i++) {
         peers[i] = config->nodes[i].address;
@@ -191,12 +191,21 @@ static void receive_replies(struct query *query, struct query_round *round)
     nic_rx_release(query->nic, frames, count);
 }
 
+uint64_t query_waited_ns(struct query *query)
+{
+    uint64_t now_ns = clock_now_ns();
+    uint64_t gap_ns = now_ns - query->clock_ns;
+    query->clock_ns = now_ns;
+    query->waited_ns += gap_ns > QUERY_ABSENCE_NS ? QUERY_RESEND_NS : gap_ns;
+    return query->waited_ns;
+}
+
 /* Run until all nodes have replied or `timeout_ns` has passed. Returns whether all have replied. */
 static bool query_round(struct query *query, uint64_t timeout_ns, struct query_round *round)
 {
     query->token++;
     update_addresses(query);
-    uint64_t begin_ns = clock_now_ns();
+    uint64_t begin_ns = query_waited_ns(query);
     uint64_t end_ns = begin_ns + timeout_ns;
     uint64_t resend_ns = begin_ns;
     uint64_t now_ns = begin_ns;
@@ -209,7 +218,7 @@ static bool query_round(struct query *query, uint64_t timeout_ns, struct query_r
         struct pollfd readable = {.fd = nic_wait_fd(query->nic), .events = POLLIN};
         (void)poll(&readable, 1, (int)((until_ns - now_ns) / QUERY_NS_PER_MS) + 1);
         receive_replies(query, round);
-        now_ns = clock_now_ns();
+        now_ns = query_waited_ns(query);
     }
     return round->pending == 0;
 }

@@ -18,6 +18,7 @@
 
 #define QUERY_TIMEOUT_NS 500000000u
 #define QUERY_RESEND_NS  100000000u
+#define QUERY_ABSENCE_NS (2u * QUERY_RESEND_NS) /* No wait of a command is so long. */
 
 struct query {
     const struct config *config; /* Borrowed. */
@@ -27,7 +28,14 @@ struct query {
     uint64_t id;    /* Random, in every request of this process and in every reply to it. */
     uint64_t token; /* Of the current round. */
     struct wire_counters counters;
+    uint64_t clock_ns; /* The real time of the last query_waited_ns(), and its result. */
+    uint64_t waited_ns;
 };
+
+/* The clock for time limits: the time since query_open(), without that in which the process was
+ * stopped. A gap above QUERY_ABSENCE_NS between two calls counts as QUERY_RESEND_NS, so that a
+ * limit also passes in a process that gets little CPU time. Queries call this while they wait. */
+uint64_t query_waited_ns(struct query *query);
 
 /* What a node reports about its log and its peers. Older versions report nothing. */
 struct query_facts {

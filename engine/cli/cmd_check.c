@@ -63,11 +63,11 @@ files_contradict(const struct cluster_query *cluster, uint64_t now_ns, uint64_t 
  * judgement. Returns the exit code. */
 static int wait_healthy(struct cluster_query *cluster, uint64_t wait_ns)
 {
-    uint64_t begin_ns = clock_now_ns();
+    uint64_t begin_ns = query_waited_ns(&cluster->query);
     uint64_t agreed_ns = begin_ns;
     for (;;) {
         cluster_query_examine(cluster);
-        uint64_t now_ns = clock_now_ns();
+        uint64_t now_ns = query_waited_ns(&cluster->query);
         if (cluster->health.healthy) {
             return 0;
         }

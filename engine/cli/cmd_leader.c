@@ -18,10 +18,6 @@
 #define LEADER_QUERY_NS   100000000u /* Longest wait for the answers to one query. */
 #define LEADER_PAUSE_NS   10000000   /* Between two queries. */
 
-/* Longer than two queries and a pause take together. When a round takes longer, the command itself
- * was stopped meanwhile, and the rest does not count towards --timeout. */
-#define LEADER_ROUND_NS (3 * LEADER_QUERY_NS)
-
 struct leader_arguments {
     const char *path;
     uint8_t to; /* 0: the leader chooses. */
@@ -267,8 +263,7 @@ static void fault_timeout(struct transfer *transfer)
 static void run_transfer(struct transfer *transfer)
 {
     struct cluster_query *cluster = &transfer->cluster;
-    uint64_t waited_ns = 0;
-    uint64_t at_ns = clock_now_ns();
+    uint64_t begin_ns = query_waited_ns(&cluster->query);
     while (!transfer->ended && cluster->fault.code == 0) {
         cluster_query_status(cluster, LEADER_QUERY_NS);
         if (cluster->health.leader == 0) {
@@ -278,10 +273,7 @@ static void run_transfer(struct transfer *transfer)
         } else {
             check_transfer(transfer);
         }
-        uint64_t now_ns = clock_now_ns();
-        waited_ns += now_ns - at_ns < LEADER_ROUND_NS ? now_ns - at_ns : LEADER_ROUND_NS;
-        at_ns = now_ns;
-        if (waited_ns >= transfer->arguments.timeout_ns) {
+        if (query_waited_ns(&cluster->query) - begin_ns >= transfer->arguments.timeout_ns) {
             break;
         }
         clock_sleep_ns(LEADER_PAUSE_NS);

@@ -111,7 +111,8 @@ static void fault_no_answer(struct cluster_query *cluster)
 /* Get the sessions with ids above `after` from the leader. False: the fault is set. */
 static bool fetch_page(struct sessions_command *command, uint64_t after)
 {
-    uint64_t end_ns = clock_now_ns() + SESSIONS_TIMEOUT_S * CLOCK_NS_PER_S;
+    uint64_t end_ns =
+        query_waited_ns(&command->cluster.query) + SESSIONS_TIMEOUT_S * CLOCK_NS_PER_S;
     do {
         if (find_leader(command) &&
             query_sessions(&command->cluster.query, command->leader, after, SESSIONS_QUERY_NS,
@@ -120,7 +121,7 @@ static bool fetch_page(struct sessions_command *command, uint64_t after)
             return true;
         }
         forget_leader(command);
-    } while (clock_now_ns() < end_ns);
+    } while (query_waited_ns(&command->cluster.query) < end_ns);
     fault_no_answer(&command->cluster);
     return false;
 }
@@ -231,8 +232,9 @@ static bool find_session(struct sessions_command *command, struct wire_session *
 static bool end_session(struct sessions_command *command, const struct wire_session *session)
 {
     struct fault *fault = &command->cluster.fault;
-    uint64_t end_ns = clock_now_ns() + SESSIONS_TIMEOUT_S * CLOCK_NS_PER_S;
-    while (clock_now_ns() < end_ns) {
+    uint64_t end_ns =
+        query_waited_ns(&command->cluster.query) + SESSIONS_TIMEOUT_S * CLOCK_NS_PER_S;
+    while (query_waited_ns(&command->cluster.query) < end_ns) {
         struct wire_open_reply reply;
         if (find_leader(command) &&
             query_end_session(&command->cluster.query, command->leader, session->session,

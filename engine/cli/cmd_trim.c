@@ -70,9 +70,7 @@ static const struct argp trim_argp = {
 static bool request_trim(struct trim *trim, struct wire_trim_reply *reply)
 {
     struct cluster_query *cluster = &trim->cluster;
-    const uint64_t round_max_ns = 2ull * TRIM_QUERY_NS + TRIM_PAUSE_NS;
-    for (uint64_t waited_ns = 0; waited_ns < TRIM_TIMEOUT_S * CLOCK_NS_PER_S;) {
-        uint64_t begin_ns = clock_now_ns();
+    while (query_waited_ns(&cluster->query) < TRIM_TIMEOUT_S * CLOCK_NS_PER_S) {
         cluster_query_status(cluster, TRIM_QUERY_NS);
         uint8_t leader = cluster->health.leader;
         if (leader != 0 &&
@@ -81,9 +79,6 @@ static bool request_trim(struct trim *trim, struct wire_trim_reply *reply)
             return true;
         }
         clock_sleep_ns(TRIM_PAUSE_NS);
-        /* A longer round includes time in which this process was stopped. */
-        uint64_t round_ns = clock_now_ns() - begin_ns;
-        waited_ns += round_ns < round_max_ns ? round_ns : round_max_ns;
     }
     return false;
 }

@@ -159,9 +159,9 @@ static bool request_upgrade(struct upgrade *upgrade, uint32_t level)
 {
     struct cluster_query *cluster = &upgrade->cluster;
     const struct wire_upgrade request = {.level = level, .remove = upgrade->remove};
-    uint64_t end_ns = clock_now_ns() + UPGRADE_TIMEOUT_S * CLOCK_NS_PER_S;
+    uint64_t end_ns = query_waited_ns(&cluster->query) + UPGRADE_TIMEOUT_S * CLOCK_NS_PER_S;
     upgrade->reply = (struct wire_upgrade_reply){0};
-    while (clock_now_ns() < end_ns) {
+    while (query_waited_ns(&cluster->query) < end_ns) {
         struct wire_upgrade_reply reply;
         cluster_query_status(cluster, UPGRADE_QUERY_NS);
         uint8_t leader = cluster->health.leader;

@@ -70,9 +70,10 @@ static void wait_until_settled(struct query *query, struct query_answer *answers
 {
     const struct config *config = query->config;
     uint64_t wait_ns = EXAMINE_ELECTIONS * config->election_max_ns;
-    uint64_t end_ns = clock_now_ns() + (wait_ns < EXAMINE_SETTLE_NS ? wait_ns : EXAMINE_SETTLE_NS);
+    uint64_t end_ns =
+        query_waited_ns(query) + (wait_ns < EXAMINE_SETTLE_NS ? wait_ns : EXAMINE_SETTLE_NS);
     raft_set nodes = find_unsettled(config, answers);
-    while (nodes != 0 && clock_now_ns() < end_ns) {
+    while (nodes != 0 && query_waited_ns(query) < end_ns) {
         query_again(query, nodes, answers);
         nodes = find_unsettled(config, answers);
     }
@@ -211,10 +212,10 @@ static raft_set find_deaf_leaders(const struct config *config, const struct quer
 static void collect_facts(struct query *query, struct query_answer *answers)
 {
     const struct config *config = query->config;
-    uint64_t end_ns = clock_now_ns() + config->election_max_ns;
+    uint64_t end_ns = query_waited_ns(query) + config->election_max_ns;
     query_facts(query, query_select(config, answers, query_is_reachable), answers);
     raft_set leaders = find_deaf_leaders(config, answers);
-    while (leaders != 0 && clock_now_ns() < end_ns) {
+    while (leaders != 0 && query_waited_ns(query) < end_ns) {
         clock_sleep_ns(PAUSE_NS);
         query_facts(query, leaders, answers);
         leaders = find_deaf_leaders(config, answers);
@@ -257,9 +258,9 @@ static void find_lagging(struct query *query, struct query_answer *answers)
 {
     const struct config *config = query->config;
     uint64_t committed = find_committed(config, answers);
-    uint64_t end_ns = clock_now_ns() + EXAMINE_LAG_NS + 2 * config->heartbeat_ns;
+    uint64_t end_ns = query_waited_ns(query) + EXAMINE_LAG_NS + 2 * config->heartbeat_ns;
     raft_set behind = mark_lagging(config, answers, committed);
-    while (behind != 0 && clock_now_ns() < end_ns) {
+    while (behind != 0 && query_waited_ns(query) < end_ns) {
         query_again(query, behind, answers);
         behind = mark_lagging(config, answers, committed);
     }

@@ -7,6 +7,8 @@ import json
 import os
 import pty
 import re
+import signal
+import socket
 import subprocess
 
 import cluster
@@ -133,6 +135,27 @@ class Upgrade(Level):
                 node.kill()
                 node.start()
                 self.assertEqual(len(made.wait_healthy()["nodes"]), 2)
+
+    def test_time_in_which_a_command_is_stopped_does_not_count_towards_its_limit(self):
+        made = self.cluster()
+        made.format()
+        host, port = made[1].address.split(":")
+        commands = []
+        for words in ["upgrade"], ["sessions"], ["trim", "--before", "0"]:
+            with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as node:
+                node.bind((host, int(port)))
+                command = subprocess.Popen([cluster.THOLE, *words, "-c", made.path], text=True,
+                                           stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+                self.addCleanup(command.kill)
+                node.recv(1)  # The command waits for an answer now.
+                command.send_signal(signal.SIGSTOP)
+                commands.append(command)
+        self.assert_exit(self.upgrade(made), 4)  # So the limit has passed.
+        made.start()
+        made.wait_healthy()
+        for command in commands:
+            command.send_signal(signal.SIGCONT)
+            self.assertEqual((command.communicate()[1], command.returncode), ("", 0))
 
     def test_it_is_refused_while_nobody_leads(self):
         made = self.cluster()
