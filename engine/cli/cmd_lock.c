@@ -103,7 +103,8 @@ static const struct argp lock_argp = {
         "lock has another holder; it does not refuse those of a separate `thole append`."
         "\vExit codes: that of COMMAND, or 128 plus the signal that ended it; 126 COMMAND cannot "
         "be run; 127 it was not found; 1 the lock was lost, a line was not appended, or the log "
-        "is full; 4 the lock was not acquired within --wait or --timeout.\n\n"
+        "is full; 3 stdout cannot be written; 4 the lock was not acquired within --wait or "
+        "--timeout.\n\n"
         "Example:\n  thole lock -c cluster.ini --append nightly -- ./report.sh",
 };
 
@@ -208,7 +209,8 @@ static void supervise(struct lock_command *command, struct fault *fault)
             work = job_lines_poll(&command->relay, job, fault);
             job_lines_wait_for(&command->relay, &wanted[2]);
         }
-        bool done = command->appends ? job_lines_are_done(&command->relay) : job->pid == 0;
+        bool done = command->appends ? job_lines_are_done(&command->relay)
+                                     : job->pid == 0 || job->succeeded;
         if (done || fault->code != 0) {
             return;
         }
@@ -252,7 +254,8 @@ static int lock_run(int argc, char **argv)
         run_job(&command, &fault);
     }
     int code = fault.code != 0 ? command_fail(&fault) : command.job.code;
-    if (thole_unlock(command.client) != 0 && fault.code == 0) {
+    /* If renewals got no answer, the lease ends sooner than a release would give up. */
+    if (!command.terminated && thole_unlock(command.client) != 0 && fault.code == 0) {
         fprintf(stderr,
                 "thole: the command ran under the lock, but the release failed, so the next holder "
                 "may wait for a lease: %s\n",

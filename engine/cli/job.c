@@ -71,7 +71,7 @@ static _Noreturn void run_command(const struct job *job, char **argv, int output
 }
 
 /* Returns false with errno set. */
-static bool start_watchdog(struct job *job)
+static bool start_watchdog(struct job *job, int output_fd)
 {
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
@@ -81,6 +81,9 @@ static bool start_watchdog(struct job *job)
     job->watchdog = fork();
     if (job->watchdog == 0) {
         (void)close(ends[0]);
+        if (output_fd >= 0) {
+            (void)close(output_fd); /* Its reader waits until all writers have closed it. */
+        }
         run_watchdog(ends[1]);
     }
     (void)close(ends[1]);
@@ -113,7 +116,7 @@ int job_start(
     (void)signal(SIGCHLD, SIG_DFL); /* If it were ignored, the exit code would be lost. */
     (void)sigprocmask(SIG_BLOCK, &mask, &job->old_mask);
     job->signal_fd = signalfd(-1, &mask, SFD_CLOEXEC | SFD_NONBLOCK);
-    pid_t pid = job->signal_fd >= 0 && start_watchdog(job) ? fork() : -1;
+    pid_t pid = job->signal_fd >= 0 && start_watchdog(job, output_fd) ? fork() : -1;
     if (pid == 0) {
         run_command(job, argv, output_fd);
     }
@@ -157,7 +160,8 @@ void job_poll(struct job *job)
     siginfo_t ended = {0};
     int result = waitid(P_PID, (id_t)job->pid, &ended, WEXITED | WNOHANG | WNOWAIT);
     ASSERT(result == 0);
-    if (ended.si_pid != 0) {
+    job->succeeded = ended.si_code == CLD_EXITED && ended.si_status == 0;
+    if (ended.si_pid != 0 && !job->succeeded) {
         job_end(job);
     }
 }

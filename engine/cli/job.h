@@ -15,7 +15,8 @@
 #include <sys/types.h>
 
 struct job {
-    pid_t pid; /* Of the command and its group; 0: the command has ended. */
+    pid_t pid;      /* Of the command and its group; 0: the job has ended. */
+    bool succeeded; /* The command has exited with 0. Its group stays until job_end(). */
     pid_t watchdog;
     int watchdog_fd;
     int signal_fd; /* Readable when job_poll() has work; -1 after the end. */
@@ -35,7 +36,7 @@ void job_extend(struct job *job, uint64_t deadline_ns);
 /* Send a signal to the group of a running command. */
 void job_signal(const struct job *job, int number);
 
-/* Forward the caller's signals to a running command. Calls job_end() if the command has ended. */
+/* Forward the caller's signals to a running command. Calls job_end() if the command has failed. */
 void job_poll(struct job *job);
 
 /* Kill what remains of the group, and wait for the command. Does nothing after the end. */

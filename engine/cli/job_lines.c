@@ -82,22 +82,31 @@ static uint32_t append_lines(struct job_lines *relay, struct fault *fault)
     return count;
 }
 
+static void close_job_fd(struct job_lines *relay)
+{
+    if (relay->job_fd >= 0) {
+        (void)close(relay->job_fd);
+        relay->job_fd = -1;
+    }
+}
+
 /* The buffer has no complete line. Returns the amount of work done. */
 static uint32_t read_lines(struct job_lines *relay, const struct job *job, struct fault *fault)
 {
     struct lines *lines = &relay->lines;
+    if (job->succeeded) {
+        close_job_fd(relay);
+    }
     if (!lines->ended && lines_ready(lines)) {
         int result = lines_read(lines);
         if (result != 0) {
             fault_set(fault, FAULT_ENVIRONMENT, "cannot read from the command: %s",
                       strerror(-result));
         }
-    } else if (job->pid != 0) {
-        return 0;
-    } else if (lines->ended || job->code != 0) { /* A failed job may have left half a line. */
+    } else if (lines->ended || job->pid == 0) {
         relay->drained = true;
     } else {
-        lines->ended = true;
+        return 0;
     }
     return 1;
 }
@@ -141,6 +150,6 @@ void job_lines_close(struct job_lines *relay, struct fault *fault)
                 relay->committed_count, relay->unknown_count);
     }
     (void)close(relay->lines.fd);
-    (void)close(relay->job_fd);
+    close_job_fd(relay);
     mem_close(&relay->mem);
 }

@@ -16,7 +16,9 @@ struct job_lines {
     struct thole *client;
     struct mem mem;
     struct lines lines;
-    int job_fd; /* The job's stdout. It stays open here, so only the job's end ends the lines. */
+    /* The job's stdout. It stays open here until the command has succeeded, so that the end of the
+     * pipe does not complete half a line of a failed command. */
+    int job_fd;
     struct client_record line;
     bool has_line; /* The client has not accepted `line` yet. */
     bool drained;  /* No further line will be appended. */
@@ -35,7 +37,7 @@ uint32_t job_lines_poll(struct job_lines *relay, const struct job *job, struct f
 /* Set the two descriptors to wait for after a poll without work. */
 void job_lines_wait_for(const struct job_lines *relay, struct pollfd wanted[2]);
 
-/* Whether the job has ended and every line has its outcome. */
+/* Whether the job's output has ended and every line has its outcome. */
 bool job_lines_are_done(const struct job_lines *relay);
 
 /* Wait for the remaining outcomes. After a fault, report on stderr which lines are in the log. */
