@@ -30,6 +30,8 @@ foreach seed : ['900321', '900385']
 endforeach
 # Entries without records of clients lay between the start of a full log and those of its peers.
 test('sim_minority_1756', sim, args: ['--seeds', '1756:1', '--minority'], suite: 'sim', timeout: 300)
+# A leader had trimmed the entry that a damaged node lost, and took that node for rolled back.
+test('sim_behind_1720', sim, args: ['--seeds', '1720:1', '--behind'], suite: 'sim', timeout: 300)
 # A pre-candidate that had heard of a newer term sent replies that no node accepts.
 test('sim_5519', sim, args: ['--seeds', '5519:1'], suite: 'sim', timeout: 300)
 # A client requested the counters of a node whose first entry was damaged.

@@ -54,7 +54,7 @@ struct peer {
     bool has_threshold;   /* The peer's newest reply names a vote threshold. */
 
     /* On a leader: detecting and readmitting a peer that rolled back (rolled_back.c). */
-    uint64_t acked_index;   /* The highest one acknowledged to this leader, in any session. */
+    struct entry_id acked;  /* The last entry acknowledged to this leader, in any session. */
     bool heard_rolled_back; /* This leader has heard it, so a newer incarnation is a restart. */
     uint64_t readmit_index; /* The peer must have this entry first; UINT64_MAX: it must restart. */
     uint64_t readmit_token; /* The newest token made before its readmission was reported. */

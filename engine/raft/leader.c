@@ -26,7 +26,7 @@ void leader_begin(struct raft *r)
     for (raft_set rest = r->members; rest != 0; rest &= rest - 1) {
         progress_probe(r, set_first(rest), r->terms.last_index);
         r->heard_ns[set_first(rest)] = r->now_ns;
-        r->peers[set_first(rest)].acked_index = 0;
+        r->peers[set_first(rest)].acked = (struct entry_id){0, 0};
     }
     rolled_back_on_election_won(r);
     r->match[r->config.self] = r->durable_index;

@@ -83,10 +83,20 @@ static bool progress_reports_loss(const struct raft *r, const struct raft_messag
     if (LIKELY(threshold.index == 0)) {
         return false;
     }
-    uint64_t acked_index = r->peers[m->from].acked_index;
-    uint64_t acked_term = raft_term_of(r, acked_index);
-    acked_term = acked_term == 0 ? r->start.term : acked_term; /* If trimmed: at most that. */
-    return entry_id_compare(threshold, (struct entry_id){acked_term, acked_index}) >= 0;
+    return entry_id_compare(threshold, r->peers[m->from].acked) >= 0;
+}
+
+/* The last entry that a reply acknowledges. If this leader has trimmed it, the term is an upper
+ * bound: that of a later entry in the peer's log, or else in this one. */
+static struct entry_id progress_acked(const struct raft *r, const struct raft_message *m)
+{
+    uint64_t index = m->append_reply.durable_index;
+    uint64_t term = raft_term_of(r, index);
+    if (UNLIKELY(term == 0)) {
+        struct entry_id hint = m->append_reply.hint;
+        term = !m->append_reply.matched && hint.index >= index ? hint.term : r->start.term;
+    }
+    return (struct entry_id){term, index};
 }
 
 /* Whether the peer lacks an entry that it had acknowledged to this leader. It does if the APPEND
@@ -97,10 +107,10 @@ static bool progress_finds_rollback(const struct raft *r, const struct raft_mess
 {
     const struct peer *peer = &r->peers[m->from];
     bool probed = peer->progress == PROGRESS_PROBE && peer->probe_token != 0 &&
-                  m->token >= peer->probe_token && peer->probe_index >= peer->acked_index;
+                  m->token >= peer->probe_token && peer->probe_index >= peer->acked.index;
     bool replicated = peer->progress == PROGRESS_REPLICATE && r->match[m->from] > 0;
     return fresh && !m->append_reply.matched && (probed || replicated) &&
-           m->append_reply.hint.index < peer->acked_index;
+           m->append_reply.hint.index < peer->acked.index;
 }
 
 /* Process a reply of this term and session. `fresh`: it answers a newer APPEND than every earlier
@@ -111,13 +121,11 @@ void progress_on_reply(struct raft *r, const struct raft_message *m, bool fresh)
     uint64_t durable_index = m->append_reply.durable_index;
 
     ASSERT(m->append_reply.verified_index <= r->terms.last_index);
-    if (fresh && UNLIKELY(progress_reports_loss(r, m))) {
-        peer->acked_index = durable_index;
+    bool advances = durable_index > raft_max(r->match[m->from], peer->acked.index);
+    if (advances || (fresh && UNLIKELY(progress_reports_loss(r, m)))) {
+        peer->acked = progress_acked(r, m);
     }
-    if (durable_index > r->match[m->from]) {
-        r->match[m->from] = durable_index;
-        peer->acked_index = raft_max(peer->acked_index, durable_index);
-    }
+    r->match[m->from] = raft_max(r->match[m->from], durable_index);
     peer->has_threshold = m->append_reply.threshold.index != 0;
     if (UNLIKELY(progress_finds_rollback(r, m, fresh))) {
         rolled_back_mark(r, m->from);

@@ -34,7 +34,7 @@ void rolled_back_mark(struct raft *r, uint8_t id)
     r->readmitting &= ~set_of(id);
     r->peers[id].readmit_index = UINT64_MAX;
     r->peers[id].heard_rolled_back = true;
-    r->peers[id].acked_index = 0;
+    r->peers[id].acked = (struct entry_id){0, 0};
     r->counters.rollbacks++;
     r->append_due |= r->members; /* Report it to all. */
     progress_probe(r, id, r->terms.last_index);
