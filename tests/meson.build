@@ -1,5 +1,5 @@
 # Suites: unit, trace, sim, planted, fuzz, device, crash, cli, cluster, compat; alone, for what nothing may run
-# beside; and long, for what only `tests/run.sh --all` runs.
+# beside; and long, for what only `tests/run.sh --all` runs; of these, seeds for the simulations, which need only a CPU.
 fs = import('fs')
 foreach folder : ['unit', 'trace', 'fuzz', 'device', 'crash', 'cli', 'cluster', 'compat', 'vm']
   if fs.exists(folder / 'meson.build')
@@ -39,19 +39,19 @@ test('sim_4870', sim, args: ['--seeds', '4870:1'], suite: 'sim', timeout: 300)
 test('sim_harm', sim, args: ['--seeds', '1:1', '--harm', '13', '--json'], suite: 'sim', timeout: 300)
 test(
   'sim_harm_every_byte', sim, args: ['--seeds', '2:2', '--harm', '1', '--json'],
-  suite: 'long', timeout: 3600,
+  suite: ['long', 'seeds'], timeout: 3600,
 )
 test(
   'sim_repeats', find_program('sim/repeats.py'), args: [sim], suite: 'sim', timeout: 120,
 )
-test('sim_long', sim, args: ['--seeds', '1:5000', '--covered', '--json'], suite: 'long', timeout: 7200)
+test('sim_long', sim, args: ['--seeds', '1:5000', '--covered', '--json'], suite: ['long', 'seeds'], timeout: 7200)
 test(
   'sim_back_long', sim, args: ['--seeds', '151:2000', '--back', '--covered', '--json'],
-  suite: 'long', timeout: 7200,
+  suite: ['long', 'seeds'], timeout: 7200,
 )
 test(
   'sim_behind_long', sim, args: ['--seeds', '61:1000', '--behind', '--covered', '--json'],
-  suite: 'long', timeout: 7200,
+  suite: ['long', 'seeds'], timeout: 7200,
 )
 test(
   'planted', find_program('planted/run.py'), args: ['--source', meson.project_source_root()],

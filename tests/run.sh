@@ -295,7 +295,7 @@ step "lint of Python and shell files" tests/lint.py
 step "planted bugs: their patches apply" planted_patches_apply
 
 alone=(--suite alone)
-suites=(--no-suite alone --no-suite planted)
+suites=(--no-suite alone --no-suite planted --no-suite seeds)
 if ! $all; then
     alone+=(--no-suite long)
     suites+=(--no-suite long)
@@ -322,6 +322,7 @@ set -m # A group of its own, so that it ends with this script.
             --timeout-multiplier 10
         beside sim meson_run sim build-clang sim --timeout-multiplier 10
         beside planted meson_run planted build --suite planted --timeout-multiplier 10
+        beside seeds meson_run seeds build --suite seeds
     fi
 ) </dev/null &
 behind=$!
@@ -352,6 +353,7 @@ if $all; then
         skip "tests with clang: not built"
     fi
     $built_gcc && await_tests planted build gcc
+    $built_gcc && await_tests seeds build gcc
 fi
 
 if [ -s "$scratch/failures" ]; then

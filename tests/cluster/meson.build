@@ -48,20 +48,20 @@ foreach name : ['faults', 'kv', 'lock', 'partitions', 'storm']
     find_program('python3'),
     args: [files('test_' + name + '.py'), thole, '--long'],
     depends: [storm, example_kv],
-    suite: 'long',
-    is_parallel: false,
+    suite: cluster_tests[name] ? ['long'] : ['long', 'alone'],
+    is_parallel: cluster_tests[name],
     timeout: 3600,
     workdir: meson.project_build_root(),
   )
 endforeach
-# And with nodes on ports of their own: each port in one of the two, and in the other one for `long`.
-foreach port, often : {'af_packet': 'partitions', 'af_xdp': 'faults'}
+# And with nodes on ports of their own. Only the faults over AF_XDP are part of every run.
+foreach port : ['af_packet', 'af_xdp']
   foreach name : ['faults', 'partitions']
     test(
       'cluster_' + name + '_' + port,
       find_program('python3'),
       args: [files('test_' + name + '.py'), thole, '--net', port + ':eth0'],
-      suite: name == often ? 'cluster' : 'long',
+      suite: port == 'af_xdp' and name == 'faults' ? 'cluster' : 'long',
       priority: 5,
       timeout: 600,
       workdir: meson.project_build_root(),

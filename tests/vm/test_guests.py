@@ -18,8 +18,9 @@ class Guests(unittest.TestCase):
         if shutil.which("qemu-system-x86_64") is None:
             self.skipTest("missing: qemu-system-x86_64 (Debian package qemu-system-x86)")
 
-    def run_guests(self, *options, code=0, typed=""):
-        """Returns what the run printed."""
+    def run_guests(self, *options, code=0, typed="", emulated=True):
+        """Returns what the run printed. Where KVM does not work, trying it takes 20 s."""
+        options += ("--accel", "tcg") if emulated else ()
         done = subprocess.run([sys.executable, os.path.join(HERE, "vm.py"), "--thole", THOLE,
                                *options], input=typed, text=True, capture_output=True, timeout=800)
         print(done.stdout)
@@ -27,7 +28,7 @@ class Guests(unittest.TestCase):
         return done.stdout
 
     def test_virtio(self):
-        said = self.run_guests("--net", "virtio")
+        said = self.run_guests("--net", "virtio", emulated=False)
         self.assertRegex(said, ALL_READ)
         self.assertEqual(said.count("driver net_virtio"), 3)
 
