@@ -3,8 +3,8 @@ storm = executable(
   include_directories: root, dependencies: [engine, base], override_options: gnu11,
 )
 example_kv = executable(
-  'example_kv', '../../engine/client/example_kv.c', thole_header,
-  include_directories: thole_include, link_with: libthole,
+  'example_kv', '../../engine/client/example_kv.c',
+  include_directories: include_directories('../../engine/client'), link_with: libthole,
 )
 # Real processes over loopback or in network namespaces, started, killed, paused and cut off by the
 # tests. Most of them wait most of the time, so two run at once, but for those that measure, which

@@ -95,6 +95,7 @@ class Library(Locks):
         self.assert_error(errno.ENOLCK, first.unlock)
         self.assertEqual(self.epoch("lock:x"), second.session.epoch)
         self.made.wait(lambda: second.lease_left() == 0, "the lease ends without renewals")
+        time.sleep(0.001)  # lease_left() rounds down to whole milliseconds.
         self.assert_error(errno.ENOLCK, second.append, b"late")
         self.assertEqual(self.records(), ["early"])
 
