@@ -189,6 +189,12 @@ static uint32_t uring_poll(struct disk *disk, struct disk_done *done, uint32_t d
     if (UNLIKELY(collected < count)) {
         ring_submit(uring);
     }
+    if (UNLIKELY(collected == 0 && count > 0)) {
+        /* The caller waits after this poll, which has cleared the eventfd. It must not miss the
+         * completions that are left. */
+        int result = eventfd_write(uring->event, 1);
+        ASSERT(result == 0);
+    }
     return collected;
 }
 
