@@ -69,7 +69,8 @@ void idle_init(
     }
     polling_thread_init();
     idle->knows_waits = polling_thread_waited(&idle->waited_ns);
-    idle->last_pause_ns = atomic_load_explicit(&last_pause_ns, memory_order_relaxed);
+    /* A write, so that the process gets the variable's page now and not at the first pause. */
+    idle->last_pause_ns = atomic_fetch_add_explicit(&last_pause_ns, 0, memory_order_relaxed);
     struct quota quota = {0};
     if (mode == IDLE_AUTO) {
         quota_read(&quota, "");
