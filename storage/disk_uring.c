@@ -169,6 +169,21 @@ static void event_clear(const struct disk_uring *uring)
     ASSERT(bytes == (ssize_t)sizeof(value) || (bytes < 0 && errno == EAGAIN));
 }
 
+/* Linux 6.18 runs only part of the deferred work in one call, and that part may yield no
+ * completion. The ring's flag shows that work is left, but the eventfd is not signalled again. So
+ * return 0, after which the caller may wait, only when the flag is clear. */
+static uint32_t ring_peek(struct io_uring *ring, struct io_uring_cqe **cqes, uint32_t wanted)
+{
+    uint32_t count = io_uring_peek_batch_cqe(ring, cqes, wanted);
+    for (uint32_t i = 0; count == 0 && i < DISK_QUEUE_MAX; i++) {
+        if ((IO_URING_READ_ONCE(*ring->sq.kflags) & IORING_SQ_TASKRUN) == 0) {
+            break;
+        }
+        count = io_uring_peek_batch_cqe(ring, cqes, wanted);
+    }
+    return count;
+}
+
 static uint32_t uring_poll(struct disk *disk, struct disk_done *done, uint32_t done_max)
 {
     struct disk_uring *uring = of_disk(disk);
@@ -177,7 +192,7 @@ static uint32_t uring_poll(struct disk *disk, struct disk_done *done, uint32_t d
     }
     struct io_uring_cqe *cqes[DISK_QUEUE_MAX];
     uint32_t wanted = done_max < DISK_QUEUE_MAX ? done_max : DISK_QUEUE_MAX;
-    uint32_t count = io_uring_peek_batch_cqe(&uring->ring, cqes, wanted);
+    uint32_t count = ring_peek(&uring->ring, cqes, wanted);
     uint32_t collected = 0;
     for (uint32_t i = 0; i < count; i++) {
         collected += completion_collect(uring, cqes[i], &done[collected]);
