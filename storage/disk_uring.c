@@ -169,7 +169,7 @@ static void event_clear(const struct disk_uring *uring)
     ASSERT(bytes == (ssize_t)sizeof(value) || (bytes < 0 && errno == EAGAIN));
 }
 
-/* Linux 6.18 runs only part of the deferred work in one call, and that part may yield no
+/* The kernel runs only part of the deferred work in one call, and that part may yield no
  * completion. The ring's flag shows that work is left, but the eventfd is not signalled again. So
  * return 0, after which the caller may wait, only when the flag is clear. */
 static uint32_t ring_peek(struct io_uring *ring, struct io_uring_cqe **cqes, uint32_t wanted)
