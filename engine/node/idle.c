@@ -244,18 +244,25 @@ static void idle_learn(struct idle *idle, uint64_t now_ns, bool worked)
 
 /* ---- `auto`: what it does. ---- */
 
-/* How long to sleep after this empty poll; 0: not at all. */
+/* How long to sleep after this empty poll. 0: not at all; UINT64_MAX: until there is work. */
 static uint64_t idle_nap_ns(const struct idle *idle, uint64_t now_ns, uint64_t deadline_ns)
 {
+    if (deadline_ns <= now_ns) {
+        return 0; /* The loop yields, because it must not spin on a shared CPU. */
+    }
     bool limited = cpu_budget_is_limited(&idle->budget);
-    uint64_t room_ns = deadline_ns > now_ns ? deadline_ns - now_ns : 0;
+    uint64_t room_ns = deadline_ns - now_ns;
     uint64_t expected_ns = idle->usual_wait_ns < room_ns ? idle->usual_wait_ns : room_ns;
     if (limited && !idle->has_slept && expected_ns >= IDLE_LONG_WAIT_NS) {
         return expected_ns / 4 * 3 -
                idle->wake_ns; /* No delay: the loop polls for the rest of the wait. */
     }
     bool scarce = cpu_budget_is_overdrawn(&idle->budget) || now_ns < idle->crowded_until_ns;
-    return scarce ? IDLE_SHORT_NAP_NS : 0;
+    if (!scarce) {
+        return 0;
+    }
+    /* A nap that ends without work takes CPU time from a thread that has some. */
+    return idle->lacks_fd ? IDLE_SHORT_NAP_NS : UINT64_MAX;
 }
 
 static void idle_auto(struct idle *idle, uint64_t now_ns, uint64_t deadline_ns)

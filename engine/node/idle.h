@@ -37,7 +37,7 @@
 #define IDLE_LONG_WAIT_NS 60000u
 #define IDLE_WAIT_MAX_NS  200000u /* The longest wait that is expected. */
 #define IDLE_WAKE_MAX_NS  40000u  /* The longest time to wake up that is expected. */
-#define IDLE_SHORT_NAP_NS 50000u  /* Any other sleep where CPU time is scarce. */
+#define IDLE_SHORT_NAP_NS 50000u  /* Any other sleep, if a device has no descriptor. */
 
 _Static_assert(IDLE_WAKE_MAX_NS < IDLE_LONG_WAIT_NS / 4 * 3, "a long wait has room for a nap");
 _Static_assert(2 * IDLE_ACCOUNT_NS <= IDLE_LATE_NS,

@@ -172,6 +172,35 @@ static void auto_sleeps_where_yields_take_long(void **state)
     assert_int_equal(idle.wait_count, 1);
 }
 
+static void a_loop_on_a_crowded_cpu_naps_only_if_a_device_has_no_descriptor(void **state)
+{
+    (void)state;
+    int ends[2];
+    assert_int_equal(pipe(ends), 0);
+    const int fds[] = {ends[0], -1};
+    const uint64_t deadline_ns = START_NS + 10ull * IDLE_SHORT_NAP_NS;
+    for (uint32_t count = 1; count <= 2; count++) {
+        struct idle idle;
+        idle_init(&idle, IDLE_AUTO, fds, count, false);
+        idle.crowded_until_ns = UINT64_MAX;
+        idle_step(&idle, START_NS, 1, true, deadline_ns);
+        idle_step(&idle, START_NS, 0, false, deadline_ns);
+        assert_int_equal(idle.nap_end_ns, count == 1 ? deadline_ns : START_NS + IDLE_SHORT_NAP_NS);
+    }
+    (void)close(ends[0]);
+    (void)close(ends[1]);
+}
+
+static void a_loop_on_a_crowded_cpu_yields_if_it_has_no_time_to_sleep(void **state)
+{
+    (void)state;
+    struct idle idle;
+    begin_waiting(&idle);
+    idle.crowded_until_ns = UINT64_MAX;
+    idle_step(&idle, START_NS + 1, 0, false, START_NS);
+    assert_int_equal(idle.yield_count, 1);
+}
+
 /* Let `idle` detect `count` pauses of the machine. Returns the time afterwards. */
 static uint64_t pause_machine(struct idle *idle, uint64_t now_ns, uint32_t count)
 {
@@ -456,6 +485,8 @@ int main(void)
         cmocka_unit_test(auto_spins_on_a_cpu_of_its_own),
         cmocka_unit_test(auto_yields_after_client_work_and_blocks_later),
         cmocka_unit_test(auto_sleeps_where_yields_take_long),
+        cmocka_unit_test(a_loop_on_a_crowded_cpu_naps_only_if_a_device_has_no_descriptor),
+        cmocka_unit_test(a_loop_on_a_crowded_cpu_yields_if_it_has_no_time_to_sleep),
         cmocka_unit_test(auto_moves_to_the_common_cpu_where_the_machine_pauses),
         cmocka_unit_test(a_loop_without_a_common_cpu_stays),
         cmocka_unit_test(a_sleep_that_ends_late_shows_a_pause),
