@@ -232,13 +232,26 @@ void pauses_answered(struct pauses *pauses, uint64_t due_ns, uint64_t end_ns, ui
 
 /* ---- Samples. ---- */
 
-/* Return when the machine stood still. It did if the watcher's timer was late although its thread
- * did not wait for a CPU: no CPU was there to serve the timer. The begin is not known. The stop
- * counts as long before the timer was due as after, but not before the last sample. */
+/* Return how much of the watcher's wait for a CPU the polling threads account for. The host can
+ * stop the machine while the sender runs and the watcher waits. The kernel counts that stolen time
+ * as a wait of the watcher, and neither as run time nor as a wait of the sender. */
+static uint64_t accounted_wait_ns(const struct pauses *pauses, const struct pauses_sample *sample)
+{
+    uint64_t waited_ns = sample->threads[PAUSES_SENDER].waited_ns;
+    uint64_t replicas_ns = pauses->shared_cpu ? sample->threads[PAUSES_REPLICAS].ran_ns : 0;
+    uint64_t known_ns =
+        sample->threads[PAUSES_SENDER].ran_ns + (waited_ns > replicas_ns ? waited_ns : replicas_ns);
+    uint64_t missing_ns = subtract(sample->woke_ns - pauses->sampled_ns, known_ns);
+    return subtract(sample->waited_ns, missing_ns);
+}
+
+/* Return when the machine stood still. It did if the watcher woke later than the polling threads
+ * account for: no CPU was there to serve its timer. The begin is not known. The stop counts as long
+ * before the timer was due as after, but not before the last sample. */
 static struct pauses_span stop_of_machine(const struct pauses *pauses,
                                           const struct pauses_sample *sample)
 {
-    uint64_t served_ns = subtract(sample->woke_ns, sample->waited_ns);
+    uint64_t served_ns = subtract(sample->woke_ns, accounted_wait_ns(pauses, sample));
     uint64_t late_ns = subtract(served_ns, sample->due_ns);
     if (late_ns < PAUSES_MIN_NS || served_ns < pauses->sampled_ns) {
         return (struct pauses_span){0};

@@ -126,10 +126,10 @@ void slice_close(struct slice *slice)
 
 /* ---- The watch for pauses, from the start of a load to its last answer. ---- */
 
-static void collect_samples(struct slice *slice)
+static void collect_samples(struct slice *slice, uint64_t until_ns)
 {
     struct pauses_sample sample;
-    while (watcher_next(&slice->watcher, &sample)) {
+    while (watcher_next(&slice->watcher, until_ns, &sample)) {
         pauses_sample(&slice->pauses, &sample);
     }
 }
@@ -156,7 +156,7 @@ static uint64_t next_ns(struct slice *slice, const struct load *load, uint64_t b
             pauses_gap(&slice->pauses, before_ns, now_ns);
         }
     }
-    collect_samples(slice);
+    collect_samples(slice, now_ns);
     follow_sender(slice);
     return now_ns;
 }
@@ -164,7 +164,7 @@ static uint64_t next_ns(struct slice *slice, const struct load *load, uint64_t b
 static uint64_t begin_watching(struct slice *slice, struct load *load)
 {
     struct pauses_sample old;
-    while (watcher_next(&slice->watcher, &old)) {
+    while (watcher_next(&slice->watcher, UINT64_MAX, &old)) {
     }
     idle_resume(&slice->idle, NULL);
     uint64_t now_ns = clock_now_ns();
@@ -180,7 +180,7 @@ static void end_watching(struct slice *slice, uint64_t now_ns)
     while (!pauses_are_settled(&slice->pauses) && clock_now_ns() < give_up_ns) {
         struct timespec nap = {.tv_nsec = WATCHER_NAP_NS};
         (void)nanosleep(&nap, NULL);
-        collect_samples(slice);
+        collect_samples(slice, UINT64_MAX);
     }
     pauses_end(&slice->pauses, now_ns);
 }
@@ -193,6 +193,13 @@ static uint64_t wake_ns(const struct load *load, uint64_t end_ns)
 {
     uint64_t due_ns = load_deadline_ns(load);
     return due_ns < end_ns ? due_ns - WAKE_EARLY_NS : end_ns;
+}
+
+/* Return `end_ns`, or the time at which the client gives up a record if that is earlier. */
+static uint64_t client_wake_ns(const struct slice *slice, uint64_t end_ns)
+{
+    uint64_t deadline_ns = client_deadline_ns(slice->client);
+    return deadline_ns < end_ns ? deadline_ns : end_ns;
 }
 
 /* Whether the sender may still send records that were due before the slice ended. Pauses have
@@ -213,7 +220,8 @@ static uint64_t drain(struct slice *slice, uint64_t stopped_ns)
     while (client_outstanding(slice->client) > 0 || behind) {
         uint32_t work = behind ? load_step(&slice->load, now_ns, send_records, slice) : 0;
         work += client_poll(slice->client, now_ns, receive_completion, slice);
-        idle_step(&slice->idle, now_ns, work, work > 0, now_ns + FLOOR_PART_NS);
+        idle_step(&slice->idle, now_ns, work, work > 0,
+                  client_wake_ns(slice, now_ns + FLOOR_PART_NS));
         now_ns = next_ns(slice, &slice->load, now_ns);
         behind = behind && may_catch_up(slice, stopped_ns, now_ns);
     }
@@ -229,7 +237,7 @@ void slice_load(struct slice *slice, uint64_t length_ns)
         uint32_t work = load_step(&slice->load, now_ns, send_records, slice);
         work += client_poll(slice->client, now_ns, receive_completion, slice);
         idle_step(&slice->idle, now_ns, work, work > 0,
-                  wake_ns(&slice->load, begin_ns + length_ns));
+                  client_wake_ns(slice, wake_ns(&slice->load, begin_ns + length_ns)));
         if (i % FULL_CHECK == 0 && is_full(slice)) {
             break;
         }

@@ -42,11 +42,14 @@ static void *thread_main(void *argument)
         cpu_times_read(watcher->files[i], &times[i]);
         before[i] = times[i];
     }
+    uint64_t woke_ns = clock_now_ns();
     while (!atomic_load_explicit(&watcher->stop, memory_order_relaxed)) {
-        struct pauses_sample sample = {.due_ns = clock_now_ns() + WATCHER_PERIOD_NS};
+        /* The period begins at the last wake-up, so a stop during the readings below is seen. */
+        struct pauses_sample sample = {.due_ns = woke_ns + WATCHER_PERIOD_NS};
         uint64_t own_waited_ns = own.waited_ns;
         sleep_until(sample.due_ns);
-        sample.woke_ns = clock_now_ns();
+        woke_ns = clock_now_ns();
+        sample.woke_ns = woke_ns;
         cpu_times_read(own_file, &own);
         sample.waited_ns = own.waited_ns - own_waited_ns;
         for (uint32_t i = 0; i < PAUSES_THREADS; i++) {
@@ -88,9 +91,15 @@ void watcher_follow(struct watcher *watcher)
     }
 }
 
-bool watcher_next(struct watcher *watcher, struct pauses_sample *sample)
+bool watcher_next(struct watcher *watcher, uint64_t until_ns, struct pauses_sample *sample)
 {
-    return ring_pop(&watcher->samples, sample);
+    watcher->has_next = watcher->has_next || ring_pop(&watcher->samples, &watcher->next);
+    if (!watcher->has_next || watcher->next.woke_ns > until_ns) {
+        return false;
+    }
+    *sample = watcher->next;
+    watcher->has_next = false;
+    return true;
 }
 
 void watcher_stop(struct watcher *watcher)

@@ -24,6 +24,8 @@
 
 struct watcher {
     struct ring samples;
+    struct pauses_sample next; /* Taken from the ring, and not yet returned, if `has_next`. */
+    bool has_next;
     pthread_t thread;
     _Atomic bool stop;
     bool started;
@@ -41,8 +43,11 @@ MUST_USE int watcher_start(struct watcher *watcher, pid_t replicas, struct fault
 /* Move the watcher to the CPUs of the calling thread, the sender. */
 void watcher_follow(struct watcher *watcher);
 
-/* Copy out the next sample. Returns false if there is none yet. One thread calls this. */
-MUST_USE bool watcher_next(struct watcher *watcher, struct pauses_sample *sample);
+/* Copy out the next sample, if the watcher took it by `until_ns`. The sender passes its last
+ * reading of the clock: a later sample may explain a gap that it has not seen yet. One thread calls
+ * this. */
+MUST_USE bool
+watcher_next(struct watcher *watcher, uint64_t until_ns, struct pauses_sample *sample);
 
 /* Stop the thread, if it was started. */
 void watcher_stop(struct watcher *watcher);

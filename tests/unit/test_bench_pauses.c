@@ -1,6 +1,7 @@
 /* test_bench_pauses.c: which gaps are pauses, and the latencies without pauses. */
 #include "bench/load.h"
 #include "bench/pauses.h"
+#include "bench/watcher.h"
 #include "engine/base/limits.h"
 #include "tests/support/cmocka.h"
 
@@ -104,9 +105,39 @@ static void watcher_that_waited_for_a_cpu_proves_no_pause(void **state)
     (void)state;
     pauses_gap(&pauses, 1 * MS, 9 * MS);
     struct pauses_sample sample = sample_at(9 * MS);
-    sample.waited_ns = sample.woke_ns - sample.due_ns; /* The sender used its CPU. */
+    sample.waited_ns = sample.woke_ns - sample.due_ns;
+    sample.threads[PAUSES_SENDER].ran_ns = 9 * MS;
     pauses_sample(&pauses, &sample);
     assert_int_equal(load.effect.sum.count, 0);
+}
+
+static void time_that_the_host_stole_while_the_watcher_waited_is_a_pause(void **state)
+{
+    (void)state;
+    pauses_gap(&pauses, 2 * MS, 18 * MS);
+    struct pauses_sample sample = sample_at(18 * MS);
+    sample.waited_ns = 16 * MS;
+    sample.threads[PAUSES_SENDER].ran_ns = 2 * MS;
+    pauses_sample(&pauses, &sample);
+    assert_int_equal(load.effect.sum.count, 1);
+    assert_int_equal(load.effect.sum.total_ns, 16 * MS);
+}
+
+static void sample_is_held_back_until_the_sender_has_read_its_clock(void **state)
+{
+    (void)state;
+    struct watcher watcher;
+    struct mem samples;
+    assert_int_equal(mem_open(&samples, watcher_memory_bytes()), 0);
+    watcher_init(&watcher, &samples);
+    struct pauses_sample sample = sample_at(18 * MS);
+    assert_true(ring_push(&watcher.samples, &sample));
+    struct pauses_sample found = {0};
+    assert_false(watcher_next(&watcher, 2 * MS, &found));
+    assert_true(watcher_next(&watcher, 18 * MS, &found));
+    assert_int_equal(found.woke_ns, 18 * MS);
+    assert_false(watcher_next(&watcher, UINT64_MAX, &found));
+    mem_close(&samples);
 }
 
 static void wait_for_a_cpu_is_a_pause_as_long_as_the_kernel_counted(void **state)
@@ -129,6 +160,7 @@ static void wait_explains_only_one_gap(void **state)
     pauses_gap(&pauses, 5 * MS, 9 * MS);
     struct pauses_sample sample = sample_at(9 * MS);
     sample.waited_ns = sample.woke_ns - sample.due_ns;
+    sample.threads[PAUSES_SENDER].ran_ns = 5 * MS;
     sample.threads[PAUSES_SENDER].waited_ns = 4 * MS;
     pauses_sample(&pauses, &sample);
     assert_int_equal(load.effect.sum.count, 1);
@@ -158,6 +190,7 @@ static void threads_that_wait_for_each_other_are_not_paused(void **state)
     struct pauses_sample sample = sample_at(5 * MS);
     sample.waited_ns = sample.woke_ns - sample.due_ns;
     sample.threads[PAUSES_SENDER].waited_ns = 4 * MS;
+    sample.threads[PAUSES_SENDER].ran_ns = 1 * MS;
     sample.threads[PAUSES_REPLICAS].ran_ns = 4 * MS;
     pauses_sample(&pauses, &sample);
     assert_int_equal(load.effect.sum.count, 0);
@@ -324,6 +357,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(late_timer_explains_twice_its_delay, setup, teardown),
         cmocka_unit_test_setup_teardown(watcher_that_waited_for_a_cpu_proves_no_pause, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(
+            time_that_the_host_stole_while_the_watcher_waited_is_a_pause, setup, teardown),
+        cmocka_unit_test_setup_teardown(sample_is_held_back_until_the_sender_has_read_its_clock,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(wait_for_a_cpu_is_a_pause_as_long_as_the_kernel_counted,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(wait_explains_only_one_gap, setup, teardown),

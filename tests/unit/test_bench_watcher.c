@@ -29,7 +29,7 @@ static uint64_t ran_ns(void)
 static void collect_samples(void)
 {
     struct pauses_sample sample;
-    while (watcher_next(&watcher, &sample)) {
+    while (watcher_next(&watcher, UINT64_MAX, &sample)) {
         pauses_sample(&pauses, &sample);
     }
 }
