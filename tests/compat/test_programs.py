@@ -190,14 +190,22 @@ class Commands(Programs):
         elif then is not None and now is not None:
             self.assertIs(type(now), type(then), place)
 
+    def fell_behind(self, result):
+        """Whether a benchmark is invalid for its load alone, as other tests use disk and CPUs."""
+        for reason in result.get("invalid_reasons", []):
+            self.assertRegex(reason, "of the scheduled sends|the sender's own delay")
+        return result.get("valid") is False
+
     def test_json_has_the_keys_that_it_had(self):
         made, _ = self.healthy()
         told = json.loads(self.kept("told.json"))
         commands = {command: ["-c", made.path] for command in ("status", "leader show", "net stat")}
         for command, more in {**commands, **dict.fromkeys(released.MEASURE, [])}.items():
             done = thole(*command.split(), *more, "--json", cwd=made.folder)
-            self.assert_exit(done, 0)
-            self.assert_keys(released.objects(done.stdout), told[command], command)
+            self.assertIn(done.returncode, (0, 1), done.stderr)
+            found = released.objects(done.stdout)
+            self.assert_exit(done, 1 if self.fell_behind(found[0]) else 0)
+            self.assert_keys(found, told[command], command)
 
 
 class Configuration(Programs):
