@@ -8,10 +8,10 @@ from faults import CLIENTS, NODES, FaultCase
 
 
 class PartitionCase(FaultCase):
-    def rigged(self):
+    def rigged(self, **more):
         """A cluster under load, each node and client at a host of its own; and the network."""
         self.net = self.network()
-        return self.loaded(net=self.net), self.net
+        return self.loaded(net=self.net, **more), self.net
 
     def others(self, name):
         return [other for other in NODES if other != name]
@@ -178,7 +178,8 @@ class Weather(PartitionCase):
         self.finish()
 
     def test_everything_at_random_loses_and_doubles_nothing(self):
-        made, net = self.rigged()
+        # Each burst of each client may be an entry of 4 KiB, and the history needs them all.
+        made, net = self.rigged(size="512MiB" if cluster.LONG else "64MiB")
         chaos = Chaos(self, made, net)
         end = time.monotonic() + (240 if cluster.LONG else 10)
         turns = 0
