@@ -328,7 +328,8 @@ set -m # A group of its own, so that it ends with this script.
 behind=$!
 set +m
 if $built_gcc; then
-    meson_run tests build "${suites[@]}"
+    # Most of these tests wait for timeouts, so more of them run at once than there are CPUs.
+    meson_run tests build "${suites[@]}" --num-processes $((jobs + 1))
     meson_tell tests build gcc
 else
     skip "tests with gcc: not built"
