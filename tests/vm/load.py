@@ -13,7 +13,7 @@ BATCH = 20  # Records between two pauses, so that the power is cut while records
 def percentiles(latency_ns):
     """In microseconds, as text."""
     return ", ".join(f"{name} {latency_ns[name] / 1000:.0f} us" for name in ["p50", "p99"]
-                     if latency_ns[name] is not None)
+                     if latency_ns[name] is not None) or "too few samples"
 
 
 def run_json(guest, command):
