@@ -162,7 +162,7 @@ int check_cluster_open(struct check_cluster *check,
         return result;
     }
     check->query_is_open = true;
-    struct query_answer answers[VOTERS_MAX];
+    struct query_answer answers[NODES_MAX];
     query_status(&check->query, QUERY_TIMEOUT_NS, answers);
     uint64_t end_offset = 0;
     check->durable = true;
@@ -207,7 +207,7 @@ bool check_cluster_is_full(const struct check_cluster *check, uint64_t next_sequ
 }
 
 /* Query the status until every node that answers has all entries that are committed anywhere. */
-static void query_even_status(struct check_cluster *check, struct query_answer answers[VOTERS_MAX])
+static void query_even_status(struct check_cluster *check, struct query_answer answers[NODES_MAX])
 {
     uint64_t begin_ns = clock_now_ns();
     bool even = false;
@@ -266,7 +266,7 @@ static void drop_file(struct check_cluster *check, uint32_t number)
 
 static void read_files(struct check_cluster *check)
 {
-    struct query_answer answers[VOTERS_MAX];
+    struct query_answer answers[NODES_MAX];
     query_even_status(check, answers);
     uint32_t readable = 0;
     for (uint32_t i = 0; i < check->file_count; i++) {

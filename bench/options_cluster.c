@@ -7,6 +7,7 @@
 #include "bench/check_cluster.h"
 #include "bench/run_cluster.h"
 #include "engine/admin/command.h"
+#include "engine/admin/member_view.h"
 #include "engine/base/assert.h"
 #include "engine/config/config.h"
 #include "engine/node/polling_thread.h"
@@ -135,7 +136,10 @@ int options_run_cluster(const struct options *options, const char *path)
     static struct config cluster; /* These are too large for the stack. */
     static struct result result;
     struct fault fault = {0};
-    if (config_load(&cluster, path, &fault) != 0 || check_options(options, &cluster, &fault) != 0) {
+    if (config_load(&cluster, path, &fault) != 0 ||
+        member_view_keep_voters(&cluster, &fault) != 0 ||
+        config_check_voters(&cluster, path, &fault) != 0 ||
+        check_options(options, &cluster, &fault) != 0) {
         return command_fail(&fault);
     }
     const volatile sig_atomic_t *interrupted = options_catch_interrupts();

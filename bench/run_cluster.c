@@ -55,7 +55,7 @@ static int find_leader(struct run_cluster *run, struct fault *fault)
     }
     uint64_t begin_ns = clock_now_ns();
     do {
-        struct query_answer answers[VOTERS_MAX];
+        struct query_answer answers[NODES_MAX];
         query_status(&query, QUERY_TIMEOUT_NS, answers);
         health_judge(&health, run->config.cluster, answers);
         run->slowed |= health.slowed;

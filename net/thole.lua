@@ -38,13 +38,23 @@ local UPGRADES = {
     "no follower", "too few", "too late",
 }
 local TRIMS = {[0] = "done", "under way", "not leader", "beyond end", "old level"}
-local ENTRY_KINDS = {"no-op", "client records", "configuration", "trim"}
+local CHANGE_KINDS = {[0] = "add", "promote", "remove", "replace", "move"}
+local CHANGE_OUTCOMES = {
+    [0] = "ok", "not leader", "too early", "under way", "is member", "no member", "is voter",
+    "no voter", "last voter", "too many voters", "too many members", "lags", "no quorum", "stale",
+    "address taken", "old level", "full",
+}
+local POSITION_ACTIONS = {[0] = "list", "set", "remove"}
+local POSITION_OUTCOMES = {
+    [0] = "done", "under way", "not leader", "beyond end", "too many", "full", "old level",
+}
+local ENTRY_KINDS = {"no-op", "client records", "configuration", "trim", "positions"}
 local RECORD_KINDS = {[0] = "append", "registration", "refusal"}
 local ITEM_KINDS = {[0] = "fact", "counter", "drop"}
 
 -- A struct is a list of its members in order, each {name, bytes, options}. The options are: hex,
 -- names (the words for the values), set (a bitmap of nodes), any (2^64 - 1 means none), flags (the
--- bits of a byte, each {name, mask}), text, zero (reserved: must be 0).
+-- bits of a byte, each {name, mask}), text, ipv4, zero (reserved: must be 0).
 local function zero(bytes)
     return {"reserved", bytes, {zero = true}}
 end
@@ -68,6 +78,11 @@ local SESSION = {
     {"session", 8, {hex = true}}, {"next_sequence", 8}, {"end_offset", 8}, {"epoch", 4},
     {"name_bytes", 1}, zero(3), {"name", 40, {text = true}},
 }
+local MEMBER = {
+    {"store", 8, {hex = true}}, {"ipv4", 4, {ipv4 = true}}, {"port", 2}, {"id", 1},
+    {"is_working", 1}, {"missing_entries", 8}, {"missing_bytes", 8},
+}
+local READER = {{"offset", 8}, {"name", 40, {text = true}}}
 local HEADER = {
     {"magic", 4, {hex = true}}, {"version", 2}, {"kind", 1}, zero(1), {"from", 1}, {"to", 1},
     {"group", 2}, {"frame_bytes", 4}, {"crc", 4, {hex = true}}, {"counter", 4, {zero = true}},
@@ -181,6 +196,28 @@ local KINDS = {
     [50] = {"TRIM_REPLY", "trim_reply", {
         {"outcome", 1, {names = TRIMS}}, zero(7), {"start_offset", 8}, {"end_offset", 8},
     }, summary = {"outcome", "start_offset"}},
+    [51] = {"MEMBERS", "members", {{"address_of", 1}, {"joiner", 1}, zero(6)}, summary = {}},
+    [52] = {"MEMBERS_REPLY", "members_reply", {
+        {"index", 8}, {"log_id", 8, {hex = true}}, {"voters", 8, {set = true}},
+        {"outgoing", 8, {set = true}}, {"learners", 8, {set = true}}, {"level", 4}, {"count", 1},
+        {"leader", 1},
+        {"flags", 1, {flags = {{"bootstrapped", 1}, {"committed", 2}, {"empty", 4}}}}, zero(1),
+    }, payload = "members", summary = {"index", "count", "leader"}},
+    [53] = {"CHANGE", "change", {
+        {"base_index", 8}, {"store", 8, {hex = true}}, {"ipv4", 4, {ipv4 = true}}, {"port", 2},
+        {"kind", 1, {names = CHANGE_KINDS}}, {"node", 1}, {"old", 1}, zero(7),
+    }, payload = "address", summary = {"kind", "node"}},
+    [54] = {"CHANGE_REPLY", "change_reply", {
+        {"outcome", 1, {names = CHANGE_OUTCOMES}}, zero(7), {"nodes", 8, {set = true}},
+    }, summary = {"outcome"}},
+    [55] = {"POSITION", "position", {
+        {"action", 1, {names = POSITION_ACTIONS}}, zero(7), {"reader.offset", 8},
+        {"reader.name", 40, {text = true}},
+    }, summary = {"action", "reader.offset"}},
+    [56] = {"POSITION_REPLY", "position_reply", {
+        {"outcome", 1, {names = POSITION_OUTCOMES}}, {"leader", 1}, {"count", 1}, {"has_more", 1},
+        zero(4), {"start_offset", 8}, {"threatened_offset", 8}, {"end_offset", 8},
+    }, payload = "readers", summary = {"outcome", "count"}},
 }
 
 -- ---- Fields, from these tables ----
@@ -225,6 +262,9 @@ end
 local function make_field(name, member)
     local bytes, more = member[2], member[3] or {}
     local title = member[1]:gsub("[_.]", " ")
+    if more.ipv4 then
+        return ProtoField.ipv4(name, title)
+    end
     if more.text or bytes > 8 or bytes == 3 or bytes == 5 or bytes == 6 or bytes == 7 then
         return ProtoField.bytes(name, title)
     end
@@ -264,6 +304,9 @@ declare_struct("thole.mark", MARK)
 declare_struct("thole.record", RECORD)
 declare_struct("thole.item", ITEM)
 declare_struct("thole.session", SESSION)
+declare_struct("thole.member", MEMBER)
+declare_struct("thole.reader", READER)
+declare("thole.address", function(full) return ProtoField.string(full, "address as typed") end)
 declare("thole.record.payload", function(full) return ProtoField.bytes(full, "payload") end)
 declare("thole.item.name", function(full) return ProtoField.string(full, "name") end)
 declare("thole.item.text", function(full) return ProtoField.string(full, "text") end)
@@ -523,6 +566,47 @@ function payloads.sessions(tree, tvb, at, last)
     end
 end
 
+function payloads.address(tree, tvb, at, last)
+    if at == last then
+        return
+    end
+    local range = tvb(at, last - at)
+    tree:add(fields["thole.address"], range)
+    if last - at > 263 or range:raw():find("[^!-~]") then
+        report_error(tree, "the address is not a word of up to 263 printable bytes")
+    end
+end
+
+function payloads.members(tree, tvb, at, last)
+    local behind = at + 32 * tvb(HEADER_BYTES + 44, 1):uint()
+    if behind > last then
+        report_error(tree, "the members exceed the payload")
+        return
+    end
+    for begin = at, behind - 1, 32 do
+        local member = tree:add(tvb(begin, 32), "member " .. tvb(begin + 14, 1):uint())
+        add_struct(member, "thole.member", MEMBER, tvb, begin)
+    end
+    payloads.address(tree, tvb, behind, last)
+end
+
+-- The name of a reader ends before its first zero.
+local function append_reader_name(tree, tvb, at)
+    append_name(tree, tvb, at, (tvb(at, 40):raw():find("\0", 1, true) or 41) - 1)
+end
+
+function payloads.readers(tree, tvb, at, last)
+    if last - at ~= 48 * tvb(HEADER_BYTES + 2, 1):uint() then
+        report_error(tree, "the readers do not fill the payload")
+        return
+    end
+    for begin = at, last - 1, 48 do
+        local reader = tree:add(tvb(begin, 48), "reader")
+        add_struct(reader, "thole.reader", READER, tvb, begin)
+        append_reader_name(reader, tvb, begin + 8)
+    end
+end
+
 local function check_crc(tree, tvb, kind, head_bytes, frame_bytes)
     local covers_payload = kind >= FIRST_CLIENT_KIND or kind == SNAPSHOT_KIND
     local covered = covers_payload and frame_bytes or head_bytes
@@ -554,7 +638,7 @@ local function summary_text(tvb, kind)
             if name == member[1] then
                 local value = tvb(at, member[2]):le_uint64()
                 local names = (member[3] or {}).names
-                words[#words + 1] = name:gsub("_", " ") .. " " ..
+                words[#words + 1] = name:gsub("[_.]", " ") .. " " ..
                                     (names and names[value:lower()] or tostring(value))
             end
         end
@@ -586,6 +670,8 @@ local function add_kind(tree, tvb, pinfo, number, kind)
     pinfo.cols.info = summary_text(tvb, kind)
     if kind[1] == "OPEN" then
         append_name(fixed, tvb, HEADER_BYTES + 8, tvb(HEADER_BYTES + 4, 1):uint())
+    elseif kind[1] == "POSITION" then
+        append_reader_name(fixed, tvb, HEADER_BYTES + 16)
     end
     if frame_bytes > head_bytes and kind.payload == nil then
         report_error(tree, "a " .. kind[1] .. " has no payload")

@@ -13,7 +13,8 @@ sim = executable(
   'sim',
   'sim/answer.c', 'sim/behind.c',
   'sim/chaos.c', 'sim/check.c', 'sim/client.c', 'sim/corruption.c', 'sim/disk.c', 'sim/ledger.c', 'sim/link.c',
-  'sim/main.c', 'sim/minority.c', 'sim/node.c', 'sim/queue.c', 'sim/rollback.c', 'sim/rot.c', 'sim/run.c', 'sim/swarm.c',
+  'sim/main.c', 'sim/members.c', 'sim/members_check.c', 'sim/minority.c',
+  'sim/node.c', 'sim/queue.c', 'sim/rollback.c', 'sim/rot.c', 'sim/run.c', 'sim/swarm.c',
   'sim/unknown_sender.c', 'sim/upgrade.c', 'sim/writer.c', 'support/frames.c',
   include_directories: root,
   link_with: [engine_lib, client_core_lib, raft_lib, storage_lib, net_pure_lib, base_lib],
@@ -24,6 +25,7 @@ test('sim_rot', sim, args: ['--seeds', '1:100', '--rot', '--covered', '--json'],
 test('sim_back', sim, args: ['--seeds', '1:150', '--back', '--covered', '--json'], suite: 'sim', timeout: 300)
 test('sim_minority', sim, args: ['--seeds', '1:80', '--minority', '--covered', '--json'], suite: 'sim', timeout: 600)
 test('sim_behind', sim, args: ['--seeds', '1:60', '--behind', '--covered', '--json'], suite: 'sim', timeout: 300)
+test('sim_members', sim, args: ['--seeds', '1:200', '--members', '--covered', '--json'], suite: 'sim', timeout: 600)
 # A leader read an unreadable page for a peer again and again, and never repaired it.
 foreach seed : ['900321', '900385']
   test('sim_rot_' + seed, sim, args: ['--seeds', seed + ':1', '--rot'], suite: 'sim', timeout: 300)
@@ -36,6 +38,8 @@ test('sim_behind_1720', sim, args: ['--seeds', '1720:1', '--behind'], suite: 'si
 test('sim_5519', sim, args: ['--seeds', '5519:1'], suite: 'sim', timeout: 300)
 # A client requested the counters of a node whose first entry was damaged.
 test('sim_4870', sim, args: ['--seeds', '4870:1'], suite: 'sim', timeout: 300)
+# A node did not know the address of a leader whose removal was uncommitted in its log.
+test('sim_members_11360', sim, args: ['--seeds', '11360:1', '--members'], suite: 'sim', timeout: 300)
 test('sim_harm', sim, args: ['--seeds', '1:1', '--harm', '13', '--json'], suite: 'sim', timeout: 300)
 test(
   'sim_harm_every_byte', sim, args: ['--seeds', '2:2', '--harm', '1', '--json'],
@@ -51,6 +55,10 @@ test(
 )
 test(
   'sim_behind_long', sim, args: ['--seeds', '61:1000', '--behind', '--covered', '--json'],
+  suite: ['long', 'seeds'], timeout: 7200,
+)
+test(
+  'sim_members_long', sim, args: ['--seeds', '201:4000', '--members', '--covered', '--json'],
   suite: ['long', 'seeds'], timeout: 7200,
 )
 test(

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-_Static_assert(HEALTH_NOTES_MAX >= 10 * VOTERS_MAX + 12, "up to ten notes for each node");
+_Static_assert(HEALTH_NOTES_MAX >= 10 * NODES_MAX + 12, "up to ten notes for each node");
 
 void health_note(struct health *health, const char *format, ...)
 {
@@ -42,6 +42,22 @@ const char *health_name_nodes(raft_set nodes, char text[HEALTH_NAMES_BYTES])
             before = ", ";
         }
     }
+    return text;
+}
+
+const char *health_name_readers(const struct query_late_readers *late,
+                                char text[HEALTH_READERS_BYTES])
+{
+    char name[READER_NAME_MAX + 1] = "";
+    for (uint32_t i = 0; i < reader_name_bytes(&late->lowest); i++) {
+        uint8_t byte = late->lowest.name[i];
+        name[i] = (char)(byte < ' ' || byte > '~' ? '?' : byte);
+    }
+    int at = late->count == 1 ? snprintf(text, HEALTH_READERS_BYTES, "reader")
+                              : snprintf(text, HEALTH_READERS_BYTES, "%u readers, the last of them",
+                                         late->count);
+    (void)snprintf(text + at, HEALTH_READERS_BYTES - (uint32_t)at, " `%s` at offset %llu", name,
+                   (unsigned long long)late->lowest.offset);
     return text;
 }
 
@@ -171,8 +187,8 @@ static void note_unreachable(struct health *health, uint32_t id, const struct qu
     } else if (answer->probe == QUERY_PROBE_NO_REPLY) {
         health_note(health,
                     "node %u does not answer: its machine is not reachable, it hangs, or a node of "
-                    "another cluster uses its address",
-                    id);
+                    "another cluster uses its address%s",
+                    id, health->has_members ? ". If it is lost: `thole member replace`" : "");
     } else {
         health_note(health,
                     "node %u does not answer: start it with `thole start -c FILE --node %u`%s", id,
@@ -316,8 +332,10 @@ static void note_leader(struct health *health,
         health_note(health,
                     "the log of %s has another store id than the cluster expects (it was formatted "
                     "anew, or belongs to another cluster): its votes and acknowledgements are "
-                    "ignored",
-                    health_name_nodes(leader->strangers & leader->voters, names));
+                    "ignored%s",
+                    health_name_nodes(leader->strangers & leader->voters, names),
+                    health->has_members ? ". `thole member replace N N=ADDRESS` admits a new log"
+                                        : "");
     }
     health->behind = leader->behind;
     if (leader->behind != 0) {
@@ -397,13 +415,9 @@ static void note_no_leader(struct health *health)
 
 /* ---- The verdict. ---- */
 
-void health_judge(struct health *health,
-                  const struct config *config,
-                  const struct query_answer *answers)
+static void
+judge_voters(struct health *health, const struct config *config, const struct query_answer *answers)
 {
-    ASSERT(config->node_count >= 1);
-    ASSERT(config->node_count <= VOTERS_MAX);
-    memset(health, 0, sizeof *health);
     health->node_count = config->node_count;
     for (uint32_t i = 0; i < config->node_count; i++) {
         health->reachable_count += answers[i].reachable;
@@ -435,6 +449,28 @@ void health_judge(struct health *health,
     health_note_followers(health, config, answers, leader);
     health_warn_full(health, config, answers, leader);
     health_warn_names(health, config, answers);
+    health_warn_readers(health, config, answers);
+}
+
+void health_judge(struct health *health,
+                  const struct config *config,
+                  const struct query_answer *answers)
+{
+    ASSERT(config->node_count >= 1);
+    ASSERT(config->node_count <= NODES_MAX);
+    struct config voters = *config;
+    struct query_answer voter_answers[NODES_MAX];
+    memset(health, 0, sizeof *health);
+    voters.node_count = 0;
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        health->has_members |= answers[i].member != QUERY_UNDECIDED;
+        if (answers[i].member == QUERY_UNDECIDED || answers[i].member == QUERY_VOTER) {
+            voters.nodes[voters.node_count] = config->nodes[i];
+            voter_answers[voters.node_count++] = answers[i];
+        }
+    }
+    judge_voters(health, &voters, voter_answers);
+    health_note_others(health, config, answers);
     health->healthy = health->available && health->note_count == 0;
 }
 
@@ -442,8 +478,9 @@ const char *health_line(const struct health *health, char line[HEALTH_LINE_BYTES
 {
     int at = 0;
     if (health->healthy) {
-        at = snprintf(line, HEALTH_LINE_BYTES, "healthy: node %u leads %u nodes in term %llu",
-                      health->leader, health->node_count, (unsigned long long)health->term);
+        at = snprintf(line, HEALTH_LINE_BYTES, "healthy: node %u leads %u node%s in term %llu",
+                      health->leader, health->node_count, health->node_count == 1 ? "" : "s",
+                      (unsigned long long)health->term);
     } else {
         at = snprintf(line, HEALTH_LINE_BYTES, "%s: %u of %u nodes answer",
                       health->available ? "degraded" : "unavailable", health->reachable_count,

@@ -10,9 +10,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define HEALTH_NOTES_MAX    88u
+#define HEALTH_NOTES_MAX    172u
 #define HEALTH_NOTE_BYTES   320u
-#define HEALTH_WARNINGS_MAX 2u
+#define HEALTH_WARNINGS_MAX 7u
 
 /* A process younger than this may still be reading its log; it answers after that. */
 #define HEALTH_START_S 60u
@@ -29,6 +29,7 @@ struct health {
                                 configuration file does not list; 0: none. */
     uint64_t term;          /* Of the leader, else the highest one reported. */
     uint32_t level;         /* The feature level in force; 0: no node reported it. */
+    bool has_members; /* The replicated configuration decides; the counts are of its voters. */
     uint32_t node_count;
     uint32_t reachable_count;
     bool available;      /* The leader accepts appends. It steps down when it loses its quorum. */
@@ -66,8 +67,13 @@ raft_set health_posix(const struct config *config, const struct query_answer *an
 #define HEALTH_NAMES_BYTES 96u
 const char *health_name_nodes(raft_set nodes, char text[HEALTH_NAMES_BYTES]);
 
+/* Print "reader `a`, at offset 5", or "3 readers, the last of them `a` at offset 5". */
+#define HEALTH_READERS_BYTES 128u
+const char *health_name_readers(const struct query_late_readers *late,
+                                char text[HEALTH_READERS_BYTES]);
+
 /* Print the verdict and its first reason as one line without newline, and return it. */
-#define HEALTH_LINE_BYTES (512u + 2u * HEALTH_NOTE_BYTES)
+#define HEALTH_LINE_BYTES (512u + HEALTH_WARNINGS_MAX * HEALTH_NOTE_BYTES)
 const char *health_line(const struct health *health, char line[HEALTH_LINE_BYTES]);
 
 #endif

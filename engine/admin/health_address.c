@@ -104,3 +104,21 @@ void health_note_addresses(struct health *health,
     }
     note_moved(health, config, answers, noted);
 }
+
+void health_note_moved_member(struct health *health,
+                              const struct config *config,
+                              const struct query_answer *answers)
+{
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        const struct query_facts *facts = &answers[i].facts;
+        if (config->nodes[i].id == health->leader && facts->moved != 0 &&
+            (facts->unheard >> facts->moved & 1) != 0) {
+            health->mismatch = true;
+            health_note(health,
+                        "the addresses differ: node %u sends from %s, but the cluster has another "
+                        "address for it. Run `thole member move %u=%s`, or correct its file and "
+                        "restart it",
+                        facts->moved, facts->moved_to, facts->moved, facts->moved_to);
+        }
+    }
+}

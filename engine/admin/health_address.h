@@ -15,4 +15,10 @@ void health_note_addresses(struct health *health,
                            const struct config *config,
                            const struct query_answer *answers);
 
+/* If the replicated configuration decides: note a member whose frames the leader drops, because
+ * they come from an unknown address. */
+void health_note_moved_member(struct health *health,
+                              const struct config *config,
+                              const struct query_answer *answers);
+
 #endif

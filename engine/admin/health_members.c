@@ -45,18 +45,25 @@ static void note_other_members(struct health *health,
                     id, id);
         return;
     }
+    const char *remedy = "correct its configuration file and restart it";
+    if (status->bootstrapped && status->voters == 1ull << id && health->level >= LEVEL_MEMBERS) {
+        remedy = "it began its log alone. Add the other nodes to it with `thole member add`";
+    } else if (status->bootstrapped) {
+        remedy = "its log was started with another file; save it with `thole backup`, and format "
+                 "it anew";
+    }
     health_note(health, "node %u has other members (%s) than the other nodes (%s): %s", id,
-                health_name_nodes(status->voters, own), health_name_nodes(members, usual),
-                status->bootstrapped
-                    ? "its log was started with another file; save it with `thole backup`, and "
-                      "format it anew"
-                    : "correct its configuration file and restart it");
+                health_name_nodes(status->voters, own), health_name_nodes(members, usual), remedy);
 }
 
 void health_note_mismatch(struct health *health,
                           const struct config *config,
                           const struct query_answer *answers)
 {
+    if (health->has_members) {
+        health_note_moved_member(health, config, answers);
+        return;
+    }
     char names[HEALTH_NAMES_BYTES];
     raft_set listed = query_all_nodes(config);
     raft_set members = find_usual_members(config, answers);
@@ -73,8 +80,9 @@ void health_note_mismatch(struct health *health,
     }
     if (members != 0 && (listed & ~members) != 0) {
         health->mismatch = true;
-        health_note(health, "in this file, but not a member of the cluster: %s",
-                    health_name_nodes(listed & ~members, names));
+        health_note(health, "in this file, but not a member of the cluster: %s%s",
+                    health_name_nodes(listed & ~members, names),
+                    health->level >= LEVEL_MEMBERS ? ". `thole member add` adds a node" : "");
     }
     /* Nodes that this file does not list, but that treat one of its nodes as a member. */
     for (uint32_t i = 0; i < config->node_count; i++) {
@@ -90,6 +98,61 @@ void health_note_mismatch(struct health *health,
         }
     }
     health_note_addresses(health, config, answers);
+}
+
+static void warn_file(struct health *health, const struct config *config, raft_set outsiders)
+{
+    char names[HEALTH_NAMES_BYTES];
+    raft_set unlisted = 0;
+    raft_set moved = 0;
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        const struct config_node *node = &config->nodes[i];
+        raft_set bit = node->is_learned ? 1ull << node->id & ~outsiders : 0;
+        unlisted |= node->given == 0 ? bit : 0;
+        moved |= node->given != 0 ? bit : 0;
+        outsiders &= node->is_learned && node->given == 0 ? ~(1ull << node->id) : ~0ull;
+    }
+    if ((unlisted | moved) != 0) {
+        health_warn(health, "this file has %s for %s of the cluster: see `thole member list`",
+                    moved == 0      ? "no address"
+                    : unlisted == 0 ? "an outdated address"
+                                    : "no address, or an outdated one,",
+                    health_name_nodes(unlisted | moved, names));
+    }
+    if (outsiders != 0) {
+        health_warn(health,
+                    "in this file, but not a member of the cluster: %s. `thole member add` adds a "
+                    "node",
+                    health_name_nodes(outsiders, names));
+    }
+}
+
+void health_note_others(struct health *health,
+                        const struct config *config,
+                        const struct query_answer *answers)
+{
+    char names[HEALTH_NAMES_BYTES];
+    raft_set learners = 0;
+    raft_set outsiders = 0;
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        uint8_t id = config->nodes[i].id;
+        outsiders |= answers[i].member == QUERY_OUTSIDER ? 1ull << id : 0;
+        if (answers[i].member == QUERY_LEARNER && answers[i].reachable) {
+            learners |= 1ull << id;
+        } else if (answers[i].member == QUERY_LEARNER) {
+            health_note(health,
+                        "node %u, a learner, does not answer: start it, or remove it with `thole "
+                        "member remove %u`",
+                        id, id);
+        }
+    }
+    if (learners != 0) {
+        health_warn(health, "a learner does not vote: %s. `thole member promote` makes it a voter",
+                    health_name_nodes(learners, names));
+    }
+    if (health->has_members) {
+        warn_file(health, config, outsiders);
+    }
 }
 
 /* ---- Logs that are new. ---- */
@@ -136,7 +199,8 @@ static bool is_explained(const struct health *health,
     raft_set named = leader->strangers | leader->behind | leader->rolled_back | leader->waiting |
                      health->diverged;
     return !answer->reachable || (named >> id & 1) != 0 || (leader->voters >> id & 1) == 0 ||
-           status->faulty || status->has_threshold || status->voters != leader->voters;
+           status->faulty || status->has_threshold ||
+           (status->voters != leader->voters && !health->has_members);
 }
 
 /* `unheard`: the node's replies do not reach the leader. */
@@ -236,6 +300,28 @@ void health_warn_names(struct health *health,
                         "lines repeated under a forgotten name are appended again. `thole upgrade` "
                         "ends that",
                         leader->names_max);
+        }
+    }
+}
+
+void health_warn_readers(struct health *health,
+                         const struct config *config,
+                         const struct query_answer *answers)
+{
+    char readers[HEALTH_READERS_BYTES];
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        const struct query_answer *leader = &answers[i];
+        if (config->nodes[i].id == health->leader && leader->passed.count > 0) {
+            health_warn(health,
+                        "a trim has passed %s: the log begins at offset %" PRIu64
+                        ". `thole position NAME --forget` removes a position",
+                        health_name_readers(&leader->passed, readers), leader->status.start_offset);
+        }
+        if (config->nodes[i].id == health->leader && leader->threatened.count > 0) {
+            health_warn(health,
+                        "a trim will soon pass %s: let it read on, or raise `retention` in "
+                        "[storage]",
+                        health_name_readers(&leader->threatened, readers));
         }
     }
 }

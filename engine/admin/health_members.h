@@ -11,6 +11,12 @@ void health_note_mismatch(struct health *health,
                           const struct config *config,
                           const struct query_answer *answers);
 
+/* If the replicated configuration decides: note its learners, and warn where the file differs from
+ * it. */
+void health_note_others(struct health *health,
+                        const struct config *config,
+                        const struct query_answer *answers);
+
 /* Note a cluster that has served before, but whose logs are new on a majority of its nodes. */
 void health_note_lost_majority(struct health *health,
                                const struct config *config,
@@ -33,5 +39,10 @@ void health_warn_full(struct health *health,
 void health_warn_names(struct health *health,
                        const struct config *config,
                        const struct query_answer *answers);
+
+/* Warn about readers whose records are trimmed, or soon will be. */
+void health_warn_readers(struct health *health,
+                         const struct config *config,
+                         const struct query_answer *answers);
 
 #endif

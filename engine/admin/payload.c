@@ -43,6 +43,17 @@ void payload_json_name(json_t *object, const uint8_t *bytes, uint32_t count)
     set_bytes(object, "name", bytes, count, base64);
 }
 
+json_t *payload_readers(const struct reader_position *readers, uint32_t count)
+{
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < count; i++) {
+        json_t *object = json_pack("{s:I}", "offset", (json_int_t)readers[i].offset);
+        payload_json_name(object, readers[i].name, reader_name_bytes(&readers[i]));
+        json_array_append_new(list, object);
+    }
+    return list;
+}
+
 json_t *payload_id(uint64_t id)
 {
     char text[24];

@@ -3,6 +3,7 @@
 #define ENGINE_ADMIN_PAYLOAD_H
 
 #include "engine/base/limits.h"
+#include "engine/base/reader_position.h"
 
 #include <jansson.h>
 #include <stdint.h>
@@ -17,6 +18,9 @@ void payload_json(json_t *object, const uint8_t *bytes, uint32_t count, char *ba
 /* Likewise for a name of at most PAYLOAD_NAME_MAX bytes, as `name` or `name_base64`. */
 #define PAYLOAD_NAME_MAX 64u
 void payload_json_name(json_t *object, const uint8_t *bytes, uint32_t count);
+
+/* Returns a list with the name and the `offset` of each reader. */
+json_t *payload_readers(const struct reader_position *readers, uint32_t count);
 
 /* Returns an id as a string of 16 hexadecimal digits. */
 json_t *payload_id(uint64_t id);

@@ -19,13 +19,16 @@ _Static_assert(WIRE_STATS_REPLY == WIRE_STATS + 1, "the same");
 _Static_assert(WIRE_UPGRADE_REPLY == WIRE_UPGRADE + 1, "the same");
 _Static_assert(WIRE_SESSIONS_REPLY == WIRE_SESSIONS + 1, "the same");
 _Static_assert(WIRE_TRIM_REPLY == WIRE_TRIM + 1, "the same");
+_Static_assert(WIRE_MEMBERS_REPLY == WIRE_MEMBERS + 1, "the same");
+_Static_assert(WIRE_CHANGE_REPLY == WIRE_CHANGE + 1, "the same");
+_Static_assert(WIRE_POSITION_REPLY == WIRE_POSITION + 1, "the same");
 
 int query_open(struct query *query, const struct config *config, struct fault *fault)
 {
     ASSERT(config->node_count >= 1);
-    ASSERT(config->node_count <= VOTERS_MAX);
+    ASSERT(config->node_count <= NODES_MAX);
     *query = (struct query){.config = config, .id = random_id(), .clock_ns = clock_now_ns()};
-    struct nic_address peers[VOTERS_MAX];
+    struct nic_address peers[NODES_MAX];
     for (uint32_t i = 0; i < config->node_count; i++) {
         peers[i] = config->nodes[i].address;
     }
@@ -65,20 +68,26 @@ static void update_addresses(const struct query *query)
 {
     for (uint32_t i = 0; query->followed != NULL && i < query->followed->node_count; i++) {
         struct nic_address address;
-        if (host_watch_collect(i, &address)) {
-            query->followed->nodes[i].address = address;
+        struct config_node *node = &query->followed->nodes[i];
+        /* A member that the file lacks may have taken the place of a node with a host name. */
+        if (host_watch_collect(i, &address) && node->given != 0) {
+            node->address = address;
+            node->is_learned = false;
+            node->spare = (struct nic_address){0};
         }
     }
 }
 
 /* One request to some nodes, and where its replies go. */
 struct query_round {
-    struct wire_frame request;       /* Its kind and fixed part; send_requests() adds the rest. */
-    raft_set pending;                /* Nodes that have not replied yet. */
-    struct wire_frame reply;         /* The last one, without its payload. */
-    struct query_answer *answers;    /* For WIRE_STATUS; by place in the configuration. */
-    struct query_stats *stats;       /* For WIRE_STATS; likewise. */
-    struct query_sessions *sessions; /* For WIRE_SESSIONS, sent to one node. */
+    struct wire_frame request;         /* Its kind and fixed part; send_requests() adds the rest. */
+    raft_set pending;                  /* Nodes that have not replied yet. */
+    struct wire_frame reply;           /* The last one, without its payload. */
+    struct query_answer *answers;      /* For WIRE_STATUS; by place in the configuration. */
+    struct query_stats *stats;         /* For WIRE_STATS; likewise. */
+    struct query_sessions *sessions;   /* For WIRE_SESSIONS, sent to one node. */
+    struct query_members *members;     /* For WIRE_MEMBERS, likewise. */
+    struct query_positions *positions; /* For WIRE_POSITION, likewise. */
 };
 
 static uint8_t reply_kind(const struct query_round *round)
@@ -92,6 +101,29 @@ static void copy_sessions(const struct wire_frame *frame, struct query_sessions 
     sessions->reply = frame->sessions_reply;
     for (uint32_t i = 0; i < frame->sessions_reply.count; i++) {
         sessions->list[i] = wire_session_at(frame, i);
+    }
+}
+
+static void copy_members(const struct wire_frame *frame, struct query_members *members)
+{
+    members->from = frame->header.from;
+    members->reply = frame->members_reply;
+    for (uint32_t i = 0; i < frame->members_reply.count; i++) {
+        members->list[i] = wire_member_at(frame, i);
+    }
+    wire_address_text(frame, members->address);
+}
+
+/* A further page begins with the last reader of the one before. */
+static void append_positions(const struct wire_frame *frame, struct query_positions *positions)
+{
+    positions->reply = frame->position_reply;
+    for (uint32_t i = 0; i < frame->position_reply.count && positions->count < READERS_MAX; i++) {
+        const struct reader_position reader = wire_reader_at(frame, i);
+        if (positions->count == 0 ||
+            reader_compare(&positions->readers[positions->count - 1], &reader) < 0) {
+            positions->readers[positions->count++] = reader;
+        }
     }
 }
 
@@ -123,8 +155,8 @@ static void append_items(const struct wire_frame *frame, struct query_stats *sta
 /* Send the request to all nodes that have not replied yet. */
 static void send_requests(struct query *query, const struct query_round *round)
 {
-    struct nic_send sends[VOTERS_MAX];
-    uint8_t heads[VOTERS_MAX][WIRE_HEAD_BYTES_MAX];
+    struct nic_send sends[NODES_MAX];
+    uint8_t heads[NODES_MAX][WIRE_HEAD_BYTES_MAX];
     uint32_t count = 0;
     for (uint32_t i = 0; i < query->config->node_count; i++) {
         uint8_t id = query->config->nodes[i].id;
@@ -143,7 +175,9 @@ static void send_requests(struct query *query, const struct query_round *round)
         sends[count] = (struct nic_send){
             .to = query->config->nodes[i].address,
             .head = heads[count],
+            .body = frame.payload_bytes == 0 ? NULL : frame.payload,
             .head_bytes = wire_encode(&frame, heads[count]),
+            .body_bytes = frame.payload_bytes,
         };
         count++;
     }
@@ -164,6 +198,13 @@ accept_reply(const struct query *query, struct query_round *round, const struct 
         if (round->answers != NULL) {
             round->answers[i].reachable = true;
             round->answers[i].status = frame->status_reply;
+            round->answers[i].store = frame->header.from_store;
+        }
+        if (round->members != NULL) {
+            copy_members(frame, round->members);
+        }
+        if (round->positions != NULL) {
+            append_positions(frame, round->positions);
         }
         if (round->stats != NULL) {
             append_items(frame, &round->stats[i]);
@@ -226,7 +267,7 @@ static bool query_round(struct query *query, uint64_t timeout_ns, struct query_r
 raft_set query_status_again(struct query *query,
                             raft_set nodes,
                             uint64_t timeout_ns,
-                            struct query_answer answers[VOTERS_MAX])
+                            struct query_answer answers[NODES_MAX])
 {
     struct query_round round = {
         .request = {.header = {.kind = WIRE_STATUS}},
@@ -237,9 +278,9 @@ raft_set query_status_again(struct query *query,
     return nodes & ~round.pending;
 }
 
-void query_status(struct query *query, uint64_t timeout_ns, struct query_answer answers[VOTERS_MAX])
+void query_status(struct query *query, uint64_t timeout_ns, struct query_answer answers[NODES_MAX])
 {
-    memset(answers, 0, VOTERS_MAX * sizeof answers[0]);
+    memset(answers, 0, NODES_MAX * sizeof answers[0]);
     (void)query_status_again(query, query_all_nodes(query->config), timeout_ns, answers);
 }
 
@@ -291,6 +332,78 @@ bool query_trim(struct query *query,
     return replied;
 }
 
+bool query_members(struct query *query,
+                   uint8_t node,
+                   uint8_t address_of,
+                   uint64_t timeout_ns,
+                   struct query_members *answer)
+{
+    ASSERT(node != 0);
+    struct query_round round = {
+        .request = {.header = {.kind = WIRE_MEMBERS}, .members = {.address_of = address_of}},
+        .pending = 1ull << node,
+        .members = answer,
+    };
+    return query_round(query, timeout_ns, &round);
+}
+
+bool query_change(struct query *query,
+                  uint8_t node,
+                  const struct wire_change *request,
+                  const char *address,
+                  struct wire_change_reply *reply)
+{
+    struct wire_frame frame = {
+        .header = {.kind = WIRE_CHANGE},
+        .change = *request,
+        .payload = (const uint8_t *)address,
+        .payload_bytes = (uint32_t)strlen(address),
+    };
+    bool replied = query_one(query, node, QUERY_TIMEOUT_NS, &frame);
+    *reply = frame.change_reply;
+    return replied;
+}
+
+bool query_positions(struct query *query,
+                     uint8_t node,
+                     struct wire_position request,
+                     uint64_t timeout_ns,
+                     struct query_positions *answer)
+{
+    ASSERT(node != 0);
+    answer->count = 0;
+    for (;;) {
+        uint32_t count = answer->count;
+        struct query_round round = {
+            .request = {.header = {.kind = WIRE_POSITION}, .position = request},
+            .pending = 1ull << node,
+            .positions = answer,
+        };
+        if (!query_round(query, timeout_ns, &round)) {
+            return false;
+        }
+        if (!answer->reply.has_more || answer->count == count) {
+            return true;
+        }
+        request = (struct wire_position){WIRE_POSITION_LIST, answer->readers[answer->count - 1]};
+        request.reader.offset = 0;
+    }
+}
+
+struct query_late_readers
+query_find_late(const struct query_positions *positions, uint64_t from, uint64_t end)
+{
+    struct query_late_readers late = {0};
+    for (uint32_t i = 0; i < positions->count; i++) {
+        const struct reader_position *reader = &positions->readers[i];
+        if (reader->offset >= from && reader->offset < end &&
+            (late.count++ == 0 || reader->offset < late.lowest.offset)) {
+            late.lowest = *reader;
+        }
+    }
+    return late;
+}
+
 bool query_sessions(struct query *query,
                     uint8_t node,
                     uint64_t after,
@@ -318,6 +431,16 @@ bool query_end_session(struct query *query,
     return replied;
 }
 
+const struct query_item *query_find_item(const struct query_stats *stats, const char *name)
+{
+    for (uint32_t i = 0; i < stats->count; i++) {
+        if (strcmp(stats->items[i].name, name) == 0) {
+            return &stats->items[i];
+        }
+    }
+    return NULL;
+}
+
 static void query_stats_page(struct query *query,
                              raft_set nodes,
                              uint64_t timeout_ns,
@@ -334,21 +457,21 @@ static void query_stats_page(struct query *query,
 void query_stats_first(struct query *query,
                        raft_set nodes,
                        uint64_t timeout_ns,
-                       struct query_stats answers[VOTERS_MAX])
+                       struct query_stats answers[NODES_MAX])
 {
-    memset(answers, 0, VOTERS_MAX * sizeof answers[0]);
+    memset(answers, 0, NODES_MAX * sizeof answers[0]);
     query_stats_page(query, nodes, timeout_ns, answers);
 }
 
 void query_stats(struct query *query,
                  raft_set nodes,
                  uint64_t timeout_ns,
-                 struct query_stats answers[VOTERS_MAX])
+                 struct query_stats answers[NODES_MAX])
 {
-    memset(answers, 0, VOTERS_MAX * sizeof answers[0]);
+    memset(answers, 0, NODES_MAX * sizeof answers[0]);
     /* Every page brings at least one item. */
     for (uint32_t i = 0; i < STATS_ITEMS_MAX && nodes != 0; i++) {
-        uint32_t before[VOTERS_MAX] = {0};
+        uint32_t before[NODES_MAX] = {0};
         for (uint32_t k = 0; k < query->config->node_count; k++) {
             before[k] = answers[k].count;
         }

@@ -47,7 +47,7 @@ struct query_facts {
     uint8_t moved;            /* A peer that sends from another address than configured; 0: none. */
     char moved_to[STATS_TEXT_MAX + 1]; /* The address it sends from. */
     /* The node's address for config->nodes[i], itself included; port 0: not reported. */
-    struct nic_address addresses[VOTERS_MAX];
+    struct nic_address addresses[NODES_MAX];
 };
 
 /* The used part of the log in percent, at most 100; 0 when it is not known. */
@@ -65,10 +65,26 @@ enum query_probe {
     QUERY_PROBE_NO_REPLY, /* Nothing came back: the port is open, or the machine is unreachable. */
 };
 
+/* What the replicated configuration says about a node. */
+enum query_member {
+    QUERY_UNDECIDED, /* It is not known, or the configuration files still decide. */
+    QUERY_VOTER,
+    QUERY_LEARNER,
+    QUERY_OUTSIDER, /* No member. */
+};
+
+/* Readers whose positions lie below some offset. */
+struct query_late_readers {
+    uint32_t count;
+    struct reader_position lowest;
+};
+
 /* The answer of one node. Of an unreachable node only `probe` and the members below it count. */
 struct query_answer {
     bool reachable;
     struct wire_status_reply status;
+    uint64_t store;
+    enum query_member member; /* Set by member_view_learn(), also for an unreachable node. */
 
     /* Filled by examine_cluster() alone: */
     struct query_facts facts;
@@ -76,6 +92,8 @@ struct query_answer {
     uint32_t level_known; /* The highest feature level that the node supports; 0: not reported. */
     uint32_t names;       /* Of a leader: session names that the cluster remembers, ... */
     uint32_t names_max;   /* ... and how many it can remember; 0: not reported. */
+    struct query_late_readers passed;     /* Of a leader: a trim has passed these, ... */
+    struct query_late_readers threatened; /* ... and the retention will soon pass these. */
     bool lags; /* Still lacks entries a while after the leader reported them as committed. */
 
     enum query_probe probe;
@@ -122,16 +140,14 @@ MUST_USE int query_follow(struct query *query, struct config *config, struct fau
 
 /* Ask all nodes for their status; answers[i] belongs to config->nodes[i]. Returns when all nodes
  * have replied, at the latest after `timeout_ns`. */
-void query_status(struct query *query,
-                  uint64_t timeout_ns,
-                  struct query_answer answers[VOTERS_MAX]);
+void query_status(struct query *query, uint64_t timeout_ns, struct query_answer answers[NODES_MAX]);
 
 /* Ask only `nodes`, and update the answers of those that reply; all others stay as they are.
  * Returns the nodes that replied. */
 raft_set query_status_again(struct query *query,
                             raft_set nodes,
                             uint64_t timeout_ns,
-                            struct query_answer answers[VOTERS_MAX]);
+                            struct query_answer answers[NODES_MAX]);
 
 /* Ask `node` to transfer leadership to node `to`, or with 0 to the follower that it prefers. The
  * request may arrive twice, so the reply "a transfer is under way" may mean this transfer. Returns
@@ -156,6 +172,49 @@ MUST_USE bool query_trim(struct query *query,
                          struct wire_trim request,
                          uint64_t timeout_ns,
                          struct wire_trim_reply *reply);
+
+/* The configuration that one node has reported. */
+struct query_members {
+    uint8_t from; /* 0: no node has. */
+    struct wire_members_reply reply;
+    struct wire_member list[NODES_MAX]; /* reply.count of them. */
+    char address[MEMBER_ADDRESS_BYTES]; /* Of the requested member, as typed. */
+};
+
+/* Ask `node` for the members, and for the address of one, unless that is 0. Returns false without a
+ * reply in time, and leaves `answer` unchanged; version 0.1.0 never replies. */
+MUST_USE bool query_members(struct query *query,
+                            uint8_t node,
+                            uint8_t address_of,
+                            uint64_t timeout_ns,
+                            struct query_members *answer);
+
+/* Ask `node` to change the members. `address` is as typed, or "". The request may arrive twice, so
+ * WIRE_CHANGE_STALE may follow a success. Returns false without a reply within QUERY_TIMEOUT_NS. */
+MUST_USE bool query_change(struct query *query,
+                           uint8_t node,
+                           const struct wire_change *request,
+                           const char *address,
+                           struct wire_change_reply *reply);
+
+/* The stored positions of readers. */
+struct query_positions {
+    struct wire_position_reply reply; /* The last one. */
+    uint32_t count;
+    struct reader_position readers[READERS_MAX];
+};
+
+/* Send `request` to `node`. If it is done, get all positions from the name in it on. Returns false
+ * if a reply does not arrive in time. */
+MUST_USE bool query_positions(struct query *query,
+                              uint8_t node,
+                              struct wire_position request,
+                              uint64_t timeout_ns,
+                              struct query_positions *answer);
+
+/* Those of the readers whose positions are from `from` on and below `end`. */
+struct query_late_readers
+query_find_late(const struct query_positions *positions, uint64_t from, uint64_t end);
 
 /* One page of the cluster's named sessions. */
 struct query_sessions {
@@ -196,18 +255,21 @@ struct query_stats {
     struct query_item items[STATS_ITEMS_MAX];
 };
 
+/* The item with this name, or NULL. */
+const struct query_item *query_find_item(const struct query_stats *stats, const char *name);
+
 /* Ask `nodes` for all their statistics, which take several replies; answers[i] belongs to
  * config->nodes[i]. Waits up to `timeout_ns` for each reply. A node that restarts meanwhile counts
  * as unreachable. */
 void query_stats(struct query *query,
                  raft_set nodes,
                  uint64_t timeout_ns,
-                 struct query_stats answers[VOTERS_MAX]);
+                 struct query_stats answers[NODES_MAX]);
 
 /* Ask `nodes` for their first reply only, which has the items for struct query_facts. */
 void query_stats_first(struct query *query,
                        raft_set nodes,
                        uint64_t timeout_ns,
-                       struct query_stats answers[VOTERS_MAX]);
+                       struct query_stats answers[NODES_MAX]);
 
 #endif

@@ -101,3 +101,13 @@ bool ascii_text(const char *text, char *out, uint32_t out_bytes)
     out[end] = '\0';
     return true;
 }
+
+bool ascii_is_word(const uint8_t *bytes, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (bytes[i] <= ' ' || bytes[i] > '~') {
+            return false;
+        }
+    }
+    return true;
+}

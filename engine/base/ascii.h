@@ -22,4 +22,7 @@ char ascii_character(const char *text, uint32_t text_bytes, uint32_t *bytes);
  * has no ASCII equivalent or if the result does not fit. */
 MUST_USE bool ascii_text(const char *text, char *out, uint32_t out_bytes);
 
+/* Whether all bytes are printable ASCII characters other than the space. */
+bool ascii_is_word(const uint8_t *bytes, uint32_t count);
+
 #endif

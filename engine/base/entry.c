@@ -159,7 +159,7 @@ void entry_seal(uint8_t *entry, const struct entry_header *header)
 /* Validate the fields of a header whose CRC is valid. */
 static const char *entry_fields_check(const struct entry_header *header)
 {
-    if (header->kind < ENTRY_NOOP || header->kind > ENTRY_TRIM) {
+    if (header->kind < ENTRY_NOOP || header->kind > ENTRY_POSITIONS) {
         return "entry kind unknown";
     }
     if (header->body_bytes > BODY_BYTES_MAX) {

@@ -31,6 +31,7 @@ enum entry_kind {
     ENTRY_CLIENT,        /* Records of clients. */
     ENTRY_CONFIGURATION, /* One encoded configuration. The first entry of every log is one. */
     ENTRY_TRIM,          /* Moves the start of the log. */
+    ENTRY_POSITIONS,     /* The positions of all named readers. */
 };
 
 /* At offset 64 of the first page. */

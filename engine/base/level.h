@@ -17,6 +17,8 @@
  * (engine/log/session.h). */
 #define LEVEL_SESSIONS  2u
 #define LEVEL_SNAPSHOTS 3u /* SNAPSHOT frames, and trims by command. */
-#define LEVEL_NEWEST    3u
+/* Configurations that contain addresses and change the members; positions of readers. */
+#define LEVEL_MEMBERS 3u
+#define LEVEL_NEWEST  3u
 
 #endif

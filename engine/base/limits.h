@@ -31,8 +31,15 @@
 
 #define NODE_ID_MAX 63u /* Ids are 1 to 63, so a set of nodes is one 64-bit word. */
 #define VOTERS_MAX  7u
-#define NODES_MAX   16u /* Voters and learners of one configuration. */
-#define PEERS_MAX   (NODES_MAX - 1u)
+#define NODES_MAX   16u       /* Voters and learners of one configuration. */
+#define PEERS_MAX   NODES_MAX /* A node that joins or was removed is not among them. */
+
+/* A member's address as typed, HOST:PORT, with the zero at its end. */
+#define MEMBER_ADDRESS_BYTES 264u
+
+/* Readers whose positions a cluster stores. */
+#define READERS_MAX     64u
+#define READER_NAME_MAX 40u
 
 #define TERM_RUNS_MAX 4096u        /* Runs of entries of one term; a node forgets the oldest. */
 #define TERM_JUMP_MAX (1ull << 32) /* A message cannot raise the term by more: rule A11. */
@@ -289,6 +296,13 @@
 #define IDENTITY_ALONE_MIN_NS   1000000000u /* Then a new node counts without another one. */
 #define IDENTITY_REQUEST_MIN_NS 20000000u   /* Between two rounds of STATUS requests; it doubles. */
 #define IDENTITY_REQUEST_MAX_NS 1000000000u
+
+/* How often a client requests the members (engine/client/client_members.c): from all nodes while it
+ * looks for the leader, and else from the leader. The last limit applies to nodes that never reply,
+ * as those of version 0.1.0. */
+#define MEMBERS_SEARCH_NS      50000000u
+#define MEMBERS_REFRESH_NS     250000000u
+#define MEMBERS_REFRESH_MAX_NS 64000000000ull
 
 /* A writer appends through a session (engine/client/writer.h). */
 #define WRITER_RECORDS_MAX      65536u                /* Records without an outcome. */

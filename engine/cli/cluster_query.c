@@ -17,14 +17,23 @@ int cluster_query_open(struct cluster_query *cluster, const char *path, bool fol
     return 0;
 }
 
+static void query_members_status(struct cluster_query *cluster, uint64_t timeout_ns)
+{
+    member_view_try_spares(&cluster->config, cluster->answers);
+    query_status(&cluster->query, timeout_ns, cluster->answers);
+    member_view_learn(&cluster->query, &cluster->config, timeout_ns, cluster->answers,
+                      &cluster->members);
+}
+
 void cluster_query_status(struct cluster_query *cluster, uint64_t timeout_ns)
 {
-    query_status(&cluster->query, timeout_ns, cluster->answers);
+    query_members_status(cluster, timeout_ns);
     health_judge(&cluster->health, &cluster->config, cluster->answers);
 }
 
 void cluster_query_examine(struct cluster_query *cluster)
 {
+    query_members_status(cluster, QUERY_TIMEOUT_NS);
     examine_cluster(&cluster->query, cluster->answers);
     health_judge(&cluster->health, &cluster->config, cluster->answers);
 }

@@ -4,15 +4,17 @@
 #define ENGINE_CLI_CLUSTER_QUERY_H
 
 #include "engine/admin/health.h"
+#include "engine/admin/member_view.h"
 
 /* Large: one a process. */
 struct cluster_query {
-    const char *path; /* Of the configuration. */
-    struct config config;
+    const char *path;     /* Of the configuration. */
+    struct config config; /* With the members that were learned: see member_view_learn(). */
+    struct query_members members;
     struct query query;
-    struct query_answer answers[VOTERS_MAX]; /* answers[i] is of config.nodes[i]. */
-    struct health health;                    /* What the answers mean. */
-    struct fault fault;                      /* Why the command fails. */
+    struct query_answer answers[NODES_MAX]; /* answers[i] is of config.nodes[i]. */
+    struct health health;                   /* What the answers mean. */
+    struct fault fault;                     /* Why the command fails. */
 };
 
 /* Load the configuration and open the query. With `follows`, for a command that runs for long, the
@@ -22,8 +24,8 @@ struct cluster_query {
  */
 MUST_USE int cluster_query_open(struct cluster_query *cluster, const char *path, bool follows);
 
-/* Get the status of every node, and judge it. cluster_query_examine() also gives an election time
- * to end, and finds out why a node does not answer (examine.h). */
+/* Learn the members, get the status of every node, and judge it. cluster_query_examine() also gives
+ * an election time to end, and finds out why a node does not answer (examine.h). */
 void cluster_query_status(struct cluster_query *cluster, uint64_t timeout_ns);
 void cluster_query_examine(struct cluster_query *cluster);
 

@@ -275,12 +275,11 @@ static bool needs_lines(const struct append *append)
            !append->lines.too_long && !append->failed && append->held_count == 0;
 }
 
-/* Read more lines. Blocks only while no line is under way. Returns 1 when it has read, 0 when not,
- * or -errno. */
+/* Read more lines. Never blocks, so that an idle client still learns the members. Returns 1 when it
+ * has read, 0 when not, or -errno. */
 static int read_lines(struct append *append)
 {
-    bool idle = writer_pending(append->writer) == 0;
-    if (!needs_lines(append) || (!idle && !lines_ready(&append->lines))) {
+    if (!needs_lines(append) || !lines_ready(&append->lines)) {
         return 0;
     }
     int result = lines_read(&append->lines);

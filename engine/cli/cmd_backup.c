@@ -126,23 +126,26 @@ static void write_record(void *context, const struct fetch_record *record)
  * leader. With a leader they are about to be committed, and nothing is reported. */
 static void count_left_out(struct backup *backup)
 {
-    static struct query_answer answers[VOTERS_MAX];
-    const struct config *config = &backup->pull.connect.config;
+    static struct query_answer answers[NODES_MAX];
+    static struct config config; /* Of this node alone: the file may lack it. */
+    const struct connect *connect = &backup->pull.connect;
     struct query query;
     struct fault none = {0};
     uint8_t node = backup->pull.fetch.view.node;
-    if (query_open(&query, config, &none) != 0) {
+    config.cluster = connect->config.cluster;
+    config.node_count = 1;
+    config.nodes[0].id = node;
+    config.nodes[0].address = client_address(connect->client, node);
+    if (query_open(&query, &config, &none) != 0) {
         return; /* Reported like a node that does not answer. */
     }
-    query_status_again(&query, 1ull << node, QUERY_TIMEOUT_NS, answers);
+    query_status(&query, QUERY_TIMEOUT_NS, answers);
     query_close(&query);
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        const struct wire_status_reply *status = &answers[i].status;
-        backup->left_out_known |= answers[i].reachable;
-        if (answers[i].reachable && status->leader == 0 &&
-            status->durable_index > status->commit_index) {
-            backup->left_out_count = status->durable_index - status->commit_index;
-        }
+    const struct wire_status_reply *status = &answers[0].status;
+    backup->left_out_known = answers[0].reachable;
+    if (answers[0].reachable && status->leader == 0 &&
+        status->durable_index > status->commit_index) {
+        backup->left_out_count = status->durable_index - status->commit_index;
     }
 }
 

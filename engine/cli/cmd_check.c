@@ -38,8 +38,8 @@ static const struct argp check_argp = {
     .options = check_options,
     .parser = check_parse,
     .args_doc = "[-c FILE]",
-    .doc = "Print in one line whether the cluster is healthy: a leader accepts appends; every node "
-           "of the file is a member, answers, follows the leader and has what is committed; and no "
+    .doc = "Print in one line whether the cluster is healthy: a leader accepts appends; every "
+           "member answers, follows the leader and has what is committed; and no "
            "node reports a fault. `thole status` shows every node."
            "\vExit codes: 0 healthy; 1 not healthy, also after --wait; 2 the file is wrong, or "
            "with --wait: the nodes' configuration files contradict each other, which waiting "

@@ -285,6 +285,9 @@ static int find_cluster(struct lab *lab,
     if (result == 0 && !*is_new) {
         result = config_load(config, path, fault);
         if (result == 0) {
+            result = config_check_voters(config, path, fault);
+        }
+        if (result == 0) {
             result = check_old_config(lab, config, arguments, spec, fault);
         }
         cluster.node_count = config->node_count;

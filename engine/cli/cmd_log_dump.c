@@ -244,23 +244,25 @@ static void dump_records(struct dump *dump, const struct walk_item *item, json_t
     }
 }
 
-/* The body of a configuration or trim entry. */
+/* The body of an entry that has no records. */
 struct body {
     bool valid;
-    struct raft_configuration configuration;
+    struct configuration configuration;
+    struct positions positions;
     struct log_start start;
 };
 
 static struct body read_body(const struct walk_item *item)
 {
     struct body body = {0};
-    uint8_t bytes[CONFIGURATION_BODY_BYTES];
-    uint32_t count = item->header.body_bytes;
-    if (count <= sizeof bytes) {
-        entry_body_read(item->entry, 0, bytes, count);
-        body.valid = item->header.kind == ENTRY_CONFIGURATION
-                         ? configuration_decode(bytes, count, &body.configuration)
-                         : trim_decode(bytes, count, &body.start);
+    uint8_t bytes[TRIM_BODY_BYTES];
+    if (item->header.kind == ENTRY_CONFIGURATION) {
+        body.valid = configuration_read(item->entry, &body.configuration);
+    } else if (item->header.kind == ENTRY_POSITIONS) {
+        body.valid = positions_read(item->entry, &body.positions);
+    } else if (item->header.body_bytes == sizeof bytes) {
+        entry_body_read(item->entry, 0, bytes, sizeof bytes);
+        body.valid = trim_decode(bytes, sizeof bytes, &body.start);
     }
     return body;
 }
@@ -273,6 +275,10 @@ static json_t *body_json(const struct walk_item *item)
     }
     if (item->header.kind == ENTRY_CONFIGURATION) {
         return offline_configuration_json(&body.configuration);
+    }
+    if (item->header.kind == ENTRY_POSITIONS) {
+        return json_pack("{s:o}", "readers",
+                         payload_readers(body.positions.readers, body.positions.count));
     }
     const struct log_start *start = &body.start;
     return json_pack("{s:I, s:I, s:I, s:I}", "position", (json_int_t)start->position, "after_index",
@@ -288,6 +294,13 @@ static void print_body(const struct walk_item *item)
         printf("an invalid body");
     } else if (item->header.kind == ENTRY_CONFIGURATION) {
         offline_print_configuration(&body.configuration);
+    } else if (item->header.kind == ENTRY_POSITIONS) {
+        printf("positions of %u readers", body.positions.count);
+        for (uint32_t i = 0; i < body.positions.count; i++) {
+            const struct reader_position *reader = &body.positions.readers[i];
+            printf("\n    %" PRIu64 "  ", reader->offset);
+            payload_print_text(reader->name, reader_name_bytes(reader));
+        }
     } else {
         printf("trims the log: it begins at position %" PRIu64 ", after entry %" PRIu64
                " of term %" PRIu64 ", with offset %" PRIu64,
@@ -298,7 +311,7 @@ static void print_body(const struct walk_item *item)
 
 static bool has_body(const struct walk_item *item)
 {
-    return item->header.kind == ENTRY_CONFIGURATION || item->header.kind == ENTRY_TRIM;
+    return item->header.kind != ENTRY_NOOP && item->header.kind != ENTRY_CLIENT;
 }
 
 static int print_json(struct dump *dump, const struct walk_item *item)

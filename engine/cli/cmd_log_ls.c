@@ -330,9 +330,9 @@ static json_t *ls_json(struct ls *ls)
 {
     const struct recovery *found = &ls->offline.found;
     bool known = !ls->state.unknown;
-    const struct raft_configuration *configuration =
+    const struct configuration *configuration =
         known ? replicated_configuration(&ls->state.replicated) : NULL;
-    bool configured = known && configuration->member_count > 0;
+    bool configured = known && configuration->core.member_count > 0;
     json_t *first = json_pack(
         "{s:s, s:s, s:s?, s:I, s:I, s:I, s:I, s:I, s:o, s:I, s:o, s:I, s:I, s:I, s:I}", "path",
         ls->offline.path, "state", recover_kind_name(found->kind), "what",
@@ -391,9 +391,9 @@ static void print_members(const struct ls *ls)
         puts("members        not known: the replicated state cannot be rebuilt");
         return;
     }
-    const struct raft_configuration *configuration = replicated_configuration(replicated);
+    const struct configuration *configuration = replicated_configuration(replicated);
     printf("members        ");
-    if (configuration->member_count == 0) {
+    if (configuration->core.member_count == 0) {
         printf("none: the log is empty");
     }
     offline_print_configuration(configuration);

@@ -13,7 +13,7 @@
 #define STAT_NAME_WIDTH  29
 #define STAT_VALUE_WIDTH 24
 
-_Static_assert(VOTERS_MAX < 64, "nodes of a configuration fit a set");
+_Static_assert(NODES_MAX < 64, "nodes of a configuration fit a set");
 
 struct stat {
     const char *path;
@@ -23,7 +23,7 @@ struct stat {
     bool all;
     struct cluster_query cluster;
     raft_set queried;
-    struct query_stats answers[VOTERS_MAX]; /* answers[i] is of config.nodes[i]. */
+    struct query_stats answers[NODES_MAX]; /* answers[i] is of config.nodes[i]. */
 };
 
 enum { KEY_NODE = 256, KEY_JSON, KEY_WATCH, KEY_ALL };
@@ -237,12 +237,14 @@ static int stat_run(int argc, char **argv)
         return code;
     }
     const struct config *config = &stat.cluster.config;
-    if (stat.node != 0 && config_node_of(config, stat.node, &stat.cluster.fault) == NULL) {
-        return cluster_query_close(&stat.cluster, 0);
-    }
+    cluster_query_status(&stat.cluster, QUERY_RESEND_NS); /* To learn the members. */
     for (uint32_t i = 0; i < config->node_count; i++) {
-        bool wanted = stat.node == 0 || stat.node == config->nodes[i].id;
+        bool is_member = stat.cluster.answers[i].member != QUERY_OUTSIDER;
+        bool wanted = stat.node == 0 ? is_member : stat.node == config->nodes[i].id;
         stat.queried |= wanted ? 1ull << config->nodes[i].id : 0;
+    }
+    if (stat.queried == 0 && config_node_of(config, stat.node, &stat.cluster.fault) == NULL) {
+        return cluster_query_close(&stat.cluster, 0);
     }
     code = command_watch(stat.watch, stat.json, query_and_print, &stat);
     return cluster_query_close(&stat.cluster, code);

@@ -40,7 +40,7 @@ static const struct argp status_argp = {
     .parser = status_parse,
     .args_doc = "[-c FILE]",
     .doc = "Show the status of every node, and whether the cluster is healthy: a leader accepts "
-           "appends; every node of the file is a member, answers, follows the leader and has what "
+           "appends; every member answers, follows the leader and has what "
            "is committed; and no node reports a fault. Exits with 0 when it is healthy, and "
            "otherwise with 1. The reasons are below the table, or with --json on stderr."
            "\vExample:\n  thole status -c cluster.ini",

@@ -20,16 +20,18 @@
 struct trim {
     const char *path;
     bool has_before;
+    bool force;
     bool json;
     struct wire_trim request;
     struct cluster_query cluster;
 };
 
-enum { KEY_BEFORE = 256, KEY_JSON };
+enum { KEY_BEFORE = 256, KEY_FORCE, KEY_JSON };
 
 static const struct argp_option trim_options[] = {
     COMMAND_OPTION_CONFIG,
     {"before", KEY_BEFORE, "OFFSET", 0, "Keep the records from this offset on (required)", 0},
+    {"force", KEY_FORCE, NULL, 0, "Also pass the stored positions of readers", 0},
     {"json", KEY_JSON, NULL, 0, "Print one JSON object", 0},
     {0},
 };
@@ -44,6 +46,9 @@ static error_t trim_parse(int key, char *value, struct argp_state *state)
     case KEY_BEFORE:
         trim->request.before = connect_parse_number(state, "--before", value);
         trim->has_before = true;
+        return 0;
+    case KEY_FORCE:
+        trim->force = true;
         return 0;
     case KEY_JSON:
         trim->json = true;
@@ -60,20 +65,59 @@ static const struct argp trim_argp = {
     .doc =
         "Remove records below OFFSET from all nodes, for good, and print where the log begins. "
         "A trim removes whole segments, so some records below OFFSET usually stay. It also works "
-        "on a full log. It waits neither for readers nor for nodes that are down."
-        "\vExit codes: 0 done; 1 OFFSET is beyond the end of the log, or the cluster needs `thole "
+        "on a full log. It does not wait for nodes that are down. If a reader has stored a "
+        "position below OFFSET (`thole position`), the command warns, and trims only with --force."
+        "\vExit codes: 0 done; 1 OFFSET is beyond the end of the log or a reader's position, or "
+        "the cluster needs `thole "
         "upgrade` first; 4 there is no leader, or the trim did not end in time.\n\n"
         "Example:\n  thole trim -c cluster.ini --before 1000000",
 };
 
-/* Repeat the request until the leader's reply is final. False: time is up. */
+/* Warn about readers that need records below the offset, and set the fault unless the trim is
+ * forced. False: the leader has not listed the readers. */
+static bool check_readers(struct trim *trim, uint8_t leader)
+{
+    struct query_positions positions;
+    const struct wire_position list = {.action = WIRE_POSITION_LIST};
+    if (!query_positions(&trim->cluster.query, leader, list, TRIM_QUERY_NS, &positions) ||
+        positions.reply.outcome != WIRE_POSITION_DONE) {
+        return false;
+    }
+    uint64_t before = trim->request.before;
+    const struct query_late_readers late =
+        query_find_late(&positions, positions.reply.start_offset, before);
+    char readers[HEALTH_READERS_BYTES];
+    if (late.count == 0 || before > positions.reply.end_offset) {
+        return true;
+    }
+    if (trim->force) {
+        fprintf(stderr, "warning: the trim may pass %s\n", health_name_readers(&late, readers));
+    } else {
+        fault_set(&trim->cluster.fault, FAULT_FAILED,
+                  "nothing was trimmed: the trim would pass %s. Trim only up to there, or add "
+                  "--force",
+                  health_name_readers(&late, readers));
+    }
+    return true;
+}
+
+/* Repeat the request until the leader's reply is final. False: time is up, or the fault is set. */
 static bool request_trim(struct trim *trim, struct wire_trim_reply *reply)
 {
     struct cluster_query *cluster = &trim->cluster;
+    bool is_checked = false;
     while (query_waited_ns(&cluster->query) < TRIM_TIMEOUT_S * CLOCK_NS_PER_S) {
         cluster_query_status(cluster, TRIM_QUERY_NS);
         uint8_t leader = cluster->health.leader;
-        if (leader != 0 &&
+        if (leader != 0 && !is_checked) {
+            bool is_old = cluster->members.from == leader && cluster->members.reply.count > 0 &&
+                          cluster->members.reply.level < LEVEL_MEMBERS;
+            is_checked = is_old || check_readers(trim, leader);
+        }
+        if (cluster->fault.code != 0) {
+            return false;
+        }
+        if (leader != 0 && is_checked &&
             query_trim(&cluster->query, leader, trim->request, TRIM_QUERY_NS, reply) &&
             reply->outcome != WIRE_TRIM_UNDER_WAY && reply->outcome != WIRE_TRIM_NOT_LEADER) {
             return true;
@@ -94,6 +138,9 @@ static void fault_old_level(struct cluster_query *cluster)
 static void fault_timeout(struct cluster_query *cluster)
 {
     char line[HEALTH_LINE_BYTES];
+    if (cluster->fault.code != 0) {
+        return;
+    }
     cluster_query_examine(cluster);
     if (cluster->health.level != 0 && cluster->health.level < LEVEL_SNAPSHOTS) {
         fault_old_level(cluster); /* Older versions do not answer. */

@@ -35,7 +35,7 @@ static const struct argp_option upgrade_options[] = {
     COMMAND_OPTION_CONFIG,
     {"yes", KEY_YES, NULL, 0, "Do not ask for a confirmation", 0},
     {"remove", KEY_REMOVE, "ID", 0,
-     "Also remove this member for good, so that it need not answer or know the level", 0},
+     "Also remove this member, so that it need not answer or know the level", 0},
     {"json", KEY_JSON, NULL, 0, "Print one JSON object", 0},
     {0},
 };
@@ -111,7 +111,7 @@ static const char *removal_refusal(const struct upgrade *upgrade)
     case WIRE_UPGRADE_TOO_FEW:
         return "at least two voters must remain";
     case WIRE_UPGRADE_TOO_LATE:
-        return "the feature level is raised already, and only an upgrade removes a member";
+        return "the feature level is raised already. Use `thole member remove`";
     default:
         return NULL;
     }
@@ -195,8 +195,8 @@ static bool confirm(struct upgrade *upgrade)
     }
     if (upgrade->remove != 0) {
         fprintf(stderr,
-                "The upgrade removes node %u for good. No command adds a member, so the cluster "
-                "may\ntolerate fewer failures from then on.\n",
+                "The upgrade removes node %u. The cluster may tolerate fewer failures until you "
+                "add\nanother one with `thole member add`.\n",
                 upgrade->remove);
     }
     if (isatty(STDIN_FILENO) != 1) {

@@ -24,6 +24,7 @@ static struct client_config make_client_config(const struct config *config, uint
         .read_timeout_ns = CLIENT_READ_TIMEOUT_NS,
         .seed = random_id(),
         .watches_log = true,
+        .follows_members = true,
     };
     for (uint32_t i = 0; i < config->node_count; i++) {
         client.nodes[i] = (struct client_node){config->nodes[i].id, config->nodes[i].address};

@@ -34,24 +34,31 @@ static void query_again(struct query *query, raft_set nodes, struct query_answer
 
 /* ---- Elections under way. ---- */
 
-/* The nodes whose answers may change within a moment, because an election is under way: they do not
- * follow the leader of the newest term, or it is not ready yet. 0 if too few nodes answer to elect
- * a leader. */
+static bool may_vote(const struct query_answer *answer)
+{
+    return answer->member == QUERY_UNDECIDED || answer->member == QUERY_VOTER;
+}
+
+/* The voters whose answers may change within a moment, because an election is under way: they do
+ * not follow the leader of the newest term, or it is not ready yet. 0 if too few nodes answer to
+ * elect a leader. */
 static raft_set find_unsettled(const struct config *config, const struct query_answer *answers)
 {
     const struct wire_status_reply *newest = NULL;
+    uint32_t voters = 0;
     uint32_t reached = 0;
     raft_set nodes = 0;
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct wire_status_reply *status = &answers[i].status;
-        reached += answers[i].reachable;
-        if (answers[i].reachable &&
+        voters += may_vote(&answers[i]);
+        reached += may_vote(&answers[i]) && answers[i].reachable;
+        if (may_vote(&answers[i]) && answers[i].reachable &&
             (newest == NULL || status->term > newest->term ||
              (status->term == newest->term && status->role == WIRE_LEADER))) {
             newest = status;
         }
     }
-    if (2 * reached <= config->node_count) {
+    if (2 * reached <= voters) {
         return 0;
     }
     bool ready =
@@ -59,7 +66,7 @@ static raft_set find_unsettled(const struct config *config, const struct query_a
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct wire_status_reply *status = &answers[i].status;
         bool follows = ready && status->leader == newest->leader && status->term == newest->term;
-        if (answers[i].reachable && !status->faulty && !follows) {
+        if (may_vote(&answers[i]) && answers[i].reachable && !status->faulty && !follows) {
             nodes |= 1ull << config->nodes[i].id;
         }
     }
@@ -81,23 +88,13 @@ static void wait_until_settled(struct query *query, struct query_answer *answers
 
 /* ---- What nodes report beside their status. ---- */
 
-static const struct query_item *find_item(const struct query_stats *stats, const char *name)
-{
-    for (uint32_t i = 0; i < stats->count; i++) {
-        if (strcmp(stats->items[i].name, name) == 0) {
-            return &stats->items[i];
-        }
-    }
-    return NULL;
-}
-
 /* Parse "2,3"; any other text is the empty set. */
 static raft_set parse_set(const char *text)
 {
-    int ids[VOTERS_MAX];
+    int ids[NODES_MAX];
     uint32_t count = 0;
     raft_set nodes = 0;
-    if (units_parse_numbers(text, NODE_ID_MAX, ids, VOTERS_MAX, &count)) {
+    if (units_parse_numbers(text, NODE_ID_MAX, ids, NODES_MAX, &count)) {
         for (uint32_t i = 0; i < count; i++) {
             nodes |= 1ull << ids[i];
         }
@@ -126,11 +123,11 @@ static void parse_moved(const char *text, struct query_facts *facts)
 static void
 read_facts(const struct config *config, const struct query_stats *stats, struct query_facts *facts)
 {
-    const struct query_item *room = find_item(stats, "log.room_bytes");
-    const struct query_item *used = find_item(stats, "log.used_bytes");
-    const struct query_item *retention = find_item(stats, "log.retention_bytes");
-    const struct query_item *unheard = find_item(stats, "peers.unheard");
-    const struct query_item *moved = find_item(stats, "peers.elsewhere");
+    const struct query_item *room = query_find_item(stats, "log.room_bytes");
+    const struct query_item *used = query_find_item(stats, "log.used_bytes");
+    const struct query_item *retention = query_find_item(stats, "log.retention_bytes");
+    const struct query_item *unheard = query_find_item(stats, "peers.unheard");
+    const struct query_item *moved = query_find_item(stats, "peers.elsewhere");
     if (room == NULL || used == NULL || retention == NULL || unheard == NULL || moved == NULL) {
         return; /* A node of an older version. */
     }
@@ -145,7 +142,7 @@ read_facts(const struct config *config, const struct query_stats *stats, struct 
     for (uint32_t i = 0; i < config->node_count; i++) {
         char name[STATS_NAME_MAX + 1];
         (void)snprintf(name, sizeof name, "address.%u", config->nodes[i].id);
-        const struct query_item *item = find_item(stats, name);
+        const struct query_item *item = query_find_item(stats, name);
         struct nic_address address;
         if (item != NULL && config_parse_address(item->text, &address)) {
             facts->addresses[i] = address;
@@ -156,7 +153,7 @@ read_facts(const struct config *config, const struct query_stats *stats, struct 
 /* A version without feature levels reports none; it has the first one. */
 static uint32_t read_level(const struct query_stats *stats, const char *name)
 {
-    const struct query_item *item = find_item(stats, name);
+    const struct query_item *item = query_find_item(stats, name);
     if (item == NULL) {
         return stats->count == 0 ? 0 : LEVEL_FIRST;
     }
@@ -165,7 +162,7 @@ static uint32_t read_level(const struct query_stats *stats, const char *name)
 
 static void query_facts(struct query *query, raft_set nodes, struct query_answer *answers)
 {
-    static struct query_stats stats[VOTERS_MAX]; /* Large. */
+    static struct query_stats stats[NODES_MAX]; /* Large. */
     query_stats_first(query, nodes, FACTS_TIMEOUT_NS, stats);
     for (uint32_t i = 0; i < query->config->node_count; i++) {
         if ((nodes >> query->config->nodes[i].id & 1) != 0) {
@@ -189,6 +186,24 @@ static void query_names(struct query *query, struct query_answer *answers)
                            &sessions)) {
             answer->names = sessions.reply.named;
             answer->names_max = sessions.reply.max;
+        }
+    }
+}
+
+static void query_readers(struct query *query, struct query_answer *answers)
+{
+    struct query_positions positions;
+    const struct wire_position request = {.action = WIRE_POSITION_LIST};
+    for (uint32_t i = 0; i < query->config->node_count; i++) {
+        struct query_answer *answer = &answers[i];
+        bool leads = answer->reachable && answer->status.role == WIRE_LEADER;
+        if (leads && answer->level >= LEVEL_MEMBERS &&
+            query_positions(query, query->config->nodes[i].id, request, NAMES_TIMEOUT_NS,
+                            &positions)) {
+            const struct wire_position_reply *reply = &positions.reply;
+            answer->passed = query_find_late(&positions, 0, reply->start_offset);
+            answer->threatened =
+                query_find_late(&positions, reply->start_offset, reply->threatened_offset);
         }
     }
 }
@@ -221,6 +236,7 @@ static void collect_facts(struct query *query, struct query_answer *answers)
         leaders = find_deaf_leaders(config, answers);
     }
     query_names(query, answers);
+    query_readers(query, answers);
 }
 
 /* ---- Nodes that lag. ---- */
@@ -246,7 +262,8 @@ mark_lagging(const struct config *config, struct query_answer *answers, uint64_t
 {
     raft_set nodes = 0;
     for (uint32_t i = 0; i < config->node_count; i++) {
-        answers[i].lags = answers[i].reachable && answers[i].status.commit_index < committed;
+        answers[i].lags = answers[i].reachable && answers[i].member != QUERY_OUTSIDER &&
+                          answers[i].status.commit_index < committed;
         nodes |= answers[i].lags ? 1ull << config->nodes[i].id : 0;
     }
     return nodes;
@@ -289,7 +306,8 @@ static int send_probe(struct nic_address address)
 static void probe_unreachable(const struct config *config, struct query_answer *answers)
 {
     for (uint32_t i = 0; i < config->node_count; i++) {
-        int fd = answers[i].reachable ? -1 : send_probe(config->nodes[i].address);
+        bool is_missed = !answers[i].reachable && answers[i].member != QUERY_OUTSIDER;
+        int fd = !is_missed ? -1 : send_probe(config->nodes[i].address);
         if (fd < 0) {
             continue;
         }
@@ -312,10 +330,9 @@ static bool may_have_started(const struct query_answer *answer)
     return !answer->reachable && runs && !answer->stopped;
 }
 
-void examine_cluster(struct query *query, struct query_answer answers[VOTERS_MAX])
+void examine_cluster(struct query *query, struct query_answer answers[NODES_MAX])
 {
     const struct config *config = query->config;
-    query_status(query, QUERY_TIMEOUT_NS, answers);
     wait_until_settled(query, answers);
     probe_unreachable(config, answers);
     raft_set started = query_select(config, answers, may_have_started);

@@ -15,8 +15,8 @@
 #define EXAMINE_ELECTIONS 3u
 #define EXAMINE_SETTLE_NS 1000000000u
 
-/* Ask all nodes; answers[i] belongs to config->nodes[i]. Takes a few round trips if the cluster is
- * healthy, else up to QUERY_TIMEOUT_NS, EXAMINE_SETTLE_NS and EXAMINE_LAG_NS more. */
-void examine_cluster(struct query *query, struct query_answer answers[VOTERS_MAX]);
+/* Complete the answers of query_status() and member_view_learn(). Takes a few round trips if the
+ * cluster is healthy, else up to EXAMINE_SETTLE_NS and EXAMINE_LAG_NS more. */
+void examine_cluster(struct query *query, struct query_answer answers[NODES_MAX]);
 
 #endif

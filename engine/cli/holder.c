@@ -37,9 +37,9 @@ static bool is_log_of(const struct config *config,
            superblock->node == node->id;
 }
 
-void holder_find(const struct config *config, struct query_answer answers[VOTERS_MAX])
+void holder_find(const struct config *config, struct query_answer answers[NODES_MAX])
 {
-    ASSERT(config->node_count <= VOTERS_MAX);
+    ASSERT(config->node_count <= NODES_MAX);
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct config_node *node = &config->nodes[i];
         char path[PATH_MAX];

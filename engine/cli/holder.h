@@ -21,6 +21,6 @@ uint64_t holder_unused_store(const struct config *config, const struct config_no
 
 /* For every node that did not answer, find the process that has its log open. The log of another
  * node or cluster at the same path does not count: the node runs on another machine then. */
-void holder_find(const struct config *config, struct query_answer answers[VOTERS_MAX]);
+void holder_find(const struct config *config, struct query_answer answers[NODES_MAX]);
 
 #endif

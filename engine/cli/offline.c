@@ -214,6 +214,8 @@ const char *offline_kind_name(uint8_t entry_kind)
         return "configuration";
     case ENTRY_TRIM:
         return "trim";
+    case ENTRY_POSITIONS:
+        return "positions";
     }
     ASSERT(false); /* The walk has checked the header. */
 }
@@ -263,22 +265,28 @@ static json_t *set_json(raft_set set)
     return list;
 }
 
-json_t *offline_configuration_json(const struct raft_configuration *configuration)
+json_t *offline_configuration_json(const struct configuration *whole)
 {
+    const struct raft_configuration *configuration = &whole->core;
+    json_t *addresses = json_object();
     json_t *stores = json_object();
     for (uint32_t i = 0; i < configuration->member_count; i++) {
         char id[16];
         snprintf(id, sizeof id, "%u", configuration->members[i].id);
         json_object_set_new(stores, id, payload_id(configuration->members[i].store));
+        if (whole->addresses[i][0] != '\0') {
+            json_object_set_new(addresses, id, json_string(whole->addresses[i]));
+        }
     }
-    return json_pack("{s:o, s:o, s:o, s:o, s:I}", "voters", set_json(configuration->voters),
+    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:I}", "voters", set_json(configuration->voters),
                      "outgoing", set_json(configuration->outgoing), "learners",
-                     set_json(configuration->learners), "stores", stores, "level",
-                     (json_int_t)configuration_level(configuration));
+                     set_json(configuration->learners), "stores", stores, "addresses", addresses,
+                     "level", (json_int_t)configuration_level(configuration));
 }
 
-void offline_print_configuration(const struct raft_configuration *configuration)
+void offline_print_configuration(const struct configuration *whole)
 {
+    const struct raft_configuration *configuration = &whole->core;
     const raft_set sets[] = {configuration->voters, configuration->outgoing,
                              configuration->learners};
     static const char *const names[] = {"voters", "outgoing voters", "learners"};
@@ -295,6 +303,13 @@ void offline_print_configuration(const struct raft_configuration *configuration)
             }
         }
         before = "; ";
+    }
+    before = "; addresses";
+    for (uint32_t k = 0; k < configuration->member_count; k++) {
+        if (whole->addresses[k][0] != '\0') {
+            printf("%s %u=%s", before, configuration->members[k].id, whole->addresses[k]);
+            before = "";
+        }
     }
     if (configuration->member_count > 0) {
         printf("; feature level %u", configuration_level(configuration));

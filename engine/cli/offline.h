@@ -10,7 +10,7 @@
 
 #include "engine/admin/tool_disk.h"
 #include "engine/base/fault.h"
-#include "engine/raft/raft.h"
+#include "engine/log/configuration.h"
 #include "storage/recover.h"
 #include "storage/walk.h"
 
@@ -78,8 +78,8 @@ void offline_print_item(const struct walk_item *item);
 json_t *offline_item_json(const struct walk_item *item);
 const char *offline_kind_name(uint8_t entry_kind);
 
-/* The members of a configuration with their store ids; printed without a newline. */
-json_t *offline_configuration_json(const struct raft_configuration *configuration);
-void offline_print_configuration(const struct raft_configuration *configuration);
+/* The members of a configuration with their store ids and addresses; printed without a newline. */
+json_t *offline_configuration_json(const struct configuration *whole);
+void offline_print_configuration(const struct configuration *whole);
 
 #endif

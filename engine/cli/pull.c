@@ -3,7 +3,6 @@
 
 #include "engine/admin/command.h"
 #include "engine/admin/payload.h"
-#include "engine/admin/query.h"
 #include "engine/base/clock.h"
 #include "engine/base/units.h"
 #include "engine/client/unavailable.h"
@@ -14,6 +13,7 @@
 
 #define PULL_TIMEOUT_NS 5000000000u /* Without progress. */
 #define PULL_CONFIG_NS  1000000000u /* Between two reads of the configuration. */
+#define PULL_MEMBERS_NS 1000000000u /* To learn of a node that the file lacks. */
 
 enum { KEY_NODE = 512, KEY_FROM, KEY_LINEARIZABLE };
 
@@ -122,6 +122,10 @@ static int check_timeout(struct pull *pull, struct fault *fault)
         .unknown_leader = fetch->unknown_leader,
         .any_reply = fetch->any_reply,
     };
+    if (unavailable.node != 0) {
+        unavailable.address = client_address(pull->connect.client, unavailable.node);
+        unavailable.is_outsider = !client_is_member(pull->connect.client, unavailable.node);
+    }
     struct fault timeout = {0};
     unavailable_explain(&pull->connect.config, pull->connect.path, &unavailable, &timeout);
     if (!fetch->config.follows) {
@@ -158,6 +162,20 @@ static int run(struct pull *pull, struct fault *fault)
     return fault->code;
 }
 
+/* Whether the file lists the node, or the cluster reports it as a member in time. */
+static bool find_node(const struct connect *connect, uint8_t node)
+{
+    uint64_t now_ns = clock_now_ns();
+    uint64_t end_ns = now_ns + PULL_MEMBERS_NS;
+    while (!client_has_node(connect->client, node) && now_ns < end_ns) {
+        now_ns = clock_now_ns();
+        if (client_poll(connect->client, now_ns, NULL, NULL) == 0) {
+            connect_wait(connect, now_ns, now_ns + MEMBERS_SEARCH_NS);
+        }
+    }
+    return client_has_node(connect->client, node);
+}
+
 int pull_open(struct pull *pull, const struct pull_options *options, struct fault *fault)
 {
     *pull = (struct pull){.options = *options};
@@ -176,7 +194,7 @@ int pull_open(struct pull *pull, const struct pull_options *options, struct faul
     fetch_init(&pull->fetch, mem, pull->connect.client, &config, clock_now_ns());
     pull->base64 = mem_alloc(mem, "base64", 1, PAYLOAD_BASE64_BYTES, 64);
     mem_seal(mem);
-    if (options->node != 0 && (query_all_nodes(&pull->connect.config) >> options->node & 1) == 0) {
+    if (options->node != 0 && !find_node(&pull->connect, options->node)) {
         fault_set(fault, FAULT_USAGE, "--node: there is no [node %u] in %.200s", options->node,
                   options->path);
     } else {

@@ -87,13 +87,13 @@ static int pack(struct restore *restore, struct packer *packer, struct fault *fa
     if (backup_open(reader, restore->backup_path, fault) != 0) {
         return fault->code;
     }
-    uint8_t body[CONFIGURATION_BODY_BYTES];
-    configuration_encode(&restore->configuration, body);
+    uint8_t body[CONFIGURATION_BYTES_MAX];
+    packer->body_bytes =
+        configuration_encode(&(struct configuration){.core = restore->configuration}, body);
     packer->cluster = restore->config->cluster;
     packer->next_offset = reader->header.first_offset;
-    packer->body_bytes = sizeof body;
     if (packer->entry != NULL) {
-        entry_body_write(packer->entry, 0, body, sizeof body);
+        entry_body_write(packer->entry, 0, body, packer->body_bytes);
     }
     packer_seal(packer, ENTRY_CONFIGURATION);
     while (packer->error == 0 && backup_next(reader, fault)) {

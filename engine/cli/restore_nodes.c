@@ -36,7 +36,8 @@ int restore_load_config(struct config *config,
                         const struct restore_arguments *arguments,
                         struct fault *fault)
 {
-    if (config_load(config, arguments->path, fault) != 0) {
+    if (config_load(config, arguments->path, fault) != 0 ||
+        config_check_voters(config, arguments->path, fault) != 0) {
         return fault->code;
     }
     if (arguments->node != 0 && config_node_of(config, arguments->node, fault) == NULL) {

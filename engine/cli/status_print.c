@@ -13,6 +13,23 @@ static const char *address_text(struct nic_address address, char text[NIC_ADDRES
     return address.port == 0 ? "host not found" : nic_address_text(address, text);
 }
 
+/* The places of the nodes to show, ascending by id: those of the file, and all members. */
+static uint32_t sort_nodes(const struct config *config,
+                           const struct query_answer *answers,
+                           uint32_t places[NODES_MAX])
+{
+    uint32_t count = 0;
+    for (uint8_t id = 1; id <= NODE_ID_MAX; id++) {
+        for (uint32_t i = 0; i < config->node_count; i++) {
+            bool has_left = config->nodes[i].given == 0 && answers[i].member == QUERY_OUTSIDER;
+            if (config->nodes[i].id == id && !has_left) {
+                places[count++] = i;
+            }
+        }
+    }
+    return count;
+}
+
 static void print_heading(bool narrow)
 {
     if (narrow) {
@@ -32,8 +49,9 @@ static void print_node(const struct config_node *node,
     bool behind = (health->behind >> node->id & 1) != 0;
     char text[NIC_ADDRESS_BYTES];
     const char *address = address_text(node->address, text);
-    if (!answer->reachable) {
-        printf("%4u  %-21s  no answer\n", node->id, address);
+    if (!answer->reachable || answer->member == QUERY_OUTSIDER) {
+        printf("%4u  %-21s  %s\n", node->id, address,
+               answer->member == QUERY_OUTSIDER ? "not a member" : "no answer");
         return;
     }
     const struct wire_status_reply *status = &answer->status;
@@ -88,8 +106,10 @@ void status_print_table(const struct config *config,
     putchar('\n');
     bool narrow = command_columns(stdout) < STATUS_COLUMNS;
     print_heading(narrow);
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        print_node(&config->nodes[i], &answers[i], health, narrow);
+    uint32_t places[NODES_MAX];
+    uint32_t count = sort_nodes(config, answers, places);
+    for (uint32_t i = 0; i < count; i++) {
+        print_node(&config->nodes[places[i]], &answers[places[i]], health, narrow);
     }
     status_print_notes(health, stdout);
 }
@@ -134,6 +154,9 @@ static json_t *node_object(const struct config_node *node,
         "diverged", boolean_if(known, health->diverged >> node->id & 1), "lags",
         boolean_if(known, answer->lags), "level_known",
         number_if(answer->level_known != 0, answer->level_known));
+    json_object_set_new(
+        object, "member",
+        boolean_if(answer->member != QUERY_UNDECIDED, answer->member != QUERY_OUTSIDER));
     payload_add_name(object, "bounded", "has_vote_threshold");
     return payload_add_name(object, "unmended", "unrepaired");
 }
@@ -145,8 +168,12 @@ json_t *status_object(const struct config *config,
     char cluster[17];
     (void)snprintf(cluster, sizeof cluster, "%016" PRIx64, config->cluster);
     json_t *nodes = json_array();
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        (void)json_array_append_new(nodes, node_object(&config->nodes[i], &answers[i], health));
+    uint32_t places[NODES_MAX];
+    uint32_t count = sort_nodes(config, answers, places);
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t place = places[i];
+        (void)json_array_append_new(nodes,
+                                    node_object(&config->nodes[place], &answers[place], health));
     }
     return json_pack("{s:s, s:o, s:o, s:b, s:b, s:o}", "cluster", cluster, "level",
                      number_if(health->level != 0, health->level), "leader",

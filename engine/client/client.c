@@ -51,92 +51,6 @@ struct client *client_init(struct mem *mem, const struct client_config *config, 
     return client;
 }
 
-/* ---- The presumed leader. ---- */
-
-uint8_t client_leader(const struct client *client)
-{
-    return client->config.nodes[client->leader_place].id;
-}
-
-static void set_leader(struct client *client, uint32_t place, uint64_t now_ns)
-{
-    ASSERT(place < client->config.node_count);
-    client->counters.leader_changes += place != client->leader_place;
-    client->leader_place = place;
-    client->leader_since_ns = now_ns;
-}
-
-static void choose_random_leader(struct client *client, uint64_t now_ns)
-{
-    uint32_t count = client->config.node_count;
-    if (count > 1) {
-        uint32_t step = (uint32_t)prng_between(&client->prng, 1, count - 1);
-        set_leader(client, (client->leader_place + step) % count, now_ns);
-    }
-}
-
-/* The next node in turn, so that a client tries all of them. */
-static void choose_next_leader(struct client *client, uint64_t now_ns)
-{
-    set_leader(client, (client->leader_place + 1) % client->config.node_count, now_ns);
-}
-
-uint32_t client_place(const struct client *client, uint8_t node)
-{
-    uint32_t place = 0;
-    while (place < client->config.node_count && client->config.nodes[place].id != node) {
-        place++;
-    }
-    return place;
-}
-
-bool client_has_node(const struct client *client, uint8_t node)
-{
-    return client_place(client, node) < client->config.node_count;
-}
-
-void client_set_leader(struct client *client, uint8_t node)
-{
-    uint32_t place = client_place(client, node);
-    ASSERT(place < client->config.node_count);
-    set_leader(client, place, client->leader_since_ns);
-}
-
-/* Only the presumed leader counts, because late replies of others could name each other. */
-static void receive_not_leader(struct client *client, uint8_t from, uint8_t hint, uint64_t now_ns)
-{
-    if (from != client_leader(client)) {
-        return;
-    }
-    uint32_t place = client_place(client, hint);
-    if (place < client->config.node_count && hint != from) {
-        set_leader(client, place, now_ns);
-    } else {
-        choose_random_leader(client, now_ns);
-    }
-}
-
-bool client_follow_hint(struct client *client, uint8_t from, uint8_t hint, uint64_t now_ns)
-{
-    if (from != client_leader(client) || hint == from) {
-        return false;
-    }
-    uint32_t place = client_place(client, hint);
-    if (place < client->config.node_count) {
-        set_leader(client, place, now_ns);
-        return true;
-    }
-    choose_next_leader(client, now_ns);
-    return false;
-}
-
-void client_leader_timed_out(struct client *client, uint8_t node, uint64_t now_ns)
-{
-    if (node == client_leader(client)) {
-        choose_next_leader(client, now_ns);
-    }
-}
-
 /* ---- Sending. ---- */
 
 void client_flush(struct client *client)
@@ -151,9 +65,13 @@ void client_flush(struct client *client)
 
 void client_queue(struct client *client, struct wire_frame *frame, uint32_t place)
 {
+    client_queue_at(client, frame, client->config.nodes[place]);
+}
+
+void client_queue_at(struct client *client, struct wire_frame *frame, struct client_node node)
+{
     ASSERT(client->send_count < TX_BURST_MAX);
-    const struct client_node *node = &client->config.nodes[place];
-    frame->header.to = node->id;
+    frame->header.to = node.id;
     frame->header.group = client->config.group;
     frame->header.cluster = client->config.cluster;
     if (frame->header.kind != WIRE_OPEN || frame->header.from_store == 0) {
@@ -162,7 +80,7 @@ void client_queue(struct client *client, struct wire_frame *frame, uint32_t plac
     frame->header.from_incarnation = client->config.id;
     uint8_t *head = client->heads[client->send_count];
     client->sends[client->send_count] = (struct nic_send){
-        .to = node->address,
+        .to = node.address,
         .head = head,
         .body = frame->payload_bytes == 0 ? NULL : frame->payload,
         .head_bytes = wire_encode(frame, head),
@@ -198,7 +116,7 @@ uint64_t client_new_token(struct client *client)
 static struct listener *listener_of(struct client *client, uint8_t kind)
 {
     ASSERT(kind >= WIRE_REPLY);
-    ASSERT(kind <= WIRE_TRIM_REPLY);
+    ASSERT(kind <= WIRE_POSITION_REPLY);
     return &client->listeners[kind - WIRE_REPLY];
 }
 
@@ -208,7 +126,8 @@ void client_listen(struct client *client,
                    void *context)
 {
     ASSERT(kind == WIRE_REPLY || kind == WIRE_OPEN_REPLY || kind == WIRE_STATUS_REPLY ||
-           kind == WIRE_TRANSFER_REPLY || kind == WIRE_SESSIONS_REPLY);
+           kind == WIRE_TRANSFER_REPLY || kind == WIRE_SESSIONS_REPLY ||
+           kind == WIRE_POSITION_REPLY);
     *listener_of(client, (uint8_t)kind) = (struct listener){receive, context};
 }
 
@@ -474,6 +393,13 @@ static uint32_t receive_frame(struct client *client,
         return 0;
     }
     enum log_origin origin = client_identify_log(client, &frame, now_ns);
+    if (UNLIKELY(frame.header.kind == WIRE_MEMBERS_REPLY)) {
+        if (origin != LOG_ORIGIN_UNKNOWN) {
+            client_members_receive(client, &frame, received->from);
+        }
+        return 1;
+    }
+    client->members.heard |= 1ull << frame.header.from;
     if (frame.header.kind == WIRE_READ_REPLY) {
         receive_read_reply(client, &frame, origin, now_ns);
         return 1;
@@ -496,7 +422,7 @@ static uint32_t receive_frame(struct client *client,
         return 1;
     }
     if (frame.reply.status == WIRE_NOT_LEADER) {
-        receive_not_leader(client, frame.header.from, frame.reply.leader, now_ns);
+        client_receive_not_leader(client, frame.header.from, frame.reply.leader, now_ns);
     } else if (frame.header.from == client_leader(client)) {
         client->answered_ns = now_ns;
     }
@@ -529,7 +455,7 @@ expire(struct client *client, uint64_t now_ns, client_complete complete, void *c
         complete_records(client, end, &completion);
         client->counters.records_unanswered += completion.count;
         if (sent_ns >= client->leader_since_ns && sent_ns >= client->answered_ns) {
-            choose_random_leader(client, now_ns);
+            client_choose_random_leader(client, now_ns);
         }
         skip_completed(client);
         complete(context, &completion);
@@ -539,7 +465,7 @@ expire(struct client *client, uint64_t now_ns, client_complete complete, void *c
         struct client_read_result result = {.outcome = CLIENT_UNANSWERED,
                                             .node = client->read.node};
         if (client->read.to_leader && result.node == client_leader(client)) {
-            choose_next_leader(client, now_ns);
+            client_choose_next_leader(client, now_ns);
         }
         client->read.active = false;
         client->counters.reads_unanswered++;
@@ -565,6 +491,7 @@ client_poll(struct client *client, uint64_t now_ns, client_complete complete, vo
     }
     work += expire(client, now_ns, complete, context);
     client_request_log_status(client, now_ns);
+    client_members_refresh(client, now_ns);
     return work;
 }
 

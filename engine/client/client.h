@@ -31,8 +31,8 @@ struct client_config {
     uint64_t cluster;
     uint64_t id; /* Random, not 0. Replies to other processes have another one, and are dropped. */
     uint16_t group;
-    uint32_t node_count; /* 1 to NODES_MAX. */
-    struct client_node nodes[NODES_MAX];
+    uint32_t node_count;                   /* 1 to NODES_MAX. */
+    struct client_node nodes[NODE_ID_MAX]; /* The rest is room for members that are learned. */
     uint32_t outstanding_max; /* Records that wait for an answer, 1 to CLIENT_OUTSTANDING_MAX. */
     uint64_t timeout_ns;      /* Then a record is completed as unanswered. */
     uint64_t read_timeout_ns; /* The same for client_read(); 0: timeout_ns. */
@@ -41,6 +41,7 @@ struct client_config {
     /* Request the status of every node to notice when they serve another log than before
      * (log_identity.h). Otherwise all replies count as of the same log. */
     bool watches_log;
+    bool follows_members; /* Learn the members and their addresses from the nodes. */
 };
 
 /* A record to send. */
@@ -136,7 +137,14 @@ uint64_t client_next_sequence(const struct client *client);
 uint32_t client_outstanding(const struct client *client);
 uint8_t client_leader(const struct client *client); /* The presumed leader. Never 0. */
 void client_set_leader(struct client *client, uint8_t node);
-bool client_has_node(const struct client *client, uint8_t node);
+bool client_has_node(const struct client *client, uint8_t node); /* Once true, it stays true. */
+struct nic_address client_address(const struct client *client, uint8_t node);
+
+/* False if the cluster has reported members, and the node is not among them. */
+bool client_is_member(const struct client *client, uint8_t node);
+
+/* The members, as far as the client knows; at first its nodes. Returns how many. */
+uint32_t client_members(const struct client *client, struct client_node members[NODES_MAX]);
 
 /* A number for the log that the nodes serve. It grows when they serve another log. 0: not known
  * yet. */
@@ -152,9 +160,9 @@ void client_request_leader_status(struct client *client);
 /* Called with a validated frame. Its payload is valid only during the call. */
 typedef void (*client_listener)(void *context, const struct wire_frame *frame, uint64_t now_ns);
 
-/* Let client_poll() call `receive` for every OPEN_REPLY, STATUS_REPLY, TRANSFER_REPLY or
- * SESSIONS_REPLY, or for every REPLY with a session. Each kind has one listener; NULL removes
- * it. */
+/* Let client_poll() call `receive` for every OPEN_REPLY, STATUS_REPLY, TRANSFER_REPLY,
+ * SESSIONS_REPLY or POSITION_REPLY, or for every REPLY with a session. Each kind has one listener;
+ * NULL removes it. */
 void client_listen(struct client *client,
                    enum wire_kind kind,
                    client_listener receive,

@@ -1,5 +1,6 @@
 /* client_internal.h: the state of a client, for client.c, which sends records and receives replies,
- * and for client_log.c, which knows which log the nodes serve. No other file includes it. */
+ * for client_leader.c, which presumes a leader, for client_log.c, which knows which log the nodes
+ * serve, and for client_members.c, which knows the members. No other file includes it. */
 #ifndef ENGINE_CLIENT_CLIENT_INTERNAL_H
 #define ENGINE_CLIENT_CLIENT_INTERNAL_H
 
@@ -35,11 +36,27 @@ struct open_read {
     void *context;
 };
 
-#define LISTENERS (WIRE_TRIM_REPLY - WIRE_REPLY + 1u) /* One for each kind of reply. */
+#define LISTENERS (WIRE_POSITION_REPLY - WIRE_REPLY + 1u) /* One for each kind of reply. */
 
 struct listener {
     client_listener receive;
     void *context;
+};
+
+/* What nodes have reported about the members. */
+struct known_members {
+    uint64_t log_id; /* Of the accepted list, like `index`; 0: none. */
+    uint64_t index;
+    raft_set retired;    /* Nodes of the client that the list lacks. */
+    raft_set heard;      /* Nodes that have sent a frame since the last search. */
+    uint64_t token;      /* Of all requests; 0: none was sent yet. */
+    uint64_t search_ns;  /* When the next search is allowed. */
+    uint64_t refresh_ns; /* When the leader is asked next. */
+    uint64_t pause_ns;   /* Between these requests; it doubles while there is no reply. */
+    /* By place. Where other nodes expect a node, and what it calls the address at which the client
+     * reaches it. These differ from the client's behind a forwarded port. */
+    struct nic_address reported[NODE_ID_MAX];
+    struct nic_address own[NODE_ID_MAX];
 };
 
 struct client {
@@ -59,6 +76,7 @@ struct client {
     uint64_t answered_ns; /* When the presumed leader last sent a REPLY. */
     struct log_identity log;
     uint64_t log_token; /* Of all STATUS requests of client_log.c; 0: none yet. */
+    struct known_members members;
     struct open_read read;
     struct open_request open;
     uint32_t send_count;
@@ -73,11 +91,32 @@ struct client {
 
 /* ---- client.c ---- */
 
+/* Queue a frame for the node at this place. Its payload must stay valid until client_flush(). */
+void client_queue(struct client *client, struct wire_frame *frame, uint32_t place);
+
+/* The same, to another address than the node's. */
+void client_queue_at(struct client *client, struct wire_frame *frame, struct client_node node);
+
+/* ---- client_leader.c ---- */
+
 /* The place of a node in config.nodes; node_count if it is not there. */
 uint32_t client_place(const struct client *client, uint8_t node);
 
-/* Queue a frame for the node at this place. Its payload must stay valid until client_flush(). */
-void client_queue(struct client *client, struct wire_frame *frame, uint32_t place);
+/* Presume another member to lead, and ask all nodes for the members. */
+void client_choose_random_leader(struct client *client, uint64_t now_ns);
+void client_choose_next_leader(struct client *client, uint64_t now_ns);
+
+/* Node `from` does not lead, and names `hint` as the leader. */
+void client_receive_not_leader(struct client *client, uint8_t from, uint8_t hint, uint64_t now_ns);
+
+/* ---- client_members.c ---- */
+
+/* The leader is not known: ask all nodes for the members, unless that was just done. */
+void client_members_search(struct client *client, uint64_t now_ns);
+void client_members_refresh(struct client *client, uint64_t now_ns);
+void client_members_receive(struct client *client,
+                            const struct wire_frame *reply,
+                            struct nic_address from);
 
 /* ---- client_log.c ---- */
 

@@ -45,5 +45,8 @@ void client_request_log_status(struct client *client, uint64_t now_ns)
             request_status(client, place);
         }
         client_flush(client);
+        if (client->log.log_id != 0) {
+            client_members_search(client, now_ns); /* These replies name the log. */
+        }
     }
 }

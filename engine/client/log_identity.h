@@ -1,9 +1,9 @@
 /* log_identity.h: notices when the nodes serve another log than before.
  *
- * Every frame of a node has the store id that `thole format` gave to its log. Members of a log
- * never change their store ids, because the first entry of the log contains them. So if a known
- * node has another store id and its log is not empty, it serves another log. If its log is empty,
- * the node has a new disk.
+ * Every frame of a node has the store id that `thole format` gave to its log. If a known node has
+ * another store id and its log is empty, it has a new disk. If that log is not empty, the node
+ * serves another log, or it has replaced a member under the same id. That is possible from
+ * LEVEL_MEMBERS on, and there a MEMBERS_REPLY decides, because it names the log.
  *
  * The store id of a node that was not heard before proves nothing by itself. The node counts as a
  * member if a known member is heard within IDENTITY_WINDOW_NS: in such a short time no cluster can
@@ -24,6 +24,7 @@ struct log_node {
     uint64_t store;    /* 0: the node was not heard yet with a log that is not empty. */
     bool known;        /* This store is a member of the log. */
     bool changed;      /* The node has another store now, whose log is empty. */
+    bool replaces;     /* If not known: another store with this id was known. */
     uint64_t first_ns; /* If not known: when this store was first heard. */
     uint64_t last_ns;  /* When this store was last heard. */
 };
@@ -31,10 +32,11 @@ struct log_node {
 struct log_identity {
     uint32_t node_count;
     uint32_t number;     /* Of the log; 0: none was heard yet. */
+    uint64_t log_id;     /* As a known member has reported it; 0: none has. */
     uint64_t known_ns;   /* When a known member was last heard. */
     uint64_t request_ns; /* When the next round of STATUS requests is due. */
     uint64_t pause_ns;   /* Between the last two rounds. */
-    struct log_node nodes[NODES_MAX];
+    struct log_node nodes[NODE_ID_MAX];
 };
 
 /* Which log a frame is from. */

@@ -1,12 +1,13 @@
 # The client, its configuration and the frame codec, for the engine and for the public library. They
 # need neither DPDK nor liburing.
 client_core_sources = files(
-  'client.c', 'client_log.c', 'fetch.c', 'log_identity.c', 'survey.c', 'unavailable.c',
-  'wait_limit.c', 'writer.c', 'writer_answer.c', 'writer_queue.c', 'writer_send.c',
+  'client.c', 'client_leader.c', 'client_log.c', 'client_members.c', 'fetch.c', 'log_identity.c',
+  'survey.c', 'unavailable.c', 'wait_limit.c', 'writer.c', 'writer_answer.c', 'writer_queue.c',
+  'writer_send.c',
   '../config/config.c', '../config/host_names.c', '../config/keys.c', '../config/log_size.c',
   '../config/text.c',
   '../wire/wire.c', '../wire/client_frames.c', '../wire/fixed_parts.c', '../wire/items.c',
-  '../wire/admin_frames.c', '../wire/sessions.c',
+  '../wire/admin_frames.c', '../wire/member_frames.c', '../wire/sessions.c',
 )
 client_core_lib = static_library(
   'client_core', client_core_sources,
@@ -23,7 +24,8 @@ thole_soversion = '0'
 thole_objects = static_library(
   'thole_objects',
   'epoch_swap.c', 'lock.c',
-  'thole.c', 'thole_fetch.c', 'thole_lock.c', 'thole_open.c', 'thole_read.c', 'thole_version.c',
+  'thole.c', 'thole_fetch.c', 'thole_lock.c', 'thole_open.c', 'thole_position.c', 'thole_read.c',
+  'thole_version.c',
   c_args: '-DTHOLE_VERSION="@0@"'.format(meson.project_version()),
   include_directories: root, dependencies: [client_core, net_socket],
 )

@@ -7,51 +7,47 @@ static void receive_reply(void *context, const struct wire_frame *frame, uint64_
 {
     struct survey *survey = context;
     (void)now_ns;
-    if (survey->missing == 0 || frame->header.token != survey->token) {
-        return;
-    }
-    for (uint32_t i = 0; i < survey->node_count; i++) {
-        if (survey->nodes[i] == frame->header.from && !survey->answers[i].reachable) {
-            survey->answers[i] =
-                (struct survey_answer){.reachable = true, .status = frame->status_reply};
-            survey->missing--;
-        }
+    if (survey->missing > 0 && frame->header.token == survey->token) {
+        survey->answers[frame->header.from] =
+            (struct survey_answer){.reachable = true, .status = frame->status_reply};
     }
 }
 
-void survey_init(struct survey *survey,
-                 struct client *client,
-                 const uint8_t *nodes,
-                 uint32_t node_count)
+void survey_init(struct survey *survey, struct client *client)
 {
-    ASSERT(node_count >= 1);
-    ASSERT(node_count <= NODES_MAX);
-    *survey = (struct survey){.client = client, .node_count = node_count};
-    for (uint32_t i = 0; i < node_count; i++) {
-        ASSERT(client_has_node(client, nodes[i]));
-        survey->nodes[i] = nodes[i];
-    }
+    *survey = (struct survey){.client = client};
     client_listen(client, WIRE_STATUS_REPLY, receive_reply, survey);
+}
+
+static void count_missing(struct survey *survey)
+{
+    survey->node_count = client_members(survey->client, survey->nodes);
+    survey->missing = 0;
+    for (uint32_t i = 0; i < survey->node_count; i++) {
+        survey->missing += !survey->answers[survey->nodes[i].id].reachable;
+    }
 }
 
 void survey_begin(struct survey *survey, uint64_t now_ns)
 {
     memset(survey->answers, 0, sizeof survey->answers);
-    survey->missing = survey->node_count;
+    count_missing(survey);
     survey->token = client_new_token(survey->client);
     survey->request_ns = now_ns;
 }
 
 uint32_t survey_poll(struct survey *survey, uint64_t now_ns)
 {
-    ASSERT(survey->missing <= survey->node_count);
+    if (survey->missing > 0) {
+        count_missing(survey);
+    }
     if (survey->missing == 0 || now_ns < survey->request_ns) {
         return 0;
     }
     for (uint32_t i = 0; i < survey->node_count; i++) {
-        if (!survey->answers[i].reachable) {
+        if (!survey->answers[survey->nodes[i].id].reachable) {
             struct wire_frame frame = {.header = {.kind = WIRE_STATUS, .token = survey->token}};
-            (void)client_post(survey->client, &frame, survey->nodes[i]);
+            (void)client_post(survey->client, &frame, survey->nodes[i].id);
         }
     }
     client_flush(survey->client);

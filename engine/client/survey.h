@@ -1,4 +1,4 @@
-/* survey.h: requests the status of all nodes at the same time.
+/* survey.h: requests the status of all members at the same time.
  *
  * It repeats the requests of nodes that have not replied. The caller decides how long to wait, and
  * what the replies mean.
@@ -18,19 +18,15 @@ struct survey_answer {
 struct survey {
     struct client *client;
     uint32_t node_count;
-    uint8_t nodes[NODES_MAX];
-    struct survey_answer answers[NODES_MAX]; /* answers[i] is from nodes[i]. */
-    uint32_t missing;                        /* Nodes that have not replied; 0: no survey runs. */
-    uint64_t token;                          /* Of this survey. Older replies do not count. */
-    uint64_t request_ns;                     /* When to send the next requests. */
+    struct client_node nodes[NODES_MAX]; /* From client_members(); they may change meanwhile. */
+    struct survey_answer answers[NODE_ID_MAX + 1]; /* By node id. */
+    uint32_t missing;    /* Nodes that have not replied; 0: no survey runs. */
+    uint64_t token;      /* Of this survey. Older replies do not count. */
+    uint64_t request_ns; /* When to send the next requests. */
 };
 
-/* Prepare surveys of these nodes, which are in the client's configuration. The survey becomes the
- * client's listener for STATUS_REPLY. */
-void survey_init(struct survey *survey,
-                 struct client *client,
-                 const uint8_t *nodes,
-                 uint32_t node_count);
+/* The survey becomes the client's listener for STATUS_REPLY. */
+void survey_init(struct survey *survey, struct client *client);
 
 /* Start a new survey. The next survey_poll() sends the requests. */
 void survey_begin(struct survey *survey, uint64_t now_ns);

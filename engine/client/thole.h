@@ -104,7 +104,7 @@ struct thole_options {
     /* Either the path of the cluster's configuration file, of which only the id and the addresses
      * are used, or the id in `cluster` and the addresses, such as "10.0.0.1:7001,10.0.0.2:7001".
      * These are the nodes 1, 2 and so on, unless they are written as NODE=ADDRESS. Host names are
-     * accepted too. */
+     * accepted too. The client learns further members from these nodes. */
     const char *config_path;
     const char *addresses;
     uint64_t cluster;
@@ -317,6 +317,24 @@ void thole_read_stop(struct thole *client);
  * outcomes are reported as usual. */
 int thole_read(struct thole *client, const struct thole_read *read);
 
+/* ---- Positions of readers ---- */
+
+#define THOLE_READER_NAME_MAX 40u
+
+/* Store in the cluster that the reader `name` needs the records from `offset` on. `thole trim` and
+ * `thole status` then warn before a trim passes it. A position only rises: a lower one changes
+ * nothing. Each new position costs a commit, so store it every second or so, not for every record.
+ *
+ * Returns 0 when the position is committed; -ERANGE if the log ends below `offset`; -ENOSPC if the
+ * log is full or the cluster stores no further name; -ENOTSUP if it needs `thole upgrade`;
+ * -ETIMEDOUT after options.timeout_ns; -EINVAL; -EBUSY in a callback; -EINTR.
+ */
+int thole_set_position(struct thole *client, const char *name, uint64_t offset);
+
+/* Get a stored position. Just after a change of leader it may be an earlier one. Returns like
+ * thole_set_position(), or -ENOENT if there is none. */
+int thole_get_position(struct thole *client, const char *name, uint64_t *offset);
+
 /* ---- In two steps ---- */
 
 /* For callers that can be interrupted after a call and before they have stored its result, for
@@ -390,7 +408,7 @@ struct thole_status {
     struct thole_node nodes[THOLE_NODES_MAX];
 };
 
-/* Request the status of every node, and wait until all have answered or the time has passed.
+/* Request the status of every member, and wait until all have answered or the time has passed.
  * Returns 0 or -EINTR. Appends and a read continue meanwhile. */
 int thole_status(struct thole *client, struct thole_status *status, int timeout_ms);
 

@@ -197,6 +197,9 @@ _FUNCTIONS: Dict[str, Any] = {
     "thole_unlock": (ctypes.c_int, [_Handle]),
     "thole_fetch": (ctypes.c_int, [_Handle, ctypes.POINTER(_Cursor), ctypes.c_uint64,
                                    ctypes.c_int]),
+    "thole_set_position": (ctypes.c_int, [_Handle, ctypes.c_char_p, ctypes.c_uint64]),
+    "thole_get_position": (ctypes.c_int, [_Handle, ctypes.c_char_p,
+                                          ctypes.POINTER(ctypes.c_uint64)]),
     "thole_status": (ctypes.c_int, [_Handle, ctypes.POINTER(_Status), ctypes.c_int]),
     "thole_error_text": (ctypes.c_char_p, [_Handle]),
     "thole_version": (ctypes.c_char_p, []),
@@ -632,8 +635,27 @@ class Client:
         """The last records, and then all new ones."""
         return self.read(END, last=last, follow=True, **more)
 
+    def set_position(self, name: str, offset: int) -> None:
+        """Store in the cluster that the reader `name` needs the records from `offset` on. A
+        position only rises. thole.h has the details."""
+        result = -errno.EINTR
+        while result == -errno.EINTR:  # A signal handler has run without an exception.
+            result = self._call(_library.thole_set_position, name.encode(), offset)
+        self._check(result)
+
+    def position(self, name: str) -> Optional[int]:
+        """The stored position of the reader `name`, or None."""
+        offset = ctypes.c_uint64()
+        result = -errno.EINTR
+        while result == -errno.EINTR:
+            result = self._call(_library.thole_get_position, name.encode(), ctypes.byref(offset))
+        if result == -errno.ENOENT:
+            return None
+        self._check(result)
+        return offset.value
+
     def status(self, timeout: float = 1.0) -> Status:
-        """The status of every node. Waits at most `timeout` seconds for their answers."""
+        """The status of every member. Waits at most `timeout` seconds for their answers."""
         found = _Status()
         limit = _Limit(timeout)
         while self._call(_library.thole_status, ctypes.byref(found), limit.left_ms()) != 0:

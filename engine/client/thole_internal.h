@@ -44,6 +44,14 @@ struct thole_reader {
     uint8_t *pages;
 };
 
+/* A request of thole_position.c, and its reply. */
+struct thole_position {
+    uint64_t token;
+    bool replied;
+    struct wire_position_reply reply;
+    struct reader_position first; /* Of the reply, if it has any. */
+};
+
 struct thole {
     struct mem mem;
     struct config config;         /* Only ids and addresses are used. */
@@ -56,6 +64,7 @@ struct thole {
     struct writer *writer;
     struct survey survey;
     struct lock lock;
+    struct thole_position position;
     bool has_session_name; /* From options.session. */
     struct thole_reader reader;
     uint64_t *tags;                /* Of the appends; by append number & mask. */

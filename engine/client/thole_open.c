@@ -52,10 +52,10 @@ static int add_node(struct config *config, const char *text, struct fault *fault
         }
         address = equals + 1;
     }
-    if (config->node_count == VOTERS_MAX || id == 0 || id > NODE_ID_MAX) {
+    if (config->node_count == NODES_MAX || id == 0 || id > NODE_ID_MAX) {
         fault_set(fault, FAULT_USAGE,
                   "options.addresses: `%s`: at most %u nodes, with numbers from 1 to %u", text,
-                  VOTERS_MAX, NODE_ID_MAX);
+                  NODES_MAX, NODE_ID_MAX);
         return -EINVAL;
     }
     struct config_node *node = &config->nodes[config->node_count];
@@ -182,6 +182,7 @@ static int plan_make(struct plan *plan, const struct thole_options *options, str
         .read_timeout_ns = CLIENT_READ_TIMEOUT_NS,
         .seed = thole_random(),
         .watches_log = true,
+        .follows_members = true,
     };
     for (uint32_t i = 0; i < plan->config.node_count; i++) {
         plan->client.nodes[i] =
@@ -205,7 +206,7 @@ static int plan_make(struct plan *plan, const struct thole_options *options, str
 
 static int open_socket(struct thole *client, struct mem *mem, struct fault *fault)
 {
-    struct nic_address peers[VOTERS_MAX];
+    struct nic_address peers[NODES_MAX];
     for (uint32_t i = 0; i < client->config.node_count; i++) {
         peers[i] = client->config.nodes[i].address;
     }
@@ -219,10 +220,6 @@ static int open_socket(struct thole *client, struct mem *mem, struct fault *faul
 
 static void allocate_parts(struct thole *client, struct mem *mem, struct plan *plan)
 {
-    uint8_t nodes[VOTERS_MAX];
-    for (uint32_t i = 0; i < plan->config.node_count; i++) {
-        nodes[i] = plan->config.nodes[i].id;
-    }
     client->mask = plan->slots - 1;
     client->records_max = plan->writer.records_max;
     client->tags = mem_alloc(mem, "tags", plan->slots, sizeof(uint64_t), 64);
@@ -233,7 +230,7 @@ static void allocate_parts(struct thole *client, struct mem *mem, struct plan *p
     client->core = client_init(mem, &plan->client, client->nic);
     plan->writer.client = client->core;
     client->writer = writer_init(mem, &plan->writer);
-    survey_init(&client->survey, client->core, nodes, plan->config.node_count);
+    survey_init(&client->survey, client->core);
 }
 
 static int open_plan(struct thole **out,

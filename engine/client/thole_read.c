@@ -13,7 +13,7 @@
 #include <errno.h>
 #include <stdio.h>
 
-_Static_assert(THOLE_NODES_MAX >= VOTERS_MAX, "a status holds every node");
+_Static_assert(THOLE_NODES_MAX >= NODES_MAX, "a status holds every node");
 _Static_assert((int)THOLE_LEADER == (int)WIRE_LEADER, "roles are those of the wire");
 _Static_assert((int)THOLE_LEARNER == (int)WIRE_LEARNER, "roles are those of the wire");
 
@@ -201,6 +201,10 @@ uint32_t thole_reader_step(struct thole *client, uint64_t now_ns)
             .unknown_leader = fetch->unknown_leader,
             .any_reply = fetch->any_reply,
         };
+        if (unavailable.node != 0) {
+            unavailable.address = client_address(client->core, unavailable.node);
+            unavailable.is_outsider = !client_is_member(client->core, unavailable.node);
+        }
         thole_fail_unavailable(client, &unavailable);
         finish(client, -ETIMEDOUT);
         work++;
@@ -335,7 +339,7 @@ static bool status_finished(const struct thole *client, uint64_t events_before)
     return client->survey.missing == 0;
 }
 
-static struct thole_node make_node(const struct config_node *node,
+static struct thole_node make_node(const struct client_node *node,
                                    const struct survey_answer *answer)
 {
     const struct wire_status_reply *status = &answer->status;
@@ -367,13 +371,13 @@ int thole_status(struct thole *client, struct thole_status *status, int timeout_
     *status = (struct thole_status){.node_count = survey->node_count};
     uint64_t leader_term = 0;
     for (uint32_t i = 0; i < survey->node_count; i++) {
-        const struct survey_answer *answer = &survey->answers[i];
-        status->nodes[i] = make_node(&client->config.nodes[i], answer);
+        const struct survey_answer *answer = &survey->answers[survey->nodes[i].id];
+        status->nodes[i] = make_node(&survey->nodes[i], answer);
         /* A replaced leader may not know that yet, so the highest term counts. */
         bool leads = answer->reachable && answer->status.role == WIRE_LEADER;
         if (leads && answer->status.term > leader_term) {
             leader_term = answer->status.term;
-            status->leader = survey->nodes[i];
+            status->leader = survey->nodes[i].id;
             status->available = answer->status.accepts_proposals;
         }
     }

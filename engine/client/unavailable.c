@@ -32,8 +32,16 @@ void unavailable_explain(const struct config *config,
     char waited[UNITS_TEXT_BYTES];
     const char *file = path == NULL ? "FILE" : path;
     unavailable_addresses(config, unavailable->node, addresses);
+    if (addresses[0] == '\0') {
+        (void)nic_address_text(unavailable->address, addresses);
+    }
     units_format_duration(unavailable->waited_ns, waited);
-    if (unavailable->any_reply && unavailable->node != 0) {
+    if (unavailable->is_outsider) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "node %u at %s is not a member of the cluster, so it gets no records. Choose "
+                  "another node from `thole member list -c %.100s`, or none",
+                  unavailable->node, addresses, file);
+    } else if (unavailable->any_reply && unavailable->node != 0) {
         fault_set(
             fault, FAULT_UNAVAILABLE,
             "node %u at %s answers, but has been without the requested records for %s: it has "
@@ -47,10 +55,10 @@ void unavailable_explain(const struct config *config,
                   path == NULL ? "the list of addresses" : path, unavailable->unknown_leader);
     } else if (unavailable->any_reply) {
         fault_set(fault, FAULT_UNAVAILABLE,
-                  "nodes have answered for %s, but none of them leads: a majority of the %u nodes "
+                  "nodes have answered for %s, but none of them leads: a majority of the voters "
                   "must run and reach each other, and all of them at the first start of the "
                   "cluster. See which ones are missing with `thole status -c %.100s`",
-                  waited, config->node_count, file);
+                  waited, file);
     } else {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "no answer from %s for %s: nothing runs there, or not with this [cluster] id. "

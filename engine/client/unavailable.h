@@ -14,6 +14,8 @@ struct unavailable {
     uint8_t
         unknown_leader; /* A leader that nodes named, but that the client does not know; 0: none. */
     bool any_reply;     /* Some node replied. */
+    struct nic_address address; /* Where `node` was asked, if the file may lack it; or port 0. */
+    bool is_outsider;           /* `node` is not a member. */
 };
 
 /* Write the address of the node, or with 0 the addresses of all nodes: "127.0.0.1:7001, db2:7001".

@@ -46,8 +46,8 @@ struct parse {
     struct config_node *node;          /* The current one, in CONFIG_SECTION_NODE. */
     /* Where sections and keys are in the file; 0: nowhere. */
     uint32_t section_lines[CONFIG_SECTION_COUNT];
-    uint32_t node_lines[VOTERS_MAX];
-    uint32_t key_lines[VOTERS_MAX][CONFIG_KEY_COUNT]; /* By node; [0] also for other sections. */
+    uint32_t node_lines[NODES_MAX];
+    uint32_t key_lines[NODES_MAX][CONFIG_KEY_COUNT]; /* By node; [0] also for other sections. */
 };
 
 static void refuse(struct parse *parse, uint32_t line, const char *format, ...)
@@ -86,8 +86,8 @@ static void begin_node(struct parse *parse, const char *number)
             return;
         }
     }
-    if (config->node_count == VOTERS_MAX) {
-        refuse(parse, parse->line, "more than %u nodes", VOTERS_MAX);
+    if (config->node_count == NODES_MAX) {
+        refuse(parse, parse->line, "more than %u nodes", NODES_MAX);
         return;
     }
     parse->node_lines[config->node_count] = parse->line;
@@ -334,7 +334,7 @@ static void check_nodes(struct parse *parse)
                config_key_form(CONFIG_KEY_ID));
     }
     if (config->node_count == 0) {
-        refuse(parse, parse->line, "no [node N]: a cluster has 1 to %u nodes", VOTERS_MAX);
+        refuse(parse, parse->line, "no [node N]: a file lists 1 to %u nodes", NODES_MAX);
     }
     for (uint32_t i = 0; i < config->node_count; i++) {
         if (parse->key_lines[i][CONFIG_KEY_ADDRESS] == 0) {
@@ -574,7 +574,7 @@ const struct config_node *
 config_node_of(const struct config *config, uint32_t id, struct fault *fault)
 {
     ASSERT(config->node_count >= 1);
-    ASSERT(config->node_count <= VOTERS_MAX);
+    ASSERT(config->node_count <= NODES_MAX);
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct config_node *node = &config->nodes[i];
         if (node->id != id) {
@@ -598,6 +598,18 @@ config_node_of(const struct config *config, uint32_t id, struct fault *fault)
     }
     fault_set(fault, FAULT_USAGE, "no [node %u] in the configuration; there are:%s", id, ids);
     return NULL;
+}
+
+int config_check_voters(const struct config *config, const char *path, struct fault *fault)
+{
+    if (config->node_count <= VOTERS_MAX) {
+        return 0;
+    }
+    fault_set(fault, FAULT_USAGE,
+              "%.200s lists %u nodes, but at most %u can vote: list only these, and add further "
+              "nodes with `thole member add` when the cluster runs",
+              path, config->node_count, VOTERS_MAX);
+    return -EINVAL;
 }
 
 void config_default_local(struct config *config, uint32_t node_count)

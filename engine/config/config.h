@@ -68,12 +68,14 @@ struct config_node {
     char data_fault[FAULT_TEXT_BYTES]; /* Why `data` cannot be used, for config_node_of(); or "". */
     char spec[CONFIG_SPEC_BYTES];      /* The node's own one, or that of [net]. */
     uint32_t given;                    /* A set of enum config_key: those that the file has. */
+    bool is_learned; /* The cluster has reported this address; the file has another one, or none. */
+    struct nic_address spare; /* That of the file if is_learned, else a reported one; or port 0. */
 };
 
 struct config {
     uint64_t cluster;
     uint32_t node_count;
-    struct config_node nodes[VOTERS_MAX]; /* Ascending by id. */
+    struct config_node nodes[NODES_MAX]; /* Ascending by id. */
     char spec[CONFIG_SPEC_BYTES];
     enum config_durability durability;
     bool cache_protected; /* The disks' volatile caches survive a power cut. */
@@ -118,6 +120,11 @@ MUST_USE bool config_resolve_address(const char *text, struct nic_address *addre
  * `data` although the log is durable. */
 const struct config_node *
 config_node_of(const struct config *config, uint32_t id, struct fault *fault);
+
+/* For commands that make every node of the file a voter. Returns 0, or -EINVAL with the fault set.
+ */
+MUST_USE int
+config_check_voters(const struct config *config, const char *path, struct fault *fault);
 
 /* The configuration of a cluster of N nodes in one process, which are connected by a ring. */
 void config_default_local(struct config *config, uint32_t node_count);

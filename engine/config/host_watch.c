@@ -1,9 +1,11 @@
 /* host_watch.c: see host_watch.h. */
+#define _GNU_SOURCE /* sem_clockwait() */
 #include "engine/config/host_watch.h"
 
 #include "engine/config/host_names.h"
 
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <time.h>
@@ -26,27 +28,59 @@ struct watched_host {
     _Atomic uint32_t found;  /* A new address for the poll loop; 0: none. */
 };
 
+struct member_host {
+    char name[CONFIG_HOST_BYTES]; /* "": none. */
+    uint32_t rounds;
+    uint32_t ipv4; /* 0: not found yet. */
+};
+
 /* Static, because the thread may still resolve a name when the node stops. */
 static struct {
-    struct watched_host hosts[VOTERS_MAX];
-    bool active;
-} watch;
+    struct watched_host hosts[NODES_MAX];
+    bool active; /* The thread runs. */
+    sem_t wake;  /* A member has a new host. */
+    pthread_mutex_t members_lock;
+    struct member_host members[NODE_ID_MAX + 1];
+} watch = {.members_lock = PTHREAD_MUTEX_INITIALIZER};
+
+static void resolve_listed(struct watched_host *host, uint32_t round)
+{
+    uint32_t ipv4 = 0;
+    uint32_t rounds = atomic_load_explicit(&host->rounds, memory_order_relaxed);
+    if (rounds != 0 && round % rounds == 0 &&
+        config_host_resolve(host->name, host->known, &ipv4) == 0 && ipv4 != host->known) {
+        host->known = ipv4;
+        atomic_store_explicit(&host->found, ipv4, memory_order_release);
+    }
+}
+
+static void resolve_member(struct member_host *host, uint32_t round)
+{
+    (void)pthread_mutex_lock(&watch.members_lock);
+    const struct member_host copy = *host;
+    (void)pthread_mutex_unlock(&watch.members_lock);
+    uint32_t ipv4 = 0;
+    bool is_due = copy.ipv4 == 0 || (copy.rounds != 0 && round % copy.rounds == 0);
+    if (copy.name[0] != '\0' && is_due && config_host_resolve(copy.name, copy.ipv4, &ipv4) == 0) {
+        (void)pthread_mutex_lock(&watch.members_lock);
+        host->ipv4 = strcmp(host->name, copy.name) == 0 ? ipv4 : host->ipv4;
+        (void)pthread_mutex_unlock(&watch.members_lock);
+    }
+}
 
 static void *watch_run(void *unused)
 {
     (void)unused;
-    const struct timespec pause = {.tv_sec = PAUSE_S};
     for (uint32_t round = 1;; round++) {
-        (void)nanosleep(&pause, NULL);
-        for (uint32_t i = 0; i < VOTERS_MAX; i++) {
-            struct watched_host *host = &watch.hosts[i];
-            uint32_t ipv4 = 0;
-            uint32_t rounds = atomic_load_explicit(&host->rounds, memory_order_relaxed);
-            if (rounds != 0 && round % rounds == 0 &&
-                config_host_resolve(host->name, host->known, &ipv4) == 0 && ipv4 != host->known) {
-                host->known = ipv4;
-                atomic_store_explicit(&host->found, ipv4, memory_order_release);
-            }
+        struct timespec until;
+        (void)clock_gettime(CLOCK_MONOTONIC, &until);
+        until.tv_sec += PAUSE_S;
+        (void)sem_clockwait(&watch.wake, CLOCK_MONOTONIC, &until);
+        for (uint32_t node = 1; node <= NODE_ID_MAX; node++) {
+            resolve_member(&watch.members[node], round);
+        }
+        for (uint32_t i = 0; i < NODES_MAX; i++) {
+            resolve_listed(&watch.hosts[i], round);
         }
     }
     return NULL;
@@ -56,12 +90,15 @@ static int start_thread(struct fault *fault)
 {
     pthread_t thread;
     pthread_attr_t detached;
-    int error = pthread_attr_init(&detached);
+    int error = sem_init(&watch.wake, 0, 0);
+    ASSERT(error == 0);
+    error = pthread_attr_init(&detached);
     ASSERT(error == 0);
     error = pthread_attr_setdetachstate(&detached, PTHREAD_CREATE_DETACHED);
     ASSERT(error == 0);
     error = pthread_create(&thread, &detached, watch_run, NULL);
     (void)pthread_attr_destroy(&detached);
+    watch.active = error == 0;
     if (error != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "cannot start a thread that resolves host names: %s",
                   strerror(error));
@@ -94,17 +131,13 @@ int host_watch_start(const struct config *config,
     }
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct config_node *peer = &config->nodes[i];
-        if (peer == self || !add_host(peer, &watch.hosts[i])) {
-            continue;
-        }
-        watch.active = true;
-        if (peer->address.port == 0) {
+        if (peer != self && add_host(peer, &watch.hosts[i]) && peer->address.port == 0) {
             struct fault missing;
             config_host_fault(peer, &missing);
             fprintf(out, "%s. It is looked up again\n", missing.text);
         }
     }
-    return watch.active ? start_thread(fault) : 0;
+    return start_thread(fault);
 }
 
 int host_watch_follow(const struct config *config, struct fault *fault)
@@ -112,18 +145,14 @@ int host_watch_follow(const struct config *config, struct fault *fault)
     if (watch.active) {
         return 0; /* A command may connect more than once. */
     }
+    bool has_hosts = false;
     for (uint32_t i = 0; i < config->node_count; i++) {
         if (add_host(&config->nodes[i], &watch.hosts[i])) {
-            watch.active = true;
+            has_hosts = true;
             host_watch_set_rate(i, HOST_WATCH_SELDOM);
         }
     }
-    return watch.active ? start_thread(fault) : 0;
-}
-
-bool host_watch_is_active(void)
-{
-    return watch.active;
+    return has_hosts ? start_thread(fault) : 0;
 }
 
 const char *host_watch_name(uint32_t place)
@@ -145,4 +174,29 @@ bool host_watch_collect(uint32_t place, struct nic_address *address)
         *address = (struct nic_address){ipv4, host->port};
     }
     return ipv4 != 0;
+}
+
+bool host_watch_member(uint8_t node,
+                       const char *text,
+                       enum host_watch_rate rate,
+                       struct nic_address *address)
+{
+    struct member_host *host = &watch.members[node];
+    char name[CONFIG_HOST_BYTES] = "";
+    bool is_host = config_host_parse(text, name, &address->port);
+    if (pthread_mutex_trylock(&watch.members_lock) != 0) {
+        return false;
+    }
+    bool is_new = strcmp(host->name, name) != 0;
+    if (is_new) {
+        memcpy(host->name, name, sizeof name);
+        host->ipv4 = 0;
+    }
+    host->rounds = rounds_between[rate];
+    address->ipv4 = host->ipv4;
+    (void)pthread_mutex_unlock(&watch.members_lock);
+    if (is_new && is_host) {
+        (void)sem_post(&watch.wake);
+    }
+    return address->ipv4 != 0;
 }

@@ -1,8 +1,9 @@
 /* host_watch.h: resolves the host names of a configuration again while a program runs.
  *
  * Resolving a name may take many seconds, so a thread of its own does it. That thread ends with the
- * process. The poll loop only collects the results. A node watches the hosts of its peers, a client
- * those of all nodes. There is one watch per process.
+ * process. The poll loop only collects the results. A node watches the hosts of its peers, also
+ * those that only the replicated configuration names. A client watches those of all nodes of its
+ * file. There is one watch per process.
  */
 #ifndef ENGINE_CONFIG_HOST_WATCH_H
 #define ENGINE_CONFIG_HOST_WATCH_H
@@ -30,9 +31,6 @@ MUST_USE int host_watch_start(const struct config *config,
 /* Watch the hosts of all nodes, for a client. Returns 0, or -errno with the fault set. */
 MUST_USE int host_watch_follow(const struct config *config, struct fault *fault);
 
-/* Whether any host is watched. */
-bool host_watch_is_active(void);
-
 /* The name of the host of config->nodes[place], or NULL when it is not watched. */
 const char *host_watch_name(uint32_t place);
 
@@ -41,5 +39,13 @@ void host_watch_set_rate(uint32_t place, enum host_watch_rate rate);
 
 /* Whether the host of config->nodes[place] has a new address since the last call. Never blocks. */
 MUST_USE bool host_watch_collect(uint32_t place, struct nic_address *address);
+
+/* Watch the host in `text`, HOST:PORT, for a member of the replicated configuration; any other text
+ * ends that. A host that was never found is resolved at once, whatever the rate. Returns whether
+ * its address is known. Never blocks. */
+MUST_USE bool host_watch_member(uint8_t node,
+                                const char *text,
+                                enum host_watch_rate rate,
+                                struct nic_address *address);
 
 #endif

@@ -230,7 +230,7 @@ static int wait_until_healthy(const struct config *config, struct fault *fault)
 {
     static struct health health;
     struct query query;
-    struct query_answer answers[VOTERS_MAX];
+    struct query_answer answers[NODES_MAX];
     char line[HEALTH_LINE_BYTES];
     if (query_open(&query, config, fault) != 0) {
         return fault->code;

@@ -30,17 +30,15 @@ void replicated_init(struct replicated_state *replicated, struct mem *mem)
     sessions_init(&replicated->sessions, mem);
 }
 
-static void begin(struct replicated_state *replicated,
-                  const struct replicated_origin *origin,
-                  const struct raft_configuration *configuration)
+static void begin(struct replicated_state *replicated, const struct replicated_origin *origin)
 {
     ASSERT(origin->ring_bytes % origin->segment_bytes == 0);
     replicated->boundary_count = origin->ring_bytes / origin->segment_bytes + 2;
     ASSERT(replicated->boundary_count <= BOUNDARIES_MAX);
     memset(replicated->boundaries, 0, replicated->boundary_count * sizeof *replicated->boundaries);
     replicated->segment_bytes = origin->segment_bytes;
-    replicated->configurations[0] = *configuration;
     replicated->configuration_count = 1;
+    replicated->next_positions_index = 0;
     replicated->trim_count = 0;
     replicated->wanted_start = origin->start;
     replicated->trimmed_position = 0;
@@ -57,19 +55,39 @@ static void begin(struct replicated_state *replicated,
 
 void replicated_begin(struct replicated_state *replicated, const struct replicated_origin *origin)
 {
-    begin(replicated, origin, &origin->configuration);
+    begin(replicated, origin);
+    replicated->configurations[0] = (struct configuration){.core = origin->configuration};
+    replicated->positions.count = 0;
     bool is_valid = sessions_begin(&replicated->sessions, NULL, 0);
     ASSERT(is_valid);
 }
 
+/* Returns where the sessions begin, which may be at the end; 0: the snapshot is invalid. */
+static uint32_t decode_snapshot(const uint8_t *state,
+                                uint32_t state_bytes,
+                                struct configuration *configuration,
+                                struct positions *positions)
+{
+    uint32_t at = configuration_decode(state, state_bytes, configuration);
+    positions->count = 0;
+    if (at == 0) {
+        return 0;
+    }
+    if (configuration_level(&configuration->core) >= LEVEL_MEMBERS) {
+        return positions_decode(state + at, state_bytes - at, positions) ? state_bytes : 0;
+    }
+    return sessions_check_encoded(state + at, state_bytes - at) ? at : 0;
+}
+
 bool replicated_check_snapshot(const uint8_t *state,
                                uint32_t state_bytes,
-                               struct raft_configuration *configuration)
+                               struct raft_snapshot *snapshot)
 {
-    return state_bytes >= CONFIGURATION_BODY_BYTES &&
-           configuration_decode(state, CONFIGURATION_BODY_BYTES, configuration) &&
-           sessions_check_encoded(state + CONFIGURATION_BODY_BYTES,
-                                  state_bytes - CONFIGURATION_BODY_BYTES);
+    struct configuration configuration;
+    struct positions positions;
+    bool is_valid = decode_snapshot(state, state_bytes, &configuration, &positions) != 0;
+    snapshot->configuration = configuration.core;
+    return is_valid && configuration.core.index <= snapshot->last.index;
 }
 
 bool replicated_begin_snapshot(struct replicated_state *replicated,
@@ -77,14 +95,14 @@ bool replicated_begin_snapshot(struct replicated_state *replicated,
                                const uint8_t *state,
                                uint32_t state_bytes)
 {
-    struct raft_configuration configuration;
-    if (!replicated_check_snapshot(state, state_bytes, &configuration)) {
+    struct configuration *configuration = &replicated->configurations[0];
+    uint32_t at = decode_snapshot(state, state_bytes, configuration, &replicated->positions);
+    if (at == 0) {
         return false;
     }
-    begin(replicated, origin, &configuration);
-    bool is_valid = sessions_begin(&replicated->sessions, state + CONFIGURATION_BODY_BYTES,
-                                   state_bytes - CONFIGURATION_BODY_BYTES);
-    if (configuration_level(&configuration) >= LEVEL_SESSIONS) {
+    begin(replicated, origin);
+    bool is_valid = sessions_begin(&replicated->sessions, state + at, state_bytes - at);
+    if (configuration_level(&configuration->core) >= LEVEL_SESSIONS) {
         sessions_begin_restated(&replicated->sessions, origin->start.position);
     }
     return is_valid;
@@ -105,13 +123,13 @@ void replicated_opened(struct replicated_state *replicated, uint64_t end_positio
     }
 }
 
-const struct raft_configuration *replicated_configuration(const struct replicated_state *replicated)
+const struct configuration *replicated_configuration(const struct replicated_state *replicated)
 {
     ASSERT(replicated->configuration_count > 0);
     return &replicated->configurations[replicated->configuration_count - 1];
 }
 
-const struct raft_configuration *
+const struct configuration *
 replicated_configuration_before(const struct replicated_state *replicated)
 {
     return replicated->configuration_count < 2
@@ -120,47 +138,62 @@ replicated_configuration_before(const struct replicated_state *replicated)
 }
 
 /* The last configuration at or below entry `index`. */
-static const struct raft_configuration *configuration_at(const struct replicated_state *replicated,
-                                                         uint64_t index)
+static const struct configuration *configuration_at(const struct replicated_state *replicated,
+                                                    uint64_t index)
 {
     ASSERT(replicated->configuration_count > 0);
     uint32_t at = replicated->configuration_count - 1;
-    while (at > 0 && replicated->configurations[at].index > index) {
+    while (at > 0 && replicated->configurations[at].core.index > index) {
         at--;
     }
     return &replicated->configurations[at];
 }
 
-uint32_t configuration_level(const struct raft_configuration *configuration)
+static uint32_t level_at(const struct replicated_state *replicated, uint64_t index)
 {
-    return configuration->level == 0 ? LEVEL_FIRST : configuration->level;
+    return configuration_level(&configuration_at(replicated, index)->core);
 }
 
 uint32_t replicated_level(const struct replicated_state *replicated)
 {
-    return configuration_level(configuration_at(replicated, replicated->applied_index));
+    return level_at(replicated, replicated->applied_index);
+}
+
+uint32_t replicated_last_level(const struct replicated_state *replicated)
+{
+    return level_at(replicated, UINT64_MAX);
 }
 
 static void append_configuration(struct replicated_state *replicated, const uint8_t *entry)
 {
-    const struct entry_header *header = entry_header_of(entry);
-    uint8_t body[CONFIGURATION_BODY_BYTES];
-    ASSERT(header->body_bytes <= sizeof body);
-    entry_body_read(entry, 0, body, header->body_bytes);
-    struct raft_configuration configuration;
-    bool is_valid = configuration_decode(body, header->body_bytes, &configuration);
-    ASSERT(is_valid);
-    configuration.index = header->index;
-    if (configuration_level(&configuration) >= LEVEL_SESSIONS &&
-        replicated->sessions.last_evicting_index == SESSIONS_ALWAYS_EVICT) {
-        sessions_evict_until(&replicated->sessions, header->index);
-    }
     if (replicated->configuration_count == REPLICATED_CONFIGURATIONS_MAX) {
         memmove(&replicated->configurations[0], &replicated->configurations[1],
                 sizeof replicated->configurations[0] * (REPLICATED_CONFIGURATIONS_MAX - 1));
         replicated->configuration_count--;
     }
-    replicated->configurations[replicated->configuration_count++] = configuration;
+    bool is_valid =
+        configuration_read(entry, &replicated->configurations[replicated->configuration_count++]);
+    ASSERT(is_valid);
+    if (replicated_last_level(replicated) >= LEVEL_SESSIONS &&
+        replicated->sessions.last_evicting_index == SESSIONS_ALWAYS_EVICT) {
+        sessions_evict_until(&replicated->sessions, entry_header_of(entry)->index);
+    }
+}
+
+static void append_positions(struct replicated_state *replicated, const uint8_t *entry)
+{
+    bool is_valid = positions_read(entry, &replicated->next_positions);
+    ASSERT(is_valid);
+    replicated->next_positions_index = entry_header_of(entry)->index;
+}
+
+static void commit_positions(struct replicated_state *replicated, uint64_t index)
+{
+    if (UNLIKELY(replicated->next_positions_index != 0) &&
+        replicated->next_positions_index <= index) {
+        replicated->positions = replicated->next_positions;
+        replicated->next_positions_index = 0;
+    }
 }
 
 static void append_trim(struct replicated_state *replicated, const uint8_t *entry)
@@ -217,6 +250,9 @@ void replicated_append_own(struct replicated_state *replicated, const uint8_t *e
     case ENTRY_TRIM:
         append_trim(replicated, entry);
         break;
+    case ENTRY_POSITIONS:
+        append_positions(replicated, entry);
+        break;
     case ENTRY_NOOP:
     case ENTRY_CLIENT:
         break;
@@ -247,10 +283,13 @@ void replicated_truncate(struct replicated_state *replicated,
         replicated->trim_count--;
     }
     while (replicated->configuration_count > 1 &&
-           replicated->configurations[replicated->configuration_count - 1].index > last_index) {
+           replicated_configuration(replicated)->core.index > last_index) {
         replicated->configuration_count--;
     }
-    ASSERT(replicated_configuration(replicated)->index <= last_index);
+    ASSERT(replicated_configuration(replicated)->core.index <= last_index);
+    if (replicated->next_positions_index > last_index) {
+        replicated->next_positions_index = 0;
+    }
     if (replicated->sessions.last_evicting_index > last_index) {
         sessions_evict_until(&replicated->sessions, SESSIONS_ALWAYS_EVICT);
     }
@@ -275,21 +314,22 @@ static void save_snapshot(struct replicated_state *replicated, const struct log_
     struct replicated_snapshot *saved =
         &replicated->snapshots[replicated->snapshot_tail++ % SNAPSHOTS_PENDING_MAX];
     saved->boundary = *boundary;
-    const struct raft_configuration *configuration =
-        configuration_at(replicated, boundary->last.index);
-    configuration_encode(configuration, saved->state);
-    saved->bytes = CONFIGURATION_BODY_BYTES;
-    if (configuration_level(configuration) < LEVEL_SESSIONS) {
+    const struct configuration *configuration = configuration_at(replicated, boundary->last.index);
+    uint32_t level = configuration_level(&configuration->core);
+    saved->bytes = configuration_encode(configuration, saved->state);
+    if (level < LEVEL_SESSIONS) {
         saved->bytes += sessions_encode(&replicated->sessions, saved->state + saved->bytes);
+    } else if (level >= LEVEL_MEMBERS) {
+        uint32_t bytes = positions_bytes(&replicated->positions);
+        memcpy(saved->state + saved->bytes, replicated->positions.readers, bytes);
+        saved->bytes += bytes;
     }
 }
 
 bool replicated_restores_sessions(const struct replicated_state *replicated,
                                   const struct log_start *boundary)
 {
-    const struct raft_configuration *configuration =
-        configuration_at(replicated, boundary->last.index);
-    return configuration_level(configuration) < LEVEL_SESSIONS ||
+    return level_at(replicated, boundary->last.index) < LEVEL_SESSIONS ||
            sessions_restore_index(&replicated->sessions) > boundary->last.index;
 }
 
@@ -317,11 +357,13 @@ bool replicated_apply(struct replicated_state *replicated, uint64_t index)
     const struct log_start *boundary = boundary_of(replicated, replicated->saved_segment + 1);
     while (boundary != NULL && boundary->last.index <= index) {
         sessions_commit(&replicated->sessions, boundary->last.index);
+        commit_positions(replicated, boundary->last.index);
         save_snapshot(replicated, boundary);
         replicated->saved_segment++;
         boundary = boundary_of(replicated, replicated->saved_segment + 1);
     }
     sessions_commit(&replicated->sessions, index);
+    commit_positions(replicated, index);
     uint32_t applied_count = 0;
     bool has_moved = false;
     while (applied_count < replicated->trim_count &&
@@ -374,9 +416,7 @@ bool replicated_stays_complete(const struct replicated_state *replicated)
         return true;
     }
     bool is_complete = replicated->trimmed_position >= replicated->incomplete_position;
-    const struct raft_configuration *configuration =
-        configuration_at(replicated, start->last.index);
-    bool is_in_snapshot = configuration_level(configuration) < LEVEL_SESSIONS;
+    bool is_in_snapshot = level_at(replicated, start->last.index) < LEVEL_SESSIONS;
     return is_complete && (is_in_snapshot || sessions_committed_restore_index(
                                                  &replicated->sessions) > start->last.index);
 }
@@ -435,80 +475,10 @@ static uint8_t *put64(uint8_t *to, uint64_t value)
     return to + sizeof value;
 }
 
-static uint8_t *put32(uint8_t *to, uint32_t value)
-{
-    memcpy(to, &value, sizeof value);
-    return to + sizeof value;
-}
-
 static const uint8_t *get64(const uint8_t *from, uint64_t *value)
 {
     memcpy(value, from, sizeof *value);
     return from + sizeof *value;
-}
-
-static const uint8_t *get32(const uint8_t *from, uint32_t *value)
-{
-    memcpy(value, from, sizeof *value);
-    return from + sizeof *value;
-}
-
-void configuration_encode(const struct raft_configuration *configuration,
-                          uint8_t body[CONFIGURATION_BODY_BYTES])
-{
-    ASSERT(configuration->member_count <= NODES_MAX);
-    memset(body, 0, CONFIGURATION_BODY_BYTES);
-    uint8_t *to = put64(body, configuration->voters);
-    to = put64(to, configuration->outgoing);
-    to = put64(to, configuration->learners);
-    to = put32(to, configuration->member_count);
-    /* Version 0.1.0 reads the count and the level as one number of 64 bits, and refuses one above
-     * NODES_MAX. */
-    uint32_t level = configuration_level(configuration);
-    to = put32(to, level == LEVEL_FIRST ? 0 : level);
-    for (uint32_t i = 0; i < configuration->member_count; i++) {
-        to = put64(to, configuration->members[i].id);
-        to = put64(to, configuration->members[i].store);
-    }
-    ASSERT(to <= body + CONFIGURATION_BODY_BYTES);
-}
-
-bool configuration_decode(const uint8_t *body,
-                          uint32_t body_bytes,
-                          struct raft_configuration *configuration)
-{
-    if (body_bytes != CONFIGURATION_BODY_BYTES) {
-        return false;
-    }
-    *configuration = (struct raft_configuration){0};
-    const uint8_t *from = get64(body, &configuration->voters);
-    from = get64(from, &configuration->outgoing);
-    from = get64(from, &configuration->learners);
-    from = get32(from, &configuration->member_count);
-    from = get32(from, &configuration->level);
-    if (configuration->member_count == 0 || configuration->member_count > NODES_MAX ||
-        configuration->voters == 0 || configuration->level == LEVEL_FIRST ||
-        configuration->level > LEVEL_NEWEST) {
-        return false;
-    }
-    raft_set members = 0;
-    uint64_t previous = 0;
-    for (uint32_t i = 0; i < configuration->member_count; i++) {
-        uint64_t id;
-        from = get64(from, &id);
-        from = get64(from, &configuration->members[i].store);
-        if (id <= previous || id > NODE_ID_MAX) {
-            return false;
-        }
-        configuration->members[i].id = (uint8_t)id;
-        members |= 1ull << id;
-        previous = id;
-    }
-    raft_set all = configuration->voters | configuration->outgoing | configuration->learners;
-    bool has_few_voters = __builtin_popcountll(configuration->voters) <= (int)VOTERS_MAX &&
-                          __builtin_popcountll(configuration->outgoing) <= (int)VOTERS_MAX;
-    return all == members && has_few_voters &&
-           ((configuration->voters | configuration->outgoing) & configuration->learners) == 0;
 }
 
 void trim_encode(const struct log_start *start, uint8_t body[TRIM_BODY_BYTES])
@@ -535,7 +505,6 @@ bool trim_decode(const uint8_t *body, uint32_t body_bytes, struct log_start *sta
 const char *replicated_check(const uint8_t *entry)
 {
     const struct entry_header *header = entry_header_of(entry);
-    uint8_t body[CONFIGURATION_BODY_BYTES];
     switch ((enum entry_kind)header->kind) {
     case ENTRY_NOOP:
         return header->body_bytes == 0 ? NULL : "a no-op with a body";
@@ -549,15 +518,18 @@ const char *replicated_check(const uint8_t *entry)
         }
         return sessions_check(entry);
     case ENTRY_CONFIGURATION: {
-        struct raft_configuration configuration;
-        if (header->body_bytes != CONFIGURATION_BODY_BYTES) {
-            return "a configuration with a wrong length";
-        }
-        entry_body_read(entry, 0, body, header->body_bytes);
-        bool is_valid = configuration_decode(body, header->body_bytes, &configuration);
-        return is_valid ? NULL : "a configuration with invalid voters or an unknown feature level";
+        struct configuration configuration;
+        return configuration_read(entry, &configuration)
+                   ? NULL
+                   : "a configuration with a wrong length, invalid members or an unknown feature "
+                     "level";
+    }
+    case ENTRY_POSITIONS: {
+        struct positions positions;
+        return positions_read(entry, &positions) ? NULL : "invalid positions of readers";
     }
     case ENTRY_TRIM: {
+        uint8_t body[TRIM_BODY_BYTES];
         struct log_start start;
         if (header->body_bytes != TRIM_BODY_BYTES) {
             return "a trim with a wrong length";

@@ -1,10 +1,10 @@
 /* replicated_state.h: what the entries of the log produce beside the log, equal on every replica.
  *
- * It is small (design D10): the configuration, the client sessions, the start of the log, and a
- * snapshot for each segment boundary, so that the log can begin there. So the log can be trimmed
- * without a pause for a snapshot. Configurations and session records take effect when they are
- * appended, and a truncation undoes them. Trims and snapshots take effect when their entries are
- * committed.
+ * It is small (design D10): the configuration, the client sessions, the positions of readers, the
+ * start of the log, and a snapshot for each segment boundary, so that the log can begin there. So
+ * the log can be trimmed without a pause for a snapshot. Configurations and session records take
+ * effect when they are appended, and a truncation undoes them. Positions, trims and snapshots take
+ * effect when their entries are committed.
  *
  * Must not know frames, disks or the log's memory.
  */
@@ -15,6 +15,8 @@
 #include "engine/base/entry.h"
 #include "engine/base/level.h"
 #include "engine/base/mem.h"
+#include "engine/log/configuration.h"
+#include "engine/log/positions.h"
 #include "engine/log/session.h"
 #include "engine/raft/raft.h"
 #include "storage/recover.h"
@@ -24,18 +26,20 @@
 
 #define REPLICATED_TRIMS_MAX          16u /* Appended, but not applied. */
 #define REPLICATED_CONFIGURATIONS_MAX 4u  /* At most one is uncommitted. */
-#define CONFIGURATION_BODY_BYTES      (32u + NODES_MAX * 16u)
 #define TRIM_BODY_BYTES               32u
-#define SNAPSHOT_BYTES                (CONFIGURATION_BODY_BYTES + SESSIONS_FIRST_BYTES_MAX)
+#define SNAPSHOT_BYTES                (CONFIGURATION_FIXED_BYTES + SESSIONS_FIRST_BYTES_MAX)
 #define SNAPSHOTS_PENDING_MAX         16u /* Applied, but not written to disk. */
+
+_Static_assert(CONFIGURATION_BYTES_MAX + POSITIONS_BYTES_MAX <= SNAPSHOT_BYTES,
+               "a snapshot with sessions is the largest one");
 
 struct replicated_trim {
     uint64_t index;
     struct log_start start;
 };
 
-/* The replicated state at a segment boundary: the configuration and, at feature level 1, the
- * sessions. */
+/* The replicated state at a segment boundary: the configuration, and then at feature level 1 the
+ * sessions, from LEVEL_MEMBERS on the positions. */
 struct replicated_snapshot {
     struct log_start boundary;
     uint32_t bytes;
@@ -43,8 +47,11 @@ struct replicated_snapshot {
 };
 
 struct replicated_state {
-    struct raft_configuration configurations[REPLICATED_CONFIGURATIONS_MAX]; /* Oldest first. */
+    struct configuration configurations[REPLICATED_CONFIGURATIONS_MAX]; /* Oldest first. */
     uint32_t configuration_count;
+    struct positions positions;                         /* Committed. */
+    struct positions next_positions;                    /* Of an entry that is not applied. */
+    uint64_t next_positions_index;                      /* That entry; 0: there is none. */
     struct replicated_trim trims[REPLICATED_TRIMS_MAX]; /* Ascending by index. */
     uint32_t trim_count;
     /* Where each segment begins, by segment number % boundary_count. */
@@ -81,11 +88,11 @@ struct replicated_origin {
 /* Begin at `origin`, without sessions. */
 void replicated_begin(struct replicated_state *replicated, const struct replicated_origin *origin);
 
-/* Check the snapshot of another node, and decode its configuration. Returns false for bytes that
- * replicated_begin_snapshot() would refuse. */
+/* Check the snapshot of another node, which ends at snapshot->last, and decode its configuration.
+ * Returns false for bytes that no correct leader sends. */
 MUST_USE bool replicated_check_snapshot(const uint8_t *state,
                                         uint32_t state_bytes,
-                                        struct raft_configuration *configuration);
+                                        struct raft_snapshot *snapshot);
 
 /* Begin at `origin` with the snapshot there, which replaces origin->configuration. Returns false if
  * the snapshot is invalid. */
@@ -93,6 +100,14 @@ MUST_USE bool replicated_begin_snapshot(struct replicated_state *replicated,
                                         const struct replicated_origin *origin,
                                         const uint8_t *state,
                                         uint32_t state_bytes);
+
+/* Whether the entries up to header->commit_index must be applied before this one is appended. There
+ * is room for the uncommitted changes of a leader's log, and no more. */
+static inline bool replicated_needs_apply(const struct entry_header *header)
+{
+    return header->session_record_count > 0 || header->kind == ENTRY_CONFIGURATION ||
+           header->kind == ENTRY_POSITIONS;
+}
 
 /* An entry was recovered, or received from another leader. `entry` has all its bytes, already
  * checked. */
@@ -131,19 +146,18 @@ void replicated_opened(struct replicated_state *replicated, uint64_t end_positio
 uint64_t replicated_room_position(const struct replicated_state *replicated);
 
 /* The configuration in force, which is the last one appended. */
-const struct raft_configuration *
-replicated_configuration(const struct replicated_state *replicated);
+const struct configuration *replicated_configuration(const struct replicated_state *replicated);
 
 /* The configuration to return to if the last one is truncated, or NULL if there is none. */
-const struct raft_configuration *
+const struct configuration *
 replicated_configuration_before(const struct replicated_state *replicated);
 
 /* The feature level in force, which is that of the last committed configuration
  * (engine/base/level.h). */
 uint32_t replicated_level(const struct replicated_state *replicated);
 
-/* The feature level that a configuration names. */
-uint32_t configuration_level(const struct raft_configuration *configuration);
+/* The feature level of the last configuration, committed or not. */
+uint32_t replicated_last_level(const struct replicated_state *replicated);
 
 /* The next snapshot to write to disk, or NULL. replicated_snapshot_written() removes it from the
  * queue. */
@@ -165,13 +179,8 @@ MUST_USE bool replicated_boundary_below(const struct replicated_state *replicate
 struct log_start replicated_boundary_before(const struct replicated_state *replicated,
                                             uint64_t offset);
 
-/* The bodies of configuration and trim entries. Decoding returns false for bytes that no correct
- * leader creates. Their checksums were valid, so the entry must be refused. */
-void configuration_encode(const struct raft_configuration *configuration,
-                          uint8_t body[CONFIGURATION_BODY_BYTES]);
-MUST_USE bool configuration_decode(const uint8_t *body,
-                                   uint32_t body_bytes,
-                                   struct raft_configuration *configuration);
+/* The body of a trim entry. Decoding returns false for bytes that no correct leader creates. Their
+ * checksums were valid, so the entry must be refused. */
 void trim_encode(const struct log_start *start, uint8_t body[TRIM_BODY_BYTES]);
 MUST_USE bool trim_decode(const uint8_t *body, uint32_t body_bytes, struct log_start *start);
 

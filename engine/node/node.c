@@ -17,6 +17,7 @@
 #include <string.h>
 
 #define NODE_LOG_MEMORY_BYTES (4u * 1024u * 1024u)
+#define FAILED_WAKE_NS        10000000u
 
 _Static_assert(NODE_LOG_MEMORY_BYTES >= LOG_MEMORY_MIN, "the log's slots fit");
 _Static_assert(NODE_LOG_MEMORY_BYTES <= LOG_MEMORY_MAX, "the log's slots are bounded");
@@ -48,13 +49,14 @@ static bool task_is_working(const void *context)
     return replica_is_working(node->replica);
 }
 
-/* A replica that failed has no timers. */
+/* A replica that failed has no timers, but the loop must still wake up to notice a stop. */
 static uint64_t task_deadline_ns(const void *context)
 {
     const struct node *node = context;
     bool failed = atomic_load_explicit(&node->failure, memory_order_relaxed) != 0;
     bool repairing = atomic_load_explicit(&node->repairing, memory_order_relaxed);
-    uint64_t deadline_ns = failed ? UINT64_MAX : replica_deadline_ns(node->replica);
+    uint64_t deadline_ns =
+        failed ? clock_now_ns() + FAILED_WAKE_NS : replica_deadline_ns(node->replica);
     return repairing && node->report_ns < deadline_ns ? node->report_ns : deadline_ns;
 }
 
@@ -101,6 +103,20 @@ static void fill_replica_config(const struct node_config *config, struct replica
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         replica->nodes[i] =
             (struct replica_node){.id = cluster->nodes[i].id, .address = cluster->nodes[i].address};
+    }
+}
+
+/* Host names enter the replicated configuration as typed. */
+static void add_address_texts(struct node *node, struct replica_config *replica)
+{
+    const struct config *cluster = node->config.cluster;
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        const struct config_node *listed = &cluster->nodes[i];
+        if (listed->host[0] != '\0') {
+            (void)snprintf(node->address_texts[i], MEMBER_ADDRESS_BYTES, "%s:%u", listed->host,
+                           listed->port);
+            replica->nodes[i].text = node->address_texts[i];
+        }
     }
 }
 
@@ -238,6 +254,7 @@ int node_start(struct node *node, const struct node_config *config, FILE *out, s
     node->peer_hosts = (struct peer_hosts){.config = config->cluster, .out = out};
     struct replica_config replica;
     fill_replica_config(config, &replica);
+    add_address_texts(node, &replica);
     int result = host_watch_start(config->cluster, config->self, out, fault);
     if (result == 0) {
         result = open_memory(node, &replica, fault);

@@ -65,12 +65,15 @@ struct node {
     struct disk *opened_disk; /* The same for other threads; valid until the memory is closed. */
     struct disk_watch disk_watch;
     struct peer_hosts peer_hosts;
+    char address_texts[NODES_MAX][MEMBER_ADDRESS_BYTES]; /* For struct replica_node. */
     struct replica *replica;
     struct poll_loop loop;
     bool started;
     FILE *out;          /* For reports from the loop's thread. */
     uint64_t report_ns; /* When the progress of a repair is reported next. */
     bool has_threshold; /* The replica has a vote threshold. */
+    bool is_waiting;    /* As reported last, like `is_removed`; see struct replica_status. */
+    bool is_removed;
     uint64_t snapshots_reported;
     struct replica_dispute dispute; /* As reported last. */
     _Atomic bool repairing;         /* The log is damaged, and the node does not serve yet. */
@@ -78,9 +81,9 @@ struct node {
     struct fault fault;             /* The reason, if one is known; written before `failure`. */
     _Atomic raft_set narrow;        /* Peers that replica_narrow() has named so far. */
     raft_set narrow_reported;
-    _Atomic raft_set missing;            /* replica_missing() */
-    _Atomic uint64_t unused[VOTERS_MAX]; /* From node_unused(), by place in the configuration. */
-    uint64_t missing_ns;                 /* When `missing` is reported next. */
+    _Atomic raft_set missing;           /* replica_missing() */
+    _Atomic uint64_t unused[NODES_MAX]; /* From node_unused(), by place in the configuration. */
+    uint64_t missing_ns;                /* When `missing` is reported next. */
 };
 
 /* Open everything, recover the log and start the poll loop. Blocks during recovery. Lines about the

@@ -30,7 +30,7 @@ static struct nic_accept cluster_accept(const struct config *cluster)
 static int open_socket(struct node *node, struct fault *fault)
 {
     const struct config *cluster = node->config.cluster;
-    struct nic_address peers[VOTERS_MAX];
+    struct nic_address peers[NODES_MAX];
     uint32_t peer_count = 0;
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         if (&cluster->nodes[i] != node->config.self) {

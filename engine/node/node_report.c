@@ -186,6 +186,38 @@ static void watch_snapshots(struct node *node, const struct replica_status *stat
     }
 }
 
+/* ---- Joining and leaving a cluster. ---- */
+
+static void report_waiting(const struct node *node)
+{
+    char address[CONFIG_VALUE_BYTES];
+    uint8_t id = node->config.self->id;
+    config_key_value(node->config.cluster, node->config.self, CONFIG_KEY_ADDRESS, address);
+    fprintf(node->out,
+            "node %u has an empty log, and its cluster exists already: it waits for `thole member "
+            "add %u=%s`, or `thole member replace OLD %u=%s`\n",
+            id, id, address, id, address);
+}
+
+static void watch_membership(struct node *node, const struct replica_status *status)
+{
+    if (LIKELY(status->is_waiting == node->is_waiting && status->is_removed == node->is_removed)) {
+        return;
+    }
+    if (status->is_waiting) {
+        report_waiting(node);
+    } else if (status->is_removed) {
+        fprintf(node->out,
+                "node %u was removed from the cluster: it neither votes nor gets entries. Stop it, "
+                "or add it again with `thole member add`\n",
+                status->id);
+    } else {
+        fprintf(node->out, "node %u no longer waits to be added\n", status->id);
+    }
+    node->is_waiting = status->is_waiting;
+    node->is_removed = status->is_removed;
+}
+
 /* ---- The first start of a cluster. ---- */
 
 /* Report a dispute about the members when it begins, changes or ends. */
@@ -212,7 +244,8 @@ static void watch_dispute(struct node *node)
             fputs(", and it is also a member for ", out);
             print_nodes(out, dispute.outsiders);
         }
-        fputs(". Every node's configuration needs the same [node] sections\n", out);
+        fputs(". Every node's configuration needs the same [node] sections", out);
+        fputs(dispute.peer == 0 ? ", or add the others with `thole member add`\n" : "\n", out);
     }
     node->dispute = dispute;
 }
@@ -258,6 +291,7 @@ void node_report_poll(struct node *node, uint64_t now_ns, uint32_t work)
     struct replica_status status;
     replica_status(node->replica, &status);
     watch_snapshots(node, &status);
+    watch_membership(node, &status);
     if (UNLIKELY(status.vote_threshold.index != 0) && !node->has_threshold) {
         report_rolled_back(node, &status);
     }
@@ -290,9 +324,7 @@ int node_failure(const struct node *node)
 void node_narrow(struct node *node, FILE *out)
 {
     raft_set narrow = atomic_load_explicit(&node->narrow, memory_order_acquire);
-    const struct config *cluster = node->config.cluster;
-    for (uint32_t i = 0; i < cluster->node_count; i++) {
-        uint8_t id = cluster->nodes[i].id;
+    for (uint8_t id = 1; id <= NODE_ID_MAX; id++) {
         if (((narrow & ~node->narrow_reported) >> id & 1) != 0) {
             fprintf(
                 out,

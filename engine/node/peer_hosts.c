@@ -6,13 +6,28 @@
 
 #define POLL_NS 500000000u
 
+static const enum host_watch_rate rates[] = {
+    [REPLICA_LOST] = HOST_WATCH_OFTEN,
+    [REPLICA_UNPROVEN] = HOST_WATCH_SELDOM,
+    [REPLICA_REACHED] = HOST_WATCH_NEVER,
+};
+
+static void poll_member(struct peer_hosts *hosts, struct replica *replica, uint8_t node)
+{
+    const char *text = replica_member_address(replica, node);
+    raft_set bit = 1ull << node;
+    struct nic_address address = {0};
+    if (text[0] == '\0' && (hosts->members & bit) == 0) {
+        return;
+    }
+    hosts->members = text[0] != '\0' ? hosts->members | bit : hosts->members & ~bit;
+    if (host_watch_member(node, text, rates[replica_reach(replica, node)], &address)) {
+        replica_resolve_member(replica, node, address);
+    }
+}
+
 static void poll_host(struct peer_hosts *hosts, struct replica *replica, uint32_t place)
 {
-    static const enum host_watch_rate rates[] = {
-        [REPLICA_LOST] = HOST_WATCH_OFTEN,
-        [REPLICA_UNPROVEN] = HOST_WATCH_SELDOM,
-        [REPLICA_REACHED] = HOST_WATCH_NEVER,
-    };
     uint8_t node = hosts->config->nodes[place].id;
     enum host_watch_rate rate = rates[replica_reach(replica, node)];
     host_watch_set_rate(place, rate);
@@ -27,7 +42,7 @@ static void poll_host(struct peer_hosts *hosts, struct replica *replica, uint32_
 
 void peer_hosts_poll(struct peer_hosts *hosts, struct replica *replica, uint64_t now_ns)
 {
-    if (LIKELY(!host_watch_is_active() || now_ns < hosts->next_ns)) {
+    if (LIKELY(now_ns < hosts->next_ns)) {
         return;
     }
     hosts->next_ns = now_ns + POLL_NS;
@@ -35,5 +50,8 @@ void peer_hosts_poll(struct peer_hosts *hosts, struct replica *replica, uint64_t
         if (host_watch_name(i) != NULL) {
             poll_host(hosts, replica, i);
         }
+    }
+    for (uint8_t node = 1; node <= NODE_ID_MAX; node++) {
+        poll_member(hosts, replica, node);
     }
 }

@@ -13,6 +13,7 @@ struct peer_hosts {
     const struct config *config; /* Borrowed, like `out`. */
     FILE *out;                   /* Where new addresses are reported. */
     uint64_t next_ns;            /* When the hosts are examined next. */
+    raft_set members;            /* Whose replicated addresses were passed to the watch. */
 };
 
 /* Call this once an iteration on the thread that polls the replica, after host_watch_start(). Never

@@ -24,6 +24,7 @@ void election_init(struct raft *r)
 void election_leader_heard(struct raft *r)
 {
     r->leader_heard = true;
+    r->removed = false;
     r->leader_heard_ns = r->now_ns;
     r->election_due_ns = r->now_ns + r->timeout_ns;
 }
@@ -169,7 +170,7 @@ void election_state_durable(struct raft *r)
  * whose log does not reach its own vote threshold (rule M2). */
 bool election_may_campaign(const struct raft *r)
 {
-    return membership_votes(r, r->config.self) && !r->unhealthy && r->truncation == TRUNCATE_NONE &&
+    return membership_may_lead(r) && !r->unhealthy && r->truncation == TRUNCATE_NONE &&
            entry_id_compare(terms_last(&r->terms), r->state.vote_threshold) >= 0 &&
            !is_rolled_back(r, r->config.self);
 }

@@ -237,7 +237,11 @@ enum raft_result follower_on_entry(struct raft *r, const struct raft_event *even
     ASSERT(event->entry.id.term <= term);
     ASSERT(event->entry.previous_term <= event->entry.id.term);
     ASSERT((event->entry.previous_term == 0) == (event->entry.id.index == 1));
-    if (!raft_accept_sender(r, from) || !follower_check_term(r, term)) {
+    if (UNLIKELY(!senders_has(r, from))) {
+        r->counters.unknown_sender++;
+        return RAFT_REFUSED;
+    }
+    if (!follower_check_term(r, term)) {
         return RAFT_REFUSED;
     }
     if (UNLIKELY(term > r->state.term || r->role == RAFT_CANDIDATE)) {

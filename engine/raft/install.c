@@ -39,8 +39,7 @@ enum raft_result install_on_snapshot(struct raft *r, const struct raft_snapshot 
     if (own_term == 0 && last.index <= r->terms.last_index) {
         return RAFT_REFUSED; /* Entries of unknown term are never truncated: see terms.h. */
     }
-    uint64_t store = membership_store(&snapshot->configuration, r->config.self);
-    if (last.index <= r->verified_index || store != r->config.store) {
+    if (last.index <= r->verified_index) {
         r->counters.protocol_violations++;
         return RAFT_REFUSED;
     }

@@ -35,7 +35,8 @@ struct reply_due {
 };
 
 struct peer {
-    uint64_t incarnation;       /* The highest one heard. */
+    uint64_t store;             /* Of its last message. */
+    uint64_t incarnation;       /* The highest one heard of that store. */
     uint64_t incarnation_token; /* The newest token made before that one was heard. */
     uint64_t pinned_store;      /* Of its first reply, while the configuration names no store. */
     struct reply_due vote_reply;
@@ -52,6 +53,12 @@ struct peer {
     uint64_t heard_token; /* The newest one that the peer has answered. */
     bool behind;          /* The peer lacks the last trimmed entry, so it needs trimmed entries. */
     bool has_threshold;   /* The peer's newest reply names a vote threshold. */
+
+    /* On a leader: whether the peer has caught up. A round ends when the peer has acknowledged what
+     * the log had at the beginning of the round (section 4.2.1). */
+    uint64_t round_index;
+    uint64_t round_begin_ns;
+    bool round_was_short; /* The last one took less than the shortest election timeout. */
 
     /* On a leader: detecting and readmitting a peer that rolled back (rolled_back.c). */
     struct entry_id acked;  /* The last entry acknowledged to this leader, in any session. */
@@ -148,6 +155,8 @@ struct raft {
     raft_set members; /* Of the configuration in force, without this node. */
     struct raft_configuration configuration;
     struct raft_configuration configuration_before; /* In force again after a truncation. */
+    struct raft_configuration reported;             /* Of the accepted REPORT; no members: none. */
+    bool removed;
 
     /* Peers that rolled back. */
     raft_set rolled_back;      /* See raft_rolled_back(). */
@@ -202,18 +211,6 @@ static inline uint64_t raft_term_of(const struct raft *r, uint64_t index)
     return index == r->start.index ? r->start.term : terms_at(&r->terms, index);
 }
 
-/* Whether this node hears `from`, a member of its configuration or of the one before. A node
- * without a configuration hears every node, because a cluster may have added it (rule I10). */
-bool membership_accepts_nonmember(const struct raft *r, uint8_t id);
-static inline bool raft_accept_sender(struct raft *r, uint8_t from)
-{
-    if (LIKELY(set_has(r->members, from)) || membership_accepts_nonmember(r, from)) {
-        return true;
-    }
-    r->counters.unknown_sender++;
-    return false;
-}
-
 /* raft.c */
 void raft_log_append(struct raft *r,
                      struct entry_id id,
@@ -244,6 +241,7 @@ void leader_update_commit(struct raft *r);
 void leader_on_append_reply(struct raft *r, const struct raft_message *m);
 void leader_build_create_entry(const struct raft *r, struct raft_effect *effect);
 bool leader_may_create_entry(const struct raft *r);
+bool leader_is_ready(const struct raft *r);
 bool leader_may_change_members(const struct raft *r);
 enum raft_result leader_propose(struct raft *r, const struct raft_event *event);
 
@@ -253,7 +251,7 @@ void transfer_tick(struct raft *r);
 void transfer_heartbeat(struct raft *r);
 void transfer_advance(struct raft *r);
 void transfer_end(struct raft *r);
-void transfer_unhealthy(struct raft *r);
+void transfer_or_step_down(struct raft *r);
 void transfer_build(struct raft *r, struct raft_message *order);
 void transfer_on_timeout_now(struct raft *r, const struct raft_message *m);
 
@@ -282,6 +280,7 @@ void install_durable(struct raft *r, const struct raft_snapshot *snapshot);
 void progress_probe(struct raft *r, uint8_t id, uint64_t index);
 bool progress_finds_violation(const struct raft *r, const struct raft_message *m);
 void progress_on_reply(struct raft *r, const struct raft_message *m, bool fresh);
+bool progress_has_caught_up(const struct raft *r, uint8_t id);
 void progress_build_append(struct raft *r, uint8_t id, struct raft_message *append);
 
 /* rolled_back.c */
@@ -305,11 +304,22 @@ void membership_truncate(struct raft *r, uint64_t keep_index);
 void membership_replace(struct raft *r, const struct raft_configuration *committed);
 uint64_t membership_store(const struct raft_configuration *configuration, uint8_t id);
 bool membership_votes(const struct raft *r, uint8_t id);
+bool membership_may_lead(const struct raft *r);
+void membership_forget(struct raft *r, uint8_t id);
+uint64_t membership_committed_index(const struct raft *r);
 raft_set membership_voters(const struct raft *r);
 raft_set membership_other_voters(const struct raft *r);
 void membership_pin(struct raft *r, uint8_t id, uint64_t store);
 bool membership_stores_known(const struct raft *r);
 bool membership_accepts_first(const struct raft *r, const struct raft_configuration *first);
 void membership_build_first(const struct raft *r, struct raft_configuration *first);
+
+/* senders.c */
+bool senders_has(const struct raft *r, uint8_t id);
+bool senders_accept(struct raft *r, const struct raft_message *m);
+enum raft_result senders_on_report(struct raft *r, const struct raft_report *report);
+
+/* change.c */
+void change_build_leave_joint(const struct raft *r, struct raft_configuration *next);
 
 #endif

@@ -22,6 +22,7 @@ void leader_begin(struct raft *r)
     r->term_first_index = UINT64_MAX;
     r->new_logs = 0;
     r->transfers_failed = 0;
+    r->reported = (struct raft_configuration){0};
     r->heartbeat_due_ns = r->now_ns + r->config.heartbeat_ns;
     for (raft_set rest = r->members; rest != 0; rest &= rest - 1) {
         progress_probe(r, set_first(rest), r->terms.last_index);
@@ -145,9 +146,12 @@ void leader_update_commit(struct raft *r)
          * So inform the members at once. */
         r->append_due |= r->members;
     }
-    /* The configuration without this leader is committed, so it steps down (rule I7). */
+    if (UNLIKELY(r->configuration.outgoing != 0)) {
+        r->create_due = true;
+    }
+    /* The configuration without this leader is committed, so it hands over (rule I7). */
     if (r->configuration.index <= index && !membership_votes(r, r->config.self)) {
-        election_become_follower(r, r->state.term, RAFT_NO_NODE);
+        transfer_or_step_down(r);
     }
 }
 
@@ -181,18 +185,30 @@ void leader_on_append_reply(struct raft *r, const struct raft_message *m)
     transfer_advance(r);
 }
 
-/* Whether the leader's first entry of the term is missing and can be created. */
+/* Whether this node leads, has its first entry of the term, and transfers no leadership. */
+bool leader_is_ready(const struct raft *r)
+{
+    return r->role == RAFT_LEADER && r->state.bootstrapped && r->term_first_index != UINT64_MAX &&
+           r->transfer_to == RAFT_NO_NODE;
+}
+
+/* Whether the leader's first entry of the term, or the end of a joint configuration, is due. */
 bool leader_may_create_entry(const struct raft *r)
 {
-    return r->role == RAFT_LEADER && r->term_first_index == UINT64_MAX &&
-           (r->terms.last_index > 0 || membership_stores_known(r));
+    if (r->role == RAFT_LEADER && r->term_first_index == UINT64_MAX) {
+        return r->terms.last_index > 0 || membership_stores_known(r);
+    }
+    return r->configuration.outgoing != 0 && leader_is_ready(r) && leader_may_change_members(r);
 }
 
 /* Fill in a CREATE_ENTRY: the caller creates the entry and proposes it. */
 void leader_build_create_entry(const struct raft *r, struct raft_effect *effect)
 {
     ASSERT(leader_may_create_entry(r));
-    if (r->terms.last_index > 0) {
+    if (r->term_first_index != UINT64_MAX) {
+        effect->create.what = RAFT_CREATE_LEAVE_JOINT;
+        change_build_leave_joint(r, &effect->create.configuration);
+    } else if (r->terms.last_index > 0) {
         effect->create.what = RAFT_CREATE_NOOP;
     } else {
         effect->create.what = RAFT_CREATE_FIRST_CONFIGURATION;

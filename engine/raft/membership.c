@@ -34,16 +34,36 @@ static void membership_check(const struct raft_configuration *configuration)
     ASSERT(set_count(configuration->outgoing) <= VOTERS_MAX);
 }
 
+/* Forget what a leader knows of a node: its id may come back with another log. The session and the
+ * tokens continue, so that no reply from before counts (rule C6). */
+void membership_forget(struct raft *r, uint8_t id)
+{
+    struct peer *peer = &r->peers[id];
+
+    ASSERT(r->role == RAFT_LEADER);
+    peer->pinned_store = 0;
+    peer->heard_token = peer->sent_token;
+    peer->has_threshold = false;
+    peer->acked = (struct entry_id){0, 0};
+    r->rolled_back &= ~set_of(id);
+    r->readmitting &= ~set_of(id);
+    r->transfers_failed &= ~set_of(id);
+}
+
 /* Update what depends on the configuration in force. A leader begins to probe new members. */
 static void membership_refresh(struct raft *r)
 {
     raft_set members = membership_set(&r->configuration) & ~set_of(r->config.self);
     raft_set added = members & ~r->members;
+    raft_set removed = r->members & ~members;
 
     r->members = members;
     r->append_due &= r->members;
     if (r->role != RAFT_LEADER) {
         return;
+    }
+    for (raft_set rest = added | removed; rest != 0; rest &= rest - 1) {
+        membership_forget(r, set_first(rest));
     }
     for (raft_set rest = added; rest != 0; rest &= rest - 1) {
         progress_probe(r, set_first(rest), r->terms.last_index);
@@ -67,8 +87,6 @@ void membership_init(struct raft *r, const struct raft_recovered *recovered)
             r->configuration_before.members[i].store = 0;
         }
     }
-    uint64_t own = membership_store(latest, r->config.self);
-    ASSERT(own == 0 || own == r->config.store); /* The replica refuses to start with another. */
     membership_refresh(r);
 }
 
@@ -92,7 +110,7 @@ void membership_truncate(struct raft *r, uint64_t keep_index)
     }
     /* The configuration before the last one is committed, so it is never truncated. */
     ASSERT(r->configuration_before.index <= keep_index);
-    ASSERT(r->configuration_before.member_count > 0);
+    ASSERT(r->configuration_before.member_count > 0 || keep_index == 0);
     r->configuration = r->configuration_before;
     membership_refresh(r);
 }
@@ -108,21 +126,19 @@ void membership_replace(struct raft *r, const struct raft_configuration *committ
     membership_refresh(r);
 }
 
-bool membership_accepts_nonmember(const struct raft *r, uint8_t id)
+/* The index of the newest configuration that is known to be committed. */
+uint64_t membership_committed_index(const struct raft *r)
 {
-    return r->configuration.member_count == 0 ||
-           set_has(membership_set(&r->configuration_before), id);
+    return r->configuration.index <= r->commit_index ? r->configuration.index
+                                                     : r->configuration_before.index;
 }
 
 /* The store id that a configuration names for a node; 0 if it names none. */
 uint64_t membership_store(const struct raft_configuration *configuration, uint8_t id)
 {
-    for (uint32_t i = 0; i < configuration->member_count; i++) {
-        if (configuration->members[i].id == id) {
-            return configuration->members[i].store;
-        }
-    }
-    return 0;
+    uint32_t place = configuration_place(configuration, id);
+
+    return place < configuration->member_count ? configuration->members[place].store : 0;
 }
 
 raft_set membership_voters(const struct raft *r)
@@ -138,6 +154,29 @@ raft_set membership_other_voters(const struct raft *r)
 bool membership_votes(const struct raft *r, uint8_t id)
 {
     return set_has(membership_voters(r), id);
+}
+
+/* A node that catches up passes old configurations, in which its id may belong to another log. */
+static bool membership_is_own_voter(const struct raft *r,
+                                    const struct raft_configuration *configuration)
+{
+    uint64_t store = membership_store(configuration, r->config.self);
+
+    return set_has(configuration->voters | configuration->outgoing, r->config.self) &&
+           (store == 0 || store == r->config.store);
+}
+
+/* Whether the configurations allow this node to campaign. Until its removal is committed, its log
+ * may be the only one that can win an election (section 4.2.2, rule I12). The first entry removes
+ * no node: before it there is only the configuration file. */
+bool membership_may_lead(const struct raft *r)
+{
+    if (r->removed || raft_is_joining(r)) {
+        return false;
+    }
+    return membership_is_own_voter(r, &r->configuration) ||
+           (r->configuration.index > raft_max(r->commit_index, 1) &&
+            membership_is_own_voter(r, &r->configuration_before));
 }
 
 void membership_pin(struct raft *r, uint8_t id, uint64_t store)
@@ -163,10 +202,10 @@ bool membership_stores_known(const struct raft *r)
 
 /* Whether the first configuration of a cluster has the voters of this node's configuration file.
  * Else the node refuses it. As it commits only on all of its voters, nodes whose files differ
- * cannot begin a log (rule I13). */
+ * cannot begin a log (rule I13). A node that joins gets a first entry that is committed. */
 bool membership_accepts_first(const struct raft *r, const struct raft_configuration *first)
 {
-    return r->configuration.member_count == 0 ||
+    return r->configuration.member_count == 0 || raft_is_joining(r) ||
            (r->configuration.voters == first->voters && first->outgoing == 0);
 }
 

@@ -20,6 +20,9 @@ void progress_probe(struct raft *r, uint8_t id, uint64_t index)
     peer->probe_index = index;
     peer->probe_token = 0;
     peer->behind = false;
+    peer->round_index = r->terms.last_index;
+    peer->round_begin_ns = r->now_ns;
+    peer->round_was_short = false;
     r->match[id] = 0;
     r->append_due |= set_of(id);
     r->dirty = true;
@@ -113,6 +116,23 @@ static bool progress_finds_rollback(const struct raft *r, const struct raft_mess
            m->append_reply.hint.index < peer->acked.index;
 }
 
+static void progress_end_round(struct raft *r, struct peer *peer)
+{
+    peer->round_was_short = r->now_ns - peer->round_begin_ns < r->config.election_min_ns;
+    peer->round_index = r->terms.last_index;
+    peer->round_begin_ns = r->now_ns;
+}
+
+/* Whether the peer has the configuration in force, and neither its last round nor the present one
+ * took as long as an election timeout (rule I6). */
+bool progress_has_caught_up(const struct raft *r, uint8_t id)
+{
+    const struct peer *peer = &r->peers[id];
+
+    return peer->round_was_short && r->now_ns - peer->round_begin_ns < r->config.election_min_ns &&
+           r->match[id] >= r->configuration.index;
+}
+
 /* Process a reply of this term and session. `fresh`: it answers a newer APPEND than every earlier
  * reply did. */
 void progress_on_reply(struct raft *r, const struct raft_message *m, bool fresh)
@@ -127,6 +147,9 @@ void progress_on_reply(struct raft *r, const struct raft_message *m, bool fresh)
     }
     r->match[m->from] = raft_max(r->match[m->from], durable_index);
     peer->has_threshold = m->append_reply.threshold.index != 0;
+    if ((fresh || advances) && r->match[m->from] >= peer->round_index) {
+        progress_end_round(r, peer);
+    }
     if (UNLIKELY(progress_finds_rollback(r, m, fresh))) {
         rolled_back_mark(r, m->from);
         return;

@@ -1,4 +1,4 @@
-/* quorum.h: sets of node ids, majorities and quorums, as pure functions.
+/* quorum.h: sets of node ids, configurations, majorities and quorums, as pure functions.
  *
  * A quorum is a majority of the voters and, while the configuration is joint, also a majority of
  * the outgoing voters (section 4.3). Votes are sets and not counters, so a repeated vote counts
@@ -35,6 +35,62 @@ static inline uint8_t set_first(raft_set set)
 {
     ASSERT(set != 0);
     return (uint8_t)__builtin_ctzll(set);
+}
+
+static inline raft_set configuration_members(const struct raft_configuration *configuration)
+{
+    return configuration->voters | configuration->outgoing | configuration->learners;
+}
+
+/* The place of a node in `members`; member_count: it is no member. */
+static inline uint32_t configuration_place(const struct raft_configuration *configuration,
+                                           uint8_t id)
+{
+    uint32_t place = 0;
+
+    while (place < configuration->member_count && configuration->members[place].id != id) {
+        place++;
+    }
+    return place;
+}
+
+/* Whether a configuration from a disk or a network can be that of a cluster (rule I8). */
+static inline bool configuration_is_valid(const struct raft_configuration *configuration)
+{
+    raft_set voters = configuration->voters | configuration->outgoing;
+    raft_set members = 0;
+    uint8_t previous = 0;
+
+    if (configuration->member_count > NODES_MAX) {
+        return false;
+    }
+    for (uint32_t i = 0; i < configuration->member_count; i++) {
+        uint8_t id = configuration->members[i].id;
+        if (id <= previous || id > NODE_ID_MAX) {
+            return false;
+        }
+        members |= set_of(id);
+        previous = id;
+    }
+    return configuration->voters != 0 && configuration_members(configuration) == members &&
+           (voters & configuration->learners) == 0 &&
+           set_count(configuration->voters) <= VOTERS_MAX &&
+           set_count(configuration->outgoing) <= VOTERS_MAX;
+}
+
+/* Remove a node from a configuration that is not joint. */
+static inline void configuration_remove(struct raft_configuration *configuration, uint8_t id)
+{
+    uint32_t place = configuration_place(configuration, id);
+
+    ASSERT(place < configuration->member_count);
+    ASSERT(configuration->outgoing == 0);
+    for (; place + 1 < configuration->member_count; place++) {
+        configuration->members[place] = configuration->members[place + 1];
+    }
+    configuration->members[--configuration->member_count] = (struct raft_member){0};
+    configuration->voters &= ~set_of(id);
+    configuration->learners &= ~set_of(id);
 }
 
 /* Whether `yes` has more than half of `voters`. True without voters, which are the outgoing half of

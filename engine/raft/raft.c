@@ -100,22 +100,6 @@ void raft_commit_to(struct raft *r, uint64_t index)
     r->state.bootstrapped = true;
 }
 
-/* The sender's store is the one that the configuration names. While it names none, it is the first
- * one that answered this campaign or leadership (rule A8). */
-static bool raft_accept_store(struct raft *r, const struct raft_message *m)
-{
-    uint64_t store = membership_store(&r->configuration, m->from);
-
-    if (store == 0 && (r->role == RAFT_CANDIDATE || r->role == RAFT_LEADER)) {
-        store = r->peers[m->from].pinned_store;
-    }
-    if (LIKELY(store == 0 || store == m->from_store)) {
-        return true;
-    }
-    r->counters.wrong_store++;
-    return false;
-}
-
 /* A message of an earlier incarnation than the newest one heard is usually late. But if it answers
  * an APPEND that was sent since the newer incarnation was heard, then the earlier one runs now: its
  * disk was replaced by an old copy (rule M7). */
@@ -132,12 +116,29 @@ static void raft_on_older_incarnation(struct raft *r, const struct raft_message 
     }
 }
 
+/* Incarnations count the starts of one log, so those of another store are not comparable. */
+static void raft_note_store(struct raft *r, const struct raft_message *m)
+{
+    struct peer *peer = &r->peers[m->from];
+    bool was_heard = peer->store != 0;
+
+    peer->store = m->from_store;
+    peer->incarnation = 0;
+    if (was_heard && r->role == RAFT_LEADER && set_has(r->members, m->from)) {
+        membership_forget(r, m->from);
+        progress_probe(r, m->from, r->terms.last_index);
+    }
+}
+
 /* A newer incarnation means that the peer has restarted, and may lack what was not durable: its log
  * is probed again. Messages of earlier incarnations do not count. */
 static bool raft_accept_incarnation(struct raft *r, const struct raft_message *m)
 {
     struct peer *peer = &r->peers[m->from];
 
+    if (UNLIKELY(m->from_store != peer->store)) {
+        raft_note_store(r, m);
+    }
     if (LIKELY(m->from_incarnation == peer->incarnation)) {
         return true;
     }
@@ -260,7 +261,7 @@ static bool raft_is_election_message(const struct raft_message *m)
 static void raft_on_message(struct raft *r, const struct raft_message *m)
 {
     raft_check_message(r, m);
-    if (!raft_accept_sender(r, m->from) || !raft_accept_store(r, m)) {
+    if (!senders_accept(r, m)) {
         return;
     }
     if (m->term > r->state.term && m->term - r->state.term > TERM_JUMP_MAX) {
@@ -358,7 +359,7 @@ static void raft_on_unhealthy(struct raft *r)
 {
     r->unhealthy = true;
     if (r->role == RAFT_LEADER) {
-        transfer_unhealthy(r);
+        transfer_or_step_down(r);
     } else if (r->role != RAFT_FOLLOWER) {
         election_become_follower(r, r->state.term, RAFT_NO_NODE);
     }
@@ -371,6 +372,13 @@ static void raft_on_time_lost(struct raft *r, uint64_t lost_ns)
         leader_time_lost(r, lost_ns);
     } else {
         r->election_due_ns += lost_ns;
+    }
+}
+
+static void raft_on_transfer(struct raft *r, uint8_t to)
+{
+    if (raft_transfer_check(r, to) == RAFT_TRANSFER_OK) {
+        transfer_begin(r, to);
     }
 }
 
@@ -422,15 +430,19 @@ enum raft_result raft_step(struct raft *r, const struct raft_event *event)
         raft_on_time_lost(r, event->time_lost.lost_ns);
         break;
     case RAFT_EVENT_TRANSFER:
-        if (raft_transfer_check(r, event->transfer.to) == RAFT_TRANSFER_OK) {
-            transfer_begin(r, event->transfer.to);
-        }
+        raft_on_transfer(r, event->transfer.to);
         break;
     case RAFT_EVENT_NEW_LOG:
         result = leader_on_new_log(r, event->new_log.node, event->new_log.store);
         break;
     case RAFT_EVENT_READ:
         result = read_register(r);
+        break;
+    case RAFT_EVENT_REPORT:
+        result = senders_on_report(r, event->report);
+        break;
+    case RAFT_EVENT_REPORT_EXPIRED:
+        r->reported = (struct raft_configuration){0};
         break;
     }
     ASSERT(r->commit_index <= r->verified_index);
@@ -536,8 +548,7 @@ bool raft_truncate_pending(const struct raft *r)
 
 bool raft_accepts_proposals(const struct raft *r)
 {
-    return r->role == RAFT_LEADER && r->state.bootstrapped && r->term_first_index != UINT64_MAX &&
-           r->transfer_to == RAFT_NO_NODE;
+    return leader_is_ready(r) && LIKELY(membership_votes(r, r->config.self));
 }
 
 bool raft_accepts_configurations(const struct raft *r)

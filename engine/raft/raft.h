@@ -47,8 +47,10 @@ typedef uint64_t raft_set;
 /* Configurations. */
 
 struct raft_member {
-    uint8_t id;     /* 1 to NODE_ID_MAX. */
-    uint64_t store; /* Store id of its log; 0: not known before the first entry names it. */
+    uint8_t id; /* 1 to NODE_ID_MAX. */
+    /* Store id of its log. 0: the first entry has not named it yet, or a learner was added before
+     * it ran; its promotion names it. */
+    uint64_t store;
 };
 
 /* The members of a cluster. While `outgoing` is not empty the configuration is joint, and a quorum
@@ -206,6 +208,17 @@ enum raft_event_kind {
     /* First start of a cluster: this voter's log was never opened, so the first entry can commit
      * without it. */
     RAFT_EVENT_NEW_LOG,
+
+    /* Another node of the same log has reported its configuration. If it is accepted, this node
+     * also hears the members of that one, which its own log may not name yet (rule I10). */
+    RAFT_EVENT_REPORT,
+    RAFT_EVENT_REPORT_EXPIRED, /* Forget the accepted report. */
+};
+
+struct raft_report {
+    struct raft_member sender;
+    struct raft_configuration configuration;
+    bool committed;
 };
 
 /* What the core needs of a snapshot. */
@@ -234,6 +247,7 @@ struct raft_event {
             const struct raft_configuration *configuration; /* NULL: another kind of entry. */
         } propose;
         const struct raft_snapshot *snapshot; /* SNAPSHOT and SNAPSHOT_DURABLE. */
+        const struct raft_report *report;
         struct hard_state state_durable;
         struct {
             uint64_t epoch;
@@ -255,7 +269,7 @@ struct raft_event {
     };
 };
 
-/* What raft_step() did with an ENTRY, SNAPSHOT, PROPOSE, READ or NEW_LOG. Other events give
+/* What raft_step() did with an ENTRY, SNAPSHOT, PROPOSE, READ, NEW_LOG or REPORT. Other events give
  * RAFT_REFUSED. */
 enum raft_result {
     RAFT_REFUSED,  /* Not now or not at all, for example from an older term: drop the bytes. */
@@ -279,7 +293,11 @@ enum raft_effect_kind {
     RAFT_EFFECT_CREATE_ENTRY,
 };
 
-enum raft_create { RAFT_CREATE_NOOP, RAFT_CREATE_FIRST_CONFIGURATION };
+enum raft_create {
+    RAFT_CREATE_NOOP,
+    RAFT_CREATE_FIRST_CONFIGURATION,
+    RAFT_CREATE_LEAVE_JOINT, /* The configuration that ends a joint one (rule I4). */
+};
 
 struct raft_effect {
     enum raft_effect_kind kind;
@@ -300,7 +318,7 @@ struct raft_effect {
         } commit;
         struct {
             enum raft_create what;
-            struct raft_configuration configuration; /* FIRST_CONFIGURATION; names every store. */
+            struct raft_configuration configuration; /* Except with NOOP. */
         } create;
     };
 };
@@ -378,6 +396,17 @@ struct entry_id raft_vote_threshold(const struct raft *r);
  * and caught up. This node may be one of them. */
 raft_set raft_rolled_back(const struct raft *r);
 
+/* Whether the configuration in force has this node with this store id, or without any. Only such
+ * nodes count in a quorum. */
+bool raft_is_member(const struct raft *r, struct raft_member node);
+/* Whether this node accepts requests of that one: of a leader or of a candidate. */
+bool raft_hears(const struct raft *r, struct raft_member node);
+/* This node's log is empty, and a REPORT has shown that the cluster exists. So it does not campaign
+ * with the voters of its configuration file, and waits for a leader. */
+bool raft_is_joining(const struct raft *r);
+/* A REPORT has shown that this node was removed. It does not campaign until it hears a leader. */
+bool raft_is_removed(const struct raft *r);
+
 /* Followers. */
 
 /* Fill in the APPEND_REPLY that is true now, for a stream that acknowledges more often than the
@@ -401,12 +430,53 @@ struct raft_replication raft_replication(const struct raft *r, uint8_t peer);
 /* Members that this leader has not heard for longer than `silence_ns`. Empty for other roles. */
 raft_set raft_silent_members(const struct raft *r, uint64_t silence_ns);
 
-/* Whether a client's entry may be proposed: this node leads, its first entry of the term is in the
- * log, and no transfer is under way. */
+/* Whether a client's entry may be proposed: this node leads and is a voter, its first entry of the
+ * term is in the log, and no transfer is under way. */
 bool raft_accepts_proposals(const struct raft *r);
 /* Whether a configuration may be proposed: as above, and the last configuration and an entry of
  * this term are committed (rule I2). */
 bool raft_accepts_configurations(const struct raft *r);
+
+/* Changes of the members (sections 4.1 to 4.3). */
+enum raft_change_kind {
+    RAFT_ADD,     /* `node` becomes a learner. */
+    RAFT_PROMOTE, /* The learner `node` becomes a voter. */
+    RAFT_REMOVE,
+    RAFT_REPLACE, /* One joint change promotes `node` and removes the voter `old`. */
+    RAFT_MOVE,    /* The members stay; the caller changes the address of `node`. */
+    RAFT_CHANGE_KIND_COUNT
+};
+
+struct raft_change {
+    enum raft_change_kind kind;
+    uint8_t node;
+    uint8_t old;
+    uint64_t store; /* ADD: of the node's log; 0: not known. */
+};
+
+enum raft_change_outcome {
+    RAFT_CHANGE_OK,
+    RAFT_CHANGE_NOT_LEADER,
+    RAFT_CHANGE_TOO_EARLY, /* No entry of this term is committed yet, or a transfer is under way. */
+    RAFT_CHANGE_UNDER_WAY, /* Another change is. */
+    RAFT_CHANGE_IS_MEMBER,
+    RAFT_CHANGE_NO_MEMBER,
+    RAFT_CHANGE_IS_VOTER,
+    RAFT_CHANGE_NO_VOTER, /* `old` is none. */
+    RAFT_CHANGE_LAST_VOTER,
+    RAFT_CHANGE_TOO_MANY_VOTERS,
+    RAFT_CHANGE_TOO_MANY_MEMBERS,
+    RAFT_CHANGE_LAGS,      /* The learner has not caught up (rule I6). */
+    RAFT_CHANGE_NO_QUORUM, /* Too few voters of the new configuration are working members. */
+    RAFT_CHANGE_OUTCOME_COUNT
+};
+
+/* Check a change. With RAFT_CHANGE_OK the caller may PROPOSE `next` at once. */
+MUST_USE enum raft_change_outcome raft_change_prepare(const struct raft *r,
+                                                      const struct raft_change *change,
+                                                      struct raft_configuration *next);
+/* This leader, and the members whose acknowledgements and votes it can count on now. */
+raft_set raft_working_members(const struct raft *r);
 
 /* Leadership transfer (section 3.10). */
 enum raft_transfer {

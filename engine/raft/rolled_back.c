@@ -112,6 +112,7 @@ void rolled_back_on_election_won(struct raft *r)
     ASSERT(r->role == RAFT_LEADER);
     ASSERT(!set_has(r->rolled_back, r->config.self));
     r->readmitting = 0;
+    r->rolled_back &= r->members;
     for (raft_set rest = r->rolled_back; rest != 0; rest &= rest - 1) {
         r->peers[set_first(rest)].readmit_index = UINT64_MAX;
         r->peers[set_first(rest)].heard_rolled_back = false;

@@ -54,7 +54,7 @@ enum raft_transfer raft_transfer_check(const struct raft *r, uint8_t to)
     if (r->transfer_to != RAFT_NO_NODE) {
         return RAFT_TRANSFER_UNDER_WAY;
     }
-    if (!raft_accepts_proposals(r)) {
+    if (!leader_is_ready(r)) {
         return RAFT_TRANSFER_TOO_EARLY;
     }
     if (to == RAFT_NO_NODE) {
@@ -117,7 +117,8 @@ void transfer_heartbeat(struct raft *r)
     transfer_advance(r);
 }
 
-/* Give up after one election timeout. A leader whose disk stalls steps down then. */
+/* Give up after one election timeout. A leader whose disk stalls, or that was removed, steps down
+ * then. */
 void transfer_tick(struct raft *r)
 {
     if (LIKELY(r->transfer_to == RAFT_NO_NODE) || r->now_ns < r->transfer_due_ns) {
@@ -125,19 +126,20 @@ void transfer_tick(struct raft *r)
     }
     r->counters.transfers_aborted++;
     r->transfers_failed |= set_of(r->transfer_to);
-    if (r->unhealthy) {
+    if (r->unhealthy || !membership_votes(r, r->config.self)) {
         election_become_follower(r, r->state.term, RAFT_NO_NODE);
     } else {
         transfer_end(r);
     }
 }
 
-/* The leader's disk stalls (rule B8). If a recently heard voter has all committed entries, transfer
- * leadership to it: clients then wait for an election only, and not for a timeout before it. If
- * that fails, transfer_tick() steps down. Without such a voter step down at once. */
-void transfer_unhealthy(struct raft *r)
+/* The leader's disk stalls (rule B8), or it was removed (rule I7). If a recently heard voter has
+ * all committed entries, transfer leadership to it: clients then wait for an election only, and not
+ * for a timeout before it. If that fails, transfer_tick() steps down. Without such a voter step
+ * down at once. */
+void transfer_or_step_down(struct raft *r)
 {
-    ASSERT(r->unhealthy);
+    ASSERT(r->unhealthy || !membership_votes(r, r->config.self));
     if (r->transfer_to != RAFT_NO_NODE) {
         transfer_advance(r);
         return;

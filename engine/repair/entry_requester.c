@@ -43,10 +43,13 @@ uint32_t requester_send(struct entry_requester *requester, const struct replica_
     if (!requester->active || context->now_ns < requester->due_ns) {
         return 0;
     }
-    ASSERT(context->peer_count > 0);
-    if (requester->token != 0 && requester->tried_count > 0) {
-        requester->peer = (requester->peer + 1) % context->peer_count;
+    if (context->peer_count == 0) { /* The last peer was removed. */
+        requester->rounds++;
+        requester->due_ns = context->now_ns + REPAIR_PAUSE_NS;
+        return 0;
     }
+    bool moves_on = requester->token != 0 && requester->tried_count > 0;
+    requester->peer = (requester->peer + moves_on) % context->peer_count;
     const struct replica_peer *peer = &context->peers[requester->peer];
     const struct wanted_entry *want = &requester->want;
     requester->tried_count++;

@@ -78,11 +78,17 @@ int repair_receive(struct repair *repair,
 }
 
 /* Whether a snapshot may replace this log. Its intact entries are dropped too, so a majority of the
- * nodes must have them, or the only peer. */
+ * voters must have them, or the only other one. */
 static bool is_replaceable(const struct repair *repair, const struct replica_context *context)
 {
-    uint32_t count = (uint32_t)__builtin_popcountll(repair->trimmed_by);
-    return 2 * count > context->peer_count + 1 || count == context->peer_count;
+    uint32_t voters = 0;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < context->peer_count; i++) {
+        const struct replica_peer *peer = &context->peers[i];
+        voters += !peer->is_learner;
+        count += !peer->is_learner && (repair->trimmed_by >> peer->id & 1) != 0;
+    }
+    return 2 * count > voters + 1 || (count == voters && count > 0);
 }
 
 void repair_refused(struct repair *repair,
@@ -114,23 +120,14 @@ void repair_refused(struct repair *repair,
 
 /* ---- Requests of other nodes ---- */
 
-static const struct replica_peer *peer_of(const struct replica_context *context, uint8_t id)
-{
-    for (uint32_t i = 0; i < context->peer_count; i++) {
-        if (context->peers[i].id == id) {
-            return &context->peers[i];
-        }
-    }
-    return NULL;
-}
-
 static struct wire_frame answer_frame(const struct replica_context *context,
                                       enum wire_kind kind,
-                                      const struct wire_header *request)
+                                      const struct repair_request *request)
 {
-    struct wire_frame frame = {.header = replica_context_header(context, kind, request->from)};
-    frame.header.to_incarnation = request->from_incarnation;
-    frame.header.token = request->token;
+    struct wire_frame frame = {.header =
+                                   replica_context_header(context, kind, request->header.from)};
+    frame.header.to_incarnation = request->header.from_incarnation;
+    frame.header.token = request->header.token;
     return frame;
 }
 
@@ -141,7 +138,7 @@ static bool log_is_intact(const struct replica_context *context)
 }
 
 static void send_refusal(const struct replica_context *context,
-                         const struct wire_header *request,
+                         const struct repair_request *request,
                          const struct wanted_entry *want,
                          enum wire_repair_refusal reason)
 {
@@ -154,24 +151,23 @@ static void send_refusal(const struct replica_context *context,
         frame.repair_reply.last =
             (struct entry_id){.term = context->log->last.term, .index = context->log->last.index};
     }
-    outbox_put(context->outbox, peer_of(context, request->from)->address, &frame);
+    outbox_put(context->outbox, request->address, &frame);
     context->counters->mend_denials += reason == WIRE_REPAIR_ABSENT;
 }
 
 /* Queue all fragments of an entry, whose bytes must not change until the outbox is flushed. */
 static void send_entry(const struct replica_context *context,
-                       const struct wire_header *request,
+                       const struct repair_request *request,
                        const uint8_t *entry)
 {
     struct wire_frame frame = answer_frame(context, WIRE_REPAIR_ENTRY, request);
     /* Every node and path accepts the smallest frames. Only a stream finds out whether larger ones
      * arrive. */
     frame.entry = reassembly_describe(entry, wire_fragment_bytes(ENTRY_FRAME_BYTES_MIN));
-    struct nic_address to = peer_of(context, request->from)->address;
     uint32_t used = frame.entry.used_bytes - NODE_HEADER_BYTES;
     for (uint32_t offset = 0; offset < used;) {
         offset = reassembly_fragment(&frame, entry, offset);
-        outbox_put(context->outbox, to, &frame);
+        outbox_put(context->outbox, request->address, &frame);
         context->counters->fragments_sent++;
     }
     context->counters->mend_answers++;
@@ -179,7 +175,7 @@ static void send_entry(const struct replica_context *context,
 
 /* Answer without reading the disk, if possible. Returns false if it is not. */
 static bool answer_from_memory(const struct replica_context *context,
-                               const struct wire_header *request,
+                               const struct repair_request *request,
                                const struct wanted_entry *want)
 {
     const struct log *log = context->log;
@@ -208,7 +204,7 @@ static bool answer_from_memory(const struct replica_context *context,
 /* Read the pages below the end of the entry. log_repair_find() finds where it begins. */
 static void answer_from_disk(struct repair *repair,
                              const struct replica_context *context,
-                             const struct wire_header *request,
+                             const struct repair_request *request,
                              const struct wanted_entry *want)
 {
     uint64_t start = context->log->start.position;
@@ -234,32 +230,33 @@ static void answer_from_disk(struct repair *repair,
 
 void repair_answer(struct repair *repair,
                    const struct replica_context *context,
-                   const struct wire_frame *frame)
+                   const struct wire_frame *frame,
+                   struct nic_address from)
 {
+    const struct repair_request request = {frame->header, from};
     const struct wanted_entry want = {
         .id = {.term = frame->repair_request.id.term, .index = frame->repair_request.id.index},
         .end_position = frame->repair_request.end_position,
     };
     /* A node without a term has no entries, and peers reject frames of term 0. */
-    if (peer_of(context, frame->header.from) == NULL || replica_context_term(context) == 0 ||
-        repair->answered == REPAIR_ANSWERS_MAX) {
+    if (replica_context_term(context) == 0 || repair->answered == REPAIR_ANSWERS_MAX) {
         context->counters->mend_dropped++;
         return;
     }
     repair->answered++;
     if (!repair->active) {
-        if (!answer_from_memory(context, &frame->header, &want)) {
-            answer_from_disk(repair, context, &frame->header, &want);
+        if (!answer_from_memory(context, &request, &want)) {
+            answer_from_disk(repair, context, &request, &want);
         }
         return;
     }
     /* The outbox may still use the buffer for the previous answer. */
     (void)outbox_flush(context->outbox);
     if (log_repair_read(&repair->log_repair, &want, repair->answer)) {
-        send_entry(context, &frame->header, repair->answer);
+        send_entry(context, &request, repair->answer);
         context->counters->mend_answers_faulty++;
     } else {
-        send_refusal(context, &frame->header, &want, WIRE_REPAIR_FAULTY);
+        send_refusal(context, &request, &want, WIRE_REPAIR_FAULTY);
     }
 }
 

@@ -23,10 +23,16 @@
 
 enum repair_job_state { REPAIR_FREE, REPAIR_WANTED, REPAIR_READING, REPAIR_READY };
 
-/* A request of another node that needs the disk. */
+/* A request of another node, which need not be a member here yet. */
+struct repair_request {
+    struct wire_header header;
+    struct nic_address address;
+};
+
+/* One that needs the disk. */
 struct repair_job {
     enum repair_job_state state;
-    struct wire_header request;
+    struct repair_request request;
     struct wanted_entry want;
     uint64_t position; /* Of the buffer's first byte. */
     uint32_t bytes;
@@ -69,10 +75,12 @@ void repair_refused(struct repair *repair,
                     const struct wire_frame *frame);
 uint64_t repair_deadline_ns(const struct repair *repair);
 
-/* Process a frame of kind REPAIR_REQUEST. */
+/* Process a frame of kind REPAIR_REQUEST. The caller has checked that `from` is its sender's
+ * address. */
 void repair_answer(struct repair *repair,
                    const struct replica_context *context,
-                   const struct wire_frame *frame);
+                   const struct wire_frame *frame,
+                   struct nic_address from);
 /* Answer the jobs whose read has completed. Returns the number of answers. */
 uint32_t repair_serve(struct repair *repair, const struct replica_context *context);
 /* When the next REPAIR_WANTED job may be read; UINT64_MAX: there is none. */

@@ -1,6 +1,7 @@
 /* answers.c: replies to operators and monitoring. Each request gets one frame.
  *
- * UPGRADE is in feature_level.c, TRIM in trim_request.c, SESSIONS in session_list.c.
+ * UPGRADE is in feature_level.c, TRIM in trim_request.c, SESSIONS in session_list.c, MEMBERS in
+ * member_list.c, CHANGE in member_change.c, POSITION in reader_positions.c.
  */
 #include "engine/replica/internal.h"
 
@@ -27,7 +28,7 @@ static raft_set bootstrap_waits_for(const struct replica *r)
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         uint8_t id = r->outs[i].peer;
         struct raft_replication replication = raft_replication(r->raft, id);
-        bool agrees = r->bootstrap.voters[i] == configuration->voters;
+        bool agrees = r->bootstrap.voters[id] == configuration->voters;
         bool ready = created ? replication.match_index > 0 : replication.incarnation != 0 && agrees;
         waiting |= ready ? 0 : set_of(id);
     }
@@ -96,8 +97,9 @@ answer_status(struct replica *r, const struct wire_frame *frame, struct nic_addr
     struct replica_status status;
     replica_status(r, &status);
     const struct raft_configuration *configuration = raft_configuration(r->raft);
-    raft_set members = configuration->voters | configuration->outgoing | configuration->learners;
-    bool accepts = status.accepts_proposals && !r->context.stopping;
+    raft_set members = configuration_members(configuration);
+    raft_set voters = configuration->voters | configuration->outgoing;
+    bool accepts = status.accepts_proposals && !r->context.stopping && !r->context.claimed;
     replica_update_limits(r);
     bool full = accepts && batcher_is_full(&r->batcher, &r->context);
     struct wire_frame reply = replica_reply(r, frame, WIRE_STATUS_REPLY);
@@ -120,7 +122,7 @@ answer_status(struct replica *r, const struct wire_frame *frame, struct nic_addr
         .durable_index = status.durable_index,
         .start_offset = status.log_start_offset,
         .end_offset = status.log_end_offset,
-        .voters = configuration->voters | configuration->outgoing,
+        .voters = voters != 0 ? voters : replica_listed_nodes(r),
         .waiting = bootstrap_waits_for(r),
         .strangers = (r->other_stores & members) | replica_outsiders(r),
         .behind = left_behind(r),
@@ -184,6 +186,15 @@ void replica_answer(struct replica *r, const struct wire_frame *frame, struct ni
         return;
     case WIRE_TRIM:
         replica_answer_trim(r, frame, from);
+        return;
+    case WIRE_MEMBERS:
+        replica_answer_members(r, frame, from);
+        return;
+    case WIRE_CHANGE:
+        replica_answer_change(r, frame, from);
+        return;
+    case WIRE_POSITION:
+        replica_answer_position(r, frame, from);
         return;
     default:
         ASSERT(frame->header.kind == WIRE_SESSIONS);

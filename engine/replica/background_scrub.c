@@ -14,7 +14,7 @@ static void start_read(struct replica *r)
     }
     ASSERT(read.position >= r->context.start.position);
     ASSERT(read.position + read.bytes <= replica_context_settled_position(&r->context));
-    if (wal_read(r->wal, read.position, read.bytes, read.buffer, replica_scrub_cookie(r))) {
+    if (wal_read(r->wal, read.position, read.bytes, read.buffer, REPLICA_SCRUB_COOKIE)) {
         scrub_reading(&r->scrub, &r->context);
     } else {
         scrub_blocked(&r->scrub);

@@ -15,9 +15,12 @@
  * campaign in vain: this shows its new address to a leader that has a wrong one.
  *
  * A cluster of one has no peer to query. If nodes that it does not know send to it as to a member,
- * their clients expect more than one disk, so it does not lead and accepts no appends.
+ * their clients expect more than one disk, so it accepts no appends. From LEVEL_MEMBERS on that
+ * holds only before its first record: later such nodes are waiting to be added (discovery.c).
  */
 #include "engine/replica/internal.h"
+
+#include <errno.h>
 
 static raft_set own_voters(const struct replica *r)
 {
@@ -32,11 +35,11 @@ bool replica_joins_late(const struct replica *r)
 
 bool replica_voters_agree(const struct replica *r)
 {
-    if (r->bootstrap.started != 0) {
+    if (r->bootstrap.started != 0 || own_voters(r) == 0) {
         return false;
     }
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        if (r->bootstrap.voters[i] != own_voters(r)) {
+        if (r->bootstrap.voters[r->outs[i].peer] != own_voters(r)) {
             return false;
         }
     }
@@ -45,7 +48,8 @@ bool replica_voters_agree(const struct replica *r)
 
 static bool needs_replies(const struct replica *r)
 {
-    return UNLIKELY(raft_last(r->raft).index == 0) && !replica_voters_agree(r);
+    return UNLIKELY(raft_last(r->raft).index == 0) && !raft_is_joining(r->raft) &&
+           !replica_voters_agree(r);
 }
 
 uint64_t replica_bootstrap_deadline_ns(const struct replica *r)
@@ -65,7 +69,7 @@ static void watch_leadership(struct replica *r)
     }
     for (uint32_t i = 0; bootstrap->leading_ns == 0 && i < r->context.peer_count; i++) {
         bool unopened = set_has(bootstrap->unopened, r->outs[i].peer);
-        bootstrap->voters[i] = unopened ? 0 : bootstrap->voters[i];
+        bootstrap->voters[r->outs[i].peer] = unopened ? 0 : bootstrap->voters[r->outs[i].peer];
     }
     bootstrap->unopened = bootstrap->leading_ns == 0 ? 0 : bootstrap->unopened;
 }
@@ -80,7 +84,7 @@ raft_set replica_missing(const struct replica *r)
     raft_set missing =
         raft_silent_members(r->raft, 2 * r->config.election_max_ns) & ~bootstrap->unopened;
     for (uint32_t i = 0; raft_last(r->raft).index == 0 && i < r->context.peer_count; i++) {
-        missing &= bootstrap->voters[i] == 0 ? ~0ull : ~set_of(r->outs[i].peer);
+        missing &= bootstrap->voters[r->outs[i].peer] == 0 ? ~0ull : ~set_of(r->outs[i].peer);
     }
     return missing;
 }
@@ -97,9 +101,7 @@ void replica_unused(struct replica *r, uint8_t node, uint64_t store)
     if (replica_step(r, &event) != RAFT_ACCEPTED) {
         return; /* The voter has reported another store id before. */
     }
-    uint32_t place = replica_peer_place(r, node);
-    ASSERT(place < r->context.peer_count);
-    r->bootstrap.voters[place] = own_voters(r);
+    r->bootstrap.voters[node] = own_voters(r);
     r->bootstrap.unopened |= set_of(node);
 }
 
@@ -113,10 +115,24 @@ static void expire_started(struct replica *r)
     }
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         bool started = set_has(bootstrap->started, r->outs[i].peer);
-        bootstrap->voters[i] = started ? 0 : bootstrap->voters[i];
+        bootstrap->voters[r->outs[i].peer] = started ? 0 : bootstrap->voters[r->outs[i].peer];
     }
     bootstrap->started = 0;
     bootstrap->leaderless = 0;
+}
+
+/* A file with more nodes than a cluster can have voters serves only to join a cluster. */
+static void refuse_too_many(struct replica *r)
+{
+    if (own_voters(r) == 0 && r->bootstrap.served == 0 && r->discovery.reported_ns == 0 &&
+        r->context.now_ns - r->bootstrap.opened_ns > BOOTSTRAP_PATIENCE_NS) {
+        r->failed = -EINVAL;
+        fault_set(&r->fault, FAULT_USAGE,
+                  "the configuration lists %u nodes, and none that answers belongs to a cluster. A "
+                  "new cluster begins with at most %u, which all vote: start it with a file of "
+                  "these, and add the others with `thole member add`",
+                  r->config.node_count, VOTERS_MAX);
+    }
 }
 
 uint32_t replica_bootstrap_query(struct replica *r)
@@ -127,6 +143,7 @@ uint32_t replica_bootstrap_query(struct replica *r)
     }
     watch_leadership(r);
     expire_started(r);
+    refuse_too_many(r);
     if (!needs_replies(r) || r->context.now_ns < bootstrap->query_ns) {
         return 0;
     }
@@ -135,7 +152,7 @@ uint32_t replica_bootstrap_query(struct replica *r)
     replica_query_begin(r);
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         bool started = set_has(bootstrap->started, r->outs[i].peer);
-        if (bootstrap->voters[i] != own_voters(r) || started) {
+        if (bootstrap->voters[r->outs[i].peer] != own_voters(r) || started || own_voters(r) == 0) {
             replica_query(r, i, WIRE_STATUS);
             count++;
         }
@@ -158,11 +175,16 @@ static void note_started(struct replica *r, uint8_t peer, const struct wire_stat
 }
 
 void replica_bootstrap_receive(struct replica *r,
-                               uint32_t place,
+                               uint8_t peer,
                                const struct wire_status_reply *status)
 {
-    r->bootstrap.voters[place] = status->voters;
-    note_started(r, r->outs[place].peer, status);
+    r->bootstrap.voters[peer] = status->voters;
+    r->bootstrap.served &= ~set_of(peer);
+    note_started(r, peer, status);
+    if (status->bootstrapped && raft_last(r->raft).index == 0) {
+        r->bootstrap.served |= set_of(peer);
+        replica_discover(r, peer, r->addresses[peer].current);
+    }
 }
 
 void replica_note_outsider(struct replica *r, uint8_t node)
@@ -171,11 +193,21 @@ void replica_note_outsider(struct replica *r, uint8_t node)
     r->bootstrap.outsider_ns = r->context.now_ns;
 }
 
+/* Where the members can change, nodes outside of them are normal: removed ones, and new ones. */
+static bool expects_outsiders(const struct replica *r)
+{
+    if (!r->opened || replicated_last_level(&r->replicated) < LEVEL_MEMBERS) {
+        return false;
+    }
+    const struct raft_configuration *configuration = raft_configuration(r->raft);
+    return configuration->member_count > 1 || configuration->index > 1 || r->log.next_offset > 0;
+}
+
 raft_set replica_outsiders(const struct replica *r)
 {
     uint64_t patience_ns = 2 * r->config.election_max_ns;
     bool heard = r->context.now_ns - r->bootstrap.outsider_ns <= patience_ns;
-    return heard ? r->bootstrap.outsiders : 0;
+    return heard && !expects_outsiders(r) ? r->bootstrap.outsiders : 0;
 }
 
 bool replica_is_claimed(const struct replica *r)
@@ -194,8 +226,11 @@ void replica_dispute(const struct replica *r, struct replica_dispute *dispute)
     if (replica_is_claimed(r)) {
         dispute->outsiders = replica_outsiders(r);
     }
-    for (uint32_t i = 0; needs_replies(r) && i < r->context.peer_count; i++) {
-        raft_set listed = r->bootstrap.voters[i];
+    /* A cluster that has served may be one to join: that takes a moment to find out. */
+    bool is_early = r->context.now_ns - r->bootstrap.opened_ns < r->config.election_max_ns;
+    bool may_join = dispute->own == 0 || (is_early && r->bootstrap.served != 0);
+    for (uint32_t i = 0; needs_replies(r) && !may_join && i < r->context.peer_count; i++) {
+        raft_set listed = r->bootstrap.voters[r->outs[i].peer];
         if (listed != 0 && listed != dispute->own && dispute->peer == 0) {
             dispute->peer = r->outs[i].peer;
             dispute->listed = listed;

@@ -7,25 +7,34 @@
  */
 #include "engine/replica/internal.h"
 
-uint32_t replica_scrub_cookie(const struct replica *r)
+/* Streams change their places when the members change, but they keep their buffers. */
+static uint32_t stream_cookie(const struct replica *r, const struct stream_out *out)
 {
-    return r->context.peer_count + READER_BUFFERS + REPAIR_READS;
+    uint32_t cookie = 0;
+    while (r->fetch_buffers[cookie] != out->fetch.buffer) {
+        cookie++;
+    }
+    return cookie;
 }
 
 /* Tell the part that asked for this read that it has ended. */
 static void report_read(struct replica *r, uint32_t cookie)
 {
-    if (cookie < r->context.peer_count) {
-        r->outs[cookie].fetch.state = FETCH_READY;
+    if (cookie < PEERS_MAX) {
+        struct stream_out *out = r->outs;
+        while (out->fetch.buffer != r->fetch_buffers[cookie]) {
+            out++;
+        }
+        out->fetch.state = FETCH_READY;
         return;
     }
-    uint32_t number = cookie - r->context.peer_count;
+    uint32_t number = cookie - PEERS_MAX;
     if (number < READER_BUFFERS) {
         r->reader.jobs[number].state = READER_READY;
     } else if (number < READER_BUFFERS + REPAIR_READS) {
         r->repair.jobs[number - READER_BUFFERS].state = REPAIR_READY;
     } else {
-        ASSERT(cookie == replica_scrub_cookie(r));
+        ASSERT(cookie == REPLICA_SCRUB_COOKIE);
         scrub_read(&r->scrub);
     }
 }
@@ -75,7 +84,8 @@ static void start_catchup_reads(struct replica *r)
         fetch->bytes = read_bytes(r, fetch->position, UINT64_MAX, STREAM_FETCH_BYTES);
         if (fetch->bytes == 0) {
             fetch->state = FETCH_NONE;
-        } else if (wal_read(r->wal, fetch->position, fetch->bytes, fetch->buffer, i)) {
+        } else if (wal_read(r->wal, fetch->position, fetch->bytes, fetch->buffer,
+                            stream_cookie(r, &r->outs[i]))) {
             stream_out_fetch_started(&r->outs[i], &r->context);
         }
     }
@@ -91,7 +101,7 @@ static void start_client_reads(struct replica *r)
         /* Uncommitted entries may be truncated and overwritten during the read. */
         job->bytes = read_bytes(r, job->position, r->context.commit_position, READER_BUFFER_BYTES);
         ASSERT(job->bytes > 0); /* Committed entries that left the memory are durable here. */
-        if (wal_read(r->wal, job->position, job->bytes, job->buffer, r->context.peer_count + i)) {
+        if (wal_read(r->wal, job->position, job->bytes, job->buffer, PEERS_MAX + i)) {
             job->state = READER_READING;
         }
     }
@@ -108,7 +118,7 @@ static void start_repair_reads(struct replica *r)
             job->position + job->bytes > r->context.durable_position) {
             job->state = REPAIR_FREE; /* The entry was trimmed or truncated meanwhile. */
         } else if (wal_read(r->wal, job->position, job->bytes, job->buffer,
-                            r->context.peer_count + READER_BUFFERS + i)) {
+                            PEERS_MAX + READER_BUFFERS + i)) {
             repair_reading(&r->repair, &r->context, job);
         }
     }

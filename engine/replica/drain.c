@@ -3,13 +3,13 @@
  */
 #include "engine/replica/internal.h"
 
-/* Send a frame to a member. The log may name a member that the configuration file lacks: it gets
- * nothing, and the next start refuses that file. */
+/* The receiver need not be a peer: a leader may be outside of this node's configuration. Its host
+ * may be unresolved still. */
 static void send_frame(struct replica *r, const struct wire_frame *frame)
 {
-    uint32_t place = replica_peer_place(r, frame->header.to);
-    if (place < r->context.peer_count) {
-        outbox_put(&r->outbox, r->context.peers[place].address, frame);
+    struct nic_address address = r->addresses[frame->header.to].current;
+    if (LIKELY(address.port != 0)) {
+        outbox_put(&r->outbox, address, frame);
     }
 }
 
@@ -67,6 +67,7 @@ static void truncate_log(struct replica *r, const struct raft_effect *effect)
     ASSERT(end.last.term == effect->truncate_log.keep.term);
     log_truncate(&r->log, &end);
     replicated_truncate(&r->replicated, end.last.index, end.position);
+    replica_peers_update(r);
     r->write_last = r->write_last > end.last.index ? end.last.index : r->write_last;
     r->write_first = r->write_first > end.last.index + 1 ? end.last.index + 1 : r->write_first;
     ASSERT(r->write_first == r->write_last + 1);

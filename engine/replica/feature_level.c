@@ -19,16 +19,16 @@ uint32_t replica_level_newest(const struct replica *r)
     return r->config.level_newest == 0 ? LEVEL_NEWEST : r->config.level_newest;
 }
 
-static bool has_replied(const struct replica *r, uint32_t peer, uint64_t within_ns)
+static bool has_replied(const struct replica *r, uint8_t peer, uint64_t within_ns)
 {
     const struct levels *levels = &r->levels;
     uint64_t replied_ns = levels->replied_ns[peer];
     return replied_ns != 0 && r->context.now_ns - replied_ns <= within_ns &&
-           levels->incarnations[peer] >= r->peer_incarnations[r->outs[peer].peer];
+           levels->incarnations[peer] >= r->peer_incarnations[peer];
 }
 
 /* The newest level that a peer knows; 0: no valid report. */
-static uint32_t known_by(const struct replica *r, uint32_t peer)
+static uint32_t known_by(const struct replica *r, uint8_t peer)
 {
     return has_replied(r, peer, 2 * r->config.election_max_ns) ? r->levels.known[peer] : 0;
 }
@@ -36,10 +36,11 @@ static uint32_t known_by(const struct replica *r, uint32_t peer)
 /* Reports are renewed when half of the time for which they are valid has passed. */
 static bool needs_replies(const struct replica *r)
 {
-    bool first = raft_last(r->raft).index == 0 && replica_level_newest(r) > LEVEL_FIRST;
+    bool first = raft_last(r->raft).index == 0 && replica_level_newest(r) > LEVEL_FIRST &&
+                 !raft_is_joining(r->raft);
     bool stale = false;
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        stale = stale || !has_replied(r, i, r->config.election_max_ns);
+        stale = stale || !has_replied(r, r->outs[i].peer, r->config.election_max_ns);
     }
     return stale && (first || r->context.now_ns < r->levels.wanted_ns);
 }
@@ -59,7 +60,7 @@ uint32_t replica_level_query(struct replica *r)
     r->levels.query_ns = r->context.now_ns + r->config.heartbeat_ns;
     replica_query_begin(r);
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        if (!has_replied(r, i, r->config.election_max_ns)) {
+        if (!has_replied(r, r->outs[i].peer, r->config.election_max_ns)) {
             replica_query(r, i, WIRE_STATS);
             count++;
         }
@@ -67,7 +68,7 @@ uint32_t replica_level_query(struct replica *r)
     return count;
 }
 
-void replica_level_receive(struct replica *r, uint32_t place, const struct wire_frame *stats)
+void replica_level_receive(struct replica *r, const struct wire_frame *stats)
 {
     ASSERT(stats->header.kind == WIRE_STATS_REPLY);
     struct wire_item item;
@@ -76,9 +77,10 @@ void replica_level_receive(struct replica *r, uint32_t place, const struct wire_
         item.value > known) {
         known = item.value < UINT32_MAX ? (uint32_t)item.value : UINT32_MAX;
     }
-    r->levels.known[place] = known;
-    r->levels.replied_ns[place] = r->context.now_ns;
-    r->levels.incarnations[place] = stats->header.from_incarnation;
+    uint8_t peer = stats->header.from;
+    r->levels.known[peer] = known;
+    r->levels.replied_ns[peer] = r->context.now_ns;
+    r->levels.incarnations[peer] = stats->header.from_incarnation;
 }
 
 uint32_t replica_level_first(const struct replica *r)
@@ -87,7 +89,7 @@ uint32_t replica_level_first(const struct replica *r)
     bool all_known = true;
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         bool unopened = set_has(r->bootstrap.unopened, r->outs[i].peer);
-        uint32_t known = unopened ? LEVEL_FIRST : known_by(r, i);
+        uint32_t known = unopened ? LEVEL_FIRST : known_by(r, r->outs[i].peer);
         all_known = all_known && known != 0;
         level = known != 0 && known < level ? known : level;
     }
@@ -109,9 +111,8 @@ static struct unready unready_for(const struct replica *r, uint32_t level, uint8
     }
     for (uint32_t i = 0; i < configuration->member_count; i++) {
         uint8_t id = configuration->members[i].id;
-        uint32_t place = replica_peer_place(r, id);
-        if (place < r->context.peer_count && id != removed) {
-            uint32_t known = known_by(r, place);
+        if (id != r->config.self && id != removed) {
+            uint32_t known = known_by(r, id);
             unready.silent |= known == 0 ? set_of(id) : 0;
             unready.older |= known != 0 && known < level ? set_of(id) : 0;
         }
@@ -130,11 +131,11 @@ static bool has_room(struct replica *r)
 }
 
 /* Why the entry that raises the level cannot remove this node; POSSIBLE: it can, or has done so.
- * Two voters must remain, because a cluster of one stops while another node sends to it. */
+ * Two voters must remain; afterwards `thole member remove` can go further. */
 static enum wire_upgrade_outcome
 check_removal(const struct replica *r, uint32_t level, uint8_t node)
 {
-    const struct raft_configuration *last = replicated_configuration(&r->replicated);
+    const struct raft_configuration *last = raft_configuration(r->raft);
     if (node == RAFT_NO_NODE) {
         return WIRE_UPGRADE_POSSIBLE;
     }
@@ -145,19 +146,6 @@ check_removal(const struct replica *r, uint32_t level, uint8_t node)
         return WIRE_UPGRADE_NO_FOLLOWER;
     }
     return set_count(last->voters) <= 2 ? WIRE_UPGRADE_TOO_FEW : WIRE_UPGRADE_POSSIBLE;
-}
-
-/* One voter leaves, so every old majority overlaps every new one (rule I3). */
-static void remove_voter(struct raft_configuration *configuration, uint8_t node)
-{
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < configuration->member_count; i++) {
-        if (configuration->members[i].id != node) {
-            configuration->members[count++] = configuration->members[i];
-        }
-    }
-    configuration->member_count = count;
-    configuration->voters &= ~set_of(node);
 }
 
 static struct wire_upgrade_reply upgrade(struct replica *r, struct wire_upgrade request)
@@ -176,7 +164,7 @@ static struct wire_upgrade_reply upgrade(struct replica *r, struct wire_upgrade 
         reply.outcome = (uint8_t)removal;
     } else if (reply.level >= reply.wanted) {
         reply.outcome = WIRE_UPGRADE_DONE;
-    } else if (configuration_level(replicated_configuration(&r->replicated)) >= reply.wanted) {
+    } else if (replicated_last_level(&r->replicated) >= reply.wanted) {
         reply.outcome = WIRE_UPGRADE_UNDER_WAY;
     } else if (unready.older != 0) {
         reply.outcome = WIRE_UPGRADE_OLDER;
@@ -212,7 +200,7 @@ bool replica_level_raise(struct replica *r, struct raft_configuration *configura
 {
     const struct wire_upgrade request = r->levels.raise;
     const struct unready unready = unready_for(r, request.level, request.remove);
-    const struct raft_configuration *current = replicated_configuration(&r->replicated);
+    const struct raft_configuration *current = raft_configuration(r->raft);
     if ((unready.older | unready.silent) != 0 || configuration_level(current) >= request.level) {
         r->levels.raise.level = 0; /* It is done, or the operator must repeat the request. */
         return false;
@@ -220,7 +208,7 @@ bool replica_level_raise(struct replica *r, struct raft_configuration *configura
     *configuration = *current;
     configuration->level = request.level;
     if (request.remove != RAFT_NO_NODE) {
-        remove_voter(configuration, request.remove);
+        configuration_remove(configuration, request.remove); /* A single change (rule I3). */
     }
     return raft_accepts_configurations(r->raft) && has_room(r);
 }

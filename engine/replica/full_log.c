@@ -56,14 +56,8 @@ uint32_t replica_full_query(struct replica *r)
 /* A disk that was formatted anew has another log. */
 static bool is_same_log(const struct replica *r, const struct wire_header *header)
 {
-    const struct raft_configuration *configuration = raft_configuration(r->raft);
-    for (uint32_t i = 0; i < configuration->member_count; i++) {
-        const struct raft_member *member = &configuration->members[i];
-        if (member->id == header->from && member->store == header->from_store) {
-            return true;
-        }
-    }
-    return false;
+    return r->log.last.index > 0 &&
+           raft_hears(r->raft, (struct raft_member){header->from, header->from_store});
 }
 
 static bool is_larger_leader(const struct replica *r, const struct wire_frame *stats)

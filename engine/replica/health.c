@@ -55,11 +55,14 @@ void replica_watch_health(struct replica *r)
     }
     r->counters.disk_stalls += stalled && !r->stalled;
     r->stalled = stalled;
-    bool unfit = stalled || has_unfit_log(r) || replica_is_claimed(r) || replica_joins_late(r);
+    /* From LEVEL_MEMBERS on a claimed node leads, so that the others can be added. */
+    r->context.claimed = replica_is_claimed(r);
+    bool is_disputed = r->context.claimed && replicated_last_level(&r->replicated) < LEVEL_MEMBERS;
+    bool unfit = stalled || has_unfit_log(r) || is_disputed || replica_joins_late(r);
     if (unfit != r->unfit) {
         r->unfit = unfit;
         if (unfit) {
-            replica_seal_before_transfer(r);
+            replica_seal_accepted(r);
         }
         replica_notify(
             r, (struct raft_event){.kind = unfit ? RAFT_EVENT_UNHEALTHY : RAFT_EVENT_HEALTHY});

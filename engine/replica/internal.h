@@ -11,6 +11,7 @@
 #include "engine/repair/repair.h"
 #include "engine/repair/scrub.h"
 #include "engine/replica/disk_stall.h"
+#include "engine/replica/peer_address.h"
 #include "engine/replica/replica.h"
 #include "engine/replica/stats.h"
 #include "engine/replication/stream.h"
@@ -37,29 +38,52 @@ struct queries {
 
 /* What the peers report before the cluster's first entry is committed; see bootstrap.c. */
 struct bootstrap {
-    raft_set voters[PEERS_MAX]; /* That the peer of outs[i] knows; 0: it has not replied. */
-    uint64_t query_ns;          /* When the next queries are due. */
-    raft_set outsiders;         /* No members here, but they send to this node as to a member. */
-    uint64_t outsider_ns;       /* When the last frame of one arrived. */
-    uint64_t leading_ns;        /* Since when this node leads; 0: it does not. */
-    raft_set unopened;          /* Silent voters whose logs were never opened. */
-    raft_set started;           /* Voters whose logs are not empty, while this node's is. */
-    raft_set leaderless;        /* Those of them that have no leader, or follow this node. */
-    uint64_t started_ns;        /* When one of them replied last. */
+    raft_set voters[NODE_ID_MAX + 1]; /* That each peer knows; 0: it has not replied. */
+    raft_set served;                  /* Peers that know of a committed entry. */
+    uint64_t opened_ns;               /* When this node opened its log. */
+    uint64_t query_ns;                /* When the next queries are due. */
+    raft_set outsiders;   /* No members here, but they send to this node as to a member. */
+    uint64_t outsider_ns; /* When the last frame of one arrived. */
+    uint64_t leading_ns;  /* Since when this node leads; 0: it does not. */
+    raft_set unopened;    /* Silent voters whose logs were never opened. */
+    raft_set started;     /* Voters whose logs are not empty, while this node's is. */
+    raft_set leaderless;  /* Those of them that have no leader, or follow this node. */
+    uint64_t started_ns;  /* When one of them replied last. */
 };
 
 /* Which feature levels the peers know, and the level to propose; see feature_level.c. */
 struct levels {
-    uint32_t known[PEERS_MAX];        /* The newest level that the peer of outs[i] reported. */
-    uint64_t replied_ns[PEERS_MAX];   /* When it reported that; 0: never. */
-    uint64_t incarnations[PEERS_MAX]; /* Its incarnation at that time. */
-    uint64_t query_ns;                /* When the next queries are due. */
-    uint64_t wanted_ns;               /* An operator needs the levels until then. */
-    struct wire_upgrade raise;        /* What to propose; level 0: nothing. */
+    uint32_t known[NODE_ID_MAX + 1];        /* The newest level that each peer reported. */
+    uint64_t replied_ns[NODE_ID_MAX + 1];   /* When it reported that; 0: never. */
+    uint64_t incarnations[NODE_ID_MAX + 1]; /* Its incarnation at that time. */
+    uint64_t query_ns;                      /* When the next queries are due. */
+    uint64_t wanted_ns;                     /* An operator needs the levels until then. */
+    struct wire_upgrade raise;              /* What to propose; level 0: nothing. */
 };
 
 /* How long a new leader waits for silent voters before replica_missing() names them. */
 #define BOOTSTRAP_PATIENCE_NS 3000000000ull
+
+/* Where a node may be; see peers.c. Port 0: not known. */
+struct node_addresses {
+    struct nic_address current;  /* Frames go here. */
+    struct nic_address listed;   /* In the configuration file. */
+    struct nic_address member;   /* In the replicated configuration, resolved. */
+    struct nic_address reported; /* By a node with a newer configuration. */
+    uint32_t text_crc;           /* Of the replicated address as typed. */
+    bool is_newer_than_file;     /* That text has changed since this node started. */
+    uint64_t heard_ns;           /* When a frame last came from `current`; 0: never. */
+};
+
+/* What other nodes have reported about the members; see discovery.c. */
+struct discovery {
+    struct raft_report report; /* The accepted one; no members: none. */
+    uint64_t log_id;           /* Of that report. */
+    uint64_t reported_ns;      /* When a node last confirmed that the cluster exists; 0: never. */
+    uint64_t led_ns;           /* When this node last knew a leader, or started. */
+    uint64_t round_ns;         /* When the next round of queries is due. */
+    uint64_t query_ns[NODE_ID_MAX + 1]; /* When an unknown sender may be queried again. */
+};
 
 /* The newest frame with a peer's id that came from another address than the configured one. */
 struct elsewhere {
@@ -98,17 +122,18 @@ struct full_log {
 
 /* The sizes of the peers' logs; see log_sizes.c. */
 struct log_sizes {
-    uint64_t ring_bytes[PEERS_MAX];   /* 0: the peer's version does not report it. */
-    uint64_t incarnations[PEERS_MAX]; /* Which incarnation of the peer reported it; 0: none. */
+    uint64_t ring_bytes[NODE_ID_MAX + 1]; /* 0: the peer's version does not report it. */
+    uint64_t
+        incarnations[NODE_ID_MAX + 1]; /* Which incarnation of the peer reported it; 0: none. */
     uint64_t query_ns;
 };
 
 /* The snapshot that a leader sends; see snapshot_out.c. */
 struct snapshot_out {
-    raft_set due;                    /* Peers whose last ACK showed that they need it. */
-    uint32_t pieces_sent[PEERS_MAX]; /* Selects the next piece for the peer of outs[i]. */
-    uint64_t sent_ns[PEERS_MAX];     /* When the last one was sent; 0: never. */
-    struct wal_snapshot *snapshot;   /* As last read from the disk. */
+    raft_set due;                          /* Peers whose last ACK showed that they need it. */
+    uint32_t pieces_sent[NODE_ID_MAX + 1]; /* Selects the next piece for each peer. */
+    uint64_t sent_ns[NODE_ID_MAX + 1];     /* When the last one was sent; 0: never. */
+    struct wal_snapshot *snapshot;         /* As last read from the disk. */
 };
 
 enum snapshot_in_state { SNAPSHOT_IN_COLLECTING, SNAPSHOT_IN_COMPLETE, SNAPSHOT_IN_WRITING };
@@ -152,7 +177,14 @@ struct replica {
     struct stream_in in;
     struct repair repair;
     struct scrub scrub;
-    struct stream_out outs[PEERS_MAX];           /* In the order of context.peers. */
+    struct stream_out outs[PEERS_MAX];       /* In the order of context.peers. */
+    const uint8_t *fetch_buffers[PEERS_MAX]; /* Of these, in an order that never changes. */
+    struct node_addresses addresses[NODE_ID_MAX + 1];
+    raft_set addressed;     /* The members whose replicated addresses are in `addresses`. */
+    uint64_t readdress_ns;  /* When a leader next compares these with its file. */
+    bool started_elsewhere; /* This node has opened its log at another than its replicated address.
+                             */
+    struct discovery discovery;
     uint64_t peer_incarnations[NODE_ID_MAX + 1]; /* The highest seen of the store below. */
     uint64_t peer_stores[NODE_ID_MAX + 1];
     raft_set other_stores; /* Peers whose last frame had another store id than the configuration. */
@@ -241,8 +273,56 @@ void replica_notify(struct replica *r, struct raft_event event);
 void replica_follow_disk(struct replica *r);
 /* Submit and complete requests of the disk. Returns how many. */
 uint32_t replica_poll_disk(struct replica *r);
+
+/* peers.c */
+
+void replica_peers_init(struct replica *r, struct mem *mem);
+/* Call this when the last configuration, the accepted report or the leadership has changed. */
+void replica_peers_update(struct replica *r);
 /* The place of a peer in `outs` and context.peers; context.peer_count: the node is no peer. */
 uint32_t replica_peer_place(const struct replica *r, uint8_t node);
+/* The nodes of the configuration file. */
+raft_set replica_listed_nodes(const struct replica *r);
+/* The address of a node as the configuration file has it; "": the file lacks the node. */
+void replica_listed_text(const struct replica *r, uint8_t node, char text[MEMBER_ADDRESS_BYTES]);
+/* Whether frames of this node may come from there. */
+bool replica_is_address_of(const struct replica *r, uint8_t node, struct nic_address address);
+/* A frame of this node, with the right store id, has come from such an address. */
+void replica_peer_heard(struct replica *r, uint8_t node, struct nic_address address);
+/* Whether one came within the shortest election timeout. */
+bool replica_peer_is_heard(const struct replica *r, uint8_t node);
+
+/* discovery.c */
+
+/* Query the nodes whose replies are needed, if a round is due. Returns the number of frames. */
+uint32_t replica_discovery_poll(struct replica *r);
+/* A node that may know a newer configuration has sent a frame from this address. */
+void replica_discover(struct replica *r, uint8_t node, struct nic_address address);
+void replica_discovery_receive(struct replica *r,
+                               const struct wire_frame *reply,
+                               struct nic_address from);
+/* The accepted report, if it is newer than the last configuration of the log; else NULL. */
+const struct raft_report *replica_newer_report(const struct replica *r);
+
+/* member_list.c */
+void replica_answer_members(struct replica *r,
+                            const struct wire_frame *frame,
+                            struct nic_address from);
+
+/* member_change.c */
+
+void replica_answer_change(struct replica *r,
+                           const struct wire_frame *frame,
+                           struct nic_address from);
+/* Propose a configuration with these members and their addresses. False: it has no room now. */
+bool replica_propose_members(struct replica *r, const struct raft_configuration *members);
+/* Leader: propose the addresses of the configuration file if the members have moved there. */
+bool replica_propose_addresses(struct replica *r);
+
+/* reader_positions.c */
+void replica_answer_position(struct replica *r,
+                             const struct wire_frame *frame,
+                             struct nic_address from);
 
 /* open.c */
 
@@ -272,7 +352,7 @@ replica_decode(struct replica *r, const struct nic_frame *received, struct wire_
 
 /* answers.c */
 
-/* Answer STATUS, TRANSFER, STATS, UPGRADE, TRIM or SESSIONS. */
+/* Answer a request of a client that neither appends nor reads records. */
 void replica_answer(struct replica *r, const struct wire_frame *frame, struct nic_address from);
 void replica_answer_stats(struct replica *r,
                           const struct wire_frame *frame,
@@ -308,9 +388,12 @@ void replica_watch_health(struct replica *r);
 uint32_t replica_propose(struct replica *r);
 /* Seal the open entry and propose it. */
 void replica_seal_open(struct replica *r);
-/* A leader that transfers leadership proposes nothing more: propose the records that it has. */
-void replica_seal_before_transfer(struct replica *r);
-/* Create and propose the entry that a new leader's core wants. */
+/* Propose the records that a leader has accepted: before a transfer, or another kind of entry. */
+void replica_seal_accepted(struct replica *r);
+/* Propose an entry after those records. False: it has no room now. */
+bool replica_propose_configuration(struct replica *r, struct configuration *configuration);
+bool replica_propose_positions(struct replica *r, const struct positions *positions);
+/* Create and propose the entry that a leader's core wants. */
 void replica_create_entry(struct replica *r, const struct raft_effect *effect);
 /* Follower: the core accepted an entry, whose bytes are in their slot. */
 void replica_append(void *replica, const uint8_t *entry);
@@ -329,7 +412,7 @@ void replica_apply(struct replica *r, uint64_t index);
 uint32_t replica_collect_reads(struct replica *r);
 void replica_start_reads(struct replica *r);
 /* The wal returns this number when the scrubber's read ends. */
-uint32_t replica_scrub_cookie(const struct replica *r);
+#define REPLICA_SCRUB_COOKIE (PEERS_MAX + READER_BUFFERS + REPAIR_READS)
 
 /* background_scrub.c */
 
@@ -352,6 +435,8 @@ void replica_stages_poll(struct replica *r);
 /* peer_query.c: begin a round of requests, and send one to the peer of outs[place]. */
 void replica_query_begin(struct replica *r);
 void replica_query(struct replica *r, uint32_t place, enum wire_kind kind);
+/* Send `request`, which has its kind, its receiver and its body, to any address. */
+void replica_query_at(struct replica *r, struct wire_frame *request, struct nic_address address);
 /* True: the frame was a reply to such a request. */
 MUST_USE bool replica_query_receive(struct replica *r, const struct nic_frame *received);
 
@@ -363,11 +448,11 @@ bool replica_voters_agree(const struct replica *r);
 uint32_t replica_bootstrap_query(struct replica *r);
 uint64_t replica_bootstrap_deadline_ns(const struct replica *r);
 void replica_bootstrap_receive(struct replica *r,
-                               uint32_t place,
+                               uint8_t peer,
                                const struct wire_status_reply *status);
 /* A node that is no member here sent a frame to this node as to a member. */
 void replica_note_outsider(struct replica *r, uint8_t node);
-/* The nodes that did so recently. */
+/* The nodes that did so recently, while that shows a mistake in a configuration file. */
 raft_set replica_outsiders(const struct replica *r);
 /* This node is the only voter of its cluster, and other nodes count it among theirs. */
 bool replica_is_claimed(const struct replica *r);
@@ -384,7 +469,7 @@ uint32_t replica_level_newest(const struct replica *r);
 /* Query the peers' levels while they are needed. Returns the number of frames. */
 uint32_t replica_level_query(struct replica *r);
 uint64_t replica_level_deadline_ns(const struct replica *r);
-void replica_level_receive(struct replica *r, uint32_t place, const struct wire_frame *stats);
+void replica_level_receive(struct replica *r, const struct wire_frame *stats);
 void replica_answer_upgrade(struct replica *r,
                             const struct wire_frame *frame,
                             struct nic_address from);
@@ -400,7 +485,7 @@ void replica_full_receive(struct replica *r, const struct wire_frame *reply);
 /* log_sizes.c: a leader queries the voters for the sizes of their logs. */
 uint32_t replica_sizes_query(struct replica *r);
 uint64_t replica_sizes_deadline_ns(const struct replica *r);
-void replica_sizes_receive(struct replica *r, uint32_t place, const struct wire_frame *stats);
+void replica_sizes_receive(struct replica *r, const struct wire_frame *stats);
 /* The size of the log of the peer at `place`; 0: unknown. */
 uint64_t replica_peer_ring_bytes(const struct replica *r, uint32_t place);
 
@@ -438,6 +523,8 @@ void replica_watch_space(struct replica *r);
 /* Leader: entries up to this position fit the logs of a quorum. Peers that have not reported their
  * space count as full. */
 uint64_t replica_quorum_space(const struct replica *r);
+/* Where the entry after `index` begins, or an earlier position. */
+uint64_t replica_position_after(const struct replica *r, uint64_t index);
 /* Leader: which entries the members and the voters in step still need. */
 struct retention_needs replica_retention_needs(const struct replica *r);
 

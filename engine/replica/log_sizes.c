@@ -8,13 +8,14 @@
 
 static bool is_known(const struct replica *r, uint32_t place)
 {
-    return r->log_sizes.incarnations[place] == r->outs[place].incarnation;
+    return r->log_sizes.incarnations[r->outs[place].peer] == r->outs[place].incarnation;
 }
 
 /* Whether to query this peer: it is connected, and its log may count. */
 static bool is_wanted(const struct replica *r, uint32_t place)
 {
-    return r->outs[place].active && r->outs[place].space_position != 0 && !is_known(r, place);
+    const struct stream_out *out = &r->outs[place];
+    return out->active && !out->is_learner && out->space_position != 0 && !is_known(r, place);
 }
 
 uint64_t replica_sizes_deadline_ns(const struct replica *r)
@@ -45,17 +46,18 @@ uint32_t replica_sizes_query(struct replica *r)
 
 /* A log can only begin at a boundary of its segments. If these are larger than the leader's, it
  * begins up to the difference before the leader's log, so it has that much less room. */
-void replica_sizes_receive(struct replica *r, uint32_t place, const struct wire_frame *stats)
+void replica_sizes_receive(struct replica *r, const struct wire_frame *stats)
 {
     uint64_t ring_bytes = replica_fact_value(stats, REPLICA_RING_FACT);
     uint64_t segment_bytes = replica_fact_value(stats, REPLICA_SEGMENT_FACT);
     uint64_t own_bytes = r->replicated.segment_bytes;
     uint64_t lost_bytes = segment_bytes > own_bytes ? segment_bytes - own_bytes : 0;
-    r->log_sizes.ring_bytes[place] = ring_bytes > lost_bytes ? ring_bytes - lost_bytes : 0;
-    r->log_sizes.incarnations[place] = stats->header.from_incarnation;
+    r->log_sizes.ring_bytes[stats->header.from] =
+        ring_bytes > lost_bytes ? ring_bytes - lost_bytes : 0;
+    r->log_sizes.incarnations[stats->header.from] = stats->header.from_incarnation;
 }
 
 uint64_t replica_peer_ring_bytes(const struct replica *r, uint32_t place)
 {
-    return is_known(r, place) ? r->log_sizes.ring_bytes[place] : 0;
+    return is_known(r, place) ? r->log_sizes.ring_bytes[r->outs[place].peer] : 0;
 }

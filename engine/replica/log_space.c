@@ -2,8 +2,9 @@
  * leader's log.
  *
  * A voter reports in every ACK where its log is full. A voter that is down, far behind or stuck
- * must not stop the others, so its log does not count. Without a retention only an operator makes
- * room; then the log of a stuck voter does count. docs/PROTOCOL.md, "Log space", has the rules.
+ * must not stop the others, so its log does not count, nor that of a learner. Without a retention
+ * only an operator makes room; then the log of a stuck voter does count. docs/PROTOCOL.md, "Log
+ * space", has the rules.
  */
 #include "engine/replica/internal.h"
 
@@ -40,6 +41,9 @@ static bool is_too_small(const struct replica *r, uint32_t place, uint64_t space
 uint64_t replica_peer_space(const struct replica *r, uint32_t place)
 {
     const struct stream_out *out = &r->outs[place];
+    if (UNLIKELY(out->is_learner)) {
+        return UINT64_MAX;
+    }
     uint64_t silent_ns = time_before(r, r->config.election_max_ns);
     uint64_t space = stream_out_space(out, silent_ns, r->log.last.index);
     /* Stuck: the log has no room for what the voter missed, or its disk makes no progress. A new
@@ -115,9 +119,9 @@ uint64_t replica_quorum_space(const struct replica *r)
     return quorum_value(raft_configuration(r->raft), spaces);
 }
 
-/* Where the entry after `index` begins, or an earlier position. */
-static uint64_t position_after(const struct log *log, uint64_t index)
+uint64_t replica_position_after(const struct replica *r, uint64_t index)
 {
+    const struct log *log = &r->log;
     if (index >= log->last.index) {
         return log->end_position;
     }
@@ -127,8 +131,7 @@ static uint64_t position_after(const struct log *log, uint64_t index)
 
 struct retention_needs replica_retention_needs(const struct replica *r)
 {
-    const struct raft_configuration *configuration = raft_configuration(r->raft);
-    raft_set members = configuration->voters | configuration->outgoing | configuration->learners;
+    raft_set members = configuration_members(raft_configuration(r->raft));
     uint64_t durable_position = wal_durable(r->wal).position;
     struct retention_needs needs = {.members = durable_position, .in_step = durable_position};
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
@@ -139,7 +142,7 @@ struct retention_needs replica_retention_needs(const struct replica *r)
         if (!can_follow) {
             continue;
         }
-        uint64_t position = position_after(&r->log, replication.match_index);
+        uint64_t position = replica_position_after(r, replication.match_index);
         needs.members = position < needs.members ? position : needs.members;
         if (replica_peer_space(r, i) != UINT64_MAX && position < needs.in_step) {
             needs.in_step = position;

@@ -4,20 +4,17 @@
 #include <errno.h>
 #include <string.h>
 
-/* The members of the configuration file are the voters. Only the own store id is known. */
+/* The nodes of the configuration file are the voters. Only the own store id is known. A node whose
+ * file lists too many can only join a cluster, so it has no configuration. */
 static struct raft_configuration file_configuration(const struct replica *r)
 {
     struct raft_configuration configuration = {0};
-    for (uint32_t id = 1; id <= NODE_ID_MAX; id++) {
-        for (uint32_t i = 0; i < r->config.node_count; i++) {
-            if (r->config.nodes[i].id == id) {
-                configuration.voters |= 1ull << id;
-                configuration.members[configuration.member_count++] = (struct raft_member){
-                    .id = (uint8_t)id, .store = id == r->config.self ? r->found.store : 0};
-            }
-        }
+    configuration.voters = r->config.node_count <= VOTERS_MAX ? replica_listed_nodes(r) : 0;
+    for (raft_set rest = configuration.voters; rest != 0; rest &= rest - 1) {
+        uint8_t id = set_first(rest);
+        configuration.members[configuration.member_count++] =
+            (struct raft_member){.id = id, .store = id == r->config.self ? r->found.store : 0};
     }
-    ASSERT(configuration.member_count == r->config.node_count);
     return configuration;
 }
 
@@ -62,6 +59,9 @@ static void visit_entry(void *context, const uint8_t *entry)
     const struct entry_header *header = entry_header_of(entry);
     if (!r->begun) {
         begin_untrimmed(r);
+    }
+    if (header->kind == ENTRY_POSITIONS) { /* There is room for one that is not applied. */
+        replica_apply(r, header->commit_index);
     }
     log_append(&r->log, header, false);
     replicated_append(&r->replicated, entry);
@@ -115,12 +115,12 @@ static void start_core(struct replica *r, uint64_t now_ns)
         .runs = r->recovered_runs,
         .run_count = r->recovered_run_count,
         .floor = r->recovered_floor,
-        .configuration = *replicated_configuration(&r->replicated),
+        .configuration = replicated_configuration(&r->replicated)->core,
     };
-    const struct raft_configuration *before = replicated_configuration_before(&r->replicated);
+    const struct configuration *before = replicated_configuration_before(&r->replicated);
     /* Before the first entry the configuration file applies, which may have changed since. */
     if (before != NULL && recovered.configuration.index > r->replicated.applied_index) {
-        recovered.configuration_before = *before;
+        recovered.configuration_before = before->core;
     }
     raft_init(r->raft, &config, &recovered, now_ns);
     r->reported_hard = hard;
@@ -134,27 +134,25 @@ void replica_log_replace(struct replica *r, const struct wal_snapshot *snapshot)
         replicated_begin_snapshot(&r->replicated, &origin, snapshot->bytes, snapshot->byte_count);
     ASSERT(good); /* It has passed replicated_check_snapshot(). */
     begin_writing(r);
+    replica_peers_update(r);
 }
 
-/* The log decides who the members are; the configuration file must have their addresses. */
+/* Below LEVEL_MEMBERS only the configuration file has the addresses of the members. A node that has
+ * joined passes such configurations, too, but is not in them. */
 static bool members_have_addresses(const struct replica *r, struct fault *fault)
 {
-    const struct raft_configuration *configuration = replicated_configuration(&r->replicated);
-    for (uint32_t i = 0; i < configuration->member_count; i++) {
-        uint8_t id = configuration->members[i].id;
-        bool named = false;
-        for (uint32_t k = 0; k < r->config.node_count; k++) {
-            named = named || r->config.nodes[k].id == id;
-        }
-        if (!named) {
-            fault_set(fault, FAULT_USAGE,
-                      "node %u is one of the members of this log's cluster and not in the "
-                      "configuration: add its [node %u] section",
-                      id, id);
-            return false;
-        }
+    const struct raft_configuration *last = &replicated_configuration(&r->replicated)->core;
+    raft_set missing = configuration_members(last) & ~replica_listed_nodes(r);
+    uint32_t place = configuration_place(last, r->config.self);
+    if (missing == 0 || configuration_level(last) >= LEVEL_MEMBERS || place == last->member_count ||
+        last->members[place].store != r->found.store) {
+        return true;
     }
-    return true;
+    fault_set(fault, FAULT_USAGE,
+              "node %u is one of the members of this log's cluster and not in the "
+              "configuration: add its [node %u] section",
+              set_first(missing), set_first(missing));
+    return false;
 }
 
 void replica_identify(struct replica *r, uint64_t store, uint64_t incarnation)
@@ -172,14 +170,44 @@ void replica_identify(struct replica *r, uint64_t store, uint64_t incarnation)
     };
 }
 
+/* A log is read more than once if it is damaged. */
+static struct recover_visitor begin_visit(struct replica *r)
+{
+    r->begun = false;
+    r->recovered_run_count = 0;
+    r->recovered_floor = (struct entry_id){0};
+    return (struct recover_visitor){.entry = visit_entry, .snapshot = visit_snapshot, .context = r};
+}
+
+/* Only the sole voter may give up durable entries. Its file may lack the other voters, so the log
+ * is read first. */
+static int check_discard(struct replica *r, struct fault *fault)
+{
+    const struct recover_visitor visitor = begin_visit(r);
+    const struct recover_config config = {
+        .cluster = r->config.cluster,
+        .node = r->config.self,
+        .buffer = wal_recover_buffer(r->wal),
+        .visitor = &visitor,
+    };
+    int result = recover(r->disk, &config, &r->found, fault);
+    if (result != 0 || !r->begun) {
+        return result;
+    }
+    const struct raft_configuration *last = &replicated_configuration(&r->replicated)->core;
+    if ((last->voters | last->outgoing) != set_of(r->config.self)) {
+        fault_set(fault, FAULT_USAGE,
+                  "--discard-damaged is only for a cluster of one node, and this log names other "
+                  "voters. Start without it: the node gets the damaged entries from them");
+        return -EINVAL;
+    }
+    return 0;
+}
+
 int replica_log_open(struct replica *r, enum wal_accept accept, struct fault *fault)
 {
     ASSERT(!r->opened);
-    r->begun = false; /* The log is read again after a repair. */
-    r->recovered_run_count = 0;
-    r->recovered_floor = (struct entry_id){0};
-    struct recover_visitor visitor = {
-        .entry = visit_entry, .snapshot = visit_snapshot, .context = r};
+    const struct recover_visitor visitor = begin_visit(r);
     int result = wal_open(r->wal, accept, &visitor, &r->found, fault);
     if (result != 0) {
         return result;
@@ -201,7 +229,14 @@ int replica_log_open(struct replica *r, enum wal_accept accept, struct fault *fa
         scrub_begin(&r->scrub, r->context.now_ns, r->config.scrub_every_ns,
                     r->config.scrub_bytes_per_s);
     }
+    r->discovery.report = (struct raft_report){0}; /* The core does not have it. */
+    r->discovery.led_ns = r->context.now_ns;
+    r->bootstrap.opened_ns = r->context.now_ns;
+    replica_peers_update(r); /* Before `opened`: these addresses are older than the file. */
+    const struct node_addresses *own = &r->addresses[r->config.self];
+    r->started_elsewhere = !nic_address_equal(own->member, own->listed);
     r->opened = true;
+    replica_peers_update(r);
     r->context.repairing = false;
     r->context.leader = raft_leader(r->raft);
     replica_follow_disk(r);
@@ -211,7 +246,13 @@ int replica_log_open(struct replica *r, enum wal_accept accept, struct fault *fa
 int replica_open(struct replica *r, uint64_t now_ns, struct fault *fault)
 {
     r->context.now_ns = now_ns;
-    int result = replica_log_open(r, r->config.accept, fault);
+    int result = r->config.accept == WAL_DISCARD_DAMAGED ? check_discard(r, fault) : 0;
+    if (result == 0) {
+        result = replica_log_open(r, r->config.accept, fault);
+    }
+    if (result == -EBADMSG) {
+        replica_peers_update(r);
+    }
     if (result == -EBADMSG && replica_may_repair(r)) {
         *fault = (struct fault){0};
         result = replica_repair_begin(r, fault);

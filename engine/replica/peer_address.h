@@ -1,4 +1,5 @@
-/* peer_address.h: change a peer's address while the replica runs, and know when that is needed. */
+/* peer_address.h: tell a running replica what host names resolve to, and know when that is needed.
+ * Call these functions on the thread that polls the replica. peers.c implements them. */
 #ifndef ENGINE_REPLICA_PEER_ADDRESS_H
 #define ENGINE_REPLICA_PEER_ADDRESS_H
 
@@ -14,8 +15,15 @@ enum replica_reach {
 };
 enum replica_reach replica_reach(const struct replica *replica, uint8_t peer);
 
-/* From now on send to this address, and accept frames of the peer only from there. Call this on the
- * thread that polls the replica. */
+/* The host that the configuration file names for a peer has a new address: send there from now on.
+ */
 void replica_move_peer(struct replica *replica, uint8_t peer, struct nic_address address);
+
+/* The address of a node in the replicated configuration, as typed; "": it has none, or the one of
+ * the configuration file. Valid until the next poll. */
+const char *replica_member_address(const struct replica *replica, uint8_t node);
+
+/* That address names a host, which resolves to `address`. */
+void replica_resolve_member(struct replica *replica, uint8_t node, struct nic_address address);
 
 #endif

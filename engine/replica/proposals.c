@@ -5,11 +5,11 @@
 
 /* The superblock must name the new feature level before an entry of that level is written. A
  * program that does not know the level then refuses the log; it would take the entry for damage. */
-static void announce_level(struct replica *r, const struct entry_header *header)
+static void follow_configuration(struct replica *r, const struct entry_header *header)
 {
     if (UNLIKELY(header->kind == ENTRY_CONFIGURATION)) {
-        wal_set_feature_level(r->wal,
-                              configuration_level(replicated_configuration(&r->replicated)));
+        wal_set_feature_level(r->wal, replicated_last_level(&r->replicated));
+        replica_peers_update(r);
     }
 }
 
@@ -19,14 +19,12 @@ void replica_append(void *replica, const uint8_t *entry)
     const struct entry_header *header = entry_header_of(entry);
     ASSERT(!raft_is_leader(r->raft));
     ASSERT(raft_commit_index(r->raft) >= header->commit_index);
-    if (header->session_record_count > 0) {
-        /* First, because the sessions have room for the uncommitted records of a leader's log, and
-         * no more. */
+    if (replicated_needs_apply(header)) {
         replica_apply(r, header->commit_index);
     }
     log_append(&r->log, header, true);
     replicated_append(&r->replicated, entry);
-    announce_level(r, header);
+    follow_configuration(r, header);
     r->counters.entries_taken++;
     r->working = true;
 }
@@ -41,7 +39,7 @@ propose(struct replica *r, const uint8_t *entry, const struct raft_configuration
     ASSERT(result == RAFT_ACCEPTED);
     log_append(&r->log, entry_header_of(entry), true);
     replicated_append_own(&r->replicated, entry);
-    announce_level(r, entry_header_of(entry));
+    follow_configuration(r, entry_header_of(entry));
     r->working = true;
     ASSERT(raft_last(r->raft).index == r->log.last.index);
 }
@@ -58,15 +56,6 @@ static const uint8_t *create_and_propose(struct replica *r,
     return entry;
 }
 
-static bool propose_configuration(struct replica *r, const struct raft_configuration *configuration)
-{
-    uint8_t body[CONFIGURATION_BODY_BYTES];
-    configuration_encode(configuration, body);
-    const struct batcher_content content = {
-        .kind = ENTRY_CONFIGURATION, .body = body, .body_bytes = sizeof body};
-    return create_and_propose(r, &content, configuration) != NULL;
-}
-
 void replica_seal_open(struct replica *r)
 {
     replica_update_limits(r);
@@ -76,11 +65,33 @@ void replica_seal_open(struct replica *r)
     propose(r, entry, NULL);
 }
 
-void replica_seal_before_transfer(struct replica *r)
+void replica_seal_accepted(struct replica *r)
 {
     if (raft_accepts_proposals(r->raft) && batcher_is_open(&r->batcher)) {
         replica_seal_open(r);
     }
+}
+
+bool replica_propose_configuration(struct replica *r, struct configuration *configuration)
+{
+    uint8_t body[CONFIGURATION_BYTES_MAX];
+    replica_seal_accepted(r);
+    replica_update_limits(r);
+    configuration->core.index = r->log.last.index + 1;
+    const struct batcher_content content = {.kind = ENTRY_CONFIGURATION,
+                                            .body = body,
+                                            .body_bytes =
+                                                configuration_encode(configuration, body)};
+    return create_and_propose(r, &content, &configuration->core) != NULL;
+}
+
+bool replica_propose_positions(struct replica *r, const struct positions *positions)
+{
+    replica_seal_accepted(r);
+    const struct batcher_content content = {.kind = ENTRY_POSITIONS,
+                                            .body = (const uint8_t *)positions->readers,
+                                            .body_bytes = positions_bytes(positions)};
+    return create_and_propose(r, &content, NULL) != NULL;
 }
 
 /* ---- Trims. ---- */
@@ -219,8 +230,8 @@ static bool propose_trim(struct replica *r)
 static bool propose_level(struct replica *r)
 {
     struct raft_configuration configuration;
-    return UNLIKELY(r->levels.raise.level != 0) && !batcher_is_open(&r->batcher) &&
-           replica_level_raise(r, &configuration) && propose_configuration(r, &configuration);
+    return UNLIKELY(r->levels.raise.level != 0) && replica_level_raise(r, &configuration) &&
+           replica_propose_members(r, &configuration);
 }
 
 /* Drop the records in the open entry: they belong to an earlier term of leadership. */
@@ -253,18 +264,23 @@ static bool propose_noop(struct replica *r)
 
 void replica_create_entry(struct replica *r, const struct raft_effect *effect)
 {
-    drop_open(r);
     switch (effect->create.what) {
+    case RAFT_CREATE_LEAVE_JOINT:
+        if (!r->context.stopping) {
+            (void)replica_propose_members(r, &effect->create.configuration);
+        }
+        return;
     case RAFT_CREATE_NOOP:
+        drop_open(r);
         (void)propose_noop(r);
         return;
     case RAFT_CREATE_FIRST_CONFIGURATION: {
-        replica_update_limits(r);
+        drop_open(r);
         struct raft_configuration first = effect->create.configuration;
         first.level = replica_level_first(r);
         /* Otherwise the core repeats this effect with the next heartbeat. */
         if (replica_voters_agree(r) && first.level != 0) {
-            (void)propose_configuration(r, &first);
+            (void)replica_propose_members(r, &first);
         }
         return;
     }
@@ -277,6 +293,7 @@ uint32_t replica_propose(struct replica *r)
     if (leader != r->was_leader) {
         r->was_leader = leader;
         r->levels.raise.level = 0;
+        replica_peers_update(r);
         begin_retention(r);
         drop_open(r);
         replica_stages_reset(r);
@@ -296,5 +313,6 @@ uint32_t replica_propose(struct replica *r)
         count++;
     }
     count += propose_level(r);
+    count += replica_propose_addresses(r);
     return count + propose_trim(r);
 }

@@ -3,33 +3,32 @@
  */
 #include "engine/replica/internal.h"
 
-static bool has_other_store(const struct replica *r, uint8_t node)
+/* Note the store and the incarnation of the sender. Returns whether the core accepts its requests.
+ */
+static bool note_peer(struct replica *r, const struct wire_header *header, struct nic_address from)
 {
-    return set_has(r->other_stores, node);
-}
-
-/* Note the store and the incarnation of the sender. */
-static void note_peer(struct replica *r, const struct wire_header *header)
-{
-    uint8_t from = header->from;
+    const struct raft_member sender = {header->from, header->from_store};
+    bool is_member = raft_is_member(r->raft, sender);
+    bool is_heard = raft_hears(r->raft, sender);
+    raft_set bit = set_of(sender.id);
+    r->other_stores = is_member ? r->other_stores & ~bit : r->other_stores | bit;
+    if (UNLIKELY(!is_heard)) {
+        replica_discover(r, sender.id, from);
+    }
+    if (UNLIKELY(!is_member && !is_heard)) {
+        if (!set_has(configuration_members(raft_configuration(r->raft)), sender.id)) {
+            replica_note_outsider(r, sender.id);
+        }
+        return false;
+    }
     /* Incarnations only rise within a store. A log that was formatted anew starts again. */
-    if (r->peer_stores[from] != header->from_store ||
-        header->from_incarnation > r->peer_incarnations[from]) {
-        r->peer_incarnations[from] = header->from_incarnation;
+    if (r->peer_stores[sender.id] != sender.store ||
+        header->from_incarnation > r->peer_incarnations[sender.id]) {
+        r->peer_incarnations[sender.id] = header->from_incarnation;
     }
-    r->peer_stores[from] = header->from_store;
-    const struct raft_configuration *configuration = raft_configuration(r->raft);
-    const struct raft_member *member = NULL;
-    for (uint32_t i = 0; i < configuration->member_count; i++) {
-        member = configuration->members[i].id == from ? &configuration->members[i] : member;
-    }
-    if (member == NULL) {
-        replica_note_outsider(r, from);
-    }
-    /* The core ignores messages of another store than the configuration names. The streams must
-     * ignore them, too. */
-    bool agrees = member != NULL && (member->store == 0 || member->store == header->from_store);
-    r->other_stores = agrees ? r->other_stores & ~set_of(from) : r->other_stores | set_of(from);
+    r->peer_stores[sender.id] = sender.store;
+    replica_peer_heard(r, sender.id, from);
+    return is_heard;
 }
 
 static void step_message(struct replica *r, const struct raft_message *message)
@@ -45,8 +44,8 @@ static void receive_ack(struct replica *r, const struct wire_frame *frame)
     step_message(r, &message);
     uint32_t place = replica_peer_place(r, from);
     struct raft_replication replication = raft_replication(r->raft, from);
-    if (place < r->context.peer_count && raft_is_leader(r->raft) && !has_other_store(r, from) &&
-        frame->header.term == raft_term(r->raft) &&
+    if (place < r->context.peer_count && raft_is_leader(r->raft) &&
+        !set_has(r->other_stores, from) && frame->header.term == raft_term(r->raft) &&
         frame->header.from_incarnation == replication.incarnation) {
         r->snapshot_out.due |= replication.behind ? set_of(from) : 0;
         stream_out_ack(&r->outs[place], &r->context, &frame->ack);
@@ -54,26 +53,8 @@ static void receive_ack(struct replica *r, const struct wire_frame *frame)
     }
 }
 
-static void receive_probe(struct replica *r, const struct wire_frame *frame)
-{
-    if (!has_other_store(r, frame->header.from)) {
-        stream_in_probe(&r->in, &r->context, frame);
-    }
-}
-
-static void receive_snapshot(struct replica *r, const struct wire_frame *frame)
-{
-    if (!has_other_store(r, frame->header.from)) {
-        replica_snapshot_receive(r, frame);
-    }
-}
-
 static void receive_entry(struct replica *r, const struct wire_frame *frame)
 {
-    if (has_other_store(r, frame->header.from)) {
-        r->counters.fragments_refused++;
-        return;
-    }
     if (stream_in_entry(&r->in, &r->context, frame) > 0) {
         r->working = true;
     }
@@ -116,19 +97,19 @@ bool replica_decode(struct replica *r, const struct nic_frame *received, struct 
         r->counters.frames_dropped++;
         if (reason == WIRE_DROP_unknown_sender && frame->header.from != 0) {
             replica_note_outsider(r, frame->header.from);
+            replica_discover(r, frame->header.from, received->from);
         }
         return false;
     }
     if (frame->header.from == 0) {
         return true; /* A client. */
     }
-    uint32_t place = replica_peer_place(r, frame->header.from);
-    ASSERT(place < r->context.peer_count); /* wire_decode() drops frames of other nodes. */
-    bool known = nic_address_equal(r->context.peers[place].address, received->from);
+    bool known = replica_is_address_of(r, frame->header.from, received->from);
     r->counters.frames_dropped += !known;
     r->counters.frames_foreign += !known;
     if (UNLIKELY(!known)) {
         r->elsewhere = (struct elsewhere){frame->header.from, received->from, r->context.now_ns};
+        replica_discover(r, frame->header.from, received->from);
     }
     return known;
 }
@@ -144,6 +125,64 @@ static void receive_repair(struct replica *r, const struct wire_frame *frame)
     }
 }
 
+/* The streams must ignore the senders that the core ignores. */
+static void receive_stream(struct replica *r, const struct wire_frame *frame, bool is_heard)
+{
+    if (UNLIKELY(!is_heard)) {
+        r->counters.fragments_refused += frame->header.kind == WIRE_ENTRY;
+    } else if (LIKELY(frame->header.kind == WIRE_ENTRY)) {
+        receive_entry(r, frame);
+    } else if (frame->header.kind == WIRE_PROBE) {
+        stream_in_probe(&r->in, &r->context, frame);
+    } else {
+        replica_snapshot_receive(r, frame);
+    }
+}
+
+static void
+receive_from_node(struct replica *r, const struct wire_frame *frame, struct nic_address from)
+{
+    bool is_heard = note_peer(r, &frame->header, from);
+    switch (frame->header.kind) {
+    case WIRE_ACK:
+        receive_ack(r, frame);
+        break;
+    case WIRE_ENTRY:
+    case WIRE_PROBE:
+    case WIRE_SNAPSHOT:
+        receive_stream(r, frame, is_heard);
+        break;
+    case WIRE_REPAIR_REQUEST:
+        repair_answer(&r->repair, &r->context, frame, from);
+        break;
+    case WIRE_REPAIR_ENTRY:
+    case WIRE_REPAIR_REPLY:
+        receive_repair(r, frame);
+        break;
+    default:
+        ASSERT(frame->header.kind <= WIRE_TIMEOUT_NOW);
+        step_message(r, &frame->message);
+    }
+}
+
+/* wire_decode() has dropped replies to clients. */
+static void
+receive_from_client(struct replica *r, const struct wire_frame *frame, struct nic_address from)
+{
+    switch (frame->header.kind) {
+    case WIRE_REQUEST:
+    case WIRE_OPEN:
+    case WIRE_END:
+        receive_request(r, frame, from);
+        break;
+    case WIRE_READ:
+        pending_reads_request(&r->pending_reads, &r->reader, &r->context, frame, from);
+        break;
+    default:
+        replica_answer(r, frame, from);
+    }
+}
+
 /* False: the frame was dropped. */
 static bool receive(struct replica *r, const struct nic_frame *received)
 {
@@ -155,63 +194,9 @@ static bool receive(struct replica *r, const struct nic_frame *received)
         return false;
     }
     if (frame.header.from != 0) {
-        note_peer(r, &frame.header);
-    }
-    switch ((enum wire_kind)frame.header.kind) {
-    case WIRE_PRE_VOTE:
-    case WIRE_PRE_VOTE_REPLY:
-    case WIRE_VOTE:
-    case WIRE_VOTE_REPLY:
-    case WIRE_APPEND:
-    case WIRE_TIMEOUT_NOW:
-        step_message(r, &frame.message);
-        break;
-    case WIRE_ACK:
-        receive_ack(r, &frame);
-        break;
-    case WIRE_ENTRY:
-        receive_entry(r, &frame);
-        break;
-    case WIRE_PROBE:
-        receive_probe(r, &frame);
-        break;
-    case WIRE_SNAPSHOT:
-        receive_snapshot(r, &frame);
-        break;
-    case WIRE_REPAIR_REQUEST:
-        repair_answer(&r->repair, &r->context, &frame);
-        break;
-    case WIRE_REPAIR_ENTRY:
-    case WIRE_REPAIR_REPLY:
-        receive_repair(r, &frame);
-        break;
-    case WIRE_REQUEST:
-    case WIRE_OPEN:
-    case WIRE_END:
-        receive_request(r, &frame, received->from);
-        break;
-    case WIRE_READ:
-        pending_reads_request(&r->pending_reads, &r->reader, &r->context, &frame, received->from);
-        break;
-    case WIRE_STATUS:
-    case WIRE_TRANSFER:
-    case WIRE_STATS:
-    case WIRE_UPGRADE:
-    case WIRE_TRIM:
-    case WIRE_SESSIONS:
-        replica_answer(r, &frame, received->from);
-        break;
-    case WIRE_REPLY:
-    case WIRE_READ_REPLY:
-    case WIRE_STATUS_REPLY:
-    case WIRE_OPEN_REPLY:
-    case WIRE_TRANSFER_REPLY:
-    case WIRE_STATS_REPLY:
-    case WIRE_UPGRADE_REPLY:
-    case WIRE_TRIM_REPLY:
-    case WIRE_SESSIONS_REPLY:
-        r->counters.frames_dropped++; /* Unreachable: wire_decode() drops replies to clients. */
-        return false;
+        receive_from_node(r, &frame, received->from);
+    } else {
+        receive_from_client(r, &frame, received->from);
     }
     return true;
 }

@@ -75,6 +75,10 @@ answer_status(struct replica *r, const struct wire_frame *frame, struct nic_addr
 {
     struct replica_status status;
     replica_repair_status(r, &status);
+    raft_set voters = set_of(r->config.self);
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        voters |= r->context.peers[i].is_learner ? 0 : set_of(r->context.peers[i].id);
+    }
     struct wire_frame reply = replica_reply(r, frame, WIRE_STATUS_REPLY);
     reply.status_reply = (struct wire_status_reply){
         .role = WIRE_FOLLOWER,
@@ -87,8 +91,8 @@ answer_status(struct replica *r, const struct wire_frame *frame, struct nic_addr
         .durable_index = status.durable_index,
         .start_offset = status.log_start_offset,
         .end_offset = status.log_end_offset,
-        .voters = r->self.peers | set_of(r->config.self),
-        .waiting = r->repair.requester.waits_for,
+        .voters = voters,
+        .waiting = r->repair.requester.waits_for & voters,
         .frames_dropped = r->counters.frames_dropped,
     };
     outbox_put(&r->outbox, from, &reply);
@@ -97,12 +101,12 @@ answer_status(struct replica *r, const struct wire_frame *frame, struct nic_addr
 static void receive(struct replica *r, const struct nic_frame *received)
 {
     struct wire_frame frame;
-    if (!replica_decode(r, received, &frame)) {
+    if (replica_query_receive(r, received) || !replica_decode(r, received, &frame)) {
         return;
     }
     switch (frame.header.kind) {
     case WIRE_REPAIR_REQUEST:
-        repair_answer(&r->repair, &r->context, &frame);
+        repair_answer(&r->repair, &r->context, &frame, received->from);
         return;
     case WIRE_REPAIR_ENTRY:
         if (r->failed == 0) {
@@ -117,6 +121,9 @@ static void receive(struct replica *r, const struct nic_frame *received)
         return;
     case WIRE_STATS:
         replica_answer_stats(r, &frame, received->from);
+        return;
+    case WIRE_MEMBERS:
+        replica_answer_members(r, &frame, received->from);
         return;
     default: /* Without a core nothing else can be answered. */
         r->counters.frames_dropped++;
@@ -148,6 +155,7 @@ uint32_t replica_repair_poll(struct replica *r)
         r->repair.active = r->failed != 0;
         return count + 1;
     }
+    count += replica_discovery_poll(r);
     count += repair_send_requests(&r->repair, &r->context);
     (void)outbox_flush(&r->outbox);
     return count;

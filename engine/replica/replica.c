@@ -11,20 +11,13 @@ _Static_assert(WIRE_COMMIT_LIMIT <= LAYOUT_POSITION_LIMIT,
 
 COUNTERS_DEFINE(replica, REPLICA_COUNTERS);
 
-static uint32_t peers_of(const struct replica_config *config)
-{
-    ASSERT(config->node_count >= 1);
-    ASSERT(config->node_count <= VOTERS_MAX);
-    return config->node_count - 1;
-}
-
 uint64_t replica_memory_bytes(const struct replica_config *config)
 {
     uint64_t bytes = sizeof(struct replica) + raft_size_bytes() + wal_memory_bytes() +
                      log_memory_bytes(config->log_memory_bytes) + replicated_memory_bytes() +
                      batcher_memory_bytes() + reader_memory_bytes() +
-                     stream_memory_bytes(peers_of(config)) + repair_memory_bytes() +
-                     scrub_memory_bytes() + TERM_RUNS_MAX * sizeof(struct raft_term_run) +
+                     stream_memory_bytes(PEERS_MAX) + repair_memory_bytes() + scrub_memory_bytes() +
+                     TERM_RUNS_MAX * sizeof(struct raft_term_run) +
                      2 * sizeof(struct wal_snapshot) + STAGE_COUNT * sizeof(struct histogram) +
                      64ull * PAGE_BYTES;
     return (bytes + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
@@ -35,6 +28,7 @@ struct replica *replica_create(struct mem *mem,
                                struct nic *nic,
                                struct disk *disk)
 {
+    ASSERT(config->node_count <= NODES_MAX);
     ASSERT(config->heartbeat_ns > 0);
     ASSERT(config->election_max_ns >= config->election_min_ns);
     ASSERT(config->fact_count <= REPLICA_PORT_FACTS_MAX);
@@ -67,30 +61,12 @@ struct replica *replica_create(struct mem *mem,
     r->snapshot_out.snapshot = mem_alloc(mem, "sent snapshot", 1, sizeof(struct wal_snapshot), 64);
     r->snapshot_in.snapshot =
         mem_alloc(mem, "received snapshot", 1, sizeof(struct wal_snapshot), 64);
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        const struct replica_node *node = &config->nodes[i];
-        if (node->id != config->self) {
-            r->context.peers[r->context.peer_count] =
-                (struct replica_peer){node->id, node->address};
-            stream_out_init(&r->outs[r->context.peer_count++], mem, node->id, node->address);
-            r->self.peers |= 1ull << node->id;
-        }
-    }
-    ASSERT(r->context.peer_count == peers_of(config));
+    replica_peers_init(r, mem);
     r->recovered_runs =
         mem_alloc(mem, "recovered runs", TERM_RUNS_MAX, sizeof(struct raft_term_run), 64);
     r->stages = mem_alloc(mem, "stage histograms", STAGE_COUNT, sizeof(struct histogram), 64);
     r->hold_trim_position = UINT64_MAX;
     return r;
-}
-
-uint32_t replica_peer_place(const struct replica *r, uint8_t node)
-{
-    uint32_t place = 0;
-    while (place < r->context.peer_count && r->context.peers[place].id != node) {
-        place++;
-    }
-    return place;
 }
 
 enum raft_result replica_step(struct replica *r, struct raft_event *event)
@@ -246,6 +222,7 @@ uint32_t replica_poll(struct replica *r, uint64_t now_ns)
         work++;
     }
     work += replica_bootstrap_query(r);
+    work += replica_discovery_poll(r);
     work += replica_level_query(r);
     work += replica_full_query(r);
     work += replica_sizes_query(r);
@@ -303,7 +280,7 @@ enum raft_transfer replica_transfer(struct replica *r, uint8_t to)
     if (outcome != RAFT_TRANSFER_OK) {
         return outcome;
     }
-    replica_seal_before_transfer(r);
+    replica_seal_accepted(r);
     replica_notify(r, (struct raft_event){.kind = RAFT_EVENT_TRANSFER, .transfer = {.to = to}});
     /* raft_transfer_check() judged by the time of the core's last event. The best voter may have
      * been silent for too long by now. */

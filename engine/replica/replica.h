@@ -29,6 +29,7 @@ struct replica; /* Allocated by replica_create(). */
 struct replica_node {
     uint8_t id;
     struct nic_address address;
+    const char *text; /* HOST:PORT if the file names a host, else NULL or ""; borrowed. */
 };
 
 #define REPLICA_PORT_FACTS_MAX 8u
@@ -37,7 +38,9 @@ struct replica_config {
     uint64_t cluster;
     uint16_t group;
     uint8_t self;
-    uint32_t node_count; /* The voters of the configuration file, self included. */
+    /* The nodes of the configuration file, self included. They are the voters of a new cluster, and
+     * later only say where to look for the members. */
+    uint32_t node_count;
     struct replica_node nodes[NODES_MAX];
     uint64_t election_min_ns;
     uint64_t election_max_ns;
@@ -85,6 +88,8 @@ struct replica_status {
     struct entry_id vote_threshold; /* raft_vote_threshold() */
     bool durable;                   /* False in memory mode. */
     bool accepts_proposals;
+    bool is_waiting; /* Its log is empty, and the cluster that it has found lacks it. */
+    bool is_removed;
     uint32_t level; /* The feature level in force; 0: unknown during a repair of the log. */
     int failed;     /* 0, or the negative errno of the disk: the replica has stopped. */
 };

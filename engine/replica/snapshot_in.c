@@ -49,8 +49,7 @@ void replica_snapshot_receive(struct replica *r, const struct wire_frame *frame)
         return;
     }
     if (crc32c(0, snapshot->bytes, snapshot->byte_count) == piece->crc &&
-        replicated_check_snapshot(snapshot->bytes, snapshot->byte_count,
-                                  &in->decoded.configuration)) {
+        replicated_check_snapshot(snapshot->bytes, snapshot->byte_count, &in->decoded)) {
         in->state = SNAPSHOT_IN_COMPLETE;
     } else {
         r->counters.entries_unfit++;

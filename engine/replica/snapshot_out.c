@@ -27,13 +27,13 @@ static uint32_t send_pieces(struct replica *r, uint32_t place)
     uint32_t count = pieces < SNAPSHOT_PIECES_PER_ACK ? pieces : SNAPSHOT_PIECES_PER_ACK;
     for (uint32_t i = 0; i < count; i++) {
         /* Each round begins one piece later: a path may always lose the end of a burst. */
-        uint32_t sent = out->pieces_sent[place]++;
+        uint32_t sent = out->pieces_sent[peer->id]++;
         frame.snapshot.piece = (uint8_t)((sent + sent / pieces) % pieces);
         frame.payload = snapshot->bytes + frame.snapshot.piece * SNAPSHOT_PIECE_BYTES;
         frame.payload_bytes = wire_snapshot_piece_bytes(&frame.snapshot);
         outbox_put(&r->outbox, peer->address, &frame);
     }
-    out->sent_ns[place] = r->context.now_ns;
+    out->sent_ns[peer->id] = r->context.now_ns;
     r->counters.snapshot_pieces_sent += count;
     return count;
 }
@@ -42,7 +42,7 @@ static uint32_t send_pieces(struct replica *r, uint32_t place)
  * proposed, and its commit may need the very peer that is behind. */
 bool replica_has_snapshots(const struct replica *r)
 {
-    return configuration_level(replicated_configuration(&r->replicated)) >= LEVEL_SNAPSHOTS;
+    return replicated_last_level(&r->replicated) >= LEVEL_SNAPSHOTS;
 }
 
 uint32_t replica_snapshot_send(struct replica *r)
@@ -69,6 +69,6 @@ uint32_t replica_snapshot_send(struct replica *r)
 
 bool replica_snapshot_is_under_way(const struct replica *r, uint32_t place)
 {
-    uint64_t sent_ns = r->snapshot_out.sent_ns[place];
+    uint64_t sent_ns = r->snapshot_out.sent_ns[r->outs[place].peer];
     return sent_ns != 0 && r->context.now_ns - sent_ns <= 2 * r->config.election_max_ns;
 }

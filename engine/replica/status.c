@@ -6,6 +6,18 @@
 #include <stdio.h>
 #include <string.h>
 
+static bool is_waiting(const struct replica *r)
+{
+    const struct raft_configuration *reported = &r->discovery.report.configuration;
+    if (LIKELY(!raft_is_joining(r->raft))) {
+        return false;
+    }
+    uint32_t place = configuration_place(reported, r->config.self);
+    return place == reported->member_count ||
+           (reported->members[place].store != 0 &&
+            reported->members[place].store != wal_store_id(r->wal));
+}
+
 void replica_status(const struct replica *r, struct replica_status *status)
 {
     if (r->repair.active) {
@@ -31,6 +43,8 @@ void replica_status(const struct replica *r, struct replica_status *status)
         .commit_position = r->context.commit_position,
         .durable = r->disk->durable,
         .accepts_proposals = raft_accepts_proposals(r->raft),
+        .is_waiting = is_waiting(r),
+        .is_removed = raft_is_removed(r->raft),
         .level = replicated_level(&r->replicated),
         .vote_threshold = raft_vote_threshold(r->raft),
         .failed = r->failed,
@@ -110,15 +124,14 @@ void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
     /* After a restart it may be unknown whether the newest configuration is committed. If it names
      * another level, report no level instead of the earlier one. */
     uint32_t level = r->opened ? replicated_level(&r->replicated) : 0;
-    bool is_known =
-        level != 0 && level == configuration_level(replicated_configuration(&r->replicated));
+    bool is_known = level != 0 && level == replicated_last_level(&r->replicated);
     (void)add_fact(facts, "level", is_known ? level : 0);
     (void)add_fact(facts, REPLICA_LEVEL_FACT, replica_level_newest(r));
     for (uint32_t i = 0; i < r->config.node_count; i++) {
         const struct replica_node *node = &r->config.nodes[i];
         char name[STATS_NAME_MAX + 1];
         (void)snprintf(name, sizeof name, "address.%u", node->id);
-        (void)write_address(add_fact(facts, name, 0), node->address);
+        (void)write_address(add_fact(facts, name, 0), r->addresses[node->id].current);
     }
     for (uint32_t i = 0; i < facts->count; i++) {
         facts->items[i].text_bytes = (uint32_t)strlen(facts->items[i].text);

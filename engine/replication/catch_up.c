@@ -6,10 +6,15 @@
 
 #define NS_PER_S 1000000000ull
 
+static bool is_unlimited(const struct stream_out *out, const struct replica_context *context)
+{
+    return context->commits_wait && !out->is_learner;
+}
+
 bool stream_out_may_fetch(const struct stream_out *out, const struct replica_context *context)
 {
     ASSERT(out->fetch.state == FETCH_WANTED);
-    return context->commits_wait || context->now_ns >= out->fetch.due_ns;
+    return is_unlimited(out, context) || context->now_ns >= out->fetch.due_ns;
 }
 
 void stream_out_fetch_started(struct stream_out *out, const struct replica_context *context)
@@ -21,7 +26,7 @@ void stream_out_fetch_started(struct stream_out *out, const struct replica_conte
     uint64_t burst_ns = context->now_ns < CATCHUP_BURST_NS ? context->now_ns : CATCHUP_BURST_NS;
     uint64_t from_ns = context->now_ns - burst_ns;
     from_ns = fetch->due_ns > from_ns ? fetch->due_ns : from_ns;
-    if (!context->commits_wait) { /* Reads while commits wait do not count. */
+    if (!is_unlimited(out, context)) {
         fetch->due_ns = from_ns + fetch->bytes * NS_PER_S / context->catchup_bytes_per_s;
     }
     fetch->state = FETCH_READING;

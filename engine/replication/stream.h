@@ -61,6 +61,7 @@ struct frame_size {
 struct stream_out {
     uint8_t peer;
     struct nic_address address;
+    bool is_learner; /* No commit waits for it. */
     bool active;
     uint32_t session;
     uint64_t incarnation;
@@ -107,10 +108,9 @@ struct stream_in {
 /* The memory of all streams of one replica: the leader's half for each of `peers`, and one
  * follower's half. */
 uint64_t stream_memory_bytes(uint32_t peers);
-void stream_out_init(struct stream_out *out,
-                     struct mem *mem,
-                     uint8_t peer,
-                     struct nic_address address);
+void stream_out_init(struct stream_out *outs, uint32_t count, struct mem *mem);
+/* Use the stream and its buffers for another peer. */
+void stream_out_reuse(struct stream_out *out, uint8_t peer);
 void stream_in_init(struct stream_in *in, struct mem *mem);
 
 /* Leader: send what is due: a probe, a retransmission, a poll and new entries. Returns the number
@@ -133,7 +133,7 @@ uint64_t stream_out_space(const struct stream_out *out, uint64_t since_ns, uint6
 /* Leader: whether the wanted entries may be read from disk now. fetch.state must be FETCH_WANTED.
  *
  * Over any period, the leader reads at most what catchup_bytes_per_s allows in that period and
- * CATCHUP_BURST_NS more, plus one read. There is no limit while commits wait. */
+ * CATCHUP_BURST_NS more, plus one read. There is no limit for a voter while commits wait. */
 bool stream_out_may_fetch(const struct stream_out *out, const struct replica_context *context);
 
 /* Leader: the caller has started to read fetch.bytes from fetch.position on into fetch.buffer. It

@@ -330,11 +330,10 @@ decode_configuration(const uint8_t *entry, struct raft_configuration *configurat
     if (header->kind != ENTRY_CONFIGURATION) {
         return NULL;
     }
-    uint8_t body[CONFIGURATION_BODY_BYTES];
-    entry_body_read(entry, 0, body, sizeof body);
-    bool is_valid = configuration_decode(body, sizeof body, configuration);
+    struct configuration decoded;
+    bool is_valid = configuration_read(entry, &decoded);
     ASSERT(is_valid); /* reassembly_finish() has checked it. */
-    configuration->index = header->index;
+    *configuration = decoded.core;
     return configuration;
 }
 

@@ -1,15 +1,28 @@
 /* stream_out.c: the leader's half of a stream. See stream.h. */
 #include "engine/replication/stream_out_internal.h"
 
-void stream_out_init(struct stream_out *out,
-                     struct mem *mem,
-                     uint8_t peer,
-                     struct nic_address address)
+void stream_out_init(struct stream_out *outs, uint32_t count, struct mem *mem)
 {
-    *out = (struct stream_out){.peer = peer, .address = address};
-    out->fetch.buffer = mem_alloc(mem, "fetch buffer", 1, STREAM_FETCH_BYTES, PAGE_BYTES);
-    out->fragmentations = mem_alloc(mem, "fragmentations", STREAM_ENTRIES_MAX,
-                                    sizeof(struct stream_fragmentation), 64);
+    uint8_t *buffers = mem_alloc(mem, "fetch buffers", count, STREAM_FETCH_BYTES, PAGE_BYTES);
+    struct stream_fragmentation *fragmentations = mem_alloc(
+        mem, "fragmentations", (uint64_t)count * STREAM_ENTRIES_MAX, sizeof *fragmentations, 64);
+    for (uint64_t i = 0; i < count; i++) {
+        outs[i] = (struct stream_out){
+            .fetch = {.buffer = buffers + i * STREAM_FETCH_BYTES},
+            .fragmentations = fragmentations + i * STREAM_ENTRIES_MAX,
+        };
+    }
+}
+
+void stream_out_reuse(struct stream_out *out, uint8_t peer)
+{
+    /* A read in flight still ends in the buffer. */
+    struct stream_fetch fetch = {.buffer = out->fetch.buffer};
+    *out = (struct stream_out){
+        .peer = peer,
+        .fetch = out->fetch.state == FETCH_READING ? out->fetch : fetch,
+        .fragmentations = out->fragmentations,
+    };
 }
 
 uint64_t stream_out_space(const struct stream_out *out, uint64_t since_ns, uint64_t last_index)

@@ -432,7 +432,14 @@ enum wire_reason wire_client_decode(const struct head_layout *head, struct wire_
     case WIRE_UPGRADE_REPLY:
     case WIRE_TRIM:
     case WIRE_TRIM_REPLY:
+    case WIRE_POSITION:
+    case WIRE_POSITION_REPLY:
         return wire_admin_decode(head, out);
+    case WIRE_MEMBERS:
+    case WIRE_MEMBERS_REPLY:
+    case WIRE_CHANGE:
+    case WIRE_CHANGE_REPLY:
+        return wire_member_decode(head, out);
     case WIRE_SESSIONS:
     case WIRE_SESSIONS_REPLY:
     case WIRE_END:
@@ -467,6 +474,15 @@ static void reply_encode(const struct wire_reply *reply, struct reply_layout *fi
     fixed->record_count = reply->record_count;
     fixed->status = reply->status;
     fixed->leader = reply->leader;
+}
+
+static void read_encode(const struct wire_read *read, struct read_layout *fixed)
+{
+    fixed->offset = read->offset;
+    fixed->skip = read->skip;
+    fixed->frame_bytes = read->frame_bytes;
+    fixed->flags =
+        (uint8_t)((read->linearizable ? READ_LINEARIZABLE : 0u) | (read->waits ? READ_WAITS : 0u));
 }
 
 static void read_reply_encode(const struct wire_read_reply *reply, struct read_reply_layout *fixed)
@@ -554,11 +570,7 @@ void wire_client_encode(const struct wire_frame *frame, struct head_layout *head
         reply_encode(&frame->reply, &head->reply);
         return;
     case WIRE_READ:
-        head->read.offset = frame->read.offset;
-        head->read.skip = frame->read.skip;
-        head->read.frame_bytes = frame->read.frame_bytes;
-        head->read.flags = (uint8_t)((frame->read.linearizable ? READ_LINEARIZABLE : 0u) |
-                                     (frame->read.waits ? READ_WAITS : 0u));
+        read_encode(&frame->read, &head->read);
         return;
     case WIRE_READ_REPLY:
         read_reply_encode(&frame->read_reply, &head->read_reply);
@@ -593,7 +605,15 @@ void wire_client_encode(const struct wire_frame *frame, struct head_layout *head
     case WIRE_UPGRADE_REPLY:
     case WIRE_TRIM:
     case WIRE_TRIM_REPLY:
+    case WIRE_POSITION:
+    case WIRE_POSITION_REPLY:
         wire_admin_encode(frame, head);
+        return;
+    case WIRE_MEMBERS:
+    case WIRE_MEMBERS_REPLY:
+    case WIRE_CHANGE:
+    case WIRE_CHANGE_REPLY:
+        wire_member_encode(frame, head);
         return;
     case WIRE_SESSIONS:
     case WIRE_SESSIONS_REPLY:

@@ -30,6 +30,9 @@
 #define STATUS_UNREPAIRED    1u   /* From here on in `more`. */
 #define STATUS_FULL          2u
 #define STATUS_DIVERGED      4u
+#define MEMBERS_BOOTSTRAPPED 1u
+#define MEMBERS_COMMITTED    2u
+#define MEMBERS_EMPTY        4u
 #define RECORD_ALIGN         8u
 #define ANY_OFFSET           UINT64_MAX /* In a request without a condition. */
 
@@ -296,6 +299,59 @@ struct trim_reply_layout {
     uint64_t end_offset;
 };
 
+struct members_layout {
+    uint8_t address_of;
+    uint8_t joiner;
+    uint8_t reserved[6];
+};
+
+struct members_reply_layout {
+    uint64_t index;
+    uint64_t log_id;
+    uint64_t voters;
+    uint64_t outgoing;
+    uint64_t learners;
+    uint32_t level;
+    uint8_t count;
+    uint8_t leader;
+    uint8_t flags;
+    uint8_t reserved;
+};
+
+struct change_layout {
+    uint64_t base_index;
+    uint64_t store;
+    uint32_t ipv4;
+    uint16_t port;
+    uint8_t kind;
+    uint8_t node;
+    uint8_t old;
+    uint8_t reserved[7];
+};
+
+struct change_reply_layout {
+    uint8_t outcome;
+    uint8_t reserved[7];
+    uint64_t nodes;
+};
+
+struct position_layout {
+    uint8_t action;
+    uint8_t reserved[7];
+    struct reader_position reader;
+};
+
+struct position_reply_layout {
+    uint8_t outcome;
+    uint8_t leader;
+    uint8_t count;
+    uint8_t has_more;
+    uint8_t reserved[4];
+    uint64_t start_offset;
+    uint64_t threatened_offset;
+    uint64_t end_offset;
+};
+
 /* An item in the payload of a STATS_REPLY. Name and text follow, padded with zeros to a multiple of
  * 8. */
 struct item_layout {
@@ -338,6 +394,12 @@ struct head_layout {
         struct end_layout end;
         struct trim_layout trim;
         struct trim_reply_layout trim_reply;
+        struct members_layout members;
+        struct members_reply_layout members_reply;
+        struct change_layout change;
+        struct change_reply_layout change_reply;
+        struct position_layout position;
+        struct position_reply_layout position_reply;
     };
 };
 
@@ -358,9 +420,14 @@ MUST_USE enum wire_reason wire_session_decode(const struct head_layout *head,
                                               struct wire_frame *out);
 void wire_session_encode(const struct wire_frame *frame, struct head_layout *head);
 
-/* The same for UPGRADE, TRIM and their replies. */
+/* The same for UPGRADE, TRIM, POSITION and their replies. */
 MUST_USE enum wire_reason wire_admin_decode(const struct head_layout *head, struct wire_frame *out);
 void wire_admin_encode(const struct wire_frame *frame, struct head_layout *head);
+
+/* The same for MEMBERS, CHANGE and their replies. */
+MUST_USE enum wire_reason wire_member_decode(const struct head_layout *head,
+                                             struct wire_frame *out);
+void wire_member_encode(const struct wire_frame *frame, struct head_layout *head);
 
 bool wire_all_zero(const uint8_t *bytes, uint32_t count);
 

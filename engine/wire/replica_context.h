@@ -19,6 +19,7 @@
 struct replica_peer {
     uint8_t id;
     struct nic_address address;
+    bool is_learner;
 };
 
 struct replica_context {
@@ -29,7 +30,7 @@ struct replica_context {
     struct replica_counters *counters;
     struct damaged_ranges *damaged_ranges; /* Readers of the disk add the bad pages they find. */
     struct wire_header header;             /* The start of every frame; its term is 0. */
-    struct replica_peer peers[PEERS_MAX];
+    struct replica_peer peers[PEERS_MAX];  /* The other members, in no order. */
     uint32_t peer_count;
     uint64_t catchup_bytes_per_s; /* The limit for reading entries that other nodes need. */
     uint64_t now_ns;
@@ -37,6 +38,7 @@ struct replica_context {
     bool repairing;         /* The log is being repaired, so the core does not run yet. */
     uint64_t repair_term;   /* The term of this node meanwhile. */
     bool stopping;          /* The replica accepts nothing new. */
+    bool claimed;           /* It accepts no appends: see replica_is_claimed(). */
     bool pins;              /* Ports may read entries from the log after the burst. */
     bool commits_wait;      /* A leader has had no commit for CATCHUP_COMMIT_WAIT_NS. */
     struct log_start start; /* Of the log on disk. */

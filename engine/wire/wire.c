@@ -47,6 +47,12 @@ _Static_assert(sizeof(struct sessions_reply_layout) == WIRE_SESSIONS_FIXED_BYTES
 _Static_assert(sizeof(struct end_layout) == 8, "no padding");
 _Static_assert(sizeof(struct trim_layout) == 8, "no padding");
 _Static_assert(sizeof(struct trim_reply_layout) == 24, "no padding");
+_Static_assert(sizeof(struct members_layout) == 8, "no padding");
+_Static_assert(sizeof(struct members_reply_layout) == 48, "no padding");
+_Static_assert(sizeof(struct change_layout) == 32, "no padding");
+_Static_assert(sizeof(struct change_reply_layout) == 16, "no padding");
+_Static_assert(sizeof(struct position_layout) == 56, "no padding");
+_Static_assert(sizeof(struct position_reply_layout) == 32, "no padding");
 _Static_assert(sizeof(struct head_layout) <= WIRE_HEAD_BYTES_MAX, "a head fits its buffer");
 _Static_assert(WIRE_HEADER_BYTES + sizeof(struct probe_layout) == FRAME_BYTES_MIN,
                "the shortest frame is a header and the shortest fixed part");
@@ -87,6 +93,12 @@ static const uint8_t fixed_bytes[] = {
     [WIRE_END] = sizeof(struct end_layout),
     [WIRE_TRIM] = sizeof(struct trim_layout),
     [WIRE_TRIM_REPLY] = sizeof(struct trim_reply_layout),
+    [WIRE_MEMBERS] = sizeof(struct members_layout),
+    [WIRE_MEMBERS_REPLY] = sizeof(struct members_reply_layout),
+    [WIRE_CHANGE] = sizeof(struct change_layout),
+    [WIRE_CHANGE_REPLY] = sizeof(struct change_reply_layout),
+    [WIRE_POSITION] = sizeof(struct position_layout),
+    [WIRE_POSITION_REPLY] = sizeof(struct position_reply_layout),
 };
 
 COUNTERS_DEFINE(wire, WIRE_COUNTERS);
@@ -120,19 +132,27 @@ static bool kind_is_client_request(uint8_t kind)
 {
     return kind == WIRE_REQUEST || kind == WIRE_READ || kind == WIRE_STATUS || kind == WIRE_OPEN ||
            kind == WIRE_TRANSFER || kind == WIRE_STATS || kind == WIRE_UPGRADE ||
-           kind == WIRE_SESSIONS || kind == WIRE_END || kind == WIRE_TRIM;
+           kind == WIRE_SESSIONS || kind == WIRE_END || kind == WIRE_TRIM || kind == WIRE_MEMBERS ||
+           kind == WIRE_CHANGE || kind == WIRE_POSITION;
 }
 
 static bool kind_has_payload(uint8_t kind)
 {
     return kind == WIRE_ENTRY || kind == WIRE_REPAIR_ENTRY || kind == WIRE_PROBE ||
            kind == WIRE_REQUEST || kind == WIRE_READ_REPLY || kind == WIRE_STATS_REPLY ||
-           kind == WIRE_SESSIONS_REPLY || kind == WIRE_SNAPSHOT;
+           kind == WIRE_SESSIONS_REPLY || kind == WIRE_SNAPSHOT || kind == WIRE_MEMBERS_REPLY ||
+           kind == WIRE_CHANGE || kind == WIRE_POSITION_REPLY;
 }
 
 static bool crc_covers_payload(uint8_t kind)
 {
     return kind_is_client(kind) || kind == WIRE_SNAPSHOT;
+}
+
+bool wire_claims_client_reply(const uint8_t *data, uint32_t bytes)
+{
+    uint8_t kind = bytes < WIRE_HEADER_BYTES ? 0 : data[offsetof(struct header_layout, kind)];
+    return kind_is_client(kind) && !kind_is_client_request(kind);
 }
 
 uint32_t wire_head_bytes(enum wire_kind kind)

@@ -18,6 +18,7 @@
 #include "engine/base/counter.h"
 #include "engine/base/entry.h"
 #include "engine/raft/raft.h"
+#include "engine/wire/admin_frames.h"
 
 #include <stdint.h>
 
@@ -64,6 +65,12 @@ enum wire_kind {
     WIRE_END,  /* Client: end a session. The reply is OPEN_REPLY. */
     WIRE_TRIM, /* Client: trim the log. */
     WIRE_TRIM_REPLY,
+    WIRE_MEMBERS, /* Client: report the configuration. */
+    WIRE_MEMBERS_REPLY,
+    WIRE_CHANGE, /* Client: change the members. */
+    WIRE_CHANGE_REPLY,
+    WIRE_POSITION, /* Client: list, store or remove positions of readers. */
+    WIRE_POSITION_REPLY,
 };
 
 /* The header of every frame. */
@@ -347,35 +354,6 @@ struct wire_item {
     enum wire_item_kind kind;
 };
 
-/* UPGRADE: raise the feature level of the cluster (engine/base/level.h), which never falls. */
-struct wire_upgrade {
-    uint32_t level; /* The new level; 0: only report whether an upgrade is possible. */
-    uint8_t remove; /* A member that the same entry removes, so that it need not know the level. */
-};
-
-enum wire_upgrade_outcome {
-    WIRE_UPGRADE_DONE,        /* This or a higher level is in force. */
-    WIRE_UPGRADE_POSSIBLE,    /* All members know the level. Only in reply to level 0. */
-    WIRE_UPGRADE_UNDER_WAY,   /* The entry that raises the level is not committed yet. */
-    WIRE_UPGRADE_ASKING,      /* `nodes` have not reported their levels yet: try again. */
-    WIRE_UPGRADE_OLDER,       /* `nodes` do not know the level. */
-    WIRE_UPGRADE_BUSY,        /* The leader cannot append the entry now: try again. */
-    WIRE_UPGRADE_NOT_LEADER,  /* `leader` may be the leader. */
-    WIRE_UPGRADE_FULL,        /* The log has no room for what the level needs. */
-    WIRE_UPGRADE_NO_FOLLOWER, /* The node to remove is no member, or is the leader. */
-    WIRE_UPGRADE_TOO_FEW,     /* One voter would remain. */
-    WIRE_UPGRADE_TOO_LATE,    /* Another entry raises the level, and does not remove the node. */
-    WIRE_UPGRADE_OUTCOME_COUNT
-};
-
-struct wire_upgrade_reply {
-    uint8_t outcome; /* An enum wire_upgrade_outcome. */
-    uint8_t leader;  /* Node id or 0. */
-    uint32_t level;  /* In force. */
-    uint32_t wanted; /* The requested level; for level 0 the newest one that the node knows. */
-    raft_set nodes;  /* ASKING and OLDER: members. */
-};
-
 /* SESSIONS: list the named sessions in the order of their ids. A client gets all of them by
  * repeating the request with the last id of each reply. */
 struct wire_sessions {
@@ -417,26 +395,6 @@ struct wire_end {
     uint64_t session; /* Its id, which is never reused. */
 };
 
-/* TRIM: remove the segments whose records all lie below an offset. */
-struct wire_trim {
-    uint64_t before;
-};
-
-enum wire_trim_outcome {
-    WIRE_TRIM_DONE,      /* The leader's log has no such segment. */
-    WIRE_TRIM_UNDER_WAY, /* Repeat the request. */
-    WIRE_TRIM_NOT_LEADER,
-    WIRE_TRIM_BEYOND_END, /* Refused: the log ends below the offset. */
-    WIRE_TRIM_OLD_LEVEL,  /* Refused: the feature level has no snapshots. */
-    WIRE_TRIM_OUTCOME_COUNT
-};
-
-struct wire_trim_reply {
-    uint8_t outcome; /* An enum wire_trim_outcome. */
-    uint64_t start_offset;
-    uint64_t end_offset; /* Of all records, committed or not. */
-};
-
 /* A decoded frame, or one to encode. `payload` points into the received frame, or to bytes of the
  * caller. */
 struct wire_frame {
@@ -467,6 +425,12 @@ struct wire_frame {
         struct wire_end end;
         struct wire_trim trim;
         struct wire_trim_reply trim_reply;
+        struct wire_members members;
+        struct wire_members_reply members_reply;
+        struct wire_change change;
+        struct wire_change_reply change_reply;
+        struct wire_position position;
+        struct wire_position_reply position_reply;
     };
     const uint8_t *payload;
     uint32_t payload_bytes;
@@ -549,6 +513,20 @@ MUST_USE bool wire_item_find(const uint8_t *items,
 
 /* Session number `at` of a SESSIONS_REPLY, which must have more than `at`. */
 struct wire_session wire_session_at(const struct wire_frame *reply, uint32_t at);
+
+/* Member number `at` of a MEMBERS_REPLY, and the configuration that all of them form. */
+struct wire_member wire_member_at(const struct wire_frame *reply, uint32_t at);
+void wire_members_configuration(const struct wire_frame *reply,
+                                struct raft_configuration *configuration);
+
+/* Copy the address as typed out of a MEMBERS_REPLY or a CHANGE; "": the frame has none. */
+void wire_address_text(const struct wire_frame *frame, char text[MEMBER_ADDRESS_BYTES]);
+
+/* Reader number `at` of a POSITION_REPLY. */
+struct reader_position wire_reader_at(const struct wire_frame *reply, uint32_t at);
+
+/* Whether these bytes claim to be a reply to a client. Nothing is checked. */
+bool wire_claims_client_reply(const uint8_t *data, uint32_t bytes);
 
 /* The append reply in an ACK, as a message for the core. */
 void wire_ack_message(const struct wire_frame *frame, struct raft_message *message);

@@ -42,7 +42,7 @@ test(
 # The Wireshark dissector against the encoder that ships.
 wire_frames = executable(
   'wire_frames',
-  'wire_frames.c', '../support/frames.c',
+  'wire_frames.c', 'wire_fields.c', 'wire_member_fields.c', '../support/frames.c',
   include_directories: root, dependencies: [engine],
 )
 test(

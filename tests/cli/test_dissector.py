@@ -26,15 +26,22 @@ if "--seed" in sys.argv:
 DISSECTOR = os.path.join(REPOSITORY, "net", "thole.lua")
 FRAMES = 40  # Of every kind.
 HEADERS = 42  # Ethernet, IPv4, UDP.
+ADMIN_FRAMES = "engine/wire/admin_frames.h"
 WORDS_OF = {  # An enum's members, whose names are words of the dissector.
     "thole.kind": ("engine/wire/wire.h", "wire_kind", "WIRE_"),
     "thole.reply.status": ("engine/wire/wire.h", "wire_status", "WIRE_"),
     "thole.status_reply.role": ("engine/wire/wire.h", "wire_role", "WIRE_"),
     "thole.item.kind": ("engine/wire/wire.h", "wire_item_kind", "WIRE_ITEM_"),
-    "thole.upgrade_reply.outcome": ("engine/wire/wire.h", "wire_upgrade_outcome", "WIRE_UPGRADE_"),
-    "thole.trim_reply.outcome": ("engine/wire/wire.h", "wire_trim_outcome", "WIRE_TRIM_"),
+    "thole.upgrade_reply.outcome": (ADMIN_FRAMES, "wire_upgrade_outcome", "WIRE_UPGRADE_"),
+    "thole.trim_reply.outcome": (ADMIN_FRAMES, "wire_trim_outcome", "WIRE_TRIM_"),
+    "thole.change.kind": ("engine/raft/raft.h", "raft_change_kind", "RAFT_"),
+    "thole.position.action": (ADMIN_FRAMES, "wire_position_action", "WIRE_POSITION_"),
+    "thole.position_reply.outcome": (ADMIN_FRAMES, "wire_position_outcome", "WIRE_POSITION_"),
+    "thole.entry_header.kind": ("engine/base/entry.h", "entry_kind", "ENTRY_"),
 }
-OTHER_WORDS = {"ok": "OK", "condition failed": "CONDITION"}
+OTHER_WORDS = {"ok": "OK", "condition failed": "CONDITION", "no-op": "NOOP",
+               "client records": "CLIENT"}
+NESTED = {"page_mark": "engine/base/entry.h", "reader_position": "engine/base/reader_position.h"}
 
 
 def read(path):
@@ -56,15 +63,14 @@ def enum_members(path, name):
 
 
 def struct_members(path, name):
-    """Names of a struct's members, page marks taken apart, reserved bytes left out."""
+    """Names of a struct's members, nested structs taken apart, reserved bytes left out."""
     body = re.search(r"struct %s \{(.*?)\};" % name, read(path), re.S).group(1)
     names = []
     for declaration in filter(None, (part.strip() for part in body.split(";"))):
         kind, member = re.fullmatch(r"(?:struct )?(\w+) (\w+)(?:\[[^]]*\])?",
                                     declaration).groups()
-        if kind == "page_mark":
-            names += [f"{member}.{part}"
-                      for part in struct_members("engine/base/entry.h", "page_mark")]
+        if kind in NESTED:
+            names += [f"{member}.{part}" for part in struct_members(NESTED[kind], kind)]
         elif member != "reserved":
             names.append(member)
     return names
@@ -84,8 +90,10 @@ def layout_fields():
                          ("entry_header", "entry_header")]:
         fields[name] = {f"thole.{name}.{member}"
                         for member in struct_members("engine/base/entry.h", layout)}
-    fields["session"] = {f"thole.session.{member}"
-                         for member in struct_members("engine/wire/wire.h", "wire_session")}
+    for name, path, layout in [("session", "engine/wire/wire.h", "wire_session"),
+                               ("member", ADMIN_FRAMES, "wire_member"),
+                               ("reader", NESTED["reader_position"], "reader_position")]:
+        fields[name] = {f"thole.{name}.{member}" for member in struct_members(path, layout)}
     return fields
 
 
@@ -110,7 +118,7 @@ def flatten(tree, found):
 
 def as_shown(name, value):
     """What is expected, as tshark shows it: numbers as numbers, bytes as hex."""
-    if name == "thole.item.text":
+    if name in ("thole.item.text", "thole.address"):
         return bytes.fromhex(value).decode()
     return value
 
@@ -118,7 +126,7 @@ def as_shown(name, value):
 def as_number(name, value):
     if value in ("True", "False"):
         return int(value == "True")
-    if name in ("thole.item.name", "thole.item.text"):
+    if name in ("thole.item.name", "thole.item.text", "thole.address"):
         return value
     if re.fullmatch(r"0x[0-9a-f]+|\d+", value) and not name.endswith((".payload", ".tag", ".name")):
         return int(value, 0)
@@ -194,7 +202,8 @@ class Dissector(Case):
             self.assertEqual(fields - shown, set(), f"of {name}: no field in the dissector")
 
     def test_every_flag_has_a_field(self):
-        defined = re.findall(r"#define (ACK|READ|STATUS)_(\w+) +\d+u", read("engine/wire/layout.h"))
+        defined = re.findall(r"#define (ACK|READ|STATUS|MEMBERS)_(\w+) +\d+u",
+                             read("engine/wire/layout.h"))
         fields = self.tshark("-G", "fields")
         self.assertGreater(len(defined), 9)
         for kind, flag in defined:
@@ -213,6 +222,11 @@ class Dissector(Case):
             members = {number: member[len(prefix):]
                        for member, number in enum_members(path, name).items()}
             self.assertEqual(words, members, field)
+        # The outcomes of the wire continue those of the core.
+        outcomes = re.findall(r"\b(?:RAFT|WIRE)_CHANGE_(?!\w*COUNT)(\w+)",
+                              read("engine/raft/raft.h") + read(ADMIN_FRAMES))
+        self.assertEqual(values["thole.change_reply.outcome"],
+                         dict(enumerate(name.lower().replace("_", " ") for name in outcomes)))
 
     def test_damaged_frames_are_called_so_and_break_nothing(self):
         pcap, frames = self.generate("--broken")

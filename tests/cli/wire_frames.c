@@ -9,9 +9,10 @@
  * gives the same frames.
  */
 #include "net/headers.h"
+#include "tests/cli/wire_fields.h"
+#include "tests/cli/wire_member_fields.h"
 #include "tests/support/frames.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -36,31 +37,6 @@ struct pcap_packet {
     uint32_t captured_bytes;
     uint32_t whole_bytes;
 };
-
-static FILE *json;
-static bool json_begun;
-
-static void put_name(const char *name)
-{
-    fprintf(json, "%s\"thole.%s\":", json_begun ? ", " : "{", name);
-    json_begun = true;
-}
-
-static void put(const char *name, uint64_t value)
-{
-    put_name(name);
-    fprintf(json, "%" PRIu64, value);
-}
-
-static void put_bytes(const char *name, const void *bytes, uint32_t count)
-{
-    put_name(name);
-    fprintf(json, "\"");
-    for (uint32_t i = 0; i < count; i++) {
-        fprintf(json, "%02x", ((const uint8_t *)bytes)[i]);
-    }
-    fprintf(json, "\"");
-}
 
 static void put_header(const struct wire_frame *frame, uint32_t frame_bytes)
 {
@@ -184,8 +160,7 @@ static void put_items(const struct wire_frame *frame)
         put("item.kind", item.kind);
         put("item.name_bytes", item.name_bytes);
         put("item.text_bytes", item.text_bytes);
-        put_name("item.name");
-        fprintf(json, "\"%.*s\"", (int)item.name_bytes, item.name);
+        put_text("item.name", item.name, item.name_bytes);
         if (item.text_bytes > 0) {
             put_bytes("item.text", item.text, item.text_bytes);
         }
@@ -446,7 +421,7 @@ static void put_client_fixed(const struct wire_frame *frame)
         put("trim_reply.end_offset", frame->trim_reply.end_offset);
         return;
     default:
-        ASSERT(false);
+        put_member_frame(frame);
     }
 }
 
@@ -632,7 +607,7 @@ static uint32_t damage(struct prng *prng, uint8_t *frame, uint32_t *frame_bytes)
     return prng_chance(prng, 300000) ? (uint32_t)prng_between(prng, 1, *frame_bytes) : *frame_bytes;
 }
 
-static void frame_add(struct prng *prng, enum wire_kind kind, bool broken, FILE *pcap)
+static void frame_add(struct prng *prng, enum wire_kind kind, bool broken, FILE *pcap, FILE *json)
 {
     static uint8_t payload[FRAME_BYTES_MAX];
     static uint8_t bytes[FRAME_BYTES_MAX];
@@ -643,13 +618,13 @@ static void frame_add(struct prng *prng, enum wire_kind kind, bool broken, FILE 
         entry_fill(prng, &frame, entry);
     }
     uint32_t frame_bytes = frame_write(&frame, bytes);
-    json_begun = false;
+    fields_begin(json);
     put_header(&frame, frame_bytes);
     put_fixed(&frame);
     if ((kind == WIRE_ENTRY || kind == WIRE_REPAIR_ENTRY) && frame.payload_bytes > 0) {
         put_fragment(&frame, entry);
     }
-    fprintf(json, "}\n");
+    fields_end();
     uint32_t captured = broken ? damage(prng, bytes, &frame_bytes) : frame_bytes;
     packet_write(pcap, bytes, frame_bytes, captured);
 }
@@ -665,7 +640,7 @@ int main(int argc, char **argv)
     uint64_t count = strtoull(argv[2], NULL, 10);
     bool broken = argc > 5 && strcmp(argv[5], "--broken") == 0;
     FILE *pcap = fopen(argv[3], "wbe");
-    json = fopen(argv[4], "wbe");
+    FILE *json = fopen(argv[4], "wbe");
     const struct pcap_head head = {
         .magic = PCAP_MAGIC_NS,
         .major = 2,
@@ -679,7 +654,7 @@ int main(int argc, char **argv)
     }
     for (uint32_t i = 0; i < frame_kind_count; i++) {
         for (uint64_t k = 0; k < count; k++) {
-            frame_add(&prng, frame_kinds[i], broken, pcap);
+            frame_add(&prng, frame_kinds[i], broken, pcap, json);
         }
     }
     return fclose(pcap) == 0 && fclose(json) == 0 ? 0 : 3;

@@ -16,6 +16,8 @@ cluster_tests = {
   'mend': true, 'messages': true, 'hosts': true, 'identity': true, 'level': true,
   'network': true, 'partitions': true, 'ports': false, 'processes': true, 'reads': true, 'records': true,
   'kv': true, 'lock': true, 'recover': true, 'routes': true,
+  'addresses': true, 'change_refusals': true, 'changes': true, 'joining': true,
+  'machine_died': true, 'positions': true,
   'scrub': true, 'sessions': true, 'start': false, 'storm': false, 'wire': true,
 }
 foreach name, waits : cluster_tests
@@ -54,6 +56,26 @@ foreach name : ['faults', 'kv', 'lock', 'partitions', 'storm']
     workdir: meson.project_build_root(),
   )
 endforeach
+# Changes of the members: the cases that take long, and the measurement of a catch-up.
+foreach name : ['change_refusals', 'changes', 'joining', 'machine_died']
+  test(
+    'cluster_' + name + '_long',
+    find_program('python3'),
+    args: [files('test_' + name + '.py'), thole, '--long', '-k', 'Long'],
+    suite: 'long',
+    timeout: 900,
+    workdir: meson.project_build_root(),
+  )
+endforeach
+test(
+  'cluster_catch_up',
+  find_program('python3'),
+  args: [files('test_catch_up.py'), thole],
+  suite: ['long', 'alone'],
+  is_parallel: false,
+  timeout: 900,
+  workdir: meson.project_build_root(),
+)
 # And with nodes on ports of their own. Only the faults over AF_XDP are part of every run.
 foreach port : ['af_packet', 'af_xdp']
   foreach name : ['faults', 'partitions']

@@ -118,6 +118,32 @@ class Hosts(cluster.Case):
         self.move_all()
         made.wait(lambda: json.loads(watcher.stdout.readline())["healthy"], "it sees them again")
 
+    def test_a_status_that_goes_on_returns_to_the_address_of_its_file(self):
+        made = self.made
+        self.tell_all()
+        made.format()
+        made.start()
+        away = made[made.wait_healthy()["leader"] % 3 + 1]
+        away.kill()
+        # Only this file has the next address of the node, so the command tries the old one, too.
+        address = "127.0.0.9:" + away.address.split(":")[1]
+        path = made.path + ".new"
+        with open(made.path, encoding="ascii") as file, open(path, "w", encoding="ascii") as out:
+            out.write(file.read().replace(f"db{away.number}.test", "127.0.0.9"))
+        watcher = made.place.popen(cluster.THOLE, "status", "--watch", "--json", "-c", path,
+                                   stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        self.addCleanup(watcher.stdout.close)
+        self.addCleanup(watcher.wait)
+        self.addCleanup(watcher.kill)
+
+        def shown():
+            node = json.loads(watcher.stdout.readline())["nodes"][away.number - 1]
+            return node["address"], node["reachable"]
+        made.wait(lambda: shown() == (away.address, False), "it has learned the old address")
+        made.path, away.address = path, address
+        away.start()
+        made.wait(lambda: shown() == (address, True), "it sees the node again")
+
     def test_a_client_that_follows_finds_nodes_that_have_moved(self):
         made = self.made
         self.tell_all()

@@ -4,6 +4,7 @@ import threading
 
 import cluster
 from cluster import Case, thole
+from test_level import Level
 from test_records import Stream, record_of, run
 
 
@@ -24,7 +25,7 @@ class Leader(Case):
         return [record_of(line) for line in done.stdout.splitlines()]
 
 
-class Show(Leader):
+class Show(Leader, Level):
     def test_show_names_the_leader_and_its_term(self):
         made, found = self.healthy()
         term = found["nodes"][found["leader"] - 1]["term"]
@@ -49,16 +50,30 @@ class Show(Leader):
         done = self.transfer(made, "--timeout", "300ms")
         self.assert_exit(done, 4, "there is no leader (waited 300 ms)")
 
-    def test_a_leader_that_the_file_does_not_have_is_named_by_the_others(self):
-        made, found = self.healthy()
+    def without_leader(self, made):
+        """The leader, and a file that lacks it."""
         with open(made.path, encoding="ascii") as file:
             text = file.read()
-        gone = found["leader"]
+        gone = made.wait_healthy()["leader"]
         begin = text.index(f"[node {gone}]")
         end = text.index("[", begin + 1)
         path = made.path + ".part"
         with open(path, "w", encoding="ascii") as out:
             out.write(text[:begin] + text[end:])
+        return gone, path
+
+    def test_a_leader_that_the_file_does_not_have_is_found_through_the_others(self):
+        gone, path = self.without_leader(self.healthy()[0])
+        done = thole("leader", "show", "-c", path)
+        self.assert_exit(done, 0)
+        self.assertIn(f"node {gone} leads", done.stdout)
+        for number in gone % 3 + 1, gone:
+            done = thole("leader", "transfer", str(number), "-c", path)
+            self.assert_exit(done, 0)
+            self.assertIn(f"node {number} leads", done.stdout)
+
+    def test_at_level_1_a_leader_that_the_file_does_not_have_is_named_by_the_others(self):
+        gone, path = self.without_leader(self.first_level())
         done = thole("leader", "show", "-c", path)
         self.assert_exit(done, 4, f"the nodes that answer follow node {gone}",
                          f"has no [node {gone}]")

@@ -119,7 +119,8 @@ class Upgrade(Level):
         self.assert_exit(self.upgrade(made, "--yes", "--remove", "9"), 1, "not a member")
         self.assert_exit(self.upgrade(made, "--remove", "1", "--remove", "2"), 2, "at most one")
         made[lost].kill()
-        self.assert_exit(self.upgrade(made, "--remove", str(lost)), 2, "for good", "--yes")
+        self.assert_exit(self.upgrade(made, "--remove", str(lost)), 2, f"removes node {lost}",
+                         "`thole member add`", "--yes")
         for _ in range(2):  # The command can be repeated.
             done = self.upgrade(made, "--yes", "--remove", str(lost))
             self.assert_exit(done, 0)

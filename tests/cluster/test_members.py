@@ -3,12 +3,15 @@ no second log begins, and `thole check` names the node and the reason."""
 import json
 import os
 import re
+import socket
+import subprocess
 import threading
 import time
 
 import cluster
 import network
 from cluster import CLUSTER_ID, Case, main, thole
+from test_level import Level
 from test_records import Records
 
 MISMATCH = 2  # The exit code of `check --wait` where waiting is in vain.
@@ -56,6 +59,23 @@ class Files(Case):
             self.assertIn(word, done.stdout)
         self.assert_exit(thole("check", "-c", path), 1)
 
+    def assert_warning(self, path, warning):
+        done = thole("check", "-c", path, "--wait", "30s")
+        self.assert_exit(done, 0)
+        self.assertRegex(done.stdout, f"^healthy: node . leads 3 nodes .*; {warning}.*\n$")
+
+    def start_followers_with_wrong_addresses(self, made):
+        """Node 1 leads, and each follower has a wrong address for the other. Returns their files
+        and the wrong addresses of nodes 2 and 3."""
+        self.assert_exit(thole("leader", "transfer", "1", "-c", made.path), 0)
+        wrong = [f"127.0.0.1:{port}" for port in cluster.free_ports(2)]
+        paths = {2: self.write(made, "two.ini", [1, 2, 3], n3=wrong[1]),
+                 3: self.write(made, "three.ini", [1, 2, 3], n2=wrong[0])}
+        for number, path in paths.items():
+            made[number].stop()
+            self.start(made, {number: path})
+        return paths, wrong
+
 
 class FirstStart(Files):
     def test_files_with_other_members_begin_no_log_until_they_are_corrected(self):
@@ -75,13 +95,12 @@ class FirstStart(Files):
         self.assert_exit(thole("check", "-c", made.path, "--wait", "30s"), 0)
         self.assertEqual(self.append(made, made.path), ["0"])
 
-    def test_a_node_alone_in_its_file_takes_no_appends_once_others_count_it_in(self):
+    def test_a_node_alone_in_its_file_takes_no_first_record_while_others_count_it_in(self):
         made = self.cluster(size="8MiB")
         made.format()
         own = self.write(made, "own.ini", [1])
         self.start(made, {1: own})
         self.assert_exit(thole("check", "-c", own, "--wait", "30s"), 0)
-        self.assertEqual(self.append(made, own), ["0"])  # Nothing has contradicted it yet.
         self.start(made, {2: made.path, 3: made.path})
         made.wait(lambda: "node 1 takes no appends: its members are node 1, and it is also a "
                           "member for node" in made[1].said(), "it says why")
@@ -92,7 +111,24 @@ class FirstStart(Files):
         made[2].stop()
         made[3].stop()
         self.assert_exit(thole("check", "-c", own, "--wait", "30s"), 0)
+        self.assertEqual(self.append(made, own), ["0"])
+
+    def test_a_node_alone_in_its_file_goes_on_if_it_has_records_and_the_others_wait(self):
+        made = self.cluster(size="8MiB")
+        made.format()
+        own = self.write(made, "own.ini", [1])
+        self.start(made, {1: own})
+        self.assert_exit(thole("check", "-c", own, "--wait", "30s"), 0)
+        self.assertEqual(self.append(made, own), ["0"])
+        self.start(made, {2: made.path, 3: made.path})
+        for node in made[2], made[3]:
+            waits = f"it waits for `thole member add {node.number}={node.address}`"
+            made.wait(lambda: waits in node.said(), waits)
+        self.assert_mismatch(made.path, "node 1 has other members (node 1) than the other nodes",
+                             "`thole member add`")
+        self.assert_exit(thole("check", "-c", own), 0)
         self.assertEqual(self.append(made, own), ["1"])
+        self.assertEqual([node["commit_index"] for node in made.status()["nodes"][1:]], [0, 0])
 
     def test_a_file_with_a_node_too_many_is_reported_and_the_cluster_goes_on(self):
         made = self.cluster(4, size="8MiB")
@@ -107,7 +143,8 @@ class FirstStart(Files):
         self.assertIn("node 1: in the configuration and not a member of the cluster: node 4",
                       made[1].said())
         self.assert_exit(thole("check", "-c", three, "--wait", "30s"), 0)
-        self.assert_mismatch(made.path, "in this file, but not a member of the cluster: node 4")
+        self.assert_warning(made.path, "in this file, but not a member of the cluster: node 4")
+        self.assert_exit(thole("read", "-c", made.path, "--node", "4"), 4, "is not a member")
 
     def test_a_node_that_sends_from_another_address_is_named_with_it(self):
         made = self.cluster(size="8MiB")
@@ -124,38 +161,30 @@ class FirstStart(Files):
             self.assert_mismatch(path, f"the addresses differ: node 3 sends from {address}")
         self.assertEqual(self.append(made, made.path), ["0"])
 
-    def test_a_wrong_address_that_two_followers_have_for_each_other_is_named(self):
-        made = self.cluster(size="8MiB")
-        made.format()
-        made.start()
-        made.wait_healthy()
-        self.assert_exit(thole("leader", "transfer", "1", "-c", made.path), 0)
-        wrong = [f"127.0.0.1:{port}" for port in cluster.free_ports(2)]
-        paths = {2: self.write(made, "two.ini", [1, 2, 3], n3=wrong[1]),
-                 3: self.write(made, "three.ini", [1, 2, 3], n2=wrong[0])}
-        for number, path in paths.items():
-            made[number].stop()
-            self.start(made, {number: path})
-        self.assertEqual(self.append(made, made.path), ["0"])  # Node 1 leads, and all is well.
-        right = [made[2].address, made[3].address]
-        self.assert_mismatch(made.path, f"the addresses differ: node 2 sends from {right[0]}, but "
-                                        f"the file of node 3 has {wrong[0]} for it")
-        self.assertIn(f"node 3 sends from {right[1]}, but the file of node 2 has {wrong[1]} for it",
-                      made.status()["notes"])
-        self.assert_mismatch(paths[2], f"this file has {wrong[1]} for node 3")
-        for number in paths:
-            made[number].stop()
-            made[number].start()
+    def test_two_followers_with_a_wrong_address_for_each_other_use_the_replicated_ones(self):
+        made, _ = self.healthy()
+        paths, _ = self.start_followers_with_wrong_addresses(made)
         self.assert_exit(thole("check", "-c", made.path, "--wait", "30s"), 0)
+        self.assert_warning(paths[2], "this file has an outdated address for node 3")
+        made[1].kill()
+        made.wait_other_leader(1)
+        self.assertEqual(self.append(made, made.path), ["0"])
 
-    def test_a_wrong_address_in_the_file_of_the_command_is_named(self):
+    def test_a_wrong_address_of_the_leader_in_the_file_of_a_command_is_a_warning(self):
         made, found = self.healthy()
-        number = found["leader"] % 3 + 1
         wrong = f"127.0.0.1:{cluster.free_ports(1)[0]}"
-        own = self.write(made, "own.ini", [1, 2, 3], **{f"n{number}": wrong})
-        self.assert_mismatch(own, f"the addresses differ: this file has {wrong} for node {number}, "
-                                  f"but the file of node {found['leader']}, the leader, has "
-                                  f"{made[number].address}")
+        own = self.write(made, "own.ini", [1, 2, 3], **{f"n{found['leader']}": wrong})
+        self.assert_warning(own, f"this file has an outdated address for node {found['leader']}")
+        self.assertEqual(self.append(made, own), ["0"])
+
+    def test_a_file_that_lacks_the_leader_is_a_warning(self):
+        made, found = self.healthy()
+        own = self.write(made, "own.ini", {1, 2, 3} - {found["leader"]})
+        self.assert_warning(own, f"this file has no address for node {found['leader']}")
+        done = thole("net", "stat", "-c", own, "--node", str(found["leader"]))
+        self.assert_exit(done, 0)
+        self.assertIn(f"node {found['leader']}", done.stdout)
+        self.assertEqual(self.append(made, own), ["0"])
 
     def test_a_node_of_another_cluster_at_an_address_is_suspected(self):
         made = self.cluster(size="8MiB")
@@ -174,6 +203,71 @@ class FirstStart(Files):
         self.assert_exit(done, 1)
         self.assertRegex(done.stdout, "node 3 does not answer: .*another cluster")
         self.assertEqual(self.append(made, made.path), ["0"])
+
+
+class FirstLevel(Files, Level):
+    """Below feature level 3 the files alone say where the members are."""
+
+    def test_a_wrong_address_that_two_followers_have_for_each_other_is_named(self):
+        made = self.first_level(size="8MiB")
+        paths, wrong = self.start_followers_with_wrong_addresses(made)
+        self.assertEqual(self.append(made, made.path), ["0"])  # Node 1 leads, and all is well.
+        right = [made[2].address, made[3].address]
+        self.assert_mismatch(made.path, f"the addresses differ: node 2 sends from {right[0]}, but "
+                                        f"the file of node 3 has {wrong[0]} for it")
+        self.assertIn(f"node 3 sends from {right[1]}, but the file of node 2 has {wrong[1]} for it",
+                      made.status()["notes"])
+        self.assert_mismatch(paths[2], f"this file has {wrong[1]} for node 3")
+        for number in paths:
+            made[number].stop()
+            made[number].start()
+        self.assert_exit(thole("check", "-c", made.path, "--wait", "30s"), 0)
+
+    def test_a_wrong_address_in_the_file_of_the_command_is_named(self):
+        made = self.first_level(size="8MiB")
+        found = made.status()
+        number = found["leader"] % 3 + 1
+        wrong = f"127.0.0.1:{cluster.free_ports(1)[0]}"
+        own = self.write(made, "own.ini", [1, 2, 3], **{f"n{number}": wrong})
+        self.assert_mismatch(own, f"the addresses differ: this file has {wrong} for node {number}, "
+                                  f"but the file of node {found['leader']}, the leader, has "
+                                  f"{made[number].address}")
+
+    def test_a_file_with_a_node_too_few_or_too_many_is_a_mismatch(self):
+        made = self.first_level(size="8MiB")
+        own = self.write(made, "own.ini", [1, 2])
+        self.assert_mismatch(own, "this file has no address for node 3")
+        own = self.write(made, "own.ini", [1, 2, 3])
+        with open(own, "a", encoding="ascii") as file:
+            file.write(f"[node 4]\naddress = 127.0.0.1:{cluster.free_ports(1)[0]}\ndata = n4\n")
+        self.assert_mismatch(own, "in this file, but not a member of the cluster: node 4")
+
+
+class IdleClient(Files):
+    def test_an_append_that_waits_for_input_learns_a_new_member_after_its_leader_died(self):
+        made = self.cluster(4, size="8MiB")
+        made.format()
+        three = self.write(made, "three.ini", [1, 2, 3])
+        self.start(made, dict.fromkeys([1, 2, 3], three))
+        leader = made.wait_healthy()["leader"]
+        with subprocess.Popen([cluster.THOLE, "append", "-c", three], stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, bufsize=0) as append:
+            append.stdin.write(b"first\n")
+            self.assertEqual(append.stdout.readline(), b"0\n")
+            made[leader].kill()
+            made[4].start()
+            self.assert_exit(
+                thole("member", "replace", str(leader), f"4={made[4].address}", "-c", three), 0)
+            made[4].kill()
+            host, port = made[4].address.split(":")
+            nodes = [node.address for node in made.nodes]
+            with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as listener:
+                listener.bind((host, int(port)))
+                listener.settimeout(cluster.PATIENCE_S)
+                end = time.monotonic() + cluster.PATIENCE_S
+                while "{}:{}".format(*listener.recvfrom(1)[1]) in nodes:
+                    self.assertLess(time.monotonic(), end, "the client never asks node 4")
+            self.assertEqual(append.communicate(b"second\n")[0], b"1\n")
 
 
 class Missing(Files):

@@ -31,7 +31,8 @@ class Election(Case):
                 "log_start_offset", "log_end_offset", "durability", "behind", "faulty", "bounded",
                 "slow_disk", "posix_disk", "unmended", "full", "diverged", "lags",
                 "log_room_bytes", "log_used_bytes", "level_known", "has_vote_threshold",
-                "unrepaired"})
+                "unrepaired", "member"})
+            self.assertIs(node["member"], True)
             self.assertIs(node["lags"], False)
             self.assertGreater(node["log_room_bytes"], 20 << 20)
             self.assertIn(node["log_used_bytes"], range(4096, 1 << 20))
@@ -119,7 +120,11 @@ class Election(Case):
                 file.write(text.replace(old, new))
             return cluster.thole("status", "-c", other, "--json").stderr
         port = cluster.free_ports(1)[0]
-        told = notes(made[2].address, f"127.0.0.1:{port}")
+        wrong = made[2].address, f"127.0.0.1:{port}"
+        self.assertIn("this file has an outdated address for node 2", notes(*wrong))
+        for number in [1, 3]:  # Now no node reports the right address.
+            made[number].kill()
+        told = notes(*wrong)
         pid = made[2].process.pid
         self.assertIn(f"node 2 does not answer, but its process {pid} runs and has its log open",
                       told)

@@ -282,7 +282,7 @@ class Faults(Records):
         self.assert_ran(run("read", "-c", made.path), 4, "none of them leads")
         self.assertEqual(self.read(made, "--node", str(left)), [(0, b"a"), (1, b"b")])
 
-    def test_a_file_with_a_follower_alone_names_the_leader_to_add(self):
+    def test_a_file_with_a_follower_alone_finds_the_leader(self):
         made, found = self.healthy()
         follower = found["leader"] % 3
         path = os.path.join(made.folder, "follower.ini")
@@ -290,9 +290,18 @@ class Faults(Records):
         with open(path, "w", encoding="ascii") as out:
             out.write(f"[cluster]\nid = {cluster.CLUSTER_ID}\n"
                       f"[node {follower + 1}]\naddress = {address}\n")
-        done = run("append", "-c", path, "--timeout", "500ms", stdin=b"a\n")
-        self.assert_ran(done, 4, f"node {found['leader']} leads",
-                        f"no [node {found['leader']}]", "add it")
+        self.assert_ran(run("append", "-c", path, stdin=b"a\n"), 0)
+        done = run("read", "-c", path, "--linearizable")
+        self.assert_ran(done, 0)
+        self.assertEqual(done.stdout, b"a\n")
+        done = run("read", "-c", path, "--node", str(found["leader"]))
+        self.assert_ran(done, 0)
+        self.assertEqual(done.stdout, b"a\n")
+        self.assert_ran(run("read", "-c", path, "--node", "9"), 2, "no [node 9]")
+        gone = made[found["leader"]]
+        gone.kill()
+        self.assert_ran(run("read", "-c", path, "--node", str(gone.number)), 4,
+                        f"no answer from {gone.address}")
 
     def test_a_paused_leader_is_left_for_another(self):
         made, found = self.healthy()

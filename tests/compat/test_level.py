@@ -73,7 +73,7 @@ class Level(cluster.Case):
         self.assert_exit(thole(*remove), 0)
         made.wait_status(lambda found: found["available"] and found["level"] == NEWEST
                          and found["nodes"][2]["role"] == "candidate", "it campaigns in vain")
-        self.assertIn("stop it and delete [node 3]", thole("check", "-c", made.path).stdout)
+        self.assertIn("not a member of the cluster: node 3", thole("check", "-c", made.path).stdout)
         self.assertEqual(made[3].stop(), 0, made[3].said())
 
     def test_a_log_that_is_formatted_today_serves_in_a_cluster_of_500b0a7(self):

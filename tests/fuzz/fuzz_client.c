@@ -141,9 +141,11 @@ static uint32_t tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t
         if (sends[i].body_bytes > 0) {
             memcpy(bytes + sends[i].head_bytes, sends[i].body, sends[i].body_bytes);
         }
-        uint8_t node = (uint8_t)(sends[i].to.ipv4 & 0xff);
+        uint8_t node = bytes[9];
         ASSERT(node >= 1);
-        ASSERT(node <= NODES);
+        ASSERT(sends[i].to.port != 0);
+        /* Only the library learns other nodes and addresses. */
+        ASSERT(port == &world->ports[LIBRARY] || node == (sends[i].to.ipv4 & 0xff));
         const struct wire_self self = {.cluster = CLUSTER, .incarnation = 5, .node = node};
         struct wire_counters counters = {0};
         struct wire_frame frame;
@@ -613,6 +615,7 @@ static struct client_config client_config_of(uint32_t number)
         .read_timeout_ns = CLIENT_READ_TIMEOUT_NS,
         .seed = 3,
         .watches_log = number == LIBRARY,
+        .follows_members = number == LIBRARY,
     };
     for (uint32_t i = 0; i < NODES; i++) {
         config.nodes[i] = (struct client_node){.id = (uint8_t)(i + 1),
@@ -636,7 +639,6 @@ static void library_create(struct thole *library, struct mem *mem)
                                    .timeout_ns = TIMEOUT_NS,
                                    .records_max = RECORDS_MAX,
                                    .bytes_max = 2 * WRITER_BYTES_MIN};
-    uint8_t nodes[NODES] = {1, 2, 3};
     library->nic = &world->ports[LIBRARY].nic;
     library->timeout_ns = TIMEOUT_NS;
     library->on_completion = on_completion;
@@ -651,7 +653,7 @@ static void library_create(struct thole *library, struct mem *mem)
     library->core = client_init(mem, &config, library->nic);
     writer.client = library->core;
     library->writer = writer_init(mem, &writer);
-    survey_init(&library->survey, library->core, nodes, NODES);
+    survey_init(&library->survey, library->core);
 }
 
 int LLVMFuzzerInitialize(int *argc, char ***argv)

@@ -13,7 +13,7 @@ static void check_config(const struct config *config)
 {
     ASSERT(config->cluster != 0);
     ASSERT(config->node_count >= 1);
-    ASSERT(config->node_count <= VOTERS_MAX);
+    ASSERT(config->node_count <= NODES_MAX);
     ASSERT(config->size_bytes >= SEGMENTS_MIN * config->segment_bytes);
     ASSERT(config->segment_bytes >= SEGMENT_BYTES_MIN);
     ASSERT((config->segment_bytes & (config->segment_bytes - 1)) == 0);

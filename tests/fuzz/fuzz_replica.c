@@ -280,11 +280,11 @@ static uint32_t entry_body(struct entry_header *header, uint8_t *entry)
             configuration.members[configuration.member_count++] =
                 (struct raft_member){.id = id, .store = tweak(world->stores[id])};
         }
-        uint8_t body[CONFIGURATION_BODY_BYTES];
-        configuration_encode(&configuration, body);
-        entry_body_write(entry, 0, body, sizeof body);
+        uint8_t body[CONFIGURATION_BYTES_MAX];
+        uint32_t bytes = configuration_encode(&(struct configuration){.core = configuration}, body);
+        entry_body_write(entry, 0, body, bytes);
         header->kind = ENTRY_CONFIGURATION;
-        return sizeof body;
+        return bytes;
     }
     if (what % 8 == 2) {
         const struct log_start *boundary = &world->boundary;

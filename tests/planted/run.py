@@ -49,6 +49,21 @@ BUGS = [
     "start_before_snapshot",  # The superblock names a snapshot before any copy is durable.
     "vote_before_durable",  # A vote is answered before it is durable.
 ]
+# Bugs of membership and snapshots, each modelled on the report that is named.
+MEMBER_BUGS = [
+    "change_before_own_term",  # A new leader changes the members too early: hydro #3192.
+    "change_lost_at_start",  # A start forgets an uncommitted configuration: jraft #1.
+    "joint_counts_one_half",  # A commit ignores the outgoing voters: etcd #10889.
+    "joint_left_early",  # A joint configuration ends before it is committed: camunda #60086.
+    "joint_never_left",  # A new leader does not end a joint configuration: etcd #12136.
+    "learner_counts_in_quorum",  # A node without a vote counts as a voter: dragonboat #94.
+    "promoted_without_log",  # A learner that lacks the log becomes a voter: etcd #11640.
+    "removed_leader_stays",  # A leader goes on after its own removal: etcd #11038.
+    "snapshot_keeps_old_members",  # An installation keeps the old configuration: openraft #1808.
+    "snapshot_with_later_members",  # A snapshot lacks its own configuration: canonical/raft #329.
+    "truncated_change_stays",  # A truncation does not undo a configuration: NuRaft #67.
+]
+BUGS += MEMBER_BUGS
 RIG_BUGS = [
     "durable_with_gaps",  # A write counts as durable because a later one is.
     "vouched_before_durable",  # An entry vouches for what is under way before it.
@@ -67,6 +82,7 @@ GAMES = {
     "scrub_before_durable": "--rot",
     "snapshot_without_sessions": "--behind",
     "start_before_snapshot": "--behind",
+    **dict.fromkeys(MEMBER_BUGS, "--members"),
 }
 CHUNK = 25  # Seeds of one call of the simulator: none begins after one that found the bug.
 WORKERS = os.cpu_count() or 1

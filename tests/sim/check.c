@@ -17,6 +17,7 @@
 
 #define CHEAP_SESSIONS        32u /* A larger session table is compared only at every 32nd entry. */
 #define KIND_OFFSET           6u  /* Of `kind` in the frame header: docs/WIRE.md. */
+#define TO_OFFSET             9u
 #define TO_INCARNATION_OFFSET 48u /* Of `to_incarnation` in the frame header. */
 
 static uint8_t recover_buffer[RECOVER_BUFFER_BYTES] __attribute__((aligned(PAGE_BYTES)));
@@ -45,6 +46,7 @@ static void durable_check(struct sim *sim, struct sim_node *node, uint64_t index
     if (node->promised_index < index) {
         node->promised_index = index;
     }
+    node->acked_index = index > node->acked_index ? index : node->acked_index;
 }
 
 static void promise_check(struct sim *sim, struct sim_node *node, uint64_t term)
@@ -85,9 +87,20 @@ static void vote_check(struct sim *sim, struct sim_node *node, const struct wire
     }
 }
 
+/* Nodes that wait to join may elect one of themselves before they hear of the cluster. Such a
+ * leader creates no entry, and does not count. */
+static bool leads_cluster(const struct sim *sim, const struct sim_node *node)
+{
+    const struct raft *raft = replica_raft(node->replica);
+    return raft_is_leader(raft) && (raft_last(raft).index > 0 || sim->commit_index == 0);
+}
+
 static void leader_check(struct sim *sim, uint32_t node, uint64_t term)
 {
     ASSERT(term < SIM_TERMS_MAX);
+    if (sim->commit_index > 0 && raft_last(replica_raft(sim->nodes[node].replica)).index == 0) {
+        return;
+    }
     uint8_t *leader = &sim->leaders[term];
     if (*leader != 0 && *leader != node + 1) {
         sim_violation(sim, "nodes %u and %u lead in term %lu", *leader, node + 1, term);
@@ -138,31 +151,7 @@ static void frame_check(struct sim *sim, struct sim_node *node, const struct wir
         }
         durable_check(sim, node, frame->ack.durable_index);
         return;
-    case WIRE_PRE_VOTE:
-    case WIRE_PRE_VOTE_REPLY:
-    case WIRE_VOTE:
-    case WIRE_REPAIR_REQUEST:
-    case WIRE_REPAIR_ENTRY:
-    case WIRE_REPAIR_REPLY:
-    case WIRE_REQUEST:
-    case WIRE_REPLY:
-    case WIRE_READ:
-    case WIRE_READ_REPLY:
-    case WIRE_STATUS:
-    case WIRE_STATUS_REPLY:
-    case WIRE_OPEN:
-    case WIRE_OPEN_REPLY:
-    case WIRE_TRANSFER:
-    case WIRE_TRANSFER_REPLY:
-    case WIRE_STATS:
-    case WIRE_STATS_REPLY:
-    case WIRE_UPGRADE:
-    case WIRE_UPGRADE_REPLY:
-    case WIRE_SESSIONS:
-    case WIRE_SESSIONS_REPLY:
-    case WIRE_END:
-    case WIRE_TRIM:
-    case WIRE_TRIM_REPLY:
+    default:
         return;
     }
 }
@@ -172,7 +161,8 @@ void check_sent(struct sim *sim, uint32_t node, uint32_t to, const struct sim_fr
     /* A node with an empty log queries the others as a client does, and they reply as to a client.
      */
     uint8_t kind = frame->bytes > KIND_OFFSET ? frame->data[KIND_OFFSET] : 0;
-    bool answers = kind == WIRE_STATUS_REPLY || kind == WIRE_STATS_REPLY;
+    bool answers =
+        kind == WIRE_STATUS_REPLY || kind == WIRE_STATS_REPLY || kind == WIRE_MEMBERS_REPLY;
     bool to_client = to >= sim->swarm.node_count || answers;
     struct wire_self self = {
         .cluster = SIM_CLUSTER,
@@ -180,6 +170,9 @@ void check_sent(struct sim *sim, uint32_t node, uint32_t to, const struct sim_fr
         .node = to_client ? 0 : (uint8_t)(to + 1),
         .peers = UINT64_MAX,
     };
+    if (to == SIM_UNKNOWN_SENDER && kind == WIRE_MEMBERS) {
+        self.node = frame->data[TO_OFFSET]; /* It has used the id of that node. */
+    }
     /* The receiver may have restarted since: accept any incarnation. */
     memcpy(&self.incarnation, frame->data + TO_INCARNATION_OFFSET, sizeof self.incarnation);
     struct wire_counters counters = {0};
@@ -198,18 +191,9 @@ void check_sent(struct sim *sim, uint32_t node, uint32_t to, const struct sim_fr
     }
     if (decoded.header.kind == WIRE_REPLY || decoded.header.kind == WIRE_OPEN_REPLY) {
         answer_note(sim, node, to, &decoded);
-    } else if (!to_client && kind != WIRE_STATUS && kind != WIRE_STATS) {
+    } else if (!to_client && kind != WIRE_STATUS && kind != WIRE_STATS && kind != WIRE_MEMBERS) {
         frame_check(sim, &sim->nodes[node], &decoded);
     }
-}
-
-static uint32_t disks_holding(const struct sim *sim, uint64_t index, uint64_t term)
-{
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
-        count += sim_disk_holds(&sim->nodes[i].disk, index, term);
-    }
-    return count;
 }
 
 /* The first node to consider this entry committed: a quorum must hold it on disk; of the first
@@ -218,12 +202,10 @@ static void commit_first(struct sim *sim, struct sim_node *node, uint64_t index)
 {
     const struct raft *raft = replica_raft(node->replica);
     uint64_t term = raft_entry_term(raft, index);
-    uint32_t needed = index == 1 ? sim->swarm.node_count : sim->swarm.node_count / 2 + 1;
-    uint32_t found = disks_holding(sim, index, term);
-    if (found < needed) {
+    if (!members_hold(sim, node, (struct entry_id){.term = term, .index = index})) {
         sim_violation(sim,
-                      "node %u commits entry %lu of term %lu, durable on %u of the %u disks needed",
-                      node->disk.node + 1, index, term, found, needed);
+                      "node %u commits entry %lu of term %lu, which is durable on too few disks",
+                      node->disk.node + 1, index, term);
     }
     sim->committed[index] = (struct sim_committed){.term = term, .known_term = raft_term(raft)};
     sim->commit_index = index;
@@ -323,7 +305,12 @@ static void table_check(struct sim *sim, struct sim_node *node, bool always)
         sim_violation(sim, "node %u holds session records that no correct leader creates",
                       node->disk.node + 1);
     }
-    bool contradicted = raft_counters(replica_raft(node->replica))->protocol_violations != 0 ||
+    const struct raft *raft = replica_raft(node->replica);
+    if (sim->swarm.founder_count != 0 && raft_last(raft).index == 0) {
+        /* A node that waits to join may have seen two leaders: see leads_cluster(). */
+        node->violations_excused = raft_counters(raft)->protocol_violations;
+    }
+    bool contradicted = raft_counters(raft)->protocol_violations != node->violations_excused ||
                         replica_counters(node->replica)->entries_unfit != 0;
     if (contradicted) {
         sim_violation(sim, "node %u counted a protocol violation by another node",
@@ -365,26 +352,32 @@ void check_tables(struct sim *sim)
 void check_snapshot(struct sim *sim, struct sim_node *node, const uint8_t *pages)
 {
     struct snapshot_header header;
+    struct configuration configuration;
     memcpy(&header, pages, sizeof header);
-    if (header.magic != SNAPSHOT_MAGIC || header.byte_count < CONFIGURATION_BODY_BYTES) {
+    uint32_t at = header.magic != SNAPSHOT_MAGIC
+                      ? 0
+                      : configuration_decode(pages + PAGE_BYTES, header.byte_count, &configuration);
+    if (at == 0) {
         sim_violation(sim, "node %u writes an invalid snapshot", node->disk.node + 1);
     }
     if (header.last_index > sim->applied_index) {
         return; /* No node has applied that entry yet. */
     }
-    uint32_t bytes = header.byte_count - CONFIGURATION_BODY_BYTES;
-    bool empty = sim->committed[header.last_index].level >= LEVEL_SESSIONS;
-    uint32_t sum = ledger_table_sum(pages + PAGE_BYTES + CONFIGURATION_BODY_BYTES, bytes);
-    if (empty ? bytes != 0 : sum != sim->committed[header.last_index].table_sum) {
-        sim_violation(sim, "node %u writes a snapshot with wrong sessions for entry %lu",
-                      node->disk.node + 1, header.last_index);
+    const struct sim_committed *committed = &sim->committed[header.last_index];
+    const uint8_t *rest = pages + PAGE_BYTES + at;
+    uint32_t bytes = header.byte_count - at;
+    bool has_sessions = committed->level < LEVEL_SESSIONS;
+    if (has_sessions ? ledger_table_sum(rest, bytes) != committed->table_sum
+                     : crc32c(0, rest, bytes) != committed->positions_crc) {
+        sim_violation(sim, "node %u writes a snapshot with wrong %s for entry %lu",
+                      node->disk.node + 1, has_sessions ? "sessions" : "positions",
+                      header.last_index);
     }
-    struct raft_configuration configuration;
-    if (!configuration_decode(pages + PAGE_BYTES, CONFIGURATION_BODY_BYTES, &configuration) ||
-        configuration_level(&configuration) != sim->committed[header.last_index].level) {
+    if (configuration_level(&configuration.core) != committed->level) {
         sim_violation(sim, "node %u writes a snapshot with a wrong feature level for entry %lu",
                       node->disk.node + 1, header.last_index);
     }
+    members_check_snapshot(sim, header.last_index, &configuration.core);
     sim->totals->covers.states_compared += bytes > 8;
 }
 
@@ -422,11 +415,13 @@ void check_polled(struct sim *sim, uint32_t number)
     if (term < node->term || term >= SIM_TERMS_MAX) {
         sim_violation(sim, "node %u goes from term %lu to %lu", number + 1, node->term, term);
     }
-    if (raft_is_leader(raft)) {
+    if (leads_cluster(sim, node)) {
         election_check(sim, node);
     }
     install_check(sim, node);
+    members_check_node(sim, node);
     commit_check(sim, node);
+    members_note_node(sim, node);
     log_end_check(sim, node);
     uint64_t durable = raft_durable_index(raft);
     if (durable > node->promised_index && durable <= node->last_index) {
@@ -436,7 +431,7 @@ void check_polled(struct sim *sim, uint32_t number)
         sim_violation(sim, "node %u considers a peer rolled back whose disk kept everything",
                       number + 1);
     }
-    node->leads = raft_is_leader(raft);
+    node->leads = leads_cluster(sim, node);
     node->term = term;
     answers_check(sim);
     table_check(sim, node, false);
@@ -491,6 +486,8 @@ void check_opened(struct sim *sim, uint32_t number)
     node->term = raft_term(raft);
     node->snapshots_installed = 0;
     node->first_position = replica_found(node->replica)->start.position;
+    members_check_node(sim, node);
+    members_note_node(sim, node);
     table_check(sim, node, false);
 }
 
@@ -509,11 +506,9 @@ static uint32_t level_with(struct sim *sim, const uint8_t *entry)
     if (entry_header_of(entry)->kind != ENTRY_CONFIGURATION) {
         return before;
     }
-    uint8_t body[CONFIGURATION_BODY_BYTES];
-    struct raft_configuration configuration;
-    entry_body_read(entry, 0, body, sizeof body);
-    bool good = configuration_decode(body, sizeof body, &configuration);
-    uint32_t level = good ? configuration_level(&configuration) : 0;
+    struct configuration configuration;
+    bool good = configuration_read(entry, &configuration);
+    uint32_t level = good ? configuration_level(&configuration.core) : 0;
     if (level < before) {
         sim_violation(sim, "entry %lu lowers the feature level from %u to %u", index, before,
                       level);
@@ -551,6 +546,7 @@ static void first_apply_check(struct sim *sim, const struct sim_node *node, cons
     sim->committed[index].level = level_with(sim, entry);
     sim->committed[index].start_position = start_with(sim, entry);
     sim->applied_index = index;
+    members_check_entry(sim, entry);
     ledger_apply(sim, entry);
 }
 

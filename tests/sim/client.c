@@ -337,7 +337,8 @@ void client_send(struct sim *sim, uint32_t number)
 {
     struct sim_client *client = &sim->clients[number];
     client_plan(sim, number);
-    if (sim->now_ns > client->heard_ns + 2 * sim->swarm.election_max_ns) {
+    if (sim->now_ns > client->heard_ns + 2 * sim->swarm.election_max_ns ||
+        !members_include(sim, client->target)) {
         client->target = (uint32_t)prng_below(&sim->random_client, sim->swarm.node_count);
         client->heard_ns = sim->now_ns;
     }
@@ -460,6 +461,11 @@ void client_receive(struct sim *sim, uint32_t number, const struct sim_frame *fr
     }
     if (decoded.header.kind == WIRE_TRIM_REPLY) {
         sim->totals->covers.trims_requested += decoded.trim_reply.outcome == WIRE_TRIM_UNDER_WAY;
+        return;
+    }
+    if (decoded.header.kind == WIRE_CHANGE_REPLY || decoded.header.kind == WIRE_POSITION_REPLY) {
+        sim->totals->covers.changes_refused += decoded.header.kind == WIRE_CHANGE_REPLY &&
+                                               decoded.change_reply.outcome != RAFT_CHANGE_OK;
         return;
     }
     if (decoded.header.kind == WIRE_UPGRADE_REPLY) {

@@ -362,7 +362,7 @@ static void corrupt_snapshots(struct corruption *run)
                 corrupt_snapshot(run, copy, byte, false);
             }
         }
-        for (uint32_t byte = 0; byte < CONFIGURATION_BODY_BYTES; byte += 8) {
+        for (uint32_t byte = 0; byte < CONFIGURATION_FIXED_BYTES; byte += 8) {
             if (is_sampled(run, number++)) {
                 corrupt_snapshot(run, copy, PAGE_BYTES + byte, false);
             }

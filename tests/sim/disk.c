@@ -96,14 +96,12 @@ overwrite_check(struct sim_disk *disk, const struct sim_page *old, uint64_t mark
  * superblock already names it. Otherwise an older program would take the entry for corruption. */
 static void feature_level_check(const struct sim_disk *disk, const uint8_t *entry)
 {
-    uint8_t body[CONFIGURATION_BODY_BYTES];
-    struct raft_configuration configuration;
+    struct configuration configuration;
     if (entry_header_of(entry)->kind != ENTRY_CONFIGURATION) {
         return;
     }
-    entry_body_read(entry, 0, body, sizeof body);
-    bool good = configuration_decode(body, sizeof body, &configuration);
-    uint32_t level = good ? configuration_level(&configuration) : UINT32_MAX;
+    bool good = configuration_read(entry, &configuration);
+    uint32_t level = good ? configuration_level(&configuration.core) : UINT32_MAX;
     if (level > disk->sim->nodes[disk->node].level) {
         sim_violation(disk->sim,
                       "node %u writes an entry of feature level %u, which it does not know",

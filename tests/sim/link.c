@@ -15,11 +15,10 @@
 #include <string.h>
 
 #define ADDRESS_BASE 0x0a000001u
-#define PORT         7000u
 
 struct nic_address link_address(uint32_t endpoint)
 {
-    return (struct nic_address){.ipv4 = ADDRESS_BASE + endpoint, .port = PORT};
+    return (struct nic_address){.ipv4 = ADDRESS_BASE + endpoint, .port = SIM_PORT};
 }
 
 static uint32_t frame_allocate(struct sim *sim)
@@ -56,7 +55,7 @@ static uint32_t rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t fra
         frames[i] = (struct nic_frame){
             .data = frame->data,
             .bytes = frame->bytes,
-            .from = link_address(frame->from),
+            .from = {link_address(frame->from).ipv4, frame->from_port},
             .owner = frame,
         };
     }
@@ -76,15 +75,24 @@ static void rx_release(struct nic *nic, const struct nic_frame *frames, uint32_t
     }
 }
 
+static uint16_t port_of(const struct sim *sim, uint32_t endpoint)
+{
+    return endpoint < sim->swarm.node_count ? sim->nodes[endpoint].port : SIM_PORT;
+}
+
 static uint32_t tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count)
 {
     struct sim_nic *port = (struct sim_nic *)(void *)nic;
     for (uint32_t i = 0; i < count; i++) {
+        if (sends[i].to.port == 0) {
+            continue; /* No port sends to an address that is not known. */
+        }
         uint32_t to = sends[i].to.ipv4 - ADDRESS_BASE;
         ASSERT(to < SIM_ENDPOINTS_MAX);
-        ASSERT(sends[i].to.port == PORT);
         ASSERT(sends[i].head_bytes + sends[i].body_bytes <= nic->frame_bytes_max);
-        link_send(port->sim, port->endpoint, to, &sends[i], false);
+        if (sends[i].to.port == port_of(port->sim, to)) { /* Else the node has moved. */
+            link_send(port->sim, port->endpoint, to, &sends[i], false);
+        }
     }
     nic->counters.tx_frames += count;
     return count;
@@ -113,7 +121,7 @@ void link_open(struct sim *sim, struct sim_nic *nic, uint32_t endpoint)
 {
     *nic = (struct sim_nic){
         .nic = {.ops = &link_ops,
-                .self = link_address(endpoint),
+                .self = {link_address(endpoint).ipv4, port_of(sim, endpoint)},
                 .frame_bytes_max = sim->swarm.frame_bytes[endpoint]},
         .sim = sim,
         .endpoint = endpoint,
@@ -291,6 +299,7 @@ static uint32_t frame_begin(struct sim *sim, uint32_t from, uint32_t to, uint32_
     ASSERT(byte_count <= sizeof frame->data);
     frame->from = (uint8_t)from;
     frame->to = (uint8_t)to;
+    frame->from_port = port_of(sim, from);
     frame->late = false;
     frame->copy = false;
     frame->order = ++sim->sent_order[from][to];

@@ -7,6 +7,7 @@
  *     sim --seeds FIRST:COUNT --back            one disk is replaced by an older copy
  *     sim --seeds FIRST:COUNT --minority        a minority of the nodes stays down at the end
  *     sim --seeds FIRST:COUNT --behind          nodes stay down until they need a snapshot
+ *     sim --seeds FIRST:COUNT --members         the members change all the time
  *
  * Exit code 0: no violation. With --covered also: every state that the mode must reach was reached.
  * 1: otherwise. 2: wrong usage.
@@ -34,14 +35,18 @@ struct options {
     bool rollback;
     bool minority;
     bool behind;
+    bool members;
 };
 
 static struct sim sim;
 static struct sim_totals totals;
 
+#define COVER_COUNT (sizeof totals.covers / sizeof(uint64_t))
+static uint64_t seeds_with[COVER_COUNT]; /* How many seeds reached each state. */
+
 static const char usage[] =
     "usage: sim --seeds FIRST:COUNT | --seed N  [--json] [--hash] [--events-max N] [--covered]\n"
-    "       [--harm STRIDE | --rot | --back | --minority | --behind]\n";
+    "       [--harm STRIDE | --rot | --back | --minority | --behind | --members]\n";
 
 static bool number_parse(const char *text, char until, uint64_t *number, const char **rest)
 {
@@ -56,9 +61,9 @@ static bool option_parse(struct options *options, int count, char **texts, int *
     const char *name = texts[(*at)++];
     const char *rest = NULL;
     bool *flags[] = {&options->json,     &options->hash,     &options->covered, &options->rot,
-                     &options->rollback, &options->minority, &options->behind};
+                     &options->rollback, &options->minority, &options->behind,  &options->members};
     static const char *const flag_names[] = {"--json", "--hash",     "--covered", "--rot",
-                                             "--back", "--minority", "--behind"};
+                                             "--back", "--minority", "--behind",  "--members"};
     for (uint32_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
         if (strcmp(name, flag_names[i]) == 0) {
             *flags[i] = true;
@@ -114,7 +119,9 @@ static void json_print(double seconds, double cpu_seconds, uint64_t hash)
     counters_print(sim_fault_counter_names, &totals.faults, sizeof totals.faults / 8);
     printf("}, ");
     counters_print(sim_cover_counter_names, &totals.covers, sizeof totals.covers / 8);
-    printf(", \"refusals\": {");
+    printf(", \"seeds_with\": {");
+    counters_print(sim_cover_counter_names, seeds_with, COVER_COUNT);
+    printf("}, \"refusals\": {");
     counters_print(sim_refusal_counter_names, &totals.refusals, sizeof totals.refusals / 8);
     printf("}, \"replies\": {");
     for (uint32_t i = 0; i < WIRE_STATUS_COUNT; i++) {
@@ -169,6 +176,14 @@ static const char *const wanted_minority_states[] = {
 static const char *const wanted_behind_states[] = {
     "snapshots_installed", "crash_in_install", "trims_requested", "levels_raised", NULL,
 };
+/* Each of these must occur in one seed of a hundred. */
+static const char *const wanted_member_states[] = {
+    "additions", "promotions", "removals", "replacements", "leaders_removed", "moves", "all_moved",
+    "wipes", "voters_lost", "readditions", "changes_refused", "changes_truncated",
+    "joint_inherited", "removals_noticed", "positions_stored", "transfers", "trims",
+    "trims_requested", "snapshots_installed", "crash_in_install", "registrations", "levels_raised",
+    NULL,
+};
 /* clang-format on */
 
 static uint32_t cover_counter_index(const char *name)
@@ -191,10 +206,38 @@ static bool states_are_covered(const char *const *wanted)
     return zeros == 0;
 }
 
+/* Count the seed for each state that it has reached. */
+static void seeds_count(void)
+{
+    static uint64_t before[COVER_COUNT];
+    uint64_t after[COVER_COUNT];
+    memcpy(after, &totals.covers, sizeof after);
+    for (uint32_t i = 0; i < COVER_COUNT; i++) {
+        seeds_with[i] += after[i] > before[i];
+        before[i] = after[i];
+    }
+}
+
+static bool states_are_frequent(const char *const *wanted)
+{
+    bool frequent = true;
+    for (; *wanted != NULL; wanted++) {
+        uint64_t seeds = seeds_with[cover_counter_index(*wanted)];
+        if (seeds * 100 < totals.seeds) {
+            fprintf(stderr, "sim: in only %" PRIu64 " seeds: %s\n", seeds, *wanted);
+            frequent = false;
+        }
+    }
+    return frequent;
+}
+
 /* Whether every state that the mode must reach was reached; without a mode also every fault and
  * every refusal. */
 static bool is_covered(const struct options *options)
 {
+    if (options->members) {
+        return states_are_frequent(wanted_member_states);
+    }
     if (options->minority) {
         return states_are_covered(wanted_minority_states);
     }
@@ -218,9 +261,10 @@ static bool is_covered(const struct options *options)
 static bool seed_run(const struct options *options, uint64_t seed)
 {
     static const struct sim_mode *const modes[] = {&rot_mode, &rollback_mode, &minority_mode,
-                                                   &behind_mode};
-    static const char *const names[] = {"--rot", "--back", "--minority", "--behind"};
-    const bool chosen[] = {options->rot, options->rollback, options->minority, options->behind};
+                                                   &behind_mode, &members_mode};
+    static const char *const names[] = {"--rot", "--back", "--minority", "--behind", "--members"};
+    const bool chosen[] = {options->rot, options->rollback, options->minority, options->behind,
+                           options->members};
     for (uint32_t i = 0; i < sizeof chosen / sizeof chosen[0]; i++) {
         if (chosen[i]) {
             sim.flag = names[i];
@@ -260,6 +304,7 @@ int main(int count, char **texts)
     uint64_t hash = 0;
     for (uint64_t i = 0; i < options.count; i++) {
         bool clean = seed_run(&options, options.first + i);
+        seeds_count();
         hash = hash * 0x9e3779b97f4a7c15u + sim.hash;
         if (options.hash) {
             printf("seed %" PRIu64 " hash %016" PRIx64 "%s\n", options.first + i, sim.hash,

@@ -50,10 +50,13 @@ void answers_allowed_raise(struct sim *sim, uint32_t node, const struct sim_fram
     };
     struct wire_counters counters = {0};
     struct wire_frame decoded;
-    if (frame->from >= sim->swarm.node_count &&
-        wire_decode(&self, frame->data, frame->bytes, &decoded, &counters) == WIRE_DROP_ok) {
-        sim->unknown_sender.answers_allowed[node][frame->from] += answers_max(decoded.header.kind);
+    if (frame->from < sim->swarm.node_count) {
+        return;
     }
+    uint32_t *allowed = &sim->unknown_sender.answers_allowed[node][frame->from];
+    enum wire_reason reason = wire_decode(&self, frame->data, frame->bytes, &decoded, &counters);
+    *allowed += reason == WIRE_DROP_ok ? answers_max(decoded.header.kind) : 0;
+    *allowed += reason == WIRE_DROP_unknown_sender; /* The node may ask it for the members. */
 }
 
 void answers_allowed_reset(struct sim *sim, uint32_t node)
@@ -135,6 +138,8 @@ captured_create(struct sim *sim, const struct sim_captured *captured, uint64_t k
         faults->stranger_question += may_repeat(captured);
         return may_repeat(captured) ? captured->bytes : 0;
     }
+    /* A host that can forge a list of members can also change the members: docs/PROTOCOL.md. */
+    kind = captured->data[KIND_OFFSET] == WIRE_MEMBERS_REPLY ? 1 : kind;
     faults->stranger_replay += kind == 1;
     faults->stranger_forgery += kind != 1;
     if (kind != 1) {

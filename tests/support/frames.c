@@ -3,6 +3,7 @@
 #include "tests/support/frames.h"
 
 #include "engine/base/crc.h"
+#include "tests/support/member_frames.h"
 
 #include <string.h>
 
@@ -15,6 +16,8 @@ const enum wire_kind frame_kinds[] = {
     WIRE_PROBE,    WIRE_REPAIR_REQUEST, WIRE_REPAIR_ENTRY, WIRE_REPAIR_REPLY,
     WIRE_UPGRADE,  WIRE_UPGRADE_REPLY,  WIRE_SESSIONS,     WIRE_SESSIONS_REPLY,
     WIRE_END,      WIRE_SNAPSHOT,       WIRE_TRIM,         WIRE_TRIM_REPLY,
+    WIRE_MEMBERS,  WIRE_MEMBERS_REPLY,  WIRE_CHANGE,       WIRE_CHANGE_REPLY,
+    WIRE_POSITION, WIRE_POSITION_REPLY,
 };
 const uint32_t frame_kind_count = sizeof frame_kinds / sizeof frame_kinds[0];
 
@@ -49,7 +52,8 @@ static void header_random(struct prng *prng, enum wire_kind kind, struct wire_fr
     bool from_client = kind == WIRE_REQUEST || kind == WIRE_READ || kind == WIRE_STATUS ||
                        kind == WIRE_OPEN || kind == WIRE_TRANSFER || kind == WIRE_STATS ||
                        kind == WIRE_UPGRADE || kind == WIRE_SESSIONS || kind == WIRE_END ||
-                       kind == WIRE_TRIM;
+                       kind == WIRE_TRIM || kind == WIRE_MEMBERS || kind == WIRE_CHANGE ||
+                       kind == WIRE_POSITION;
     bool to_client = kind >= WIRE_REQUEST && !from_client;
     struct wire_header *header = &frame->header;
     header->kind = (uint8_t)kind;
@@ -559,7 +563,7 @@ client_random(struct prng *prng, enum wire_kind kind, struct wire_frame *frame, 
         frame->trim_reply.start_offset = number(prng, 0, frame->trim_reply.end_offset);
         return;
     default:
-        ASSERT(false);
+        member_frames_random(prng, frame, payload);
     }
 }
 

@@ -237,7 +237,9 @@ void pair_open(struct pair *pair, uint32_t frame_bytes_max)
     pair->net.context = pair;
     side_open(pair, &pair->leader, 1);
     side_open(pair, &pair->follower, 2);
-    stream_out_init(&pair->out, &pair->leader.mem, 2, pair->net.ports[1].nic.self);
+    stream_out_init(&pair->out, 1, &pair->leader.mem);
+    stream_out_reuse(&pair->out, 2);
+    pair->out.address = pair->net.ports[1].nic.self;
     stream_in_init(&pair->in, &pair->follower.mem);
     for (uint32_t i = 0; i < ROUNDS_MAX && !raft_accepts_proposals(pair->leader.raft); i++) {
         pair->now_ns = raft_deadline_ns(pair->leader.raft);

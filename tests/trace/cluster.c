@@ -96,10 +96,18 @@ void cluster_set_log(struct cluster *c, uint8_t id, const uint64_t *terms, uint3
     c->preset = true;
 }
 
-/* The last configuration of a log, or that of the configuration file. */
-static struct raft_configuration cluster_configuration(const struct cluster *c,
-                                                       const struct cluster_entry *entries,
-                                                       uint64_t last_index)
+void cluster_format(struct cluster *c, uint8_t id)
+{
+    struct cluster_node *node = &c->nodes[id];
+
+    check(c, !node->up, id, "a node that is formatted does not run");
+    *node = (struct cluster_node){.raft = node->raft, .store = node->store + 100};
+    node->disk.rolled_back = true;
+}
+
+struct raft_configuration cluster_configuration(const struct cluster *c,
+                                                const struct cluster_entry *entries,
+                                                uint64_t last_index)
 {
     for (uint64_t index = last_index; index > 0; index--) {
         if (entries[index].configuration != 0) {
@@ -122,11 +130,13 @@ void cluster_start(struct cluster *c, uint8_t id)
 
     check(c, !node->up, id, "a node that is started does not run");
     recovered.epoch = ++disk->epoch; /* Every start begins a new epoch. */
-    for (uint64_t index = 1; index <= disk->durable_index; index++) {
-        if (index == 1 || disk->entries[index].term != disk->entries[index - 1].term) {
+    for (uint64_t index = disk->start_index + 1; index <= disk->durable_index; index++) {
+        if (recovered.run_count == 0 ||
+            disk->entries[index].term != disk->entries[index - 1].term) {
             runs[recovered.run_count++] = (struct raft_term_run){disk->entries[index].term, index};
         }
     }
+    recovered.start = (struct entry_id){disk->entries[disk->start_index].term, disk->start_index};
     recovered.last =
         (struct entry_id){disk->entries[disk->durable_index].term, disk->durable_index};
     recovered.configuration = cluster_configuration(c, disk->entries, disk->durable_index);
@@ -134,6 +144,8 @@ void cluster_start(struct cluster *c, uint8_t id)
         recovered.configuration_before =
             cluster_configuration(c, disk->entries, recovered.configuration.index - 1);
     }
+    /* The entry of a configuration carries at least this commit index (rules A10, I2). */
+    recovered.commit_index = recovered.configuration_before.index;
     node->incarnation++;
     struct raft_config config = {.self = id,
                                  .store = node->store,
@@ -147,7 +159,7 @@ void cluster_start(struct cluster *c, uint8_t id)
     memcpy(node->entries, disk->entries, sizeof(node->entries));
     memset(node->streams, 0, sizeof(node->streams));
     node->last_index = disk->durable_index;
-    node->applied_index = 0;
+    node->applied_index = raft_commit_index(node->raft);
     node->up = true;
     cluster_carry_out_effects(c, id);
 }
@@ -184,6 +196,7 @@ void cluster_crash(
     }
     disk->state_pending = false;
     disk->truncate_pending = false;
+    disk->snapshot.last.index = 0;
     c->nodes[id].up = false;
 }
 
@@ -339,9 +352,9 @@ cluster_feed_proposal(struct cluster *c, uint8_t id, const struct raft_configura
 
 static void cluster_create_entry(struct cluster *c, uint8_t id, const struct raft_effect *effect)
 {
-    bool first = effect->create.what == RAFT_CREATE_FIRST_CONFIGURATION;
+    bool is_noop = effect->create.what == RAFT_CREATE_NOOP;
 
-    (void)!cluster_feed_proposal(c, id, first ? &effect->create.configuration : NULL);
+    (void)!cluster_feed_proposal(c, id, is_noop ? NULL : &effect->create.configuration);
 }
 
 static void cluster_effect(struct cluster *c, uint8_t id, const struct raft_effect *effect)
@@ -562,7 +575,6 @@ void cluster_truncate_durable(struct cluster *c, uint8_t id)
 
 void cluster_trim(struct cluster *c, uint8_t id)
 {
-    struct raft_event event = {.kind = RAFT_EVENT_TRIMMED, .now_ns = c->now_ns};
     uint64_t index = c->nodes[id].applied_index;
 
     for (uint8_t other = 1; other <= c->node_count; other++) {
@@ -570,12 +582,59 @@ void cluster_trim(struct cluster *c, uint8_t id)
         held = held < c->nodes[other].applied_index ? held : c->nodes[other].applied_index;
         index = index < held ? index : held;
     }
-    if (index <= raft_start(c->nodes[id].raft).index) {
-        return;
+    if (index > raft_start(c->nodes[id].raft).index) {
+        cluster_trim_to(c, id, index);
     }
+}
+
+void cluster_trim_to(struct cluster *c, uint8_t id, uint64_t index)
+{
+    struct raft_event event = {.kind = RAFT_EVENT_TRIMMED, .now_ns = c->now_ns};
+
     event.trimmed.start = (struct entry_id){c->nodes[id].entries[index].term, index};
     (void)!cluster_step(c, id, &event);
     check(c, raft_start(c->nodes[id].raft).index == index, id, "a trim moves the start of the log");
+}
+
+enum raft_result cluster_snapshot(struct cluster *c, uint8_t from, uint8_t to, uint64_t index)
+{
+    const struct cluster_entry *entries = c->nodes[from].entries;
+    const struct raft_snapshot snapshot = {{entries[index].term, index},
+                                           cluster_configuration(c, entries, index)};
+    struct raft_event event = {
+        .kind = RAFT_EVENT_SNAPSHOT, .now_ns = c->now_ns, .snapshot = &snapshot};
+
+    check(c, index <= c->nodes[from].applied_index, from, "a snapshot is committed");
+    enum raft_result result = cluster_step(c, to, &event);
+    if (result == RAFT_ACCEPTED) {
+        c->nodes[to].disk.snapshot = snapshot;
+        c->nodes[to].disk.snapshot_from = from;
+    }
+    return result;
+}
+
+void cluster_snapshot_durable(struct cluster *c, uint8_t id)
+{
+    struct cluster_node *node = &c->nodes[id];
+    struct cluster_disk *disk = &node->disk;
+    const struct raft_snapshot snapshot = disk->snapshot;
+    uint64_t index = snapshot.last.index;
+    struct raft_event event = {
+        .kind = RAFT_EVENT_SNAPSHOT_DURABLE, .now_ns = c->now_ns, .snapshot = &snapshot};
+
+    check(c, index > node->applied_index, id, "a snapshot above the commit index is in flight");
+    check(c, index > node->last_index || node->entries[index].term != snapshot.last.term, id,
+          "a snapshot does not replace a log that has its last entry");
+    memcpy(node->entries, c->nodes[disk->snapshot_from].entries, sizeof(node->entries));
+    memcpy(disk->entries, node->entries, sizeof(disk->entries));
+    node->last_index = index;
+    node->applied_index = index;
+    disk->start_index = index;
+    disk->durable_index = index;
+    disk->written_index = index;
+    disk->epoch++;
+    disk->snapshot.last.index = 0;
+    (void)!cluster_step(c, id, &event);
 }
 
 void cluster_resend(struct cluster *c, uint8_t id)

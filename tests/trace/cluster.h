@@ -17,7 +17,7 @@
 #define CLUSTER_NODES_MAX          8u
 #define CLUSTER_LOG_MAX            1024u
 #define CLUSTER_PACKETS_MAX        4096u
-#define CLUSTER_CONFIGURATIONS_MAX 32u
+#define CLUSTER_CONFIGURATIONS_MAX 128u
 #define CLUSTER_TERMS_MAX          4096u
 #define CLUSTER_STREAM_WINDOW      8u
 
@@ -46,6 +46,7 @@ struct cluster_disk {
     struct hard_state hard;
     bool rolled_back; /* An old copy, without entries that it had acknowledged. */
     uint64_t epoch;
+    uint64_t start_index; /* The entries up to here are trimmed. Only the checks read them. */
     uint64_t durable_index;
     uint64_t written_index; /* The entries above durable_index may survive a crash. */
     struct cluster_entry entries[CLUSTER_LOG_MAX];
@@ -53,6 +54,8 @@ struct cluster_disk {
     bool truncate_pending;
     struct raft_effect state;      /* The WRITE_STATE in flight. */
     struct raft_effect truncation; /* The TRUNCATE_LOG in flight. */
+    struct raft_snapshot snapshot; /* The snapshot in flight; index 0: none. */
+    uint8_t snapshot_from;
 };
 
 struct cluster_stream {
@@ -104,6 +107,14 @@ void cluster_fini(struct cluster *c);
 /* Replace the log of a node that does not run by entries of these terms. */
 void cluster_set_log(struct cluster *c, uint8_t id, const uint64_t *terms, uint32_t count);
 
+/* Give a node that does not run an empty log with a new store id. */
+void cluster_format(struct cluster *c, uint8_t id);
+
+/* The last configuration of a log, or that of the configuration file. */
+struct raft_configuration cluster_configuration(const struct cluster *c,
+                                                const struct cluster_entry *entries,
+                                                uint64_t last_index);
+
 /* Start a node from its disk. */
 void cluster_start(struct cluster *c, uint8_t id);
 /* Stop a node. Its log has the entries up to `written_index`; `state` and `truncation` say whether
@@ -126,6 +137,14 @@ void cluster_truncate_durable(struct cluster *c, uint8_t id);
 
 /* Trim the entries that every node durably has and has committed. */
 void cluster_trim(struct cluster *c, uint8_t id);
+
+/* Trim the entries up to `index`, whatever the other nodes have. */
+void cluster_trim_to(struct cluster *c, uint8_t id, uint64_t index);
+
+/* Node `to` receives the snapshot that `from` has at a committed index. */
+enum raft_result cluster_snapshot(struct cluster *c, uint8_t from, uint8_t to, uint64_t index);
+/* The accepted snapshot replaces the log. */
+void cluster_snapshot_durable(struct cluster *c, uint8_t id);
 
 /* Send all entries again that the peers have not acknowledged. */
 void cluster_resend(struct cluster *c, uint8_t id);

@@ -3,7 +3,8 @@
  * IDS is a list like 1,2,3. KIND is pre-vote, vote, append, a -reply of these, entry or
  * timeout-now.
  *
- *   nodes N [voters=IDS] [outgoing=IDS]      empty disks; the other nodes are learners
+ *   nodes N [voters=IDS] [outgoing=IDS] [outside=IDS]
+ *                                            empty disks; the other nodes are learners
  *   log ID TERM... [term=TERM]               replace the log on the disk of a stopped node
  *   bound ID TERM INDEX                      set the vote threshold on that disk
  *   start [IDS] [voters=IDS]                 start nodes, with these voters in their files
@@ -26,27 +27,27 @@
  *   unhealthy|healthy ID                     the disk stalls, or works again
  *   time-lost ID                             the node did not run since its last event
  *   state | messages | progress ID | counters ID
+ *
+ * member_commands.c has those for changes of the members and for snapshots.
  */
 #include "tests/trace/trace.h"
 
 #include "engine/raft/quorum.h"
-#include "tests/trace/cluster.h"
+#include "tests/trace/words.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define WORDS_MAX     24u
 #define SETTLE_ROUNDS 1000u
 
-static struct cluster cluster;
-static bool quiet; /* Print only commits and truncations. */
-static char *words[WORDS_MAX];
-static uint32_t word_count;
+static bool quiet; /* Print only commits, truncations and the end of a joint configuration. */
 
 static const char *const kind_names[] = {"pre-vote", "pre-vote-reply", "vote",       "vote-reply",
                                          "append",   "append-reply",   "timeout-now"};
 static const char *const role_names[] = {"follower", "pre-candidate", "candidate", "leader"};
+static const char *const create_names[] = {"no-op", "first configuration",
+                                           "end of the joint configuration"};
 static const char *const result_names[] = {"refused", "taken", "known", "wait"};
 
 static const char *packet_kind(const struct cluster_packet *packet)
@@ -120,7 +121,10 @@ static void print_packet(const struct cluster_packet *packet)
 static void on_effect(struct cluster *c, uint8_t id, const struct raft_effect *effect)
 {
     (void)c;
-    if (quiet && effect->kind != RAFT_EFFECT_COMMIT && effect->kind != RAFT_EFFECT_TRUNCATE_LOG) {
+    bool leaves =
+        effect->kind == RAFT_EFFECT_CREATE_ENTRY && effect->create.what == RAFT_CREATE_LEAVE_JOINT;
+    if (quiet && !leaves && effect->kind != RAFT_EFFECT_COMMIT &&
+        effect->kind != RAFT_EFFECT_TRUNCATE_LOG) {
         return;
     }
     switch (effect->kind) {
@@ -147,85 +151,9 @@ static void on_effect(struct cluster *c, uint8_t id, const struct raft_effect *e
         trace_print("%u commits %" PRIu64 "\n", id, effect->commit.index);
         break;
     case RAFT_EFFECT_CREATE_ENTRY:
-        trace_print("%u makes %s\n", id,
-                    effect->create.what == RAFT_CREATE_NOOP ? "no-op" : "first configuration");
+        trace_print("%u makes %s\n", id, create_names[effect->create.what]);
         break;
     }
-}
-
-/* The value of `key=` among the words, or NULL. */
-static const char *option(const char *key)
-{
-    size_t key_bytes = strlen(key);
-
-    for (uint32_t i = 1; i < word_count; i++) {
-        if (strncmp(words[i], key, key_bytes) == 0 && words[i][key_bytes] == '=') {
-            return words[i] + key_bytes + 1;
-        }
-    }
-    return NULL;
-}
-
-static bool flag(const char *name)
-{
-    for (uint32_t i = 1; i < word_count; i++) {
-        if (strcmp(words[i], name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static uint64_t number(const char *word)
-{
-    char *end;
-    uint64_t value = strtoull(word, &end, 10);
-
-    if (end == word || *end != '\0') {
-        trace_stop("not a number", word);
-    }
-    return value;
-}
-
-static uint64_t word_number(uint32_t at)
-{
-    if (at >= word_count) {
-        trace_stop("a number is missing", words[0]);
-    }
-    return number(words[at]);
-}
-
-static uint8_t word_node(uint32_t at)
-{
-    uint64_t id = word_number(at);
-
-    if (id < 1 || id > cluster.node_count) {
-        trace_stop("no such node", words[at]);
-    }
-    return (uint8_t)id;
-}
-
-static raft_set node_list(const char *list)
-{
-    raft_set set = 0;
-
-    for (const char *at = list; at != NULL && *at != '\0';) {
-        set |= set_of((uint8_t)strtoul(at, NULL, 10));
-        at = strchr(at, ',');
-        at = at == NULL ? NULL : at + 1;
-    }
-    return set;
-}
-
-static raft_set all_nodes(void)
-{
-    return ((raft_set)2 << cluster.node_count) - 2;
-}
-
-/* The nodes that the word at `at` names; without it all nodes. */
-static raft_set word_nodes(uint32_t at)
-{
-    return at < word_count ? node_list(words[at]) : all_nodes();
 }
 
 static void run_nodes(void)
@@ -242,6 +170,9 @@ static void run_nodes(void)
     if (option("outgoing") != NULL) {
         cluster.first.outgoing = node_list(option("outgoing"));
         cluster.first.learners &= ~cluster.first.outgoing;
+    }
+    for (raft_set rest = node_list(option("outside")); rest != 0; rest &= rest - 1) {
+        configuration_remove(&cluster.first, set_first(rest));
     }
     cluster.on_effect = on_effect;
 }
@@ -509,8 +440,9 @@ static void run_progress(void)
     for (uint8_t peer = 1; peer <= cluster.node_count; peer++) {
         struct raft_replication p = raft_replication(cluster.nodes[id].raft, peer);
         if (peer != id) {
-            trace_print("%u: %s session %u next %" PRIu64 " match %" PRIu64 "\n", peer,
-                        p.active ? "replicate" : "probe", p.session, p.next_index, p.match_index);
+            trace_print("%u: %s session %u next %" PRIu64 " match %" PRIu64 "%s\n", peer,
+                        p.active ? "replicate" : "probe", p.session, p.next_index, p.match_index,
+                        p.behind ? " behind" : "");
         }
     }
 }
@@ -596,33 +528,29 @@ static const struct {
     const char *name;
     void (*run)(void);
 } commands[] = {
-    {"nodes", run_nodes},       {"log", run_log},
-    {"start", run_start},       {"crash", run_crash},
-    {"bound", run_bound},       {"timeout", run_timeout},
-    {"elapse", run_elapse},     {"pass", run_pass},
-    {"disk", run_disk},         {"late", run_late},
-    {"deliver", run_network},   {"drop", run_network},
-    {"double", run_network},    {"settle", run_settle},
-    {"propose", run_propose},   {"configure", run_configure},
-    {"resend", run_resend},     {"unhealthy", run_unhealthy},
-    {"healthy", run_healthy},   {"time-lost", run_time_lost},
-    {"state", run_state},       {"messages", run_messages},
-    {"progress", run_progress}, {"counters", run_counters},
-    {"transfer", run_transfer}, {"read", run_read},
-    {"reads", run_reads},
+    {"nodes", run_nodes},         {"log", run_log},
+    {"start", run_start},         {"crash", run_crash},
+    {"bound", run_bound},         {"timeout", run_timeout},
+    {"elapse", run_elapse},       {"pass", run_pass},
+    {"disk", run_disk},           {"late", run_late},
+    {"deliver", run_network},     {"drop", run_network},
+    {"double", run_network},      {"settle", run_settle},
+    {"propose", run_propose},     {"configure", run_configure},
+    {"resend", run_resend},       {"unhealthy", run_unhealthy},
+    {"healthy", run_healthy},     {"time-lost", run_time_lost},
+    {"state", run_state},         {"messages", run_messages},
+    {"progress", run_progress},   {"counters", run_counters},
+    {"transfer", run_transfer},   {"read", run_read},
+    {"reads", run_reads},         {"change", run_change},
+    {"members", run_members},     {"format", run_format},
+    {"report", run_report},       {"expire", run_expire},
+    {"trim", run_trim},           {"snapshot", run_snapshot},
+    {"installed", run_installed},
 };
 
 void commands_run(char *line)
 {
-    char *rest = line;
-
-    word_count = 0;
-    for (char *word = strtok_r(rest, " ", &rest); word != NULL; word = strtok_r(NULL, " ", &rest)) {
-        if (word_count == WORDS_MAX) {
-            trace_stop("too many words", words[0]);
-        }
-        words[word_count++] = word;
-    }
+    words_split(line);
     for (uint32_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++) {
         if (strcmp(commands[i].name, words[0]) == 0) {
             commands[i].run();

@@ -23,4 +23,14 @@ void commands_print_roles(enum raft_role *roles, uint64_t *terms);
 void commands_check(void);
 void commands_fini(void);
 
+/* The commands of member_commands.c. */
+void run_change(void);
+void run_members(void);
+void run_format(void);
+void run_report(void);
+void run_expire(void);
+void run_trim(void);
+void run_snapshot(void);
+void run_installed(void);
+
 #endif

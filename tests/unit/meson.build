@@ -17,6 +17,10 @@ doctor_sources = files(
   '../../engine/cli/doctor_disk.c', '../../engine/cli/doctor_judge.c',
   '../../engine/cli/doctor_net.c',
 )
+health_sources = files(
+  '../../engine/admin/health.c', '../../engine/admin/health_address.c',
+  '../../engine/admin/health_members.c',
+)
 backup_sources = files('../../engine/cli/backup_file.c', '../../engine/cli/restore_id.c')
 # A test that says how long its thread waited for a CPU.
 waits_known = declare_dependency(link_args: ['-Wl,--wrap=polling_thread_waited'])
@@ -42,6 +46,7 @@ unit_tests = {
   'cpu_budget': [['test_cpu_budget.c'], [engine]],
   'client': [['test_client.c'], [engine]],
   'client_log_identity': [['test_client_log_identity.c'], [engine]],
+  'client_members': [['test_client_members.c', '../support/loop_nic.c'], [engine]],
   'client_survey': [['test_client_survey.c', '../support/loop_nic.c'], [engine]],
   'client_read': [['test_client_read.c', '../support/cluster_model.c'], [engine]],
   'client_wait_limit': [['test_client_wait_limit.c'], [engine]],
@@ -49,17 +54,14 @@ unit_tests = {
   'client_writer_faults': [['test_client_writer_faults.c', writer_support], [engine]],
   'poll_loop': [['test_poll_loop.c'], [engine]],
   'config': [['test_config.c'], [engine]],
+  'configuration': [['test_configuration.c'], [engine]],
+  'positions': [['test_positions.c'], [engine]],
   'doctor': [['test_doctor.c', doctor_sources], [engine]],
   'durability': [['test_durability.c', '../support/root_folder.c'], [storage]],
   'disk_slow': [['test_disk_slow.c', '../support/disk_model.c'], [storage]],
   'cpu_sharing': [['test_cpu_sharing.c'], [engine]],
-  'health': [
-    [
-      'test_health.c', '../../engine/admin/health.c', '../../engine/admin/health_address.c',
-      '../../engine/admin/health_members.c',
-    ],
-    [engine],
-  ],
+  'health': [['test_health.c', health_sources], [engine]],
+  'health_members': [['test_health_members.c', health_sources], [engine]],
   'batcher': [['test_batcher.c', batcher_support], [engine]],
   'batcher_session': [['test_batcher_session.c', batcher_support], [engine]],
   'log': [['test_log.c'], [engine]],
@@ -94,6 +96,7 @@ unit_tests = {
   'pending_reads': [['test_pending_reads.c', 'test_raft_core.c', '../support/loop_nic.c'], [engine]],
   'wire': [['test_wire.c', 'test_wire_frames.c', '../support/frames.c'], [engine]],
   'wire_client': [['test_wire_client.c', 'test_wire_frames.c', '../support/frames.c'], [engine]],
+  'wire_members': [['test_wire_members.c', 'test_wire_frames.c', '../support/frames.c'], [engine]],
   'wire_session': [['test_wire_session.c', 'test_wire_frames.c', '../support/frames.c'], [engine]],
   'wire_snapshot': [['test_wire_snapshot.c', 'test_wire_frames.c', '../support/frames.c'], [engine]],
   'wire_status': [['test_wire_status.c', 'test_wire_frames.c', '../support/frames.c'], [engine]],
@@ -106,6 +109,7 @@ unit_tests = {
   'raft_quorum': [['test_raft_quorum.c'], [raft]],
   'raft_terms': [['test_raft_terms.c'], [raft]],
   'raft_election': [['test_raft_election.c', 'test_raft_core.c'], [raft]],
+  'raft_change': [['test_raft_change.c', 'test_raft_core.c'], [raft]],
   'raft_install': [['test_raft_install.c', 'test_raft_core.c'], [raft]],
   'raft_lost': [['test_raft_lost.c', 'test_raft_core.c'], [raft]],
   'raft_rolled_back': [['test_raft_rolled_back.c', 'test_raft_core.c'], [raft]],

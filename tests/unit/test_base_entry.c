@@ -330,7 +330,7 @@ static void set_kind_low(struct entry_header *header)
 }
 static void set_kind_high(struct entry_header *header)
 {
-    header->kind = ENTRY_TRIM + 1;
+    header->kind = ENTRY_POSITIONS + 1;
 }
 static void set_kind_noop(struct entry_header *header)
 {

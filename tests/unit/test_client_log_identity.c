@@ -1,6 +1,7 @@
 /* test_client_log_identity.c: how a client recognises that the nodes serve another log. */
 #include "engine/client/log_identity.h"
 
+#include "engine/base/level.h"
 #include "tests/support/cmocka.h"
 
 #define NODES  3u
@@ -135,6 +136,76 @@ static void status_requests_become_rare_until_a_store_changes(void **state)
     assert_true(log_identity_needs_status(&f.identity, f.now_ns));
 }
 
+/* Process a MEMBERS_REPLY that names a log. */
+static enum log_origin
+receive_id(struct fixture *f, uint32_t place, uint64_t store, uint64_t log_id)
+{
+    struct wire_frame frame = {
+        .header = {.kind = WIRE_MEMBERS_REPLY, .from_store = store},
+        .members_reply = {.log_id = log_id, .level = LEVEL_MEMBERS, .bootstrapped = true},
+    };
+    return log_identity_receive(&f->identity, place, &frame, f->now_ns);
+}
+
+static void node_that_is_replaced_under_its_id_serves_the_same_log(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(receive_id(f, 0, 1, 1), LOG_ORIGIN_KNOWN);
+    for (uint32_t place = 0; place < NODES; place++) {
+        f->now_ns += SECOND;
+        assert_int_equal(receive(f, place, 11 + place, false), LOG_ORIGIN_NONE);
+        assert_int_equal(receive(f, place, 11 + place, true), LOG_ORIGIN_UNKNOWN);
+        assert_true(log_identity_needs_status(&f->identity, f->now_ns));
+        assert_int_equal(receive_id(f, place, 11 + place, 1), LOG_ORIGIN_KNOWN);
+        assert_int_equal(receive(f, place, 11 + place, true), LOG_ORIGIN_KNOWN);
+    }
+    assert_int_equal(f->identity.number, 1);
+}
+
+static void known_member_does_not_confirm_a_replaced_node(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(receive_id(f, 0, 1, 1), LOG_ORIGIN_KNOWN);
+    assert_int_equal(receive(f, 1, 12, true), LOG_ORIGIN_UNKNOWN);
+    assert_int_equal(receive(f, 0, 1, true), LOG_ORIGIN_KNOWN);
+    assert_int_equal(receive(f, 1, 12, true), LOG_ORIGIN_UNKNOWN);
+}
+
+static void cluster_that_is_formatted_anew_serves_another_log(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(receive_id(f, 0, 1, 1), LOG_ORIGIN_KNOWN);
+    f->now_ns += SECOND;
+    assert_int_equal(receive(f, 1, 12, true), LOG_ORIGIN_UNKNOWN);
+    assert_int_equal(f->identity.number, 1);
+    assert_int_equal(receive_id(f, 1, 12, 11), LOG_ORIGIN_KNOWN);
+    assert_int_equal(f->identity.number, 2);
+    assert_int_equal(receive_id(f, 0, 11, 11), LOG_ORIGIN_KNOWN);
+    assert_int_equal(f->identity.number, 2);
+}
+
+static void new_store_that_never_names_its_log_serves_another_one(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(receive_id(f, 0, 1, 1), LOG_ORIGIN_KNOWN);
+    assert_int_equal(receive(f, 1, 12, true), LOG_ORIGIN_UNKNOWN);
+    f->now_ns += IDENTITY_ALONE_MIN_NS;
+    assert_int_equal(receive(f, 1, 12, true), LOG_ORIGIN_KNOWN);
+    assert_int_equal(f->identity.number, 2);
+}
+
+static void new_node_of_another_log_does_not_count_beside_a_member(void **state)
+{
+    (void)state;
+    struct fixture f = {.now_ns = SECOND};
+    log_identity_init(&f.identity, NODES);
+    assert_int_equal(receive_id(&f, 0, 1, 1), LOG_ORIGIN_KNOWN);
+    assert_int_equal(receive_id(&f, 1, 12, 12), LOG_ORIGIN_UNKNOWN);
+    assert_int_equal(receive_id(&f, 0, 1, 1), LOG_ORIGIN_KNOWN);
+    assert_int_equal(receive_id(&f, 1, 12, 12), LOG_ORIGIN_UNKNOWN);
+    assert_int_equal(f.identity.number, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -145,6 +216,11 @@ int main(void)
         cmocka_unit_test(new_node_counts_for_another_log_if_a_known_one_does),
         cmocka_unit_test(new_node_counts_alone_after_a_second),
         cmocka_unit_test(status_requests_become_rare_until_a_store_changes),
+        cmocka_unit_test_setup(node_that_is_replaced_under_its_id_serves_the_same_log, begin),
+        cmocka_unit_test_setup(known_member_does_not_confirm_a_replaced_node, begin),
+        cmocka_unit_test_setup(cluster_that_is_formatted_anew_serves_another_log, begin),
+        cmocka_unit_test_setup(new_store_that_never_names_its_log_serves_another_one, begin),
+        cmocka_unit_test(new_node_of_another_log_does_not_count_beside_a_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

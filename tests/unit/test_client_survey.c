@@ -37,7 +37,7 @@ static int open_fixture(void **state)
     }
     assert_int_equal(mem_open(&f.mem, client_memory_bytes(&config)), 0);
     f.client = client_init(&f.mem, &config, &f.net.ports[NODES].nic);
-    survey_init(&f.survey, f.client, nodes, NODES);
+    survey_init(&f.survey, f.client);
     *state = &f;
     return 0;
 }
@@ -101,9 +101,10 @@ static void survey_repeats_requests_that_are_not_answered(void **state)
         assert_int_equal(receive_requests(f, id), 1);
     }
     reply(f, 2, f->tokens[1]);
+    assert_int_equal(survey_poll(&f->survey, f->now_ns), 0);
     assert_int_equal(f->survey.missing, 2);
-    assert_true(f->survey.answers[1].reachable);
-    assert_int_equal(f->survey.answers[1].status.term, 12);
+    assert_true(f->survey.answers[2].reachable);
+    assert_int_equal(f->survey.answers[2].status.term, 12);
     f->now_ns = survey_deadline_ns(&f->survey);
     assert_int_equal(survey_poll(&f->survey, f->now_ns), 1);
     assert_int_equal(receive_requests(f, 1), 1);
@@ -111,8 +112,10 @@ static void survey_repeats_requests_that_are_not_answered(void **state)
     assert_int_equal(receive_requests(f, 3), 1);
     reply(f, 1, f->tokens[0]);
     reply(f, 1, f->tokens[0]);
+    assert_int_equal(survey_poll(&f->survey, f->now_ns), 0);
     assert_int_equal(f->survey.missing, 1);
     reply(f, 3, f->tokens[2]);
+    assert_int_equal(survey_poll(&f->survey, f->now_ns), 0);
     assert_int_equal(f->survey.missing, 0);
     assert_int_equal(survey_deadline_ns(&f->survey), UINT64_MAX);
     f->now_ns += 2ull * SURVEY_RESEND_NS;
@@ -129,10 +132,10 @@ static void survey_ignores_replies_to_an_earlier_one(void **state)
     survey_begin(&f->survey, f->now_ns);
     assert_int_equal(survey_poll(&f->survey, f->now_ns), 1);
     reply(f, 1, before);
-    assert_false(f->survey.answers[0].reachable);
+    assert_false(f->survey.answers[1].reachable);
     assert_int_equal(receive_requests(f, 1), 1);
     reply(f, 1, f->tokens[0]);
-    assert_true(f->survey.answers[0].reachable);
+    assert_true(f->survey.answers[1].reachable);
 }
 
 static void survey_ignores_replies_after_its_end(void **state)
@@ -143,7 +146,7 @@ static void survey_ignores_replies_after_its_end(void **state)
     assert_int_equal(receive_requests(f, 1), 1);
     survey_end(&f->survey);
     reply(f, 1, f->tokens[0]);
-    assert_false(f->survey.answers[0].reachable);
+    assert_false(f->survey.answers[1].reachable);
     assert_int_equal(survey_deadline_ns(&f->survey), UINT64_MAX);
 }
 

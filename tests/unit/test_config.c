@@ -494,11 +494,11 @@ static void values_that_do_not_fit_each_other_are_refused(void **state)
     expect_refused(SHORTEST "data = n\n[node 8]\naddress = 10.0.0.1:7001\ndata = n\n", 8,
                    "[node 8] has the same `data` as [node 7]");
     char text[1024] = "[cluster]\nid = 1\n";
-    for (uint32_t i = 1; i <= 8; i++) {
+    for (uint32_t i = 1; i <= NODES_MAX + 1; i++) {
         size_t at = strlen(text);
         snprintf(text + at, sizeof text - at, "[node %u]\naddress = 10.0.0.%u:1\n", i, i);
     }
-    expect_refused(text, 17, "more than 7 nodes");
+    expect_refused(text, 35, "more than 16 nodes");
     expect_refused(SHORTEST "[storage]\nsize = 2MiB\n", 6, "`size` must be at least 3MiB");
     expect_refused(SHORTEST "[storage]\nsize = 0\n", 6, "`size` must be at least 3MiB");
     expect_refused(SHORTEST "[storage]\nsize = 65537TiB\n", 6, "`size` must be at most 65536TiB");
@@ -694,6 +694,22 @@ static void local_configuration_is_valid(void **state)
     expect_assert_failure(config_default_local(&config, VOTERS_MAX + 1));
 }
 
+static void file_lists_16_nodes_but_only_7_can_begin_a_cluster(void **state)
+{
+    (void)state;
+    char text[1024] = "[cluster]\nid = 1\n";
+    for (uint32_t count = 1; count <= NODES_MAX; count++) {
+        struct config config;
+        struct fault fault = {0};
+        size_t at = strlen(text);
+        snprintf(text + at, sizeof text - at, "[node %u]\naddress = 10.0.0.%u:1\n", count, count);
+        assert_int_equal(config_parse(&config, "c.ini", text, (uint32_t)strlen(text), &fault), 0);
+        assert_int_equal(config.node_count, count);
+        assert_int_equal(config_check_voters(&config, "c.ini", &fault), count > 7 ? -EINVAL : 0);
+        assert_true(count <= 7 || strstr(fault.text, "thole member add") != NULL);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -714,6 +730,7 @@ int main(void)
         cmocka_unit_test(malformed_ids_and_addresses_are_refused_with_the_accepted_form),
         cmocka_unit_test(missing_keys_and_sections_are_named),
         cmocka_unit_test(values_that_do_not_fit_each_other_are_refused),
+        cmocka_unit_test(file_lists_16_nodes_but_only_7_can_begin_a_cluster),
         cmocka_unit_test(hosts_are_resolved_after_parsing),
         cmocka_unit_test(host_that_is_not_found_does_not_affect_others),
         cmocka_unit_test(own_host_on_loopback_is_refused_if_peers_are_remote),

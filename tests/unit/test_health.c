@@ -10,7 +10,7 @@
 
 struct world {
     struct config config;
-    struct query_answer answers[VOTERS_MAX];
+    struct query_answer answers[NODES_MAX];
     struct health health;
 };
 

@@ -115,11 +115,15 @@ static void snapshot_replaces_the_configuration(void **state)
     assert_null(core_sent(RAFT_PRE_VOTE, 3));
 }
 
-static void snapshot_that_names_another_store_for_this_node_is_refused(void **state)
+/* The snapshot is older than the replacement of this node's store (rule I16). */
+static void node_does_not_campaign_for_another_store_that_a_snapshot_names(void **state)
 {
     (void)state;
     snapshot.configuration.members[0].store++;
-    assert_int_equal(pass(RAFT_EVENT_SNAPSHOT, id(3, 9)), RAFT_REFUSED);
+    install(id(3, 9));
+    assert_id(raft_last(core.raft), 3, 9);
+    core_time_out();
+    assert_int_equal(raft_role(core.raft), RAFT_FOLLOWER);
 }
 
 int main(void)
@@ -132,7 +136,7 @@ int main(void)
         CORE_TEST(log_that_conflicts_with_a_snapshot_is_dropped_whole, core_behind),
         CORE_TEST(snapshot_at_or_below_the_commit_index_is_ignored, core_behind),
         CORE_TEST(snapshot_replaces_the_configuration, core_behind),
-        CORE_TEST(snapshot_that_names_another_store_for_this_node_is_refused, core_behind),
+        CORE_TEST(node_does_not_campaign_for_another_store_that_a_snapshot_names, core_behind),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

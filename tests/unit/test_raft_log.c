@@ -566,11 +566,18 @@ static void malformed_configurations_fail_an_assertion(void **state)
     core.recovered.configuration.learners = set_of(1);
     expect_assert_failure(core_start());
     core.recovered.configuration = good;
-    core.recovered.configuration.members[0].store = 5; /* The log has another store id. */
-    expect_assert_failure(core_start());
-    core.recovered.configuration = good;
     core.config.heartbeat_ns = ELECTION_MIN_NS / 10 + 1;
     expect_assert_failure(core_start());
+}
+
+/* I16 */
+static void node_does_not_campaign_for_another_store_that_its_log_names(void **state)
+{
+    (void)state;
+    core.recovered.configuration.members[0].store = 5;
+    core_start();
+    core_time_out();
+    assert_int_equal(raft_role(core.raft), RAFT_FOLLOWER);
 }
 
 static void recovered_log_knows_no_terms_below_the_floor(void **state)
@@ -624,6 +631,7 @@ int main(void)
         CORE_TEST(append_of_a_second_leader_in_a_term_is_a_violation, follower),
         CORE_TEST(malformed_messages_fail_an_assertion, follower),
         CORE_TEST(malformed_events_fail_an_assertion, follower),
+        CORE_TEST(node_does_not_campaign_for_another_store_that_its_log_names, core_three_nodes),
         CORE_TEST(malformed_configurations_fail_an_assertion, follower),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,7 +2,8 @@
  *
  * Messages are lost, repeated, delayed and reordered. Disks complete writes after any time. Nodes
  * crash, lose what was not durable, restart, stall and pause. tests/trace/cluster.c checks the
- * guarantees of the core. Then the faults end, and the cluster must elect a leader and commit.
+ * guarantees of the core. In every second seed the members change meanwhile, and removed nodes get
+ * new stores. Then the faults end, and the cluster must elect a leader and commit.
  *
  * Usage: test_raft_random [seed [count]]; a failure prints its seed.
  */
@@ -18,9 +19,10 @@
 
 #define FAULT_STEPS        4000u
 #define RECOVERY_STEPS_MAX 6000u
-#define SEEDS              1000u
+#define SEEDS              2000u
 #define PROPOSALS_MAX      300u
 #define RECOVERY_ENTRIES   5u
+#define CHANGES_MAX        40u
 #define READS_MAX          16u
 
 static uint64_t first_seed = 1;
@@ -32,6 +34,7 @@ static struct {
     uint64_t commits, elections, cuts, stale_durable, crashes, step_downs, stale_sessions;
     uint64_t transfers, transfers_aborted, transfer_campaigns;
     uint64_t reads_confirmed, reads_lost, reads_refused;
+    uint64_t changes[RAFT_CHANGE_KIND_COUNT], new_stores;
 } seen;
 
 /* A linearizable read that waits for its confirmation. */
@@ -47,6 +50,8 @@ struct run {
     struct cluster c;
     struct prng prng;
     uint32_t proposals;
+    bool changes_members;
+    uint32_t changes;
     /* The probability of each fault for each step, in millionths. */
     uint32_t loss, repetition, late, crash, event, lose_all, split, transfer, read, pause;
     uint64_t step_ns;   /* The time between two steps is below this. */
@@ -137,13 +142,66 @@ static void complete_write(struct run *run, uint8_t id)
     }
 }
 
+/* The last committed configuration, and a node that has it on its disk. */
+static struct raft_report committed_configuration(const struct cluster *c)
+{
+    uint64_t index = c->committed_index;
+    uint8_t id = 1;
+
+    while (c->nodes[id].disk.durable_index < index ||
+           c->nodes[id].disk.entries[index].term != c->committed[index]) {
+        assert_true(++id <= c->node_count);
+    }
+    return (struct raft_report){
+        {id, c->nodes[id].store}, cluster_configuration(c, c->nodes[id].disk.entries, index), true};
+}
+
+static void pass_report(struct cluster *c, uint8_t to, struct raft_report report)
+{
+    const struct raft_event event = {
+        .kind = RAFT_EVENT_REPORT, .now_ns = c->now_ns, .report = &report};
+
+    (void)!cluster_step(c, to, &event);
+}
+
+/* A node with a new store learns at once that the cluster exists. */
+static void start(struct run *run, uint8_t id)
+{
+    struct cluster *c = &run->c;
+
+    cluster_start(c, id);
+    if (c->nodes[id].disk.rolled_back && c->nodes[id].last_index == 0) {
+        pass_report(c, id, committed_configuration(c));
+    }
+}
+
+/* One node reports its configuration to another one, or that forgets the last report. */
+static void report(struct run *run, uint8_t from)
+{
+    struct cluster *c = &run->c;
+    const struct cluster_node *node = &c->nodes[from];
+    uint8_t to = random_node(run);
+
+    if (!run->changes_members || from == to || !node->up || !c->nodes[to].up ||
+        node->last_index == 0 || !raft_bootstrapped(node->raft)) {
+        return;
+    }
+    if (c->nodes[to].last_index > 0 && prng_chance(&run->prng, 100000)) {
+        cluster_event(c, to, RAFT_EVENT_REPORT_EXPIRED);
+        return;
+    }
+    const struct raft_configuration *in_force = raft_configuration(node->raft);
+    bool committed = in_force->index <= raft_commit_index(node->raft);
+    pass_report(c, to, (struct raft_report){{from, node->store}, *in_force, committed});
+}
+
 static void crash_or_start(struct run *run, uint8_t id)
 {
     struct cluster *c = &run->c;
     const struct cluster_disk *d = &c->nodes[id].disk;
 
     if (!c->nodes[id].up) {
-        cluster_start(c, id);
+        start(run, id);
         return;
     }
     count(c, id);
@@ -186,7 +244,7 @@ static void pass_event(struct run *run, uint8_t id)
     static const enum raft_event_kind kinds[] = {RAFT_EVENT_UNHEALTHY, RAFT_EVENT_HEALTHY,
                                                  RAFT_EVENT_HEALTHY, RAFT_EVENT_TIME_LOST};
 
-    if (run->c.nodes[id].up && prng_chance(&run->prng, 300000)) {
+    if (run->c.nodes[id].up && !run->changes_members && prng_chance(&run->prng, 300000)) {
         cluster_trim(&run->c, id);
     } else if (run->c.nodes[id].up) {
         cluster_event(&run->c, id, kinds[prng_below(&run->prng, 4)]);
@@ -214,6 +272,49 @@ static void transfer(struct run *run, uint8_t id)
     id = find_leader(c, id);
     if (c->nodes[id].up && raft_is_leader(c->nodes[id].raft)) {
         (void)!cluster_step(c, id, &event);
+    }
+}
+
+/* A node outside of the committed configuration and of all later ones loses its disk. */
+static void replace_store(struct run *run, uint8_t id)
+{
+    struct cluster *c = &run->c;
+    const struct raft_configuration committed = committed_configuration(c).configuration;
+    raft_set members = configuration_members(&committed);
+
+    for (uint8_t other = 1; other <= c->node_count; other++) {
+        const struct raft_configuration *last = raft_configuration(c->nodes[other].raft);
+        members |= last->index > committed.index ? configuration_members(last) : 0;
+    }
+    if (!set_has(members, id)) {
+        if (c->nodes[id].up) {
+            crash_or_start(run, id);
+        }
+        cluster_format(c, id);
+        start(run, id);
+        seen.new_stores++;
+    }
+}
+
+/* Most of these changes are refused. */
+static void change_members(struct run *run, uint8_t id)
+{
+    struct cluster *c = &run->c;
+    struct raft_change change = {.node = random_node(run)};
+    struct raft_configuration next;
+
+    change.kind = (enum raft_change_kind)prng_below(&run->prng, RAFT_CHANGE_KIND_COUNT);
+    change.old = change.kind == RAFT_REPLACE ? random_node(run) : RAFT_NO_NODE;
+    change.store = prng_chance(&run->prng, 500000) ? c->nodes[change.node].store : 0;
+    id = find_leader(c, id);
+    if (change.kind == RAFT_MOVE) {
+        replace_store(run, change.node);
+    } else if (c->nodes[id].up && run->changes < CHANGES_MAX &&
+               raft_change_prepare(c->nodes[id].raft, &change, &next) == RAFT_CHANGE_OK) {
+        assert_true(configuration_is_valid(&next));
+        assert_int_equal(cluster_propose(c, id, &next), RAFT_ACCEPTED);
+        run->changes++;
+        seen.changes[change.kind]++;
     }
 }
 
@@ -282,6 +383,10 @@ static void step_with_faults(struct run *run)
         transfer(run, id);
     } else if (prng_chance(&run->prng, run->read)) {
         request_read(run, id);
+    } else if (run->changes_members && dice < 40) {
+        change_members(run, id);
+    } else if (run->changes_members && dice < 80) {
+        report(run, id);
     } else if (dice < 600) {
         deliver_packet(run);
     } else if (dice < 800) {
@@ -319,15 +424,19 @@ static void draw_faults(struct run *run)
 
 static bool all_committed(const struct run *run, uint64_t goal_index)
 {
-    for (uint8_t id = 1; id <= run->c.node_count; id++) {
-        if (raft_commit_index(run->c.nodes[id].raft) < goal_index) {
+    if (run->c.committed_index < goal_index) {
+        return false;
+    }
+    const struct raft_configuration last = committed_configuration(&run->c).configuration;
+    for (raft_set rest = last.voters; rest != 0; rest &= rest - 1) {
+        if (raft_commit_index(run->c.nodes[set_first(rest)].raft) < goal_index) {
             return false;
         }
     }
-    return true;
+    return last.outgoing == 0;
 }
 
-/* Without faults the cluster must elect a leader and commit new entries on every node. */
+/* Without faults the cluster must elect a leader and commit new entries on every voter. */
 static bool recover(struct run *run)
 {
     struct cluster *c = &run->c;
@@ -335,7 +444,7 @@ static bool recover(struct run *run)
 
     for (uint8_t id = 1; id <= c->node_count; id++) {
         if (!c->nodes[id].up) {
-            cluster_start(c, id);
+            start(run, id);
         }
         cluster_event(c, id, RAFT_EVENT_HEALTHY);
     }
@@ -352,6 +461,7 @@ static bool recover(struct run *run)
             advance_time(run, 5);
         }
         uint8_t id = random_node(run);
+        report(run, id);
         if (raft_commit_index(c->nodes[id].raft) == raft_last(c->nodes[id].raft).index) {
             propose(run, id);
         }
@@ -366,6 +476,8 @@ static void run_seed(uint64_t seed, uint8_t node_count)
     cluster_init(&run.c, node_count, ((raft_set)2 << node_count) - 2);
     run.c.seed = seed;
     run.proposals = 0;
+    run.changes_members = seed % 2 == 0;
+    run.changes = 0;
     memset(run.reads, 0, sizeof run.reads);
     prng_init(&run.prng, seed);
     draw_faults(&run);
@@ -424,6 +536,9 @@ static void cluster_stays_safe_and_recovers_from_random_faults(void **state)
         assert_true(seen.reads_confirmed > seed_count);
         assert_true(seen.reads_lost > 0);
         assert_true(seen.reads_refused > 0);
+        assert_true(seen.changes[RAFT_ADD] > 0 && seen.changes[RAFT_PROMOTE] > 0);
+        assert_true(seen.changes[RAFT_REMOVE] > 0 && seen.changes[RAFT_REPLACE] > 0);
+        assert_true(seen.new_stores > 0);
     }
 }
 

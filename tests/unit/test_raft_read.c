@@ -219,9 +219,9 @@ static void leader_that_is_no_voter_does_not_confirm_reads(void **state)
     core_lead_and_commit();
     struct raft_configuration without = *raft_configuration(core.raft);
     without.voters &= ~set_of(SELF);
-    assert_int_equal(core_propose(&without), RAFT_ACCEPTED);
-    core_settle();
     uint64_t ticket = accept_read();
+    assert_int_equal(core_propose(&without), RAFT_ACCEPTED);
+    assert_int_equal(request_read(), RAFT_REFUSED);
     core_drain();
     core_acknowledge(2, 4);
     assert_state(ticket, RAFT_READ_PENDING);

@@ -394,6 +394,10 @@ static void first_entry_waits_for_the_store_ids_of_all_voters(void **state)
     core_drain();
     struct raft_message ack = core_ack(core_sent(RAFT_APPEND, 3), true, 0);
     ack.from_store = 333;
+    core_receive(&ack); /* The pre-vote came from another store, so a new session begins. */
+    core_drain();
+    ack = core_ack(core_sent(RAFT_APPEND, 3), true, 0);
+    ack.from_store = 333;
     core_receive(&ack);
     core_drain();
     const struct raft_effect *create = core_effect(RAFT_EFFECT_CREATE_ENTRY);
@@ -570,6 +574,14 @@ static void leader_outside_of_the_configuration_commits_it_and_steps_down(void *
     assert_int_equal(raft_commit_index(core.raft), 4);
     core_acknowledge(3, 5);
     assert_int_equal(raft_commit_index(core.raft), 5);
+    assert_false(raft_accepts_proposals(core.raft));
+    core_drain();
+    assert_non_null(core_sent(RAFT_TIMEOUT_NOW, 2));
+    for (uint32_t ns = 0; ns < ELECTION_MAX_NS - HEARTBEAT_NS; ns += HEARTBEAT_NS) {
+        core_acks(5);
+    }
+    assert_true(raft_is_leader(core.raft));
+    core_elapse(HEARTBEAT_NS); /* No voter has taken over. */
     assert_int_equal(raft_role(core.raft), RAFT_FOLLOWER);
 }
 

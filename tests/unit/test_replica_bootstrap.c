@@ -1,6 +1,7 @@
 /* test_replica_bootstrap.c: the first start of a cluster: configuration files that disagree, and
  * voters that are missing.
  */
+#include "engine/base/level.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
 
@@ -92,12 +93,11 @@ static void cluster_of_one_accepts_no_appends_while_others_count_it_as_a_member(
     w->net.lose = lose_all_between_nodes;
     w->net.context = w;
     world_run_by(w, PATIENCE, STEP_NS);
-    assert_int_equal(append(w, 0, 1), WIRE_OK); /* It has heard of no other node yet. */
     uint64_t committed = status_of(w, 0).commit_index;
     w->net.lose = NULL;
     world_run_by(w, PATIENCE, STEP_NS);
-    assert_int_equal(append(w, 0, 2), WIRE_NOT_LEADER);
-    raft_set outsiders = dispute_of(w, 0).outsiders; /* At least the leader of the other two. */
+    assert_int_equal(append(w, 0, 1), WIRE_BUSY);
+    raft_set outsiders = dispute_of(w, 0).outsiders;
     assert_int_not_equal(outsiders, 0);
     assert_int_equal(outsiders & ~(1u << 2 | 1u << 3), 0);
     struct wire_status_reply reply = world_ask_status(w, 0);
@@ -107,12 +107,52 @@ static void cluster_of_one_accepts_no_appends_while_others_count_it_as_a_member(
     assert_int_equal(status_of(w, 0).commit_index, committed);
     for (uint32_t node = 1; node < WORLD_NODES; node++) {
         assert_int_equal(status_of(w, node).last_index, 0); /* And there is no second log. */
-        assert_int_equal(dispute_of(w, node).peer, 1);
     }
     w->net.lose = lose_all_between_nodes;
     world_run_by(w, PATIENCE, STEP_NS);
     assert_int_equal(dispute_of(w, 0).outsiders, 0);
-    assert_int_equal(append(w, 0, 3), WIRE_OK);
+    assert_int_equal(append(w, 0, 2), WIRE_OK);
+    world_close(w);
+}
+
+static void cluster_of_one_with_a_record_lets_other_nodes_wait_to_be_added(void **state)
+{
+    (void)state;
+    static const raft_set lists[WORLD_NODES] = {1u << 1, ALL, ALL};
+    struct world *w = world_open_members(lists);
+    w->net.lose = lose_all_between_nodes;
+    w->net.context = w;
+    world_run_by(w, PATIENCE, STEP_NS);
+    assert_int_equal(append(w, 0, 1), WIRE_OK);
+    w->net.lose = NULL;
+    world_run_by(w, PATIENCE, STEP_NS);
+    assert_int_equal(append(w, 0, 2), WIRE_OK);
+    assert_int_equal(dispute_of(w, 0).outsiders, 0);
+    for (uint32_t node = 1; node < WORLD_NODES; node++) {
+        assert_true(raft_is_joining(replica_raft(w->replica[node])));
+        assert_int_equal(dispute_of(w, node).peer, 0);
+    }
+    world_close(w);
+}
+
+static void cluster_of_one_at_an_older_level_stops_also_after_its_first_record(void **state)
+{
+    (void)state;
+    static const raft_set lists[WORLD_NODES] = {1u << 1, ALL, ALL};
+    struct world *w = world_open_members(lists);
+    w->levels[0] = LEVEL_MEMBERS - 1;
+    world_restart(w, 0);
+    w->net.lose = lose_all_between_nodes;
+    w->net.context = w;
+    world_run_by(w, PATIENCE, STEP_NS);
+    assert_int_equal(append(w, 0, 1), WIRE_OK);
+    w->net.lose = NULL;
+    world_run_by(w, PATIENCE, STEP_NS);
+    assert_int_equal(append(w, 0, 2), WIRE_NOT_LEADER);
+    for (uint32_t node = 1; node < WORLD_NODES; node++) {
+        assert_int_equal(status_of(w, node).last_index, 0);
+        assert_int_equal(dispute_of(w, node).peer, 1);
+    }
     world_close(w);
 }
 
@@ -226,6 +266,8 @@ int main(void)
         cmocka_unit_test(first_start_waits_for_a_silent_voter_unless_its_log_was_never_opened),
         cmocka_unit_test(interrupted_first_start_continues_without_the_silent_voter),
         cmocka_unit_test(node_that_joins_late_starts_no_second_log_with_a_wiped_node),
+        cmocka_unit_test(cluster_of_one_with_a_record_lets_other_nodes_wait_to_be_added),
+        cmocka_unit_test(cluster_of_one_at_an_older_level_stops_also_after_its_first_record),
         cmocka_unit_test(cluster_of_one_accepts_no_appends_while_others_count_it_as_a_member),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -328,7 +328,9 @@ static void configuration_send(struct world *w,
                                const struct raft_configuration *configuration)
 {
     static _Alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
-    uint8_t body[CONFIGURATION_BODY_BYTES];
+    uint8_t body[CONFIGURATION_BYTES_MAX];
+    const struct configuration whole = {.core = *configuration};
+    uint32_t body_bytes = configuration_encode(&whole, body);
     const struct raft *raft = replica_raft(w->replica[leader]);
     struct entry_id last = raft_last(raft);
     struct replica_status status;
@@ -341,10 +343,9 @@ static void configuration_send(struct world *w,
                                         .position = status.log_durable_position,
                                         .first_offset = status.log_end_offset,
                                         .leader_time_ns = w->now_ns,
-                                        .body_bytes = sizeof body,
+                                        .body_bytes = body_bytes,
                                         .commit_index = last.index};
-    configuration_encode(configuration, body);
-    entry_body_write(entry, 0, body, sizeof body);
+    entry_body_write(entry, 0, body, body_bytes);
     entry_seal(entry, &header);
     struct wire_frame frame = {.header = {.kind = WIRE_ENTRY,
                                           .from = (uint8_t)(leader + 1),

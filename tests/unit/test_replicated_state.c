@@ -1,5 +1,5 @@
-/* test_replicated_state.c: configurations, segment boundaries, snapshots and trims while entries
- * are appended, truncated and committed. */
+/* test_replicated_state.c: configurations, positions, segment boundaries, snapshots and trims while
+ * entries are appended, truncated and committed. */
 #include "engine/log/replicated_state.h"
 #include "tests/support/cmocka.h"
 
@@ -86,53 +86,22 @@ static void append_client(struct fixture *f, uint32_t pages)
     append(f, ENTRY_CLIENT, body, bytes);
 }
 
+static void append_level(struct fixture *f, uint32_t level)
+{
+    uint8_t body[CONFIGURATION_BYTES_MAX];
+    struct configuration configuration = {.core = three_voters(99)};
+    configuration.core.level = level;
+    append(f, ENTRY_CONFIGURATION, body, configuration_encode(&configuration, body));
+}
+
 static void configuration_applies_when_appended_and_is_undone_by_a_truncation(void **state)
 {
     struct fixture *f = *state;
-    uint8_t body[CONFIGURATION_BODY_BYTES];
-    struct raft_configuration configuration = three_voters(99);
-    configuration_encode(&configuration, body);
-    append(f, ENTRY_CONFIGURATION, body, sizeof body);
-    assert_int_equal(replicated_configuration(&f->replicated)->members[0].store, 99);
-    assert_int_equal(replicated_configuration(&f->replicated)->index, 1);
+    append_level(f, LEVEL_FIRST);
+    assert_int_equal(replicated_configuration(&f->replicated)->core.members[0].store, 99);
+    assert_int_equal(replicated_configuration(&f->replicated)->core.index, 1);
     replicated_truncate(&f->replicated, 0, 0);
-    assert_int_equal(replicated_configuration(&f->replicated)->members[0].store, 0);
-}
-
-static void configuration_without_valid_voters_is_refused(void **state)
-{
-    (void)state;
-    uint8_t body[CONFIGURATION_BODY_BYTES];
-    struct raft_configuration good = three_voters(1);
-    struct raft_configuration out;
-    configuration_encode(&good, body);
-    assert_true(configuration_decode(body, sizeof body, &out));
-    assert_false(configuration_decode(body, sizeof body - 8, &out));
-    struct raft_configuration bad = good;
-    bad.voters = 0;
-    configuration_encode(&bad, body);
-    assert_false(configuration_decode(body, sizeof body, &out));
-    bad = good;
-    bad.voters |= 1u << 9; /* Not a member. */
-    configuration_encode(&bad, body);
-    assert_false(configuration_decode(body, sizeof body, &out));
-    bad = good;
-    bad.members[1].id = 1; /* Twice. */
-    configuration_encode(&bad, body);
-    assert_false(configuration_decode(body, sizeof body, &out));
-    bad = good;
-    bad.learners = 1u << 2; /* Voter and learner. */
-    configuration_encode(&bad, body);
-    assert_false(configuration_decode(body, sizeof body, &out));
-}
-
-static void append_level(struct fixture *f, uint32_t level)
-{
-    uint8_t body[CONFIGURATION_BODY_BYTES];
-    struct raft_configuration configuration = three_voters(99);
-    configuration.level = level;
-    configuration_encode(&configuration, body);
-    append(f, ENTRY_CONFIGURATION, body, sizeof body);
+    assert_int_equal(replicated_configuration(&f->replicated)->core.members[0].store, 0);
 }
 
 static void feature_level_is_in_force_when_its_configuration_is_committed(void **state)
@@ -152,30 +121,6 @@ static void feature_level_is_in_force_when_its_configuration_is_committed(void *
     append_level(f, LEVEL_NEWEST);
     assert_false(replicated_apply(&f->replicated, 3));
     assert_int_equal(replicated_level(&f->replicated), LEVEL_NEWEST);
-}
-
-/* Version 0.1.0 reads the number of members from 64 bits, and refuses more than NODES_MAX. Newer
- * levels are in the upper half, so that version refuses them. */
-static void configuration_of_the_first_level_has_the_format_of_version_0_1_0(void **state)
-{
-    (void)state;
-    uint8_t body[CONFIGURATION_BODY_BYTES];
-    uint64_t members;
-    struct raft_configuration out;
-    struct raft_configuration configuration = three_voters(99);
-    for (uint32_t level = 0; level <= LEVEL_NEWEST; level++) {
-        configuration.level = level;
-        configuration_encode(&configuration, body);
-        memcpy(&members, body + 24, sizeof members);
-        assert_true(level > LEVEL_FIRST ? members > NODES_MAX : members == 3);
-        assert_true(configuration_decode(body, sizeof body, &out));
-        assert_int_equal(configuration_level(&out), level == 0 ? LEVEL_FIRST : level);
-        assert_int_equal(out.member_count, 3);
-    }
-    body[28] = LEVEL_FIRST; /* The first level is encoded as 0. */
-    assert_false(configuration_decode(body, sizeof body, &out));
-    body[28] = LEVEL_NEWEST + 1;
-    assert_false(configuration_decode(body, sizeof body, &out));
 }
 
 static void snapshot_of_a_boundary_holds_the_feature_level_in_force_there(void **state)
@@ -348,9 +293,10 @@ static void snapshot_is_due_once_for_each_applied_boundary(void **state)
     due = replicated_snapshot_due(&f->replicated);
     assert_non_null(due);
     assert_int_equal(due->boundary.position, 2 * SEGMENT);
-    struct raft_configuration configuration;
-    assert_true(configuration_decode(due->state, CONFIGURATION_BODY_BYTES, &configuration));
-    assert_int_equal(configuration.voters, three_voters(0).voters);
+    struct configuration configuration;
+    assert_int_equal(configuration_decode(due->state, due->bytes, &configuration),
+                     CONFIGURATION_FIXED_BYTES);
+    assert_int_equal(configuration.core.voters, three_voters(0).voters);
     replicated_snapshot_written(&f->replicated);
     assert_null(replicated_snapshot_due(&f->replicated));
 }
@@ -415,15 +361,129 @@ static void snapshots_from_before_the_restart_make_room_after_recovery(void **st
     assert_int_equal(last, 20 * SEGMENT);
 }
 
+static void fill_segment(struct fixture *f)
+{
+    do {
+        append_client(f, 1);
+    } while (f->position % SEGMENT != 0);
+}
+
+/* Append a table in which the only reader is at `offset`. */
+static void append_position(struct fixture *f, uint64_t offset)
+{
+    const struct reader_position reader = {offset, "indexer"};
+    append(f, ENTRY_POSITIONS, &reader, sizeof reader);
+}
+
+static uint64_t stored_position(const struct fixture *f)
+{
+    assert_int_equal(f->replicated.positions.count, 1);
+    return f->replicated.positions.readers[0].offset;
+}
+
+static void position_is_in_force_when_it_is_committed(void **state)
+{
+    struct fixture *f = *state;
+    append_level(f, LEVEL_MEMBERS);
+    append_position(f, 5);
+    assert_false(replicated_apply(&f->replicated, 1));
+    assert_int_equal(f->replicated.positions.count, 0);
+    assert_false(replicated_apply(&f->replicated, 2));
+    assert_int_equal(stored_position(f), 5);
+    append(f, ENTRY_POSITIONS, NULL, 0);
+    assert_null(replicated_check(f->entry));
+    assert_int_equal(stored_position(f), 5);
+    assert_false(replicated_apply(&f->replicated, 3));
+    assert_int_equal(f->replicated.positions.count, 0);
+}
+
+static void truncated_position_never_takes_effect(void **state)
+{
+    struct fixture *f = *state;
+    append_level(f, LEVEL_MEMBERS);
+    append_position(f, 5);
+    append_client(f, 1);
+    replicated_truncate(&f->replicated, 2, 2 * PAGE_BYTES); /* It keeps the position. */
+    assert_false(replicated_apply(&f->replicated, 2));
+    f->index = 2;
+    f->position = 2 * PAGE_BYTES;
+    append_position(f, 9);
+    replicated_truncate(&f->replicated, 2, 2 * PAGE_BYTES);
+    f->index = 2;
+    f->position = 2 * PAGE_BYTES;
+    append_client(f, 1);
+    assert_false(replicated_apply(&f->replicated, 3));
+    assert_int_equal(stored_position(f), 5);
+}
+
+/* Begin again with the snapshot that is due. */
+static void begin_with_snapshot(struct fixture *f)
+{
+    uint8_t bytes[SNAPSHOT_BYTES];
+    const struct replicated_snapshot *due = replicated_snapshot_due(&f->replicated);
+    assert_non_null(due);
+    memcpy(bytes, due->state, due->bytes);
+    const struct replicated_origin origin = {
+        .start = due->boundary, .ring_bytes = RING, .segment_bytes = SEGMENT};
+    assert_true(replicated_begin_snapshot(&f->replicated, &origin, bytes, due->bytes));
+}
+
+/* K1 */
+static void snapshot_has_the_positions_and_the_configuration_of_its_boundary(void **state)
+{
+    struct fixture *f = *state;
+    append_level(f, LEVEL_MEMBERS);
+    append_position(f, 5);
+    assert_false(replicated_apply(&f->replicated, 2));
+    fill_segment(f);
+    append_position(f, 9);
+    append_level(f, LEVEL_MEMBERS);
+    assert_false(replicated_apply(&f->replicated, f->index));
+    assert_int_equal(stored_position(f), 9);
+    append_position(f, 11);
+    begin_with_snapshot(f);
+    assert_int_equal(replicated_configuration(&f->replicated)->core.index, 1);
+    assert_false(replicated_apply(&f->replicated, f->index));
+    assert_int_equal(stored_position(f), 5);
+}
+
+static void snapshot_has_a_position_that_is_committed_with_its_boundary(void **state)
+{
+    struct fixture *f = *state;
+    append_level(f, LEVEL_MEMBERS);
+    append_position(f, 5);
+    fill_segment(f);
+    assert_false(replicated_apply(&f->replicated, f->index));
+    begin_with_snapshot(f);
+    assert_int_equal(stored_position(f), 5);
+}
+
+static void snapshot_with_bad_positions_or_a_later_configuration_is_refused(void **state)
+{
+    (void)state;
+    uint8_t bytes[SNAPSHOT_BYTES];
+    struct configuration configuration = {.core = three_voters(99)};
+    struct raft_snapshot snapshot = {.last = {1, 7}};
+    const struct reader_position reader = {5, "indexer"};
+    configuration.core.level = LEVEL_MEMBERS;
+    configuration.core.index = 7;
+    uint32_t at = configuration_encode(&configuration, bytes);
+    memcpy(bytes + at, &reader, sizeof reader);
+    assert_true(replicated_check_snapshot(bytes, at + sizeof reader, &snapshot));
+    assert_int_equal(snapshot.configuration.index, 7);
+    assert_false(replicated_check_snapshot(bytes, at + sizeof reader - 1, &snapshot));
+    assert_false(replicated_check_snapshot(bytes, at - 1, &snapshot));
+    snapshot.last.index = 6;
+    assert_false(replicated_check_snapshot(bytes, at + sizeof reader, &snapshot));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
             configuration_applies_when_appended_and_is_undone_by_a_truncation, setup, teardown),
-        cmocka_unit_test(configuration_without_valid_voters_is_refused),
         cmocka_unit_test_setup_teardown(
             feature_level_is_in_force_when_its_configuration_is_committed, setup, teardown),
-        cmocka_unit_test(configuration_of_the_first_level_has_the_format_of_version_0_1_0),
         cmocka_unit_test_setup_teardown(
             snapshot_of_a_boundary_holds_the_feature_level_in_force_there, setup, teardown),
         cmocka_unit_test_setup_teardown(boundary_is_the_first_entry_at_or_after_a_segment, setup,
@@ -442,6 +502,14 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(entries_are_accepted_only_while_snapshots_have_room, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(position_is_in_force_when_it_is_committed, setup, teardown),
+        cmocka_unit_test_setup_teardown(truncated_position_never_takes_effect, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            snapshot_has_the_positions_and_the_configuration_of_its_boundary, setup, teardown),
+        cmocka_unit_test_setup_teardown(snapshot_has_a_position_that_is_committed_with_its_boundary,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            snapshot_with_bad_positions_or_a_later_configuration_is_refused, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

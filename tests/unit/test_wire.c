@@ -496,7 +496,9 @@ static void payload_of_a_kind_without_one_is_dropped(void **state)
         enum wire_reason reason = frame_decode(&self, bytes, frame_bytes);
         bool carries = frame_kinds[k] == WIRE_ENTRY || frame_kinds[k] == WIRE_READ_REPLY ||
                        frame_kinds[k] == WIRE_REPAIR_ENTRY ||
-                       frame_kinds[k] == WIRE_SESSIONS_REPLY || frame_kinds[k] == WIRE_SNAPSHOT;
+                       frame_kinds[k] == WIRE_SESSIONS_REPLY || frame_kinds[k] == WIRE_SNAPSHOT ||
+                       frame_kinds[k] == WIRE_MEMBERS_REPLY || frame_kinds[k] == WIRE_CHANGE ||
+                       frame_kinds[k] == WIRE_POSITION_REPLY;
         assert_int_equal(reason, carries ? WIRE_DROP_bad_field : WIRE_DROP_wrong_length);
     }
 }

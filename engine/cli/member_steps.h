@@ -1,0 +1,42 @@
+/* member_steps.h: the steps of the commands that change the members. Each returns false with
+ * cluster.fault set.
+ *
+ * A request names the configuration that it changes, so it can be repeated to any leader. A step
+ * ends when a leader reports a committed configuration that has its effect.
+ */
+#ifndef ENGINE_CLI_MEMBER_STEPS_H
+#define ENGINE_CLI_MEMBER_STEPS_H
+
+#include "engine/cli/cluster_query.h"
+
+/* Large: one a process. */
+struct member_steps {
+    struct cluster_query cluster;    /* Its `members` are those that the leader reported last. */
+    uint8_t node;                    /* The node that the command is about. */
+    char text[MEMBER_ADDRESS_BYTES]; /* Its address as typed, if the command has one; else "". */
+    struct nic_address address;
+    uint64_t store;   /* Of the node that answers there; 0: none does. */
+    uint64_t wait_ns; /* How long a learner may make no progress. */
+    bool has_changed; /* An earlier step has changed the members. */
+};
+
+/* Get the members from a leader, with the address of steps->node. */
+MUST_USE bool member_find_leader(struct member_steps *steps);
+
+/* Set steps->store. Fails if the node at steps->address cannot join the cluster. */
+MUST_USE bool member_examine_node(struct member_steps *steps);
+
+/* Make one change of `node`. `old` is for RAFT_REPLACE. */
+MUST_USE bool
+member_change(struct member_steps *steps, enum raft_change_kind kind, uint8_t node, uint8_t old);
+
+/* Replace `old` by steps->node: add that, wait until it has caught up, and exchange the two. */
+MUST_USE bool member_replace(struct member_steps *steps, uint8_t old);
+
+/* member_refusal.c: set the fault to the reason and the command that helps. */
+void member_fault_refused(struct member_steps *steps,
+                          const struct raft_change *change,
+                          const struct wire_change_reply *reply);
+void member_fault_no_leader(struct member_steps *steps);
+
+#endif

@@ -1,0 +1,75 @@
+/* positions.c: see positions.h. */
+#include "engine/log/positions.h"
+
+#include "engine/base/entry.h"
+
+#include <string.h>
+
+uint32_t positions_place(const struct positions *positions, const struct reader_position *reader)
+{
+    uint32_t place = 0;
+    while (place < positions->count && reader_compare(&positions->readers[place], reader) < 0) {
+        place++;
+    }
+    return place;
+}
+
+const struct reader_position *positions_find(const struct positions *positions,
+                                             const struct reader_position *reader)
+{
+    uint32_t place = positions_place(positions, reader);
+    bool is_found =
+        place < positions->count && reader_compare(&positions->readers[place], reader) == 0;
+    return is_found ? &positions->readers[place] : NULL;
+}
+
+bool positions_set(struct positions *positions, const struct reader_position *reader)
+{
+    uint32_t place = positions_place(positions, reader);
+    struct reader_position *at = positions->readers + place;
+    if (positions_find(positions, reader) == NULL) {
+        if (positions->count == READERS_MAX) {
+            return false;
+        }
+        memmove(at + 1, at, (positions->count++ - place) * sizeof *at);
+    }
+    *at = *reader;
+    return true;
+}
+
+void positions_remove(struct positions *positions, const struct reader_position *reader)
+{
+    uint32_t place = positions_place(positions, reader);
+    struct reader_position *at = positions->readers + place;
+    if (positions_find(positions, reader) != NULL) {
+        memmove(at, at + 1, (--positions->count - place) * sizeof *at);
+    }
+}
+
+bool positions_decode(const uint8_t *bytes, uint32_t count, struct positions *positions)
+{
+    if (count > POSITIONS_BYTES_MAX || count % sizeof(struct reader_position) != 0) {
+        return false;
+    }
+    positions->count = count / (uint32_t)sizeof(struct reader_position);
+    memcpy(positions->readers, bytes, count);
+    for (uint32_t i = 0; i < positions->count; i++) {
+        const struct reader_position *reader = &positions->readers[i];
+        if (!reader_is_valid(reader) || reader->name[0] == '\0' ||
+            (i > 0 && reader_compare(reader - 1, reader) >= 0)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool positions_read(const uint8_t *entry, struct positions *positions)
+{
+    uint32_t count = entry_header_of(entry)->body_bytes;
+    uint8_t body[POSITIONS_BYTES_MAX];
+    if (count > sizeof body) {
+        return false;
+    }
+    entry_body_read(entry, 0, body, count);
+    return positions_decode(body, count, positions);
+}

@@ -1,0 +1,45 @@
+/* positions.h: the positions that readers have stored under their names, and their bytes in entries
+ * and snapshots (docs/STORAGE.md, section 1).
+ *
+ * The table is small, so every entry that changes it has all of it.
+ */
+#ifndef ENGINE_LOG_POSITIONS_H
+#define ENGINE_LOG_POSITIONS_H
+
+#include "engine/base/assert.h"
+#include "engine/base/reader_position.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define POSITIONS_BYTES_MAX (READERS_MAX * (uint32_t)sizeof(struct reader_position))
+
+struct positions {
+    uint32_t count;
+    struct reader_position readers[READERS_MAX]; /* Ascending by name. */
+};
+
+/* The first place whose name is not below that of `reader`. */
+uint32_t positions_place(const struct positions *positions, const struct reader_position *reader);
+
+/* The stored position with the name of `reader`, or NULL. */
+const struct reader_position *positions_find(const struct positions *positions,
+                                             const struct reader_position *reader);
+
+/* Add a reader, or replace its position. False: the table is full. */
+MUST_USE bool positions_set(struct positions *positions, const struct reader_position *reader);
+void positions_remove(struct positions *positions, const struct reader_position *reader);
+
+/* The bytes of a table are its first `count` readers. */
+static inline uint32_t positions_bytes(const struct positions *positions)
+{
+    return positions->count * (uint32_t)sizeof(struct reader_position);
+}
+
+/* Returns false for bytes that no correct leader creates. */
+MUST_USE bool positions_decode(const uint8_t *bytes, uint32_t count, struct positions *positions);
+
+/* The same for the body of an entry. */
+MUST_USE bool positions_read(const uint8_t *entry, struct positions *positions);
+
+#endif

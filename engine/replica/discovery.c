@@ -1,0 +1,205 @@
+/* discovery.c: learn from other nodes what this node's log does not say yet: who the members are,
+ * and where (MEMBERS).
+ *
+ * A node asks
+ *
+ * - the sender of a frame that it does not know, while it has no leader. That sender may have been
+ *   added or moved while this node was away.
+ * - the nodes of its file, while its log is empty and one of them has a log. It then joins that
+ *   cluster instead of beginning one.
+ * - all nodes, when it has had no leader for long. It may have been removed.
+ * - a silent peer at each of its addresses, if these differ.
+ *
+ * A report counts only if it is of the same log. It changes whom this node hears, and never which
+ * votes and acknowledgements count (engine/raft/senders.c).
+ */
+#include "engine/replica/internal.h"
+
+static bool has_empty_log(const struct replica *r)
+{
+    return r->opened && r->log.last.index == 0;
+}
+
+const struct raft_report *replica_newer_report(const struct replica *r)
+{
+    const struct raft_report *report = &r->discovery.report;
+    if (LIKELY(report->configuration.member_count == 0) || (r->opened && raft_is_leader(r->raft))) {
+        return NULL;
+    }
+    /* The report of the same configuration shows that a damaged log has lost no newer one. */
+    uint64_t index = r->begun ? replicated_configuration(&r->replicated)->core.index : 0;
+    return report->configuration.index > index || !r->opened ? report : NULL;
+}
+
+static void ask(struct replica *r, uint8_t node, struct nic_address address)
+{
+    struct wire_frame request = {
+        .header = {.kind = WIRE_MEMBERS, .to = node},
+        .members = {.joiner = has_empty_log(r) ? r->config.self : 0},
+    };
+    replica_query_begin(r);
+    replica_query_at(r, &request, address);
+}
+
+void replica_discover(struct replica *r, uint8_t node, struct nic_address address)
+{
+    uint64_t *query_ns = &r->discovery.query_ns[node];
+    bool is_needed = r->context.leader == RAFT_NO_NODE || has_empty_log(r);
+    if (is_needed && r->context.now_ns >= *query_ns && replica_level_newest(r) >= LEVEL_MEMBERS) {
+        *query_ns = r->context.now_ns + 2 * r->config.heartbeat_ns;
+        ask(r, node, address);
+    }
+}
+
+/* Ask a node at each of its addresses, if it has at least `count_min` different ones. */
+static uint32_t ask_everywhere(struct replica *r, uint8_t node, uint32_t count_min)
+{
+    const struct node_addresses *known = &r->addresses[node];
+    struct nic_address addresses[] = {known->current, known->listed, known->member,
+                                      known->reported};
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < sizeof addresses / sizeof addresses[0]; i++) {
+        bool is_new = addresses[i].port != 0;
+        for (uint32_t k = 0; k < count; k++) {
+            is_new = is_new && !nic_address_equal(addresses[k], addresses[i]);
+        }
+        if (is_new) {
+            addresses[count++] = addresses[i];
+        }
+    }
+    count = count >= count_min ? count : 0;
+    for (uint32_t i = 0; i < count; i++) {
+        ask(r, node, addresses[i]);
+    }
+    return count;
+}
+
+/* Whether the log names the leader, so that no report is needed to hear it. */
+static bool log_names_leader(const struct replica *r)
+{
+    const struct raft_configuration *configuration = raft_configuration(r->raft);
+    uint8_t leader = raft_leader(r->raft);
+    uint32_t place = configuration_place(configuration, leader);
+    return leader == r->config.self ||
+           (place < configuration->member_count &&
+            configuration->members[place].store == r->peer_stores[leader]);
+}
+
+/* A node with an empty log forgets a cluster that is silent: it may be formatted anew. */
+static void expire_report(struct replica *r)
+{
+    struct discovery *discovery = &r->discovery;
+    if (!r->opened || discovery->report.configuration.member_count == 0) {
+        return;
+    }
+    bool is_silent = r->context.now_ns - discovery->reported_ns > 4 * r->config.election_max_ns;
+    if (has_empty_log(r) ? is_silent && r->context.leader == RAFT_NO_NODE : log_names_leader(r)) {
+        discovery->report = (struct raft_report){0};
+        replica_notify(r, (struct raft_event){.kind = RAFT_EVENT_REPORT_EXPIRED});
+        replica_peers_update(r);
+    }
+}
+
+/* A crash may leave an empty log whose superblock already knows of the first commit. */
+static bool is_lost(const struct replica *r)
+{
+    if (!r->opened) {
+        return true;
+    }
+    return has_empty_log(r)
+               ? raft_is_joining(r->raft) || raft_bootstrapped(r->raft)
+               : r->context.now_ns - r->discovery.led_ns > 2 * r->config.election_max_ns;
+}
+
+uint32_t replica_discovery_poll(struct replica *r)
+{
+    struct discovery *discovery = &r->discovery;
+    if (LIKELY(r->context.now_ns < discovery->round_ns)) {
+        return 0;
+    }
+    discovery->round_ns = r->context.now_ns + r->config.election_min_ns / 2;
+    discovery->led_ns = r->context.leader != RAFT_NO_NODE ? r->context.now_ns : discovery->led_ns;
+    expire_report(r);
+    if (replica_level_newest(r) < LEVEL_MEMBERS || (r->opened && raft_is_removed(r->raft))) {
+        return 0;
+    }
+    bool lost = is_lost(r);
+    raft_set nodes =
+        lost ? replica_listed_nodes(r) | configuration_members(&discovery->report.configuration)
+             : 0;
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        uint8_t node = r->context.peers[i].id;
+        nodes |= lost || !replica_peer_is_heard(r, node) ? set_of(node) : 0;
+    }
+    uint32_t count = 0;
+    for (raft_set rest = nodes & ~set_of(r->config.self); rest != 0; rest &= rest - 1) {
+        count += ask_everywhere(r, set_first(rest), lost ? 1 : 2);
+    }
+    return count;
+}
+
+/* A log that is damaged in its first entry knows nothing but its own store id. */
+static bool
+is_same_log(const struct replica *r, uint64_t log_id, const struct raft_configuration *reported)
+{
+    uint64_t own_id = r->begun ? replicated_configuration(&r->replicated)->log_id : 0;
+    if (own_id != 0 || has_empty_log(r)) {
+        return own_id == 0 || own_id == log_id;
+    }
+    uint32_t place = configuration_place(reported, r->config.self);
+    return place < reported->member_count &&
+           reported->members[place].store == r->context.header.from_store;
+}
+
+/* While the log is repaired there is no core to decide. */
+static bool accept_report(struct replica *r, const struct raft_report *report)
+{
+    if (r->opened) {
+        struct raft_event event = {.kind = RAFT_EVENT_REPORT, .report = report};
+        return replica_step(r, &event) == RAFT_ACCEPTED;
+    }
+    const struct raft_configuration *known = &r->discovery.report.configuration;
+    const struct configuration *before =
+        r->begun ? replicated_configuration_before(&r->replicated) : NULL;
+    uint64_t index = report->configuration.index;
+    return index >= known->index && (before == NULL || index > before->core.index);
+}
+
+static void receive_report(struct replica *r, const struct wire_frame *reply)
+{
+    const struct wire_members_reply *members = &reply->members_reply;
+    struct raft_report report = {.sender = {reply->header.from, reply->header.from_store},
+                                 .committed = members->committed};
+    wire_members_configuration(reply, &report.configuration);
+    /* Nodes with empty logs would confirm a report to each other for ever. */
+    if (members->count == 0 || members->empty || !members->bootstrapped ||
+        members->level < LEVEL_MEMBERS || !is_same_log(r, members->log_id, &report.configuration)) {
+        return;
+    }
+    if (!accept_report(r, &report)) {
+        return;
+    }
+    r->discovery.report = report;
+    r->discovery.log_id = members->log_id;
+    r->discovery.reported_ns = r->context.now_ns;
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct wire_member member = wire_member_at(reply, i);
+        r->addresses[member.id].reported = wire_member_address(&member);
+    }
+    replica_peers_update(r);
+}
+
+void replica_discovery_receive(struct replica *r,
+                               const struct wire_frame *reply,
+                               struct nic_address from)
+{
+    const struct raft_member sender = {reply->header.from, reply->header.from_store};
+    if (sender.id == r->config.self || reply->header.to_incarnation != r->self.incarnation) {
+        return;
+    }
+    receive_report(r, reply);
+    bool is_known = !r->opened || raft_is_member(r->raft, sender) || raft_hears(r->raft, sender);
+    if (is_known && replica_is_address_of(r, sender.id, from)) {
+        replica_peer_heard(r, sender.id, from);
+    }
+}

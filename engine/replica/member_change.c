@@ -1,0 +1,152 @@
+/* member_change.c: a leader changes the members and their addresses (CHANGE).
+ *
+ * The core decides which changes are allowed (engine/raft/change.c). This file adds the addresses.
+ */
+#include "engine/replica/internal.h"
+
+#include <string.h>
+#include <strings.h>
+
+/* Members without an address, as in the first entry or before an upgrade, get that of the file. */
+static void derive(const struct replica *r,
+                   const struct raft_configuration *members,
+                   struct configuration *next)
+{
+    configuration_derive(replicated_configuration(&r->replicated), members, next);
+    for (uint32_t i = 0; i < members->member_count; i++) {
+        if (next->addresses[i][0] == '\0') {
+            replica_listed_text(r, members->members[i].id, next->addresses[i]);
+        }
+    }
+}
+
+bool replica_propose_members(struct replica *r, const struct raft_configuration *members)
+{
+    struct configuration next;
+    derive(r, members, &next);
+    return replica_propose_configuration(r, &next);
+}
+
+/* The other members that have this address, or still answer there. */
+static raft_set
+find_holders(const struct replica *r, const struct wire_change *change, const char *text)
+{
+    const struct configuration *last = replicated_configuration(&r->replicated);
+    raft_set holders = 0;
+    for (uint32_t i = 0; i < last->core.member_count; i++) {
+        uint8_t node = last->core.members[i].id;
+        const struct node_addresses *addresses = &r->addresses[node];
+        bool is_there = nic_address_equal(addresses->current, change->address) &&
+                        (node == r->config.self || replica_peer_is_heard(r, node));
+        if (is_there || nic_address_equal(addresses->member, change->address) ||
+            strcasecmp(last->addresses[i], text) == 0) {
+            holders |= set_of(node);
+        }
+    }
+    return holders & ~set_of(change->what.node);
+}
+
+static struct wire_change_reply propose_change(struct replica *r,
+                                               const struct wire_frame *frame,
+                                               const struct raft_configuration *members)
+{
+    const struct wire_change *change = &frame->change;
+    char text[MEMBER_ADDRESS_BYTES];
+    struct configuration next;
+    wire_address_text(frame, text);
+    derive(r, members, &next);
+    if (text[0] != '\0') {
+        raft_set holders = find_holders(r, change, text);
+        if (holders != 0) {
+            return (struct wire_change_reply){WIRE_CHANGE_ADDRESS_TAKEN, holders};
+        }
+        configuration_set_address(&next, change->what.node, text);
+    }
+    if (!replica_propose_configuration(r, &next)) {
+        return (struct wire_change_reply){WIRE_CHANGE_FULL};
+    }
+    if (text[0] != '\0') { /* This node resolves a host name itself only later. */
+        replica_resolve_member(r, change->what.node, change->address);
+    }
+    return (struct wire_change_reply){RAFT_CHANGE_OK};
+}
+
+static struct wire_change_reply request_change(struct replica *r, const struct wire_frame *frame)
+{
+    struct raft_configuration members;
+    if (!raft_is_leader(r->raft) || r->context.stopping) {
+        return (struct wire_change_reply){RAFT_CHANGE_NOT_LEADER};
+    }
+    if (replicated_last_level(&r->replicated) < LEVEL_MEMBERS) {
+        return (struct wire_change_reply){WIRE_CHANGE_OLD_LEVEL};
+    }
+    /* First, because a repeated request would be refused for what it has changed itself. */
+    if (frame->change.base_index != raft_configuration(r->raft)->index) {
+        return (struct wire_change_reply){WIRE_CHANGE_STALE};
+    }
+    enum raft_change_outcome outcome = raft_change_prepare(r->raft, &frame->change.what, &members);
+    if (outcome == RAFT_CHANGE_OK) {
+        return propose_change(r, frame, &members);
+    }
+    raft_set idle = (members.voters | members.outgoing) & ~raft_working_members(r->raft);
+    return (struct wire_change_reply){(uint8_t)outcome,
+                                      outcome == RAFT_CHANGE_NO_QUORUM ? idle : 0};
+}
+
+void replica_answer_change(struct replica *r,
+                           const struct wire_frame *frame,
+                           struct nic_address from)
+{
+    ASSERT(frame->header.kind == WIRE_CHANGE);
+    struct wire_frame reply = replica_reply(r, frame, WIRE_CHANGE_REPLY);
+    reply.change_reply = request_change(r, frame);
+    outbox_put(&r->outbox, from, &reply);
+}
+
+/* Whether a recent configuration had the address of the file: a RAFT_MOVE has replaced that. */
+static bool had_listed_address(const struct replica *r, uint8_t node)
+{
+    char listed[MEMBER_ADDRESS_BYTES];
+    bool had = false;
+    replica_listed_text(r, node, listed);
+    for (uint32_t i = 0; i < r->replicated.configuration_count; i++) {
+        had = had ||
+              strcmp(configuration_address(&r->replicated.configurations[i], node), listed) == 0;
+    }
+    return had;
+}
+
+/* Whether a member runs at the address of the file and not at the replicated one, and the file is
+ * the newer of the two. It is not while a node is still to move after a RAFT_MOVE, even if this
+ * node has restarted since. It is if this node itself has started at another address. */
+static bool has_moved_by_file(const struct replica *r, uint8_t node)
+{
+    const struct node_addresses *addresses = &r->addresses[node];
+    return !addresses->is_newer_than_file && addresses->listed.port != 0 &&
+           nic_address_equal(addresses->current, addresses->listed) &&
+           !nic_address_equal(addresses->member, addresses->listed) &&
+           (node == r->config.self || replica_peer_is_heard(r, node)) &&
+           (r->started_elsewhere || !had_listed_address(r, node));
+}
+
+bool replica_propose_addresses(struct replica *r)
+{
+    if (LIKELY(r->context.now_ns < r->readdress_ns)) {
+        return false;
+    }
+    r->readdress_ns = r->context.now_ns + r->config.election_min_ns;
+    const struct configuration *last = replicated_configuration(&r->replicated);
+    if (configuration_level(&last->core) < LEVEL_MEMBERS || last->core.outgoing != 0 ||
+        !raft_accepts_configurations(r->raft)) {
+        return false;
+    }
+    struct configuration next = *last;
+    bool differs = false;
+    for (uint32_t i = 0; i < last->core.member_count; i++) {
+        if (has_moved_by_file(r, last->core.members[i].id)) {
+            replica_listed_text(r, last->core.members[i].id, next.addresses[i]);
+            differs = differs || strcmp(next.addresses[i], last->addresses[i]) != 0;
+        }
+    }
+    return differs && replica_propose_configuration(r, &next);
+}

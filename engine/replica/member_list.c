@@ -1,0 +1,133 @@
+/* member_list.c: reply to MEMBERS with the newest configuration that this node knows. */
+#include "engine/replica/internal.h"
+
+#include <string.h>
+
+/* The configuration to report, and what is known about it. */
+struct member_list {
+    const struct raft_configuration *members;
+    const struct configuration *own; /* The same in this log; NULL: another node reported it. */
+    uint64_t log_id;
+    bool committed;
+};
+
+/* A node that asks because it does not know this one must find it in the reply. So until its
+ * removal is committed, a node reports the configuration before. */
+static struct member_list own_list(const struct replica *r)
+{
+    const struct configuration *own = replicated_configuration(&r->replicated);
+    const struct configuration *before = replicated_configuration_before(&r->replicated);
+    uint64_t commit_index = r->opened ? raft_commit_index(r->raft) : r->replicated.applied_index;
+    if (own->core.index > commit_index && before != NULL && before->log_id != 0 &&
+        !set_has(configuration_members(&own->core), r->config.self)) {
+        own = before;
+    }
+    return (struct member_list){&own->core, own, own->log_id, own->core.index <= commit_index};
+}
+
+/* False: this node knows only the nodes of its file. */
+static bool find_list(const struct replica *r, struct member_list *list)
+{
+    const struct raft_report *report = replica_newer_report(r);
+    bool has_entries = r->begun && r->log.last.index > 0;
+    if (report != NULL && (r->context.leader == RAFT_NO_NODE || !has_entries)) {
+        *list = (struct member_list){&report->configuration, NULL, r->discovery.log_id,
+                                     report->committed};
+        return true;
+    }
+    if (has_entries) {
+        *list = own_list(r);
+    }
+    return has_entries;
+}
+
+static struct nic_address
+expected_address(const struct replica *r, const struct member_list *list, uint8_t node)
+{
+    const struct node_addresses *addresses = &r->addresses[node];
+    struct nic_address named = list->own != NULL ? addresses->member : addresses->reported;
+    bool is_there = node == r->config.self || replica_peer_is_heard(r, node);
+    return is_there || named.port == 0 ? addresses->current : named;
+}
+
+static struct wire_member
+describe(const struct replica *r, const struct member_list *list, uint32_t place)
+{
+    uint8_t node = list->members->members[place].id;
+    struct nic_address address = expected_address(r, list, node);
+    struct wire_member member = {
+        .store = list->members->members[place].store,
+        .ipv4 = address.port == 0 ? 0 : address.ipv4,
+        .port = address.ipv4 == 0 ? 0 : address.port,
+        .id = node,
+    };
+    if (!r->opened || !raft_is_leader(r->raft)) {
+        return member;
+    }
+    member.is_working = set_has(raft_working_members(r->raft), node);
+    uint64_t index = node == r->config.self ? raft_durable_index(r->raft)
+                                            : raft_replication(r->raft, node).match_index;
+    if (index < r->replicated.applied_index) {
+        /* A snapshot replaces what is trimmed. */
+        uint64_t position = index <= r->log.start.last.index ? r->log.start.position
+                                                             : replica_position_after(r, index);
+        member.missing_entries = r->replicated.applied_index - index;
+        member.missing_bytes = r->context.commit_position - position;
+    }
+    return member;
+}
+
+/* Returns the bytes of the payload. */
+static uint32_t write_members(const struct replica *r,
+                              const struct member_list *list,
+                              uint8_t address_of,
+                              uint8_t payload[WIRE_MEMBERS_BYTES_MAX])
+{
+    uint32_t at = 0;
+    for (uint32_t i = 0; i < list->members->member_count; i++) {
+        const struct wire_member member = describe(r, list, i);
+        memcpy(payload + at, &member, sizeof member);
+        at += sizeof member;
+    }
+    const char *text = list->own != NULL ? configuration_address(list->own, address_of) : "";
+    uint32_t text_bytes = (uint32_t)strlen(text);
+    memcpy(payload + at, text, text_bytes + 1);
+    return at + text_bytes;
+}
+
+void replica_answer_members(struct replica *r,
+                            const struct wire_frame *frame,
+                            struct nic_address from)
+{
+    ASSERT(frame->header.kind == WIRE_MEMBERS);
+    if (replica_level_newest(r) < LEVEL_MEMBERS) {
+        return;
+    }
+    if (frame->members.joiner != 0 && r->opened &&
+        !set_has(configuration_members(raft_configuration(r->raft)), frame->members.joiner)) {
+        replica_note_outsider(r, frame->members.joiner);
+    }
+    uint8_t payload[WIRE_MEMBERS_BYTES_MAX];
+    struct member_list list;
+    struct wire_frame reply = replica_reply(r, frame, WIRE_MEMBERS_REPLY);
+    if (find_list(r, &list)) {
+        reply.members_reply = (struct wire_members_reply){
+            .index = list.members->index,
+            .log_id = list.log_id,
+            .voters = list.members->voters,
+            .outgoing = list.members->outgoing,
+            .learners = list.members->learners,
+            .level = configuration_level(list.members),
+            .count = (uint8_t)list.members->member_count,
+            .bootstrapped = list.own == NULL ||
+                            (r->opened ? raft_bootstrapped(r->raft) : r->found.hard.bootstrapped),
+            .committed = list.committed,
+        };
+        reply.payload = payload;
+        reply.payload_bytes = write_members(r, &list, frame->members.address_of, payload);
+    }
+    reply.members_reply.leader = r->context.leader;
+    reply.members_reply.empty = r->opened && r->log.last.index == 0;
+    outbox_put(&r->outbox, from, &reply);
+    (void)outbox_flush(&r->outbox); /* The payload is on the stack. */
+}

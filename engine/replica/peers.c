@@ -1,0 +1,295 @@
+/* peers.c: which nodes are this replica's peers, and where they are.
+ *
+ * The peers are the other members of the newest configuration that is known. Each has a stream.
+ *
+ * Up to three sources name the address of a node: the configuration file, the replicated
+ * configuration, and a report of a newer one. Any of them may be outdated: the file after `thole
+ * member move`, the log after all nodes were started with a new file. So a node's frames are
+ * accepted from each of these addresses, and frames to it go to the one from which it is heard.
+ */
+#include "engine/replica/internal.h"
+
+#include "engine/base/crc.h"
+#include "engine/config/config.h"
+
+#include <stdio.h>
+#include <string.h>
+
+uint32_t replica_peer_place(const struct replica *r, uint8_t node)
+{
+    uint32_t place = 0;
+    while (place < r->context.peer_count && r->context.peers[place].id != node) {
+        place++;
+    }
+    return place;
+}
+
+raft_set replica_listed_nodes(const struct replica *r)
+{
+    raft_set nodes = 0;
+    for (uint32_t i = 0; i < r->config.node_count; i++) {
+        nodes |= set_of(r->config.nodes[i].id);
+    }
+    return nodes;
+}
+
+void replica_listed_text(const struct replica *r, uint8_t node, char text[MEMBER_ADDRESS_BYTES])
+{
+    text[0] = '\0';
+    for (uint32_t i = 0; i < r->config.node_count; i++) {
+        const struct replica_node *listed = &r->config.nodes[i];
+        if (listed->id == node && listed->text != NULL && listed->text[0] != '\0') {
+            (void)snprintf(text, MEMBER_ADDRESS_BYTES, "%s", listed->text);
+        } else if (listed->id == node) {
+            (void)nic_address_text(listed->address, text);
+        }
+    }
+}
+
+static bool is_listed_text(const struct replica *r, uint8_t node, const char *text)
+{
+    char listed[MEMBER_ADDRESS_BYTES];
+    replica_listed_text(r, node, listed);
+    return text[0] != '\0' && strcmp(listed, text) == 0;
+}
+
+/* The replicated address of a node. One whose removal is not committed may still lead. */
+static const char *member_text(const struct replica *r, uint8_t node)
+{
+    if (!r->begun) {
+        return "";
+    }
+    const char *text = configuration_address(replicated_configuration(&r->replicated), node);
+    const struct configuration *before = replicated_configuration_before(&r->replicated);
+    return text[0] == '\0' && before != NULL ? configuration_address(before, node) : text;
+}
+
+/* ---- Addresses. ---- */
+
+static void use_address(struct replica *r, uint8_t node, struct nic_address address)
+{
+    struct node_addresses *addresses = &r->addresses[node];
+    if (node == r->config.self || address.port == 0 ||
+        nic_address_equal(addresses->current, address)) {
+        return;
+    }
+    addresses->current = address;
+    addresses->heard_ns = 0;
+    r->self.peers |= set_of(node);
+    uint32_t place = replica_peer_place(r, node);
+    if (place < r->context.peer_count) {
+        r->context.peers[place].address = address;
+        r->outs[place].address = address;
+    }
+}
+
+/* A learner without a store id is whichever node answers. That must not be an earlier node with its
+ * id, which still runs at an old address. */
+static bool is_bound_to_address(const struct replica *r, uint8_t node)
+{
+    if (!r->opened || !raft_is_leader(r->raft)) {
+        return false;
+    }
+    const struct raft_configuration *configuration = raft_configuration(r->raft);
+    return UNLIKELY(set_has(configuration->learners, node)) &&
+           configuration->members[configuration_place(configuration, node)].store == 0;
+}
+
+bool replica_is_address_of(const struct replica *r, uint8_t node, struct nic_address address)
+{
+    const struct node_addresses *addresses = &r->addresses[node];
+    if (UNLIKELY(is_bound_to_address(r, node))) {
+        return nic_address_equal(addresses->member, address);
+    }
+    return LIKELY(nic_address_equal(addresses->current, address)) ||
+           nic_address_equal(addresses->listed, address) ||
+           nic_address_equal(addresses->member, address) ||
+           nic_address_equal(addresses->reported, address);
+}
+
+bool replica_peer_is_heard(const struct replica *r, uint8_t node)
+{
+    uint64_t heard_ns = r->addresses[node].heard_ns;
+    return heard_ns != 0 && r->context.now_ns - heard_ns < r->config.election_min_ns;
+}
+
+/* A late frame from an old address must not divert the frames to a node that is heard. */
+void replica_peer_heard(struct replica *r, uint8_t node, struct nic_address address)
+{
+    struct node_addresses *addresses = &r->addresses[node];
+    if (UNLIKELY(!nic_address_equal(addresses->current, address))) {
+        if (addresses->heard_ns != 0 &&
+            r->context.now_ns - addresses->heard_ns < r->config.election_min_ns / 4) {
+            return;
+        }
+        use_address(r, node, address);
+    }
+    addresses->heard_ns = r->context.now_ns;
+}
+
+/* A host name stays unresolved until replica_resolve_member(). */
+static void update_member_address(struct replica *r, uint8_t node, const char *text)
+{
+    struct node_addresses *addresses = &r->addresses[node];
+    uint32_t text_crc = crc32c(0, text, strlen(text));
+    bool is_added = !set_has(r->addressed, node);
+    if (is_added || text_crc != addresses->text_crc) {
+        addresses->text_crc = text_crc;
+        addresses->is_newer_than_file = r->opened;
+        if (!config_parse_address(text, &addresses->member)) {
+            addresses->member =
+                is_listed_text(r, node, text) ? addresses->listed : (struct nic_address){0};
+        }
+    }
+    if (addresses->current.port == 0 || is_bound_to_address(r, node) ||
+        (is_added && r->opened && !replica_peer_is_heard(r, node))) {
+        use_address(r, node, addresses->member);
+    }
+}
+
+static void update_addresses(struct replica *r)
+{
+    const struct raft_report *report = replica_newer_report(r);
+    for (uint32_t i = 0; report != NULL && i < report->configuration.member_count; i++) {
+        uint8_t node = report->configuration.members[i].id;
+        if (r->addresses[node].current.port == 0) {
+            use_address(r, node, r->addresses[node].reported);
+        }
+    }
+    if (!r->begun) {
+        return;
+    }
+    const struct configuration *last = replicated_configuration(&r->replicated);
+    for (uint32_t i = 0; i < last->core.member_count; i++) {
+        update_member_address(r, last->core.members[i].id, last->addresses[i]);
+    }
+    r->addressed = configuration_members(&last->core);
+    for (uint8_t node = 1; node <= NODE_ID_MAX; node++) {
+        struct nic_address address;
+        if (r->addresses[node].member.port == 0 &&
+            config_parse_address(member_text(r, node), &address)) {
+            r->addresses[node].member = address;
+        }
+    }
+}
+
+/* ---- Peers. ---- */
+
+static void add_peer(struct replica *r, uint8_t node)
+{
+    ASSERT(r->context.peer_count < PEERS_MAX);
+    uint32_t place = r->context.peer_count++;
+    stream_out_reuse(&r->outs[place], node);
+    r->outs[place].address = r->addresses[node].current;
+    r->context.peers[place] = (struct replica_peer){node, r->addresses[node].current};
+    r->levels.replied_ns[node] = 0;
+    r->log_sizes.incarnations[node] = 0;
+    r->snapshot_out.sent_ns[node] = 0;
+    r->other_stores &= ~set_of(node);
+}
+
+/* The streams change places, because each owns its buffers. */
+static void remove_peer(struct replica *r, uint32_t place)
+{
+    uint32_t last = --r->context.peer_count;
+    const struct stream_out removed = r->outs[place];
+    r->outs[place] = r->outs[last];
+    r->outs[last] = removed;
+    r->context.peers[place] = r->context.peers[last];
+}
+
+static void set_peers(struct replica *r, raft_set members, raft_set learners)
+{
+    raft_set missing = members & ~set_of(r->config.self);
+    for (uint32_t place = r->context.peer_count; place > 0; place--) {
+        uint8_t node = r->context.peers[place - 1].id;
+        if (!set_has(missing, node)) {
+            remove_peer(r, place - 1);
+        }
+        missing &= ~set_of(node);
+    }
+    for (; missing != 0 && r->context.peer_count < PEERS_MAX; missing &= missing - 1) {
+        add_peer(r, set_first(missing));
+    }
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        r->context.peers[i].is_learner = set_has(learners, r->context.peers[i].id);
+        r->outs[i].is_learner = r->context.peers[i].is_learner;
+    }
+}
+
+void replica_peers_update(struct replica *r)
+{
+    update_addresses(r);
+    const struct raft_report *report = replica_newer_report(r);
+    if (r->opened && r->log.last.index == 0) {
+        set_peers(r, replica_listed_nodes(r), 0);
+    } else if (report != NULL) {
+        set_peers(r, configuration_members(&report->configuration), report->configuration.learners);
+    } else if (r->begun) {
+        /* A damaged log may have lost newer configurations, so the nodes of the file may help. */
+        const struct raft_configuration *last = &replicated_configuration(&r->replicated)->core;
+        set_peers(r, configuration_members(last) | (r->opened ? 0 : replica_listed_nodes(r)),
+                  last->learners);
+    }
+}
+
+void replica_peers_init(struct replica *r, struct mem *mem)
+{
+    ASSERT(set_has(replica_listed_nodes(r), r->config.self));
+    stream_out_init(r->outs, PEERS_MAX, mem);
+    for (uint32_t i = 0; i < PEERS_MAX; i++) {
+        r->fetch_buffers[i] = r->outs[i].fetch.buffer;
+    }
+    for (uint32_t i = 0; i < r->config.node_count; i++) {
+        const struct replica_node *node = &r->config.nodes[i];
+        r->addresses[node->id] =
+            (struct node_addresses){.current = node->address, .listed = node->address};
+    }
+    r->self.peers = replica_listed_nodes(r) & ~set_of(r->config.self);
+    set_peers(r, r->self.peers, 0);
+}
+
+/* ---- Host names: see peer_address.h. ---- */
+
+enum replica_reach replica_reach(const struct replica *replica, uint8_t peer)
+{
+    if (!replica->opened || raft_leader(replica->raft) == RAFT_NO_NODE) {
+        return REPLICA_LOST;
+    }
+    if (raft_leader(replica->raft) == peer) {
+        return REPLICA_REACHED;
+    }
+    if (!raft_is_leader(replica->raft) ||
+        replica_peer_place(replica, peer) == replica->context.peer_count) {
+        return REPLICA_UNPROVEN;
+    }
+    uint64_t heard_ns = replica->addresses[peer].heard_ns;
+    bool heard = heard_ns != 0 && replica->context.now_ns - heard_ns < REPLICA_REACH_NS;
+    return heard ? REPLICA_REACHED : REPLICA_LOST;
+}
+
+void replica_move_peer(struct replica *replica, uint8_t peer, struct nic_address address)
+{
+    ASSERT(peer != replica->config.self);
+    ASSERT(address.port != 0);
+    replica->addresses[peer].listed = address;
+    if (is_listed_text(replica, peer, member_text(replica, peer))) {
+        replica->addresses[peer].member = address;
+    }
+    use_address(replica, peer, address);
+}
+
+const char *replica_member_address(const struct replica *replica, uint8_t node)
+{
+    const char *text = member_text(replica, node);
+    return text[0] == '\0' || is_listed_text(replica, node, text) ? "" : text;
+}
+
+void replica_resolve_member(struct replica *replica, uint8_t node, struct nic_address address)
+{
+    ASSERT(address.port != 0);
+    replica->addresses[node].member = address;
+    if (replica->addresses[node].current.port == 0 || is_bound_to_address(replica, node)) {
+        use_address(replica, node, address);
+    }
+}

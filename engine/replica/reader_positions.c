@@ -1,0 +1,101 @@
+/* reader_positions.c: a leader lists, stores and removes the positions of readers (POSITION).
+ *
+ * At most one entry with positions is uncommitted. The client repeats its request until the
+ * committed table has what it wants, so the request survives a change of leader.
+ */
+#include "engine/replica/internal.h"
+
+/* The retention threatens a position when a fifth of it, or a segment, is left. */
+#define THREAT_SHARE 5u
+
+/* Half of the reserve is open to readers, so that they can report their progress in a full log. */
+static bool has_room(struct replica *r)
+{
+    replica_update_limits(r);
+    const struct batcher_limits *limits = &r->batcher.limits;
+    return r->log.end_position + limits->reserve_bytes - LOG_RESERVE_BYTES / 2 <=
+           limits->space_position;
+}
+
+static bool is_done(const struct positions *positions, const struct wire_position *request)
+{
+    const struct reader_position *stored = positions_find(positions, &request->reader);
+    if (request->action == WIRE_POSITION_SET) {
+        return stored != NULL && stored->offset >= request->reader.offset;
+    }
+    return request->action == WIRE_POSITION_LIST || stored == NULL;
+}
+
+static enum wire_position_outcome carry_out(struct replica *r, const struct wire_position *request)
+{
+    if (!raft_is_leader(r->raft) || r->context.stopping) {
+        return WIRE_POSITION_NOT_LEADER;
+    }
+    if (r->log.last.index > 0 && replicated_last_level(&r->replicated) < LEVEL_MEMBERS) {
+        return WIRE_POSITION_OLD_LEVEL;
+    }
+    /* Before an entry of its term is committed, a leader may not know the committed table. */
+    if (!raft_accepts_configurations(r->raft)) {
+        return WIRE_POSITION_UNDER_WAY;
+    }
+    replica_apply(r, raft_commit_index(r->raft));
+    if (is_done(&r->replicated.positions, request)) {
+        return WIRE_POSITION_DONE;
+    }
+    if (request->reader.offset > r->context.committed_offset) {
+        return WIRE_POSITION_BEYOND_END;
+    }
+    if (r->replicated.next_positions_index != 0) {
+        return WIRE_POSITION_UNDER_WAY;
+    }
+    struct positions next = r->replicated.positions;
+    if (request->action == WIRE_POSITION_REMOVE) {
+        positions_remove(&next, &request->reader);
+    } else if (!positions_set(&next, &request->reader)) {
+        return WIRE_POSITION_TOO_MANY;
+    }
+    if (!has_room(r)) {
+        return r->batcher.limits.trims ? WIRE_POSITION_UNDER_WAY : WIRE_POSITION_FULL;
+    }
+    (void)replica_propose_positions(r, &next);
+    return WIRE_POSITION_UNDER_WAY;
+}
+
+static uint64_t threatened_offset(const struct replica *r)
+{
+    uint64_t kept_bytes = r->config.retention_bytes;
+    uint64_t segment_bytes = r->replicated.segment_bytes;
+    uint64_t margin_bytes =
+        kept_bytes / THREAT_SHARE > segment_bytes ? kept_bytes / THREAT_SHARE : segment_bytes;
+    uint64_t end = r->log.end_position + margin_bytes;
+    struct log_start start;
+    bool trims = kept_bytes != 0 && end > kept_bytes &&
+                 replicated_boundary_below(&r->replicated, end - kept_bytes, &start);
+    return trims ? start.offset : r->replicated.wanted_start.offset;
+}
+
+void replica_answer_position(struct replica *r,
+                             const struct wire_frame *frame,
+                             struct nic_address from)
+{
+    ASSERT(frame->header.kind == WIRE_POSITION);
+    enum wire_position_outcome outcome = carry_out(r, &frame->position);
+    const struct positions *positions = &r->replicated.positions;
+    uint32_t first = positions_place(positions, &frame->position.reader);
+    uint32_t rest = outcome == WIRE_POSITION_DONE ? positions->count - first : 0;
+    uint32_t count = rest < WIRE_READERS_MAX ? rest : WIRE_READERS_MAX;
+    struct wire_frame reply = replica_reply(r, frame, WIRE_POSITION_REPLY);
+    reply.position_reply = (struct wire_position_reply){
+        .outcome = (uint8_t)outcome,
+        .leader = raft_leader(r->raft),
+        .count = (uint8_t)count,
+        .has_more = count < rest,
+        .start_offset = r->log.start.offset,
+        .threatened_offset = threatened_offset(r),
+        .end_offset = r->context.committed_offset,
+    };
+    reply.payload = (const uint8_t *)(positions->readers + first);
+    reply.payload_bytes = count * (uint32_t)sizeof(struct reader_position);
+    outbox_put(&r->outbox, from, &reply);
+    (void)outbox_flush(&r->outbox); /* The next commit may change the table. */
+}

@@ -1,0 +1,165 @@
+/* admin_frames.h: the contents of the frames by which operators and readers read and change the
+ * replicated state. wire.h includes it.
+ */
+#ifndef ENGINE_WIRE_ADMIN_FRAMES_H
+#define ENGINE_WIRE_ADMIN_FRAMES_H
+
+#include "engine/base/reader_position.h"
+#include "engine/raft/raft.h"
+#include "net/nic.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* UPGRADE: raise the feature level of the cluster (engine/base/level.h), which never falls. */
+struct wire_upgrade {
+    uint32_t level; /* The new level; 0: only report whether an upgrade is possible. */
+    uint8_t remove; /* A member that the same entry removes, so that it need not know the level. */
+};
+
+enum wire_upgrade_outcome {
+    WIRE_UPGRADE_DONE,        /* This or a higher level is in force. */
+    WIRE_UPGRADE_POSSIBLE,    /* All members know the level. Only in reply to level 0. */
+    WIRE_UPGRADE_UNDER_WAY,   /* The entry that raises the level is not committed yet. */
+    WIRE_UPGRADE_ASKING,      /* `nodes` have not reported their levels yet: try again. */
+    WIRE_UPGRADE_OLDER,       /* `nodes` do not know the level. */
+    WIRE_UPGRADE_BUSY,        /* The leader cannot append the entry now: try again. */
+    WIRE_UPGRADE_NOT_LEADER,  /* `leader` may be the leader. */
+    WIRE_UPGRADE_FULL,        /* The log has no room for what the level needs. */
+    WIRE_UPGRADE_NO_FOLLOWER, /* The node to remove is no member, or is the leader. */
+    WIRE_UPGRADE_TOO_FEW,     /* One voter would remain. */
+    WIRE_UPGRADE_TOO_LATE,    /* Another entry raises the level, and does not remove the node. */
+    WIRE_UPGRADE_OUTCOME_COUNT
+};
+
+struct wire_upgrade_reply {
+    uint8_t outcome; /* An enum wire_upgrade_outcome. */
+    uint8_t leader;  /* Node id or 0. */
+    uint32_t level;  /* In force. */
+    uint32_t wanted; /* The requested level; for level 0 the newest one that the node knows. */
+    raft_set nodes;  /* ASKING and OLDER: members. */
+};
+
+/* TRIM: remove the segments whose records all lie below an offset. */
+struct wire_trim {
+    uint64_t before;
+};
+
+enum wire_trim_outcome {
+    WIRE_TRIM_DONE,      /* The leader's log has no such segment. */
+    WIRE_TRIM_UNDER_WAY, /* Repeat the request. */
+    WIRE_TRIM_NOT_LEADER,
+    WIRE_TRIM_BEYOND_END, /* Refused: the log ends below the offset. */
+    WIRE_TRIM_OLD_LEVEL,  /* Refused: the feature level has no snapshots. */
+    WIRE_TRIM_OUTCOME_COUNT
+};
+
+struct wire_trim_reply {
+    uint8_t outcome; /* An enum wire_trim_outcome. */
+    uint64_t start_offset;
+    uint64_t end_offset; /* Of all records, committed or not. */
+};
+
+/* MEMBERS: request the newest configuration that a node knows. Nodes send it to each other, too. */
+struct wire_members {
+    uint8_t address_of; /* Also report the address of this member as typed; 0: of none. */
+    uint8_t joiner;     /* The sender is this node, and its log is empty; 0: it is not. */
+};
+
+/* MEMBERS_REPLY: the payload is `count` times struct wire_member, ascending by id, and then the
+ * requested address. */
+struct wire_members_reply {
+    uint64_t index;  /* Of the configuration's entry; 0: not known, below LEVEL_MEMBERS. */
+    uint64_t log_id; /* See struct configuration. */
+    raft_set voters;
+    raft_set outgoing;
+    raft_set learners;
+    uint32_t level;
+    uint8_t count;     /* 0: the node knows no configuration but that of its file. */
+    uint8_t leader;    /* Node id or 0. */
+    bool bootstrapped; /* The log's first entry is known to be committed. */
+    bool committed;    /* This configuration is. */
+    bool empty;        /* The node's own log is empty, so it repeats what another node reported. */
+};
+
+/* A member in the payload, in this layout. Only a leader sets the last three. */
+struct wire_member {
+    uint64_t store;
+    uint32_t ipv4; /* Where the node expects this member; 0: it does not know. */
+    uint16_t port;
+    uint8_t id;
+    uint8_t is_working;       /* 1: see raft_working_members(). */
+    uint64_t missing_entries; /* Committed ones that the member has not acknowledged. */
+    uint64_t missing_bytes;
+};
+_Static_assert(sizeof(struct wire_member) == 32, "no padding");
+
+static inline struct nic_address wire_member_address(const struct wire_member *member)
+{
+    return (struct nic_address){member->ipv4, member->port};
+}
+
+#define WIRE_MEMBERS_BYTES_MAX                                                                     \
+    (NODES_MAX * (uint32_t)sizeof(struct wire_member) + MEMBER_ADDRESS_BYTES)
+
+/* CHANGE: change the members. With RAFT_ADD and RAFT_MOVE the payload is the address as typed. */
+struct wire_change {
+    struct raft_change what;
+    /* The index of the configuration to change. So a late or repeated frame changes nothing. */
+    uint64_t base_index;
+    struct nic_address address; /* That of the payload, as the sender resolved it. */
+};
+
+/* These continue enum raft_change_outcome. */
+enum wire_change_outcome {
+    WIRE_CHANGE_STALE = RAFT_CHANGE_OUTCOME_COUNT, /* base_index is not the configuration's. */
+    WIRE_CHANGE_ADDRESS_TAKEN,                     /* `nodes` has the address. */
+    WIRE_CHANGE_OLD_LEVEL,
+    WIRE_CHANGE_FULL, /* The log has no room for the entry. */
+    WIRE_CHANGE_OUTCOME_COUNT
+};
+
+/* RAFT_CHANGE_OK: the entry is proposed. MEMBERS shows whether it commits. */
+struct wire_change_reply {
+    uint8_t outcome;
+    raft_set nodes; /* With RAFT_CHANGE_NO_QUORUM: the new voters that do not work. */
+};
+
+/* POSITION: the reply lists the stored positions from the name of `reader` on. */
+enum wire_position_action {
+    WIRE_POSITION_LIST,
+    WIRE_POSITION_SET, /* A position only rises, so a late or repeated frame changes nothing. */
+    WIRE_POSITION_REMOVE,
+    WIRE_POSITION_ACTION_COUNT
+};
+
+struct wire_position {
+    uint8_t action;                /* An enum wire_position_action. */
+    struct reader_position reader; /* The name may be empty with LIST. Only SET has an offset. */
+};
+
+enum wire_position_outcome {
+    WIRE_POSITION_DONE,      /* And committed. */
+    WIRE_POSITION_UNDER_WAY, /* Repeat the request. */
+    WIRE_POSITION_NOT_LEADER,
+    WIRE_POSITION_BEYOND_END, /* Refused: the committed records end below the offset. */
+    WIRE_POSITION_TOO_MANY,   /* Refused: READERS_MAX other readers have positions. */
+    WIRE_POSITION_FULL,       /* Refused: the log has no room for the entry. */
+    WIRE_POSITION_OLD_LEVEL,
+    WIRE_POSITION_OUTCOME_COUNT
+};
+
+#define WIRE_READERS_MAX 20u /* Of one reply. */
+
+/* POSITION_REPLY: with DONE the payload is `count` times struct reader_position. */
+struct wire_position_reply {
+    uint8_t outcome; /* An enum wire_position_outcome. */
+    uint8_t leader;  /* Node id or 0. */
+    uint8_t count;
+    bool has_more; /* Further names follow the last one. */
+    uint64_t start_offset;
+    uint64_t threatened_offset; /* The retention will soon trim the records below this one. */
+    uint64_t end_offset;        /* Of the committed records. */
+};
+
+#endif

@@ -1,0 +1,112 @@
+/* wire_member_fields.c: see wire_member_fields.h. */
+#include "tests/cli/wire_member_fields.h"
+
+#include "tests/cli/wire_fields.h"
+
+#include <string.h>
+
+static void put_ipv4(const char *name, uint32_t ipv4)
+{
+    char text[NIC_ADDRESS_BYTES];
+    int count = snprintf(text, sizeof text, "%u.%u.%u.%u", ipv4 >> 24, ipv4 >> 16 & 0xff,
+                         ipv4 >> 8 & 0xff, ipv4 & 0xff);
+    put_text(name, text, (uint32_t)count);
+}
+
+static void put_address(const struct wire_frame *frame)
+{
+    char text[MEMBER_ADDRESS_BYTES];
+    wire_address_text(frame, text);
+    if (text[0] != '\0') {
+        put_bytes("address", text, (uint32_t)strlen(text));
+    }
+}
+
+static void put_members_reply(const struct wire_frame *frame)
+{
+    const struct wire_members_reply *reply = &frame->members_reply;
+    put("members_reply.index", reply->index);
+    put("members_reply.log_id", reply->log_id);
+    put("members_reply.voters", reply->voters);
+    put("members_reply.outgoing", reply->outgoing);
+    put("members_reply.learners", reply->learners);
+    put("members_reply.level", reply->level);
+    put("members_reply.count", reply->count);
+    put("members_reply.leader", reply->leader);
+    put("members_reply.flags",
+        (reply->bootstrapped ? 1u : 0) | (reply->committed ? 2u : 0) | (reply->empty ? 4u : 0));
+    put("members_reply.flags.bootstrapped", reply->bootstrapped);
+    put("members_reply.flags.committed", reply->committed);
+    put("members_reply.flags.empty", reply->empty);
+    for (uint32_t i = 0; i < reply->count; i++) {
+        const struct wire_member member = wire_member_at(frame, i);
+        put("member.store", member.store);
+        put_ipv4("member.ipv4", member.ipv4);
+        put("member.port", member.port);
+        put("member.id", member.id);
+        put("member.is_working", member.is_working);
+        put("member.missing_entries", member.missing_entries);
+        put("member.missing_bytes", member.missing_bytes);
+    }
+    put_address(frame);
+}
+
+static void put_change(const struct wire_frame *frame)
+{
+    const struct wire_change *change = &frame->change;
+    put("change.base_index", change->base_index);
+    put("change.store", change->what.store);
+    put_ipv4("change.ipv4", change->address.ipv4);
+    put("change.port", change->address.port);
+    put("change.kind", change->what.kind);
+    put("change.node", change->what.node);
+    put("change.old", change->what.old);
+    put_address(frame);
+}
+
+static void put_position_reply(const struct wire_frame *frame)
+{
+    const struct wire_position_reply *reply = &frame->position_reply;
+    put("position_reply.outcome", reply->outcome);
+    put("position_reply.leader", reply->leader);
+    put("position_reply.count", reply->count);
+    put("position_reply.has_more", reply->has_more);
+    put("position_reply.start_offset", reply->start_offset);
+    put("position_reply.threatened_offset", reply->threatened_offset);
+    put("position_reply.end_offset", reply->end_offset);
+    for (uint32_t i = 0; i < reply->count; i++) {
+        const struct reader_position reader = wire_reader_at(frame, i);
+        put("reader.offset", reader.offset);
+        put_bytes("reader.name", reader.name, READER_NAME_MAX);
+    }
+}
+
+void put_member_frame(const struct wire_frame *frame)
+{
+    switch (frame->header.kind) {
+    case WIRE_MEMBERS:
+        put("members.address_of", frame->members.address_of);
+        put("members.joiner", frame->members.joiner);
+        return;
+    case WIRE_MEMBERS_REPLY:
+        put_members_reply(frame);
+        return;
+    case WIRE_CHANGE:
+        put_change(frame);
+        return;
+    case WIRE_CHANGE_REPLY:
+        put("change_reply.outcome", frame->change_reply.outcome);
+        put("change_reply.nodes", frame->change_reply.nodes);
+        return;
+    case WIRE_POSITION:
+        put("position.action", frame->position.action);
+        put("position.reader.offset", frame->position.reader.offset);
+        put_bytes("position.reader.name", frame->position.reader.name, READER_NAME_MAX);
+        return;
+    case WIRE_POSITION_REPLY:
+        put_position_reply(frame);
+        return;
+    default:
+        ASSERT(false);
+    }
+}

@@ -1,0 +1,129 @@
+"""The page "A machine died: what do I type?" of docs/OPERATING.md, run as it is written.
+
+Only the addresses are replaced, by ports of loopback. All machines share one folder.
+"""
+import os
+import re
+import shlex
+import shutil
+
+import changing
+import cluster
+from cluster import thole
+
+PAGE = os.path.join(cluster.REPOSITORY, "docs", "OPERATING.md")
+RECORDS = [b"record %d" % number for number in range(100)]
+
+
+def blocks(heading):
+    """The (language, text) of the code blocks below a heading of the page."""
+    with open(PAGE, encoding="utf-8") as file:
+        page = file.read().split("\n## A machine died: what do I type?\n")[1].split("\n## ")[0]
+    section = page.split(f"\n### {heading}\n")[1].split("\n### ")[0]
+    return re.findall(r"(?ms)^```(\w+)\n(.*?)^```$", section)
+
+
+class Page(changing.Case):
+    def begin(self, first_level=False):
+        """Nodes 1 to 3 with records. The machine of node 3 is gone."""
+        made = self.made = self.cluster()
+        self.variables = {}
+        self.hosts = {f"10.0.0.{number}:7001": made[number].address for number in (1, 2, 3)}
+        for number in (4, 5):
+            self.hosts[f"10.0.0.{number}:7001"] = changing.free_address(made.addresses)
+        if first_level:
+            self.restore_at_first_level()
+        else:
+            made.format()
+        made.start()
+        self.append(made, RECORDS)
+        made.wait_healthy()
+        made[3].kill()
+        shutil.rmtree(made[3].data)
+
+    def restore_at_first_level(self):
+        """A restored cluster begins at feature level 1, like one of version 0.1.0."""
+        old = self.cluster(1)
+        old.id = "b7"
+        old.write_all()
+        old.format()
+        old.start()
+        old.wait_healthy()
+        path = os.path.join(old.folder, "log.bak")
+        self.assert_exit(old.command("backup", "--output", path), 0)
+        self.assert_exit(self.made.command("restore", path), 0)
+
+    def localize(self, text):
+        return re.sub(r"10\.0\.0\.\d+:7001", lambda found: self.hosts[found[0]], text)
+
+    def save(self, name, text):
+        """Save a file of the page, with the other sections of the cluster's file."""
+        with open(self.made.path, encoding="ascii") as file:
+            others = "[storage]" + file.read().split("[storage]")[1]
+        with open(os.path.join(self.made.folder, name), "w", encoding="ascii") as out:
+            out.write(self.localize(text) + others)
+
+    def start(self, words):
+        """`thole start ... &`: the next command does not wait for the node."""
+        node = self.made.create(int(words[words.index("--node") + 1]))
+        with open(node.said_path, "w", encoding="utf-8") as said:
+            node.process = node.place.popen("setpriv", "--pdeathsig", "KILL", "--", cluster.THOLE,
+                                            *words, cwd=self.made.folder, stderr=said)
+
+    def type(self, text):
+        for line in self.localize(text).splitlines():
+            line = re.sub(r"\$(\w+)", lambda found: self.variables[found[1]], line)
+            program, *words = shlex.split(line, comments=True)
+            self.assertEqual(program, "thole")
+            if words[-1] == "&":
+                self.start(words[:-1])
+                continue
+            done = thole(*words, cwd=self.made.folder)
+            self.assertEqual(done.returncode, 0, f"{line}\n{done.stdout}{done.stderr}")
+            if words[0] == "check":
+                self.assertRegex(done.stdout, r"^healthy")
+            if words[0] == "recover":
+                found = re.search(r"--restore-id ([\w-]+)", done.stdout + done.stderr)
+                self.variables["RESTORE_ID"] = found[1]
+
+    def follow(self, heading, voters, name="cluster.ini"):
+        """Follow a section. Afterwards these nodes vote, and the last one has all records."""
+        made = self.made
+        for language, text in blocks(heading):
+            if language == "ini":
+                self.save(name, text)
+            else:
+                self.type(text)
+        made.path = os.path.join(made.folder, name)
+        self.assertEqual(made.roles(), dict.fromkeys(voters, "voter"))
+        made[voters[0]].kill()  # The quorum needs the new node.
+        self.assertEqual(self.append(made, [b"last"]), [len(RECORDS)])
+        self.assertEqual(self.read(made, "--node", voters[-1]), [*RECORDS, b"last"])
+
+
+class MachineDied(Page):
+    def test_the_usual_case(self):
+        self.begin()
+        self.follow("The usual case", [1, 2, 4])
+
+    def test_the_same_id_and_address(self):
+        self.begin()
+        self.follow("The same id and address", [1, 2, 3])
+
+    def test_a_majority_is_lost(self):
+        self.begin()
+        self.made[2].kill()
+        self.assertEqual(self.made[1].stop(), 0)
+        self.follow("A majority is lost", [1, 4, 5], "new.ini")
+
+
+@changing.long_only
+class MachineDiedLong(Page):
+    def test_below_feature_level_3(self):
+        self.begin(first_level=True)
+        self.save("cluster.ini", dict(blocks("The usual case"))["ini"])
+        self.follow("Below feature level 3", [1, 2, 4])
+
+
+if __name__ == "__main__":
+    cluster.main()

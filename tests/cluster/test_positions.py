@@ -1,0 +1,138 @@
+"""Positions of readers: `thole position`, the Python binding, and the warnings about trims."""
+import errno
+import json
+
+import cluster
+from changing import Case
+from test_library import thole as binding
+
+LINE = b"x" * 50000
+READERS_MAX = 64
+
+
+class Positions(Case):
+    def positions(self, made):
+        done = made.command("position", "--json")
+        self.assert_exit(done, 0)
+        return {reader["name"]: reader["offset"] for reader in json.loads(done.stdout)["readers"]}
+
+    def store(self, made, name, offset):
+        """Returns the position that the cluster has afterwards."""
+        done = made.command("position", name, offset)
+        self.assert_exit(done, 0)
+        return int(done.stdout)
+
+    def start_offset(self, made):
+        return json.loads(made.command("position", "--json").stdout)["log_start_offset"]
+
+    def warnings(self, made):
+        """What `thole status` prints about a healthy cluster."""
+        done = made.command("status")
+        self.assert_exit(done, 0)
+        return done.stdout + done.stderr
+
+    def assert_error(self, code, function, *arguments):
+        with self.assertRaises(binding.Error) as caught:
+            function(*arguments)
+        self.assertEqual(caught.exception.errno, code, caught.exception)
+
+
+class Storing(Positions):
+    def test_the_command_stores_raises_lists_and_forgets_a_position(self):
+        made = self.serving(1)
+        self.append(made, [b"record"] * 10)
+        self.assertEqual(self.positions(made), {})
+        self.assertEqual(self.store(made, "billing", 0), 0)
+        self.assertEqual(self.store(made, "billing", 4), 4)
+        self.assertEqual(self.store(made, "billing", 2), 4)
+        self.assertEqual(self.store(made, "n" * 40, 10), 10)
+        self.assertEqual(made.command("position", "billing").stdout, "4\n")
+        self.assertRegex(made.command("position").stdout, r"(?m)^ +4 +6  billing$")
+        self.assert_exit(made.command("position", "billing", 11), 1, "the log ends at offset 10")
+        self.assert_exit(made.command("position", "bill"), 1, "`bill` has stored no position")
+        for arguments in (["", 1], ["n" * 41, 1], ["billing", "ten"], ["billing", 1, 2],
+                          ["billing", 2**64 - 1], ["--forget"], ["billing", 1, "--forget"]):
+            with self.subTest(arguments=arguments):
+                self.assert_exit(made.command("position", *arguments), 2)
+        for _ in range(2):
+            self.assert_exit(made.command("position", "billing", "--forget"), 0)
+        self.assertEqual(self.positions(made), {"n" * 40: 10})
+        self.assertEqual(self.store(made, "billing", 2), 2)
+        self.assertEqual(self.read(made), [b"record"] * 10)  # Positions are no records.
+
+    def test_64_positions_survive_a_change_of_leader_a_trim_and_a_restart(self):
+        made = self.serving(storage={"size": "16MiB"})
+        self.append(made, [LINE] * 100)
+        wanted = {f"reader {i:02}".ljust(40, "r"): 36 + i for i in range(READERS_MAX)}
+        first = min(wanted)
+        with binding.Client(made.write("one.ini", made.followers()[:1])) as client:
+            self.assertIsNone(client.position(first))
+            self.assert_error(errno.ERANGE, client.set_position, first, 101)
+            self.assert_error(errno.EINVAL, client.set_position, first, -1)
+            self.assert_error(errno.EINVAL, client.set_position, "", 1)
+            for name, offset in wanted.items():
+                client.set_position(name, offset)
+            self.assertIsNone(client.position("reader"))
+            self.assert_error(errno.ENOSPC, client.set_position, "one more", 50)
+            self.assert_exit(made.command("position", "one more", 50), 1, "64 readers", "--forget")
+
+            leader = made.leader()
+            leader.kill()
+            wanted[first] = 37
+            client.set_position(first, 37)
+            self.assertEqual({name: client.position(name) for name in wanted}, wanted)
+            leader.start()
+
+        self.append(made, [LINE] * 10)
+        self.assert_exit(made.command("trim", "--before", 110), 1, "64 readers", "at offset 37")
+        self.assert_exit(made.command("trim", "--before", 110, "--force"), 0)
+        self.assertGreater(self.start_offset(made), 100)  # Only the snapshot has the positions.
+        made.wait_status(lambda found: all((node["log_start_offset"] or 0) > 100
+                                           for node in found["nodes"]), "all nodes have trimmed")
+        for node in made.nodes:
+            node.kill()
+        made.start()
+        for node in made.nodes:
+            made.lead(node)
+            self.assertEqual(self.positions(made), wanted)
+        self.assert_exit(made.command("position", first, "--forget"), 0)
+        self.assertEqual(self.store(made, "one more", 50), 50)
+
+
+class Warnings(Positions):
+    def test_a_trim_passes_a_position_only_by_force(self):
+        made = self.serving(1)
+        self.append(made, [LINE] * 60)
+        self.store(made, "billing", 30)
+        self.assert_exit(made.command("trim", "--before", 31), 1, "nothing was trimmed",
+                         "reader `billing` at offset 30", "--force")
+        self.assertEqual(self.start_offset(made), 0)
+        done = made.command("trim", "--before", 30)
+        self.assertEqual((done.returncode, done.stderr), (0, ""))
+        self.assertTrue(0 < self.start_offset(made) <= 30)
+        self.assertNotIn("billing", self.warnings(made))
+
+        self.assert_exit(made.command("trim", "--before", 50, "--force"), 0, "warning", "`billing`")
+        self.assertIn("a trim has passed reader `billing` at offset 30", self.warnings(made))
+        self.assertIn("billing  (a trim has passed it)", made.command("position").stdout)
+        self.store(made, "billing", 60)
+        self.assertNotIn("billing", self.warnings(made))
+
+    def test_status_warns_before_the_retention_passes_a_position(self):
+        made = self.serving(1, storage={"retention": "2MiB"})
+        self.append(made, [LINE] * 10)
+        self.store(made, "billing", 8)
+        self.assertNotIn("billing", self.warnings(made))
+        seen = []
+        while "passed" not in seen:
+            self.assertLess(self.append(made, [LINE] * 2)[0], 200, seen)
+            said = self.warnings(made)
+            seen += [name for name, words in (("soon", "will soon pass reader `billing`"),
+                                              ("passed", "has passed reader `billing`"))
+                     if words in said]
+        self.assertEqual(seen[0], "soon")
+        self.assertGreater(self.start_offset(made), 8)
+
+
+if __name__ == "__main__":
+    cluster.main()

@@ -1,0 +1,263 @@
+/* test_client_members.c: a client learns the members and their addresses from the nodes. */
+#include "engine/client/client.h"
+
+#include "engine/base/level.h"
+#include "tests/support/cmocka.h"
+#include "tests/support/loop_nic.h"
+
+#define HOSTS   5u /* Hosts 1 to 5 have the first ports, and the client has the next one. */
+#define CLUSTER 0x9f3cu
+#define CLIENT  0x77u
+
+static struct loop_net net;
+static struct mem mem;
+static struct client *client;
+static uint64_t now_ns;
+static uint64_t token;                 /* Of the last MEMBERS request. */
+static struct wire_members_reply list; /* What nodes report, ... */
+static uint8_t hosts[HOSTS + 1];       /* ... with the host of each node. */
+
+static struct nic *nic_of(uint8_t host)
+{
+    return &net.ports[host - 1].nic;
+}
+
+/* The nodes that MEMBERS requests to this host were meant for. */
+static raft_set receive_requests(uint8_t host)
+{
+    struct nic_frame frames[RX_BURST_MAX];
+    raft_set asked = 0;
+    uint32_t count = nic_rx_burst(nic_of(host), frames, RX_BURST_MAX);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct wire_self self = {
+            .cluster = CLUSTER, .incarnation = 1, .node = frames[i].data[9]};
+        struct wire_counters counters = {0};
+        struct wire_frame frame;
+        assert_int_equal(wire_decode(&self, frames[i].data, frames[i].bytes, &frame, &counters), 0);
+        assert_int_equal(frame.header.kind, WIRE_MEMBERS);
+        token = frame.header.token;
+        asked |= 1ull << frame.header.to;
+    }
+    nic_rx_release(nic_of(host), frames, count);
+    return asked;
+}
+
+static void reply(uint8_t node, uint8_t host)
+{
+    struct wire_member members[HOSTS];
+    struct wire_frame frame = {.header = {.kind = WIRE_MEMBERS_REPLY,
+                                          .from = node,
+                                          .cluster = CLUSTER,
+                                          .from_store = 100u + node,
+                                          .from_incarnation = 1,
+                                          .to_incarnation = CLIENT,
+                                          .token = token},
+                               .payload = (const uint8_t *)members,
+                               .members_reply = list};
+    for (uint8_t id = 1; id <= HOSTS; id++) {
+        const struct nic_address at = nic_of(hosts[id])->self;
+        if ((list.voters >> id & 1) != 0) {
+            members[frame.members_reply.count++] = (struct wire_member){
+                .store = 100u + id, .ipv4 = at.ipv4, .port = at.port, .id = id};
+            frame.payload_bytes += (uint32_t)sizeof members[0];
+        }
+    }
+    uint8_t head[WIRE_HEAD_BYTES_MAX];
+    const struct nic_send send = {.to = nic_of(HOSTS + 1)->self,
+                                  .head = head,
+                                  .head_bytes = wire_encode(&frame, head),
+                                  .body = frame.payload,
+                                  .body_bytes = frame.payload_bytes};
+    assert_int_equal(nic_tx_burst(nic_of(host), &send, 1), 1);
+    assert_int_not_equal(client_poll(client, now_ns, NULL, NULL), 0);
+}
+
+/* The presumed leader does not answer, so the client asks all nodes. */
+static void search(void)
+{
+    now_ns += MEMBERS_SEARCH_NS;
+    client_leader_timed_out(client, client_leader(client), now_ns);
+}
+
+static raft_set known_members(void)
+{
+    struct client_node members[NODES_MAX];
+    raft_set known = 0;
+    for (uint32_t i = client_members(client, members); i > 0; i--) {
+        known |= 1ull << members[i - 1].id;
+    }
+    return known;
+}
+
+static bool is_at(uint8_t node, uint8_t host)
+{
+    return nic_address_equal(client_address(client, node), nic_of(host)->self);
+}
+
+/* The client's file lists nodes 1 to 3, each at the host with its number. It has asked them. */
+static int open_client(void **state)
+{
+    (void)state;
+    struct client_config config = {.cluster = CLUSTER,
+                                   .id = CLIENT,
+                                   .node_count = 3,
+                                   .outstanding_max = 1,
+                                   .timeout_ns = 1000000000,
+                                   .seed = 1,
+                                   .follows_members = true};
+    loop_net_open(&net, HOSTS + 1, FRAME_BYTES_MAX);
+    for (uint8_t id = 1; id <= HOSTS; id++) {
+        config.nodes[id - 1] = (struct client_node){id, nic_of(id)->self};
+        hosts[id] = id;
+    }
+    list = (struct wire_members_reply){
+        .index = 5, .log_id = 101, .voters = 0x0e, .level = LEVEL_MEMBERS, .bootstrapped = true};
+    now_ns = 1000;
+    assert_int_equal(mem_open(&mem, client_memory_bytes(&config)), 0);
+    client = client_init(&mem, &config, nic_of(HOSTS + 1));
+    (void)client_poll(client, now_ns, NULL, NULL);
+    for (uint8_t id = 1; id <= 3; id++) {
+        assert_int_equal(receive_requests(id), 1u << id);
+    }
+    return 0;
+}
+
+static int close_client(void **state)
+{
+    (void)state;
+    mem_close(&mem);
+    loop_net_close(&net);
+    return 0;
+}
+
+static void client_learns_a_leader_that_its_file_lacks(void **state)
+{
+    (void)state;
+    list.voters = 0x1e;
+    now_ns += MEMBERS_SEARCH_NS;
+    assert_false(client_follow_hint(client, client_leader(client), 4, now_ns));
+    assert_int_equal(receive_requests(2), 1u << 2);
+    reply(2, 2);
+    assert_int_equal(known_members(), 0x1e);
+    assert_true(is_at(4, 4));
+    assert_true(client_follow_hint(client, client_leader(client), 4, now_ns));
+    assert_int_equal(client_leader(client), 4);
+}
+
+static void client_follows_a_node_that_is_silent_and_answers_at_the_reported_address(void **state)
+{
+    (void)state;
+    reply(3, 3);
+    hosts[3] = 5;
+    list.index++;
+    reply(1, 1);
+    search(); /* Node 3 was heard since the last search. */
+    assert_int_equal(receive_requests(5), 0);
+    search();
+    assert_int_equal(receive_requests(5), 1u << 3);
+    assert_true(is_at(3, 3));
+    reply(3, 4); /* No node has reported this address. */
+    assert_true(is_at(3, 3));
+    reply(3, 5);
+    assert_true(is_at(3, 5));
+}
+
+static void client_keeps_a_forwarded_port_also_while_the_node_is_silent(void **state)
+{
+    (void)state;
+    hosts[3] = 5;
+    reply(3, 3);
+    for (uint32_t i = 0; i < 3; i++) {
+        search();
+        reply(1, 1);
+        assert_int_equal(receive_requests(3), 1u << 3);
+        assert_int_equal(receive_requests(5), 0);
+    }
+    reply(3, 5);
+    assert_true(is_at(3, 3));
+}
+
+static void client_does_not_presume_a_removed_node_to_lead(void **state)
+{
+    (void)state;
+    list.voters = 0x0a;
+    reply(1, 1);
+    assert_int_equal(known_members(), 0x0a);
+    assert_true(client_has_node(client, 2));
+    for (uint32_t i = 0; i < 4; i++) {
+        search();
+        assert_int_not_equal(client_leader(client), 2);
+    }
+    list.voters = 0x0e; /* It is added again. */
+    list.index++;
+    reply(1, 1);
+    assert_int_equal(known_members(), 0x0e);
+}
+
+static void older_list_counts_only_from_a_leader(void **state)
+{
+    (void)state;
+    list.voters = 0x0a;
+    reply(1, 1);
+    list.voters = 0x0e;
+    list.index--;
+    list.leader = 3;
+    reply(2, 2);
+    assert_int_equal(known_members(), 0x0a);
+    reply(3, 3);
+    assert_int_equal(known_members(), 0x0e);
+}
+
+static void list_that_is_not_requested_or_of_no_running_cluster_changes_nothing(void **state)
+{
+    (void)state;
+    list.voters = 0x12;
+    token++;
+    reply(1, 1);
+    token--;
+    list.bootstrapped = false;
+    reply(1, 1);
+    assert_int_equal(known_members(), 0x0e);
+}
+
+static void requests_become_rare_while_no_node_answers(void **state)
+{
+    (void)state;
+    uint32_t requests = 0;
+    for (uint32_t i = 0; i < 240; i++) { /* A minute. */
+        now_ns += MEMBERS_REFRESH_NS;
+        (void)client_poll(client, now_ns, NULL, NULL);
+        requests += receive_requests(client_leader(client)) != 0;
+    }
+    assert_in_range(requests, 4, 10);
+    reply(1, 1);
+    for (uint32_t i = 0; i < 3; i++) {
+        now_ns += MEMBERS_REFRESH_NS;
+        (void)client_poll(client, now_ns, NULL, NULL);
+        assert_int_not_equal(receive_requests(client_leader(client)), 0);
+        reply(1, 1);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(client_learns_a_leader_that_its_file_lacks, open_client,
+                                        close_client),
+        cmocka_unit_test_setup_teardown(
+            client_follows_a_node_that_is_silent_and_answers_at_the_reported_address, open_client,
+            close_client),
+        cmocka_unit_test_setup_teardown(client_keeps_a_forwarded_port_also_while_the_node_is_silent,
+                                        open_client, close_client),
+        cmocka_unit_test_setup_teardown(client_does_not_presume_a_removed_node_to_lead, open_client,
+                                        close_client),
+        cmocka_unit_test_setup_teardown(older_list_counts_only_from_a_leader, open_client,
+                                        close_client),
+        cmocka_unit_test_setup_teardown(
+            list_that_is_not_requested_or_of_no_running_cluster_changes_nothing, open_client,
+            close_client),
+        cmocka_unit_test_setup_teardown(requests_become_rare_while_no_node_answers, open_client,
+                                        close_client),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

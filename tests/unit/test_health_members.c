@@ -1,0 +1,152 @@
+/* test_health_members.c: the health of a cluster whose replicated configuration decides. */
+#include "engine/admin/health.h"
+
+#include "tests/support/cmocka.h"
+
+#include <string.h>
+
+static struct config config;
+static struct query_answer answers[NODES_MAX];
+static struct health health;
+
+/* Three sound voters, led by node 1, and further sound nodes that are `others`. */
+static void begin(uint32_t node_count, enum query_member others)
+{
+    config = (struct config){.node_count = node_count};
+    for (uint32_t i = 0; i < node_count; i++) {
+        config.nodes[i].id = (uint8_t)(i + 1);
+        config.nodes[i].given = 1;
+        answers[i] = (struct query_answer){
+            .reachable = true,
+            .member = i < 3 ? QUERY_VOTER : others,
+            .status = {.role = i == 0 ? WIRE_LEADER : WIRE_FOLLOWER,
+                       .leader = 1,
+                       .durable = true,
+                       .bootstrapped = true,
+                       .accepts_proposals = i == 0,
+                       .term = 5,
+                       .voters = 0x0e},
+        };
+    }
+}
+
+static void assert_healthy_with_warning(const char *part)
+{
+    health_judge(&health, &config, answers);
+    assert_true(health.healthy);
+    assert_false(health.mismatch);
+    assert_int_equal(health.node_count, 3);
+    assert_int_equal(health.warning_count, 1);
+    assert_non_null(strstr(health.warnings[0], part));
+}
+
+static void assert_available_with_note(const char *part)
+{
+    health_judge(&health, &config, answers);
+    assert_true(health.available);
+    assert_false(health.healthy);
+    assert_int_equal(health.note_count, 1);
+    assert_non_null(strstr(health.notes[0], part));
+}
+
+static void learner_is_a_warning_and_a_silent_one_a_note(void **state)
+{
+    (void)state;
+    begin(4, QUERY_LEARNER);
+    assert_healthy_with_warning("a learner does not vote: node 4");
+    answers[3].reachable = false;
+    assert_available_with_note("thole member remove 4");
+    assert_int_equal(health.reachable_count, 3);
+}
+
+static void node_of_the_file_that_is_no_member_is_only_a_warning(void **state)
+{
+    (void)state;
+    begin(4, QUERY_OUTSIDER);
+    answers[3].status.role = WIRE_LEADER; /* Of a log of its own. */
+    answers[3].status.term = 9;
+    assert_healthy_with_warning("not a member of the cluster: node 4");
+    assert_int_equal(health.leader, 1);
+    answers[3].reachable = false;
+    assert_healthy_with_warning("not a member of the cluster: node 4");
+}
+
+static void member_that_the_file_lacks_or_misplaces_is_only_a_warning(void **state)
+{
+    (void)state;
+    begin(3, QUERY_VOTER);
+    config.nodes[2].is_learned = true;
+    assert_healthy_with_warning("an outdated address for node 3");
+    config.nodes[2].given = 0;
+    assert_healthy_with_warning("no address for node 3");
+}
+
+static void follower_with_an_older_configuration_is_no_mismatch(void **state)
+{
+    (void)state;
+    begin(3, QUERY_VOTER);
+    answers[2].status.voters = 0x1e;
+    health_judge(&health, &config, answers);
+    assert_true(health.healthy);
+    assert_int_equal(health.warning_count, 0);
+}
+
+static void voter_with_another_store_is_named_with_the_replacement(void **state)
+{
+    (void)state;
+    begin(3, QUERY_VOTER);
+    answers[0].status.strangers = 1u << 3;
+    assert_available_with_note("thole member replace");
+}
+
+static void member_that_sends_from_another_address_is_named_with_the_move(void **state)
+{
+    (void)state;
+    begin(3, QUERY_VOTER);
+    answers[0].facts = (struct query_facts){.unheard = 1u << 3, .moved = 3, .moved_to = "h:1"};
+    health_judge(&health, &config, answers);
+    assert_true(health.mismatch);
+    assert_false(health.healthy);
+    assert_non_null(strstr(health.notes[0], "thole member move 3=h:1"));
+}
+
+static void reader_that_a_trim_passes_is_a_warning(void **state)
+{
+    (void)state;
+    begin(3, QUERY_VOTER);
+    answers[0].threatened = (struct query_late_readers){1, {5, "a\nb"}};
+    assert_healthy_with_warning("will soon pass reader `a?b` at offset 5");
+    answers[0].threatened.count = 0;
+    answers[0].passed = (struct query_late_readers){2, {5, "a"}};
+    assert_healthy_with_warning("has passed 2 readers");
+}
+
+static void all_warnings_at_once_fit_into_the_line(void **state)
+{
+    (void)state;
+    char line[HEALTH_LINE_BYTES];
+    begin(NODES_MAX, QUERY_LEARNER);
+    answers[NODES_MAX - 1].member = QUERY_OUTSIDER;
+    config.nodes[4].is_learned = true;
+    answers[0].passed = (struct query_late_readers){1, {5, "a"}};
+    answers[0].threatened = (struct query_late_readers){1, {9, "b"}};
+    health_judge(&health, &config, answers);
+    assert_true(health.healthy);
+    assert_int_equal(health.warning_count, 5);
+    assert_non_null(strstr(health_line(&health, line), health.warnings[4]));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(learner_is_a_warning_and_a_silent_one_a_note),
+        cmocka_unit_test(node_of_the_file_that_is_no_member_is_only_a_warning),
+        cmocka_unit_test(member_that_the_file_lacks_or_misplaces_is_only_a_warning),
+        cmocka_unit_test(follower_with_an_older_configuration_is_no_mismatch),
+        cmocka_unit_test(voter_with_another_store_is_named_with_the_replacement),
+        cmocka_unit_test(member_that_sends_from_another_address_is_named_with_the_move),
+        cmocka_unit_test(reader_that_a_trim_passes_is_a_warning),
+        cmocka_unit_test(all_warnings_at_once_fit_into_the_line),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,108 @@
+/* test_raft_change.c: the limits of changes of the members (rule I8), and cases that the scripts
+ * of tests/trace/ cannot show. */
+#include "tests/unit/test_raft_core.h"
+
+static struct raft_configuration next;
+
+static enum raft_change_outcome prepare(enum raft_change_kind kind, uint8_t node, uint8_t old)
+{
+    const struct raft_change change = {kind, node, old, kind == RAFT_ADD ? 100u + node : 0};
+    return raft_change_prepare(core.raft, &change, &next);
+}
+
+/* Propose `next`. All members acknowledge it. */
+static void commit(void)
+{
+    assert_true(configuration_is_valid(&next));
+    assert_int_equal(core_propose(&next), RAFT_ACCEPTED);
+    core_settle();
+    core_elapse(HEARTBEAT_NS);
+    core_settle();
+    for (uint32_t i = 1; i < next.member_count; i++) {
+        core_acknowledge(next.members[i].id, raft_last(core.raft).index);
+    }
+    assert_int_equal(raft_commit_index(core.raft), raft_last(core.raft).index);
+}
+
+static void eighth_voter_is_refused_but_may_replace_one(void **state)
+{
+    (void)state;
+    core_lead_and_commit();
+    for (uint8_t node = 4; node <= 8; node++) {
+        assert_int_equal(prepare(RAFT_ADD, node, 0), RAFT_CHANGE_OK);
+        commit();
+        if (node <= VOTERS_MAX) {
+            assert_int_equal(prepare(RAFT_PROMOTE, node, 0), RAFT_CHANGE_OK);
+            commit();
+        }
+    }
+    assert_int_equal(prepare(RAFT_PROMOTE, 8, 0), RAFT_CHANGE_TOO_MANY_VOTERS);
+    assert_int_equal(prepare(RAFT_REPLACE, 8, 2), RAFT_CHANGE_OK);
+    assert_int_equal(next.outgoing, 0x0fe);
+    assert_int_equal(next.voters, 0x1fa);
+    commit();
+    core_drain();
+    const struct raft_effect *create = core_effect(RAFT_EFFECT_CREATE_ENTRY);
+    assert_int_equal(create->create.what, RAFT_CREATE_LEAVE_JOINT);
+    assert_int_equal(configuration_members(&create->create.configuration), 0x1fa);
+    assert_true(configuration_is_valid(&create->create.configuration));
+}
+
+static void seventeenth_member_is_refused(void **state)
+{
+    (void)state;
+    core_lead_and_commit();
+    for (uint8_t node = NODE_ID_MAX; node > NODE_ID_MAX - (NODES_MAX - 3); node--) {
+        assert_int_equal(prepare(RAFT_ADD, node, 0), RAFT_CHANGE_OK);
+        commit();
+    }
+    assert_int_equal(prepare(RAFT_ADD, 4, 0), RAFT_CHANGE_TOO_MANY_MEMBERS);
+    assert_int_equal(prepare(RAFT_REMOVE, NODE_ID_MAX, 0), RAFT_CHANGE_OK);
+    commit();
+    assert_int_equal(prepare(RAFT_ADD, 4, 0), RAFT_CHANGE_OK);
+}
+
+/* I4. The caller may lack room for the entry at first. */
+static void end_of_a_joint_configuration_is_due_again_with_the_next_heartbeat(void **state)
+{
+    (void)state;
+    core_lead_and_commit();
+    assert_int_equal(prepare(RAFT_ADD, 4, 0), RAFT_CHANGE_OK);
+    commit();
+    assert_int_equal(prepare(RAFT_REPLACE, 4, 3), RAFT_CHANGE_OK);
+    commit();
+    core_drain();
+    assert_int_equal(core_count(RAFT_EFFECT_CREATE_ENTRY), 1);
+    assert_int_equal(prepare(RAFT_REMOVE, 2, 0), RAFT_CHANGE_UNDER_WAY);
+    core_elapse(HEARTBEAT_NS);
+    core_drain();
+    assert_int_equal(core_count(RAFT_EFFECT_CREATE_ENTRY), 1);
+}
+
+/* I10. Learners may elect one of themselves by their files, before they hear of the cluster. */
+static void learner_that_leads_with_an_empty_log_is_not_followed(void **state)
+{
+    (void)state;
+    core_lead_and_commit();
+    assert_int_equal(prepare(RAFT_ADD, 4, 0), RAFT_CHANGE_OK);
+    commit();
+    struct raft_message append = core_append(4, id(0, 0));
+    append.term = 9;
+    core_receive(&append);
+    assert_true(raft_is_leader(core.raft));
+    append.append.prev = id(8, 7); /* It was promoted while this node was away. */
+    core_receive(&append);
+    assert_int_equal(raft_leader(core.raft), 4);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        CORE_TEST(eighth_voter_is_refused_but_may_replace_one, core_three_nodes),
+        CORE_TEST(seventeenth_member_is_refused, core_three_nodes),
+        CORE_TEST(end_of_a_joint_configuration_is_due_again_with_the_next_heartbeat,
+                  core_three_nodes),
+        CORE_TEST(learner_that_leads_with_an_empty_log_is_not_followed, core_three_nodes),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
