@@ -42,7 +42,6 @@ unit_tests = {
   'bench_pauses': [['test_bench_pauses.c'], [bench]],
   'bench_result': [['test_bench_result.c'], [bench]],
   'bench_verify': [['test_bench_verify.c'], [bench]],
-  'bench_watcher': [['test_bench_watcher.c'], [bench]],
   'cpu_budget': [['test_cpu_budget.c'], [engine]],
   'client': [['test_client.c'], [engine]],
   'client_log_identity': [['test_client_log_identity.c'], [engine]],
@@ -144,6 +143,13 @@ foreach name, parts : unit_tests
     timeout: 120,
   )
 endforeach
+
+# It measures the pauses of a busy thread. Beside other tests most of its time would be pauses.
+bench_watcher = executable(
+  'test_bench_watcher', 'test_bench_watcher.c', '../support/assert_mock.c',
+  include_directories: root, dependencies: [bench, cmocka],
+)
+test('bench_watcher', bench_watcher, suite: 'alone', is_parallel: false, timeout: 120)
 
 # Crash histories of the log: a few in every run, 20,000 of each fault mix in the long one.
 storage_crashes = executable(
