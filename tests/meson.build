@@ -40,6 +40,8 @@ test('sim_5519', sim, args: ['--seeds', '5519:1'], suite: 'sim', timeout: 300)
 test('sim_4870', sim, args: ['--seeds', '4870:1'], suite: 'sim', timeout: 300)
 # A node did not know the address of a leader whose removal was uncommitted in its log.
 test('sim_members_11360', sim, args: ['--seeds', '11360:1', '--members'], suite: 'sim', timeout: 300)
+# The power failed when a snapshot had just replaced a log with other, uncommitted entries.
+test('sim_members_9092', sim, args: ['--seeds', '9092:1', '--members'], suite: 'sim', timeout: 300)
 test('sim_harm', sim, args: ['--seeds', '1:1', '--harm', '13', '--json'], suite: 'sim', timeout: 300)
 test(
   'sim_harm_every_byte', sim, args: ['--seeds', '2:2', '--harm', '1', '--json'],

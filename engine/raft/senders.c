@@ -121,7 +121,7 @@ bool senders_accept(struct raft *r, const struct raft_message *m)
 }
 
 /* No leader sends to a removed node, so only a report can tell it. A node that was added again has
- * that configuration before it is promoted, so a voter is never told wrongly. */
+ * that configuration before it is promoted, so no report misleads a voter. */
 static void senders_note_removal(struct raft *r, const struct raft_report *report)
 {
     const struct raft_configuration *configuration = &report->configuration;

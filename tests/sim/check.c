@@ -467,10 +467,24 @@ static void threshold_check(struct sim *sim, struct sim_node *node)
     node->promised_index = promised > last_index ? last_index : promised;
 }
 
+/* The power may fail after a snapshot has replaced the log on disk, and before the node knows that.
+ * If the old log had another entry at the snapshot's end, its later entries were never committed.
+ */
+static void replaced_tail_forget(struct sim_node *node)
+{
+    struct entry_id start = raft_start(replica_raft(node->replica));
+    const struct sim_entry *old = &node->disk.entries[start.index];
+    if (raft_last(replica_raft(node->replica)).index == start.index && old->pages > 0 &&
+        old->term != start.term && node->promised_index > start.index) {
+        node->promised_index = start.index;
+    }
+}
+
 void check_opened(struct sim *sim, uint32_t number)
 {
     struct sim_node *node = &sim->nodes[number];
     const struct raft *raft = replica_raft(node->replica);
+    replaced_tail_forget(node);
     threshold_check(sim, node);
     if (raft_last(raft).index < node->promised_index) {
         sim_violation(sim, "node %u starts with %lu entries; it had acknowledged %lu%s", number + 1,

@@ -177,7 +177,7 @@ static void add(struct sim *sim, uint32_t leader)
                                  .store = runs ? sim->nodes[number].store : 0});
 }
 
-/* The node moves first, and the cluster is told afterwards. */
+/* The node moves first, and the request follows. */
 static void move(struct sim *sim, uint32_t leader, uint8_t id)
 {
     struct sim_node *node = &sim->nodes[id - 1];
