@@ -2,6 +2,7 @@
 #include "engine/cli/cluster_query.h"
 
 #include "engine/admin/command.h"
+#include "engine/base/level.h"
 #include "engine/cli/examine.h"
 
 int cluster_query_open(struct cluster_query *cluster, const char *path, bool follows)
@@ -31,11 +32,21 @@ void cluster_query_status(struct cluster_query *cluster, uint64_t timeout_ns)
     health_judge(&cluster->health, &cluster->config, cluster->answers);
 }
 
-void cluster_query_examine(struct cluster_query *cluster)
+static void examine_once(struct cluster_query *cluster)
 {
     query_members_status(cluster, QUERY_TIMEOUT_NS);
     examine_cluster(&cluster->query, cluster->answers);
     health_judge(&cluster->health, &cluster->config, cluster->answers);
+}
+
+void cluster_query_examine(struct cluster_query *cluster)
+{
+    examine_once(cluster);
+    /* The first entry was committed meanwhile, or the list of members came too late. */
+    if (cluster->health.available && cluster->health.level >= LEVEL_MEMBERS &&
+        !cluster->members.reply.bootstrapped) {
+        examine_once(cluster);
+    }
 }
 
 int cluster_query_close(struct cluster_query *cluster, int code)
