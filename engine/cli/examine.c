@@ -58,7 +58,7 @@ static raft_set find_unsettled(const struct config *config, const struct query_a
             newest = status;
         }
     }
-    if (2 * reached <= voters) {
+    if (newest == NULL || 2 * reached <= voters) {
         return 0;
     }
     bool ready =
