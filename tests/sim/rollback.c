@@ -116,8 +116,10 @@ static bool may_roll_back(const struct sim *sim, uint32_t number)
         return false;
     }
     struct raft_replication held = raft_replication(leader, (uint8_t)(number + 1));
-    return held.active && held.match_index > copy.durable_index &&
-           raft_commit_index(leader) >= held.match_index &&
+    /* A follower with a stalled disk may have its term in one copy of the superblock only. It is
+     * silent then, and the leader would step down while `number` is away. */
+    return raft_silent_members(leader, sim->swarm.election_min_ns) == 0 && held.active &&
+           held.match_index > copy.durable_index && raft_commit_index(leader) >= held.match_index &&
            raft_commit_index(leader) == raft_last(leader).index;
 }
 

@@ -73,6 +73,7 @@ static bool another_node_has(const struct sim *sim, uint32_t number, uint64_t in
         const struct sim_node *other = &sim->nodes[i];
         if (i != number && other->state == SIM_UP &&
             index > raft_start(replica_raft(other->replica)).index &&
+            index <= raft_durable_index(replica_raft(other->replica)) &&
             sim_disk_holds(&other->disk, index, sim->committed[index].term)) {
             return true;
         }
