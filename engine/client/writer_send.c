@@ -99,14 +99,15 @@ void writer_redirect(struct writer *writer, uint8_t from, uint8_t hint)
 }
 
 /* A request that was sent at `sent_ns` has timed out. A frame may have been lost, so the writer
- * tries the next node only after several timeouts during which the presumed leader did not reply at
- * all. */
+ * tries the next node only after several silences: timeouts in whose second half the presumed
+ * leader did not reply. The first half does not count, because the last replies of a leader that
+ * has just failed arrive then. */
 static void handle_timeout(struct writer *writer, uint64_t sent_ns)
 {
     if (writer->backoff < BACKOFF_MAX) {
         writer->backoff++;
     }
-    if (writer->leader_replied_ns >= sent_ns) {
+    if (writer->leader_replied_ns >= sent_ns + (writer->now_ns - sent_ns) / 2) {
         return;
     }
     writer->counters.silences++;

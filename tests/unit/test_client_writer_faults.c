@@ -118,6 +118,29 @@ static void writer_leaves_a_silent_leader_that_others_still_name(void **state)
     writers_end(f);
 }
 
+/* The leader's last reply arrives after the requests in flight were sent. */
+static void last_reply_of_a_dead_leader_does_not_delay_the_search(void **state)
+{
+    (void)state;
+    struct writers *f = writers_begin(1);
+    (void)writers_append(f, 0, 1);
+    writers_finish(f);
+    f->model->commits_at_once = false;
+    for (uint32_t i = 0; i < SESSION_REQUESTS_MAX; i++) {
+        (void)writers_append(f, 0, 1);
+        writers_step(f);
+    }
+    session_model_commit(f->model, 1);
+    f->model->dead[1] = true;
+    session_model_elect(f->model, 2, f->model->committed);
+    f->model->commits_at_once = true;
+    uint64_t died_ns = f->now_ns;
+    writers_finish(f);
+    assert_in_range(f->now_ns - died_ns, WRITER_RETRY_MIN_NS, 3ull * WRITER_RETRY_MIN_NS);
+    writers_check_outcomes(f, 0);
+    writers_end(f);
+}
+
 static void new_leader_without_the_newest_entries_gets_them_again(void **state)
 {
     (void)state;
@@ -268,6 +291,7 @@ int main(void)
         cmocka_unit_test(writer_follows_the_hint_of_a_follower),
         cmocka_unit_test(nodes_that_name_each_other_get_requests_with_pauses),
         cmocka_unit_test(writer_leaves_a_silent_leader_that_others_still_name),
+        cmocka_unit_test(last_reply_of_a_dead_leader_does_not_delay_the_search),
         cmocka_unit_test(new_leader_without_the_newest_entries_gets_them_again),
         cmocka_unit_test(reply_in_several_parts_settles_a_request),
         cmocka_unit_test(outcomes_match_the_log_under_random_faults),
