@@ -10,7 +10,8 @@
  *
  * What is lost with these entries is the registration of client sessions, which the leader restates
  * only before a trim. A node that restarts between the two must not lead
- * (replicated_is_complete()).
+ * (replicated_is_complete()). So a node discards only while another one leads: otherwise the last
+ * node that could lead might follow the example of its peers.
  */
 #include "engine/replica/internal.h"
 
@@ -27,7 +28,8 @@ static bool is_full(const struct replica *r)
 
 void replica_full_discard(struct replica *r)
 {
-    if (is_full(r) && r->replicated.wanted_start.position <= r->log.start.position) {
+    if (is_full(r) && raft_leader(r->raft) != RAFT_NO_NODE &&
+        r->replicated.wanted_start.position <= r->log.start.position) {
         replicated_discard(&r->replicated, r->full_log.discardable_offset,
                            r->full_log.discardable_index);
     }
