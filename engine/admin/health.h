@@ -12,7 +12,7 @@
 
 #define HEALTH_NOTES_MAX    172u
 #define HEALTH_NOTE_BYTES   320u
-#define HEALTH_WARNINGS_MAX 7u
+#define HEALTH_WARNINGS_MAX 8u
 
 /* A process younger than this may still be reading its log; it answers after that. */
 #define HEALTH_START_S 60u

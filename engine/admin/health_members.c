@@ -127,6 +127,28 @@ static void warn_file(struct health *health, const struct config *config, raft_s
     }
 }
 
+/* The cluster works while the files name the place of a member, but new nodes would miss it. */
+static void warn_elsewhere(struct health *health,
+                           const struct config *config,
+                           const struct query_answer *answers)
+{
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        const struct config_node *node = &config->nodes[i];
+        struct nic_address replicated = answers[i].member_address;
+        if (answers[i].reachable && replicated.port != 0 &&
+            !nic_address_equal(replicated, node->address)) {
+            char here[NIC_ADDRESS_BYTES];
+            char there[NIC_ADDRESS_BYTES];
+            health_warn(health,
+                        "node %u answers at %s, but the cluster has %s for it: restart it there, "
+                        "or use `thole member move`",
+                        node->id, nic_address_text(node->address, here),
+                        nic_address_text(replicated, there));
+            return;
+        }
+    }
+}
+
 void health_note_others(struct health *health,
                         const struct config *config,
                         const struct query_answer *answers)
@@ -152,6 +174,7 @@ void health_note_others(struct health *health,
     }
     if (health->has_members) {
         warn_file(health, config, outsiders);
+        warn_elsewhere(health, config, answers);
     }
 }
 

@@ -85,6 +85,7 @@ struct query_answer {
     struct wire_status_reply status;
     uint64_t store;
     enum query_member member; /* Set by member_view_learn(), also for an unreachable node. */
+    struct nic_address member_address; /* Replicated; port 0: not examined, or a host name. */
 
     /* Filled by examine_cluster() alone: */
     struct query_facts facts;

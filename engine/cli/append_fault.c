@@ -151,7 +151,7 @@ void append_fault(const struct append_view *view,
         }
         fault_set(fault, FAULT_FAILED,
                   "line %" PRIu64 " was refused: the log of a voter is full; %s. Make room: set "
-                  "`retention` in [storage], so that old records are trimmed",
+                  "`retention` in [storage], so that old records are trimmed, or use `thole trim`",
                   line, where);
         return;
     case WIRE_CONDITION:

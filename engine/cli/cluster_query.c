@@ -32,10 +32,32 @@ void cluster_query_status(struct cluster_query *cluster, uint64_t timeout_ns)
     health_judge(&cluster->health, &cluster->config, cluster->answers);
 }
 
+/* The list of members has the addresses that are in use. Those of the replicated configuration take
+ * a request each. Host names stay unknown, because each node resolves them for itself. */
+static void query_member_addresses(struct cluster_query *cluster)
+{
+    for (uint32_t i = 0; i < cluster->config.node_count; i++) {
+        struct query_answer *answer = &cluster->answers[i];
+        struct query_members members;
+        struct nic_address address;
+        if (!answer->reachable ||
+            (answer->member != QUERY_VOTER && answer->member != QUERY_LEARNER)) {
+            continue;
+        }
+        if (!query_members(&cluster->query, cluster->members.from, cluster->config.nodes[i].id,
+                           QUERY_RESEND_NS, &members)) {
+            return;
+        }
+        answer->member_address =
+            config_parse_address(members.address, &address) ? address : (struct nic_address){0};
+    }
+}
+
 static void examine_once(struct cluster_query *cluster)
 {
     query_members_status(cluster, QUERY_TIMEOUT_NS);
     examine_cluster(&cluster->query, cluster->answers);
+    query_member_addresses(cluster);
     health_judge(&cluster->health, &cluster->config, cluster->answers);
 }
 

@@ -152,6 +152,20 @@ static void print_table(const struct query_positions *answer)
     }
 }
 
+/* Say when the stored position may not be what the operator meant. */
+static void note_stored(const struct position *position)
+{
+    const struct query_positions *answer = &position->answer;
+    uint64_t stored = answer->readers[0].offset;
+    if (stored > position->request.reader.offset) {
+        fprintf(stderr, "the position stays at %" PRIu64 ": to lower it, --forget it first\n",
+                stored);
+    } else if (stored < answer->reply.start_offset) {
+        fprintf(stderr, "a trim has passed this position: the log begins at offset %" PRIu64 "\n",
+                answer->reply.start_offset);
+    }
+}
+
 static int print_result(struct position *position)
 {
     struct query_positions *answer = &position->answer;
@@ -159,6 +173,9 @@ static int print_result(struct position *position)
     bool has_name = reader_name_bytes(reader) > 0;
     if (has_name) {
         answer->count = answer->count > 0 && reader_compare(&answer->readers[0], reader) == 0;
+    }
+    if (answer->count > 0 && position->request.action == WIRE_POSITION_SET) {
+        note_stored(position);
     }
     if (has_name && answer->count == 0 && !position->forget) {
         fault_set(&position->cluster.fault, FAULT_FAILED,

@@ -246,7 +246,8 @@ static bool end_session(struct sessions_command *command, const struct wire_sess
             if (reply.status == WIRE_FULL) {
                 fault_set(fault, FAULT_FAILED,
                           "the log is full, so the end of a session cannot be appended: set "
-                          "`retention` in [storage], so that old records are trimmed");
+                          "`retention` in [storage], so that old records are trimmed, or use "
+                          "`thole trim`");
                 return false;
             }
         }

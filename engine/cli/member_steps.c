@@ -282,14 +282,15 @@ static bool check_replacement(struct member_steps *steps, uint8_t old)
     bool is_member = member_view_find(view, steps->node) != NULL;
     bool is_other = old != steps->node;
     bool old_votes = (view->reply.voters >> old & 1) != 0;
+    bool new_votes = (view->reply.voters >> steps->node & 1) != 0;
     struct wire_change_reply reply = {RAFT_CHANGE_OK};
     if (view->reply.level < LEVEL_MEMBERS) {
         reply.outcome = WIRE_CHANGE_OLD_LEVEL;
     } else if (is_other && is_member && strcmp(view->address, steps->text) != 0) {
         reply.outcome = RAFT_CHANGE_IS_MEMBER;
-    } else if (is_other && old_votes && (view->reply.voters >> steps->node & 1) != 0) {
+    } else if (is_other && old_votes && new_votes) {
         reply.outcome = RAFT_CHANGE_IS_VOTER;
-    } else if (is_other && !old_votes && (!is_member || is_learner(view, old))) {
+    } else if (is_other && !old_votes && (!new_votes || is_learner(view, old))) {
         reply.outcome = RAFT_CHANGE_NO_VOTER;
     }
     for (uint32_t i = 0; i < view->reply.count; i++) {
@@ -320,6 +321,13 @@ static bool make_room(struct member_steps *steps, uint8_t old)
     return true;
 }
 
+/* An earlier run has added the node as a learner, and its log was formatted anew since. */
+static bool remove_stale_learner(struct member_steps *steps, uint8_t old)
+{
+    return old == steps->node || !is_learner(&steps->cluster.members, steps->node) ||
+           member_change(steps, RAFT_REMOVE, steps->node, 0);
+}
+
 bool member_replace(struct member_steps *steps, uint8_t old)
 {
     const struct wire_members_reply *members = &steps->cluster.members.reply;
@@ -331,7 +339,8 @@ bool member_replace(struct member_steps *steps, uint8_t old)
         fprintf(stderr, "node %u is not a member, so no node is removed\n", old);
     }
     if (!is_added(steps)) {
-        if (!make_room(steps, old) || !member_change(steps, RAFT_ADD, steps->node, 0)) {
+        if (!remove_stale_learner(steps, old) || !make_room(steps, old) ||
+            !member_change(steps, RAFT_ADD, steps->node, 0)) {
             return false;
         }
         fprintf(stderr, "added node %u as a learner\n", steps->node);

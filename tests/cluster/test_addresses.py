@@ -39,6 +39,8 @@ class Move(Addresses):
         first, second = made.followers()
 
         address = changing.free_address(made.addresses)
+        self.assert_exit(made.member("move", f"{first.number}={address}"), 0)
+        self.assert_note(made, made.path, f"but the cluster has {address} for it")
         wanted[first.number] = address.replace("127.0.0.1", "localhost")
         self.assert_exit(made.member("move", f"{first.number}={wanted[first.number]}"), 0)
         leader = made.leader()

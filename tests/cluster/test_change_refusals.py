@@ -80,10 +80,8 @@ class WrongChanges(Refusals):
         self.assert_exit(made.member("add", made.launch(2).argument), 0)
         self.assert_refused(made, ["remove", 1], "last voter", "`thole member promote`")
         self.assert_refused(made, ["replace", 2, made.create(3).argument], "node 2 is not a voter")
-        # This looks like the repetition of a replacement that has removed node 9.
-        self.assert_exit(made.member("replace", 9, made[2].argument, "--wait", WAIT), 0,
-                         "node 9 is not a member, so no node is removed")
-        self.assertEqual(made.roles(), {1: "voter", 2: "voter"})
+        self.assert_refused(made, ["replace", 9, made[2].argument], "node 9 is not a voter")
+        self.assertEqual(made.roles(), {1: "voter", 2: "learner"})
 
     def test_a_node_that_has_begun_another_log_cannot_join(self):
         made = self.serving(1)
@@ -195,6 +193,17 @@ class RefusalsLong(Refusals):
         self.assert_exit(done, 1, UNCHANGED, "another change is under way", "`thole member list`")
         made[2].resume()
         self.assertEqual(made.roles(), {1: "voter", 2: "voter", 3: "learner"})
+
+    def test_a_replacement_is_repeated_after_its_new_node_was_formatted_again(self):
+        made = self.serving()
+        made.forget(made[3])
+        node = made.launch(4)
+        self.assert_exit(made.member("add", node.argument), 0)
+        node.kill()
+        node.format("--force")
+        node.start()
+        self.assert_exit(made.member("replace", 3, node.argument, "--wait", WAIT), 0)
+        self.assertEqual(made.roles(), {1: "voter", 2: "voter", 4: "voter"})
 
     def test_a_replacement_whose_new_node_stops_is_undone(self):
         made = self.serving(storage={"size": "32MiB"}, raft={"catchup": "1MiB"})

@@ -45,6 +45,7 @@ class Storing(Positions):
         self.assertEqual(self.store(made, "billing", 0), 0)
         self.assertEqual(self.store(made, "billing", 4), 4)
         self.assertEqual(self.store(made, "billing", 2), 4)
+        self.assert_exit(made.command("position", "billing", 2), 0, "the position stays at 4")
         self.assertEqual(self.store(made, "n" * 40, 10), 10)
         self.assertEqual(made.command("position", "billing").stdout, "4\n")
         self.assertRegex(made.command("position").stdout, r"(?m)^ +4 +6  billing$")
