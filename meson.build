@@ -17,6 +17,7 @@ add_project_arguments(
     '-Wconversion', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla', '-Wundef',
     '-Wimplicit-fallthrough', '-Wcast-qual', '-Wno-missing-field-initializers',
     '-fno-strict-aliasing',
+    '-fno-semantic-interposition', # Otherwise gcc inlines no public function of a library into its own file.
   ),
   '-D_POSIX_C_SOURCE=200809L',
   language: 'c',

@@ -240,7 +240,7 @@ static int open_node(struct cluster_local *cluster, uint32_t number, struct faul
     if (number == 0) {
         bytes += floor_memory_bytes(); /* For the whole floor. */
     }
-    int result = mem_open(&node->mem, bytes);
+    int result = mem_open_huge(&node->mem, bytes);
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "no memory for a replica: %" PRIu64 " MiB are needed for each; lower --log-size",

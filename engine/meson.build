@@ -49,6 +49,7 @@ engine_sources = files(
   'replica/repair.c',
   'replica/replica.c',
   'replica/session_list.c',
+  'replica/short_poll.c',
   'replica/snapshot_in.c',
   'replica/snapshot_out.c',
   'replica/stages.c',

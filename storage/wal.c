@@ -513,6 +513,11 @@ struct hard_state wal_hard_durable(const struct wal *wal)
     return hard;
 }
 
+uint64_t wal_update_count(const struct wal *wal)
+{
+    return wal->current.sequence;
+}
+
 struct log_start wal_start_durable(const struct wal *wal)
 {
     return (struct log_start){
@@ -572,6 +577,13 @@ uint64_t wal_oldest_write_ns(const struct wal *wal)
 uint32_t wal_writes_in_flight(const struct wal *wal)
 {
     return (uint32_t)(wal->flight_tail - wal->flight_head);
+}
+
+bool wal_only_appends(const struct wal *wal)
+{
+    return !wal->updating && !update_is_wanted(wal) && wal->snapshot.work == SNAPSHOT_NONE &&
+           !wal->repairing && wal->read_ios == 0 && wal->read_done_count == 0 &&
+           wal->queue_count == 0 && wal->failed == 0;
 }
 
 uint64_t wal_deadline_ns(const struct wal *wal)

@@ -187,6 +187,8 @@ struct scan_log wal_scan_log(const struct wal *wal);
 /* What is durable. Within an epoch it never decreases. */
 struct wal_durable wal_durable(const struct wal *wal);
 struct hard_state wal_hard_durable(const struct wal *wal);
+/* How often the superblock, which has the hard state and the start, has changed on the disk. */
+uint64_t wal_update_count(const struct wal *wal);
 struct log_start wal_start_durable(const struct wal *wal);
 uint64_t wal_epoch(const struct wal *wal); /* As durable in the superblock. */
 uint64_t wal_store_id(const struct wal *wal);
@@ -205,6 +207,9 @@ uint32_t wal_writes_in_flight(const struct wal *wal);
 uint64_t wal_oldest_write_ns(const struct wal *wal);
 /* The same for the requests of wal_read(). */
 uint64_t wal_oldest_read_ns(const struct wal *wal);
+/* Whether nothing waits to be submitted or collected, and only entries and watermark pages are in
+ * flight. */
+bool wal_only_appends(const struct wal *wal);
 /* When wal_poll() must be called even without a completion; UINT64_MAX: never. */
 uint64_t wal_deadline_ns(const struct wal *wal);
 /* 0, or the negative errno of the write that failed. The replica must stop. */

@@ -164,6 +164,13 @@ static inline bool version_is_pending(const struct wal *wal)
     return UNLIKELY(wal->want_version > wal->current.version);
 }
 
+/* Whether the next superblock may differ from the current one. */
+static inline bool update_is_wanted(const struct wal *wal)
+{
+    return wal->want_hard_state || wal->want_truncate || wal->want_start || wal->want_install ||
+           version_is_pending(wal);
+}
+
 /* Whether wal_install() was called, and the durable superblock still has the old log. */
 static inline bool install_is_pending(const struct wal *wal)
 {

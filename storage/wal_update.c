@@ -41,7 +41,7 @@ static bool start_may_move(const struct wal *wal)
 
 void wal_update_begin(struct wal *wal)
 {
-    if (wal->updating) {
+    if (LIKELY(!update_is_wanted(wal)) || wal->updating) {
         return;
     }
     wal->next = wal->current;

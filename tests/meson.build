@@ -1,7 +1,7 @@
-# Suites: unit, trace, sim, planted, fuzz, device, crash, cli, cluster, compat; alone, for what nothing may run
+# Suites: unit, trace, sim, planted, fuzz, device, crash, cli, cluster, compat, bench; alone, for what nothing may run
 # beside; and long, for what only `tests/run.sh --all` runs; of these, seeds for the simulations, which need only a CPU.
 fs = import('fs')
-foreach folder : ['unit', 'trace', 'fuzz', 'device', 'crash', 'cli', 'cluster', 'compat', 'vm']
+foreach folder : ['unit', 'trace', 'fuzz', 'device', 'crash', 'cli', 'cluster', 'compat', 'bench', 'vm']
   if fs.exists(folder / 'meson.build')
     subdir(folder)
   endif
@@ -42,6 +42,8 @@ test('sim_4870', sim, args: ['--seeds', '4870:1'], suite: 'sim', timeout: 300)
 test('sim_members_11360', sim, args: ['--seeds', '11360:1', '--members'], suite: 'sim', timeout: 300)
 # The power failed when a snapshot had just replaced a log with other, uncommitted entries.
 test('sim_members_9092', sim, args: ['--seeds', '9092:1', '--members'], suite: 'sim', timeout: 300)
+# The only voter stepped down with a full log, discarded as its learner had, and could never lead again.
+test('sim_members_1562', sim, args: ['--seeds', '1562:1', '--members'], suite: 'sim', timeout: 300)
 test('sim_harm', sim, args: ['--seeds', '1:1', '--harm', '13', '--json'], suite: 'sim', timeout: 300)
 test(
   'sim_harm_every_byte', sim, args: ['--seeds', '2:2', '--harm', '1', '--json'],

@@ -84,10 +84,14 @@ void entry_body_read(const uint8_t *entry, uint32_t body_offset, void *bytes, ui
     }
 }
 
-static bool all_zero(const uint8_t *bytes, uint32_t count)
+static inline bool all_zero(const uint8_t *bytes, uint32_t count)
 {
+    static const uint8_t zeros[sizeof(uint64_t) * 4];
+    if (count <= sizeof zeros) {
+        return memcmp(bytes, zeros, count) == 0; /* Without a call, if the count is constant. */
+    }
     /* True if the first byte is zero and each byte equals the next. memcmp() compares them fast. */
-    return count == 0 || (bytes[0] == 0 && memcmp(bytes, bytes + 1, count - 1) == 0);
+    return bytes[0] == 0 && memcmp(bytes, bytes + 1, count - 1) == 0;
 }
 
 static uint32_t entry_header_crc(const struct entry_header *header)
@@ -123,37 +127,6 @@ bool page_mark_valid(const uint8_t *page, uint64_t cluster, bool first_page)
 static uint64_t mark_position(const struct entry_header *header, uint32_t number)
 {
     return header->position + (uint64_t)number * PAGE_BYTES + number;
-}
-
-void entry_seal(uint8_t *entry, const struct entry_header *header)
-{
-    ASSERT((uintptr_t)entry % 8 == 0);
-    ASSERT(header->body_bytes <= BODY_BYTES_MAX);
-    struct entry_header sealed = *header;
-    sealed.magic = ENTRY_MAGIC;
-    sealed.version = ENTRY_VERSION;
-    sealed.pages = (uint8_t)entry_pages(header->body_bytes);
-    memset(sealed.reserved, 0, sizeof sealed.reserved);
-    sealed.crc = entry_header_crc(&sealed);
-    ASSERT(entry_header_check(&sealed, header->cluster) == NULL);
-
-    memset(entry, 0, NODE_HEADER_BYTES);
-    memcpy(entry + NODE_HEADER_BYTES, &sealed, sizeof sealed);
-    uint32_t used_bytes = entry_used_bytes(sealed.body_bytes);
-    uint32_t marks_at = sealed.pages * PAGE_BYTES - PAGE_MARK_BYTES;
-    ASSERT(used_bytes <= marks_at);
-    memset(entry + used_bytes, 0, marks_at - used_bytes);
-
-    for (uint32_t number = 0; number < sealed.pages; number++) {
-        uint8_t *page = entry + number * PAGE_BYTES;
-        struct page_mark mark = {
-            .position = mark_position(&sealed, number),
-            .term_low = (uint32_t)sealed.term,
-        };
-        memcpy(page + PAGE_PAYLOAD_BYTES, &mark, sizeof mark);
-        mark.crc = page_crc(page, sealed.cluster, number == 0);
-        memcpy(page + PAGE_PAYLOAD_BYTES, &mark, sizeof mark);
-    }
 }
 
 /* Validate the fields of a header whose CRC is valid. */
@@ -195,6 +168,37 @@ static const char *entry_fields_check(const struct entry_header *header)
         return "entry reserved bytes not zero";
     }
     return NULL;
+}
+
+void entry_seal(uint8_t *entry, const struct entry_header *header)
+{
+    ASSERT((uintptr_t)entry % 8 == 0);
+    ASSERT(header->body_bytes <= BODY_BYTES_MAX);
+    struct entry_header sealed = *header;
+    sealed.magic = ENTRY_MAGIC;
+    sealed.version = ENTRY_VERSION;
+    sealed.pages = (uint8_t)entry_pages(header->body_bytes);
+    memset(sealed.reserved, 0, sizeof sealed.reserved);
+    sealed.crc = entry_header_crc(&sealed);
+    ASSERT(entry_fields_check(&sealed) == NULL);
+
+    memset(entry, 0, NODE_HEADER_BYTES);
+    memcpy(entry + NODE_HEADER_BYTES, &sealed, sizeof sealed);
+    uint32_t used_bytes = entry_used_bytes(sealed.body_bytes);
+    uint32_t marks_at = sealed.pages * PAGE_BYTES - PAGE_MARK_BYTES;
+    ASSERT(used_bytes <= marks_at);
+    memset(entry + used_bytes, 0, marks_at - used_bytes);
+
+    for (uint32_t number = 0; number < sealed.pages; number++) {
+        uint8_t *page = entry + number * PAGE_BYTES;
+        struct page_mark mark = {
+            .position = mark_position(&sealed, number),
+            .term_low = (uint32_t)sealed.term,
+        };
+        memcpy(page + PAGE_PAYLOAD_BYTES, &mark, sizeof mark);
+        mark.crc = page_crc(page, sealed.cluster, number == 0);
+        memcpy(page + PAGE_PAYLOAD_BYTES, &mark, sizeof mark);
+    }
 }
 
 const char *entry_header_check(const struct entry_header *header, uint64_t cluster)
@@ -308,7 +312,6 @@ void node_header_seal(uint8_t *entry, const struct node_header *header)
     sealed.version = ENTRY_VERSION;
     memset(sealed.reserved, 0, sizeof sealed.reserved);
     sealed.crc = node_header_crc(&sealed);
-    ASSERT(node_header_check(&sealed, header->store) == NULL);
     memcpy(entry, &sealed, sizeof sealed);
 }
 

@@ -75,6 +75,11 @@
 #define STREAM_FRAGMENTS_PER_DRAIN 128u /* That one replica_drain() sends to one follower. */
 #define STREAM_FETCH_BYTES         (2u * ENTRY_BYTES_MAX) /* One read from disk for a follower. */
 
+/* Only what a commit waits for runs in every iteration of a replica. The rest runs at least every
+ * SHORT_POLLS_NS, or within SHORT_POLLS_SLEEP_NS if the loop sleeps. */
+#define SHORT_POLLS_NS       100000u
+#define SHORT_POLLS_SLEEP_NS 1000000u
+
 /* A follower reports a gap after STREAM_GAP_NS, because a burst may arrive reordered, and repeats
  * the report after STREAM_GAP_REPEAT_NS. The leader ignores reports of a gap for
  * STREAM_RETRANSMIT_REPEAT_NS after it has sent the missing fragments. */

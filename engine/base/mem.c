@@ -2,7 +2,7 @@
  *
  * Invariant: used_bytes never decreases, never exceeds bytes, and does not change after mem_seal().
  */
-#define _DEFAULT_SOURCE /* MAP_ANONYMOUS */
+#define _DEFAULT_SOURCE /* MAP_ANONYMOUS, madvise() */
 #include "engine/base/mem.h"
 
 #include "engine/base/limits.h"
@@ -17,7 +17,7 @@ static uint64_t align_up(uint64_t value, uint64_t align)
     return (value + align - 1) & ~(align - 1);
 }
 
-int mem_open(struct mem *mem, uint64_t bytes)
+static int map_and_touch(struct mem *mem, uint64_t bytes, bool huge)
 {
     ASSERT(bytes > 0);
     if (bytes > UINT64_MAX / 2) {
@@ -29,12 +29,25 @@ int mem_open(struct mem *mem, uint64_t bytes)
     if (base == MAP_FAILED) {
         return -ENOMEM;
     }
+    if (huge) { /* A kernel without transparent huge pages refuses this advice. */
+        (void)madvise(base, mapped_bytes, MADV_HUGEPAGE);
+    }
     /* Only a write allocates pages. A read would map the shared zero page, and the first write
      * would fault later. */
     memset(base, 0, mapped_bytes);
     mem_init(mem, base, mapped_bytes);
     mem->owned = true;
     return 0;
+}
+
+int mem_open(struct mem *mem, uint64_t bytes)
+{
+    return map_and_touch(mem, bytes, false);
+}
+
+int mem_open_huge(struct mem *mem, uint64_t bytes)
+{
+    return map_and_touch(mem, bytes, true);
 }
 
 void mem_close(struct mem *mem)

@@ -33,6 +33,11 @@ struct mem {
 /* Map `bytes` of zeroed memory, and touch them so that no page fault comes later. Returns 0 or
  * -ENOMEM. */
 MUST_USE int mem_open(struct mem *mem, uint64_t bytes);
+
+/* The same in transparent huge pages, where the kernel offers them. For a replica: its log touches
+ * a new page for each entry, which would miss the TLB. The call may wait until the kernel has
+ * compacted memory. */
+MUST_USE int mem_open_huge(struct mem *mem, uint64_t bytes);
 void mem_close(struct mem *mem);
 
 /* Use zeroed memory of the caller, aligned to PAGE_BYTES, instead of mapping some. */

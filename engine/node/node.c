@@ -144,7 +144,7 @@ static int open_memory(struct node *node, const struct replica_config *replica, 
     const struct config *cluster = node->config.cluster;
     bool durable = cluster->durability == CONFIG_DSYNC;
     uint64_t bytes = memory_bytes(&node->config, replica);
-    int result = mem_open(&node->mem, bytes);
+    int result = mem_open_huge(&node->mem, bytes);
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "no memory for node %u: it needs %llu MiB%s",
                   node->config.self->id, (unsigned long long)(bytes >> 20),

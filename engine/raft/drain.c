@@ -155,6 +155,11 @@ static void drain_replies(struct raft *r, struct drain *drain)
     }
 }
 
+bool raft_needs_drain(const struct raft *r)
+{
+    return r->dirty;
+}
+
 uint32_t raft_drain(struct raft *r, struct raft_effect *effects, uint32_t effects_max)
 {
     struct drain drain = {effects, 0, effects_max};

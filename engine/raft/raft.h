@@ -359,6 +359,9 @@ MUST_USE enum raft_result raft_step(struct raft *r, const struct raft_event *eve
 /* Write up to `effects_max` effects that are due, and return their number. Call until it is 0. */
 MUST_USE uint32_t raft_drain(struct raft *r, struct raft_effect *effects, uint32_t effects_max);
 
+/* Whether raft_drain() may return effects. */
+bool raft_needs_drain(const struct raft *r);
+
 /* When the next RAFT_EVENT_TICK is due. */
 uint64_t raft_deadline_ns(const struct raft *r);
 

@@ -94,6 +94,7 @@ void replica_unused(struct replica *r, uint8_t node, uint64_t store)
     if (!set_has(replica_missing(r), node)) {
         return; /* It has replied meanwhile. */
     }
+    replica_short_polls_end(r);
     struct raft_event event = {
         .kind = RAFT_EVENT_NEW_LOG,
         .new_log = {.node = node, .store = store},
@@ -191,6 +192,7 @@ void replica_note_outsider(struct replica *r, uint8_t node)
 {
     r->bootstrap.outsiders = replica_outsiders(r) | set_of(node);
     r->bootstrap.outsider_ns = r->context.now_ns;
+    replica_short_polls_end(r);
 }
 
 /* Where the members can change, nodes outside of them are normal: removed ones, and new ones. */

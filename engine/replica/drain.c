@@ -108,7 +108,6 @@ static void commit(struct replica *r, uint64_t index)
     replica_apply(r, index);
     if (raft_is_leader(r->raft)) {
         replica_stage_ended(r, STAGE_QUORUM, index);
-        replica_update_limits(r);
         (void)batcher_commit(&r->batcher, &r->context, index);
     }
 }
@@ -216,8 +215,8 @@ uint32_t replica_drain(struct replica *r)
 {
     struct raft_effect effects[EFFECTS_BATCH_MAX];
     uint32_t work = 0;
-    uint32_t count;
-    while ((count = raft_drain(r->raft, effects, EFFECTS_BATCH_MAX)) > 0) {
+    while (raft_needs_drain(r->raft)) {
+        uint32_t count = raft_drain(r->raft, effects, EFFECTS_BATCH_MAX);
         for (uint32_t i = 0; i < count; i++) {
             execute(r, &effects[i]);
         }
@@ -229,5 +228,5 @@ uint32_t replica_drain(struct replica *r)
     /* The network comes first, because a submit to the disk is a system call. */
     (void)outbox_flush(&r->outbox);
     work += write_log(r);
-    return work + replica_poll_disk(r);
+    return work + replica_submit(r);
 }

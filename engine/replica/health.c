@@ -41,8 +41,16 @@ static bool has_unfit_log(const struct replica *r)
            (replica_trims(r) && !replica_restates_sessions(r, wal_ring_bytes(r->wal)));
 }
 
+static void watch_violations(struct replica *r)
+{
+    uint64_t count = raft_counters(r->raft)->protocol_violations + r->counters.entries_unfit;
+    r->violation_ns = count != r->protocol_violations ? r->context.now_ns : r->violation_ns;
+    r->protocol_violations = count;
+}
+
 void replica_watch_health(struct replica *r)
 {
+    watch_violations(r);
     watch_lost_time(r);
     uint64_t oldest_ns = wal_oldest_write_ns(r->wal);
     uint64_t oldest_read_ns = wal_oldest_read_ns(r->wal);

@@ -154,6 +154,14 @@ struct trim_request {
     uint64_t until_ns;      /* The leader expects room until then; 0: there was no request. */
 };
 
+/* When short iterations suffice; see short_poll.c. */
+struct short_polls {
+    uint64_t until_ns;    /* From then on iterations are full ones; 0: already now. */
+    uint64_t deadline_ns; /* replica_deadline_ns(), unless until_ns is 0. */
+    uint64_t worked_ns;   /* When replica_is_working() was last true. */
+    bool has_more;        /* The last iteration may have left work that a commit waits for. */
+};
+
 struct replica_facts {
     uint32_t count;
     struct wire_item items[REPLICA_FACTS_MAX + REPLICA_PORT_FACTS_MAX]; /* The port's come last. */
@@ -206,6 +214,7 @@ struct replica {
 
     /* What the core knows of the disk. */
     struct hard_state reported_hard;
+    uint64_t reported_update_count; /* wal_update_count() at that time. */
     struct wal_durable reported_durable;
     struct log_start reported_start;
     bool truncate_requested;
@@ -238,6 +247,7 @@ struct replica {
     uint64_t commit_progress_ns; /* When that rose, or nothing was uncommitted. */
 
     /* Time and health. */
+    struct short_polls short_polls;
     uint64_t expected_ns; /* The next poll was due then. */
     struct stall stall;
     uint64_t last_submit_ns;      /* disk->submit_ns at the last poll. */
@@ -273,6 +283,25 @@ void replica_notify(struct replica *r, struct raft_event event);
 void replica_follow_disk(struct replica *r);
 /* Submit and complete requests of the disk. Returns how many. */
 uint32_t replica_poll_disk(struct replica *r);
+/* The same, unless nothing waits to be submitted. */
+uint32_t replica_submit(struct replica *r);
+/* Tell the core what has become durable. */
+void replica_report_durable(struct replica *r);
+/* The earliest deadline of the parts that a commit passes. */
+uint64_t replica_commit_deadline_ns(const struct replica *r);
+
+/* short_poll.c */
+
+/* A full iteration has done this work, and the replica's next deadline is known. */
+void replica_short_polls_begin(struct replica *r, uint32_t work, uint64_t deadline_ns);
+/* Make the next iteration a full one. */
+static inline void replica_short_polls_end(struct replica *r)
+{
+    r->short_polls.until_ns = 0;
+}
+/* Finish an iteration that has received `*work` frames, and add what it does. False: the iteration
+ * must be a full one. */
+MUST_USE bool replica_short_poll(struct replica *r, uint32_t *work);
 
 /* peers.c */
 
@@ -386,6 +415,8 @@ void replica_watch_health(struct replica *r);
 
 /* Leader: create and propose the entries that are due. Returns their number. */
 uint32_t replica_propose(struct replica *r);
+/* Leader: propose the open entry if it is due. Returns the number of entries. */
+uint32_t replica_propose_records(struct replica *r);
 /* Seal the open entry and propose it. */
 void replica_seal_open(struct replica *r);
 /* Propose the records that a leader has accepted: before a transfer, or another kind of entry. */

@@ -58,11 +58,19 @@ static const uint8_t *create_and_propose(struct replica *r,
 
 void replica_seal_open(struct replica *r)
 {
-    replica_update_limits(r);
     uint64_t opened_ns = r->batcher.opened_ns;
     const uint8_t *entry = batcher_seal(&r->batcher, &r->context);
     replica_stage_sealed(r, entry_header_of(entry)->index, opened_ns);
     propose(r, entry, NULL);
+}
+
+uint32_t replica_propose_records(struct replica *r)
+{
+    if (!batcher_is_ripe(&r->batcher, &r->context) || !raft_accepts_proposals(r->raft)) {
+        return 0;
+    }
+    replica_seal_open(r);
+    return 1;
 }
 
 void replica_seal_accepted(struct replica *r)
@@ -308,10 +316,7 @@ uint32_t replica_propose(struct replica *r)
         count += propose_noop(r);
     }
     replica_update_limits(r);
-    if (raft_accepts_proposals(r->raft) && batcher_is_ripe(&r->batcher, &r->context)) {
-        replica_seal_open(r);
-        count++;
-    }
+    count += replica_propose_records(r);
     count += propose_level(r);
     count += replica_propose_addresses(r);
     return count + propose_trim(r);

@@ -188,10 +188,16 @@ static bool receive(struct replica *r, const struct nic_frame *received)
 {
     struct wire_frame frame;
     if (replica_query_receive(r, received)) {
+        replica_short_polls_end(r);
         return true;
     }
     if (!replica_decode(r, received, &frame)) {
+        replica_short_polls_end(r); /* Its sender may have to be queried. */
         return false;
+    }
+    uint8_t kind = frame.header.kind;
+    if (UNLIKELY(kind != WIRE_REQUEST && kind != WIRE_ENTRY && kind != WIRE_ACK)) {
+        replica_short_polls_end(r);
     }
     if (frame.header.from != 0) {
         receive_from_node(r, &frame, received->from);
@@ -199,13 +205,6 @@ static bool receive(struct replica *r, const struct nic_frame *received)
         receive_from_client(r, &frame, received->from);
     }
     return true;
-}
-
-static void watch_violations(struct replica *r)
-{
-    uint64_t count = raft_counters(r->raft)->protocol_violations + r->counters.entries_unfit;
-    r->violation_ns = count != r->protocol_violations ? r->context.now_ns : r->violation_ns;
-    r->protocol_violations = count;
 }
 
 uint32_t replica_receive(struct replica *r)
@@ -225,7 +224,6 @@ uint32_t replica_receive(struct replica *r)
             nic_rx_release(r->nic, frames, count);
         }
     }
-    watch_violations(r);
     /* Dropped frames are no work that keeps a loop awake, but frames that still wait are. */
     return accepted == 0 && count == RX_BURST_MAX ? 1 : accepted;
 }

@@ -1,8 +1,8 @@
 /* replica.c: one iteration of a replica, and how it stops. See replica.h.
  *
  * Invariant: between iterations the core, the log in memory and the wal have the same last entry.
- * Only report_durable(), follow_trim() and snapshot_in.c tell the core what is durable and where
- * the log starts.
+ * Only replica_report_durable(), follow_trim() and snapshot_in.c tell the core what is durable and
+ * where the log starts.
  */
 #include "engine/replica/internal.h"
 
@@ -83,7 +83,7 @@ void replica_notify(struct replica *r, struct raft_event event)
     ASSERT(result == RAFT_REFUSED);
 }
 
-static void report_durable(struct replica *r)
+void replica_report_durable(struct replica *r)
 {
     /* The truncation first, because it begins the epoch in which the rest is durable. */
     if (r->truncate_requested && wal_epoch(r->wal) == r->truncate_epoch) {
@@ -99,6 +99,11 @@ static void report_durable(struct replica *r)
                               .log_durable = {.epoch = durable.epoch, .index = durable.index}});
         replica_stage_ended(r, STAGE_LOCAL_DURABLE, durable.index);
     }
+    uint64_t update_count = wal_update_count(r->wal);
+    if (LIKELY(update_count == r->reported_update_count)) {
+        return;
+    }
+    r->reported_update_count = update_count;
     struct hard_state hard = wal_hard_durable(r->wal);
     if (!hard_state_equals(&hard, &r->reported_hard)) {
         r->reported_hard = hard;
@@ -157,11 +162,16 @@ uint32_t replica_poll_disk(struct replica *r)
     return work;
 }
 
+uint32_t replica_submit(struct replica *r)
+{
+    return wal_only_appends(r->wal) ? 0 : replica_poll_disk(r);
+}
+
 /* Collect what the disk has completed, and continue what waited for it. */
 static uint32_t collect(struct replica *r)
 {
     uint32_t work = replica_poll_disk(r);
-    report_durable(r);
+    replica_report_durable(r);
     follow_trim(r);
     work += replica_collect_reads(r);
     work += reader_serve(&r->reader, &r->context);
@@ -195,6 +205,36 @@ static void stop_disk(struct replica *r)
     }
 }
 
+/* The rest of a full iteration, which has done `work` so far. Returns all of its work. */
+static uint32_t full_poll(struct replica *r, uint32_t work)
+{
+    replica_short_polls_end(r);
+    work += collect(r);
+    replica_watch_health(r);
+    if (r->failed != 0) {
+        return work;
+    }
+    replica_snapshot_install(r);
+    work += replica_propose(r);
+    if (r->context.now_ns >= raft_deadline_ns(r->raft)) {
+        replica_notify(r, (struct raft_event){.kind = RAFT_EVENT_TICK});
+        work++;
+    }
+    work += replica_bootstrap_query(r);
+    work += replica_discovery_poll(r);
+    work += replica_level_query(r);
+    work += replica_full_query(r);
+    work += replica_sizes_query(r);
+    work += replica_drain(r);
+    stop_disk(r);
+    watch_pins(r);
+    replica_start_reads(r);
+    work += replica_scrub(r);
+    work += replica_submit(r); /* A loop must not sleep while a read waits to be submitted. */
+    replica_short_polls_begin(r, work, replica_deadline_ns(r));
+    return work;
+}
+
 uint32_t replica_poll(struct replica *r, uint64_t now_ns)
 {
     ASSERT(r->opened || r->repair.active);
@@ -210,35 +250,51 @@ uint32_t replica_poll(struct replica *r, uint64_t now_ns)
     r->working = false;
     replica_stages_poll(r);
     uint32_t work = replica_receive(r);
-    work += collect(r);
-    replica_watch_health(r);
-    if (r->failed != 0) {
-        return work;
+    if (!replica_short_poll(r, &work)) {
+        work = full_poll(r, work);
     }
-    replica_snapshot_install(r);
-    work += replica_propose(r);
-    if (now_ns >= raft_deadline_ns(r->raft)) {
-        replica_notify(r, (struct raft_event){.kind = RAFT_EVENT_TICK});
-        work++;
-    }
-    work += replica_bootstrap_query(r);
-    work += replica_discovery_poll(r);
-    work += replica_level_query(r);
-    work += replica_full_query(r);
-    work += replica_sizes_query(r);
-    work += replica_drain(r);
-    stop_disk(r);
-    watch_pins(r);
-    replica_start_reads(r);
-    work += replica_scrub(r);
     uint64_t deadline_ns = replica_deadline_ns(r);
     r->expected_ns = deadline_ns > now_ns ? deadline_ns : now_ns; /* An idle loop sleeps so long. */
-    r->working = r->working || wal_oldest_write_ns(r->wal) != UINT64_MAX;
+    r->working =
+        r->working || (r->disk->in_flight > 0 && wal_oldest_write_ns(r->wal) != UINT64_MAX);
+    r->short_polls.worked_ns = r->working ? now_ns : r->short_polls.worked_ns;
     return work;
+}
+
+static uint64_t earliest_ns(const uint64_t *times_ns, uint32_t count)
+{
+    uint64_t result_ns = UINT64_MAX;
+    for (uint32_t i = 0; i < count; i++) {
+        result_ns = times_ns[i] < result_ns ? times_ns[i] : result_ns;
+    }
+    return result_ns;
+}
+
+static uint64_t streams_deadline_ns(const struct replica *r)
+{
+    if (!raft_is_leader(r->raft)) {
+        return stream_in_deadline_ns(&r->in);
+    }
+    uint64_t result_ns = UINT64_MAX;
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        uint64_t deadline_ns = stream_out_deadline_ns(&r->outs[i]);
+        result_ns = deadline_ns < result_ns ? deadline_ns : result_ns;
+    }
+    return result_ns;
+}
+
+uint64_t replica_commit_deadline_ns(const struct replica *r)
+{
+    const uint64_t deadlines_ns[] = {raft_deadline_ns(r->raft), wal_deadline_ns(r->wal),
+                                     streams_deadline_ns(r)};
+    return earliest_ns(deadlines_ns, sizeof deadlines_ns / sizeof deadlines_ns[0]);
 }
 
 uint64_t replica_deadline_ns(const struct replica *r)
 {
+    if (LIKELY(r->short_polls.until_ns != 0)) {
+        return r->short_polls.deadline_ns;
+    }
     if (r->repair.active) {
         return repair_deadline_ns(&r->repair);
     }
@@ -246,8 +302,7 @@ uint64_t replica_deadline_ns(const struct replica *r)
         /* A loop must wake up often to notice how much time it lost. Heartbeats arrive more often
          * than this, so it costs nothing while there is a leader. */
         r->context.now_ns + r->config.election_min_ns / 4,
-        raft_deadline_ns(r->raft),
-        wal_deadline_ns(r->wal),
+        replica_commit_deadline_ns(r),
         repair_read_deadline_ns(&r->repair),
         r->context.stopping ? UINT64_MAX : scrub_deadline_ns(&r->scrub),
         pending_reads_deadline_ns(&r->pending_reads),
@@ -255,17 +310,8 @@ uint64_t replica_deadline_ns(const struct replica *r)
         replica_level_deadline_ns(r),
         replica_full_deadline_ns(r),
         replica_sizes_deadline_ns(r),
-        raft_is_leader(r->raft) ? UINT64_MAX : stream_in_deadline_ns(&r->in),
     };
-    uint64_t earliest_ns = UINT64_MAX;
-    for (uint32_t i = 0; i < sizeof deadlines_ns / sizeof deadlines_ns[0]; i++) {
-        earliest_ns = deadlines_ns[i] < earliest_ns ? deadlines_ns[i] : earliest_ns;
-    }
-    for (uint32_t i = 0; raft_is_leader(r->raft) && i < r->context.peer_count; i++) {
-        uint64_t deadline_ns = stream_out_deadline_ns(&r->outs[i]);
-        earliest_ns = deadline_ns < earliest_ns ? deadline_ns : earliest_ns;
-    }
-    return earliest_ns;
+    return earliest_ns(deadlines_ns, sizeof deadlines_ns / sizeof deadlines_ns[0]);
 }
 
 bool replica_is_working(const struct replica *r)
@@ -280,6 +326,7 @@ enum raft_transfer replica_transfer(struct replica *r, uint8_t to)
     if (outcome != RAFT_TRANSFER_OK) {
         return outcome;
     }
+    replica_short_polls_end(r);
     replica_seal_accepted(r);
     replica_notify(r, (struct raft_event){.kind = RAFT_EVENT_TRANSFER, .transfer = {.to = to}});
     /* raft_transfer_check() judged by the time of the core's last event. The best voter may have
@@ -294,6 +341,7 @@ void replica_stop(struct replica *r)
         return;
     }
     r->context.stopping = true;
+    replica_short_polls_end(r);
     enum raft_transfer outcome =
         r->opened && r->failed == 0 ? replica_transfer(r, RAFT_NO_NODE) : RAFT_TRANSFER_NOT_LEADER;
     bool transfers = outcome == RAFT_TRANSFER_OK || outcome == RAFT_TRANSFER_UNDER_WAY;
@@ -315,6 +363,7 @@ void replica_trace_stages(struct replica *r, bool on)
 void replica_hold_trim(struct replica *r, uint64_t position)
 {
     r->hold_trim_position = position;
+    replica_short_polls_end(r);
 }
 
 void replica_on_apply(struct replica *r, replica_apply_hook hook, void *context)

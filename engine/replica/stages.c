@@ -42,10 +42,10 @@ static void end_stage(struct replica *r, struct stage_times *times, enum replica
 
 void replica_stage_ended(struct replica *r, enum replica_stage stage, uint64_t index)
 {
-    if (!r->tracing || !raft_is_leader(r->raft)) {
+    uint64_t next = r->stage_next[stage];
+    if (!r->tracing || next > index || !raft_is_leader(r->raft)) {
         return;
     }
-    uint64_t next = r->stage_next[stage];
     if (index >= STAGE_ENTRIES && next < index - STAGE_ENTRIES + 1) {
         next = index - STAGE_ENTRIES + 1;
     }
@@ -60,6 +60,9 @@ void replica_stage_ended(struct replica *r, enum replica_stage stage, uint64_t i
 
 void replica_stages_poll(struct replica *r)
 {
+    if (!r->tracing || !r->was_leader) {
+        return;
+    }
     replica_stage_ended(r, STAGE_SUBMIT, r->write_first - 1);
     replica_stage_ended(r, STAGE_REPLY, raft_commit_index(r->raft));
 }

@@ -62,13 +62,14 @@ bool reassembly_finish(struct reassembly *reassembly, uint8_t *bytes, uint64_t c
            entry_bytes - PAGE_MARK_BYTES - reassembly->used_bytes);
     memcpy(bytes + entry_bytes - PAGE_MARK_BYTES, &reassembly->last_mark, PAGE_MARK_BYTES);
     const struct entry_header *header = entry_header_of(bytes);
+    bool is_intact = entry_check(bytes, cluster) == NULL;
     bool has_valid_header =
-        entry_header_check(header, cluster) == NULL && header->term == reassembly->term &&
-        header->index == reassembly->index && header->previous_term == reassembly->previous_term &&
+        (is_intact || entry_header_check(header, cluster) == NULL) &&
+        header->term == reassembly->term && header->index == reassembly->index &&
+        header->previous_term == reassembly->previous_term &&
         header->position == reassembly->position && header->pages == reassembly->pages &&
         entry_used_bytes(header->body_bytes) == reassembly->used_bytes;
-    if (has_valid_header && entry_check(bytes, cluster) == NULL &&
-        replicated_check(bytes) == NULL) {
+    if (has_valid_header && is_intact && replicated_check(bytes) == NULL) {
         reassembly->complete = true;
         return true;
     }

@@ -72,6 +72,7 @@ unit_tests = {
   'replica_leadership': [['test_replica_leadership.c', replica_support], [engine]],
   'replica_pauses': [['test_replica_pauses.c', replica_support], [engine]],
   'replica_recovery': [['test_replica_recovery.c', replica_support], [engine]],
+  'replica_short_polls': [['test_replica_short_polls.c', replica_support], [engine]],
   'replica_sizes': [['test_replica_sizes.c', space_support], [engine]],
   'replica_snapshot': [['test_replica_snapshot.c', space_support], [engine]],
   'replica_space': [['test_replica_space.c', space_support], [engine]],
