@@ -55,6 +55,20 @@ thole = executable(
   include_directories: root, dependencies: [bench, engine, storage, net, jansson, libcrypto],
   link_with: thole_objects, install: true,
 )
+
+# The benchmark's driver for libraft is a program of its own, so that thole does not depend on that library. It is
+# defined here to be built beside thole, which looks for it there.
+libraft = dependency('raft', version: ['>=0.15', '<0.16'], required: get_option('libraft'))
+libuv = dependency('libuv', required: get_option('libraft'))
+libraft_driver = []
+if libraft.found() and libuv.found()
+  libraft_driver = executable(
+    'thole-libraft', libraft_driver_sources,
+    c_args: '-DLIBRAFT_VERSION="@0@"'.format(libraft.version()),
+    dependencies: [base, libraft.as_system(), libuv.as_system()], build_by_default: get_option('tests'),
+  )
+endif
+
 subdir('engine/cli/install')
 if get_option('tests')
   subdir('tests')

@@ -6,6 +6,10 @@
 
 extern const struct command command_demo;
 extern const struct command command_bench_run;
+extern const struct command command_bench_sweep;
+extern const struct command command_bench_failover;
+extern const struct command command_report;
+extern const struct command command_compare;
 extern const struct command command_floor_disk;
 extern const struct command command_floor_net;
 extern const struct command command_floor_all;

@@ -25,7 +25,8 @@
 #define ELECTION_MAX_NS  300000000u
 #define HEARTBEAT_NS     15000000u
 #define DISK_STALL_NS    1000000000u
-#define PUBLISH_NS       100000u /* Between two reports of a replica's progress. */
+#define PUBLISH_NS       100000u    /* Between two reports of a replica's progress. */
+#define SLOW_TURN_NS     250000000u /* Then the next disk is the slow one. */
 #define CLOSE_NAP_NS     1000000
 #define CLOSE_NAPS_MAX   2000u
 #define SEGMENTS         64u /* Of one log, about, unless they would be too small. */
@@ -51,6 +52,19 @@ uint64_t cluster_retention_max(uint64_t log_bytes)
 
 /* ---- The tasks of the poll loop. ---- */
 
+/* Slow this node's disk during its turn. At the end of a turn the disk releases what it holds. */
+static void take_slow_turn(struct cluster_node *node, uint64_t now_ns)
+{
+    const struct cluster_slow_disk *slow = &node->config->slow_disk;
+    uint64_t turn = now_ns / SLOW_TURN_NS;
+    uint64_t delay_ns = turn % node->config->node_count == node->number ? slow->delay_ns : 0;
+    if (delay_ns != atomic_load_explicit(&node->slow.delay_ns, memory_order_relaxed)) {
+        uint64_t generation = atomic_load_explicit(&node->slow.generation, memory_order_relaxed);
+        disk_slow_set(&node->slow, delay_ns, slow->share,
+                      (slow->seed * VOTERS_MAX + node->number) << 32 | generation);
+    }
+}
+
 static uint32_t node_poll(void *context, uint64_t now_ns)
 {
     struct cluster_node *node = context;
@@ -58,6 +72,7 @@ static uint32_t node_poll(void *context, uint64_t now_ns)
     struct cluster_progress *progress = &node->progress;
     uint64_t published_ns = atomic_load_explicit(&progress->ns, memory_order_relaxed);
     if (now_ns - published_ns >= PUBLISH_NS) {
+        take_slow_turn(node, now_ns);
         struct replica_status status;
         replica_status(node->replica, &status);
         atomic_store_explicit(&progress->commit_position, status.commit_position,
@@ -230,11 +245,21 @@ static int open_disk(struct cluster_local *cluster, uint32_t number, struct faul
     return storage_format(node->disk, &format, page, &node->geometry, fault);
 }
 
+static int slow_down_disk(struct cluster_node *node, struct fault *fault)
+{
+    struct disk_slow_config config = {.below = node->disk, .settings = &node->slow};
+    struct disk *slow = NULL;
+    disk_slow_set(&node->slow, 0, 0, 0);
+    int result = disk_slow_open(&slow, &node->mem, &config, fault);
+    node->disk = result == 0 ? slow : node->disk;
+    return result;
+}
+
 static int open_node(struct cluster_local *cluster, uint32_t number, struct fault *fault)
 {
     struct cluster_node *node = &cluster->nodes[number];
     struct replica_config replica = replica_config(cluster, number);
-    uint64_t bytes = replica_memory_bytes(&replica) + 4 * PAGE_BYTES;
+    uint64_t bytes = replica_memory_bytes(&replica) + disk_slow_memory_bytes() + 4 * PAGE_BYTES;
     bytes += cluster->config.durable ? disk_uring_memory_bytes()
                                      : disk_memory_memory_bytes(cluster->config.log_bytes);
     if (number == 0) {
@@ -247,7 +272,12 @@ static int open_node(struct cluster_local *cluster, uint32_t number, struct faul
                   bytes >> 20);
         return result;
     }
+    node->config = &cluster->config;
+    node->number = number;
     result = open_disk(cluster, number, fault);
+    if (result == 0 && cluster->config.slow_disk.delay_ns > 0) {
+        result = slow_down_disk(node, fault);
+    }
     if (result != 0) {
         return result;
     }

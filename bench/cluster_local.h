@@ -13,6 +13,7 @@
 #include "engine/base/mem.h"
 #include "engine/node/poll_loop.h"
 #include "engine/replica/replica.h"
+#include "storage/disk_slow.h"
 #include "storage/segment.h"
 
 #include <limits.h>
@@ -25,6 +26,13 @@
 
 /* Return the largest retention for a log of this size, or 0 if the log is too small. */
 uint64_t cluster_retention_max(uint64_t log_bytes);
+
+/* Writes that are delayed on request. The disks take turns, so only one is slow at a time. */
+struct cluster_slow_disk {
+    uint64_t delay_ns; /* 0: no disk is slow. */
+    uint64_t share;    /* Of its writes, in millionths. */
+    uint64_t seed;
+};
 
 struct cluster_local_config {
     uint32_t node_count;
@@ -41,6 +49,7 @@ struct cluster_local_config {
     bool shares_cpu;     /* The client is on the same CPU. */
     int common_cpu;      /* idle_share_cpu(); -1: none. */
     bool exclusive_core; /* poll_loop_cpu_is_own() */
+    struct cluster_slow_disk slow_disk;
     uint64_t seed;
     uint32_t eal_argc;
     char *const *eal_argv;
@@ -54,8 +63,11 @@ struct cluster_progress {
 };
 
 struct cluster_node {
+    const struct cluster_local_config *config;
+    uint32_t number; /* From 0. */
     struct mem mem;
     struct disk *disk;
+    struct disk_slow_settings slow;
     struct replica *replica;
     struct cluster_progress progress;
     pid_t thread; /* Of the poll loop. */

@@ -30,6 +30,7 @@ static int demo_run(int argc, char **argv)
 {
     struct options options;
     int code = options_parse(&options, &demo_argp, &options, argc, argv);
+    code = code == 0 ? options_prepare(&options) : code;
     return code == 0 ? options_run(&options, "demo") : code;
 }
 

@@ -8,6 +8,7 @@
 #include "engine/base/assert.h"
 
 #include <math.h>
+#include <time.h>
 
 #define CAPACITY_FACTOR 4u /* Of outstanding_max, so that one missing answer blocks no others. */
 #define HISTOGRAMS      7u
@@ -26,7 +27,8 @@ static uint32_t capacity_of(const struct load_config *config)
 uint64_t load_memory_bytes(const struct load_config *config)
 {
     return (uint64_t)capacity_of(config) * sizeof(struct load_record) +
-           HISTOGRAMS * sizeof(struct histogram) + 4 * PAGE_BYTES;
+           HISTOGRAMS * sizeof(struct histogram) + intervals_memory_bytes(config->duration_ns) +
+           4 * PAGE_BYTES;
 }
 
 void load_init(struct load *load, struct mem *mem, const struct load_config *config)
@@ -45,6 +47,8 @@ void load_init(struct load *load, struct mem *mem, const struct load_config *con
     load->effect.delay_measured = &histograms[4];
     load->effect.delay_corrected = &histograms[5];
     load->effect.response = &histograms[6];
+    intervals_init(&load->intervals, mem, config->duration_ns);
+    load->effect.intervals = &load->intervals;
     prng_init(&load->prng, config->seed);
 }
 
@@ -67,6 +71,12 @@ void load_resume(struct load *load, uint64_t now_ns)
     load->unblocked_ns = load->stopped_at_ns;
     load->blocked = false;
     load->stopped = false;
+    load->intervals.end_ns = UINT64_MAX;
+    load->effect.base_ns = load->base_ns;
+    struct timespec date;
+    if (load->began_s == 0 && clock_gettime(CLOCK_REALTIME, &date) == 0) {
+        load->began_s = (double)date.tv_sec + (double)date.tv_nsec / 1e9;
+    }
 }
 
 static double next_gap_ns(struct load *load)
@@ -187,6 +197,8 @@ void load_answered(struct load *load,
     uint64_t time_ns = load_time(load, now_ns);
     uint64_t due_ns = 0; /* Of the last `equal` records. In a closed loop many are due together. */
     uint32_t equal = 0;
+    uint32_t outstanding_before = load->outstanding;
+    struct interval *interval = intervals_at(&load->intervals, time_ns);
     for (uint32_t i = 0; i < count; i++) {
         uint64_t sequence = first_sequence + i;
         struct load_record *record = record_at(load, sequence);
@@ -203,6 +215,9 @@ void load_answered(struct load *load,
         ASSERT(time_ns >= record->sent_ns);
         histogram_record(load->response, time_ns - record->due_ns);
         histogram_record(load->service, time_ns - record->sent_ns);
+        if (interval != NULL) {
+            interval_record(interval, time_ns - record->due_ns);
+        }
         if (record->due_ns != due_ns) {
             report_slow(load, due_ns, time_ns, equal);
             due_ns = record->due_ns;
@@ -211,6 +226,10 @@ void load_answered(struct load *load,
         equal++;
     }
     report_slow(load, due_ns, time_ns, equal);
+    if (load->stopped && load->outstanding < outstanding_before && time_ns > load->answered_ns) {
+        load->drain_ns += time_ns - load->answered_ns;
+        load->answered_ns = time_ns;
+    }
     move_first_open(load);
 }
 
@@ -235,10 +254,19 @@ uint64_t load_deadline_ns(const struct load *load)
     return load->base_ns + (uint64_t)load->next_due_ns;
 }
 
+uint64_t load_due_ns(const struct load *load, uint64_t sequence)
+{
+    const struct load_record *record = record_at(load, sequence);
+    ASSERT(record->open);
+    return load->base_ns + record->due_ns;
+}
+
 void load_stop(struct load *load, uint64_t now_ns)
 {
     load->stopped_at_ns = load_time(load, now_ns);
     load->stopped = true;
+    load->intervals.end_ns = load->stopped_at_ns;
+    load->answered_ns = load->stopped_at_ns;
 }
 
 bool load_is_behind(const struct load *load, uint64_t now_ns)
@@ -263,7 +291,10 @@ void load_forget(struct load *load)
     histogram_reset(load->effect.delay_measured);
     histogram_reset(load->effect.delay_corrected);
     histogram_reset(load->effect.response);
+    intervals_restart(&load->intervals, load->stopped_at_ns);
+    load->began_s = 0;
     load->next_due_ns = (double)load->stopped_at_ns;
+    load->drain_ns = 0;
 }
 
 void load_finish(struct load *load)

@@ -10,6 +10,7 @@
 #ifndef BENCH_LOAD_H
 #define BENCH_LOAD_H
 
+#include "bench/intervals.h"
 #include "bench/pauses.h"
 #include "engine/base/histogram.h"
 #include "engine/base/limits.h"
@@ -28,6 +29,7 @@ struct load_config {
     double rate_per_s;        /* Open loop. */
     uint32_t outstanding_max; /* Records under way at once; in a closed loop, its clients. */
     uint64_t seed;
+    uint64_t duration_ns; /* As planned, without the warm-up; 0: keep no intervals. */
 };
 
 /* Sends all records [first_sequence, first_sequence + count). It has room for as many records as
@@ -60,10 +62,14 @@ struct load {
     double next_due_ns;
     uint64_t base_ns;       /* Monotonic clock = base + load time. */
     uint64_t stopped_at_ns; /* In load time. */
+    uint64_t answered_ns;   /* Of the last answer since load_stop(), in load time; or the stop. */
+    uint64_t drain_ns;      /* Sum over the slices: from the stop to the last answer. */
     uint64_t unblocked_ns;  /* When there was room for another record again. */
     bool blocked;           /* outstanding_max delays records. */
     bool stopped;           /* No more records become due. */
+    double began_s;         /* After the warm-up, in seconds since 1970; 0: not yet. */
     struct load_counts counts;
+    struct intervals intervals;
     struct histogram *response;  /* From the due time to the answer. */
     struct histogram *service;   /* From the send to the answer. */
     struct histogram *delay;     /* From the due time, once there is room, to the send. */
@@ -95,6 +101,9 @@ void load_unanswered(struct load *load, uint64_t first_sequence, uint32_t count)
 /* Return when the next record is due, on the monotonic clock, or UINT64_MAX if it has to wait for
  * an answer to another one. */
 uint64_t load_deadline_ns(const struct load *load);
+
+/* Return when a record under way was due, on the monotonic clock. */
+uint64_t load_due_ns(const struct load *load, uint64_t sequence);
 
 /* Stop the clock. Answers may still arrive. */
 void load_stop(struct load *load, uint64_t now_ns);

@@ -3,6 +3,7 @@
 #include "bench/options.h"
 
 #include "engine/admin/command.h"
+#include "engine/admin/slow_disk.h"
 #include "engine/base/assert.h"
 #include "engine/node/polling_thread.h"
 
@@ -80,6 +81,27 @@ create_folder(const struct options *options, char *folder, size_t bytes, struct 
     return 0;
 }
 
+static int
+parse_slow_disk(const struct options *options, struct cluster_slow_disk *slow, struct fault *fault)
+{
+    struct slow_disk parsed;
+    *slow = (struct cluster_slow_disk){0};
+    if (options->slow_disk == NULL) {
+        return 0;
+    }
+    if (!slow_disk_parse(options->slow_disk, &parsed) || parsed.path[0] != '\0') {
+        fault_set(fault, FAULT_USAGE,
+                  "--slow-disk: `%.64s` is not TIME[,share=PERCENT][,seed=N], such as "
+                  "5ms,share=0.5",
+                  options->slow_disk);
+        return fault->code;
+    }
+    *slow = (struct cluster_slow_disk){.delay_ns = parsed.delay_ns,
+                                       .share = parsed.share,
+                                       .seed = parsed.seed != 0 ? parsed.seed : options->seed};
+    return 0;
+}
+
 static struct run_config run_config(const struct options *options, const char *folder)
 {
     struct load_config load = options_load(options);
@@ -99,7 +121,6 @@ static struct run_config run_config(const struct options *options, const char *f
                     .eal_argv = options->eal_argv},
         .load = load,
         .record_bytes = options->size_bytes,
-        .duration_ns = options->duration_ns,
         .warmup_ns = options->warmup_ns,
         .keep_files = options->folder != NULL,
         .verbose = options->verbose,
@@ -123,6 +144,9 @@ static void fill_config(const struct options *options,
     config->log_bytes = options->log_bytes;
     config->retention_bytes = options->retention_bytes;
     config->replicas_cpu = cluster->cpu;
+    for (uint8_t id = 1; cluster->slow_disk.delay_ns > 0 && id <= options->nodes; id++) {
+        config->slowed |= (raft_set)1 << id;
+    }
 }
 
 int options_run(struct options *options, const char *command)
@@ -134,6 +158,10 @@ int options_run(struct options *options, const char *command)
         fault_set(&fault, FAULT_USAGE, "--net: `%.64s` is none of %s", net, PORTS_FORM);
         return command_fail(&fault);
     }
+    struct cluster_slow_disk slow_disk;
+    if (parse_slow_disk(options, &slow_disk, &fault) != 0) {
+        return command_fail(&fault);
+    }
     char folder[PATH_MAX] = ".";
     if (!options->memory && create_folder(options, folder, sizeof(folder), &fault) != 0) {
         return command_fail(&fault);
@@ -141,6 +169,7 @@ int options_run(struct options *options, const char *command)
     const volatile sig_atomic_t *interrupted = options_catch_interrupts();
     result_machine(&result.machine, folder);
     struct run_config config = run_config(options, folder);
+    config.cluster.slow_disk = slow_disk;
     choose_cpus(options, options->memory ? -1 : result.machine.device.interrupt_cpu, &config);
     struct run *run = run_open();
     if (run == NULL) {

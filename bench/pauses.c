@@ -96,6 +96,9 @@ static void add_pause(struct pauses *pauses, struct pauses_pause pause)
         ASSERT(new_ns <= whole_ns);
         sum->count += new_ns == whole_ns;
         sum->total_ns += new_ns;
+        uint64_t end_ns = subtract(pause.span.end_ns, pauses->effect->base_ns);
+        intervals_add_pause(pauses->effect->intervals, subtract(end_ns, new_ns), end_ns,
+                            new_ns == whole_ns);
         sum->longest_ns = whole_ns > sum->longest_ns ? whole_ns : sum->longest_ns;
     }
     pauses->recent[pauses->recent_count++ & (PAUSES_RECENT - 1)] = pause;

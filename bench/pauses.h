@@ -16,6 +16,7 @@
 #ifndef BENCH_PAUSES_H
 #define BENCH_PAUSES_H
 
+#include "bench/intervals.h"
 #include "engine/base/histogram.h"
 #include "engine/base/mem.h"
 
@@ -84,6 +85,8 @@ struct pauses_effect {
     struct histogram *delay_measured;  /* Of the sends that a pause delayed, */
     struct histogram *delay_corrected; /* and without the pause. */
     struct histogram *response;        /* Of the records that were under way during a pause. */
+    struct intervals *intervals;
+    uint64_t base_ns; /* The clock of the pauses = base + the time of the intervals. */
 };
 
 struct pauses_record {

@@ -1,12 +1,10 @@
-/* result.c: the verdicts on a run, and its JSON object. report.c prints the report. */
+/* result.c: the verdicts on a run. result_json.c and report.c print them. */
 #include "bench/result.h"
 
-#include "engine/admin/command.h"
 #include "engine/base/assert.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
-#include <string.h>
 #include <sys/resource.h>
 
 /* The rules of validity, as in docs/BENCHMARK.md. */
@@ -21,14 +19,33 @@
 const struct result_percentile result_percentiles[RESULT_PERCENTILES] = {
     {"p50", 50}, {"p90", 90}, {"p99", 99}, {"p99_9", 99.9}, {"p99_99", 99.99}};
 
-static const char *const stage_keys[STAGE_COUNT] = {
-    [STAGE_RECEIVE] = "receive",
-    [STAGE_SUBMIT] = "submit",
-    [STAGE_LOCAL_DURABLE] = "local_durable",
-    [STAGE_FOLLOWER_DURABLE] = "follower_durable",
-    [STAGE_QUORUM] = "quorum",
-    [STAGE_REPLY] = "reply",
-};
+void result_take_load(struct result *result, struct load *load)
+{
+    load_finish(load);
+    result->load_s = (double)(load->stopped_at_ns - load->intervals.begin_ns) / 1e9;
+    result->drain_s = load->config.closed ? (double)load->drain_ns / 1e9 : 0;
+    result->began_s = load->began_s;
+    result->counts = load->counts;
+    result->intervals = load->intervals.slot_count > 0 ? &load->intervals : NULL;
+    result->response = load->response;
+    result->outside = load->outside;
+    result->service = load->service;
+    result->delay = load->delay;
+    result->pauses = load->effect.sum;
+}
+
+void result_verify_count(struct result *result, struct result_count count)
+{
+    result->verified = true;
+    result->only_counted = true;
+    result->verify_by = "count";
+    result->verify = (struct verify_result){
+        .acked = count.acked,
+        .records = count.held,
+        .lost = count.held < count.acked ? count.acked - count.held : 0,
+        .duplicated = count.held > count.sent ? count.held - count.sent : 0,
+    };
+}
 
 /* ---- Verdicts. ---- */
 
@@ -82,8 +99,12 @@ static void judge_records(struct result *result)
     if (!result->verified) {
         return;
     }
-    if (verify->lost > 0 || verify->duplicated > 0 || verify->out_of_order > 0 ||
-        verify->damaged > 0) {
+    if (result->only_counted && (verify->lost > 0 || verify->duplicated > 0)) {
+        result_invalid(
+            result, "the system counts %" PRIu64 " records: %" PRIu64 " lost, %" PRIu64 " doubled",
+            verify->records, verify->lost, verify->duplicated);
+    } else if (verify->lost > 0 || verify->duplicated > 0 || verify->out_of_order > 0 ||
+               verify->damaged > 0) {
         result_invalid(result,
                        "the %s: %" PRIu64 " lost, %" PRIu64 " doubled, %" PRIu64
                        " out of order, %" PRIu64 " damaged",
@@ -92,6 +113,27 @@ static void judge_records(struct result *result)
     }
     if (verify->why != NULL) {
         result_invalid(result, "the %s: %s", result->verify_by, verify->why);
+    }
+}
+
+static void judge_readers(struct result *result)
+{
+    const struct result_readers *readers = &result->readers;
+    if (readers->missed > 0 || readers->duplicated > 0 || readers->out_of_order > 0) {
+        result_invalid(result,
+                       "the readers: %" PRIu64 " missed, %" PRIu64 " doubled, %" PRIu64
+                       " out of order",
+                       readers->missed, readers->duplicated, readers->out_of_order);
+    }
+    if (readers->misplaced > 0) {
+        result_invalid(result, "%u readers got records at other offsets than were acknowledged",
+                       readers->misplaced);
+    }
+    if (readers->trimmed > 0) {
+        result_invalid(result,
+                       "%" PRIu64 " records were trimmed before a tail reader got them: lower the "
+                       "rate or raise the retention",
+                       readers->trimmed);
     }
 }
 
@@ -136,6 +178,7 @@ void result_judge(struct result *result)
 {
     judge_load(result);
     judge_records(result);
+    judge_readers(result);
     judge_latencies(result);
 }
 
@@ -143,6 +186,15 @@ int result_code(const struct result *result)
 {
     bool untrusted = result->strict && result->latency_why[0] != '\0';
     return result->reason_count == 0 && !untrusted ? 0 : FAULT_FAILED;
+}
+
+bool result_per_record(const struct result *result, struct cost_count total, double *value)
+{
+    if (!total.known || result->counts.acked == 0) {
+        return false;
+    }
+    *value = (double)total.value / (double)result->counts.acked;
+    return true;
 }
 
 bool result_ratio(const struct result *result, double at, bool outside, double *ratio)
@@ -181,243 +233,4 @@ const char *result_disk_text(const struct disk_device *device, char text[RESULT_
                    fua[device->fua + 1],
                    device->durability.means == DURABILITY_NOTHING ? ", never flushed" : "");
     return text;
-}
-
-/* ---- The JSON object. ---- */
-
-static json_t *integer(uint64_t value)
-{
-    return json_integer((json_int_t)value);
-}
-
-static json_t *or_null(bool known, json_t *value)
-{
-    if (known) {
-        return value;
-    }
-    json_decref(value);
-    return json_null();
-}
-
-static json_t *text(const char *value)
-{
-    return value != NULL && value[0] != '\0' ? json_string(value) : json_null();
-}
-
-static json_t *percentile(const struct histogram *histogram, double at)
-{
-    if (histogram == NULL || !histogram_supports(histogram, at)) {
-        return json_null();
-    }
-    return integer(histogram_percentile(histogram, at));
-}
-
-json_t *result_latency_json(const struct histogram *h)
-{
-    json_t *object = json_object();
-    for (uint32_t i = 0; i < RESULT_PERCENTILES; i++) {
-        json_object_set_new(object, result_percentiles[i].key,
-                            percentile(h, result_percentiles[i].at));
-    }
-    json_object_set_new(object, "max", or_null(h->count > 0, integer(h->max)));
-    json_object_set_new(object, "count", integer(h->count));
-    return object;
-}
-
-static json_t *nodes_json(raft_set nodes)
-{
-    json_t *array = json_array();
-    for (uint32_t id = 1; id <= NODE_ID_MAX; id++) {
-        if ((nodes >> id & 1) != 0) {
-            json_array_append_new(array, json_integer(id));
-        }
-    }
-    return array;
-}
-
-static json_t *config_json(const struct result *result)
-{
-    const struct result_config *config = &result->config;
-    bool here = result->stages != NULL;
-    int interrupt_cpu = result->machine.device.interrupt_cpu;
-    json_t *object =
-        json_pack("{s:s, s:i, s:i, s:s, s:s, s:s, s:s, s:s, s:o}", "command", config->command,
-                  "nodes", (int)config->nodes, "size_bytes", (int)config->size_bytes, "durability",
-                  config->durable ? "dsync" : "memory", "net", config->net, "idle", config->idle,
-                  "load", config->closed ? "closed" : "open", "client", config->client,
-                  "cpu_time_limited", or_null(here, json_boolean(config->shares_cpu)));
-    if (config->leader != 0) {
-        json_object_set_new(object, "leader", json_integer(config->leader));
-    }
-    json_t *more = json_pack(
-        "{s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o, s:i, s:f, s:f, s:o, s:o, s:o, s:o}", "slow_disks",
-        nodes_json(config->slowed), "posix_disks", nodes_json(config->posix), "replicas_cpu",
-        or_null(config->replicas_cpu >= 0, json_integer(config->replicas_cpu)), "client_cpu",
-        or_null(config->client_cpu >= 0, json_integer(config->client_cpu)), "disk_irq_cpu",
-        or_null(interrupt_cpu >= 0, json_integer(interrupt_cpu)), "rate_per_s",
-        or_null(!config->closed, json_real(config->rate_per_s)), "rate_max", config->rate_max,
-        "arrivals", or_null(!config->closed, json_string(config->arrivals)), "outstanding",
-        (int)config->outstanding, "duration_s", config->duration_s, "warmup_s", config->warmup_s,
-        "log_size_bytes", integer(config->log_bytes), "retention_bytes",
-        integer(config->retention_bytes), "seed", integer(config->seed), "registered_buffers",
-        or_null(here, json_boolean(config->registered)));
-    json_object_update(object, more);
-    json_decref(more);
-    return object;
-}
-
-json_t *result_env_json(const struct result_machine *machine)
-{
-    const struct disk_device *device = &machine->device;
-    return json_pack(
-        "{s:o, s:i, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:s, s:s, s:s, s:s}", "cpu",
-        text(machine->host.cpu), "cpus", (int)machine->host.cpu_count, "kernel",
-        text(machine->host.kernel), "filesystem", text(device->filesystem), "device",
-        text(device->name), "write_cache", text(device->write_cache), "durable_by",
-        text(durability_name(device->durability.means)), "fua",
-        or_null(device->fua >= 0, json_boolean(device->fua == 1)), "logical_block_bytes",
-        or_null(device->logical_bytes > 0, json_integer(device->logical_bytes)), "memlock_bytes",
-        or_null(machine->memlock_bytes != UINT64_MAX, integer(machine->memlock_bytes)), "commit",
-        build_commit, "dpdk", build_dpdk_version, "liburing", build_liburing_version, "build_type",
-        build_type);
-}
-
-static json_t *stages_json(const struct result *result)
-{
-    if (result->stages == NULL) {
-        return json_null();
-    }
-    json_t *object = json_object();
-    for (uint32_t i = 0; i < STAGE_COUNT; i++) {
-        json_object_set_new(object, stage_keys[i], result_latency_json(&result->stages[i]));
-    }
-    return object;
-}
-
-static json_t *floors_json(const struct result *result)
-{
-    const struct result_floors *floors = &result->floors;
-    if (result->floors_why[0] != '\0') {
-        return json_null();
-    }
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:i}", "disk_p50",
-                     percentile(floors->disk, 50), "client_echo_p50",
-                     percentile(floors->client_echo, 50), "peer_echo_p50",
-                     percentile(floors->peer_echo, 50), "commit_p50",
-                     percentile(floors->commit, 50), "commit_p99", percentile(floors->commit, 99),
-                     "commit_outside_pauses_p50", percentile(floors->commit_outside, 50),
-                     "commit_outside_pauses_p99", percentile(floors->commit_outside, 99),
-                     "commit_count", integer(floors->commit != NULL ? floors->commit->count : 0),
-                     "write_pages", (int)floors->write_pages);
-}
-
-static json_t *ratio_json(const struct result *result, bool outside)
-{
-    double p50 = 0;
-    double p99 = 0;
-    bool p50_known = result_ratio(result, 50, outside, &p50);
-    bool p99_known = result_ratio(result, 99, outside, &p99);
-    return json_pack("{s:o, s:o}", "p50", or_null(p50_known, json_real(p50)), "p99",
-                     or_null(p99_known, json_real(p99)));
-}
-
-static json_t *verify_json(const struct result *result)
-{
-    if (!result->verified) {
-        return json_null();
-    }
-    const struct verify_result *verify = &result->verify;
-    return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "by", result->verify_by,
-                     "foreign", integer(verify->foreign), "acked", integer(verify->acked), "lost",
-                     integer(verify->lost), "duplicated", integer(verify->duplicated),
-                     "out_of_order", integer(verify->out_of_order), "damaged",
-                     integer(verify->damaged), "records", integer(verify->records), "bytes_read",
-                     integer(verify->bytes_read));
-}
-
-static json_t *counts_json(const struct load_counts *counts)
-{
-    json_t *refused = json_object();
-    for (uint32_t i = 1; i < WIRE_STATUS_COUNT; i++) {
-        char key[RESULT_TEXT_BYTES]; /* The name of the status with underscores. */
-        snprintf(key, sizeof(key), "%s", wire_status_name((enum wire_status)i));
-        for (char *space = strchr(key, ' '); space != NULL; space = strchr(space, ' ')) {
-            *space = '_';
-        }
-        json_object_set_new(refused, key, integer(counts->refused[i]));
-    }
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "scheduled", integer(counts->scheduled),
-                     "sent", integer(counts->sent), "acked", integer(counts->acked), "unanswered",
-                     integer(counts->unanswered), "late", integer(counts->late), "refused",
-                     refused);
-}
-
-static json_t *writes_json(const struct result *result)
-{
-    if (result->stages == NULL) {
-        return json_null();
-    }
-    bool any = result->writes > 0;
-    double mean_pages = any ? (double)result->write_pages / (double)result->writes : 0;
-    return json_pack("{s:o, s:o, s:o}", "count", integer(result->writes), "mean_pages",
-                     or_null(any, json_real(mean_pages)), "mean_in_flight",
-                     or_null(any, json_real(result->writes_in_flight)));
-}
-
-static json_t *pauses_sum_json(const struct pauses_sum *sum)
-{
-    return json_pack("{s:o, s:o, s:o, s:f}", "count", integer(sum->count), "longest_ns",
-                     integer(sum->longest_ns), "total_ns", integer(sum->total_ns), "share",
-                     pauses_share(sum));
-}
-
-static json_t *pauses_json(const struct result *result)
-{
-    json_t *object = pauses_sum_json(&result->pauses);
-    json_t *included = json_array();
-    for (uint32_t i = 0; i < RESULT_PERCENTILES; i++) {
-        if (result_includes_pauses(result, result_percentiles[i].at)) {
-            json_array_append_new(included, json_string(result_percentiles[i].key));
-        }
-    }
-    json_object_set_new(object, "included_in", included);
-    json_object_set_new(object, "replicas_watched", json_boolean(result->stages != NULL));
-    json_object_set_new(object, "cpu_waits_known", json_boolean(result->waits_known));
-    json_object_set_new(object, "floor", pauses_sum_json(&result->floor_pauses));
-    return object;
-}
-
-int result_print_json(const struct result *result, FILE *out)
-{
-    json_t *reasons = json_array();
-    for (uint32_t i = 0; i < result->reason_count; i++) {
-        json_array_append_new(reasons, json_string(result->reasons[i]));
-    }
-    json_t *object = json_pack(
-        "{s:s, s:{s:s, s:s}, s:o, s:b, s:b, s:o, s:o, s:f, s:{s:o, s:o, s:o, s:o}}", "schema",
-        "thole-result-1", "tool", "version", build_version, "commit", build_commit, "config",
-        config_json(result), "durable", result->config.durable, "valid", result->reason_count == 0,
-        "invalid_reasons", reasons, "offered_per_s",
-        or_null(!result->config.closed, json_real(result_per_s(result, result->counts.scheduled))),
-        "achieved_per_s", result_per_s(result, result->counts.acked), "latency_ns", "response",
-        result_latency_json(result->response), "response_outside_pauses",
-        result_latency_json(result->outside), "service", result_latency_json(result->service),
-        "delay", result_latency_json(result->delay));
-    ASSERT(object != NULL);
-    json_object_set_new(object, "latency_trusted", json_boolean(result->latency_why[0] == '\0'));
-    json_object_set_new(object, "latency_why", text(result->latency_why));
-    json_object_set_new(object, "pauses", pauses_json(result));
-    json_object_set_new(object, "stages_ns", stages_json(result));
-    json_object_set_new(object, "floors_ns", floors_json(result));
-    json_object_set_new(object, "floors_why", text(result->floors_why));
-    json_object_set_new(object, "ratio_to_floor", ratio_json(result, false));
-    json_object_set_new(object, "ratio_to_floor_outside_pauses", ratio_json(result, true));
-    json_object_set_new(object, "verify", verify_json(result));
-    json_object_set_new(object, "counts", counts_json(&result->counts));
-    json_object_set_new(object, "writes", writes_json(result));
-    json_object_set_new(object, "env", result_env_json(&result->machine));
-    int printed = json_dumpf(object, out, JSON_INDENT(2) | JSON_REAL_PRECISION(9));
-    json_decref(object);
-    fputc('\n', out);
-    return printed == 0 ? result_code(result) : FAULT_INTERNAL;
 }

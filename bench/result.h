@@ -6,6 +6,7 @@
 #ifndef BENCH_RESULT_H
 #define BENCH_RESULT_H
 
+#include "bench/cost.h"
 #include "bench/load.h"
 #include "bench/pauses.h"
 #include "bench/verify.h"
@@ -37,8 +38,15 @@ struct result_machine {
     uint64_t memlock_bytes;    /* RLIMIT_MEMLOCK; UINT64_MAX: unlimited. */
 };
 
+/* A text that does not apply to another system (`net`, `idle`, `client`) may be NULL. Texts from
+ * users and other programs may hold any bytes. */
 struct result_config {
     const char *command;
+    char *const *command_line;   /* Its words, then NULL; NULL: unknown. */
+    const char *name;            /* Of --name; NULL: none. */
+    const char *target;          /* "etcd", "redis", ...; NULL: thole. */
+    const char *target_version;  /* NULL: unknown, or that of this program for thole. */
+    const char *target_settings; /* What an acknowledgement means there; NULL: not stated. */
     uint32_t nodes;
     uint32_t size_bytes;
     bool durable;
@@ -65,7 +73,7 @@ struct result_config {
     uint8_t leader;  /* Of a running cluster, at the end; 0: the cluster was in this process. */
 };
 
-/* NULL: not measured. */
+/* NULL: not measured. Each part may be missing on its own. */
 struct result_floors {
     const struct histogram *disk;
     const struct histogram *client_echo;
@@ -75,11 +83,40 @@ struct result_floors {
     uint32_t write_pages;                   /* Of one write. */
 };
 
+/* A reader that began at the start of the log during the load. */
+struct result_catch_up {
+    bool ran;
+    bool reached_end;  /* While the load ran. */
+    uint64_t began_ns; /* In the time of the load. */
+    uint64_t backlog;  /* Records in the log when it began. */
+    uint64_t records;  /* Read until it reached the end, or until the load ended. */
+    uint64_t read_ns;  /* How long that took. */
+    uint64_t trimmed;  /* Records that a trim removed meanwhile, before it could read them. */
+    uint64_t behind;   /* Records that it lacked when the load ended, unless it reached the end. */
+};
+
+struct result_readers {
+    uint32_t tail_count;                  /* Readers that followed the end of the log. */
+    const struct histogram *tail_latency; /* From a record's due time to its arrival at each. */
+    struct result_catch_up catch_up;
+    uint32_t compared;  /* Readers whose records were compared with the acknowledgements. */
+    uint32_t misplaced; /* Those of them that got records at other offsets than acknowledged. */
+    uint64_t trimmed;   /* Records that a trim removed before a tail reader got them. */
+    /* Sums over all readers, of the records of this run with its warm-up: */
+    uint64_t received;
+    uint64_t missed;
+    uint64_t duplicated;
+    uint64_t out_of_order;
+};
+
 struct result {
     struct result_config config;
     struct result_machine machine;
     struct load_counts counts;
-    double load_s; /* Length of the load, without floors and readings. */
+    double load_s;  /* Length of the load, without floors and readings. */
+    double drain_s; /* Of a closed loop: the waits for the last answers of its slices. */
+    double began_s; /* In seconds since 1970. */
+    const struct intervals *intervals; /* NULL: none were kept. */
     const struct histogram *response;
     const struct histogram *outside; /* Responses of records that were under way during no pause. */
     const struct histogram *service;
@@ -92,6 +129,14 @@ struct result {
     bool verified;                      /* False: nothing was read. */
     const char *verify_by;
     struct verify_result verify;
+    bool only_counted; /* `verify` is from result_verify_count(): order and bytes are unknown. */
+    /* How the run showed that acknowledged records are durable, or failed to. The caller owns the
+     * object; NULL: no proof was tried. The report prints the text after "durable: ", or without
+     * config.durable after "NOT DURABLE: ". */
+    json_t *durability_proof;
+    char durability_text[RESULT_TEXT_BYTES];
+    struct result_cost cost;
+    struct result_readers readers;
     uint64_t writes; /* Of all replicas during the load. */
     uint64_t write_pages;
     double writes_in_flight;  /* Mean. */
@@ -105,6 +150,20 @@ struct result {
     char reasons[RESULT_REASONS_MAX][RESULT_TEXT_BYTES]; /* Why the run is invalid. */
 };
 
+/* Finish a stopped load (load_finish()), and fill in its counts, length, histograms, intervals and
+ * pauses. They live as long as the load. */
+void result_take_load(struct result *result, struct load *load);
+
+/* For a system whose records are not read. All three include the warm-up. */
+struct result_count {
+    uint64_t held; /* As the system counts them. */
+    uint64_t acked;
+    uint64_t sent;
+};
+
+/* Verify by counting: fewer held than acknowledged are lost, more than sent are doubled. */
+void result_verify_count(struct result *result, struct result_count count);
+
 /* Add a reason why the run is invalid. */
 void result_invalid(struct result *result, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -112,7 +171,16 @@ void result_invalid(struct result *result, const char *format, ...)
 /* Return a count of the load as a rate. */
 static inline double result_per_s(const struct result *result, uint64_t count)
 {
-    return result->load_s > 0 ? (double)count / result->load_s : 0;
+    return result->load_s > 0 ? (double)count / (result->load_s + result->drain_s) : 0;
+}
+
+/* Divide a total of the load by its acknowledged records. Returns false if that is unknown. */
+MUST_USE bool
+result_per_record(const struct result *result, struct cost_count total, double *value);
+
+static inline double result_catch_up_per_s(const struct result_catch_up *catch_up)
+{
+    return catch_up->read_ns > 0 ? (double)catch_up->records * 1e9 / (double)catch_up->read_ns : 0;
 }
 
 /* Divide the response by the floor of a commit, at one percentile; if `outside`, both without
@@ -138,6 +206,9 @@ const char *result_disk_text(const struct disk_device *device, char text[RESULT_
 /* "CPU 1", or "any CPU" for -1. */
 #define RESULT_CPU_BYTES 16u
 const char *result_cpu_text(int cpu, char text[RESULT_CPU_BYTES]);
+
+/* Return the JSON object of a judged result. The caller owns it. */
+json_t *result_json(const struct result *result);
 
 /* Return parts of the object that `thole floor` prints too. The caller owns them. */
 json_t *result_latency_json(const struct histogram *h);

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #define UNREAD_PART      4u           /* A quarter of the log may be written and not verified. */
 #define ELECTION_WAIT_NS 10000000000u /* Longest wait for a first leader. */
@@ -29,6 +30,9 @@ struct run {
     bool verifies;
     struct histogram *stages;             /* STAGE_COUNT of them. */
     struct replica_write_profile profile; /* At the end of the warm-up. */
+    /* Since then, during the slices of load: */
+    uint64_t wire_bytes;
+    struct cost_count watcher_cpu_ns;
 };
 
 static void nap(void)
@@ -84,12 +88,33 @@ static int check_replicas(struct run *run, struct fault *fault)
     return 0;
 }
 
+/* Return the bytes that all ports have received. The replicas are stopped. */
+static uint64_t received_bytes(const struct run *run)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < run->cluster.ports.count; i++) {
+        bytes += run->cluster.ports.nics[i]->counters.rx_bytes;
+    }
+    return bytes;
+}
+
+static struct cost_count watcher_cpu_ns(const struct run *run)
+{
+    clockid_t clock;
+    bool found = pthread_getcpuclockid(run->slice.watcher.thread, &clock) == 0;
+    return found ? cost_clock_ns(clock) : (struct cost_count){.known = false};
+}
+
 static int load_slice(void *context, uint64_t length_ns, struct fault *fault)
 {
     struct run *run = context;
+    uint64_t before_bytes = received_bytes(run);
+    struct cost_count before_ns = watcher_cpu_ns(run);
     cluster_local_run_replicas(&run->cluster);
     slice_load(&run->slice, length_ns);
     cluster_local_pause(&run->cluster);
+    cost_add_growth(&run->watcher_cpu_ns, before_ns, watcher_cpu_ns(run));
+    run->wire_bytes += received_bytes(run) - before_bytes;
     verify_logs(run);
     return check_replicas(run, fault);
 }
@@ -177,10 +202,16 @@ static int run_slices(struct run *run, struct fault *fault)
     }
     load_forget(&run->slice.load);
     run->profile = write_profile(run);
+    run->wire_bytes = 0;
+    run->watcher_cpu_ns = (struct cost_count){.known = true};
+    pid_t process = getpid();
+    cost_meter_init(&run->slice.meter, &process, 1,
+                    run->config.cluster.durable ? run->config.cluster.folder : NULL);
     for (uint32_t i = 0; i < run->config.cluster.node_count; i++) {
         replica_trace_stages(run->cluster.nodes[i].replica, true);
     }
-    if (slice_run(&run->slice, run->config.duration_ns, run->config.cluster.floors, fault) != 0) {
+    if (slice_run(&run->slice, run->config.load.duration_ns, run->config.cluster.floors, fault) !=
+        0) {
         return fault->code;
     }
     settle(run);
@@ -264,6 +295,21 @@ struct run *run_open(void)
 
 /* ---- The result. ---- */
 
+/* The replicas share one thread, so leader and followers cannot be told apart. Together they have
+ * the CPU time of this process, with the kernel's workers for io_uring, less that of the
+ * benchmark's own threads. */
+static struct result_cost measured_cost(const struct run *run)
+{
+    struct result_cost cost = cost_meter_result(&run->slice.meter, COST_NO_LEADER);
+    struct cost_count process_ns = cost.servers_cpu_ns;
+    struct cost_count own_ns = {cost.client_cpu_ns.known && run->watcher_cpu_ns.known,
+                                cost.client_cpu_ns.value + run->watcher_cpu_ns.value};
+    cost.servers_cpu_ns.value = 0;
+    cost_add_growth(&cost.servers_cpu_ns, own_ns, process_ns);
+    cost.wire_bytes = (struct cost_count){true, run->wire_bytes};
+    return cost;
+}
+
 static void fill_result(struct run *run, struct result *result)
 {
     struct cluster_local *cluster = &run->cluster;
@@ -290,6 +336,7 @@ static void fill_result(struct run *run, struct result *result)
     result->writes = sum.writes;
     result->write_pages = sum.pages;
     result->writes_in_flight = sum.writes > 0 ? (double)sum.in_flight_sum / (double)sum.writes : 0;
+    result->cost = measured_cost(run);
     result->verified = run->verifies;
     result->verify_by = "log files";
     if (run->verifies) {
@@ -303,7 +350,7 @@ int run_execute(struct run *run,
                 struct result *result,
                 struct fault *fault)
 {
-    ASSERT(config->duration_ns > 0);
+    ASSERT(config->load.duration_ns > 0);
     run->config = *config;
     run->slice.owner = (struct slice_owner){.context = run,
                                             .interrupted = interrupted,

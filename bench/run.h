@@ -20,7 +20,6 @@ struct run_config {
     struct cluster_local_config cluster;
     struct load_config load;
     uint32_t record_bytes;
-    uint64_t duration_ns; /* Of the load. */
     uint64_t warmup_ns;
     int client_cpu;        /* -1: not pinned. */
     bool client_exclusive; /* poll_loop_cpu_is_own() */

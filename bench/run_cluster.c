@@ -7,6 +7,7 @@
 #include "bench/run_cluster.h"
 
 #include "bench/check_cluster.h"
+#include "bench/cost_cluster.h"
 #include "bench/floor_nodes.h"
 #include "bench/ports.h"
 #include "bench/slice.h"
@@ -22,21 +23,23 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#define LEADER_WAIT_NS  10000000000ull /* Longest wait for a leader. */
-#define LEADER_NAP_NS   50000000
-#define BEGIN_REPEAT_NS 10000000u /* Then a FLOOR_BEGIN without an answer is sent again. */
-#define BEGINS_MAX      100u
+#define LEADER_WAIT_NS 10000000000ull /* Longest wait for a leader. */
+#define LEADER_NAP_NS  50000000
 
 struct run_cluster {
     struct run_cluster_config config;
     struct slice slice;
     struct ports ports; /* One. */
     struct check_cluster check;
+    struct cost_cluster cost;
+    bool measures;           /* The warm-up is over. */
+    struct readers *readers; /* NULL: there are none. */
     struct floor_nodes floor;
     char floors_why[RESULT_TEXT_BYTES]; /* Why there is no floor; empty: there is one. */
     uint8_t leader;
-    raft_set slowed; /* Nodes that reported a disk slowed on request. */
-    raft_set posix;  /* Nodes that reported a disk without io_uring. */
+    bool has_one_leader; /* Throughout the measured load. */
+    raft_set slowed;     /* Nodes that reported a disk slowed on request. */
+    raft_set posix;      /* Nodes that reported a disk without io_uring. */
 };
 
 static bool is_full(void *context)
@@ -152,22 +155,7 @@ static void start_floor(struct run_cluster *run)
 static bool begin_floor(void *context, enum floor_mode mode, uint32_t write_pages)
 {
     struct run_cluster *run = context;
-    struct idle *idle = &run->slice.idle;
-    struct floor_client *client = &run->slice.floor_client;
-    client->begin_id++;
-    client->begun = false;
-    idle_resume(idle, NULL);
-    for (uint32_t i = 0; i < BEGINS_MAX && !client->begun; i++) {
-        floor_client_begin(client, mode, write_pages);
-        uint64_t begin_ns = clock_now_ns();
-        uint64_t now_ns = begin_ns;
-        while (!client->begun && now_ns - begin_ns < BEGIN_REPEAT_NS) {
-            uint32_t work = floor_client_poll(client, now_ns);
-            idle_step(idle, now_ns, work, work > 0, begin_ns + BEGIN_REPEAT_NS);
-            now_ns = clock_now_ns();
-        }
-    }
-    return client->begun;
+    return slice_begin_floor(&run->slice, mode, write_pages);
 }
 
 static void floor_slice(void *context)
@@ -187,7 +175,16 @@ static int load_slice(void *context, uint64_t length_ns, struct fault *fault)
 {
     struct run_cluster *run = context;
     struct load_counts before = run->slice.load.counts;
+    if (run->measures) {
+        cost_cluster_resume(&run->cost);
+    }
     slice_load(&run->slice, length_ns);
+    if (run->readers != NULL && readers_settle(run->readers, &run->slice.load, fault) != 0) {
+        return fault->code;
+    }
+    if (run->measures) {
+        cost_cluster_stop(&run->cost);
+    }
     check_cluster_read(&run->check, client_next_sequence(run->slice.client));
     run->slice.verify = check_cluster_verify(&run->check);
     const struct load_counts *counts = &run->slice.load.counts;
@@ -208,9 +205,16 @@ static int run_slices(struct run_cluster *run, struct fault *fault)
         return fault->code;
     }
     load_forget(load);
-    if (slice_run(&run->slice, run->config.duration_ns, true, fault) != 0) {
+    run->measures = true;
+    cost_meter_init(&run->slice.meter, run->cost.pids, run->cost.server_count, run->cost.folder);
+    if (run->readers != NULL) {
+        readers_measure(run->readers, load);
+    }
+    uint64_t leader_changes = client_counters(run->slice.client)->leader_changes;
+    if (slice_run(&run->slice, run->config.load.duration_ns, true, fault) != 0) {
         return fault->code;
     }
+    run->has_one_leader = client_counters(run->slice.client)->leader_changes == leader_changes;
     if (load->counts.acked == 0 && load->counts.unanswered > 0) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "node %u leads, but none of %" PRIu64 " records was answered", run->leader,
@@ -276,6 +280,44 @@ static int open_check(struct run_cluster *run, uint64_t payload_seed, struct fau
     return 0;
 }
 
+/* The readers' threads start before this thread is pinned, so that they do not share its CPU. */
+static int open_readers(struct run_cluster *run, uint64_t payload_seed, struct fault *fault)
+{
+    const struct run_cluster_config *config = &run->config;
+    if (config->tail_readers == 0 && !config->catch_up_reader) {
+        return 0;
+    }
+    struct readers_config readers = {
+        .cluster = config->cluster,
+        .leader = run->leader,
+        .tail_count = config->tail_readers,
+        .catch_up = config->catch_up_reader,
+        .payload_seed = payload_seed,
+        .record_bytes = config->record_bytes,
+        .duration_ns = config->load.duration_ns,
+        .interrupted = run->slice.owner.interrupted,
+    };
+    return readers_open(&run->readers, &readers, fault);
+}
+
+static void fill_result(struct run_cluster *run, struct result *result)
+{
+    bool floors = run->floors_why[0] == '\0';
+    slice_result(&run->slice, floors ? floor_nodes_measured(&run->floor) : NULL, result);
+    snprintf(result->floors_why, sizeof(result->floors_why), "%s", run->floors_why);
+    check_cluster_finish(&run->check, result);
+    if (run->readers != NULL) {
+        readers_finish(run->readers, result);
+    }
+    uint32_t leader = cost_cluster_place(&run->cost, client_leader(run->slice.client));
+    result->cost =
+        cost_meter_result(&run->slice.meter, run->has_one_leader ? leader : COST_NO_LEADER);
+    result->cost.wire_bytes = run->cost.wire_bytes;
+    result->config.leader = run->leader;
+    result->config.slowed = run->slowed | run->check.slowed;
+    result->config.posix = run->posix | run->check.posix;
+}
+
 struct run_cluster *run_cluster_open(void)
 {
     return calloc(1, sizeof(struct run_cluster));
@@ -287,7 +329,7 @@ int run_cluster_execute(struct run_cluster *run,
                         struct result *result,
                         struct fault *fault)
 {
-    ASSERT(config->duration_ns > 0);
+    ASSERT(config->load.duration_ns > 0);
     uint64_t payload_seed = random_id(); /* No record of an earlier run looks like one of this. */
     run->config = *config;
     run->slice.owner = (struct slice_owner){.context = run,
@@ -300,9 +342,13 @@ int run_cluster_execute(struct run_cluster *run,
         return fault->code;
     }
     start_floor(run); /* It forks, so it comes before anything stays open. */
-    if (open_client(run, payload_seed, fault) != 0 || open_check(run, payload_seed, fault) != 0) {
+    if (open_readers(run, payload_seed, fault) != 0 || open_client(run, payload_seed, fault) != 0 ||
+        open_check(run, payload_seed, fault) != 0 ||
+        cost_cluster_open(&run->cost, config->cluster, run->ports.nics[0], config->floor_namespaces,
+                          fault) != 0) {
         return fault->code;
     }
+    run->slice.readers = run->readers;
     if (config->verbose) {
         fprintf(stderr, "client and verifier:\n");
         mem_print(&run->slice.mem, stderr);
@@ -310,19 +356,15 @@ int run_cluster_execute(struct run_cluster *run,
     if (slice_start(&run->slice, 0, fault) != 0 || run_slices(run, fault) != 0) {
         return fault->code;
     }
-    bool floors = run->floors_why[0] == '\0';
-    slice_result(&run->slice, floors ? floor_nodes_measured(&run->floor) : NULL, result);
-    snprintf(result->floors_why, sizeof(result->floors_why), "%s", run->floors_why);
-    check_cluster_finish(&run->check, result);
-    result->config.leader = run->leader;
-    result->config.slowed = run->slowed | run->check.slowed;
-    result->config.posix = run->posix | run->check.posix;
+    fill_result(run, result);
     return 0;
 }
 
 void run_cluster_close(struct run_cluster *run)
 {
+    readers_close(run->readers);
     floor_nodes_stop(&run->floor);
+    cost_cluster_close(&run->cost);
     check_cluster_close(&run->check);
     slice_close(&run->slice);
     ports_close(&run->ports);

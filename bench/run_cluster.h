@@ -22,12 +22,13 @@ struct run_cluster_config {
     const struct config *cluster; /* The caller's. */
     struct load_config load;
     uint32_t record_bytes;
-    uint64_t duration_ns; /* Of the load. */
     uint64_t warmup_ns;
     bool verbose;        /* Print the allocated memory to stderr. */
     enum idle_mode idle; /* Of the client and of the floor's processes. */
     int client_cpu;      /* -1: not pinned. */
     int common_cpu;      /* idle_share_cpu(); -1: none. */
+    uint32_t tail_readers;
+    bool catch_up_reader;
     bool floors;
     /* Of the floor's processes, in the order of the configuration. */
     int floor_cpus[VOTERS_MAX];               /* -1: not pinned. */

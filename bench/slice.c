@@ -11,20 +11,24 @@
 
 #include <time.h>
 
-#define SLICE_NS        1000000000u
-#define DRAIN_NS        1000000000u /* Longest wait for an answer. */
-#define FLOOR_NS        500000000u  /* Of rounds, after the parts. */
-#define FLOOR_PART_NS   20000000u
-#define FLOOR_DUE_NS    (SLICE_NS / 2) /* Of load; shorter slices share a floor. */
-#define WATCHER_WAIT_NS 1000000000u    /* Longest wait for the watcher's last sample. */
-#define WATCHER_NAP_NS  200000
-#define WAKE_EARLY_NS   100000u
-#define SEND_BURST      256u
-#define FULL_CHECK      64u /* Iterations between two checks of how much is unread. */
+#define SLICE_NS         1000000000u
+#define DRAIN_NS         1000000000u /* Longest wait for an answer. */
+#define FLOOR_NS         500000000u  /* Of rounds, after the parts. */
+#define FLOOR_PART_NS    20000000u
+#define FLOOR_DUE_NS     (SLICE_NS / 2) /* Of load; shorter slices share a floor. */
+#define WATCHER_WAIT_NS  1000000000u    /* Longest wait for the watcher's last sample. */
+#define WATCHER_NAP_NS   200000
+#define WAKE_EARLY_NS    100000u
+#define BEGIN_REPEAT_NS  10000000u /* Then a FLOOR_BEGIN without an answer is sent again. */
+#define BEGINS_MAX       100u
+#define SEND_BURST       256u
+#define FULL_CHECK       64u            /* Iterations between two checks of how much is unread, */
+#define FULL_CHECK_BYTES (256u * 1024u) /* or bytes of records. */
 
 static bool is_full(const struct slice *slice)
 {
-    return slice->owner.is_full(slice->owner.context);
+    return slice->owner.is_full(slice->owner.context) ||
+           (slice->readers != NULL && readers_are_behind(slice->readers, &slice->load));
 }
 
 static void send_records(void *context, uint64_t first_sequence, uint32_t count, uint64_t now_ns)
@@ -32,6 +36,9 @@ static void send_records(void *context, uint64_t first_sequence, uint32_t count,
     struct slice *slice = context;
     struct client_record records[SEND_BURST];
     ASSERT(client_next_sequence(slice->client) == first_sequence);
+    if (slice->readers != NULL) {
+        readers_sending(slice->readers, &slice->load, first_sequence, count);
+    }
     for (uint32_t i = 0; i < count && i < SEND_BURST; i++) {
         records[i] =
             (struct client_record){.bytes = slice->config.record_bytes, .intended_ns = now_ns};
@@ -47,12 +54,16 @@ static void send_records(void *context, uint64_t first_sequence, uint32_t count,
 static void receive_completion(void *context, const struct client_completion *completion)
 {
     struct slice *slice = context;
+    uint64_t now_ns = clock_now_ns();
+    if (slice->readers != NULL) {
+        readers_completed(slice->readers, completion);
+    }
     if (completion->outcome == CLIENT_UNANSWERED) {
         load_unanswered(&slice->load, completion->first_sequence, completion->count);
         return;
     }
     load_answered(&slice->load, completion->first_sequence, completion->count, completion->status,
-                  clock_now_ns());
+                  now_ns);
     if (completion->status == WIRE_OK && slice->verify != NULL) {
         verify_acked(slice->verify, completion->first_sequence, completion->first_offset,
                      completion->count);
@@ -79,16 +90,19 @@ int slice_open(struct slice *slice,
     client->outstanding_max = config->load.outstanding_max;
     client->timeout_ns = DRAIN_NS;
     client->seed = config->load.seed;
-    uint64_t bytes = client_memory_bytes(client) + 2 * load_memory_bytes(&config->load) +
-                     watcher_memory_bytes() + pauses_memory_bytes() + sizeof(struct histogram) +
-                     ENTRY_BYTES_MAX + BENCH_ALLOCATIONS_MAX * PAGE_BYTES + config->more_bytes;
+    struct load_config floor = config->load;
+    floor.duration_ns = 0;
+    uint64_t bytes = client_memory_bytes(client) + load_memory_bytes(&config->load) +
+                     load_memory_bytes(&floor) + watcher_memory_bytes() + pauses_memory_bytes() +
+                     sizeof(struct histogram) + ENTRY_BYTES_MAX +
+                     BENCH_ALLOCATIONS_MAX * PAGE_BYTES + config->more_bytes;
     if (mem_open(&slice->mem, bytes) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "no memory for the client: lower --outstanding");
         return fault->code;
     }
     slice->client = client_init(&slice->mem, client, nic);
     load_init(&slice->load, &slice->mem, &config->load);
-    load_init(&slice->floor_load, &slice->mem, &config->load);
+    load_init(&slice->floor_load, &slice->mem, &floor);
     watcher_init(&slice->watcher, &slice->mem);
     pauses_init(&slice->pauses, &slice->mem);
     slice->load.pauses = &slice->pauses;
@@ -135,18 +149,19 @@ static void collect_samples(struct slice *slice, uint64_t until_ns)
 }
 
 /* The idle policy may have moved this thread to the replicas' CPU, or back. */
-static void follow_sender(struct slice *slice)
+static void follow_sender(struct slice *slice, const struct idle *idle)
 {
-    bool shares_cpu = slice->config.shares_cpu || idle_is_sharing(&slice->idle);
+    bool shares_cpu = slice->config.shares_cpu || idle_is_sharing(idle);
     if (shares_cpu != slice->pauses.shared_cpu) {
         slice->pauses.shared_cpu = shares_cpu;
         watcher_follow(&slice->watcher);
     }
 }
 
-/* Return the time of the next iteration; `before_ns` is that of the last one. A gap between them is
- * reported if it was long, or if it delayed the record that was due next. */
-static uint64_t next_ns(struct slice *slice, const struct load *load, uint64_t before_ns)
+uint64_t slice_watch_next(struct slice *slice,
+                          const struct idle *idle,
+                          const struct load *load,
+                          uint64_t before_ns)
 {
     uint64_t now_ns = clock_now_ns();
     if (now_ns - before_ns >= PAUSES_GAP_MIN_NS) {
@@ -157,24 +172,24 @@ static uint64_t next_ns(struct slice *slice, const struct load *load, uint64_t b
         }
     }
     collect_samples(slice, now_ns);
-    follow_sender(slice);
+    follow_sender(slice, idle);
     return now_ns;
 }
 
-static uint64_t begin_watching(struct slice *slice, struct load *load)
+uint64_t slice_watch_begin(struct slice *slice, struct idle *idle, struct load *load)
 {
     struct pauses_sample old;
     while (watcher_next(&slice->watcher, UINT64_MAX, &old)) {
     }
-    idle_resume(&slice->idle, NULL);
+    idle_resume(idle, idle != &slice->idle ? &slice->idle : NULL);
     uint64_t now_ns = clock_now_ns();
-    follow_sender(slice);
+    follow_sender(slice, idle);
     pauses_begin(&slice->pauses, &load->effect, now_ns);
     load_resume(load, now_ns);
     return now_ns;
 }
 
-static void end_watching(struct slice *slice, uint64_t now_ns)
+void slice_watch_end(struct slice *slice, uint64_t now_ns)
 {
     uint64_t give_up_ns = now_ns + WATCHER_WAIT_NS;
     while (!pauses_are_settled(&slice->pauses) && clock_now_ns() < give_up_ns) {
@@ -222,29 +237,46 @@ static uint64_t drain(struct slice *slice, uint64_t stopped_ns)
         work += client_poll(slice->client, now_ns, receive_completion, slice);
         idle_step(&slice->idle, now_ns, work, work > 0,
                   client_wake_ns(slice, now_ns + FLOOR_PART_NS));
-        now_ns = next_ns(slice, &slice->load, now_ns);
+        now_ns = slice_watch_next(slice, &slice->idle, &slice->load, now_ns);
         behind = behind && may_catch_up(slice, stopped_ns, now_ns);
     }
     ASSERT(slice->load.outstanding == 0);
     return now_ns;
 }
 
+static void notify_readers(struct slice *slice)
+{
+    if (slice->readers != NULL) {
+        readers_follow_clock(slice->readers, &slice->load);
+    }
+}
+
 void slice_load(struct slice *slice, uint64_t length_ns)
 {
-    uint64_t begin_ns = begin_watching(slice, &slice->load);
+    cost_meter_resume(&slice->meter);
+    uint64_t begin_ns = slice_watch_begin(slice, &slice->idle, &slice->load);
+    notify_readers(slice);
     uint64_t now_ns = begin_ns;
+    uint64_t unchecked_bytes = 0;
     for (uint32_t i = 0; now_ns - begin_ns < length_ns && !slice_is_interrupted(slice); i++) {
         uint32_t work = load_step(&slice->load, now_ns, send_records, slice);
+        unchecked_bytes += (uint64_t)work * slice->config.record_bytes;
         work += client_poll(slice->client, now_ns, receive_completion, slice);
         idle_step(&slice->idle, now_ns, work, work > 0,
                   client_wake_ns(slice, wake_ns(&slice->load, begin_ns + length_ns)));
-        if (i % FULL_CHECK == 0 && is_full(slice)) {
-            break;
+        if (i % FULL_CHECK == 0 || unchecked_bytes >= FULL_CHECK_BYTES) {
+            unchecked_bytes = 0;
+            if (is_full(slice)) {
+                break;
+            }
         }
-        now_ns = next_ns(slice, &slice->load, now_ns);
+        now_ns = slice_watch_next(slice, &slice->idle, &slice->load, now_ns);
     }
     load_stop(&slice->load, now_ns);
-    end_watching(slice, drain(slice, now_ns));
+    notify_readers(slice);
+    uint64_t drained_ns = drain(slice, now_ns);
+    cost_meter_stop(&slice->meter);
+    slice_watch_end(slice, drained_ns);
     slice->load_ns += now_ns - begin_ns;
     slice->since_floor_ns += now_ns - begin_ns;
 }
@@ -293,23 +325,42 @@ static void measure_rounds(struct slice *slice)
 {
     struct floor_client *client = &slice->floor_client;
     struct load *load = &slice->floor_load;
-    uint64_t begin_ns = begin_watching(slice, load);
+    uint64_t begin_ns = slice_watch_begin(slice, &slice->idle, load);
     uint64_t now_ns = begin_ns;
     while (now_ns - begin_ns < FLOOR_NS && !slice_is_interrupted(slice)) {
         uint32_t work = load_step(load, now_ns, floor_client_send, client);
         work += floor_client_poll(client, now_ns);
         idle_step(&slice->idle, now_ns, work, work > 0, wake_ns(load, begin_ns + FLOOR_NS));
-        now_ns = next_ns(slice, load, now_ns);
+        now_ns = slice_watch_next(slice, &slice->idle, load, now_ns);
     }
     load_stop(load, now_ns);
     uint64_t give_up_ns = now_ns + DRAIN_NS;
     while (load->outstanding > 0 && now_ns < give_up_ns) {
         uint32_t work = floor_client_poll(client, now_ns);
         idle_step(&slice->idle, now_ns, work, work > 0, give_up_ns);
-        now_ns = next_ns(slice, load, now_ns);
+        now_ns = slice_watch_next(slice, &slice->idle, load, now_ns);
     }
     load_abandon(load);
-    end_watching(slice, now_ns);
+    slice_watch_end(slice, now_ns);
+}
+
+bool slice_begin_floor(struct slice *slice, enum floor_mode mode, uint32_t write_pages)
+{
+    struct floor_client *client = &slice->floor_client;
+    client->begin_id++;
+    client->begun = false;
+    idle_resume(&slice->idle, NULL);
+    for (uint32_t i = 0; i < BEGINS_MAX && !client->begun; i++) {
+        floor_client_begin(client, mode, write_pages);
+        uint64_t now_ns = clock_now_ns();
+        uint64_t repeat_ns = now_ns + BEGIN_REPEAT_NS;
+        while (!client->begun && now_ns < repeat_ns) {
+            uint32_t work = floor_client_poll(client, now_ns);
+            idle_step(&slice->idle, now_ns, work, work > 0, repeat_ns);
+            now_ns = clock_now_ns();
+        }
+    }
+    return client->begun;
 }
 
 bool slice_floor(struct slice *slice, uint32_t write_pages)
@@ -335,16 +386,8 @@ bool slice_floor(struct slice *slice, uint32_t write_pages)
 
 void slice_result(struct slice *slice, const struct floor_measured *measured, struct result *result)
 {
-    struct load *load = &slice->load;
-    load_finish(load);
+    result_take_load(result, &slice->load);
     load_finish(&slice->floor_load);
-    result->load_s = (double)slice->load_ns / 1e9;
-    result->counts = load->counts;
-    result->response = load->response;
-    result->outside = load->outside;
-    result->service = load->service;
-    result->delay = load->delay;
-    result->pauses = load->effect.sum;
     result->floor_pauses = slice->floor_load.effect.sum;
     result->waits_known = slice->watcher.knows_waits;
     if (measured != NULL) {

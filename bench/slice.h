@@ -8,9 +8,11 @@
 #ifndef BENCH_SLICE_H
 #define BENCH_SLICE_H
 
+#include "bench/cost.h"
 #include "bench/floor.h"
 #include "bench/load.h"
 #include "bench/pauses.h"
+#include "bench/readers/readers.h"
 #include "bench/result.h"
 #include "bench/verify.h"
 #include "bench/watcher.h"
@@ -60,6 +62,9 @@ struct slice {
     uint32_t floor_pages;    /* Of the floor's writes. */
     uint64_t since_floor_ns; /* Length of the load since the last floor. */
     struct verify *verify;   /* Receives the acknowledgements; NULL: there is none. */
+    struct readers *readers; /* NULL: there are none. */
+    struct cost_meter
+        meter; /* Runs with the load. The owner names the servers after the warm-up. */
     struct idle idle;
     struct watcher watcher;
     struct pauses pauses;
@@ -83,6 +88,20 @@ MUST_USE int slice_run(struct slice *slice, uint64_t length_ns, bool floors, str
 
 /* Send load for at most `length_ns`, and wait for the answers. */
 void slice_load(struct slice *slice, uint64_t length_ns);
+
+/* The watch for pauses, for an owner that sends the load itself and waits with its own `idle`.
+ * slice_watch_begin() resumes `load` and returns the time. slice_watch_next() returns the time of
+ * the next iteration; `before_ns` is that of the last one. It reports a gap between them that was
+ * long, or that delayed the record that was due next. slice_watch_end() follows the last answer. */
+uint64_t slice_watch_begin(struct slice *slice, struct idle *idle, struct load *load);
+uint64_t slice_watch_next(struct slice *slice,
+                          const struct idle *idle,
+                          const struct load *load,
+                          uint64_t before_ns);
+void slice_watch_end(struct slice *slice, uint64_t now_ns);
+
+/* slice_owner.begin_floor() for a floor whose nodes are processes. */
+MUST_USE bool slice_begin_floor(struct slice *slice, enum floor_mode mode, uint32_t write_pages);
 
 /* Measure the parts of the floor, then whole rounds. Returns false if its nodes do not answer. */
 MUST_USE bool slice_floor(struct slice *slice, uint32_t write_pages);

@@ -1,5 +1,5 @@
 # packages.sh: the Debian packages that thole needs, and how they come. Sourced, not run, by
-# tests/run.sh and bench/quickstart.sh.
+# tests/run.sh, bench/quickstart.sh and bench/peers.
 
 # shellcheck shell=bash disable=SC2034
 
@@ -7,6 +7,7 @@
 packages_build=(
     gcc libc6-dev meson ninja-build pkg-config
     libdpdk-dev liburing-dev libisal-dev libjansson-dev libmnl-dev libssl-dev
+    libhiredis-dev libnghttp2-dev zlib1g-dev libjs-dygraphs
 )
 # To test, beside those.
 packages_test=(
@@ -23,6 +24,13 @@ packages_test+=(
 packages_test+=(git libinih-dev)
 # To run guests (tests/vm). Their kernel and busybox are unpacked there, not installed.
 packages_vm=(qemu-system-x86 iproute2 nftables python3 util-linux)
+# To build the benchmark's driver of libraft. etcd and Redis are in no list, because installing them
+# starts a service: bench/peers unpacks their packages instead.
+packages_libraft=(libraft-dev libuv1-dev)
+# To test the benchmark in full: a browser for its page, HdrHistogram's own reader, and libraft.
+packages_bench=(chromium default-jre-headless libhdrhistogram-java "${packages_libraft[@]}")
+# To lint the page's script.
+packages_bench+=(eslint node-typescript)
 # To build Debian packages, beside the first group; and to test them.
 packages_package=(build-essential debhelper dh-python git)
 packages_package_test=(debootstrap lintian)
@@ -66,4 +74,19 @@ packages_install() {
         return 3
     fi
     rm -f "$log"
+}
+
+# Fetch apt's lists of packages; return 3 when that cannot be done.
+packages_update() {
+    local as_root=()
+    if [ "$(id -u)" -ne 0 ]; then
+        if ! command -v sudo >/dev/null; then
+            echo "packages: apt's lists are missing or old, and there is no sudo. As root:" >&2
+            echo "    apt-get update" >&2
+            return 3
+        fi
+        as_root=(sudo)
+    fi
+    echo "packages: updating the lists with ${as_root[*]:+sudo }apt-get" >&2
+    "${as_root[@]}" apt-get -qq update >&2 </dev/null || return 3
 }

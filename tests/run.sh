@@ -262,7 +262,7 @@ clang_tidy() {
 # A suite whose folder is there must have tests: nothing may fall out of the run unseen.
 suites_are_complete() {
     local folder
-    for folder in unit trace fuzz device crash cli cluster compat; do
+    for folder in unit trace fuzz device crash cli cluster compat bench; do
         [ -f "tests/$folder/meson.build" ] || continue
         meson test -C build --list --suite "$folder" 2>/dev/null | grep ' / ' >/dev/null ||
             { echo "tests/$folder has a meson.build, and suite $folder has no test"; return 1; }
@@ -285,7 +285,7 @@ planted_patches_apply() {
     done
 }
 
-$all && packages_test+=("${packages_vm[@]}")
+$all && packages_test+=("${packages_vm[@]}" "${packages_bench[@]}")
 packages_install "${packages_build[@]}" "${packages_test[@]}" || exit 3
 
 step "tidy" tests/tidy.py

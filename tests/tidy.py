@@ -62,6 +62,7 @@ FOLDER_USES = {
     'engine': ['engine/admin', 'bench'],
     'tests': ['engine', 'net', 'storage', 'bench', 'tests'],
 }
+WHOLE_LAYERS = ['bench', 'tests']  # Each is one layer together with the folders below it.
 INSTALLED_HEADER = 'engine/client/thole.h'  # It includes nothing of the project.
 
 PURE_FOLDER = 'engine/raft/'
@@ -194,7 +195,8 @@ def includes_of(source):
 def folder_of(path):
     """The entry of FOLDER_USES that a path belongs to; None for a folder without one."""
     folder = os.path.dirname(path)
-    return 'tests' if folder.split('/')[0] == 'tests' else folder if folder in FOLDER_USES else None
+    top = folder.split('/')[0]
+    return top if top in WHOLE_LAYERS else folder if folder in FOLDER_USES else None
 
 
 def may_include(path, name):
@@ -202,7 +204,7 @@ def may_include(path, name):
     used = FOLDER_USES[folder]
     if folder == 'tests':
         return name.startswith(tuple(f'{one}/' for one in used))
-    return os.path.dirname(name) in [folder, 'engine/base', *used] or name in used
+    return folder_of(name) in [folder, 'engine/base', *used] or name in used
 
 
 def check_layers(tree):
@@ -563,6 +565,8 @@ FAULTS = [
     ('layers', 'engine/log/log.c', '/* log.c: x. */\n#include "engine/replication/stream.h"\n'),
     ('layers', 'engine/replication/stream.h', '#include "engine/replica/replica.h"\n'),
     ('layers', 'engine/replica/drain.c', '#include "engine/node/poll_loop.h"\n'),
+    ('layers', 'bench/part/a.c', '/* a.c: x. */\n#include "engine/cli/job.h"\n'),
+    ('layers', 'engine/replica/drain.c', '#include "bench/part/a.h"\n'),
     ('layers', 'engine/new/a.c', '/* a.c: a folder without an entry. */\n'),
     ('include-gates', 'storage/s.c', '#include <rte_ethdev.h>\n'),
     ('include-gates', 'net/n.h', '#include <liburing.h>\n'),

@@ -23,9 +23,9 @@
 _Static_assert(1u << HALF_BITS == HALF_COUNT, "the half count is a power of two");
 _Static_assert(HISTOGRAM_VALUE_MAX >> (HISTOGRAM_BUCKETS + HALF_BITS) == 0, "the highest fits");
 
-static uint32_t counter_index(uint64_t value)
+uint32_t histogram_counter(uint64_t value_ns)
 {
-    ASSERT(value <= HISTOGRAM_VALUE_MAX);
+    uint64_t value = value_ns < HISTOGRAM_VALUE_MAX ? value_ns : HISTOGRAM_VALUE_MAX;
     uint32_t bits = 64u - (uint32_t)__builtin_clzll(value | (HISTOGRAM_SUB_BUCKETS - 1));
     uint32_t bucket = bits - (HALF_BITS + 1);
     uint32_t sub_bucket = (uint32_t)(value >> bucket);
@@ -84,8 +84,7 @@ void histogram_record_many(struct histogram *h, uint64_t value_ns, uint64_t coun
     if (count == 0) {
         return;
     }
-    uint64_t value = value_ns < HISTOGRAM_VALUE_MAX ? value_ns : HISTOGRAM_VALUE_MAX;
-    h->counters[counter_index(value)] += count;
+    h->counters[histogram_counter(value_ns)] += count;
     h->count += count;
     if (value_ns > h->max) {
         h->max = value_ns;

@@ -26,6 +26,9 @@ void histogram_record(struct histogram *h, uint64_t value_ns);
 void histogram_record_many(struct histogram *h, uint64_t value_ns, uint64_t count);
 void histogram_add(struct histogram *to, const struct histogram *from);
 
+/* The place in `counters` that counts this value. */
+uint32_t histogram_counter(uint64_t value_ns);
+
 /* The value at `percentile`, 0 to 100. Returns 0 for an empty histogram. */
 uint64_t histogram_percentile(const struct histogram *h, double percentile);
 

@@ -2,8 +2,8 @@
  * nodes of a lab, and inject faults into them. */
 #include "engine/admin/command.h"
 #include "engine/admin/create_log.h"
+#include "engine/admin/slow_disk.h"
 #include "engine/cli/lab_arguments.h"
-#include "engine/cli/slow_disk.h"
 
 #include "engine/base/units.h"
 #include "engine/lab/nodes.h"

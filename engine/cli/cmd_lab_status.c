@@ -2,9 +2,9 @@
  * its clients see it. */
 #include "engine/admin/command.h"
 #include "engine/admin/payload.h"
+#include "engine/admin/slow_disk.h"
 #include "engine/cli/cluster_query.h"
 #include "engine/cli/lab_arguments.h"
-#include "engine/cli/slow_disk.h"
 #include "engine/cli/status_print.h"
 
 #include "engine/lab/host.h"

@@ -6,11 +6,11 @@
 #define _GNU_SOURCE /* CPU_SETSIZE */
 #include "engine/admin/command.h"
 #include "engine/admin/create_log.h"
+#include "engine/admin/slow_disk.h"
 #include "engine/base/units.h"
 #include "engine/cli/holder.h"
 #include "engine/cli/messages.h"
 #include "engine/cli/notify.h"
-#include "engine/cli/slow_disk.h"
 
 #include "engine/node/node.h"
 #include "net/spec.h"

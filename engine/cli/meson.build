@@ -74,6 +74,5 @@ cli_sources = files(
   'restore_log.c',
   'restore_nodes.c',
   'restore_place.c',
-  'slow_disk.c',
   'status_print.c',
 )

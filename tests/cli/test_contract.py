@@ -9,7 +9,8 @@ import time
 import support
 from support import Case, QUICK, thole
 
-COMMANDS = [["demo"], ["bench", "run"], ["floor", "disk"], ["floor", "net"],
+COMMANDS = [["demo"], ["bench", "run"], ["bench", "sweep"], ["bench", "failover"],
+            ["report"], ["compare"], ["floor", "disk"], ["floor", "net"],
             ["floor", "all"], ["log", "ls"], ["log", "dump"], ["log", "verify"],
             ["log", "diff"], ["log", "backup"], ["format"], ["version"], ["start"], ["status"],
             ["check"], ["append"], ["backup"], ["restore"], ["recover"], ["lock"],
@@ -493,7 +494,7 @@ class Result(Case):
     def test_out_writes_the_result_and_the_distribution(self):
         process = thole("demo", *QUICK, "--rate", "2k", "--out", self.path("out"), cwd=self.folder)
         self.assertIn(process.returncode, [0, 1])
-        self.assertEqual(sorted(os.listdir(self.path("out"))), ["response.hgrm", "result.json"])
+        self.assertLessEqual({"response.hgrm", "result.json"}, set(os.listdir(self.path("out"))))
 
     def test_an_interrupt_of_floor_disk_removes_its_file(self):
         for number in [signal.SIGINT, signal.SIGTERM]:

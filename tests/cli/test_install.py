@@ -55,7 +55,8 @@ class Completion(Case):
     def test_bash_offers_every_command_and_every_option_of_its_help(self):
         script = self.script("bash")
         names = commands()
-        self.assertGreater(len(names), 10)
+        self.assertLessEqual({"start", "bench sweep", "bench failover", "report", "compare"},
+                             set(names))
         self.assertEqual(offered(script, "thole", ""),
                          {name.split()[0] for name in names} | {"--help"})
         for name in names:
@@ -132,6 +133,16 @@ class Installed(Case):
                 shown = file.read().replace("\\-", "-")
             for option in options(name):
                 self.assertIn(f"--{option}", shown, name)
+
+    def test_the_manual_page_of_a_sweep_keeps_its_options_under_their_headings(self):
+        with open(os.path.join(self.prefix, "share", "man", "man1", "thole-bench.1"),
+                  encoding="utf-8") as file:
+            self.assertRegex(file.read(), r"\n\.PP\nWhat is measured, .*:\n\.TP\n")
+
+    def test_the_workloads_are_installed_for_users_to_copy(self):
+        folder = os.path.join(self.prefix, "share", "thole", "workloads")
+        self.assertEqual(sorted(os.listdir(folder)),
+                         ["latency.ini", "steady.ini", "throughput.ini"])
 
     def test_the_systems_python_looks_where_its_module_lies(self):
         found = [folder[len(self.folder):] for folder, _, names in os.walk(self.folder)
@@ -256,7 +267,8 @@ class Source(Case):
     def test_unless_tests_are_asked_for_only_the_program_is_linked(self):
         self.meson("build", support.REPOSITORY)
         self.assertEqual([target["name"] for target in self.introspect("build", "targets")
-                          if target["type"] == "executable"], ["thole"])
+                          if target["type"] == "executable" and target["build_by_default"]],
+                         ["thole"])
 
     def test_a_program_has_it_as_a_subproject_from_a_git_url(self):
         os.makedirs(self.path("subprojects"))

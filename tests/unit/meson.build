@@ -40,7 +40,7 @@ unit_tests = {
   'base_units': [['test_base_units.c'], [base]],
   'bench_load': [['test_bench_load.c'], [bench]],
   'bench_pauses': [['test_bench_pauses.c'], [bench]],
-  'bench_result': [['test_bench_result.c'], [bench]],
+  'bench_result': [['test_bench_result.c', '../../engine/admin/payload.c'], [bench]],
   'bench_verify': [['test_bench_verify.c'], [bench]],
   'cpu_budget': [['test_cpu_budget.c'], [engine]],
   'client': [['test_client.c'], [engine]],

@@ -430,6 +430,82 @@ static void cpu_is_exclusive_only_if_its_other_users_are_known(void **state)
     assert_false(poll_loop_cpu_is_own(0, 1, -1)); /* The disk's interrupts may arrive here. */
 }
 
+/* Judge the result, and check that its report has all of `words`, and not `absent`. */
+static void assert_report(const char *const *words, const char *absent)
+{
+    char *text = NULL;
+    size_t bytes = 0;
+    FILE *out = open_memstream(&text, &bytes);
+    assert_non_null(out);
+    int code = reasons() == 0 ? 0 : FAULT_FAILED;
+    assert_int_equal(result_print_report(&result, out, false), code);
+    fclose(out);
+    for (; *words != NULL; words++) {
+        if (strstr(text, *words) == NULL) {
+            fail_msg("no `%s` in\n%s", *words, text);
+        }
+    }
+    assert_null(strstr(text, absent));
+    free(text);
+}
+
+static void describe_another_system(void)
+{
+    result.config = (struct result_config){.command = "bench run",
+                                           .name = "a\033[2J\xff",
+                                           .target = "etcd",
+                                           .target_version = "3.4",
+                                           .nodes = 3,
+                                           .closed = true};
+    result.stages = NULL;
+    result.floors.disk = &floor_commit;
+    result_verify_count(&result, (struct result_count){.held = 11, .acked = 10, .sent = 12});
+}
+
+static void report_of_another_system_has_only_what_is_known(void **state)
+{
+    (void)state;
+    describe_another_system();
+    result.cost.flushes = (struct cost_count){true, 2500};
+    assert_report((const char *[]){"a\\x1b[2J\\xff: 1000 records/s, p99 ", "NOT DURABLE",
+                                   "etcd 3.4: 3 replicas, ", "one durable write",
+                                   "I/O per record: flushes 0.25\n",
+                                   "count: 10 acknowledged, 11 in the system", NULL},
+                  "CPU per record");
+    assert_report((const char *[]){"RESULT: VALID", NULL}, "commit without engine");
+    json_t *found = object();
+    json_t *cost = json_object_get(found, "cost_per_record");
+    assert_true(json_real_value(json_object_get(cost, "flushes")) == 0.25);
+    assert_true(json_is_null(json_object_get(cost, "disk_bytes")));
+    assert_true(json_is_null(json_object_get(json_object_get(found, "verify"), "damaged")));
+    assert_true(json_is_null(json_object_get(json_object_get(found, "config"), "log_size_bytes")));
+    assert_string_equal(json_string_value(json_object_get(found, "name")), "a\\x1b[2J\\xff");
+    json_decref(found);
+}
+
+static void count_outside_of_acknowledged_and_sent_makes_a_run_invalid(void **state)
+{
+    (void)state;
+    for (uint64_t held = 9; held <= 13; held++) {
+        result_verify_count(&result, (struct result_count){.held = held, .acked = 10, .sent = 12});
+        assert_int_equal(reasons(), held == 9 || held == 13);
+    }
+}
+
+static void each_error_of_a_reader_makes_a_run_invalid(void **state)
+{
+    (void)state;
+    const struct result_readers errors[] = {
+        {.missed = 1}, {.duplicated = 1}, {.out_of_order = 1}, {.misplaced = 1}, {.trimmed = 1}};
+    for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
+        result.readers = errors[i];
+        assert_int_equal(reasons(), 1);
+    }
+    result.readers = (struct result_readers){.catch_up = {.ran = true, .behind = 7, .trimmed = 3}};
+    assert_report((const char *[]){"still 7 behind", "3 records were trimmed", "order only", NULL},
+                  "INVALID");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -460,6 +536,10 @@ int main(void)
         cmocka_unit_test_setup(verify_is_null_when_nothing_was_read, reset_result),
         cmocka_unit_test_setup(run_in_memory_mode_is_not_durable, reset_result),
         cmocka_unit_test_setup(keys_of_refusals_have_no_spaces, reset_result),
+        cmocka_unit_test_setup(report_of_another_system_has_only_what_is_known, reset_result),
+        cmocka_unit_test_setup(count_outside_of_acknowledged_and_sent_makes_a_run_invalid,
+                               reset_result),
+        cmocka_unit_test_setup(each_error_of_a_reader_makes_a_run_invalid, reset_result),
         cmocka_unit_test(cpu_is_exclusive_only_if_its_other_users_are_known),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -41,7 +41,10 @@ static void work_of_the_sender_is_no_pause(void **state)
     (void)state;
     struct fault fault = {0};
     assert_int_equal(mem_open(&mem, watcher_memory_bytes() + pauses_memory_bytes()), 0);
-    struct pauses_effect effect = {.delay_measured = &histograms[0],
+    struct intervals intervals;
+    intervals_init(&intervals, &mem, 0);
+    struct pauses_effect effect = {.intervals = &intervals,
+                                   .delay_measured = &histograms[0],
                                    .delay_corrected = &histograms[1],
                                    .response = &histograms[2]};
     watcher_init(&watcher, &mem);

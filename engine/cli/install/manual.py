@@ -19,6 +19,7 @@ import sys
 ENVIRONMENT = {**os.environ, "ARGP_HELP_FMT": "rmargin=9999", "LC_ALL": "C"}
 COMMAND = re.compile(r"^  ([a-z-]+(?: [a-z-]+)?) +(\S.*)$", re.MULTILINE)
 OPTION = re.compile(r"^ {2,6}(-\S.*?)(?: {2,}(\S.*))?$")
+HEADING = re.compile(r"^ \S.*:$")  # Of a group of options.
 OPTIONS_OF_ARGP = "Mandatory or optional arguments to long options"
 CELL_WIDE = 24  # Columns of a table with longer cells share the width and are broken into lines.
 
@@ -29,7 +30,7 @@ class Help:
 
     usage: list[str]
     about: list[str]  # Paragraphs before the options.
-    options: list[tuple[str, str]]
+    options: list[tuple[str, str]]  # Names and text; a heading has no names.
     notes: list[str]  # Paragraphs behind them. Lines with an indent are to be shown as they are.
 
 
@@ -47,6 +48,8 @@ def parse_help(text: str) -> Help:
             found.usage.append(usage.group(1))
         elif option:
             found.options.append((option.group(1), option.group(2) or ""))
+        elif found.options and not found.notes and HEADING.match(line):
+            found.options.append(("", line.strip()))
         elif found.options and not found.notes and re.match(r"^ {10,}\S", line):
             found.options[-1] = (found.options[-1][0], line.strip())
         elif line and not line.startswith(OPTIONS_OF_ARGP):
@@ -79,7 +82,8 @@ def paragraphs(lines: list[str]) -> list[str]:
 def describe(command: Help) -> list[str]:
     made = paragraphs(command.about)
     for names, text in command.options:
-        made += [".TP", r"\fB" + escape(names) + r"\fP", escape(text)]
+        made += [".TP", r"\fB" + escape(names) + r"\fP"] if names else [".PP"]
+        made.append(escape(text))
     return made + paragraphs(command.notes)
 
 

@@ -5,8 +5,8 @@
  * With file=PATH the settings are in that file, and may be changed while the node runs. If the file
  * exists already, its settings apply.
  */
-#ifndef ENGINE_CLI_SLOW_DISK_H
-#define ENGINE_CLI_SLOW_DISK_H
+#ifndef ENGINE_ADMIN_SLOW_DISK_H
+#define ENGINE_ADMIN_SLOW_DISK_H
 
 #include "engine/base/fault.h"
 #include "storage/disk_slow.h"

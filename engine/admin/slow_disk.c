@@ -1,5 +1,5 @@
 /* slow_disk.c: see slow_disk.h. */
-#include "engine/cli/slow_disk.h"
+#include "engine/admin/slow_disk.h"
 
 #include "engine/admin/create_log.h"
 #include "engine/base/units.h"

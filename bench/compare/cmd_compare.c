@@ -1,0 +1,135 @@
+/* cmd_compare.c: `thole compare`: the differences between two sets of runs, and a verdict for CI.
+ */
+#include "bench/bench.h"
+#include "bench/compare/print.h"
+
+#include <stdlib.h>
+
+enum { KEY_FAIL_IF = 256 };
+
+struct compare {
+    struct comparison comparison;
+    struct condition conditions[CONDITIONS_MAX];
+    uint32_t condition_count;
+    bool json;
+};
+
+static void add_condition(const struct argp_state *state, const char *text)
+{
+    struct compare *compare = state->input;
+    struct fault fault = {0};
+    if (compare->condition_count == CONDITIONS_MAX) {
+        argp_error(state, "--fail-if: at most %u conditions", CONDITIONS_MAX);
+    } else if (condition_parse(&compare->conditions[compare->condition_count++], text, &fault) !=
+               0) {
+        argp_error(state, "--fail-if: %s", fault.text);
+    }
+}
+
+static error_t compare_parse(int key, char *value, struct argp_state *state)
+{
+    struct compare *compare = state->input;
+    switch (key) {
+    case KEY_FAIL_IF:
+        add_condition(state, value);
+        return 0;
+    case 'j':
+        compare->json = true;
+        return 0;
+    case ARGP_KEY_ARG:
+        if (state->arg_num < SIDE_COUNT) {
+            compare->comparison.paths[state->arg_num] = value;
+        }
+        return 0;
+    case ARGP_KEY_END:
+        if (state->arg_num != SIDE_COUNT) {
+            argp_error(state,
+                       "give two paths, A and B; the repetitions of a side go in one folder");
+        }
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+static const struct argp_option compare_options[] = {
+    {"fail-if", KEY_FAIL_IF, "CONDITION", 0,
+     "Exit with 1 if the medians meet it, or if it cannot be evaluated. 'p99>+10%' and 'p99>+50us' "
+     "limit the change from A to B, 'p99.9>500us' limits B itself. May be repeated",
+     0},
+    {"json", 'j', NULL, 0, "Print one JSON object", 0},
+    {0},
+};
+
+static const struct argp compare_argp = {
+    .options = compare_options,
+    .parser = compare_parse,
+    .args_doc = "A B",
+    .doc = "Compare the runs of B with those of the baseline A: median and range of each side, the "
+           "change, and whether it exceeds the spread. A and B are each a result.json, the folder "
+           "of a run (`thole bench run --out DIR`), or a folder of such folders. Runs are matched "
+           "load by load; invalid runs are left out."
+           "\vMetrics: throughput, p50, p90, p99, p99.9, p99.99, max, floor_ratio_p50, "
+           "floor_ratio_p99, tail_p50, tail_p99; and per record leader_cpu, follower_cpu, "
+           "servers_cpu, client_cpu, disk_bytes, wire_bytes, flushes.\n\n"
+           "Exit codes: 0 compared, and no condition is met; 1 a condition is met or cannot be "
+           "evaluated, or no load has valid runs on both sides; 2 A or B cannot be read.\n\n"
+           "Examples:\n"
+           "  thole compare before after\n"
+           "  thole compare main branch --fail-if 'p99>+10%' --fail-if 'throughput<-5%'",
+};
+
+static struct findings evaluate(const struct compare *compare)
+{
+    struct findings findings = {
+        .comparison = &compare->comparison,
+        .conditions = compare->conditions,
+        .condition_count = compare->condition_count,
+    };
+    for (uint32_t i = 0; i < compare->comparison.pair_count; i++) {
+        const struct pair *pair = &compare->comparison.pairs[i];
+        findings.compared_count += pair_is_compared(pair);
+        for (uint32_t condition = 0; condition < compare->condition_count; condition++) {
+            json_t *why = NULL;
+            findings
+                .outcome_counts[condition_evaluate(&compare->conditions[condition], pair, &why)]++;
+            json_decref(why);
+        }
+    }
+    findings.passed = findings.compared_count > 0 && findings.outcome_counts[OUTCOME_FAILED] == 0 &&
+                      findings.outcome_counts[OUTCOME_UNKNOWN] == 0;
+    return findings;
+}
+
+static int compare_sides(struct compare *compare)
+{
+    struct fault fault = {0};
+    if (comparison_init(&compare->comparison, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    struct findings findings = evaluate(compare);
+    if (!compare->json) {
+        findings_print(&findings);
+    } else if (findings_print_json(&findings) != 0) {
+        return FAULT_INTERNAL;
+    }
+    return findings.passed ? 0 : FAULT_FAILED;
+}
+
+static int compare_run(int argc, char **argv)
+{
+    struct compare *compare = calloc(1, sizeof(*compare));
+    ASSERT(compare != NULL);
+    command_parse_arguments(&compare_argp, argc, argv, compare);
+    int code = compare_sides(compare);
+    comparison_fini(&compare->comparison);
+    free(compare);
+    return code;
+}
+
+const struct command command_compare = {
+    .name = "compare",
+    .summary = "Differences between two sets of runs, with their spread",
+    .argp = &compare_argp,
+    .run = compare_run,
+};

@@ -1,0 +1,235 @@
+/* comparison.c: see comparison.h. */
+#include "bench/compare/comparison.h"
+
+#include "bench/compare/input.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+/* The traits in which two groups must agree to be paired. Later rules pair what earlier ones left,
+ * so that sides with other names, or with one system each, still match. */
+static const uint32_t pairing_rules[] = {
+    TRAITS_LOAD | TRAITS_SYSTEM,
+    TRAITS_LOAD | (TRAITS_SYSTEM & ~(1u << TRAIT_NAME)),
+    TRAITS_LOAD | 1u << TRAIT_TARGET,
+};
+
+const char *side_name(enum side side)
+{
+    return side == SIDE_A ? "A" : "B";
+}
+
+static bool agree(const struct saved_group *a, const struct saved_group *b, uint32_t set)
+{
+    return (traits_differing(&a->runs->traits, &b->runs->traits) & set) == 0;
+}
+
+bool pair_is_compared(const struct pair *pair)
+{
+    return pair->groups[SIDE_A] != NULL && pair->groups[SIDE_A]->valid_count > 0 &&
+           pair->groups[SIDE_B] != NULL && pair->groups[SIDE_B]->valid_count > 0;
+}
+
+bool pair_has_one_load(const struct pair *pair)
+{
+    return pair->groups[SIDE_A] != NULL && pair->groups[SIDE_B] != NULL &&
+           agree(pair->groups[SIDE_A], pair->groups[SIDE_B], TRAITS_LOAD);
+}
+
+const struct saved_group *pair_group(const struct pair *pair)
+{
+    return pair->groups[pair->groups[SIDE_B] != NULL ? SIDE_B : SIDE_A];
+}
+
+/* ---- Pairing. Each group begins as a pair of its own. ---- */
+
+/* The only pair that has `side` alone and agrees with `group`; NULL if there are none or several.
+ */
+static struct pair *only_single(struct comparison *comparison,
+                                enum side side,
+                                const struct saved_group *group,
+                                uint32_t set)
+{
+    struct pair *found = NULL;
+    uint32_t found_count = 0;
+    for (uint32_t i = 0; i < comparison->pair_count; i++) {
+        struct pair *pair = &comparison->pairs[i];
+        if (pair->groups[side] != NULL && pair->groups[side == SIDE_A ? SIDE_B : SIDE_A] == NULL &&
+            agree(pair->groups[side], group, set)) {
+            found = pair;
+            found_count++;
+        }
+    }
+    return found_count == 1 ? found : NULL;
+}
+
+static void join_singles(struct comparison *comparison, uint32_t set)
+{
+    for (uint32_t i = 0; i < comparison->sides[SIDE_A].group_count; i++) {
+        struct pair *pair = &comparison->pairs[i];
+        const struct saved_group *group = pair->groups[SIDE_A];
+        if (pair->groups[SIDE_B] != NULL || only_single(comparison, SIDE_A, group, set) == NULL) {
+            continue;
+        }
+        struct pair *other = only_single(comparison, SIDE_B, group, set);
+        if (other != NULL) {
+            pair->groups[SIDE_B] = other->groups[SIDE_B];
+            other->groups[SIDE_B] = NULL;
+        }
+    }
+}
+
+static bool has_one_system(const struct saved_runs *saved)
+{
+    bool one = true;
+    for (uint32_t i = 1; one && i < saved->group_count; i++) {
+        one = agree(&saved->groups[0], &saved->groups[i], TRAITS_SYSTEM);
+    }
+    return one;
+}
+
+static void pair_groups(struct comparison *comparison)
+{
+    const struct saved_runs *sides = comparison->sides;
+    for (uint32_t side = 0; side < SIDE_COUNT; side++) {
+        for (uint32_t i = 0; i < sides[side].group_count; i++) {
+            comparison->pairs[comparison->pair_count++].groups[side] = &sides[side].groups[i];
+        }
+    }
+    for (size_t i = 0; i < sizeof(pairing_rules) / sizeof(pairing_rules[0]); i++) {
+        join_singles(comparison, pairing_rules[i]);
+    }
+    if (has_one_system(&sides[SIDE_A]) && has_one_system(&sides[SIDE_B])) {
+        join_singles(comparison, comparison->pair_count == SIDE_COUNT ? 0 : TRAITS_LOAD);
+    }
+    uint32_t kept_count = 0;
+    for (uint32_t i = 0; i < comparison->pair_count; i++) {
+        if (pair_group(&comparison->pairs[i]) != NULL) {
+            comparison->pairs[kept_count++] = comparison->pairs[i];
+        }
+    }
+    comparison->pair_count = kept_count;
+}
+
+/* ---- Differences. ---- */
+
+static enum verdict judge(const struct spread *a, const struct spread *b, enum metric_unit unit)
+{
+    if (a->count == 0 || b->count == 0) {
+        return VERDICT_UNMEASURED;
+    }
+    if (a->count == 1 || b->count == 1) {
+        return VERDICT_NO_SPREAD;
+    }
+    if (b->min <= a->max && a->min <= b->max) {
+        return VERDICT_WITHIN_SPREAD;
+    }
+    return (b->min > a->max) == (unit == METRIC_PER_S) ? VERDICT_BETTER : VERDICT_WORSE;
+}
+
+static struct difference differ(const struct pair *pair, const struct metric *metric)
+{
+    struct difference difference = {.p_value = (double)NAN};
+    struct sample samples[SIDE_COUNT] = {0};
+    for (uint32_t side = 0; side < SIDE_COUNT; side++) {
+        if (pair->groups[side] != NULL) {
+            samples[side] = saved_group_sample(pair->groups[side], metric, false);
+        }
+        difference.sides[side] = sample_spread(&samples[side]);
+    }
+    const struct spread *a = &difference.sides[SIDE_A];
+    const struct spread *b = &difference.sides[SIDE_B];
+    difference.percent = a->median == b->median ? 0 : (b->median - a->median) * 100 / a->median;
+    difference.verdict = judge(a, b, metric->unit);
+    if (a->count > 1 && b->count > 1) {
+        difference.p_value = statistics_mann_whitney(&samples[SIDE_A], &samples[SIDE_B]);
+    }
+    free(samples[SIDE_A].values);
+    free(samples[SIDE_B].values);
+    return difference;
+}
+
+/* ---- Notes. ---- */
+
+static void note_side(const struct saved_group *group, enum side side, json_t *notes)
+{
+    uint32_t untrusted_count = 0;
+    for (uint32_t i = 0; i < group->run_count; i++) {
+        const struct saved_file *run = &group->runs[i];
+        untrusted_count +=
+            saved_run_is_valid(run) && json_is_false(input_at(run->object, "latency_trusted"));
+    }
+    if (group->valid_count == 0) {
+        json_array_append_new(notes, json_sprintf("%s has no valid run", side_name(side)));
+    }
+    if (untrusted_count > 0) {
+        json_array_append_new(
+            notes,
+            json_sprintf("the latencies of %s include pauses of the machine in %u of %u runs",
+                         side_name(side), untrusted_count, group->valid_count));
+    }
+    saved_group_note_differences(group, side_name(side), notes);
+}
+
+static json_t *make_notes(const struct pair *pair)
+{
+    json_t *notes = json_array();
+    for (uint32_t side = 0; side < SIDE_COUNT; side++) {
+        if (pair->groups[side] == NULL) {
+            json_array_append_new(notes, json_sprintf("%s has no matching run", side_name(side)));
+            return notes;
+        }
+    }
+    const struct traits *a = &pair->groups[SIDE_A]->runs->traits;
+    const struct traits *b = &pair->groups[SIDE_B]->runs->traits;
+    uint32_t set = traits_differing(a, b) & ~(1u << TRAIT_NAME);
+    if ((set & 1u << TRAIT_TARGET) != 0) { /* Two systems differ in these as a matter of course. */
+        set &= ~(1u << TRAIT_VERSION | 1u << TRAIT_SETTINGS | 1u << TRAIT_IDLE);
+    }
+    for (uint32_t i = 0; i < TRAIT_COUNT; i++) {
+        if ((set >> i & 1) != 0) {
+            json_array_append_new(notes,
+                                  json_sprintf("%s differs: `%s` in A, `%s` in B", traits_title(i),
+                                               traits_text(a, i), traits_text(b, i)));
+        }
+    }
+    for (uint32_t side = 0; side < SIDE_COUNT; side++) {
+        note_side(pair->groups[side], side, notes);
+    }
+    return notes;
+}
+
+int comparison_init(struct comparison *comparison, struct fault *fault)
+{
+    for (uint32_t side = 0; side < SIDE_COUNT; side++) {
+        struct saved_runs *saved = &comparison->sides[side];
+        if (saved_runs_add(saved, comparison->paths[side], fault) != 0) {
+            return FAULT_USAGE;
+        }
+        if (saved->run_count == 0) {
+            fault_set(fault, FAULT_USAGE, "%s has a summary, but no %s of a run to compare",
+                      comparison->paths[side], SAVED_RESULT_NAME);
+            return FAULT_USAGE;
+        }
+        saved_runs_group(saved);
+    }
+    pair_groups(comparison);
+    for (uint32_t i = 0; i < comparison->pair_count; i++) {
+        struct pair *pair = &comparison->pairs[i];
+        for (uint32_t metric = 0; metric < METRIC_COUNT; metric++) {
+            pair->differences[metric] = differ(pair, &metrics[metric]);
+        }
+        pair->notes = make_notes(pair);
+    }
+    return 0;
+}
+
+void comparison_fini(struct comparison *comparison)
+{
+    for (uint32_t i = 0; i < comparison->pair_count; i++) {
+        json_decref(comparison->pairs[i].notes);
+    }
+    for (uint32_t side = 0; side < SIDE_COUNT; side++) {
+        saved_runs_fini(&comparison->sides[side]);
+    }
+}

@@ -1,0 +1,59 @@
+/* comparison.h: pairs the runs of two sides load by load, and computes their differences.
+ *
+ * A is the baseline and B the candidate. Only valid runs count. This file must not know conditions
+ * or how a comparison is printed.
+ */
+#ifndef BENCH_COMPARE_COMPARISON_H
+#define BENCH_COMPARE_COMPARISON_H
+
+#include "bench/compare/saved_runs.h"
+
+enum side { SIDE_A, SIDE_B, SIDE_COUNT };
+
+enum verdict {
+    VERDICT_UNMEASURED,    /* A side has no value. */
+    VERDICT_NO_SPREAD,     /* A side has a single value. */
+    VERDICT_WITHIN_SPREAD, /* The ranges of the sides overlap. */
+    VERDICT_BETTER,        /* Every run of B is better than every run of A. */
+    VERDICT_WORSE,
+};
+
+struct difference {
+    struct spread sides[SIDE_COUNT];
+    double percent; /* Of A's median. NAN if unmeasured; infinite if only that median is 0. */
+    double p_value; /* NAN without a spread. */
+    enum verdict verdict;
+};
+
+struct pair {
+    const struct saved_group *groups[SIDE_COUNT]; /* One is NULL if it has no counterpart. */
+    struct difference differences[METRIC_COUNT];  /* In the order of metrics[]. */
+    json_t *notes; /* Sentences on what limits the comparison, such as another machine. */
+};
+
+/* Too large for a stack. It begins as zeros. */
+struct comparison {
+    const char *paths[SIDE_COUNT];
+    struct saved_runs sides[SIDE_COUNT];
+    struct pair pairs[SIDE_COUNT * SAVED_FILES_MAX];
+    uint32_t pair_count;
+};
+
+/* Read the runs at `paths`, and compare them. Returns 0 or FAULT_USAGE; fini is due either way. */
+MUST_USE int comparison_init(struct comparison *comparison, struct fault *fault);
+void comparison_fini(struct comparison *comparison);
+
+/* Whether both sides of the pair have a valid run. */
+bool pair_is_compared(const struct pair *pair);
+
+/* Whether the pair has both sides under the same load. Two sides with one load each are paired
+ * even if these differ. */
+bool pair_has_one_load(const struct pair *pair);
+
+/* The group that names the pair: that of B, if there is one. */
+const struct saved_group *pair_group(const struct pair *pair);
+
+/* "A" or "B". */
+const char *side_name(enum side side);
+
+#endif

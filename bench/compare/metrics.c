@@ -1,0 +1,116 @@
+/* metrics.c: see metrics.h. */
+#include "bench/compare/metrics.h"
+
+#include "bench/compare/input.h"
+
+#include <ctype.h>
+#include <math.h>
+#include <stdio.h>
+#include <string.h>
+
+#define PREFIX_COUNT 4u
+
+const struct metric metrics[METRIC_COUNT] = {
+    {"throughput", "achieved_per_s", METRIC_PER_S},
+    {"p50", "latency_ns.response.p50", METRIC_NS},
+    {"p90", "latency_ns.response.p90", METRIC_NS},
+    {"p99", "latency_ns.response.p99", METRIC_NS},
+    {"p99.9", "latency_ns.response.p99_9", METRIC_NS},
+    {"p99.99", "latency_ns.response.p99_99", METRIC_NS},
+    {"max", "latency_ns.response.max", METRIC_NS},
+    {"floor_ratio_p50", "ratio_to_floor.p50", METRIC_PLAIN},
+    {"floor_ratio_p99", "ratio_to_floor.p99", METRIC_PLAIN},
+    {"leader_cpu", "cost_per_record.leader_cpu_ns", METRIC_NS},
+    {"follower_cpu", "cost_per_record.follower_cpu_ns", METRIC_NS},
+    {"servers_cpu", "cost_per_record.servers_cpu_ns", METRIC_NS},
+    {"client_cpu", "cost_per_record.client_cpu_ns", METRIC_NS},
+    {"disk_bytes", "cost_per_record.disk_bytes", METRIC_BYTES},
+    {"wire_bytes", "cost_per_record.wire_bytes", METRIC_BYTES},
+    {"flushes", "cost_per_record.flushes", METRIC_PLAIN},
+    {"tail_p50", "readers.tail_latency_ns.p50", METRIC_NS},
+    {"tail_p99", "readers.tail_latency_ns.p99", METRIC_NS},
+};
+
+static const struct {
+    const char *alias;
+    const char *name;
+} aliases[] = {
+    {"records/s", "throughput"}, {"rate", "throughput"}, {"median", "p50"},
+    {"p999", "p99.9"},           {"p9999", "p99.99"},    {"floorratio", "floor_ratio_p50"},
+};
+
+static bool is_digit(char c)
+{
+    return c >= '0' && c <= '9';
+}
+
+static char lower(char c)
+{
+    return (char)tolower((unsigned char)c);
+}
+
+/* Lower case, without separators between words. Between digits a separator is a decimal point. */
+static void normalise(const char *name, char plain[METRIC_TEXT_BYTES])
+{
+    uint32_t count = 0;
+    for (const char *c = name; *c != '\0' && count + 1 < METRIC_TEXT_BYTES; c++) {
+        bool is_point = c > name && is_digit(c[-1]) && is_digit(c[1]);
+        if (strchr(" _-.,", *c) == NULL) {
+            plain[count++] = lower(*c);
+        } else if (is_point) {
+            plain[count++] = '.';
+        }
+    }
+    plain[count] = '\0';
+}
+
+const struct metric *metric_find(const char *name)
+{
+    char typed[METRIC_TEXT_BYTES];
+    normalise(name, typed);
+    for (uint32_t i = 0; i < sizeof(aliases) / sizeof(aliases[0]); i++) {
+        if (strcmp(typed, aliases[i].alias) == 0) {
+            normalise(aliases[i].name, typed);
+        }
+    }
+    for (uint32_t i = 0; i < METRIC_COUNT; i++) {
+        char known[METRIC_TEXT_BYTES];
+        normalise(metrics[i].name, known);
+        if (strcmp(typed, known) == 0) {
+            return &metrics[i];
+        }
+    }
+    return NULL;
+}
+
+double metric_value(const struct metric *metric, const json_t *result)
+{
+    const json_t *value = input_at(result, metric->keys);
+    return json_is_number(value) ? json_number_value(value) : (double)NAN;
+}
+
+/* The formatters of units.h take whole numbers; a median and a cost per record have fractions. */
+const char *metric_format(const struct metric *metric, double value, char text[METRIC_TEXT_BYTES])
+{
+    static const char *const units[][PREFIX_COUNT] = {
+        [METRIC_PER_S] = {"/s", " k/s", " M/s", " G/s"},
+        [METRIC_NS] = {" ns", " us", " ms", " s"},
+        [METRIC_BYTES] = {" B", " KiB", " MiB", " GiB"},
+        [METRIC_PLAIN] = {"", " k", " M", " G"},
+    };
+    if (isnan(value)) {
+        return "-";
+    }
+    uint32_t prefix = 0;
+    for (; value >= 999.5 && prefix + 1 < PREFIX_COUNT; prefix++) {
+        value /= metric->unit == METRIC_BYTES ? 1024 : 1000;
+    }
+    const char *unit = units[metric->unit][prefix];
+    if (value < 1) {
+        (void)snprintf(text, METRIC_TEXT_BYTES, "%.3g%s", value, unit);
+    } else {
+        int decimals = (value < 99.95) + (value < 9.995);
+        (void)snprintf(text, METRIC_TEXT_BYTES, "%.*f%s", decimals, value, unit);
+    }
+    return text;
+}

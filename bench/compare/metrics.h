@@ -1,0 +1,35 @@
+/* metrics.h: the figures of a result that can be compared: their names, places and units. */
+#ifndef BENCH_COMPARE_METRICS_H
+#define BENCH_COMPARE_METRICS_H
+
+#include <jansson.h>
+#include <stdint.h>
+
+#define METRIC_COUNT      18u
+#define METRIC_TEXT_BYTES 32u
+
+enum metric_unit {
+    METRIC_PER_S, /* The only unit of which more is better. */
+    METRIC_NS,
+    METRIC_BYTES,
+    METRIC_PLAIN,
+};
+
+struct metric {
+    const char *name; /* In conditions, tables and JSON. */
+    const char *keys; /* Its place in result.json. */
+    enum metric_unit unit;
+};
+
+extern const struct metric metrics[METRIC_COUNT];
+
+/* The metric of a name in ASCII as people type it: "P99.9", "p99_9", "Leader CPU". NULL: none. */
+const struct metric *metric_find(const char *name);
+
+/* Its value in a result; NAN if the run did not measure it. */
+double metric_value(const struct metric *metric, const json_t *result);
+
+/* Write a value with three digits and its unit into `text`, and return it. NAN becomes "-". */
+const char *metric_format(const struct metric *metric, double value, char text[METRIC_TEXT_BYTES]);
+
+#endif

@@ -1,0 +1,248 @@
+/* print.c: see print.h. */
+#include "bench/compare/print.h"
+
+#include "bench/compare/input.h"
+#include "engine/admin/payload.h"
+
+#include <math.h>
+#include <stdio.h>
+
+#define CELL_BYTES  80u
+#define ROW_FORMAT  "  %-15s %9s %-9s %9s %-9s %8s %5s  %s\n"
+#define JSON_DIGITS 12
+
+static const struct {
+    const char *key;
+    const char *words;
+} verdicts[] =
+    {
+        [VERDICT_UNMEASURED] = {"unmeasured", "on one side only"},
+        [VERDICT_NO_SPREAD] = {"no_spread", "spread unknown"},
+        [VERDICT_WITHIN_SPREAD] = {"within_spread", "within spread"},
+        [VERDICT_BETTER] = {"better", "better"},
+        [VERDICT_WORSE] = {"worse", "WORSE"},
+},
+  outcomes[] = {
+      [OUTCOME_PASSED] = {"passed", "passed"},
+      [OUTCOME_FAILED] = {"failed", "FAILED"},
+      [OUTCOME_UNKNOWN] = {"unknown", "NOT EVALUATED"},
+};
+
+static bool is_measured(const struct difference *difference)
+{
+    return difference->sides[SIDE_A].count > 0 || difference->sides[SIDE_B].count > 0;
+}
+
+static uint32_t count_valid(const struct saved_runs *saved)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < saved->group_count; i++) {
+        count += saved->groups[i].valid_count;
+    }
+    return count;
+}
+
+/* ---- Tables. ---- */
+
+static void print_side(const struct comparison *comparison, enum side side)
+{
+    const struct saved_runs *saved = &comparison->sides[side];
+    uint32_t valid_count = count_valid(saved);
+    printf("%s: ", side_name(side));
+    payload_print_name(stdout, comparison->paths[side]);
+    printf(", %u valid run%s\n", valid_count, valid_count == 1 ? "" : "s");
+    for (uint32_t i = 0; i < saved->run_count; i++) {
+        const struct saved_file *run = &saved->files[i];
+        if (saved_run_is_valid(run)) {
+            continue;
+        }
+        const json_t *reason = json_array_get(input_at(run->object, "invalid_reasons"), 0);
+        printf("   left out as INVALID: ");
+        payload_print_name(stdout, run->path);
+        printf(": ");
+        payload_print_name(stdout,
+                           json_is_string(reason) ? json_string_value(reason) : "no reason");
+        printf("\n");
+    }
+}
+
+/* The range in percent of the median, such as "-2..+11%". */
+static const char *range_text(const struct spread *spread, char text[CELL_BYTES])
+{
+    if (spread->count < 2 || spread->median == 0) {
+        return "";
+    }
+    (void)snprintf(text, CELL_BYTES, "-%.0f..+%.0f%%",
+                   100 * (spread->median - spread->min) / spread->median,
+                   100 * (spread->max - spread->median) / spread->median);
+    return text;
+}
+
+static void print_row(const struct pair *pair, uint32_t metric)
+{
+    const struct difference *difference = &pair->differences[metric];
+    const struct spread *a = &difference->sides[SIDE_A];
+    const struct spread *b = &difference->sides[SIDE_B];
+    char medians[SIDE_COUNT][METRIC_TEXT_BYTES];
+    char ranges[SIDE_COUNT][CELL_BYTES];
+    char change[CELL_BYTES] = "-";
+    char p_value[CELL_BYTES] = "-";
+    char verdict[CELL_BYTES];
+    if (isfinite(difference->percent)) {
+        (void)snprintf(change, sizeof(change), "%+.1f%%", difference->percent);
+    }
+    if (!isnan(difference->p_value)) {
+        (void)snprintf(p_value, sizeof(p_value), "%.3f", difference->p_value);
+    }
+    bool partial = difference->verdict != VERDICT_UNMEASURED &&
+                   (a->count < pair->groups[SIDE_A]->valid_count ||
+                    b->count < pair->groups[SIDE_B]->valid_count);
+    (void)snprintf(verdict, sizeof(verdict), partial ? "%s (%u and %u runs)" : "%s",
+                   verdicts[difference->verdict].words, a->count, b->count);
+    printf(ROW_FORMAT, metrics[metric].name,
+           metric_format(&metrics[metric], a->median, medians[SIDE_A]),
+           range_text(a, ranges[SIDE_A]),
+           metric_format(&metrics[metric], b->median, medians[SIDE_B]),
+           range_text(b, ranges[SIDE_B]), change, p_value, verdict);
+}
+
+static void print_table(const struct pair *pair)
+{
+    ASSERT(pair->groups[SIDE_A] != NULL);
+    ASSERT(pair->groups[SIDE_B] != NULL);
+    printf(ROW_FORMAT, "", "A", "range", "B", "range", "change", "p", "B is");
+    for (uint32_t i = 0; i < METRIC_COUNT; i++) {
+        if (is_measured(&pair->differences[i])) {
+            print_row(pair, i);
+        }
+    }
+    if (pair->groups[SIDE_A]->valid_count == 1 || pair->groups[SIDE_B]->valid_count == 1) {
+        printf(
+            "  note: a single run has no spread, so a difference may be noise: repeat the runs\n");
+    }
+}
+
+static void print_pair(const struct findings *findings, const struct pair *pair)
+{
+    printf("\n%s:", json_string_value(pair_group(pair)->load));
+    for (uint32_t side = 0; side < SIDE_COUNT; side++) {
+        const struct saved_group *group = pair->groups[side];
+        if (group != NULL) {
+            printf("%s %s is %s (%u run%s)",
+                   side == SIDE_B && pair->groups[SIDE_A] != NULL ? ";" : "", side_name(side),
+                   json_string_value(group->system), group->valid_count,
+                   group->valid_count == 1 ? "" : "s");
+        }
+    }
+    printf("\n");
+    if (pair_is_compared(pair)) {
+        print_table(pair);
+    }
+    for (size_t i = 0; i < json_array_size(pair->notes); i++) {
+        printf("  note: %s\n", json_string_value(json_array_get(pair->notes, i)));
+    }
+    for (uint32_t i = 0; i < findings->condition_count; i++) {
+        json_t *why = NULL;
+        enum outcome outcome = condition_evaluate(&findings->conditions[i], pair, &why);
+        printf("  --fail-if '%s' %s: %s\n", findings->conditions[i].text, outcomes[outcome].words,
+               json_string_value(why));
+        json_decref(why);
+    }
+}
+
+void findings_print(const struct findings *findings)
+{
+    const struct comparison *comparison = findings->comparison;
+    const uint32_t *counts = findings->outcome_counts;
+    print_side(comparison, SIDE_A);
+    print_side(comparison, SIDE_B);
+    for (uint32_t i = 0; i < comparison->pair_count; i++) {
+        print_pair(findings, &comparison->pairs[i]);
+    }
+    if (findings->compared_count == 0) {
+        printf("\nRESULT: FAILED: no load has valid runs on both sides\n");
+    } else if (findings->condition_count > 0) {
+        printf("\nRESULT: %s: %u passed, %u failed, %u not evaluated\n",
+               findings->passed ? "PASSED" : "FAILED", counts[OUTCOME_PASSED],
+               counts[OUTCOME_FAILED], counts[OUTCOME_UNKNOWN]);
+    }
+}
+
+/* ---- JSON. ---- */
+
+static json_t *number_json(double number)
+{
+    return isfinite(number) ? json_real(number) : json_null();
+}
+
+static json_t *side_json(const struct comparison *comparison, enum side side)
+{
+    const struct saved_runs *saved = &comparison->sides[side];
+    json_t *invalid = json_array();
+    for (uint32_t i = 0; i < saved->run_count; i++) {
+        const struct saved_file *run = &saved->files[i];
+        if (!saved_run_is_valid(run)) {
+            json_array_append_new(invalid,
+                                  json_pack("{s:o, s:O}", "path", input_printable(run->path),
+                                            "reasons", input_at(run->object, "invalid_reasons")));
+        }
+    }
+    return json_pack("{s:o, s:i, s:o}", "path", input_printable(comparison->paths[side]),
+                     "valid_runs", (int)count_valid(saved), "invalid_runs", invalid);
+}
+
+static json_t *group_json(const struct saved_group *group)
+{
+    if (group == NULL) {
+        return json_null();
+    }
+    return json_pack("{s:O, s:O, s:O, s:i}", "system", group->system, "load", group->load,
+                     "durable", input_at(group->runs->object, "durable"), "valid_runs",
+                     (int)group->valid_count);
+}
+
+static json_t *difference_json(const struct difference *difference, const struct metric *metric)
+{
+    static const char *const units[] = {[METRIC_PER_S] = "per_s",
+                                        [METRIC_NS] = "ns",
+                                        [METRIC_BYTES] = "bytes",
+                                        [METRIC_PLAIN] = NULL};
+    return json_pack("{s:s?, s:o, s:o, s:o, s:o, s:s}", "unit", units[metric->unit], "a",
+                     spread_json(&difference->sides[SIDE_A]), "b",
+                     spread_json(&difference->sides[SIDE_B]), "change_percent",
+                     number_json(difference->percent), "p_value", number_json(difference->p_value),
+                     "verdict", verdicts[difference->verdict].key);
+}
+
+static json_t *pair_json(const struct findings *findings, const struct pair *pair)
+{
+    json_t *differences = json_object();
+    for (uint32_t i = 0; i < METRIC_COUNT; i++) {
+        json_object_set_new(differences, metrics[i].name,
+                            difference_json(&pair->differences[i], &metrics[i]));
+    }
+    json_t *conditions = json_array();
+    for (uint32_t i = 0; i < findings->condition_count; i++) {
+        json_t *why = NULL;
+        enum outcome outcome = condition_evaluate(&findings->conditions[i], pair, &why);
+        json_array_append_new(conditions,
+                              json_pack("{s:s, s:s, s:o}", "fail_if", findings->conditions[i].text,
+                                        "outcome", outcomes[outcome].key, "why", why));
+    }
+    return json_pack("{s:o, s:o, s:o, s:O, s:o}", "a", group_json(pair->groups[SIDE_A]), "b",
+                     group_json(pair->groups[SIDE_B]), "metrics", differences, "notes", pair->notes,
+                     "conditions", conditions);
+}
+
+int findings_print_json(const struct findings *findings)
+{
+    const struct comparison *comparison = findings->comparison;
+    json_t *pairs = json_array();
+    for (uint32_t i = 0; i < comparison->pair_count; i++) {
+        json_array_append_new(pairs, pair_json(findings, &comparison->pairs[i]));
+    }
+    json_t *object = json_pack("{s:s, s:b, s:o, s:o, s:o}", "schema", "thole-compare-1", "passed",
+                               findings->passed, "a", side_json(comparison, SIDE_A), "b",
+                               side_json(comparison, SIDE_B), "pairs", pairs);
+    return payload_print_json(object, JSON_INDENT(2) | JSON_REAL_PRECISION(JSON_DIGITS));
+}

@@ -1,0 +1,233 @@
+/* saved_runs.c: finds and checks the files. saved_groups.c groups the runs. */
+#define _GNU_SOURCE /* fts_open(), strverscmp() */
+#include "bench/compare/saved_runs.h"
+
+#include "bench/compare/input.h"
+
+#include <errno.h>
+#include <fts.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#define KIND_COUNT 3u
+
+/* What the readers of each file rely on; of a result also the metrics. Each list ends with zeros.
+ */
+static const struct input_rule result_rules[] = {
+    {"config", INPUT_OBJECT, true},
+    {"config.nodes", INPUT_AMOUNT, true},
+    {"config.size_bytes", INPUT_AMOUNT, true},
+    {"config.load", INPUT_STRING, true},
+    {"config.outstanding", INPUT_AMOUNT, true},
+    {"config.rate_per_s", INPUT_AMOUNT, false},
+    {"config.target", INPUT_STRING, false},
+    {"name", INPUT_STRING, false},
+    {"durable", INPUT_BOOLEAN, true},
+    {"valid", INPUT_BOOLEAN, true},
+    {"invalid_reasons", INPUT_ARRAY, true},
+    {"latency_trusted", INPUT_BOOLEAN, false},
+    {"achieved_per_s", INPUT_AMOUNT, true},
+    {"latency_ns.response", INPUT_OBJECT, true},
+    {"stages_ns", INPUT_OBJECT, false},
+    {"floors_ns", INPUT_OBJECT, false},
+    {"pauses", INPUT_OBJECT, false},
+    {"env", INPUT_OBJECT, false},
+    {"command_line", INPUT_ARRAY, false},
+    {0},
+};
+static const struct input_rule sweep_rules[] = {
+    {"command_line", INPUT_ARRAY, true}, {"complete", INPUT_BOOLEAN, true},
+    {"objective", INPUT_ARRAY, false},   {"searches", INPUT_ARRAY, false},
+    {"points", INPUT_ARRAY, true},       {0},
+};
+static const struct input_rule failover_rules[] = {
+    {"config.fault", INPUT_STRING, true},
+    {"config.nodes", INPUT_AMOUNT, true},
+    {"config.rate_per_s", INPUT_AMOUNT, true},
+    {"config.election_min_ns", INPUT_AMOUNT, true},
+    {"config.election_max_ns", INPUT_AMOUNT, true},
+    {"valid", INPUT_BOOLEAN, true},
+    {"invalid_reasons", INPUT_ARRAY, true},
+    {"verify", INPUT_OBJECT, true},
+    {"repetitions", INPUT_ARRAY, true},
+    {0},
+};
+
+static const struct {
+    const char *file_name;
+    const char *command;
+    const char *schema;
+    const struct input_rule *rules;
+} kinds[KIND_COUNT] = {
+    [SAVED_RESULT] = {SAVED_RESULT_NAME, "run", "thole-result-1", result_rules},
+    [SAVED_SWEEP] = {"sweep.json", "sweep", "thole-sweep-1", sweep_rules},
+    [SAVED_FAILOVER] = {"failover.json", "failover", "thole-failover-1", failover_rules},
+};
+
+static int
+check(const struct input *input, const json_t *object, enum saved_kind kind, struct fault *fault)
+{
+    const char *schema = json_string_value(input_at(object, "schema"));
+    if (schema == NULL || strcmp(schema, kinds[kind].schema) != 0) {
+        fault_set(fault, FAULT_USAGE,
+                  "%s:%u: not a result of `thole bench %s`: its `schema` is %.80s, not %s",
+                  input->path, input_line_of(input, "schema"), kinds[kind].command,
+                  schema != NULL ? schema : "missing", kinds[kind].schema);
+        return FAULT_USAGE;
+    }
+    int code = 0;
+    for (const struct input_rule *rule = kinds[kind].rules; code == 0 && rule->keys != NULL;
+         rule++) {
+        code = input_check(input, object, rule, fault);
+    }
+    for (uint32_t i = 0; code == 0 && kind == SAVED_RESULT && i < METRIC_COUNT; i++) {
+        struct input_rule rule = {.keys = metrics[i].keys, .type = INPUT_AMOUNT};
+        code = input_check(input, object, &rule, fault);
+    }
+    return code;
+}
+
+/* Returns the checked object of a file, or NULL with `fault` set. */
+static json_t *read_object(const char *path, enum saved_kind kind, struct fault *fault)
+{
+    struct input input;
+    if (input_open(&input, path, fault) != 0) {
+        return NULL;
+    }
+    json_t *object = input_object(&input, NULL, fault);
+    if (object != NULL && check(&input, object, kind, fault) != 0) {
+        json_decref(object);
+        object = NULL;
+    }
+    input_close(&input);
+    return object;
+}
+
+static int
+add_file(struct saved_runs *saved, const FTSENT *entry, enum saved_kind kind, struct fault *fault)
+{
+    const struct stat *status = entry->fts_statp;
+    for (uint32_t i = 0; i < saved->file_count; i++) {
+        if (saved->files[i].device == status->st_dev && saved->files[i].inode == status->st_ino) {
+            return 0;
+        }
+    }
+    if (saved->file_count == SAVED_FILES_MAX) {
+        fault_set(fault, FAULT_USAGE, "more than %u results, at %s: name folders with fewer runs",
+                  SAVED_FILES_MAX, entry->fts_path);
+        return FAULT_USAGE;
+    }
+    json_t *object = read_object(entry->fts_path, kind, fault);
+    if (object == NULL) {
+        return FAULT_USAGE;
+    }
+    struct saved_file *file = &saved->files[saved->file_count++];
+    *file = (struct saved_file){
+        .kind = kind,
+        .path = strdup(entry->fts_path),
+        .device = status->st_dev,
+        .inode = status->st_ino,
+        .object = object,
+    };
+    ASSERT(file->path != NULL);
+    if (kind == SAVED_RESULT) {
+        traits_init(&file->traits, object);
+        saved->run_count++;
+    }
+    return 0;
+}
+
+/* Whether to read an entry of the search, and as what. A file that the user named is a result,
+ * whatever its name, and may be a pipe. */
+static bool is_wanted(const FTSENT *entry, enum saved_kind *kind)
+{
+    bool named = entry->fts_level == FTS_ROOTLEVEL;
+    if (entry->fts_info != FTS_F && !(named && entry->fts_info == FTS_DEFAULT)) {
+        return false;
+    }
+    const char *slash = strrchr(entry->fts_path, '/');
+    for (uint32_t i = 0; i < KIND_COUNT; i++) {
+        if (strcmp(slash != NULL ? slash + 1 : entry->fts_path, kinds[i].file_name) == 0) {
+            *kind = (enum saved_kind)i;
+            return true;
+        }
+    }
+    *kind = SAVED_RESULT;
+    return named;
+}
+
+static int search(struct saved_runs *saved, FTS *tree, const char *path, struct fault *fault)
+{
+    bool found = false;
+    uint32_t entry_count = 0;
+    for (const FTSENT *entry = fts_read(tree); entry != NULL; entry = fts_read(tree)) {
+        /* A folder that cannot be read may hold runs, and leaving them out would change medians. */
+        if (entry->fts_info == FTS_DNR || entry->fts_info == FTS_ERR ||
+            (entry->fts_info == FTS_NS && entry->fts_errno != ELOOP)) {
+            fault_set(fault, FAULT_USAGE, "cannot read %s: %s", entry->fts_path,
+                      strerror(entry->fts_errno));
+            return FAULT_USAGE;
+        }
+        if (++entry_count > SAVED_ENTRIES_MAX) {
+            fault_set(fault, FAULT_USAGE, "%s has more than %u files: name the folders of the runs",
+                      path, SAVED_ENTRIES_MAX);
+            return FAULT_USAGE;
+        }
+        enum saved_kind kind = SAVED_RESULT;
+        if (!is_wanted(entry, &kind)) {
+            continue;
+        }
+        found = true;
+        if (add_file(saved, entry, kind, fault) != 0) {
+            return FAULT_USAGE;
+        }
+    }
+    if (!found) {
+        fault_set(fault, FAULT_USAGE, "no %s in or below %s; a run writes one with",
+                  SAVED_RESULT_NAME, path);
+        fault_remedy(fault, "thole bench run --out DIR");
+        return FAULT_USAGE;
+    }
+    return 0;
+}
+
+static int compare_names(const FTSENT **a, const FTSENT **b)
+{
+    return strverscmp((*a)->fts_name, (*b)->fts_name);
+}
+
+int saved_runs_add(struct saved_runs *saved, const char *path, struct fault *fault)
+{
+    ASSERT(saved->group_count == 0);
+    char *roots[] = {strdup(path), NULL};
+    ASSERT(roots[0] != NULL);
+    FTS *tree = fts_open(roots, FTS_LOGICAL | FTS_NOCHDIR, compare_names);
+    int code = FAULT_USAGE;
+    if (tree == NULL) {
+        fault_set(fault, code, "cannot read `%s`: %s", path, strerror(errno));
+    } else {
+        code = search(saved, tree, path, fault);
+        (void)fts_close(tree);
+    }
+    free(roots[0]);
+    return code;
+}
+
+void saved_runs_fini(struct saved_runs *saved)
+{
+    for (uint32_t i = 0; i < saved->file_count; i++) {
+        free(saved->files[i].path);
+        json_decref(saved->files[i].object);
+        traits_fini(&saved->files[i].traits);
+    }
+    for (uint32_t i = 0; i < saved->group_count; i++) {
+        json_decref(saved->groups[i].system);
+        json_decref(saved->groups[i].load);
+    }
+}
+
+bool saved_run_is_valid(const struct saved_file *run)
+{
+    return json_is_true(input_at(run->object, "valid"));
+}

@@ -1,0 +1,71 @@
+/* saved_runs.h: finds the results below folders, checks them, and groups the repetitions.
+ *
+ * `thole compare` and `thole report` both read runs through this file, so they agree on what a
+ * repetition and its median are. It must not know how either shows them.
+ */
+#ifndef BENCH_COMPARE_SAVED_RUNS_H
+#define BENCH_COMPARE_SAVED_RUNS_H
+
+#include "bench/compare/metrics.h"
+#include "bench/compare/statistics.h"
+#include "bench/compare/traits.h"
+#include "engine/base/assert.h"
+#include "engine/base/fault.h"
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#define SAVED_FILES_MAX   2000u    /* Results and summaries together. */
+#define SAVED_ENTRIES_MAX 1000000u /* Files and folders that one search looks at. */
+#define SAVED_RESULT_NAME "result.json"
+
+enum saved_kind { SAVED_RESULT, SAVED_SWEEP, SAVED_FAILOVER };
+
+struct saved_file {
+    enum saved_kind kind;
+    char *path;
+    dev_t device; /* With `inode`: a file that is found twice counts once. */
+    ino_t inode;
+    json_t *object;
+    struct traits traits; /* Of a result. */
+};
+
+/* The repetitions of one system under one load. */
+struct saved_group {
+    const struct saved_file *runs;
+    uint32_t run_count; /* At least one. */
+    uint32_t valid_count;
+    json_t *system; /* Its name or target, and what sets it apart from others of that name. */
+    json_t *load;   /* Likewise a string. */
+};
+
+/* Too large for a stack. It begins as zeros. */
+struct saved_runs {
+    struct saved_file files[SAVED_FILES_MAX]; /* Once grouped, the results come first. */
+    uint32_t file_count;
+    uint32_t run_count;
+    struct saved_group groups[SAVED_FILES_MAX]; /* By ascending load, then by system. */
+    uint32_t group_count;
+};
+
+/* Add one file, or the results and summaries at any depth below a folder. Returns 0, or
+ * FAULT_USAGE if there is none, or one is unreadable or is not what `thole bench` writes. */
+MUST_USE int saved_runs_add(struct saved_runs *saved, const char *path, struct fault *fault);
+
+/* Sort and group the runs, once, after the last one was added. */
+void saved_runs_group(struct saved_runs *saved);
+
+void saved_runs_fini(struct saved_runs *saved);
+
+bool saved_run_is_valid(const struct saved_file *run);
+
+/* The values of a metric in the valid runs of a group, or with `with_invalid` in all its runs. The
+ * caller frees `values`. */
+struct sample
+saved_group_sample(const struct saved_group *group, const struct metric *metric, bool with_invalid);
+
+/* Append a sentence to `notes` for each circumstance in which the group's runs differ. `who` names
+ * the runs in it. */
+void saved_group_note_differences(const struct saved_group *group, const char *who, json_t *notes);
+
+#endif

@@ -1,0 +1,34 @@
+/* statistics.h: median and range of repeated measurements, and the Mann-Whitney U test. */
+#ifndef BENCH_COMPARE_STATISTICS_H
+#define BENCH_COMPARE_STATISTICS_H
+
+#include <jansson.h>
+#include <stdint.h>
+
+#define STATISTICS_EXACT_MAX 50u /* Values of both samples for which the test is exact. */
+
+struct sample {
+    double *values; /* Ascending. */
+    uint32_t count;
+};
+
+/* The figures are NAN if `count` is 0. */
+struct spread {
+    uint32_t count;
+    double median;
+    double min;
+    double max;
+};
+
+void sample_sort(struct sample *sample);
+struct spread sample_spread(const struct sample *sample);
+
+/* Returns an object with the members of a spread, or the JSON null if it has no values. */
+json_t *spread_json(const struct spread *spread);
+
+/* The two-sided p-value: how often chance alone separates two samples of one distribution at least
+ * as far. Equal values share their mean rank. Larger samples than STATISTICS_EXACT_MAX use the
+ * normal approximation. Neither sample is empty. */
+double statistics_mann_whitney(const struct sample *a, const struct sample *b);
+
+#endif

@@ -1,0 +1,172 @@
+/* traits.c: see traits.h. */
+#include "bench/compare/traits.h"
+
+#include "bench/compare/input.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <string.h>
+
+#define TEXT_BYTES 96u
+
+static const struct {
+    const char *title;
+    const char *keys; /* The string in result.json that is its text; NULL: compose() makes it. */
+} table[TRAIT_COUNT] = {
+    [TRAIT_NAME] = {"the name", "name"},
+    [TRAIT_TARGET] = {"the system", "config.target"},
+    [TRAIT_NET] = {"the network", "config.net"},
+    [TRAIT_CLIENT] = {"the client", "config.client"},
+    [TRAIT_DURABILITY] = {"the durability"},
+    [TRAIT_SLOW_DISKS] = {"the set of slowed disks"},
+    [TRAIT_POSIX_DISKS] = {"the set of disks without io_uring"},
+    [TRAIT_LOOP] = {"the load"},
+    [TRAIT_SIZE] = {"the record size"},
+    [TRAIT_NODES] = {"the number of nodes"},
+    [TRAIT_READERS] = {"the set of readers"},
+    [TRAIT_VERSION] = {"the version", "config.target_version"},
+    [TRAIT_SETTINGS] = {"the system's configuration", "config.target_settings"},
+    [TRAIT_IDLE] = {"the idle policy", "config.idle"},
+    [TRAIT_DURATION] = {"the duration"},
+    [TRAIT_CPU] = {"the machine's CPU", "env.cpu"},
+    [TRAIT_CPU_COUNT] = {"the machine's number of CPUs"},
+    [TRAIT_KERNEL] = {"the machine's kernel", "env.kernel"},
+    [TRAIT_FILESYSTEM] = {"the machine's filesystem", "env.filesystem"},
+    [TRAIT_DEVICE] = {"the machine's disk", "env.device"},
+    [TRAIT_BUILD_TYPE] = {"the build type", "env.build_type"},
+};
+
+static double number_at(const json_t *result, const char *keys)
+{
+    return json_number_value(input_at(result, keys));
+}
+
+static const char *text_at(const json_t *result, const char *keys, const char *otherwise)
+{
+    const char *text = json_string_value(input_at(result, keys));
+    return text != NULL ? text : otherwise;
+}
+
+/* Nothing is rounded, because two loads with the same text count as one. */
+static json_t *loop_text(const json_t *result)
+{
+    if (strcmp(text_at(result, "config.load", ""), "closed") == 0) {
+        return json_sprintf("%.0f outstanding", number_at(result, "config.outstanding"));
+    }
+    double rate = number_at(result, "config.rate_per_s");
+    const char *arrivals = text_at(result, "config.arrivals", "poisson");
+    bool usual = strcmp(arrivals, "poisson") == 0;
+    return json_sprintf("%.9g%s/s%s%s", rate < 1000 ? rate : rate / 1000, rate < 1000 ? "" : " k",
+                        usual ? "" : " ", usual ? "" : arrivals);
+}
+
+static json_t *size_text(const json_t *result)
+{
+    double bytes = number_at(result, "config.size_bytes");
+    bool whole = bytes > 0 && fmod(bytes, 1024) == 0;
+    return json_sprintf("%.0f %s", whole ? bytes / 1024 : bytes, whole ? "KiB" : "B");
+}
+
+static json_t *disks_text(const json_t *nodes, const char *what)
+{
+    char text[TEXT_BYTES] = "";
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        size_t used = strlen(text);
+        (void)snprintf(text + used, sizeof(text) - used, "%s %.0f", i == 0 ? what : "",
+                       json_number_value(json_array_get(nodes, i)));
+    }
+    return json_string(text);
+}
+
+static json_t *readers_text(const json_t *result)
+{
+    char tail[TEXT_BYTES] = "";
+    double count = number_at(result, "readers.tail_count");
+    if (count > 0) {
+        (void)snprintf(tail, sizeof(tail), "%.0f tail reader%s", count, count == 1 ? "" : "s");
+    }
+    bool catch_up = input_at(result, "readers.catch_up") != NULL;
+    return json_sprintf("%s%s%s", tail, count > 0 && catch_up ? ", " : "",
+                        catch_up ? "catch-up reader" : "");
+}
+
+static json_t *optional_number_text(const json_t *number, const char *unit)
+{
+    return number != NULL ? json_sprintf("%g%s", json_number_value(number), unit) : json_string("");
+}
+
+/* Write the texts that are not simply a string of the result. */
+static void compose(json_t **texts, const json_t *result)
+{
+    double node_count = number_at(result, "config.nodes");
+    bool durable = json_is_true(input_at(result, "durable"));
+    /* Version 0.1.0 measured only thole, and did not name it. */
+    const char *target = text_at(result, "config.target", "thole");
+    texts[TRAIT_TARGET] = json_string(target);
+    if (strcmp(target, "thole") == 0) {
+        texts[TRAIT_VERSION] = json_sprintf("%s (%s)", text_at(result, "tool.version", "?"),
+                                            text_at(result, "tool.commit", "?"));
+    }
+    texts[TRAIT_DURABILITY] = json_string(durable ? "durable" : "NOT durable");
+    texts[TRAIT_SLOW_DISKS] = disks_text(input_at(result, "config.slow_disks"), "slow disk");
+    texts[TRAIT_POSIX_DISKS] = disks_text(input_at(result, "config.posix_disks"), "posix disk");
+    texts[TRAIT_LOOP] = loop_text(result);
+    texts[TRAIT_SIZE] = size_text(result);
+    texts[TRAIT_NODES] = json_sprintf("%.0f node%s", node_count, node_count == 1 ? "" : "s");
+    texts[TRAIT_READERS] = readers_text(result);
+    texts[TRAIT_DURATION] = optional_number_text(input_at(result, "config.duration_s"), " s");
+    texts[TRAIT_CPU_COUNT] = optional_number_text(input_at(result, "env.cpus"), "");
+}
+
+void traits_init(struct traits *traits, const json_t *result)
+{
+    json_t *composed[TRAIT_COUNT] = {0};
+    compose(composed, result);
+    for (uint32_t i = 0; i < TRAIT_COUNT; i++) {
+        const char *text = composed[i] != NULL ? json_string_value(composed[i])
+                                               : text_at(result, table[i].keys, "");
+        traits->texts[i] = input_printable(text);
+        json_decref(composed[i]);
+    }
+}
+
+void traits_fini(struct traits *traits)
+{
+    for (uint32_t i = 0; i < TRAIT_COUNT; i++) {
+        json_decref(traits->texts[i]);
+    }
+}
+
+const char *traits_text(const struct traits *traits, enum trait trait)
+{
+    return json_string_value(traits->texts[trait]);
+}
+
+const char *traits_title(enum trait trait)
+{
+    return table[trait].title;
+}
+
+uint32_t traits_differing(const struct traits *a, const struct traits *b)
+{
+    uint32_t set = 0;
+    for (uint32_t i = 0; i < TRAIT_COUNT; i++) {
+        set |= json_equal(a->texts[i], b->texts[i]) ? 0 : 1u << i;
+    }
+    return set;
+}
+
+json_t *traits_join(const struct traits *traits, uint32_t set)
+{
+    json_t *joined = json_string("");
+    for (uint32_t i = 0; i < TRAIT_COUNT; i++) {
+        if ((set >> i & 1) != 0 && json_string_length(traits->texts[i]) > 0) {
+            json_t *longer = json_sprintf("%s%s%s", json_string_value(joined),
+                                          json_string_length(joined) > 0 ? ", " : "",
+                                          json_string_value(traits->texts[i]));
+            json_decref(joined);
+            joined = longer;
+        }
+    }
+    return joined;
+}

@@ -1,0 +1,64 @@
+/* traits.h: what a run was, in words: its system, its load, and the circumstances.
+ *
+ * Runs with the same system and the same load are repetitions of each other. Circumstances, such as
+ * the machine, do not separate runs, but the user is told when they differ.
+ */
+#ifndef BENCH_COMPARE_TRAITS_H
+#define BENCH_COMPARE_TRAITS_H
+
+#include <jansson.h>
+#include <stdint.h>
+
+enum trait {
+    /* The system. */
+    TRAIT_NAME,
+    TRAIT_TARGET,
+    TRAIT_NET,
+    TRAIT_CLIENT,
+    TRAIT_DURABILITY,
+    TRAIT_SLOW_DISKS,
+    TRAIT_POSIX_DISKS,
+    /* The load. */
+    TRAIT_LOOP,
+    TRAIT_SIZE,
+    TRAIT_NODES,
+    TRAIT_READERS,
+    /* The circumstances. */
+    TRAIT_VERSION,
+    TRAIT_SETTINGS,
+    TRAIT_IDLE,
+    TRAIT_DURATION,
+    TRAIT_CPU,
+    TRAIT_CPU_COUNT,
+    TRAIT_KERNEL,
+    TRAIT_FILESYSTEM,
+    TRAIT_DEVICE,
+    TRAIT_BUILD_TYPE,
+    TRAIT_COUNT
+};
+
+/* Sets of traits, one bit for each. */
+#define TRAITS_SYSTEM        ((1u << TRAIT_LOOP) - 1)
+#define TRAITS_LOAD          ((1u << TRAIT_VERSION) - (1u << TRAIT_LOOP))
+#define TRAITS_CIRCUMSTANCES ((1u << TRAIT_COUNT) - (1u << TRAIT_VERSION))
+
+struct traits {
+    json_t *texts[TRAIT_COUNT]; /* Printable strings; empty if the result does not say. */
+};
+
+/* `result` has passed the checks of saved_runs.c. */
+void traits_init(struct traits *traits, const json_t *result);
+void traits_fini(struct traits *traits);
+
+const char *traits_text(const struct traits *traits, enum trait trait);
+
+/* The name of a trait in messages, such as "the machine's CPU". */
+const char *traits_title(enum trait trait);
+
+/* The set of the traits in which two runs differ. */
+uint32_t traits_differing(const struct traits *a, const struct traits *b);
+
+/* Returns a string with the texts of a set of traits, joined by commas. */
+json_t *traits_join(const struct traits *traits, uint32_t set);
+
+#endif

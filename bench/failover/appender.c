@@ -1,0 +1,226 @@
+/* appender.c: see appender.h. */
+#define _GNU_SOURCE /* ppoll */
+#include "bench/failover/appender.h"
+
+#include "engine/base/clock.h"
+#include "engine/base/entry.h"
+#include "engine/base/units.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <string.h>
+
+#define NS_PER_MS    1000000u
+#define WAIT_MAX_MS  100                   /* Then the client checks for an interrupt. */
+#define QUEUE_BYTES  (16u * 1024u * 1024u) /* Of records without an answer. */
+#define CLIENT_BYTES (3ull * QUEUE_BYTES)  /* The queue, and the library's state of each record. */
+
+/* ---- Appending. ---- */
+
+static void append(void *context, uint64_t first_number, uint32_t count, uint64_t now_ns)
+{
+    struct appender *appender = context;
+    (void)now_ns;
+    for (uint64_t number = first_number; number < first_number + count; number++) {
+        const uint8_t *payload = ledger_payload(&appender->ledger, number);
+        if (thole_append(appender->client, payload, appender->config.record_bytes, number) != 0) {
+            fault_set(&appender->failure, FAULT_FAILED, "cannot append: %s",
+                      thole_error_text(appender->client));
+            return;
+        }
+    }
+}
+
+static void complete(void *context, const struct thole_completion *completion)
+{
+    struct appender *appender = context;
+    struct fault *failure = &appender->failure;
+    uint64_t now_ns = clock_now_ns();
+    char limit[UNITS_TEXT_BYTES];
+    if (failure->code != 0) {
+        return;
+    }
+    ASSERT(completion->tag == appender->ledger.first_number + appender->ledger.count);
+    if (completion->reason == THOLE_TIMED_OUT) {
+        fault_set(failure, FAULT_UNAVAILABLE,
+                  "no leader committed a record for %s: try a longer --election or a lower --rate",
+                  units_format_duration(appender->config.timeout_ns, limit));
+    } else if (completion->outcome != THOLE_COMMITTED) {
+        fault_set(failure, FAULT_FAILED, "the cluster did not commit a record: %s%s",
+                  thole_reason_name(completion->reason),
+                  completion->reason == THOLE_FULL ? "; give a larger --log-size" : "");
+    } else if (!ledger_acknowledge(&appender->ledger, completion->offset, now_ns)) {
+        fault_set(failure, FAULT_ENVIRONMENT,
+                  "no memory for the acknowledgements: give a lower --rate or --at");
+    } else {
+        load_answered(&appender->load, completion->tag, 1, WIRE_OK, now_ns);
+    }
+}
+
+static int check(struct appender *appender, struct fault *fault)
+{
+    if (*appender->config.interrupted != 0) {
+        fault_set(&appender->failure, FAULT_FAILED, "interrupted");
+    }
+    if (appender->failure.code != 0) {
+        *fault = appender->failure;
+    }
+    return appender->failure.code;
+}
+
+/* Sleep until a reply arrives, a record is due, or a timer of the library ends. */
+static void wait_for_work(const struct appender *appender, uint64_t until_ns)
+{
+    int library_ms = thole_timeout_ms(appender->client);
+    uint64_t wait_ms =
+        library_ms >= 0 && library_ms < WAIT_MAX_MS ? (uint64_t)library_ms : WAIT_MAX_MS;
+    uint64_t due_ns = load_deadline_ns(&appender->load);
+    uint64_t end_ns = due_ns < until_ns ? due_ns : until_ns;
+    uint64_t now_ns = clock_now_ns();
+    uint64_t left_ns = end_ns > now_ns ? end_ns - now_ns : 0;
+    struct timespec wait = {
+        .tv_nsec = (long)(left_ns < wait_ms * NS_PER_MS ? left_ns : wait_ms * NS_PER_MS)};
+    struct pollfd socket = {.fd = thole_fd(appender->client), .events = POLLIN};
+    (void)ppoll(&socket, 1, &wait, NULL);
+}
+
+static int step(struct appender *appender, uint64_t until_ns, struct fault *fault)
+{
+    wait_for_work(appender, until_ns);
+    (void)load_step(&appender->load, clock_now_ns(), append, appender);
+    (void)thole_poll(appender->client, 0);
+    return check(appender, fault);
+}
+
+void appender_begin(struct appender *appender)
+{
+    ledger_next_repetition(&appender->ledger);
+    appender->unread_offset = appender->read_end;
+    load_forget(&appender->load);
+    load_resume(&appender->load, clock_now_ns());
+}
+
+int appender_run_for(struct appender *appender, uint64_t length_ns, struct fault *fault)
+{
+    uint64_t until_ns = clock_now_ns() + length_ns;
+    int code = 0;
+    while (code == 0 && clock_now_ns() < until_ns) {
+        code = step(appender, until_ns, fault);
+    }
+    return code;
+}
+
+int appender_run_until(struct appender *appender, uint64_t number, struct fault *fault)
+{
+    int code = 0; /* The library's time limit bounds the loop. */
+    while (code == 0 && appender->ledger.first_number + appender->ledger.count <= number) {
+        code = step(appender, UINT64_MAX, fault);
+    }
+    return code;
+}
+
+int appender_finish(struct appender *appender, struct fault *fault)
+{
+    load_stop(&appender->load, clock_now_ns());
+    while (check(appender, fault) == 0 && thole_pending(appender->client) > 0) {
+        (void)thole_poll(appender->client, WAIT_MAX_MS);
+    }
+    return appender->failure.code;
+}
+
+uint64_t appender_next_number(const struct appender *appender)
+{
+    return appender->load.next_sequence;
+}
+
+/* ---- Reading back. ---- */
+
+static bool check_record(void *context, const struct thole_record *record)
+{
+    struct appender *appender = context;
+    ledger_check_record(&appender->ledger, record);
+    if (record->offset >= appender->read_end) {
+        appender->read_end = record->offset + 1;
+    }
+    return *appender->config.interrupted == 0;
+}
+
+int appender_verify(struct appender *appender, struct ledger_errors *errors, struct fault *fault)
+{
+    *errors = (struct ledger_errors){0};
+    for (uint32_t node = 1; node <= appender->config.node_count; node++) {
+        struct thole_read read = {.from = appender->unread_offset,
+                                  .linearizable = true,
+                                  .node = (uint8_t)node,
+                                  .on_record = check_record,
+                                  .context = appender};
+        int result = thole_read(appender->client, &read);
+        if (check(appender, fault) != 0) {
+            return fault->code;
+        }
+        if (result != 0) {
+            fault_set(fault, result == -ETIMEDOUT ? FAULT_UNAVAILABLE : FAULT_FAILED,
+                      "cannot read the records back from node %u: %s%s", node,
+                      thole_error_text(appender->client),
+                      result == -ERANGE ? ". Half of the log must hold one repetition: give a "
+                                          "larger --log-size, or a lower --rate or --at"
+                                        : "");
+            return fault->code;
+        }
+        struct ledger_errors found = ledger_check_end(&appender->ledger);
+        ledger_errors_add(errors, &found);
+    }
+    return 0;
+}
+
+/* ---- Opening. ---- */
+
+int appender_open(struct appender *appender,
+                  const struct appender_config *config,
+                  struct fault *fault)
+{
+    memset(appender, 0, sizeof *appender);
+    appender->config = *config;
+    ledger_init(&appender->ledger, config->seed, config->record_bytes);
+    uint32_t records_max = QUEUE_BYTES / record_body_bytes(config->record_bytes);
+    struct load_config load = {
+        .rate_per_s = (double)config->rate_per_s,
+        .outstanding_max = records_max < LOAD_OUTSTANDING_MAX ? records_max : LOAD_OUTSTANDING_MAX,
+        .seed = config->seed,
+    };
+    if (mem_open(&appender->mem, load_memory_bytes(&load)) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "no memory for the load");
+        return fault->code;
+    }
+    load_init(&appender->load, &appender->mem, &load);
+    struct thole_options options = {
+        .config_path = config->path,
+        .session = "bench-failover",
+        .memory_bytes = CLIENT_BYTES,
+        .timeout_ns = config->timeout_ns,
+        .records_max = load.outstanding_max,
+        .on_completion = complete,
+        .context = appender,
+    };
+    struct thole_error error;
+    appender->client = thole_open(&options, &error);
+    if (appender->client == NULL) {
+        fault_set(fault, FAULT_ENVIRONMENT, "%s", error.text);
+        return fault->code;
+    }
+    int result = thole_connect(appender->client, (int)(config->timeout_ns / NS_PER_MS));
+    if (check(appender, fault) == 0 && result != 0) {
+        fault_set(fault, FAULT_UNAVAILABLE, "%s", thole_error_text(appender->client));
+    }
+    return fault->code;
+}
+
+void appender_close(struct appender *appender)
+{
+    thole_close(appender->client);
+    appender->client = NULL;
+    if (appender->mem.base != NULL) {
+        mem_close(&appender->mem);
+    }
+    ledger_fini(&appender->ledger);
+}

@@ -1,0 +1,64 @@
+/* appender.h: the client of a failover run: appends an open loop of records, and reads them back.
+ *
+ * It uses the public library with its defaults for retries and for the search of the leader, so the
+ * run measures what an application gets. It must not know faults or processes.
+ */
+#ifndef BENCH_FAILOVER_APPENDER_H
+#define BENCH_FAILOVER_APPENDER_H
+
+#include "bench/failover/ledger.h"
+#include "bench/load.h"
+#include "engine/base/fault.h"
+
+#include <signal.h>
+
+struct appender_config {
+    const char *path; /* Of the cluster's configuration. */
+    uint32_t node_count;
+    uint64_t rate_per_s;
+    uint32_t record_bytes;
+    uint64_t timeout_ns; /* A record without an answer for so long ends the run. */
+    uint64_t seed;
+    const volatile sig_atomic_t *interrupted;
+};
+
+/* Too large for the stack. */
+struct appender {
+    struct appender_config config;
+    struct thole *client;
+    struct mem mem;
+    struct load load;
+    struct ledger ledger;
+    uint64_t unread_offset; /* Where the records of this repetition begin. */
+    uint64_t read_end;      /* The offset behind the last record that was read. */
+    struct fault failure;   /* Of a callback. */
+};
+
+/* The functions with a fault return 0, or its code with `fault` set. */
+
+/* Call appender_close() also after a failure. */
+MUST_USE int
+appender_open(struct appender *appender, const struct appender_config *config, struct fault *fault);
+void appender_close(struct appender *appender);
+
+/* Start the schedule of a repetition. */
+void appender_begin(struct appender *appender);
+
+/* Append the records that become due for this time. */
+MUST_USE int appender_run_for(struct appender *appender, uint64_t length_ns, struct fault *fault);
+
+/* The same until the record with this number is acknowledged. */
+MUST_USE int appender_run_until(struct appender *appender, uint64_t number, struct fault *fault);
+
+/* Stop the schedule, and wait until all appended records are acknowledged. */
+MUST_USE int appender_finish(struct appender *appender, struct fault *fault);
+
+/* The number that the next appended record gets. */
+uint64_t appender_next_number(const struct appender *appender);
+
+/* After appender_finish(): read the records of the repetition from every node, and compare them
+ * with the ledger. `errors` is the sum over the nodes. */
+MUST_USE int
+appender_verify(struct appender *appender, struct ledger_errors *errors, struct fault *fault);
+
+#endif

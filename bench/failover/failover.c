@@ -1,0 +1,175 @@
+/* failover.c: see failover.h. */
+#include "bench/failover/failover.h"
+
+#include "engine/base/clock.h"
+
+#include <string.h>
+
+#define TIMEOUT_NS        20000000000ull /* For a record, beside the time for elections. */
+#define TIMEOUT_ELECTIONS 10u
+#define STATUS_WAIT_MS    100
+#define STATUS_AGAIN_NS   1000000u
+#define STOP_AGAIN_NS     100000u
+#define AFTERMATH_MIN_NS  100000000u
+
+const char *failover_kind_name(enum failover_kind kind)
+{
+    static const char *const names[FAILOVER_KIND_COUNT] = {"kill", "pause", "cut"};
+    ASSERT(kind < FAILOVER_KIND_COUNT);
+    return names[kind];
+}
+
+/* How long the load runs after the outage, and again after the node's return. */
+static uint64_t aftermath_ns(const struct failover *run)
+{
+    uint64_t election_ns = run->config.nodes.election_max_ns;
+    return election_ns > AFTERMATH_MIN_NS ? election_ns : AFTERMATH_MIN_NS;
+}
+
+/* Ask the nodes who leads now, because short timeouts can cause elections without any fault. */
+static int
+find_leader(struct failover *run, struct failover_repetition *result, struct fault *fault)
+{
+    uint64_t end_ns = clock_now_ns() + run->appender.config.timeout_ns;
+    while (clock_now_ns() < end_ns) {
+        struct thole_status status;
+        bool known = thole_status(run->appender.client, &status, STATUS_WAIT_MS) == 0;
+        for (uint32_t i = 0; known && status.available && i < status.node_count; i++) {
+            if (status.nodes[i].id == status.leader) {
+                result->old_leader = status.leader;
+                result->old_term = status.nodes[i].term;
+                return 0;
+            }
+        }
+        if (appender_run_for(&run->appender, STATUS_AGAIN_NS, fault) != 0) {
+            return fault->code;
+        }
+    }
+    fault_set(fault, FAULT_UNAVAILABLE, "no node stays the leader: give a longer --election");
+    return FAULT_UNAVAILABLE;
+}
+
+/* The node's poll loop continues until its main thread gets a CPU and handles the signal. */
+static int pause_node(struct failover *run, struct child *child, struct fault *fault)
+{
+    child_signal(child, SIGSTOP);
+    while (!child_is_stopped(child)) {
+        if (node_processes_check(&run->nodes, fault) != 0 ||
+            appender_run_for(&run->appender, STOP_AGAIN_NS, fault) != 0) {
+            return fault->code;
+        }
+    }
+    return 0;
+}
+
+/* When this returns, the node can commit no further record. */
+static int stop_node(struct failover *run, uint8_t node, struct fault *fault)
+{
+    switch (run->config.kind) {
+    case FAILOVER_KILL:
+        child_signal(&run->nodes.children[node - 1], SIGKILL);
+        return 0;
+    case FAILOVER_PAUSE:
+        return pause_node(run, &run->nodes.children[node - 1], fault);
+    case FAILOVER_CUT:
+        return partition_cut(&run->partition, run->nodes.cluster.nodes[node - 1].address.port,
+                             fault);
+    case FAILOVER_KIND_COUNT:
+        break;
+    }
+    ASSERT(false);
+    return FAULT_INTERNAL;
+}
+
+static int
+return_node(struct failover *run, struct failover_repetition *result, struct fault *fault)
+{
+    switch (run->config.kind) {
+    case FAILOVER_KILL:
+        return node_processes_start(&run->nodes, result->old_leader, fault);
+    case FAILOVER_PAUSE:
+        child_signal(&run->nodes.children[result->old_leader - 1], SIGCONT);
+        return 0;
+    case FAILOVER_CUT:
+        return partition_heal(&run->partition, &result->dropped, fault);
+    case FAILOVER_KIND_COUNT:
+        break;
+    }
+    ASSERT(false);
+    return FAULT_INTERNAL;
+}
+
+/* Run the load up to the fault, and inject it. */
+static int run_to_fault(struct failover *run,
+                        struct failover_repetition *result,
+                        struct outage_cause *cause,
+                        struct fault *fault)
+{
+    struct appender *appender = &run->appender;
+    appender_begin(appender);
+    if (appender_run_for(appender, run->config.at_ns, fault) != 0 ||
+        appender_run_until(appender, appender->ledger.first_number, fault) != 0 ||
+        find_leader(run, result, fault) != 0) {
+        return fault->code;
+    }
+    cause->at_ns = clock_now_ns();
+    int code = stop_node(run, result->old_leader, fault);
+    cause->next_number = appender_next_number(appender);
+    return code;
+}
+
+int failover_repeat(struct failover *run, struct failover_repetition *result, struct fault *fault)
+{
+    struct appender *appender = &run->appender;
+    struct outage_cause cause = {0};
+    *result = (struct failover_repetition){0};
+    if (run_to_fault(run, result, &cause, fault) != 0 ||
+        appender_run_until(appender, cause.next_number, fault) != 0 ||
+        appender_run_for(appender, aftermath_ns(run), fault) != 0) {
+        return fault->code;
+    }
+    result->outage = outage_find(&appender->ledger, &cause);
+    uint64_t before_ns =
+        run->config.at_ns < aftermath_ns(run) ? run->config.at_ns : aftermath_ns(run);
+    outage_count(&appender->ledger, &cause, before_ns, &result->timeline);
+    if (return_node(run, result, fault) != 0 ||
+        appender_run_for(appender, aftermath_ns(run), fault) != 0 ||
+        appender_finish(appender, fault) != 0 ||
+        node_processes_wait_healthy(&run->nodes, fault) != 0) {
+        return fault->code;
+    }
+    result->new_leader = run->nodes.health.leader;
+    result->new_term = run->nodes.health.term;
+    result->acked = appender->ledger.count;
+    return appender_verify(appender, &result->errors, fault);
+}
+
+int failover_open(struct failover *run, const struct failover_config *config, struct fault *fault)
+{
+    memset(run, 0, sizeof *run);
+    run->config = *config;
+    struct appender_config appender = {
+        .path = run->nodes.path,
+        .node_count = config->nodes.node_count,
+        .rate_per_s = config->rate_per_s,
+        .record_bytes = config->record_bytes,
+        .timeout_ns = TIMEOUT_NS + TIMEOUT_ELECTIONS * config->nodes.election_max_ns,
+        .seed = config->seed,
+        .interrupted = config->nodes.interrupted,
+    };
+    if (node_processes_open(&run->nodes, &config->nodes, fault) != 0 ||
+        appender_open(&run->appender, &appender, fault) != 0) {
+        return fault->code;
+    }
+    if (config->kind == FAILOVER_CUT) {
+        return partition_open(&run->partition, &run->nodes, thole_fd(run->appender.client), fault);
+    }
+    return 0;
+}
+
+void failover_close(struct failover *run)
+{
+    partition_close(&run->partition);
+    appender_close(&run->appender);
+    node_processes_close(&run->nodes);
+}

@@ -1,0 +1,64 @@
+/* failover.h: a cluster under load whose leader fails and returns, again and again.
+ *
+ * Each repetition begins with a healthy cluster. The load runs before the fault, during the outage,
+ * and while the node returns. Then the client reads the records back from every node. This module
+ * must not know flags or how results are printed.
+ */
+#ifndef BENCH_FAILOVER_FAILOVER_H
+#define BENCH_FAILOVER_FAILOVER_H
+
+#include "bench/failover/appender.h"
+#include "bench/failover/outage.h"
+#include "bench/failover/partition.h"
+#include "bench/processes/node_processes.h"
+
+#define FAILOVER_REPETITIONS_MAX 1000u
+
+enum failover_kind { FAILOVER_KILL, FAILOVER_PAUSE, FAILOVER_CUT, FAILOVER_KIND_COUNT };
+
+struct failover_config {
+    enum failover_kind kind;
+    uint64_t at_ns; /* The time of load before each fault. */
+    uint32_t repetition_count;
+    uint64_t rate_per_s;
+    uint32_t record_bytes;
+    uint64_t seed;
+    struct node_processes_config nodes; /* With all three times of Raft. */
+};
+
+struct failover_repetition {
+    uint8_t old_leader;
+    uint8_t new_leader; /* At the end of the repetition, like `new_term`. */
+    uint64_t old_term;
+    uint64_t new_term;
+    uint64_t acked;
+    uint64_t dropped; /* Datagrams, by a cut. */
+    struct outage outage;
+    struct outage_timeline timeline;
+    struct ledger_errors errors; /* The sum over the logs of all nodes. */
+};
+
+/* Too large for the stack. */
+struct failover {
+    struct failover_config config;
+    struct node_processes nodes;
+    struct appender appender;
+    struct partition partition;
+};
+
+/* The functions with a fault return 0, or its code with `fault` set. */
+
+/* Start the nodes and connect the client. Call failover_close() also after a failure. */
+MUST_USE int
+failover_open(struct failover *run, const struct failover_config *config, struct fault *fault);
+
+/* Carry out one repetition. Errors in the logs are a part of `result`, not a failure. */
+MUST_USE int
+failover_repeat(struct failover *run, struct failover_repetition *result, struct fault *fault);
+
+void failover_close(struct failover *run);
+
+/* "kill", "pause" or "cut". */
+const char *failover_kind_name(enum failover_kind kind);
+
+#endif

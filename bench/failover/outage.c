@@ -1,0 +1,45 @@
+/* outage.c: see outage.h. */
+#include "bench/failover/outage.h"
+
+#define STEP_MIN_NS 1000000u
+
+struct outage outage_find(const struct ledger *ledger, const struct outage_cause *cause)
+{
+    const struct ledger_record *records = ledger->records;
+    uint64_t last = cause->next_number - ledger->first_number;
+    ASSERT(last < ledger->count);
+    ASSERT(records[0].acked_ns <= cause->at_ns);
+    struct outage outage = {0};
+    for (uint64_t i = last; i > 0 && records[i].acked_ns > cause->at_ns; i--) {
+        uint64_t length_ns = records[i].acked_ns - records[i - 1].acked_ns;
+        if (length_ns > outage.length_ns) {
+            outage.start_ns = (int64_t)records[i - 1].acked_ns - (int64_t)cause->at_ns;
+            outage.length_ns = length_ns;
+        }
+    }
+    return outage;
+}
+
+void outage_count(const struct ledger *ledger,
+                  const struct outage_cause *cause,
+                  uint64_t before_ns,
+                  struct outage_timeline *timeline)
+{
+    ASSERT(ledger->count > 0);
+    uint64_t end_ns = ledger->records[ledger->count - 1].acked_ns;
+    ASSERT(before_ns <= cause->at_ns && cause->at_ns <= end_ns);
+    uint64_t step_ns = STEP_MIN_NS;
+    while ((end_ns - cause->at_ns + before_ns) / step_ns >= OUTAGE_STEPS_MAX) {
+        step_ns *= 2;
+    }
+    uint64_t lead_ns = before_ns - before_ns % step_ns; /* The fault begins a step. */
+    uint64_t start_ns = cause->at_ns - lead_ns;
+    *timeline = (struct outage_timeline){
+        .start_ns = -(int64_t)lead_ns,
+        .step_ns = step_ns,
+        .step_count = (uint32_t)((end_ns - start_ns) / step_ns) + 1,
+    };
+    for (uint64_t i = ledger->count; i > 0 && ledger->records[i - 1].acked_ns >= start_ns; i--) {
+        timeline->acked[(ledger->records[i - 1].acked_ns - start_ns) / step_ns]++;
+    }
+}

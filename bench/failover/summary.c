@@ -1,0 +1,241 @@
+/* summary.c: see summary.h. */
+#include "bench/failover/summary.h"
+
+#include "engine/admin/command.h"
+#include "engine/base/units.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define NS_PER_MS         1e6
+#define ERRORS_TEXT_BYTES 192u
+
+/* Of all repetitions together. The times are 0 if there is none. */
+struct totals {
+    uint64_t best_ns;
+    uint64_t median_ns;
+    uint64_t worst_ns;
+    uint64_t bound_ns;
+    uint64_t acked;
+    struct ledger_errors errors;
+};
+
+static int compare_times(const void *left, const void *right)
+{
+    uint64_t left_ns = *(const uint64_t *)left;
+    uint64_t right_ns = *(const uint64_t *)right;
+    return (left_ns > right_ns) - (left_ns < right_ns);
+}
+
+static struct totals totals_of(const struct summary *summary)
+{
+    struct totals totals = {.bound_ns = OUTAGE_BOUND * summary->config->nodes.election_max_ns};
+    uint64_t lengths_ns[FAILOVER_REPETITIONS_MAX];
+    uint32_t count = summary->count;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct failover_repetition *repetition = &summary->repetitions[i];
+        lengths_ns[i] = repetition->outage.length_ns;
+        totals.acked += repetition->acked;
+        ledger_errors_add(&totals.errors, &repetition->errors);
+    }
+    if (count > 0) {
+        qsort(lengths_ns, count, sizeof lengths_ns[0], compare_times);
+        totals.best_ns = lengths_ns[0];
+        totals.median_ns = (lengths_ns[(count - 1) / 2] + lengths_ns[count / 2]) / 2;
+        totals.worst_ns = lengths_ns[count - 1];
+    }
+    return totals;
+}
+
+int summary_code(const struct summary *summary)
+{
+    struct totals totals = totals_of(summary);
+    return ledger_errors_are_none(&totals.errors) ? summary->failure.code : FAULT_FAILED;
+}
+
+static double in_timeouts(const struct summary *summary, uint64_t time_ns)
+{
+    return (double)time_ns / (double)summary->config->nodes.election_max_ns;
+}
+
+static const char *errors_text(const struct ledger_errors *errors, char text[ERRORS_TEXT_BYTES])
+{
+    (void)snprintf(text, ERRORS_TEXT_BYTES,
+                   "%" PRIu64 " lost, %" PRIu64 " duplicated, %" PRIu64 " out of order, %" PRIu64
+                   " moved, %" PRIu64 " damaged",
+                   errors->lost, errors->duplicated, errors->out_of_order, errors->moved,
+                   errors->damaged);
+    return text;
+}
+
+/* ---- The report. ---- */
+
+void summary_print_head(const struct summary *summary, FILE *out)
+{
+    static const char *const faults[FAILOVER_KIND_COUNT] = {"killed", "paused", "cut off"};
+    const struct failover_config *config = summary->config;
+    char text[3][UNITS_TEXT_BYTES];
+    fprintf(out, "%u durable nodes over udp, election %s-%s, heartbeat %s\n",
+            config->nodes.node_count, units_exact_duration(config->nodes.election_min_ns, text[0]),
+            units_exact_duration(config->nodes.election_max_ns, text[1]),
+            units_exact_duration(config->nodes.heartbeat_ns, text[2]));
+    fprintf(out, "%" PRIu64 " records/s of %u bytes; the leader is %s after %s\n\n",
+            config->rate_per_s, config->record_bytes, faults[config->kind],
+            units_exact_duration(config->at_ns, text[0]));
+    fprintf(out, "%-10s  %15s  %8s  %6s  %5s  %9s  %s\n", "repetition", "without commits",
+            "timeouts", "leader", "terms", "records", "logs");
+    (void)fflush(out);
+}
+
+static void print_time(const struct summary *summary, const char *name, uint64_t time_ns, FILE *out)
+{
+    fprintf(out, "%10s  %12.1f ms  %8.2f", name, (double)time_ns / NS_PER_MS,
+            in_timeouts(summary, time_ns));
+}
+
+void summary_print_last_row(const struct summary *summary, FILE *out)
+{
+    ASSERT(summary->count > 0);
+    const struct failover_repetition *last = &summary->repetitions[summary->count - 1];
+    char text[ERRORS_TEXT_BYTES];
+    (void)snprintf(text, sizeof text, "%u", summary->count);
+    print_time(summary, text, last->outage.length_ns, out);
+    fprintf(out, "  %u -> %u  %5" PRIu64 "  %9" PRIu64 "  %s\n", last->old_leader, last->new_leader,
+            last->new_term - last->old_term, last->acked,
+            ledger_errors_are_none(&last->errors) ? "correct" : errors_text(&last->errors, text));
+    (void)fflush(out);
+}
+
+void summary_print_end(const struct summary *summary, FILE *out)
+{
+    struct totals totals = totals_of(summary);
+    char text[ERRORS_TEXT_BYTES];
+    if (summary->count > 0) {
+        print_time(summary, "median", totals.median_ns, out);
+        fputc('\n', out);
+        print_time(summary, "worst", totals.worst_ns, out);
+        bool met = totals.median_ns <= totals.bound_ns;
+        fprintf(out, "\n\n%" PRIu64 " acknowledged records, read back from each of %u nodes:\n",
+                totals.acked, summary->config->nodes.node_count);
+        fprintf(out, "  %s\n", errors_text(&totals.errors, text));
+        fprintf(out, "BOUND: %s: the median is %s %u times the longest election timeout of %s\n",
+                met ? "MET" : "NOT MET", met ? "at most" : "more than", OUTAGE_BOUND,
+                units_exact_duration(summary->config->nodes.election_max_ns, text));
+    }
+    if (!ledger_errors_are_none(&totals.errors)) {
+        fprintf(out, "RESULT: INVALID: the logs differ from the acknowledgements\n");
+    } else if (summary->failure.code != 0) {
+        fprintf(out, "RESULT: INVALID: the run ended after %u of %u repetitions\n", summary->count,
+                summary->config->repetition_count);
+    } else {
+        fprintf(out, "RESULT: VALID\n");
+    }
+}
+
+/* ---- The JSON object. ---- */
+
+static void set_integer(json_t *object, const char *key, uint64_t value)
+{
+    json_object_set_new(object, key, json_integer((json_int_t)value));
+}
+
+static json_t *config_json(const struct failover_config *config)
+{
+    json_t *object = json_pack("{s:s, s:s}", "command", "bench failover", "fault",
+                               failover_kind_name(config->kind));
+    set_integer(object, "at_ns", config->at_ns);
+    set_integer(object, "repeat", config->repetition_count);
+    set_integer(object, "nodes", config->nodes.node_count);
+    set_integer(object, "rate_per_s", config->rate_per_s);
+    set_integer(object, "size_bytes", config->record_bytes);
+    set_integer(object, "election_min_ns", config->nodes.election_min_ns);
+    set_integer(object, "election_max_ns", config->nodes.election_max_ns);
+    set_integer(object, "heartbeat_ns", config->nodes.heartbeat_ns);
+    set_integer(object, "log_bytes", config->nodes.log_bytes);
+    set_integer(object, "seed", config->seed);
+    return object;
+}
+
+static json_t *verify_json(uint64_t acked, const struct ledger_errors *errors)
+{
+    json_t *object = json_object();
+    set_integer(object, "acked", acked);
+    set_integer(object, "lost", errors->lost);
+    set_integer(object, "duplicated", errors->duplicated);
+    set_integer(object, "out_of_order", errors->out_of_order);
+    set_integer(object, "moved", errors->moved);
+    set_integer(object, "damaged", errors->damaged);
+    return object;
+}
+
+static json_t *timeline_json(const struct outage_timeline *timeline)
+{
+    json_t *acked = json_array();
+    for (uint32_t i = 0; i < timeline->step_count; i++) {
+        json_array_append_new(acked, json_integer((json_int_t)timeline->acked[i]));
+    }
+    return json_pack("{s:I, s:I, s:o}", "start_ns", (json_int_t)timeline->start_ns, "step_ns",
+                     (json_int_t)timeline->step_ns, "acked", acked);
+}
+
+static json_t *repetition_json(const struct failover_repetition *repetition, bool is_cut)
+{
+    json_t *object = json_object();
+    set_integer(object, "outage_ns", repetition->outage.length_ns);
+    json_object_set_new(object, "outage_start_ns", json_integer(repetition->outage.start_ns));
+    set_integer(object, "old_leader", repetition->old_leader);
+    set_integer(object, "new_leader", repetition->new_leader);
+    set_integer(object, "old_term", repetition->old_term);
+    set_integer(object, "new_term", repetition->new_term);
+    json_object_set_new(object, "datagrams_dropped",
+                        is_cut ? json_integer((json_int_t)repetition->dropped) : json_null());
+    json_object_set_new(object, "verify", verify_json(repetition->acked, &repetition->errors));
+    return object;
+}
+
+static json_t *reasons_json(const struct summary *summary, const struct totals *totals)
+{
+    json_t *reasons = json_array();
+    char text[ERRORS_TEXT_BYTES];
+    if (!ledger_errors_are_none(&totals->errors)) {
+        json_array_append_new(reasons, json_string(errors_text(&totals->errors, text)));
+    }
+    if (summary->failure.code != 0) {
+        json_t *why = json_string(summary->failure.text); /* NULL if a path in it is not UTF-8. */
+        json_array_append_new(reasons, why != NULL ? why : json_string("the run ended early"));
+    }
+    return reasons;
+}
+
+json_t *summary_json(const struct summary *summary, bool with_timelines)
+{
+    struct totals totals = totals_of(summary);
+    json_t *repetitions = json_array();
+    for (uint32_t i = 0; i < summary->count; i++) {
+        const struct failover_repetition *repetition = &summary->repetitions[i];
+        json_t *item = repetition_json(repetition, summary->config->kind == FAILOVER_CUT);
+        if (with_timelines) {
+            json_object_set_new(item, "timeline", timeline_json(&repetition->timeline));
+        }
+        json_array_append_new(repetitions, item);
+    }
+    json_t *object =
+        json_pack("{s:s, s:{s:s, s:s}, s:o, s:b, s:o, s:n, s:n, s:I, s:n, s:o, s:o, s:o}", "schema",
+                  "thole-failover-1", "tool", "version", build_version, "commit", build_commit,
+                  "config", config_json(summary->config), "valid", summary_code(summary) == 0,
+                  "invalid_reasons", reasons_json(summary, &totals), "outage_ns",
+                  "median_in_election_timeouts", "bound_ns", (json_int_t)totals.bound_ns,
+                  "bound_met", "verify", verify_json(totals.acked, &totals.errors), "repetitions",
+                  repetitions, "env", result_env_json(&summary->machine));
+    ASSERT(object != NULL);
+    if (summary->count > 0) {
+        json_object_set_new(object, "outage_ns",
+                            json_pack("{s:I, s:I, s:I}", "best", (json_int_t)totals.best_ns,
+                                      "median", (json_int_t)totals.median_ns, "worst",
+                                      (json_int_t)totals.worst_ns));
+        json_object_set_new(object, "median_in_election_timeouts",
+                            json_real(in_timeouts(summary, totals.median_ns)));
+        json_object_set_new(object, "bound_met", json_boolean(totals.median_ns <= totals.bound_ns));
+    }
+    return object;
+}

@@ -1,0 +1,225 @@
+// charts.js: what the charts show: latency by percentile, over time and across loads, and stages.
+"use strict";
+
+/** As in a result, a percentile needs this many samples beyond it. */
+const SAMPLES_BEYOND_MIN = 10;
+
+/** The percentiles of a result, from 0 to 1. */
+const PERCENTILES = {p50: 0.5, p90: 0.9, p99: 0.99, p99_9: 0.999, p99_99: 0.9999};
+
+/**
+ * The ways in which loads vary. A chart follows one of them while the others stay the same.
+ * @type {{id: string, title: string, part: keyof Load, x: Axis, at: (group: Group) => number}[]}
+ */
+const DIMENSIONS = [
+    {id: "by-rate", title: "Latency by rate", part: "loop",
+        x: {title: "achieved records/s", format: formatCount, logarithmic: true},
+        at: (group) => group.metrics.throughput?.median ?? 0},
+    {id: "by-size", title: "Latency by record size", part: "size",
+        x: {title: "bytes a record", format: formatBytes, logarithmic: true, ticks: powersOfTwo},
+        at: (group) => shownResult(group).config.size_bytes},
+    {id: "by-nodes", title: "Latency by number of nodes", part: "nodes",
+        x: {title: "nodes", format: (count) => (Number.isInteger(count) ? String(count) : ""),
+            logarithmic: false},
+        at: (group) => shownResult(group).config.nodes},
+];
+
+/** The stages of a commit, and the stage at whose end each begins. */
+const STAGES = [
+    {key: "receive", name: "received → sealed", after: ""},
+    {key: "submit", name: "sealed → submitted", after: "receive"},
+    {key: "local_durable", name: "submitted → durable", after: "submit", parallel: true},
+    {key: "follower_durable", name: "submitted → first ack", after: "submit", parallel: true},
+    {key: "quorum", name: "submitted → committed", after: "submit"},
+    {key: "reply", name: "committed → reply sent", after: "quorum"},
+];
+
+/**
+ * @param {number} min
+ * @param {number} max
+ */
+function powersOfTwo(min, max) {
+    const base = max / min > 2 ** TICKS_MAX ? 4 : 2;
+    return Array.from({length: 32}, (_, i) => base ** i).filter((v) => v >= min && v <= max);
+}
+
+/** @param {Group} group */
+function seriesName(group) {
+    return isValid(group) ? group.system : `${group.system} (INVALID)`;
+}
+
+/**
+ * @param {Group[]} groups
+ * @returns {LegendItem[]}
+ */
+function systemLegend(groups) {
+    return groups.map((group) => ({name: seriesName(group), color: colorOf(group.system)}));
+}
+
+/** @param {Group[]} groups of one load */
+function repetitionCaption(groups) {
+    const repeated = groups.some((group) => group.runs.length > 1);
+    return `${groups[0].load.name}${repeated ? "; the median repetition" : ""}`;
+}
+
+/**
+ * A distribution over 1 / (1 - percentile). Without its file, the percentiles of the result serve.
+ * @param {Distribution | null} distribution
+ * @param {Record<string, unknown>} stated
+ * @returns {Point[]}
+ */
+function percentilePoints(distribution, stated) {
+    const points = distribution?.points
+        .filter(([share]) => (1 - share) * distribution.count >= SAMPLES_BEYOND_MIN - 1e-6) ??
+        Object.entries(PERCENTILES).map(([key, share]) => [share, Number(stated[key])]);
+    return points.filter(([, ns]) => ns > 0).map(([share, ns]) => ({x: 1 / (1 - share), y: ns}));
+}
+
+/** @type {Axis} */
+const PERCENTILE_AXIS = {
+    title: "percentile",
+    logarithmic: true,
+    format: (x) => `p${Number((100 - 100 / x).toFixed(Math.max(1, Math.ceil(Math.log10(x)))))}`,
+    ticks: (min, max) => [2, 10, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9]
+        .filter((x) => x >= min && x <= max),
+};
+
+/** @param {Group[]} groups of one load */
+function percentileCard(groups) {
+    /** @type {Series[]} */
+    const responses = groups.map((group) => ({
+        name: seriesName(group), color: colorOf(group.system), stroke: "solid",
+        points: percentilePoints(group.response, shownResult(group).latency_ns.response),
+    }));
+    /** @type {Series[]} */
+    const floors = groups.map((group) => {
+        const stated = shownResult(group).floors_ns;
+        return {
+            name: `${group.system}, floor`, color: colorOf(group.system), stroke: "dashed",
+            points: percentilePoints(group.floor,
+                {p50: stated?.commit_p50, p99: stated?.commit_p99}),
+        };
+    });
+    const legend = systemLegend(groups);
+    if (floors.some((series) => series.points.length > 0)) {
+        legend.push({name: "floor", stroke: "dashed"});
+    }
+    return card("by-percentile", "Latency by percentile", repetitionCaption(groups),
+        plot({series: [...responses, ...floors], legend, x: PERCENTILE_AXIS},
+            "The runs have too few records for a percentile."));
+}
+
+/** @param {Group[]} groups of one load */
+function timeCard(groups) {
+    const timed = groups.filter((group) => group.intervals?.length);
+    /** @type {(group: Group, key: "p50" | "p99") => Series} */
+    const seriesOf = (group, key) => ({
+        name: `${seriesName(group)}, ${key}`, color: colorOf(group.system),
+        stroke: key === "p50" ? "dotted" : "solid",
+        points: (group.intervals ?? [])
+            .map((one) => ({x: one.start_s + one.length_s / 2, y: one[key]})),
+    });
+    const marks = timed.flatMap((group, lane) => (group.intervals ?? [])
+        .filter((one) => one.pause_ns)
+        .map((one) => {
+            const middle = one.start_s + one.length_s / 2;
+            const half = Math.min(one.length_s, Number(one.pause_ns) / 1e9) / 2;
+            return {from: middle - half, to: middle + half, lane, color: colorOf(group.system)};
+        }));
+    const caption = repetitionCaption(groups) +
+        (marks.length > 0 ? ". At the top: pauses of the machine" : "");
+    return card("over-time", "Latency over time", caption, plot({
+        series: timed.flatMap((group) => [seriesOf(group, "p99"), seriesOf(group, "p50")]),
+        legend: [...systemLegend(timed), ...linesFor([])],
+        x: {title: "time under load", format: (s) => `${s.toFixed(3)} s`, logarithmic: false},
+        marks,
+    }, "These runs have no intervals (intervals.ndjson)."));
+}
+
+/**
+ * The percentiles of a chart across loads: p50, and p99 or the two lowest that an objective limits.
+ * @param {string[]} limited
+ * @returns {{name: string, stroke: Series["stroke"]}[]}
+ */
+function linesFor(limited) {
+    const [first = "p99", second] = distinct(limited).filter((metric) => metric !== "p50");
+    /** @type {ReturnType<typeof linesFor>} */
+    const lines = [{name: first, stroke: "solid"}, {name: "p50", stroke: "dotted"}];
+    return second ? [{name: second, stroke: "dashed"}, ...lines] : lines;
+}
+
+/**
+ * The chart along one dimension through the load of `chosen`; null if no system varies along it.
+ * @param {typeof DIMENSIONS[0]} dimension
+ * @param {Group} chosen
+ */
+function dimensionCard(dimension, chosen) {
+    const fixed = LOAD_PARTS.filter((part) => part !== dimension.part);
+    const loop = shownResult(chosen).config.load;
+    const groups = data.groups.filter((group) => shownResult(group).config.load === loop &&
+        fixed.every((part) => group.load[part] === chosen.load[part]));
+    const names = systems.filter((name) => groups.some((group) => group.system === name));
+    if (groups.length === names.length) {
+        return null;
+    }
+    const objectives = objectivesOf(groups);
+    const lines = linesFor(objectives.map((objective) => objective.metric));
+    /** @type {(name: string, line: typeof lines[0]) => Series} */
+    const seriesOf = (name, {name: metric, stroke}) => ({
+        name: `${name}, ${metric}`, color: colorOf(name), stroke,
+        points: groups.filter((group) => group.system === name).map((group) => ({
+            x: dimension.at(group), y: group.metrics[metric]?.median ?? null,
+            invalid: !isValid(group),
+            note: group.load[dimension.part] + (isValid(group) ? "" : ", INVALID"),
+        })),
+    });
+    /** @type {LegendItem[]} */
+    const legend = [...names.map((name) => ({name, color: colorOf(name)})), ...lines];
+    if (!groups.every(isValid)) {
+        legend.push({name: "× invalid"});
+    }
+    const caption = [`${loop} loop`, ...fixed.map((part) => chosen.load[part])].filter(Boolean);
+    return card(dimension.id, dimension.title, caption.join(", "), plot({
+        series: names.flatMap((name) => lines.map((line) => seriesOf(name, line))),
+        legend, x: dimension.x, measured: true,
+        limits: objectives.filter(({metric}) => lines.some((line) => line.name === metric)),
+    }, "The runs have too few records for a percentile."));
+}
+
+/**
+ * Where each stage of a run begins and ends, if it takes its median time.
+ * @param {Group} group
+ */
+function stageSpans(group) {
+    /** @type {Record<string, number>} */
+    const ends = {"": 0};
+    return STAGES.map((stage) => {
+        const measured = shownResult(group).stages_ns[stage.key];
+        ends[stage.key] = ends[stage.after] + (Number(measured?.p50) || 0);
+        return {...stage, measured, from: ends[stage.after], to: ends[stage.key]};
+    });
+}
+
+/** @param {Group[]} groups of one load */
+function stagesCard(groups) {
+    const staged = groups.filter((group) => shownResult(group).stages_ns);
+    if (staged.length === 0) {
+        return null;
+    }
+    const longest = Math.max(1, ...staged.flatMap(stageSpans).map((span) => span.to));
+    const tables = staged.map((group) => {
+        const made = table(["stage", "", "p50", "p99"], stageSpans(group).map((span) => {
+            const bar = element(span.parallel ? "div.bar.parallel" : "div.bar");
+            bar.style.background = colorOf(group.system);
+            bar.style.marginLeft = `${99 * span.from / longest}%`;
+            bar.style.width = `${99 * (span.to - span.from) / longest}%`;
+            return [span.name, bar, formatKnown(span.measured?.p50, formatNs),
+                formatKnown(span.measured?.p99, formatNs)];
+        }));
+        made.querySelectorAll("th")[1].classList.add("track");
+        return element("div", element("h3", dot(colorOf(group.system)), seriesName(group)), made);
+    });
+    return card("stages", "Stages of a commit",
+        "On the leader, at their medians. The pale stages run in parallel",
+        ...tables);
+}

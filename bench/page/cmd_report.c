@@ -1,0 +1,212 @@
+/* cmd_report.c: `thole report`: one HTML page of saved runs, which works offline.
+ *
+ * The command reads everything before it opens the page, so bad input leaves an older page intact.
+ */
+#include "bench/bench.h"
+#include "bench/compare/input.h"
+#include "bench/page/html.h"
+#include "bench/page/page_data.h"
+#include "engine/admin/payload.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define PAGE_NAME "report.html"
+
+enum { KEY_DYGRAPHS = 256 };
+
+struct report {
+    char **paths;
+    int path_count;
+    const char *output;
+    const char *dygraphs;
+    bool json;
+    struct saved_runs saved;
+};
+
+static bool writes_to_stdout(const struct report *report)
+{
+    return strcmp(report->output, "-") == 0;
+}
+
+static error_t report_parse(int key, char *value, struct argp_state *state)
+{
+    struct report *report = state->input;
+    switch (key) {
+    case 'o':
+        report->output = value;
+        return 0;
+    case KEY_DYGRAPHS:
+        report->dygraphs = value;
+        return 0;
+    case 'j':
+        report->json = true;
+        return 0;
+    case ARGP_KEY_ARGS:
+        report->paths = state->argv + state->next;
+        report->path_count = state->argc - state->next;
+        state->next = state->argc;
+        return 0;
+    case ARGP_KEY_END:
+        if (report->path_count == 0) {
+            argp_error(state, "name the folder of a run; `thole bench run --out DIR` makes one");
+        }
+        if (report->json && writes_to_stdout(report)) {
+            argp_error(state, "--json and `-o -` both write to stdout: give -o a file");
+        }
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+static const struct argp_option report_options[] = {
+    {"out", 'o', "FILE", 0, "The page (" PAGE_NAME "); a folder for it; or - for stdout", 0},
+    {"dygraphs", KEY_DYGRAPHS, "PATH", 0,
+     "The charting library: dygraph.min.js or its folder (" LIBRARY_FOLDER ")", 0},
+    {"json", 'j', NULL, 0, "Print one JSON object instead of the page's path", 0},
+    {0},
+};
+
+static const struct argp report_argp = {
+    .options = report_options,
+    .parser = report_parse,
+    .args_doc = "DIR...",
+    .doc =
+        "Make one HTML page of the runs in and below the folders, and print its path. The page "
+        "works offline. It shows the systems side by side; latency by percentile, over time and "
+        "by rate; the stages of a commit; and the floor and the pauses of the machine. Runs with "
+        "the same name, system and load count as repetitions."
+        "\vExit codes: 0 the page is written, also if runs in it are invalid; 2 a folder has no "
+        "run, or a file of one is broken; 3 the charting library (Debian's libjs-dygraphs) is "
+        "missing, or the page cannot be written.\n\n"
+        "Examples:\n"
+        "  thole report runs\n"
+        "  thole report runs/thole runs/etcd -o etcd-and-thole.html",
+};
+
+static bool is_input(const struct saved_runs *saved, const struct stat *status)
+{
+    bool found = false;
+    for (uint32_t i = 0; !found && i < saved->file_count; i++) {
+        found = saved->files[i].device == status->st_dev && saved->files[i].inode == status->st_ino;
+    }
+    return found;
+}
+
+/* Write the page to `path`. Half a page is removed. */
+static int
+write_file(const char *path, const json_t *data, const struct library *library, struct fault *fault)
+{
+    FILE *out = fopen(path, "we");
+    int error = out == NULL ? errno : 0;
+    if (out != NULL) {
+        html_write(out, data, library);
+        error = ferror(out) != 0 ? errno : 0;
+        error = fclose(out) != 0 ? errno : error;
+    }
+    if (error == 0) {
+        return 0;
+    }
+    struct stat status;
+    if (out != NULL && lstat(path, &status) == 0 && S_ISREG(status.st_mode)) {
+        (void)unlink(path);
+    }
+    fault_set(fault, FAULT_ENVIRONMENT, "cannot write %s: %s; name another file with -o", path,
+              strerror(error));
+    return FAULT_ENVIRONMENT;
+}
+
+static int print_outcome(const struct report *report, const char *path)
+{
+    const struct saved_runs *saved = &report->saved;
+    uint32_t invalid_count = 0;
+    for (uint32_t i = 0; i < saved->run_count; i++) {
+        invalid_count += !saved_run_is_valid(&saved->files[i]);
+    }
+    if (report->json) {
+        return payload_print_json(json_pack("{s:o, s:i, s:i}", "path", input_printable(path),
+                                            "runs", (int)saved->run_count, "invalid_runs",
+                                            (int)invalid_count),
+                                  JSON_INDENT(2));
+    }
+    if (invalid_count > 0) {
+        fprintf(stderr, "thole: invalid runs: %u of %u; the page marks them\n", invalid_count,
+                saved->run_count);
+    }
+    payload_print((const uint8_t *)path, (uint32_t)strlen(path));
+    putchar('\n');
+    return 0;
+}
+
+static int deliver(const struct report *report, const json_t *data, const struct library *library)
+{
+    if (writes_to_stdout(report)) {
+        html_write(stdout, data, library);
+        return 0;
+    }
+    struct fault fault = {0};
+    struct stat status;
+    bool exists = stat(report->output, &status) == 0;
+    if (exists && is_input(&report->saved, &status)) {
+        fault_set(&fault, FAULT_USAGE, "-o %s would overwrite a result: name another file",
+                  report->output);
+        return command_fail(&fault);
+    }
+    char in_folder[2 * PATH_MAX];
+    const char *path = report->output;
+    if (exists && S_ISDIR(status.st_mode)) {
+        (void)snprintf(in_folder, sizeof(in_folder), "%s%s" PAGE_NAME, path,
+                       path[strlen(path) - 1] == '/' ? "" : "/");
+        path = in_folder;
+    }
+    if (write_file(path, data, library, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    return print_outcome(report, path);
+}
+
+static int make_page(struct report *report)
+{
+    struct fault fault = {0};
+    for (int i = 0; i < report->path_count; i++) {
+        if (saved_runs_add(&report->saved, report->paths[i], &fault) != 0) {
+            return command_fail(&fault);
+        }
+    }
+    saved_runs_group(&report->saved);
+    json_t *data = page_data(&report->saved, &fault);
+    struct library library;
+    if (data == NULL || library_open(&library, report->dygraphs, &fault) != 0) {
+        json_decref(data);
+        return command_fail(&fault);
+    }
+    int code = deliver(report, data, &library);
+    library_close(&library);
+    json_decref(data);
+    return code;
+}
+
+static int report_run(int argc, char **argv)
+{
+    struct report *report = calloc(1, sizeof(*report));
+    ASSERT(report != NULL);
+    report->output = PAGE_NAME;
+    report->dygraphs = LIBRARY_FOLDER;
+    command_parse_arguments(&report_argp, argc, argv, report);
+    int code = make_page(report);
+    saved_runs_fini(&report->saved);
+    free(report);
+    return code;
+}
+
+const struct command command_report = {
+    .name = "report",
+    .summary = "One HTML page with the tables and charts of saved runs",
+    .argp = &report_argp,
+    .run = report_run,
+};

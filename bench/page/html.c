@@ -1,0 +1,84 @@
+/* html.c: see html.h. */
+#include "bench/page/html.h"
+
+#include "bench/page/assets.h"
+
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#define JSON_DIGITS 12
+
+/* In JSON a < stands only within a string, where \u003c means the same. */
+static void write_data(FILE *out, const json_t *data)
+{
+    char *text = json_dumps(data, JSON_COMPACT | JSON_REAL_PRECISION(JSON_DIGITS));
+    ASSERT(text != NULL);
+    for (const char *c = text; *c != '\0'; c++) {
+        if (*c == '<') {
+            fputs("\\u003c", out);
+        } else {
+            fputc(*c, out);
+        }
+    }
+    free(text);
+}
+
+/* HTML gives two sequences a meaning within a script. A backslash hides them from HTML, and changes
+ * nothing in the string or comment in which they stand. */
+static void write_script(FILE *out, const char *text)
+{
+    for (const char *c = text; *c != '\0'; c++) {
+        fputc(*c, out);
+        if (*c == '<' && (strncasecmp(c, "</script", 8) == 0 || strncmp(c, "<!--", 4) == 0)) {
+            fputc('\\', out);
+        }
+    }
+}
+
+static void write_text(FILE *out, const char *text)
+{
+    for (const char *c = text; *c != '\0'; c++) {
+        if (*c == '<' || *c == '&') {
+            fputs(*c == '<' ? "&lt;" : "&amp;", out);
+        } else {
+            fputc(*c, out);
+        }
+    }
+}
+
+static bool begins_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* Write the part of the page that the template names at `mark`. */
+static void
+write_part(FILE *out, const char *mark, const json_t *data, const struct library *library)
+{
+    if (begins_with(mark, "{{style}}")) {
+        fputs((const char *)page_style, out);
+    } else if (begins_with(mark, "{{data}}")) {
+        write_data(out, data);
+    } else if (begins_with(mark, "{{library}}")) {
+        write_script(out, library->script);
+    } else if (begins_with(mark, "{{licence}}")) {
+        write_text(out, library->licence != NULL ? library->licence
+                                                 : "The notice is at the top of its script.");
+    } else {
+        ASSERT(begins_with(mark, "{{script}}"));
+        write_script(out, (const char *)page_script);
+    }
+}
+
+void html_write(FILE *out, const json_t *data, const struct library *library)
+{
+    const char *rest = (const char *)page_template;
+    for (const char *mark = strstr(rest, "{{"); mark != NULL; mark = strstr(rest, "{{")) {
+        (void)fwrite(rest, 1, (size_t)(mark - rest), out);
+        write_part(out, mark, data, library);
+        rest = strstr(mark, "}}") + 2;
+    }
+    fputs(rest, out);
+}

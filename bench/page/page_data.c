@@ -1,0 +1,111 @@
+/* page_data.c: see page_data.h. */
+#include "bench/page/page_data.h"
+
+#include "bench/compare/input.h"
+#include "bench/page/run_files.h"
+#include "engine/admin/command.h"
+
+#include <stdlib.h>
+
+/* Invalid runs give a group its figures only if it has no others. The page marks such a group. */
+static bool shows_invalid(const struct saved_group *group)
+{
+    return group->valid_count == 0;
+}
+
+/* The number of the repetition that the charts show: the one with the median p99, or with the
+ * median p50 if a run has no p99. Of two in the middle it is the slower one. */
+static uint32_t median_run(const struct saved_group *group)
+{
+    static const char *const names[] = {"p99", "p50", "throughput"};
+    bool with_invalid = shows_invalid(group);
+    uint32_t count = with_invalid ? group->run_count : group->valid_count;
+    uint32_t found = UINT32_MAX;
+    for (size_t i = 0; found == UINT32_MAX && i < sizeof(names) / sizeof(names[0]); i++) {
+        const struct metric *metric = metric_find(names[i]);
+        struct sample sample = saved_group_sample(group, metric, with_invalid);
+        for (uint32_t run = 0; sample.count == count && run < group->run_count; run++) {
+            if ((with_invalid || saved_run_is_valid(&group->runs[run])) &&
+                metric_value(metric, group->runs[run].object) == sample.values[count / 2]) {
+                found = run;
+            }
+        }
+        free(sample.values);
+    }
+    ASSERT(found < group->run_count); /* Every result has a throughput. */
+    return found;
+}
+
+static json_t *file_json(const struct saved_file *file)
+{
+    return json_pack("{s:o, s:O}", "path", input_printable(file->path), "content", file->object);
+}
+
+static json_t *metrics_json(const struct saved_group *group)
+{
+    json_t *object = json_object();
+    for (uint32_t i = 0; i < METRIC_COUNT; i++) {
+        struct sample sample = saved_group_sample(group, &metrics[i], shows_invalid(group));
+        struct spread spread = sample_spread(&sample);
+        json_object_set_new(object, metrics[i].name, spread_json(&spread));
+        free(sample.values);
+    }
+    return object;
+}
+
+static json_t *load_json(const struct saved_group *group)
+{
+    json_t *const *texts = group->runs->traits.texts;
+    return json_pack("{s:O, s:O, s:O, s:O, s:O}", "name", group->load, "loop", texts[TRAIT_LOOP],
+                     "size", texts[TRAIT_SIZE], "nodes", texts[TRAIT_NODES], "readers",
+                     texts[TRAIT_READERS]);
+}
+
+static json_t *group_json(const struct saved_group *group, struct fault *fault)
+{
+    uint32_t shown = median_run(group);
+    json_t *runs = json_array();
+    for (uint32_t i = 0; i < group->run_count; i++) {
+        json_array_append_new(runs, file_json(&group->runs[i]));
+    }
+    json_t *notes = json_array();
+    saved_group_note_differences(group, json_string_value(group->system), notes);
+    json_t *object = json_pack("{s:O, s:o, s:o, s:i, s:o, s:o}", "system", group->system, "load",
+                               load_json(group), "runs", runs, "shown", (int)shown, "metrics",
+                               metrics_json(group), "notes", notes);
+    ASSERT(object != NULL);
+    if (run_files_read(group->runs[shown].path, object, fault) != 0) {
+        json_decref(object);
+        return NULL;
+    }
+    return object;
+}
+
+static json_t *summaries_json(const struct saved_runs *saved, enum saved_kind kind)
+{
+    json_t *list = json_array();
+    for (uint32_t i = saved->run_count; i < saved->file_count; i++) {
+        if (saved->files[i].kind == kind) {
+            json_array_append_new(list, file_json(&saved->files[i]));
+        }
+    }
+    return list;
+}
+
+json_t *page_data(const struct saved_runs *saved, struct fault *fault)
+{
+    json_t *groups = json_array();
+    for (uint32_t i = 0; i < saved->group_count; i++) {
+        json_t *group = group_json(&saved->groups[i], fault);
+        if (group == NULL) {
+            json_decref(groups);
+            return NULL;
+        }
+        json_array_append_new(groups, group);
+    }
+    json_t *data = json_pack("{s:s, s:o, s:o, s:o}", "version", build_version, "groups", groups,
+                             "sweeps", summaries_json(saved, SAVED_SWEEP), "failovers",
+                             summaries_json(saved, SAVED_FAILOVER));
+    ASSERT(data != NULL);
+    return data;
+}

@@ -1,0 +1,87 @@
+// sweep.js: what a sweep.json adds to its runs: the objective, and the highest rate that met it.
+"use strict";
+
+/**
+ * The point of a sweep to which a run of the group belongs, or undefined.
+ * @param {SavedFile} sweep
+ * @param {Group} group
+ */
+function pointOf(sweep, group) {
+    const folder = sweep.path.replace(/[^/]*$/, "");
+    const paths = new Set(group.runs.map((run) => run.path));
+    return sweep.content.points.find((/** @type {{runs: {folder: string}[]}} */ point) =>
+        point.runs.some((run) => paths.has(`${folder}${run.folder}/result.json`)));
+}
+
+/**
+ * @param {SavedFile} sweep
+ * @returns {{metric: string, ns: number, name: string}[]}
+ */
+function limitsOf(sweep) {
+    return (sweep.content.objective ?? []).map((/** @type {any} */ limit) => {
+        const metric = String(limit.latency).replace("_", ".");
+        const relation = limit.relation === "<" ? "<" : "≤";
+        const name = `${metric} ${relation} ${trimmed(formatNs)(limit.limit_ns)}`;
+        return {metric, ns: limit.limit_ns, name};
+    });
+}
+
+/**
+ * The limits of the sweeps that made these groups, each once.
+ * @param {Group[]} groups
+ */
+function objectivesOf(groups) {
+    const limits = data.sweeps.filter((sweep) => groups.some((group) => pointOf(sweep, group)))
+        .flatMap(limitsOf);
+    return [...new Map(limits.map((limit) => [limit.name, limit])).values()];
+}
+
+/**
+ * The group's cell in the summary: whether it met the objective of its sweep.
+ * @param {Group} group
+ */
+function objectiveCell(group) {
+    const points = data.sweeps.flatMap((sweep) => pointOf(sweep, group) ?? [])
+        .filter((point) => typeof point.meets_objective === "boolean");
+    if (points.every((point) => point.meets_objective)) {
+        return element("td", points.length === 0 ? MISSING : "met");
+    }
+    const cell = element("td", element("span.warning", "missed"));
+    const reasons = points.flatMap((point) => point.runs).flatMap((run) => run.missed_why ?? []);
+    cell.title = distinct(reasons).join("; ");
+    return cell;
+}
+
+/** @param {any} search */
+function searchRow(search) {
+    return [
+        formatKnown(search.nodes, String),
+        formatKnown(search.size_bytes, trimmed(formatBytes)),
+        element("b", search.highest_rate_per_s ? formatRate(search.highest_rate_per_s) : "none"),
+        formatKnown(search.failed_rate_per_s, formatRate),
+        search.complete ? "yes" : element("span.bad", "NO"),
+    ];
+}
+
+/**
+ * Null for a complete sweep without an objective: its runs say everything.
+ * @param {SavedFile} sweep
+ * @param {number} index
+ */
+function sweepCard(sweep, index) {
+    const {name, points, searches, complete, command_line: words} = sweep.content;
+    const objective = limitsOf(sweep).map((limit) => limit.name).join(" and ");
+    if (complete && !objective) {
+        return null;
+    }
+    const metCount = points.filter((/** @type {any} */ point) => point.meets_objective).length;
+    const caption = objective
+        ? `Objective: ${objective}. ${metCount} of ${counted(points.length, "load")} met it`
+        : counted(points.length, "load");
+    const heads = ["nodes", "record size", "highest rate that met it", "lowest that missed it",
+        "search complete"];
+    return card(`sweep-${index + 1}`, name ? `Sweep: ${name}` : "Sweep", caption,
+        searches ? table(heads, searches.map(searchRow), heads.length) : null,
+        complete ? null : element("p.alert", "The sweep ended before its last run."),
+        element("pre", `$ ${formatCommand(words)}`));
+}

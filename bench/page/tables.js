@@ -1,0 +1,228 @@
+// tables.js: the tables: systems side by side, floor and pauses, machines, and every run.
+"use strict";
+
+/**
+ * The figures of the summary. A column that no run has is left out.
+ * @type {{metric: string, head: string, format: Format, ranged?: boolean}[]}
+ */
+const COLUMNS = [
+    {metric: "throughput", head: "records/s", format: formatCount, ranged: true},
+    {metric: "p50", head: "p50", format: formatNs, ranged: true},
+    {metric: "p99", head: "p99", format: formatNs, ranged: true},
+    {metric: "p99.9", head: "p99.9", format: formatNs, ranged: true},
+    {metric: "floor_ratio_p50", head: "p50 / floor", format: formatRatio},
+    {metric: "tail_p50", head: "tail p50", format: formatNs},
+    {metric: "servers_cpu", head: "CPU", format: formatNs},
+    {metric: "disk_bytes", head: "disk", format: formatBytes},
+];
+
+/** @type {typeof COLUMNS} */
+const COST_COLUMNS = [
+    {metric: "leader_cpu", head: "leader CPU", format: formatNs},
+    {metric: "follower_cpu", head: "CPU of one follower", format: formatNs},
+    {metric: "servers_cpu", head: "CPU of all servers", format: formatNs},
+    {metric: "client_cpu", head: "client CPU", format: formatNs},
+    {metric: "disk_bytes", head: "written to disk", format: formatBytes},
+    {metric: "wire_bytes", head: "sent on the wire", format: formatBytes},
+    {metric: "flushes", head: "flushes", format: formatCount},
+];
+
+/**
+ * "yes", or a mark with the number of runs for which something holds.
+ * @param {number} count
+ * @param {number} total
+ * @param {HTMLElement} none the mark if it holds for no run
+ */
+function tally(count, total, none) {
+    if (count === 0) {
+        return none;
+    }
+    return count === total ? "yes" : element("span.warning", `${count} of ${total}`);
+}
+
+/** @param {Group} group */
+function verdictCells(group) {
+    const valid = group.runs.map((run) => run.content).filter((result) => result.valid);
+    const judged = valid.filter((result) => typeof result.latency_trusted === "boolean");
+    const trusted = judged.filter((result) => result.latency_trusted);
+    return [
+        shownResult(group).durable ? "yes" : element("span.bad", "NOT"),
+        tally(valid.length, group.runs.length, element("span.bad", "INVALID")),
+        judged.length === 0 ? MISSING
+            : tally(trusted.length, valid.length, element("span.warning", "no")),
+    ].map((content) => element("td", content));
+}
+
+/**
+ * @param {Group} group
+ * @param {typeof COLUMNS[0]} column
+ */
+function figureCells(group, column) {
+    const spread = group.metrics[column.metric];
+    const median = element("td.figure", formatKnown(spread?.median, column.format));
+    if (spread && spread.count > 1) {
+        median.title = `${column.format(spread.min)} to ${column.format(spread.max)} in ` +
+            counted(spread.count, "run");
+    }
+    // A slow run may have too few records for a percentile. The median of the others flatters.
+    const runCount = group.metrics.throughput?.count ?? 0;
+    const text = spread && (spread.count < runCount
+        ? `${spread.count} of ${runCount} runs` : formatRange(spread));
+    const range = element("td.spread", element("span.range", text));
+    return column.ranged ? [median, range] : [median];
+}
+
+/** What the reader must know before the figures: invalid runs, and unequal circumstances. */
+function alerts() {
+    const runs = data.groups.flatMap((group) => group.runs);
+    const invalidCount = runs.filter((run) => !run.content.valid).length;
+    const machineCount = distinct(runs.map((run) => machineLine(run.content))).length;
+    const notes = distinct(data.groups.flatMap((group) => group.notes))
+        .map((note) => `${note[0].toUpperCase()}${note.slice(1)}. --name shows such runs apart.`);
+    if (machineCount > 1) {
+        notes.unshift(`The runs come from ${machineCount} different machines or disks.`);
+    }
+    return [
+        data.groups.every((group) => shownResult(group).durable) ? null : element("p.alert",
+            "NOT durable: a crash can lose acknowledged records. Such figures do not compare " +
+            "with durable ones."),
+        invalidCount === 0 ? null : element("p.alert",
+            `${invalidCount} of ${counted(runs.length, "run")} INVALID: medians leave them ` +
+            "out, and a row without a valid run is struck through. The reasons are under Runs."),
+        ...notes.map((note) => element("p.alert.mild", note)),
+    ];
+}
+
+/** @param {Group[][]} loads */
+function summaryCard(loads) {
+    const repeated = data.groups.some((group) => group.runs.length > 1);
+    const columns = COLUMNS
+        .filter((column) => data.groups.some((group) => group.metrics[column.metric]))
+        .map((column) => ({...column, ranged: column.ranged && repeated}));
+    const hasObjective = data.sweeps.some((sweep) => sweep.content.objective);
+    const head = element("tr", element("th.left", "load"), element("th.left", "system"),
+        ...columns.flatMap((column) => [element("th", column.head),
+            column.ranged ? element("th") : null]),
+        ...["durable", "valid", "trusted"].map((name) => element("th", name)),
+        hasObjective ? element("th", "objective") : null);
+    const bodies = loads.map((groups) => {
+        const load = element("th", shortLoad(groups[0].load));
+        load.setAttribute("rowspan", String(groups.length));
+        return element("tbody", ...groups.map((group, row) => element(
+            isValid(group) ? "tr" : "tr.invalid", row === 0 ? load : null,
+            element("td.left", systemName(group)),
+            ...columns.flatMap((column) => figureCells(group, column)), ...verdictCells(group),
+            hasObjective ? objectiveCell(group) : null)));
+    });
+    const caption = [
+        "Latency from the time a record was due",
+        repeated ? "Medians of the repetitions, with their range" : "",
+        columns.some((column) => column.head === "CPU")
+            ? "CPU and disk: per record, all servers" : "",
+        "Trusted: no pauses of the machine up to p99",
+    ];
+    return card("side-by-side", "Summary", `${caption.filter(Boolean).join(". ")}.`,
+        element("div.scroll", element("table", element("thead", head), ...bodies)), ...alerts());
+}
+
+/** @param {Group[]} groups of one load */
+function costCard(groups) {
+    const columns = COST_COLUMNS.filter((column) => groups.some((g) => g.metrics[column.metric]));
+    if (columns.length === 0) {
+        return null;
+    }
+    const rows = groups.map((group) => [systemName(group),
+        ...columns.map((column) =>
+            formatKnown(group.metrics[column.metric]?.median, column.format))]);
+    const made = card("cost", "Cost per record", groups[0].load.name,
+        table(["system", ...columns.map((column) => column.head)], rows));
+    made.classList.add("wide");
+    return made;
+}
+
+/** @param {Group[]} groups of one load */
+function floorCard(groups) {
+    const rows = groups.map((group) => {
+        const {floors_ns: floor, pauses, latency_ns: latency} = shownResult(group);
+        const times = [floor?.disk_p50, floor?.client_echo_p50, floor?.peer_echo_p50,
+            floor?.commit_p50, floor?.commit_p99, latency.response.p99,
+            latency.response_outside_pauses?.p99];
+        return [systemName(group), ...times.map((ns) => formatKnown(ns, formatNs)),
+            formatKnown(pauses?.count, String), formatKnown(pauses?.longest_ns || null, formatNs),
+            formatKnown(pauses?.share, formatShare)];
+    });
+    const reasons = groups.filter((group) => shownResult(group).floors_why).map((group) =>
+        element("p.caption", `${group.system} has no floor: ${shownResult(group).floors_why}`));
+    const made = card("floor", "Floor and pauses of the machine",
+        `${repetitionCaption(groups)}. Floor: a commit's frames and writes without the engine`,
+        table(["system", "durable write", "client echo", "peer echo", "floor p50", "floor p99",
+            "response p99", "outside pauses", "pauses", "longest", "of the time"], rows),
+        ...reasons);
+    made.classList.add("wide");
+    return made;
+}
+
+/** @param {any} result */
+function machineLine({env}) {
+    return [env?.cpu, env?.cpus && counted(env.cpus, "CPU"), env?.kernel && `Linux ${env.kernel}`,
+        env?.filesystem && `${env.filesystem}${env.device ? ` on ${env.device}` : ""}`]
+        .filter(Boolean).join(" · ") || "an unknown machine";
+}
+
+/**
+ * @param {string} title
+ * @param {unknown} value
+ */
+function folded(title, value) {
+    return element("details", element("summary", title),
+        element("pre", JSON.stringify(value, null, 2)));
+}
+
+/** @param {Group[]} groups of one load */
+function setupCard(groups) {
+    const made = card("setup", "Machine and command line", repetitionCaption(groups),
+        ...groups.flatMap((group) => {
+            const {path, content: result} = group.runs[group.shown];
+            const {config, tool} = result;
+            const version = isThole(group) ? `${tool?.version} (${tool?.commit})`
+                : config.target_version;
+            const system = [`${config.target ?? "thole"} ${version ?? ""}`.trim(),
+                config.target_settings, config.net && `over ${config.net}`,
+                config.client && `client: ${config.client}`];
+            return [
+                element("h3", dot(colorOf(group.system)), group.system),
+                element("p", system.filter(Boolean).join(" · ")),
+                element("p", machineLine(result)),
+                result.command_line
+                    ? element("pre", `$ ${formatCommand(result.command_line)}`) : null,
+                folded(path, result),
+                group.machine ? folded("machine.json", group.machine) : null,
+            ];
+        }));
+    made.classList.add("wide");
+    return made;
+}
+
+/** @param {any} result */
+function verdictOf(result) {
+    if (!result.valid) {
+        return element("span.wraps", element("span.bad", "INVALID"),
+            ` ${result.invalid_reasons.join("; ")}`);
+    }
+    return result.latency_trusted === false
+        ? element("span.wraps", element("span.warning", "not trusted"), ` ${result.latency_why}`)
+        : "valid";
+}
+
+function runsCard() {
+    const rows = data.groups.flatMap((group) => group.runs.map(({path, content: result}) => [
+        shortLoad(group.load), systemName(group), element("code.wraps", path), verdictOf(result),
+        formatCount(result.achieved_per_s),
+        ...["p50", "p99", "max"].map((key) =>
+            formatKnown(result.latency_ns.response[key], formatNs)),
+    ]));
+    const list = element("details", element("summary", counted(rows.length, "run")),
+        table(["load", "system", "file", "verdict", "records/s", "p50", "p99", "max"], rows, 4));
+    list.toggleAttribute("open", data.groups.some((g) => g.runs.some((run) => !run.content.valid)));
+    return card("runs", "Runs", "Every repetition, with the reasons for its verdict", list);
+}

@@ -1,0 +1,354 @@
+/* etcd.c: etcd as a target of the benchmark.
+ *
+ * Each record is one Put of a new key, sent to the leader. All records under way are streams of one
+ * connection. Keys ascend, which is the cheapest order for etcd's B+ tree.
+ */
+#define _GNU_SOURCE /* environ, htobe64 */
+#include "bench/peer_clients/grpc.h"
+#include "bench/peer_clients/peer_group.h"
+#include "bench/processes/free_ports.h"
+
+#include <endian.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define METHOD_PUT    "/etcdserverpb.KV/Put"
+#define METHOD_RANGE  "/etcdserverpb.KV/Range"
+#define METHOD_STATUS "/etcdserverpb.Maintenance/Status"
+
+/* Numbers of fields in the messages of etcd's API, version 3. */
+enum {
+    PUT_KEY = 1,
+    PUT_VALUE = 2,
+    RANGE_KEY = 1,
+    RANGE_END = 2,
+    RANGE_COUNT_ONLY = 9,
+    RESPONSE_HEADER = 1,
+    HEADER_MEMBER_ID = 2,
+    HEADER_RAFT_TERM = 4,
+    RANGE_RESPONSE_COUNT = 4,
+    STATUS_RESPONSE_VERSION = 2,
+    STATUS_RESPONSE_LEADER = 4,
+};
+
+#define REQUEST_OVERHEAD_BYTES (3 * PROTOBUF_FIELD_BYTES_MAX + 8) /* Three fields and a key. */
+#define URL_BYTES              32u
+#define MEMBER_BYTES           (URL_BYTES + 16u)
+#define NO_FSYNC_FLAG          "-unsafe-no-fsync"
+
+static const struct peer_group_kind etcd_kind = {"etcd", "etcd", "etcd-server"};
+
+struct etcd {
+    struct target target;
+    struct peer_group group;
+    uint16_t ports[2 * VOTERS_MAX]; /* For clients, then for peers. */
+    struct grpc_channel channel;
+    uint64_t term; /* In which the run began. */
+    /* While a query waits: */
+    bool querying;
+    struct grpc_call reply;
+    /* During a poll: */
+    target_answered answered;
+    void *context;
+    int answer_count;
+    struct fault failure; /* An answer that ends the run. */
+};
+
+/* ---- Answers. ---- */
+
+static uint64_t header_field(const struct grpc_call *call, uint32_t field)
+{
+    return protobuf_get_number(protobuf_get_bytes(grpc_response(call), RESPONSE_HEADER), field);
+}
+
+/* Whether etcd has turned a call down because of its load. */
+static bool is_overload(const struct grpc_call *call)
+{
+    return call->status == GRPC_RESOURCE_EXHAUSTED || call->status == GRPC_UNAVAILABLE ||
+           call->status == GRPC_DEADLINE_EXCEEDED;
+}
+
+static void on_finished(void *context, const struct grpc_call *call)
+{
+    struct etcd *etcd = context;
+    if (etcd->querying) {
+        etcd->querying = false;
+        etcd->reply = *call;
+    } else if (call->status != GRPC_OK && !is_overload(call)) {
+        fault_set(&etcd->failure, FAULT_FAILED, "etcd failed to store a record: %s", call->error);
+    } else if (call->status == GRPC_OK && header_field(call, HEADER_RAFT_TERM) > etcd->term) {
+        /* A former leader would forward each record, and the run would measure the detour. */
+        fault_set(&etcd->failure, FAULT_FAILED,
+                  "etcd held an election during the run, because its leader stalled. Repeat the "
+                  "run with less load, or on a quieter machine");
+    } else {
+        etcd->answer_count++;
+        etcd->answered(etcd->context, call->id, call->status == GRPC_OK);
+    }
+}
+
+/* Send the only call under way, and wait until `reply` has its answer. */
+static int query(struct etcd *etcd,
+                 struct grpc_call *call,
+                 const char *method,
+                 const uint8_t *end,
+                 struct fault *fault)
+{
+    grpc_submit(&etcd->channel, call, method, end);
+    etcd->querying = true;
+    while (etcd->querying) {
+        if (grpc_flush(&etcd->channel, fault) != 0) {
+            return peer_group_explain(&etcd->group, fault);
+        }
+        if (peer_group_wait(&etcd->group, fault) != 0) {
+            return fault->code;
+        }
+        if (grpc_receive(&etcd->channel, fault) != 0) {
+            return peer_group_explain(&etcd->group, fault);
+        }
+    }
+    if (etcd->reply.status != GRPC_OK) {
+        fault_set(fault, FAULT_FAILED, "etcd refused %s: %s", method, etcd->reply.error);
+        return fault->code;
+    }
+    return 0;
+}
+
+/* ---- The target. ---- */
+
+static void etcd_send(struct target *target, uint64_t sequence, const uint8_t *payload)
+{
+    struct etcd *etcd = (struct etcd *)target;
+    uint64_t big_endian = htobe64(sequence);
+    struct protobuf_bytes key = {(const uint8_t *)&big_endian, sizeof big_endian};
+    struct protobuf_bytes value = {payload, etcd->group.config.record_bytes};
+    struct grpc_call *call = grpc_begin(&etcd->channel);
+    call->id = sequence;
+    uint8_t *end = protobuf_put_bytes(call->request, PUT_KEY, key);
+    end = protobuf_put_bytes(end, PUT_VALUE, value);
+    grpc_submit(&etcd->channel, call, METHOD_PUT, end);
+}
+
+static int
+etcd_poll(struct target *target, target_answered answered, void *context, struct fault *fault)
+{
+    struct etcd *etcd = (struct etcd *)target;
+    struct grpc_channel *channel = &etcd->channel;
+    etcd->answered = answered;
+    etcd->context = context;
+    etcd->answer_count = 0;
+    struct connection *ready[PEER_GROUP_READY_MAX];
+    int count = grpc_flush(channel, fault) == 0 ? peer_group_poll(&etcd->group, ready, fault) : -1;
+    if (count < 0 ||
+        (count > 0 && (grpc_receive(channel, fault) != 0 || grpc_flush(channel, fault) != 0))) {
+        (void)peer_group_explain(&etcd->group, fault);
+        return -1;
+    }
+    if (etcd->failure.code != 0) {
+        *fault = etcd->failure;
+        return -1;
+    }
+    return etcd->answer_count;
+}
+
+static int etcd_count(struct target *target, uint64_t *record_count, struct fault *fault)
+{
+    struct etcd *etcd = (struct etcd *)target;
+    /* One zero byte is the lowest key. As the end of a range it means "no end". */
+    struct protobuf_bytes zero = {(const uint8_t *)"", 1};
+    struct grpc_call *call = grpc_begin(&etcd->channel);
+    uint8_t *end = protobuf_put_bytes(call->request, RANGE_KEY, zero);
+    end = protobuf_put_bytes(end, RANGE_END, zero);
+    end = protobuf_put_number(end, RANGE_COUNT_ONLY, 1);
+    peer_group_expect(&etcd->group, "count its keys");
+    if (query(etcd, call, METHOD_RANGE, end, fault) != 0) {
+        return fault->code;
+    }
+    *record_count = protobuf_get_number(grpc_response(&etcd->reply), RANGE_RESPONSE_COUNT);
+    return 0;
+}
+
+static void etcd_close(struct target *target)
+{
+    struct etcd *etcd = (struct etcd *)target;
+    grpc_close(&etcd->channel);
+    peer_group_close(&etcd->group);
+    free(etcd);
+}
+
+/* ---- The start. ---- */
+
+/* etcd reads each flag from a variable, too. The user's own could name another cluster. */
+static void remove_etcd_variables(void)
+{
+    for (size_t i = 0; environ[i] != NULL;) {
+        const char *variable = environ[i];
+        char *name = strndup(variable, strcspn(variable, "="));
+        ASSERT(name != NULL);
+        if (strncmp(name, "ETCD_", strlen("ETCD_")) == 0) {
+            (void)unsetenv(name);
+        }
+        free(name);
+        i += environ[i] == variable; /* A removal moves the next variable here. */
+    }
+}
+
+static const char *format_url(uint16_t port, char url[URL_BYTES])
+{
+    (void)snprintf(url, URL_BYTES, "http://127.0.0.1:%u", port);
+    return url;
+}
+
+static int start_server(struct etcd *etcd, uint32_t server, struct fault *fault)
+{
+    const struct target_config *config = &etcd->group.config;
+    const uint16_t *peer_ports = etcd->ports + config->node_count;
+    char client_url[URL_BYTES];
+    char peer_url[URL_BYTES];
+    char members[VOTERS_MAX * MEMBER_BYTES];
+    for (uint32_t i = 0, used = 0; i < config->node_count; i++) {
+        used += (uint32_t)snprintf(members + used, MEMBER_BYTES, "%sn%u=%s", i > 0 ? "," : "",
+                                   i + 1, format_url(peer_ports[i], peer_url));
+    }
+    char name[MEMBER_BYTES];
+    char folder[PATH_MAX];
+    (void)snprintf(name, sizeof name, "n%u", server + 1);
+    /* clang-format off */
+    const char *argv[] = {
+        NULL,
+        "--name", name,
+        "--data-dir", peer_group_folder(&etcd->group, server, folder),
+        "--listen-client-urls", format_url(etcd->ports[server], client_url),
+        "--advertise-client-urls", client_url,
+        "--listen-peer-urls", format_url(peer_ports[server], peer_url),
+        "--initial-advertise-peer-urls", peer_url,
+        "--initial-cluster", members,
+        "--quota-backend-bytes", "-1", /* No quota. */
+        "--logger", "zap",
+        "--log-level", "error", /* A warning about each slow request would cost time. */
+        config->durable ? NULL : "-" NO_FSYNC_FLAG,
+        NULL,
+    };
+    /* clang-format on */
+    return peer_group_start(&etcd->group, argv, fault);
+}
+
+/* Connect to one server, and ask it whether it leads. It answers once it has joined the cluster. */
+static int ask_server(struct etcd *etcd, uint32_t server, bool *leads, struct fault *fault)
+{
+    const struct target_config *config = &etcd->group.config;
+    struct grpc_config calls = {
+        .call_count = config->outstanding_max,
+        .request_bytes_max = config->record_bytes + REQUEST_OVERHEAD_BYTES,
+        .finished = on_finished,
+        .context = etcd,
+    };
+    grpc_close(&etcd->channel);
+    struct connection *connection = &etcd->channel.connection;
+    if (peer_group_connect(&etcd->group, connection, etcd->ports[server], fault) != 0 ||
+        grpc_open(&etcd->channel, &calls, fault) != 0) {
+        return fault->code;
+    }
+    struct grpc_call *call = grpc_begin(&etcd->channel);
+    if (query(etcd, call, METHOD_STATUS, call->request, fault) != 0) {
+        return fault->code;
+    }
+    struct protobuf_bytes status = grpc_response(&etcd->reply);
+    struct protobuf_bytes version = protobuf_get_bytes(status, STATUS_RESPONSE_VERSION);
+    (void)snprintf(etcd->target.version, TARGET_TEXT_BYTES, "%.*s", (int)version.bytes,
+                   version.bytes > 0 ? (const char *)version.data : "");
+    uint64_t leader_id = protobuf_get_number(status, STATUS_RESPONSE_LEADER);
+    *leads = leader_id != 0 && leader_id == header_field(&etcd->reply, HEADER_MEMBER_ID);
+    return 0;
+}
+
+/* Ask the servers in turn, until all have answered and the channel is connected to the leader. */
+static int connect_leader(struct etcd *etcd, struct fault *fault)
+{
+    uint32_t count = etcd->group.count;
+    peer_group_expect(&etcd->group, "elect a leader");
+    for (uint32_t asked = 1;; asked++) {
+        bool leads = false;
+        if (ask_server(etcd, asked % count, &leads, fault) != 0) {
+            return fault->code;
+        }
+        if (leads && asked >= count) {
+            peer_group_serve(&etcd->group, asked % count, &etcd->target);
+            return 0;
+        }
+        if (peer_group_wait(&etcd->group, fault) != 0) {
+            return fault->code;
+        }
+    }
+}
+
+/* Whether a server has refused the flag. It says so first, before a long text about its usage. */
+static bool lacks_no_fsync(const struct peer_group *group)
+{
+    bool lacks = false;
+    for (uint32_t i = 0; i < group->count && !lacks; i++) {
+        char line[CHILD_TEXT_BYTES];
+        FILE *file = fopen(group->children[i].messages, "r");
+        if (file != NULL) {
+            lacks = fgets(line, sizeof line, file) != NULL &&
+                    strstr(line, "not defined: " NO_FSYNC_FLAG) != NULL;
+            (void)fclose(file);
+        }
+    }
+    return lacks;
+}
+
+static int start(struct etcd *etcd, const struct target_config *config, struct fault *fault)
+{
+    if (peer_group_open(&etcd->group, &etcd_kind, config, fault) != 0 ||
+        free_ports_find(SOCK_STREAM, 2 * config->node_count, etcd->ports, fault) != 0) {
+        return fault->code;
+    }
+    remove_etcd_variables();
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        if (start_server(etcd, i, fault) != 0) {
+            return fault->code;
+        }
+    }
+    /* The count is a linearizable read, so its answer has the leader's current term. */
+    uint64_t record_count = 0;
+    if (connect_leader(etcd, fault) != 0 || etcd_count(&etcd->target, &record_count, fault) != 0) {
+        if (lacks_no_fsync(&etcd->group)) {
+            fault_set(fault, FAULT_ENVIRONMENT,
+                      "this etcd always flushes, because it has no flag -" NO_FSYNC_FLAG
+                      ". Use a newer etcd, or leave out --durability memory");
+        }
+        return fault->code;
+    }
+    etcd->term = header_field(&etcd->reply, HEADER_RAFT_TERM);
+    (void)snprintf(etcd->target.settings, TARGET_TEXT_BYTES,
+                   "one Put for each record, over gRPC to the leader; %s",
+                   config->durable ? "acknowledged when flushed at a quorum and applied"
+                                   : "-" NO_FSYNC_FLAG ": nothing is flushed");
+    return 0;
+}
+
+static int
+etcd_open(struct target **target, const struct target_config *config, struct fault *fault)
+{
+    struct etcd *etcd = calloc(1, sizeof *etcd);
+    ASSERT(etcd != NULL);
+    int code = start(etcd, config, fault);
+    if (code != 0) {
+        etcd_close(&etcd->target);
+        return code;
+    }
+    *target = &etcd->target;
+    return 0;
+}
+
+const struct target_kind target_etcd = {
+    .name = "etcd",
+    .open = etcd_open,
+    .send = etcd_send,
+    .poll = etcd_poll,
+    .count = etcd_count,
+    .close = etcd_close,
+};

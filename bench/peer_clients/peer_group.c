@@ -1,0 +1,192 @@
+/* peer_group.c: see peer_group.h. */
+#include "bench/peer_clients/peer_group.h"
+
+#include "engine/base/clock.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/pidfd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define WAIT_LIMIT_S 60u
+#define WAIT_NAP_MS  5
+#define EXIT_WAIT_MS 200u /* A process closes its sockets before its parent can see its end. */
+
+int peer_group_open(struct peer_group *group,
+                    const struct peer_group_kind *kind,
+                    const struct target_config *config,
+                    struct fault *fault)
+{
+    ASSERT(config->node_count >= 1);
+    ASSERT(config->node_count <= VOTERS_MAX);
+    *group = (struct peer_group){.kind = kind, .config = *config};
+    group->epoll = epoll_create1(EPOLL_CLOEXEC);
+    if (group->epoll < 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot create an epoll set: %s", strerror(errno));
+        return fault->code;
+    }
+    return 0;
+}
+
+const char *peer_group_folder(const struct peer_group *group, uint32_t server, char path[PATH_MAX])
+{
+    (void)snprintf(path, PATH_MAX, "%s/n%u", group->config.folder, server + 1);
+    return path;
+}
+
+int peer_group_start(struct peer_group *group, const char **argv, struct fault *fault)
+{
+    const struct peer_group_kind *kind = group->kind;
+    const char *given = group->config.argument;
+    uint32_t server = group->count;
+    ASSERT(server < group->config.node_count);
+    char path[PATH_MAX];
+    if (mkdir(peer_group_folder(group, server, path), 0700) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot create %.256s: %s", path, strerror(errno));
+        return fault->code;
+    }
+    (void)snprintf(path, sizeof path, "%s/n%u.log", group->config.folder, server + 1);
+    argv[0] = given != NULL ? given : kind->program;
+    struct child *child = &group->children[server];
+    int result = child_start(child, &(struct child_config){.argv = argv, .messages = path}, fault);
+    if (result == -ENOENT && given == NULL) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%s is not on PATH. Name the program with --target %s:FILE; `bench/peers "
+                  "--prepare %s` in thole's source gets one without installing it. Or install it, "
+                  "which also starts a service, with",
+                  kind->program, kind->name, kind->name);
+        fault_remedy(fault, "sudo apt-get install %s", kind->package);
+    }
+    if (result != 0) {
+        return fault->code;
+    }
+    int descriptor = pidfd_open(child->pid, 0);
+    group->end_descriptors[group->count++] = descriptor;
+    struct epoll_event event = {.events = EPOLLIN, .data.ptr = NULL};
+    if (descriptor < 0 || epoll_ctl(group->epoll, EPOLL_CTL_ADD, descriptor, &event) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot watch the process of %s: %s", kind->name,
+                  strerror(errno));
+        return fault->code;
+    }
+    return 0;
+}
+
+/* Whether a server has ended. If so, `fault` has its last messages. */
+static bool find_ended(struct peer_group *group, struct fault *fault)
+{
+    for (uint32_t i = 0; i < group->count; i++) {
+        /* The descriptor decides, because a traced server that is stopped has a status, too. */
+        struct pollfd end = {.fd = group->end_descriptors[i], .events = POLLIN};
+        if (poll(&end, 1, 0) > 0 && child_has_ended(&group->children[i])) {
+            int code = group->serving ? FAULT_UNAVAILABLE : FAULT_ENVIRONMENT;
+            char name[TARGET_TEXT_BYTES];
+            (void)snprintf(name, sizeof name, "%s server %u", group->kind->name, i + 1);
+            (void)child_fault(&group->children[i], name, code, fault);
+            return true;
+        }
+    }
+    return false;
+}
+
+void peer_group_expect(struct peer_group *group, const char *awaited)
+{
+    group->awaited = awaited;
+    group->deadline_ns = clock_now_ns() + WAIT_LIMIT_S * CLOCK_NS_PER_S;
+}
+
+int peer_group_wait(struct peer_group *group, struct fault *fault)
+{
+    struct epoll_event event;
+    (void)epoll_wait(group->epoll, &event, 1, WAIT_NAP_MS);
+    if (find_ended(group, fault)) {
+        return fault->code;
+    }
+    if (*group->config.interrupted != 0) {
+        fault_set(fault, FAULT_FAILED, "interrupted while waiting for %s to %s", group->kind->name,
+                  group->awaited);
+        return fault->code;
+    }
+    if (clock_now_ns() > group->deadline_ns) {
+        char messages[CHILD_TEXT_BYTES];
+        fault_set(fault, FAULT_UNAVAILABLE, "%s did not %s within %u s. Its first server wrote: %s",
+                  group->kind->name, group->awaited, WAIT_LIMIT_S,
+                  child_last_messages(&group->children[0], messages));
+        return fault->code;
+    }
+    return 0;
+}
+
+int peer_group_connect(struct peer_group *group,
+                       struct connection *connection,
+                       uint16_t port,
+                       struct fault *fault)
+{
+    for (;;) {
+        struct fault attempt = {0};
+        int result = connection_open(connection, port, group->epoll, &attempt);
+        if (result == 0) {
+            return 0;
+        }
+        if (result != -ECONNREFUSED) {
+            *fault = attempt;
+            return fault->code;
+        }
+        if (peer_group_wait(group, fault) != 0) {
+            return fault->code;
+        }
+    }
+}
+
+int peer_group_poll(struct peer_group *group,
+                    struct connection *ready[PEER_GROUP_READY_MAX],
+                    struct fault *fault)
+{
+    struct epoll_event events[PEER_GROUP_READY_MAX];
+    int event_count = epoll_wait(group->epoll, events, PEER_GROUP_READY_MAX, 0);
+    int ready_count = 0;
+    for (int i = 0; i < event_count; i++) {
+        if (events[i].data.ptr != NULL) {
+            ready[ready_count++] = events[i].data.ptr;
+        } else if (find_ended(group, fault)) {
+            return -1;
+        }
+    }
+    return ready_count;
+}
+
+int peer_group_explain(struct peer_group *group, struct fault *fault)
+{
+    for (uint32_t ms = 0; ms < EXIT_WAIT_MS && !find_ended(group, fault); ms++) {
+        clock_sleep_ns(CLOCK_NS_PER_S / 1000);
+    }
+    return fault->code;
+}
+
+void peer_group_serve(struct peer_group *group, uint32_t leader, struct target *target)
+{
+    group->serving = true;
+    target->descriptor = group->epoll;
+    target->server_count = group->count;
+    for (uint32_t i = 0; i < group->count; i++) {
+        target->servers[i] = group->children[(leader + i) % group->count].pid;
+    }
+}
+
+void peer_group_close(struct peer_group *group)
+{
+    /* After SIGTERM etcd would try for seconds to hand its leadership to a member that is stopping,
+     * too. Both systems recover their data after a kill. */
+    child_stop_all(group->children, group->count, 0);
+    for (uint32_t i = 0; i < group->count; i++) {
+        if (group->end_descriptors[i] >= 0) {
+            (void)close(group->end_descriptors[i]);
+        }
+    }
+    if (group->epoll >= 0) {
+        (void)close(group->epoll);
+    }
+}

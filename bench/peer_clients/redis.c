@@ -1,0 +1,424 @@
+/* redis.c: Redis as a target of the benchmark: a primary and its replicas.
+ *
+ * Each record is one RPUSH to a list. It is acknowledged when a WAIT behind it on its connection
+ * reports that a quorum has it. WAIT covers all earlier writes of its connection, and blocks that
+ * connection. So the records that are queued at a poll form pipelined batches with one WAIT each,
+ * and a pool of connections keeps several batches under way. No record waits for a batch to fill.
+ */
+#include "bench/peer_clients/peer_group.h"
+#include "bench/processes/free_ports.h"
+
+#include <hiredis/hiredis.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Redis reads about this much from each connection, and then flushes once for all of them. A larger
+ * batch would wait for several flushes in a row. */
+#define BATCH_BYTES_MAX 32768u
+
+#define CLIENTS_MAX   256u /* Batches under way. The usual limit of descriptors is 1024. */
+#define NUMBER_BYTES  24u
+#define COMMAND_BYTES 64u
+#define LIST_KEY      "log"
+
+static const struct peer_group_kind redis_kind = {"redis", "redis-server", "redis-server"};
+
+struct batch {
+    uint64_t first_sequence;
+    uint32_t record_count;
+};
+
+struct client {
+    struct connection connection; /* First, so that a ready connection is its client. */
+    redisReader *reader;
+    struct batch batch;   /* Under way. */
+    uint32_t reply_count; /* To that batch so far. */
+};
+
+struct redis {
+    struct target target;
+    struct peer_group group;
+    uint16_t ports[VOTERS_MAX];       /* The primary's first. */
+    uint32_t replica_quorum;          /* Replicas that make a quorum together with the primary. */
+    char push_command[COMMAND_BYTES]; /* Up to the payload. */
+    char wait_command[COMMAND_BYTES];
+    struct client clients[CLIENTS_MAX];
+    struct client *idle[CLIENTS_MAX];
+    uint32_t idle_count;
+    struct batch queued;
+    struct byte_buffer queued_commands;
+};
+
+/* ---- One connection. ---- */
+
+static void append_text(struct byte_buffer *buffer, const char *text)
+{
+    byte_buffer_append(buffer, text, strlen(text));
+}
+
+static int
+client_open(struct redis *redis, struct client *client, uint32_t server, struct fault *fault)
+{
+    client->reader = redisReaderCreate();
+    ASSERT(client->reader != NULL);
+    return peer_group_connect(&redis->group, &client->connection, redis->ports[server], fault);
+}
+
+static void client_close(struct client *client)
+{
+    if (client->reader != NULL) {
+        redisReaderFree(client->reader);
+    }
+    connection_close(&client->connection);
+    *client = (struct client){0};
+}
+
+/* Write what is left, and give what has arrived to the reader. Returns 0, or -1 with `fault` set.
+ */
+static int client_transfer(struct client *client, struct fault *fault)
+{
+    char data[CONNECTION_READ_BYTES];
+    ssize_t bytes = connection_flush(&client->connection, fault) == 0
+                        ? connection_receive(&client->connection, data, sizeof data, fault)
+                        : -1;
+    if (bytes > 0) {
+        (void)redisReaderFeed(client->reader, data, (size_t)bytes); /* The reader keeps an error. */
+    }
+    return bytes < 0 ? -1 : 0;
+}
+
+/* Get the next complete reply, or NULL. The caller frees it. Returns 0, or -1 with `fault` set if
+ * the reply is an error. */
+static int client_next_reply(struct client *client, redisReply **reply, struct fault *fault)
+{
+    void *object = NULL;
+    if (redisReaderGetReply(client->reader, &object) != REDIS_OK) {
+        fault_set(fault, FAULT_FAILED, "cannot read a reply of Redis: %s", client->reader->errstr);
+        return -1;
+    }
+    *reply = object;
+    if (*reply == NULL || (*reply)->type != REDIS_REPLY_ERROR) {
+        return 0;
+    }
+    if (strncmp((*reply)->str, "OOM ", strlen("OOM ")) == 0) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "Redis keeps all records in memory, and its servers have filled half of this "
+                  "machine's. Give a shorter --duration or a smaller --size");
+    } else {
+        fault_set(fault, FAULT_FAILED, "Redis refused a command: %.256s", (*reply)->str);
+    }
+    freeReplyObject(*reply);
+    return -1;
+}
+
+/* Send one command in Redis's inline form, and wait for its reply, which the caller frees. Returns
+ * NULL with `fault` set if that fails. */
+static redisReply *
+query(struct redis *redis, struct client *client, const char *command, struct fault *fault)
+{
+    append_text(&client->connection.output, command);
+    append_text(&client->connection.output, "\r\n");
+    for (;;) {
+        redisReply *reply = NULL;
+        if (client_transfer(client, fault) != 0) {
+            (void)peer_group_explain(&redis->group, fault);
+            return NULL;
+        }
+        if (client_next_reply(client, &reply, fault) != 0) {
+            return NULL;
+        }
+        if (reply != NULL || peer_group_wait(&redis->group, fault) != 0) {
+            return reply;
+        }
+    }
+}
+
+/* The same for a command to the primary that returns a number. Returns as open() of a target. */
+static int
+query_number(struct redis *redis, const char *command, uint64_t *number, struct fault *fault)
+{
+    redisReply *reply = query(redis, &redis->clients[0], command, fault);
+    if (reply == NULL) {
+        return fault->code;
+    }
+    *number = (uint64_t)reply->integer;
+    freeReplyObject(reply);
+    return 0;
+}
+
+/* ---- The target. ---- */
+
+static void redis_send(struct target *target, uint64_t sequence, const uint8_t *payload)
+{
+    struct redis *redis = (struct redis *)target;
+    ASSERT(sequence == redis->queued.first_sequence + redis->queued.record_count);
+    redis->queued.record_count++;
+    append_text(&redis->queued_commands, redis->push_command);
+    byte_buffer_append(&redis->queued_commands, payload, redis->group.config.record_bytes);
+    append_text(&redis->queued_commands, "\r\n");
+}
+
+/* Send the queued records, as far as there are idle connections. Returns 0 or -1. */
+static int send_batches(struct redis *redis, struct fault *fault)
+{
+    struct batch *queued = &redis->queued;
+    struct byte_buffer *commands = &redis->queued_commands;
+    if (queued->record_count == 0 || redis->idle_count == 0) {
+        return 0;
+    }
+    size_t command_bytes = commands->used_bytes / queued->record_count; /* All are equally long. */
+    size_t fitting = (BATCH_BYTES_MAX - strlen(redis->wait_command)) / command_bytes;
+    uint32_t count_max = fitting > 0 ? (uint32_t)fitting : 1;
+    size_t sent_bytes = 0;
+    while (queued->record_count > 0 && redis->idle_count > 0) {
+        struct client *client = redis->idle[--redis->idle_count];
+        uint32_t count = queued->record_count < count_max ? queued->record_count : count_max;
+        client->batch = (struct batch){queued->first_sequence, count};
+        client->reply_count = 0;
+        *queued = (struct batch){queued->first_sequence + count, queued->record_count - count};
+        struct byte_buffer *output = &client->connection.output;
+        byte_buffer_append(output, commands->data + sent_bytes, count * command_bytes);
+        append_text(output, redis->wait_command);
+        sent_bytes += count * command_bytes;
+        if (connection_flush(&client->connection, fault) != 0) {
+            return -1;
+        }
+    }
+    commands->used_bytes -= sent_bytes;
+    memmove(commands->data, commands->data + sent_bytes, commands->used_bytes);
+    return 0;
+}
+
+/* Read the replies to a client's batch: one to each RPUSH, then the one to WAIT. Returns 1 if the
+ * batch is acknowledged, 0 if replies are missing, or -1 with `fault` set. */
+static int read_batch(const struct redis *redis, struct client *client, struct fault *fault)
+{
+    if (client_transfer(client, fault) != 0) {
+        return -1;
+    }
+    for (;;) {
+        redisReply *reply = NULL;
+        if (client_next_reply(client, &reply, fault) != 0) {
+            return -1;
+        }
+        if (reply == NULL) {
+            return 0;
+        }
+        long long number = reply->type == REDIS_REPLY_INTEGER ? reply->integer : -1;
+        freeReplyObject(reply);
+        bool ends_batch = client->reply_count++ == client->batch.record_count;
+        if (client->batch.record_count == 0 || number < (ends_batch ? redis->replica_quorum : 1)) {
+            fault_set(fault, FAULT_FAILED, "Redis sent an unexpected reply to %s",
+                      ends_batch ? "WAIT" : "RPUSH");
+            return -1;
+        }
+        if (ends_batch) {
+            return 1;
+        }
+    }
+}
+
+static int
+exchange(struct redis *redis, target_answered answered, void *context, struct fault *fault)
+{
+    struct connection *ready[PEER_GROUP_READY_MAX];
+    int ready_count =
+        send_batches(redis, fault) == 0 ? peer_group_poll(&redis->group, ready, fault) : -1;
+    int answer_count = 0;
+    for (int i = 0; i < ready_count; i++) {
+        struct client *client = (struct client *)ready[i];
+        int result = read_batch(redis, client, fault);
+        if (result < 0) {
+            return -1;
+        }
+        if (result == 0) {
+            continue;
+        }
+        struct batch batch = client->batch;
+        client->batch = (struct batch){0};
+        redis->idle[redis->idle_count++] = client;
+        for (uint32_t record = 0; record < batch.record_count; record++) {
+            answered(context, batch.first_sequence + record, true);
+        }
+        answer_count += (int)batch.record_count;
+    }
+    /* Records may have waited for one of the connections that are idle now. */
+    return ready_count < 0 || send_batches(redis, fault) != 0 ? -1 : answer_count;
+}
+
+static int
+redis_poll(struct target *target, target_answered answered, void *context, struct fault *fault)
+{
+    struct redis *redis = (struct redis *)target;
+    int answer_count = exchange(redis, answered, context, fault);
+    if (answer_count < 0) {
+        (void)peer_group_explain(&redis->group, fault);
+    }
+    return answer_count;
+}
+
+static int redis_count(struct target *target, uint64_t *record_count, struct fault *fault)
+{
+    struct redis *redis = (struct redis *)target;
+    peer_group_expect(&redis->group, "count its records");
+    return query_number(redis, "LLEN " LIST_KEY, record_count, fault);
+}
+
+static void redis_close(struct target *target)
+{
+    struct redis *redis = (struct redis *)target;
+    for (uint32_t i = 0; i < CLIENTS_MAX; i++) {
+        client_close(&redis->clients[i]);
+    }
+    peer_group_close(&redis->group);
+    byte_buffer_fini(&redis->queued_commands);
+    free(redis);
+}
+
+/* ---- The start. ---- */
+
+static const char *format_number(uint64_t number, char text[NUMBER_BYTES])
+{
+    (void)snprintf(text, NUMBER_BYTES, "%" PRIu64, number);
+    return text;
+}
+
+static int start_server(struct redis *redis, uint32_t server, struct fault *fault)
+{
+    const struct target_config *config = &redis->group.config;
+    /* With a limit, a long run ends with a message, and not with the kernel's OOM killer. */
+    uint64_t machine_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+    char memory[NUMBER_BYTES];
+    char port[NUMBER_BYTES];
+    char primary_port[NUMBER_BYTES];
+    char folder[PATH_MAX];
+    /* clang-format off */
+    const char *argv[] = {
+        NULL,
+        "--bind", "127.0.0.1",
+        "--port", format_number(redis->ports[server], port),
+        "--dir", peer_group_folder(&redis->group, server, folder),
+        "--appendonly", config->durable ? "yes" : "no",
+        "--appendfsync", "always",
+        "--auto-aof-rewrite-percentage", "0",
+        "--save", "",
+        "--maxmemory", format_number(machine_bytes / 2 / config->node_count, memory),
+        "--repl-diskless-sync-delay", "0",
+        /* A replica that lags is not disconnected, because its return would need a full copy. */
+        "--client-output-buffer-limit", "replica", "0", "0", "0",
+        server == 0 ? NULL : "--replicaof",
+        "127.0.0.1", format_number(redis->ports[0], primary_port),
+        NULL,
+    };
+    /* clang-format on */
+    return peer_group_start(&redis->group, argv, fault);
+}
+
+/* Whether the text of INFO says that its server is ready. After its first copy of the primary, a
+ * replica rewrites its append-only file, and does not flush until that is done. */
+static bool is_ready(const char *info)
+{
+    return strstr(info, "\nloading:0") != NULL &&
+           strstr(info, "\nmaster_link_status:down") == NULL &&
+           strstr(info, "\naof_rewrite_in_progress:0") != NULL &&
+           strstr(info, "\naof_rewrite_scheduled:0") != NULL;
+}
+
+static void read_version(const char *info, char version[TARGET_TEXT_BYTES])
+{
+    const char *line = strstr(info, "redis_version:");
+    const char *value = line != NULL ? line + strlen("redis_version:") : "";
+    (void)snprintf(version, TARGET_TEXT_BYTES, "%.*s", (int)strcspn(value, "\r\n"), value);
+}
+
+static int await_server(struct redis *redis, uint32_t server, struct fault *fault)
+{
+    struct client client = {0};
+    peer_group_expect(&redis->group, server == 0 ? "start" : "synchronize its replicas");
+    int code = client_open(redis, &client, server, fault);
+    for (bool ready = false; code == 0 && !ready;) {
+        redisReply *reply = query(redis, &client, "INFO", fault);
+        if (reply == NULL) {
+            code = fault->code;
+            break;
+        }
+        const char *info = reply->type == REDIS_REPLY_STRING ? reply->str : "";
+        read_version(info, redis->target.version);
+        ready = is_ready(info);
+        freeReplyObject(reply);
+        code = ready ? 0 : peer_group_wait(&redis->group, fault);
+    }
+    client_close(&client);
+    return code;
+}
+
+/* Wait until a write has reached every replica. The primary streams to a replica only some time
+ * after the first copy. */
+static int await_replication(struct redis *redis, struct fault *fault)
+{
+    char wait_for_all[COMMAND_BYTES];
+    (void)snprintf(wait_for_all, sizeof wait_for_all, "WAIT %u 0", redis->group.count - 1);
+    uint64_t number = 0;
+    if (query_number(redis, "INCR ready", &number, fault) != 0) {
+        return fault->code;
+    }
+    return query_number(redis, wait_for_all, &number, fault);
+}
+
+static int start(struct redis *redis, const struct target_config *config, struct fault *fault)
+{
+    if (peer_group_open(&redis->group, &redis_kind, config, fault) != 0 ||
+        free_ports_find(SOCK_STREAM, config->node_count, redis->ports, fault) != 0) {
+        return fault->code;
+    }
+    /* One after the other, because a replica that has to retry does so only after a second. */
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        if (start_server(redis, i, fault) != 0 || await_server(redis, i, fault) != 0) {
+            return fault->code;
+        }
+    }
+    while (redis->idle_count < CLIENTS_MAX && redis->idle_count < config->outstanding_max) {
+        struct client *client = &redis->clients[redis->idle_count];
+        if (client_open(redis, client, 0, fault) != 0) {
+            return fault->code;
+        }
+        redis->idle[redis->idle_count++] = client;
+    }
+    return await_replication(redis, fault);
+}
+
+static int
+redis_open(struct target **target, const struct target_config *config, struct fault *fault)
+{
+    struct redis *redis = calloc(1, sizeof *redis);
+    ASSERT(redis != NULL);
+    int code = start(redis, config, fault);
+    if (code != 0) {
+        redis_close(&redis->target);
+        return code;
+    }
+    redis->replica_quorum = config->node_count / 2;
+    (void)snprintf(redis->push_command, COMMAND_BYTES, "*3\r\n$5\r\nRPUSH\r\n$%zu\r\n%s\r\n$%u\r\n",
+                   strlen(LIST_KEY), LIST_KEY, config->record_bytes);
+    (void)snprintf(redis->wait_command, COMMAND_BYTES, "WAIT %u 0\r\n", redis->replica_quorum);
+    peer_group_serve(&redis->group, 0, &redis->target);
+    (void)snprintf(redis->target.settings, TARGET_TEXT_BYTES,
+                   "pipelined RPUSH, then WAIT %u; no consensus; %s", redis->replica_quorum,
+                   config->durable
+                       ? "appendfsync always, but WAIT does not promise a replica's flush"
+                       : "appendonly no: nothing is written");
+    *target = &redis->target;
+    return 0;
+}
+
+const struct target_kind target_redis = {
+    .name = "redis",
+    .open = redis_open,
+    .send = redis_send,
+    .poll = redis_poll,
+    .count = redis_count,
+    .close = redis_close,
+};

@@ -1,0 +1,145 @@
+"""The programs that bench/peers needs: thole, its driver of libraft, and other systems' servers.
+
+A server that is not on PATH is unpacked from Debian's packages into a cache. Installing those
+packages would start a service on the user's machine.
+"""
+import dataclasses
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+
+REPOSITORY = pathlib.Path(__file__).resolve().parent.parent
+BUILD = REPOSITORY / "build"
+LIBRAFT_DRIVER = "thole-libraft"
+MESSAGE_LINES = 30
+
+# Runs a program of the unpacked packages with their libraries. Redis chooses what to do by the name
+# of its symbolic link, so the link is not resolved.
+LAUNCHER = """#!/bin/sh
+root=$(dirname "$0")/root
+export LD_LIBRARY_PATH="$root/usr/lib/x86_64-linux-gnu${{LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}}"
+exec "$root/usr/bin/{program}" "$@"
+"""
+
+
+@dataclasses.dataclass(frozen=True)
+class Server:
+    program: str
+    packages: tuple[str, ...]  # Without libraries: apt names those that are missing.
+
+
+SERVERS = {
+    "etcd": Server("etcd", ("etcd-server",)),
+    "redis": Server("redis-server", ("redis-server", "redis-tools")),
+}
+
+
+class Unavailable(Exception):
+    """The machine lacks something. The text says what, and what fixes it."""
+
+
+def output_of(*command: str | pathlib.Path, cwd: pathlib.Path = REPOSITORY) -> str:
+    """Run a tool, and return its stdout. Its messages appear only if it fails."""
+    try:
+        process = subprocess.run(command, cwd=cwd, stdin=subprocess.DEVNULL, capture_output=True,
+                                 encoding="utf-8", errors="replace", check=False,
+                                 env={**os.environ, "LC_ALL": "C.UTF-8"})
+    except OSError as error:
+        raise Unavailable(f"cannot run {command[0]}: {error.strerror}") from error
+    if process.returncode != 0:
+        lines = (process.stdout + process.stderr).splitlines()[-MESSAGE_LINES:]
+        raise Unavailable("\n    ".join([f"`{' '.join(map(str, command))}` failed:", *lines]))
+    return process.stdout
+
+
+def call_packages_sh(command: str) -> None:
+    """Call a function of tests/packages.sh. It may ask for sudo's password."""
+    script = f"source tests/packages.sh && {command}"
+    if subprocess.run(["bash", "-c", script], cwd=REPOSITORY, check=False).returncode != 0:
+        raise Unavailable("apt did not provide the packages; the reason is above")
+
+
+def find_driver_target() -> str | None:
+    """The driver's name for ninja, if meson has found libraft."""
+    for target in json.loads(output_of("meson", "introspect", "--targets", BUILD)):
+        if target["name"] == LIBRAFT_DRIVER:
+            return os.path.relpath(os.path.realpath(target["filename"][0]), BUILD.resolve())
+    return None
+
+
+def build_thole(with_libraft: bool) -> str:
+    """Bring build/thole up to date, and return its path."""
+    libraft = ' "${packages_libraft[@]}"' if with_libraft else ""
+    call_packages_sh('packages_install "${packages_build[@]}"' + libraft)
+    print("building into build/", file=sys.stderr)
+    if not (BUILD / "build.ninja").exists():
+        output_of("meson", "setup", BUILD)
+    output_of("ninja", "-C", BUILD, "thole")
+    if with_libraft:
+        if find_driver_target() is None:  # The build was configured before libraft was there.
+            output_of("meson", "setup", "--reconfigure", BUILD)
+        target = find_driver_target()
+        if target is None:
+            raise Unavailable("meson finds no usable libraft; build/meson-logs/meson-log.txt says "
+                              "why. Name the other systems to leave it out")
+        output_of("ninja", "-C", BUILD, target)
+    return str(BUILD / "thole")
+
+
+def download(server: Server, folder: pathlib.Path) -> None:
+    """Download a server's packages, and the libraries for it that this machine lacks."""
+    plan = output_of("apt-get", "--simulate", "--no-install-recommends", "install",
+                     *server.packages)
+    libraries = re.findall(r"^Inst (lib\S+)", plan, re.MULTILINE)
+    output_of("apt-get", "-qq", "download", *server.packages, *libraries, cwd=folder)
+
+
+def unpack(server: Server, home: pathlib.Path) -> None:
+    """Create the folder `home` with a launcher and the unpacked packages, wholly or not at all."""
+    print(f"unpacking {' and '.join(server.packages)} into {home}", file=sys.stderr)
+    home.parent.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=home.parent) as name:
+        scratch = pathlib.Path(name)
+        try:
+            download(server, scratch)
+        except Unavailable:  # Most often apt's lists are missing, or name withdrawn versions.
+            call_packages_sh("packages_update")
+            download(server, scratch)
+        made = scratch / home.name
+        made.mkdir()
+        for package in scratch.glob("*.deb"):
+            output_of("dpkg-deb", "--extract", package, made / "root")
+        launcher = made / server.program
+        launcher.write_text(LAUNCHER.format(program=server.program), encoding="ascii")
+        launcher.chmod(0o755)
+        output_of(launcher, "--version")
+        try:
+            made.rename(home)
+        except OSError:
+            if not (home / server.program).exists():  # Otherwise another run was faster.
+                raise
+
+
+def find_server(system: str) -> str:
+    """Return the path of a system's server: from PATH, else from the cache, which is filled."""
+    server = SERVERS[system]
+    installed = shutil.which(server.program)
+    if installed is not None:
+        return installed
+    cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
+    home = cache.absolute() / "thole-peers" / system
+    if not (home / server.program).exists():
+        if shutil.which("apt-get") is None:
+            raise Unavailable(f"{server.program} is not on PATH, and there is no apt-get to get "
+                              f"it. Install it, or name its file: {system}:FILE")
+        try:
+            unpack(server, home)
+        except OSError as error:
+            raise Unavailable(f"cannot create {home}: {error.strerror}. Remove it, or set "
+                              "XDG_CACHE_HOME to another folder") from error
+    return str(home / server.program)

@@ -1,0 +1,281 @@
+/* child.c: see child.h. */
+#define _GNU_SOURCE /* close_range, pipe2 */
+#include "bench/processes/child.h"
+
+#include "engine/base/clock.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define STREAM_COUNT     3 /* stdin, stdout and stderr. */
+#define WAIT_NAP_NS      1000000u
+#define EXIT_NOT_STARTED 127
+
+static const char *program_of(const struct child_config *config)
+{
+    return config->program != NULL ? config->program : config->argv[0];
+}
+
+/* In the new process: install the streams and run the program. Returns errno if that fails. The
+ * parent may have threads, so only async-signal-safe calls are allowed here. */
+static int execute(const struct child_config *config, const int streams[STREAM_COUNT], pid_t parent)
+{
+    if (setpgid(0, 0) != 0 || prctl(PR_SET_PDEATHSIG, SIGKILL) != 0) {
+        return errno;
+    }
+    if (getppid() != parent) {
+        return ESRCH; /* The parent ended before the kernel knew what to do then. */
+    }
+    int copies[STREAM_COUNT]; /* A source may itself be one of the three targets. */
+    for (int i = 0; i < STREAM_COUNT; i++) {
+        copies[i] = fcntl(streams[i], F_DUPFD, STREAM_COUNT);
+    }
+    for (int i = 0; i < STREAM_COUNT; i++) {
+        if (dup2(copies[i], i) < 0) {
+            return errno;
+        }
+    }
+    if (close_range(STREAM_COUNT, UINT_MAX, CLOSE_RANGE_CLOEXEC) != 0) {
+        return errno;
+    }
+    for (int number = 1; number < NSIG; number++) {
+        (void)signal(number, SIG_DFL);
+    }
+    sigset_t none;
+    (void)sigemptyset(&none);
+    (void)sigprocmask(SIG_SETMASK, &none, NULL);
+    /* execvp() does not change its arguments; its type is older than `const`. */
+    (void)execvp(program_of(config), (char *const *)(uintptr_t)config->argv);
+    return errno;
+}
+
+/* Fork, and wait until the program runs. Returns 0, or the errno of the failure. */
+static int spawn(struct child *child, const struct child_config *config, const int *streams)
+{
+    int report[2]; /* A successful exec closes it; a failure writes errno into it. */
+    if (pipe2(report, O_CLOEXEC) != 0) {
+        return errno;
+    }
+    pid_t parent = getpid();
+    pid_t pid = fork();
+    int error = pid < 0 ? errno : 0;
+    if (pid == 0) {
+        error = execute(config, streams, parent);
+        ssize_t ignored = write(report[1], &error, sizeof error);
+        (void)ignored;
+        _exit(EXIT_NOT_STARTED);
+    }
+    (void)close(report[1]);
+    while (pid > 0 && read(report[0], &error, sizeof error) < 0 && errno == EINTR) {
+    }
+    (void)close(report[0]);
+    if (pid > 0 && error != 0) {
+        (void)waitpid(pid, NULL, 0);
+    }
+    child->pid = error == 0 ? pid : 0;
+    return error;
+}
+
+/* execvp() also reports EACCES if no folder of PATH has the program and one of them is closed to
+ * this user. */
+static bool is_missing_from_path(const char *program)
+{
+    const char *folders = getenv("PATH");
+    if (folders == NULL || strchr(program, '/') != NULL) {
+        return false;
+    }
+    for (bool more = true; more;) {
+        char path[PATH_MAX];
+        size_t bytes = strcspn(folders, ":");
+        (void)snprintf(path, sizeof path, "%.*s%s%s", (int)bytes, folders, bytes > 0 ? "/" : "",
+                       program);
+        if (access(path, F_OK) == 0) {
+            return false;
+        }
+        more = folders[bytes] == ':';
+        folders += bytes + more;
+    }
+    return true;
+}
+
+int child_start(struct child *child, const struct child_config *config, struct fault *fault)
+{
+    ASSERT(config->argv != NULL && config->argv[0] != NULL);
+    *child = (struct child){0};
+    (void)signal(SIGCHLD, SIG_DFL); /* If it were ignored, the exit code would be lost. */
+    int messages = STDERR_FILENO;
+    if (config->messages != NULL) {
+        (void)snprintf(child->messages, sizeof child->messages, "%s", config->messages);
+        messages = open(config->messages, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+    }
+    if (messages < 0) {
+        int error = errno;
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot write %.256s: %s", config->messages,
+                  strerror(error));
+        return error == ENOENT ? -EIO : -error;
+    }
+    int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    int streams[STREAM_COUNT] = {
+        config->input > 0 ? config->input : nothing,
+        config->output > 0 ? config->output : messages,
+        config->errors > 0 ? config->errors : messages,
+    };
+    int error = spawn(child, config, streams);
+    if (error == EACCES && is_missing_from_path(program_of(config))) {
+        error = ENOENT;
+    }
+    if (nothing >= 0) {
+        (void)close(nothing);
+    }
+    if (config->messages != NULL) {
+        (void)close(messages);
+    }
+    if (error != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot start %.256s: %s", config->argv[0],
+                  strerror(error));
+    }
+    return -error;
+}
+
+static bool is_running(const struct child *child)
+{
+    return child->pid > 0 && !child->ended;
+}
+
+/* Kill what is left of the group, and wait for the child. Until the child is reaped, the kernel
+ * does not give its number to another group. */
+static void reap(struct child *child)
+{
+    child_signal(child, SIGKILL);
+    while (waitpid(child->pid, &child->status, 0) < 0 && errno == EINTR) {
+    }
+    child->ended = true;
+}
+
+bool child_has_ended(struct child *child)
+{
+    if (!is_running(child)) {
+        return true;
+    }
+    siginfo_t end = {0};
+    if (waitid(P_PID, (id_t)child->pid, &end, WEXITED | WNOHANG | WNOWAIT) == 0 &&
+        end.si_pid != 0) {
+        reap(child);
+    }
+    return child->ended;
+}
+
+bool child_is_stopped(const struct child *child)
+{
+    siginfo_t stop = {0};
+    return is_running(child) &&
+           waitid(P_PID, (id_t)child->pid, &stop, WSTOPPED | WNOHANG | WNOWAIT) == 0 &&
+           stop.si_pid != 0;
+}
+
+bool child_wait(struct child *child, uint64_t timeout_ns)
+{
+    uint64_t start_ns = clock_now_ns();
+    while (!child_has_ended(child)) {
+        if (clock_now_ns() - start_ns >= timeout_ns) {
+            return false;
+        }
+        clock_sleep_ns(WAIT_NAP_NS);
+    }
+    return true;
+}
+
+bool child_has_succeeded(const struct child *child)
+{
+    return child->ended && WIFEXITED(child->status) && WEXITSTATUS(child->status) == 0;
+}
+
+void child_signal(const struct child *child, int number)
+{
+    if (is_running(child) && kill(-child->pid, number) != 0) {
+        (void)kill(child->pid, number); /* The program has moved to another group. */
+    }
+}
+
+void child_stop(struct child *child, uint64_t timeout_ns)
+{
+    child_stop_all(child, 1, timeout_ns);
+}
+
+void child_stop_all(struct child *children, uint32_t count, uint64_t timeout_ns)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        child_signal(&children[i], SIGTERM);
+        child_signal(&children[i], SIGCONT); /* A paused process does not handle signals. */
+    }
+    uint64_t start_ns = clock_now_ns();
+    for (uint32_t i = 0; i < count; i++) {
+        uint64_t waited_ns = clock_now_ns() - start_ns;
+        if (!child_wait(&children[i], waited_ns < timeout_ns ? timeout_ns - waited_ns : 0)) {
+            reap(&children[i]);
+        }
+    }
+}
+
+const char *child_describe_end(const struct child *child, char text[CHILD_TEXT_BYTES])
+{
+    if (!child->ended) {
+        (void)snprintf(text, CHILD_TEXT_BYTES, child->pid > 0 ? "is running" : "was not started");
+    } else if (WIFEXITED(child->status)) {
+        (void)snprintf(text, CHILD_TEXT_BYTES, "exited with code %d", WEXITSTATUS(child->status));
+    } else {
+        (void)snprintf(text, CHILD_TEXT_BYTES, "was killed by signal %d (%s)",
+                       WTERMSIG(child->status), strsignal(WTERMSIG(child->status)));
+    }
+    return text;
+}
+
+/* Read the end of a file. Returns the number of bytes. `whole` says whether that is all of it. */
+static size_t read_end(const char *path, char *text, size_t bytes_max, bool *whole)
+{
+    int file = open(path, O_RDONLY | O_CLOEXEC);
+    if (file < 0) {
+        return 0;
+    }
+    off_t end = lseek(file, 0, SEEK_END);
+    *whole = end <= (off_t)bytes_max;
+    ssize_t bytes = pread(file, text, bytes_max, *whole ? 0 : end - (off_t)bytes_max);
+    (void)close(file);
+    return bytes > 0 ? (size_t)bytes : 0;
+}
+
+const char *child_last_messages(const struct child *child, char text[CHILD_TEXT_BYTES])
+{
+    bool whole = true;
+    size_t bytes = read_end(child->messages, text, CHILD_TEXT_BYTES - 1, &whole);
+    while (bytes > 0 && (unsigned char)text[bytes - 1] <= ' ') {
+        bytes--;
+    }
+    const char *line_end = whole ? NULL : memchr(text, '\n', bytes);
+    size_t kept = 0; /* The first line is left out if its start is missing. */
+    for (size_t i = line_end != NULL ? (size_t)(line_end - text) + 1 : 0; i < bytes; i++) {
+        unsigned char character = (unsigned char)text[i];
+        text[kept++] = (char)(character < ' ' ? ' ' : character > '~' ? '?' : character);
+    }
+    text[kept] = '\0';
+    if (kept == 0) {
+        (void)snprintf(text, CHILD_TEXT_BYTES, "no message");
+    }
+    return text;
+}
+
+int child_fault(const struct child *child, const char *name, int code, struct fault *fault)
+{
+    char end[CHILD_TEXT_BYTES];
+    char messages[CHILD_TEXT_BYTES];
+    fault_set(fault, code, "%s %s: %s", name, child_describe_end(child, end),
+              child_last_messages(child, messages));
+    return code;
+}

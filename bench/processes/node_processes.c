@@ -1,0 +1,211 @@
+/* node_processes.c: see node_processes.h. */
+#include "bench/processes/node_processes.h"
+
+#include "bench/processes/free_ports.h"
+#include "engine/admin/command.h"
+#include "engine/admin/create_log.h"
+#include "engine/admin/query.h"
+#include "engine/base/clock.h"
+#include "engine/base/units.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+
+#define HEALTHY_WAIT_NS   30000000000ull /* Beside the time for elections. */
+#define HEALTHY_ELECTIONS 10u
+#define NAP_NS            10000000u
+#define NUMBER_BYTES      16u
+
+/* ---- The configuration file. ---- */
+
+static void print_config(FILE *file, const struct node_processes_config *config, uint16_t *ports)
+{
+    char text[3][UNITS_TEXT_BYTES];
+    fprintf(file, "[cluster]\nid = %016" PRIx64 "\n", random_id());
+    for (uint32_t node = 1; node <= config->node_count; node++) {
+        fprintf(file, "\n[node %u]\naddress = 127.0.0.1:%u\ndata = n%u\n", node, ports[node - 1],
+                node);
+    }
+    fprintf(file, "\n[storage]\nsize = %s\nretention = %s\ndurability = %s\n",
+            units_exact_size(config->log_bytes, text[0]),
+            units_exact_size(config->retention_bytes, text[1]),
+            config->durable ? "dsync" : "memory");
+    if (config->election_min_ns != 0) {
+        fprintf(file, "\n[raft]\nelection = %s-%s\nheartbeat = %s\n",
+                units_exact_duration(config->election_min_ns, text[0]),
+                units_exact_duration(config->election_max_ns, text[1]),
+                units_exact_duration(config->heartbeat_ns, text[2]));
+    }
+}
+
+static int write_config(struct node_processes *nodes, struct fault *fault)
+{
+    uint16_t ports[VOTERS_MAX];
+    if (free_ports_find(SOCK_DGRAM, nodes->config.node_count, ports, fault) != 0) {
+        return fault->code;
+    }
+    (void)snprintf(nodes->path, sizeof nodes->path, "%s/" CONFIG_FILE_DEFAULT, nodes->folder.path);
+    FILE *file = fopen(nodes->path, "we");
+    if (file != NULL) {
+        print_config(file, &nodes->config, ports);
+    }
+    if (file == NULL || fclose(file) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot write %.256s: %s", nodes->path,
+                  strerror(errno));
+        return fault->code;
+    }
+    return 0;
+}
+
+/* The user has given flags and no file, so a refused value is reported without its line. */
+static int load_config(struct node_processes *nodes, struct fault *fault)
+{
+    struct fault refusal = {0};
+    if (config_load(&nodes->cluster, nodes->path, &refusal) == 0) {
+        return 0;
+    }
+    const char *why = strstr(refusal.text, ": `");
+    fault_set(fault, refusal.code, "the nodes refuse these flags (--log-size is `size`): %s",
+              why != NULL ? why + 2 : refusal.text);
+    return fault->code;
+}
+
+/* ---- The processes. ---- */
+
+/* Run `thole format` or `thole start` for a node. */
+static int
+run_command(struct node_processes *nodes, const char *command, uint8_t node, struct fault *fault)
+{
+    const struct node_processes_config *config = &nodes->config;
+    char id[NUMBER_BYTES];
+    char cpu[NUMBER_BYTES];
+    char messages[PATH_MAX];
+    (void)snprintf(id, sizeof id, "%u", node);
+    (void)snprintf(messages, sizeof messages, "%s/n%u.txt", nodes->folder.path, node);
+    const char *argv[11] = {"thole", command, "-c", nodes->path, "--node", id};
+    uint32_t count = 6;
+    bool starts = strcmp(command, "start") == 0;
+    if (starts) {
+        argv[count++] = "--idle";
+        argv[count++] = idle_mode_name(config->idle);
+    }
+    if (starts && config->cpus != NULL) {
+        (void)snprintf(cpu, sizeof cpu, "%d", config->cpus[node - 1]);
+        argv[count++] = "--cpu";
+        argv[count++] = cpu;
+    }
+    struct child_config child = {.argv = argv, .program = CHILD_THIS_PROGRAM, .messages = messages};
+    return child_start(&nodes->children[node - 1], &child, fault) == 0 ? 0 : fault->code;
+}
+
+static int check_interrupted(const struct node_processes *nodes, struct fault *fault)
+{
+    if (*nodes->config.interrupted == 0) {
+        return 0;
+    }
+    fault_set(fault, FAULT_FAILED, "interrupted");
+    return FAULT_FAILED;
+}
+
+static int fail_with_child(const struct child *child, const char *name, struct fault *fault)
+{
+    bool refused = WIFEXITED(child->status) && (WEXITSTATUS(child->status) == FAULT_USAGE ||
+                                                WEXITSTATUS(child->status) == FAULT_ENVIRONMENT);
+    return child_fault(child, name, refused ? WEXITSTATUS(child->status) : FAULT_FAILED, fault);
+}
+
+static int format_logs(struct node_processes *nodes, struct fault *fault)
+{
+    for (uint32_t i = 0; i < nodes->config.node_count; i++) {
+        if (run_command(nodes, "format", (uint8_t)(i + 1), fault) != 0) {
+            return fault->code;
+        }
+    }
+    for (uint32_t i = 0; i < nodes->config.node_count; i++) {
+        struct child *child = &nodes->children[i];
+        while (!child_wait(child, NAP_NS)) { /* The size of the log bounds this. */
+            if (check_interrupted(nodes, fault) != 0) {
+                return fault->code;
+            }
+        }
+        if (!child_has_succeeded(child)) {
+            return fail_with_child(child, "`thole format`", fault);
+        }
+    }
+    return 0;
+}
+
+int node_processes_start(struct node_processes *nodes, uint8_t node, struct fault *fault)
+{
+    ASSERT(node >= 1 && node <= nodes->config.node_count);
+    child_stop(&nodes->children[node - 1], CHILD_STOP_NS);
+    return run_command(nodes, "start", node, fault);
+}
+
+int node_processes_check(struct node_processes *nodes, struct fault *fault)
+{
+    for (uint32_t i = 0; i < nodes->config.node_count; i++) {
+        if (child_has_ended(&nodes->children[i])) {
+            char name[NUMBER_BYTES];
+            (void)snprintf(name, sizeof name, "node %u", i + 1);
+            return fail_with_child(&nodes->children[i], name, fault);
+        }
+    }
+    return 0;
+}
+
+int node_processes_wait_healthy(struct node_processes *nodes, struct fault *fault)
+{
+    uint64_t limit_ns = HEALTHY_WAIT_NS + HEALTHY_ELECTIONS * nodes->cluster.election_max_ns;
+    struct query query;
+    if (query_open(&query, &nodes->cluster, fault) != 0) {
+        return fault->code;
+    }
+    int code = 0;
+    do {
+        struct query_answer answers[NODES_MAX];
+        clock_sleep_ns(NAP_NS);
+        query_status(&query, QUERY_RESEND_NS, answers);
+        health_judge(&nodes->health, &nodes->cluster, answers);
+        code =
+            check_interrupted(nodes, fault) != 0 ? fault->code : node_processes_check(nodes, fault);
+    } while (code == 0 && !nodes->health.healthy && query_waited_ns(&query) < limit_ns);
+    query_close(&query);
+    if (code == 0 && !nodes->health.healthy) {
+        char line[HEALTH_LINE_BYTES];
+        char limit[UNITS_TEXT_BYTES];
+        fault_set(fault, FAULT_UNAVAILABLE, "the nodes did not become healthy within %s: %s",
+                  units_format_duration(limit_ns, limit), health_line(&nodes->health, line));
+        return fault->code;
+    }
+    return code;
+}
+
+int node_processes_open(struct node_processes *nodes,
+                        const struct node_processes_config *config,
+                        struct fault *fault)
+{
+    ASSERT(config->node_count >= 1 && config->node_count <= VOTERS_MAX);
+    memset(nodes, 0, sizeof *nodes);
+    nodes->config = *config;
+    if (run_folder_open(&nodes->folder, config->folder, fault) != 0 ||
+        write_config(nodes, fault) != 0 || load_config(nodes, fault) != 0 ||
+        (config->durable && format_logs(nodes, fault) != 0)) {
+        return fault->code;
+    }
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        if (node_processes_start(nodes, (uint8_t)(i + 1), fault) != 0) {
+            return fault->code;
+        }
+    }
+    return node_processes_wait_healthy(nodes, fault);
+}
+
+void node_processes_close(struct node_processes *nodes)
+{
+    child_stop_all(nodes->children, VOTERS_MAX, CHILD_STOP_NS);
+    run_folder_close(&nodes->folder);
+}

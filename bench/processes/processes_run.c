@@ -1,0 +1,83 @@
+/* processes_run.c: see processes_run.h. Once the nodes serve, the run is that of `bench run -c`. */
+#include "bench/processes/processes_run.h"
+
+#include "bench/processes/node_processes.h"
+#include "engine/admin/command.h"
+
+#include <string.h>
+
+/* Return the flag that nodes in processes of their own cannot follow, or NULL. */
+static const char *refused_flag(const struct options *options)
+{
+    if (options->net_given != NULL && strcmp(options->net_given, "udp") != 0) {
+        return "a --net other than udp";
+    }
+    return options->eal_argc > 0 ? "an argument for DPDK" : NULL;
+}
+
+static int check_options(const struct options *options, struct fault *fault)
+{
+    if (refused_flag(options) != NULL) {
+        fault_set(
+            fault, FAULT_USAGE, "%s needs replicas in this process: leave it out, or leave out %s",
+            refused_flag(options), options->processes ? "--processes" : "--readers and --catch-up");
+        return FAULT_USAGE;
+    }
+    if (options->cpu_count > 2 && options->cpu_count != options->nodes + 1) {
+        fault_set(fault, FAULT_USAGE,
+                  "--cpu: give one CPU for all nodes or one for each of the %u, and the client's "
+                  "last",
+                  options->nodes);
+        return FAULT_USAGE;
+    }
+    return 0;
+}
+
+/* Name a CPU for each node, and the client's last, so that the floor runs where the nodes do. */
+static void list_all_cpus(struct options *options)
+{
+    if (options->cpu_count == 0 || options->cpu_count == options->nodes + 1) {
+        return;
+    }
+    int client_cpu = options->cpus[options->cpu_count - 1];
+    for (uint32_t i = 1; i < options->nodes; i++) {
+        options->cpus[i] = options->cpus[0];
+    }
+    options->cpus[options->nodes] = client_cpu;
+    options->cpu_count = options->nodes + 1;
+}
+
+int processes_run(const struct options *options)
+{
+    static struct node_processes nodes;
+    struct fault fault = {0};
+    if (check_options(options, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    struct options run = *options;
+    list_all_cpus(&run);
+    struct node_processes_config config = {
+        .folder = run.folder,
+        .node_count = run.nodes,
+        .durable = !run.memory,
+        .log_bytes = run.log_bytes,
+        .retention_bytes = run.retention_bytes,
+        .idle = run.idle,
+        .cpus = run.cpu_count > 0 ? run.cpus : NULL,
+        .interrupted = options_catch_interrupts(),
+    };
+    (void)signal(SIGPIPE, SIG_IGN); /* A closed stdout must not prevent the clean-up. */
+    int code = node_processes_open(&nodes, &config, &fault);
+    if (code == 0) {
+        code = options_run_cluster(&run, nodes.path);
+        (void)fflush(stdout);
+        /* The result may be valid without one node, but it is not that of the requested cluster. */
+        if (node_processes_check(&nodes, &fault) != 0) {
+            code = command_fail(&fault);
+        }
+    } else {
+        code = command_fail(&fault);
+    }
+    node_processes_close(&nodes);
+    return code;
+}

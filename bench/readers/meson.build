@@ -1,0 +1,1 @@
+bench_sources += files('reader.c', 'readers.c', 'tally.c')

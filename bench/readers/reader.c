@@ -1,0 +1,208 @@
+/* reader.c: see reader.h. */
+#define _GNU_SOURCE /* pthread_setname_np */
+#include "bench/readers/reader.h"
+
+#include "engine/admin/create_log.h"
+#include "engine/base/assert.h"
+#include "engine/base/clock.h"
+
+#include <poll.h>
+#include <string.h>
+
+#define MS_NS       1000000u
+#define WAIT_MAX_NS 50000000u /* Then the thread looks at feed->stop again. */
+
+static void receive_record(void *context, const struct fetch_record *record)
+{
+    struct reader *reader = context;
+    const struct reader_feed *feed = reader->feed;
+    uint64_t now_ns = reader->catches_up ? 0 : clock_now_ns();
+    reader->delivered++;
+    if (record->offset < feed->first_offset || record->session != 0 ||
+        record->bytes != feed->record_bytes) {
+        return;
+    }
+    client_fill_payload(feed->payload_seed, record->sequence, reader->expected, record->bytes);
+    if (memcmp(reader->expected, record->payload, record->bytes) != 0) {
+        return; /* Of another client. If it is a damaged record of this run, it counts as missed. */
+    }
+    tally_receive(&reader->tally, (struct tally_record){record->sequence, record->offset});
+    if (!reader->catches_up && record->sequence >= atomic_load(&feed->measured_sequence)) {
+        uint64_t due_ns = atomic_load(&feed->due_ns[record->sequence & (READER_DUE_SLOTS - 1)]);
+        histogram_record(reader->latency, now_ns > due_ns ? now_ns - due_ns : 0);
+    }
+}
+
+int reader_open(struct reader *reader, uint8_t leader, struct fault *fault)
+{
+    const struct config *cluster = reader->feed->cluster;
+    struct nic_address addresses[NODES_MAX];
+    struct ports_one port = {.peers = addresses,
+                             .peer_count = cluster->node_count,
+                             .frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN};
+    struct client_config config = {.cluster = cluster->cluster,
+                                   .id = random_id(),
+                                   .node_count = cluster->node_count,
+                                   .outstanding_max = 1,
+                                   .timeout_ns = CLIENT_READ_TIMEOUT_NS,
+                                   .seed = random_id(),
+                                   .watches_log = true};
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        addresses[i] = cluster->nodes[i].address;
+        config.nodes[i] = (struct client_node){cluster->nodes[i].id, addresses[i]};
+    }
+    if (ports_open_one(&reader->ports, &port, fault) != 0) {
+        return fault->code;
+    }
+    if (mem_open(&reader->mem, client_memory_bytes(&config) + fetch_memory_bytes() +
+                                   RECORD_BYTES_MAX + sizeof(struct histogram) +
+                                   2ull * PAGE_BYTES) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "no memory for a reader: lower --readers");
+        return fault->code;
+    }
+    struct client *client = client_init(&reader->mem, &config, reader->ports.nics[0]);
+    struct fetch_config fetch = {.follows = true, .receive = receive_record, .context = reader};
+    client_set_leader(client, leader);
+    fetch_init(&reader->fetch, &reader->mem, client, &fetch, clock_now_ns());
+    reader->expected = mem_alloc(&reader->mem, "reader: payload", 1, RECORD_BYTES_MAX, 64);
+    reader->latency = mem_alloc(&reader->mem, "reader: latency", 1, sizeof(struct histogram), 64);
+    mem_seal(&reader->mem);
+    return 0;
+}
+
+/* Block until `fd` is readable, at most for `wait_ns`. An `fd` of -1 never is. */
+static void wait_for(int fd, uint64_t wait_ns)
+{
+    struct pollfd wanted = {.fd = fd, .events = POLLIN};
+    wait_ns = wait_ns < WAIT_MAX_NS ? wait_ns : WAIT_MAX_NS;
+    (void)poll(&wanted, 1, (int)((wait_ns + MS_NS - 1) / MS_NS));
+}
+
+void reader_poll(struct reader *reader)
+{
+    struct fetch *fetch = &reader->fetch;
+    uint64_t now_ns = clock_now_ns();
+    if (fetch_poll(fetch, now_ns) > 0 || fetch_is_done(fetch)) {
+        return;
+    }
+    uint64_t deadline_ns = fetch_deadline_ns(fetch);
+    if (deadline_ns > now_ns) {
+        wait_for(nic_wait_fd(reader->ports.nics[0]), deadline_ns - now_ns);
+    }
+}
+
+/* Continue at the start of the log. A catch-up reader need not receive what was trimmed: it is then
+ * compared with the acknowledgements after the last slice. */
+static void go_to_start(struct reader *reader)
+{
+    struct reader_feed *feed = reader->feed;
+    uint64_t start = reader->fetch.view.start_offset;
+    fetch_range(&reader->fetch, start, FETCH_NO_END);
+    if (!reader->catches_up || start <= reader->tally.before.end_offset) {
+        return;
+    }
+    (void)pthread_mutex_lock(&feed->lock);
+    reader->tally.before = feed->settled;
+    (void)pthread_mutex_unlock(&feed->lock);
+    reader->tally.seen = (struct tally){0};
+    reader->is_comparable = start <= reader->tally.before.end_offset;
+}
+
+/* Read once. Returns false if the reader cannot go on. */
+static bool step(struct reader *reader)
+{
+    struct fetch *fetch = &reader->fetch;
+    reader_poll(reader);
+    if (fetch->ended == FETCH_TRIMMED) {
+        reader->trimmed += fetch->view.start_offset - fetch->offset;
+        go_to_start(reader);
+    } else if (fetch->ended != FETCH_ACTIVE) {
+        fetch_report_end(fetch, &reader->fault);
+        return false;
+    } else if (fetch->view_only && fetch->view.known) {
+        go_to_start(reader);
+        reader->catch_up.ran = true;
+        reader->catch_up.began_ns = reader->feed->catch_up_ns;
+        reader->catch_up.backlog = fetch->view.committed_offset - fetch->offset;
+        reader->loaded_offset = fetch->offset;
+    }
+    if (!fetch->view_only) {
+        atomic_store(&reader->sequence, reader->tally.next_sequence);
+        atomic_store(&reader->offset, fetch->offset);
+    }
+    return true;
+}
+
+/* The same for the catch-up reader, which waits for its time. */
+static bool step_catching_up(struct reader *reader)
+{
+    const struct reader_feed *feed = reader->feed;
+    struct result_catch_up *catch_up = &reader->catch_up;
+    if (catch_up->reached_end || atomic_load(&feed->load_ended)) {
+        return step(reader);
+    }
+    uint64_t base_ns = atomic_load(&feed->base_ns);
+    uint64_t begin_ns = base_ns + feed->catch_up_ns;
+    uint64_t now_ns = clock_now_ns();
+    if (base_ns == 0 || now_ns < begin_ns) {
+        wait_for(-1, base_ns == 0 ? MS_NS : begin_ns - now_ns);
+        return true;
+    }
+    bool alive = step(reader);
+    const struct fetch *fetch = &reader->fetch;
+    if (catch_up->ran) {
+        catch_up->records = reader->delivered;
+        catch_up->trimmed = reader->trimmed;
+        catch_up->read_ns = fetch->now_ns - begin_ns;
+        catch_up->reached_end = fetch->offset >= fetch->view.committed_offset;
+        reader->loaded_offset = fetch->offset;
+    }
+    return alive;
+}
+
+static void *thread_main(void *context)
+{
+    struct reader *reader = context;
+    bool alive = true;
+    while (alive && !atomic_load(&reader->feed->stop)) {
+        alive = reader->catches_up ? step_catching_up(reader) : step(reader);
+    }
+    atomic_store(&reader->has_failed, !alive);
+    return NULL;
+}
+
+int reader_start(struct reader *reader, struct fault *fault)
+{
+    uint64_t first_offset = reader->feed->first_offset;
+    reader->is_comparable = true;
+    reader->tally.before.end_offset = first_offset;
+    if (!reader->catches_up) {
+        fetch_range(&reader->fetch, first_offset, FETCH_NO_END);
+    }
+    if (pthread_create(&reader->thread, NULL, thread_main, reader) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot make a thread for a reader: lower --readers");
+        return fault->code;
+    }
+    (void)pthread_setname_np(reader->thread, "thole-reader"); /* For top(1). */
+    reader->started = true;
+    return 0;
+}
+
+void reader_join(struct reader *reader)
+{
+    if (reader->started) {
+        ASSERT(atomic_load(&reader->feed->stop));
+        int result = pthread_join(reader->thread, NULL);
+        ASSERT(result == 0);
+        reader->started = false;
+    }
+}
+
+void reader_close(struct reader *reader)
+{
+    reader_join(reader);
+    ports_close(&reader->ports);
+    if (reader->mem.base != NULL) {
+        mem_close(&reader->mem);
+    }
+}

@@ -1,0 +1,262 @@
+/* readers.c: see readers.h. */
+#include "bench/readers/readers.h"
+
+#include "bench/readers/reader.h"
+#include "engine/base/assert.h"
+#include "engine/base/clock.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <time.h>
+
+#define PROGRESS_WAIT_NS 10000000000ull /* Longest wait for a reply that a tail reader needs. */
+#define REST_WAIT_NS     5000000000ull  /* Longest wait for the catch-up reader after the load. */
+#define NAP_NS           200000
+
+struct readers {
+    struct readers_config config;
+    struct reader_feed feed;
+    struct mem mem;
+    struct histogram *latency; /* Of all tail readers. */
+    struct tally acked;        /* With the warm-up, as the next. */
+    uint64_t unanswered;
+    uint64_t settled_sequence; /* The tail readers need no due time below it. */
+    uint32_t count;
+    struct reader all[]; /* The tail readers, then the one that catches up. */
+};
+
+static void nap(void)
+{
+    struct timespec time = {.tv_nsec = NAP_NS};
+    (void)nanosleep(&time, NULL);
+}
+
+static bool is_interrupted(const struct readers *readers)
+{
+    return *readers->config.interrupted != 0;
+}
+
+/* ---- Opening. ---- */
+
+/* A reader of its own asks, because the catch-up reader must not learn the start of the log yet. */
+static int find_end(struct readers *readers, struct fault *fault)
+{
+    struct reader reader = {.feed = &readers->feed};
+    int code = reader_open(&reader, readers->config.leader, fault);
+    uint64_t give_up_ns = clock_now_ns() + PROGRESS_WAIT_NS;
+    reader.fetch.config.linearizable = true;
+    while (code == 0 && !reader.fetch.view.known && !is_interrupted(readers)) {
+        reader_poll(&reader);
+        if (!reader.fetch.view.known && clock_now_ns() > give_up_ns) {
+            fault_set(fault, FAULT_UNAVAILABLE,
+                      "no leader answered a read within 10 s: `thole status` shows why");
+            code = fault->code;
+        }
+    }
+    readers->feed.first_offset = reader.fetch.view.committed_offset;
+    readers->acked.end_offset = readers->feed.first_offset;
+    readers->feed.settled = readers->acked;
+    reader_close(&reader);
+    return code;
+}
+
+int readers_open(struct readers **out, const struct readers_config *config, struct fault *fault)
+{
+    uint32_t count = config->tail_count + config->catch_up;
+    uint64_t bytes = READER_DUE_SLOTS * sizeof(uint64_t) + sizeof(struct histogram) + PAGE_BYTES;
+    struct readers *readers = calloc(1, sizeof(*readers) + count * sizeof(struct reader));
+    if (readers == NULL || mem_open(&readers->mem, bytes) != 0) {
+        free(readers);
+        *out = NULL;
+        fault_set(fault, FAULT_ENVIRONMENT, "no memory for the readers");
+        return fault->code;
+    }
+    *out = readers;
+    readers->config = *config;
+    readers->feed = (struct reader_feed){
+        .cluster = config->cluster,
+        .payload_seed = config->payload_seed,
+        .record_bytes = config->record_bytes,
+        .catch_up_ns = config->duration_ns / 2,
+        .due_ns =
+            mem_alloc(&readers->mem, "readers: due times", READER_DUE_SLOTS, sizeof(uint64_t), 64),
+        .measured_sequence = UINT64_MAX,
+    };
+    (void)pthread_mutex_init(&readers->feed.lock, NULL);
+    readers->latency =
+        mem_alloc(&readers->mem, "readers: latency", 1, sizeof(struct histogram), 64);
+    if (find_end(readers, fault) != 0) {
+        return fault->code;
+    }
+    for (uint32_t i = 0; i < count && !is_interrupted(readers); i++) {
+        struct reader *reader = &readers->all[readers->count++];
+        reader->feed = &readers->feed;
+        reader->catches_up = i == config->tail_count;
+        if (reader_open(reader, config->leader, fault) != 0 || reader_start(reader, fault) != 0) {
+            return fault->code;
+        }
+    }
+    return 0;
+}
+
+void readers_close(struct readers *readers)
+{
+    if (readers == NULL) {
+        return;
+    }
+    atomic_store(&readers->feed.stop, true);
+    for (uint32_t i = 0; i < readers->count; i++) {
+        reader_close(&readers->all[i]);
+    }
+    (void)pthread_mutex_destroy(&readers->feed.lock);
+    mem_close(&readers->mem);
+    free(readers);
+}
+
+/* ---- During the load. ---- */
+
+void readers_measure(struct readers *readers, const struct load *load)
+{
+    atomic_store(&readers->feed.measured_sequence, load->next_sequence);
+}
+
+void readers_follow_clock(struct readers *readers, const struct load *load)
+{
+    bool runs = !load->stopped && atomic_load(&readers->feed.measured_sequence) != UINT64_MAX;
+    atomic_store(&readers->feed.base_ns, runs ? load->base_ns + load->intervals.begin_ns : 0);
+}
+
+void readers_sending(struct readers *readers,
+                     const struct load *load,
+                     uint64_t first_sequence,
+                     uint32_t count)
+{
+    for (uint64_t sequence = first_sequence; sequence < first_sequence + count; sequence++) {
+        atomic_store_explicit(&readers->feed.due_ns[sequence & (READER_DUE_SLOTS - 1)],
+                              load_due_ns(load, sequence), memory_order_release);
+    }
+}
+
+void readers_completed(struct readers *readers, const struct client_completion *completion)
+{
+    if (completion->outcome == CLIENT_UNANSWERED) {
+        readers->unanswered += completion->count;
+        return;
+    }
+    for (uint32_t i = 0; i < completion->count && completion->status == WIRE_OK; i++) {
+        tally_add(&readers->acked, (struct tally_record){completion->first_sequence + i,
+                                                         completion->first_offset + i});
+    }
+}
+
+bool readers_are_behind(const struct readers *readers, const struct load *load)
+{
+    if (load->next_sequence - readers->settled_sequence < READER_DUE_SLOTS / 2) {
+        return false;
+    }
+    for (uint32_t i = 0; i < readers->config.tail_count; i++) {
+        if (atomic_load(&readers->all[i].sequence) + READER_DUE_SLOTS / 2 < load->next_sequence) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Wait for at most `wait_ns` until the reader has passed every acknowledged record. */
+static bool
+wait_for_end(const struct readers *readers, const struct reader *reader, uint64_t wait_ns)
+{
+    uint64_t give_up_ns = clock_now_ns() + wait_ns;
+    while (atomic_load(&reader->offset) < readers->acked.end_offset) {
+        if (is_interrupted(readers) || atomic_load(&reader->has_failed) ||
+            clock_now_ns() > give_up_ns) {
+            return false;
+        }
+        nap();
+    }
+    return true;
+}
+
+static int
+settle_one(const struct readers *readers, const struct reader *reader, struct fault *fault)
+{
+    uint64_t offset = atomic_load(&reader->offset);
+    while (!wait_for_end(readers, reader, PROGRESS_WAIT_NS) && !is_interrupted(readers)) {
+        if (atomic_load(&reader->has_failed)) {
+            *fault = reader->fault;
+            return fault->code;
+        }
+        if (atomic_load(&reader->offset) == offset) {
+            fault_set(fault, FAULT_UNAVAILABLE,
+                      "a reader has waited 10 s for the acknowledged record at offset %" PRIu64
+                      ": `thole status` shows whether a node leads",
+                      offset);
+            return fault->code;
+        }
+        offset = atomic_load(&reader->offset);
+    }
+    return 0;
+}
+
+int readers_settle(struct readers *readers, const struct load *load, struct fault *fault)
+{
+    (void)pthread_mutex_lock(&readers->feed.lock);
+    readers->feed.settled = readers->acked;
+    (void)pthread_mutex_unlock(&readers->feed.lock);
+    readers->settled_sequence = load->next_sequence;
+    for (uint32_t i = 0; i < readers->count; i++) {
+        if (!readers->all[i].catches_up && settle_one(readers, &readers->all[i], fault) != 0) {
+            return fault->code;
+        }
+    }
+    return 0;
+}
+
+/* ---- The result. ---- */
+
+static void
+add_verdict(const struct readers *readers, const struct reader *reader, struct result *result)
+{
+    struct result_readers *sum = &result->readers;
+    sum->received += reader->tally.received;
+    sum->duplicated += reader->tally.duplicated;
+    sum->out_of_order += reader->tally.out_of_order;
+    if (atomic_load(&reader->has_failed)) {
+        result_invalid(result, "a reader: %.140s", reader->fault.text);
+    }
+    if (!reader->is_comparable || atomic_load(&reader->offset) < readers->acked.end_offset) {
+        return;
+    }
+    struct tally_verdict verdict =
+        tally_judge(&reader->tally, &readers->acked, readers->unanswered);
+    sum->compared++;
+    sum->missed += verdict.missed;
+    sum->duplicated += verdict.duplicated;
+    sum->misplaced += verdict.misplaced;
+}
+
+void readers_finish(struct readers *readers, struct result *result)
+{
+    atomic_store(&readers->feed.load_ended, true);
+    if (readers->count > readers->config.tail_count) {
+        (void)wait_for_end(readers, &readers->all[readers->count - 1], REST_WAIT_NS);
+    }
+    atomic_store(&readers->feed.stop, true);
+    result->readers = (struct result_readers){.tail_count = readers->config.tail_count,
+                                              .tail_latency = readers->latency};
+    for (uint32_t i = 0; i < readers->count; i++) {
+        struct reader *reader = &readers->all[i];
+        reader_join(reader);
+        add_verdict(readers, reader, result);
+        histogram_add(readers->latency, reader->latency);
+        if (!reader->catches_up) {
+            result->readers.trimmed += reader->trimmed;
+            continue;
+        }
+        struct result_catch_up *catch_up = &result->readers.catch_up;
+        uint64_t end = readers->acked.end_offset;
+        *catch_up = reader->catch_up;
+        catch_up->behind =
+            !catch_up->reached_end && reader->loaded_offset < end ? end - reader->loaded_offset : 0;
+    }
+}

@@ -1,0 +1,64 @@
+/* readers.h: the readers of a run against running nodes (`--readers`, `--catch-up`).
+ *
+ * The sender's thread calls all functions here. It publishes when each record was due, and sums up
+ * the acknowledgements; during a slice it takes no lock and makes no system call for the readers.
+ *
+ * Invariant: a slice begins with every tail reader at the end of the log.
+ */
+#ifndef BENCH_READERS_READERS_H
+#define BENCH_READERS_READERS_H
+
+#include "bench/load.h"
+#include "bench/result.h"
+#include "engine/base/fault.h"
+#include "engine/client/client.h"
+#include "engine/config/config.h"
+
+#include <signal.h>
+
+struct readers_config {
+    const struct config *cluster; /* The caller's. */
+    uint8_t leader;
+    uint32_t tail_count;
+    bool catch_up;
+    uint64_t payload_seed;
+    uint32_t record_bytes;
+    uint64_t duration_ns; /* Of the load. The catch-up reader begins after half of it. */
+    const volatile sig_atomic_t *interrupted;
+};
+
+struct readers;
+
+/* Find the end of the log and start the threads, on the CPUs of the caller. Returns 0, or an enum
+ * fault_code with `fault` set. The caller calls readers_close() in both cases. */
+MUST_USE int
+readers_open(struct readers **out, const struct readers_config *config, struct fault *fault);
+
+/* The warm-up is over. */
+void readers_measure(struct readers *readers, const struct load *load);
+
+/* The load's clock has resumed, or stopped. */
+void readers_follow_clock(struct readers *readers, const struct load *load);
+
+/* The load is about to send these records. */
+void readers_sending(struct readers *readers,
+                     const struct load *load,
+                     uint64_t first_sequence,
+                     uint32_t count);
+
+void readers_completed(struct readers *readers, const struct client_completion *completion);
+
+/* Whether a tail reader is so far behind that the load must wait. */
+bool readers_are_behind(const struct readers *readers, const struct load *load);
+
+/* After a slice: wait until the tail readers have every acknowledged record. Returns 0, or an enum
+ * fault_code with `fault` set if one has failed, or gets no record for 10 s. */
+MUST_USE int readers_settle(struct readers *readers, const struct load *load, struct fault *fault);
+
+/* Stop the readers, and fill in result->readers, whose histogram lives until readers_close(). */
+void readers_finish(struct readers *readers, struct result *result);
+
+/* `readers` may be NULL. */
+void readers_close(struct readers *readers);
+
+#endif

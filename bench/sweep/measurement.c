@@ -1,0 +1,77 @@
+/* measurement.c: see measurement.h. */
+#include "bench/sweep/measurement.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+#define OVERLOADED_SHARE 0.9 /* Of the offered rate. */
+
+/* A percentile needs ten samples beyond it (histogram_supports()). */
+const struct figure_latency figure_latencies[FIGURE_LATENCIES] = {
+    {"p50", "p50", 20},        {"p90", "p90", 100},          {"p99", "p99", 1000},
+    {"p99.9", "p99_9", 10000}, {"p99.99", "p99_99", 100000}, {"max", "max", 1},
+};
+
+static double number(const json_t *object, const char *key)
+{
+    const json_t *value = json_object_get(object, key);
+    return json_is_number(value) ? json_number_value(value) : (double)NAN;
+}
+
+bool measurement_read(struct measurement *measurement, json_t *result, bool strict)
+{
+    const json_t *response = json_object_get(json_object_get(result, "latency_ns"), "response");
+    if (!json_is_object(response) || !json_is_boolean(json_object_get(result, "valid"))) {
+        return false;
+    }
+    *measurement = (struct measurement){
+        .result = result,
+        .invalid = json_string_value(json_array_get(json_object_get(result, "invalid_reasons"), 0)),
+        .untrusted = json_string_value(json_object_get(result, "latency_why")),
+    };
+    if (strict && measurement->invalid == NULL) {
+        measurement->invalid = measurement->untrusted;
+    }
+    double *figures = measurement->figures;
+    for (uint32_t i = 0; i < FIGURE_LATENCIES; i++) {
+        figures[i] = number(response, figure_latencies[i].key);
+    }
+    figures[FIGURE_FLOOR] = number(json_object_get(result, "floors_ns"), "commit_p50");
+    figures[FIGURE_ACHIEVED] = number(result, "achieved_per_s");
+    measurement->is_overloaded =
+        figures[FIGURE_ACHIEVED] < OVERLOADED_SHARE * number(result, "offered_per_s");
+
+    json_t *refused = json_object_get(json_object_get(result, "counts"), "refused");
+    for (void *at = json_object_iter(refused); at != NULL;
+         at = json_object_iter_next(refused, at)) {
+        measurement->refused += (uint64_t)json_integer_value(json_object_iter_value(at));
+    }
+    const json_t *verify = json_object_get(result, "verify");
+    measurement->has_bad_records = number(verify, "lost") > 0 || number(verify, "duplicated") > 0 ||
+                                   number(verify, "out_of_order") > 0 ||
+                                   number(verify, "damaged") > 0;
+    return true;
+}
+
+json_t *measurement_config(const struct measurement *measurement, const char *key)
+{
+    return json_object_get(json_object_get(measurement->result, "config"), key);
+}
+
+static int compare_numbers(const void *a, const void *b)
+{
+    return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
+}
+
+struct figure_range figure_range(double *values, uint32_t count)
+{
+    ASSERT(count > 0);
+    for (uint32_t i = 0; i < count; i++) {
+        if (isnan(values[i])) {
+            return (struct figure_range){values[i], values[i], values[i]};
+        }
+    }
+    qsort(values, count, sizeof(*values), compare_numbers);
+    return (struct figure_range){values[0], (values[(count - 1) / 2] + values[count / 2]) / 2,
+                                 values[count - 1]};
+}

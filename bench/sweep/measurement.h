@@ -1,0 +1,63 @@
+/* measurement.h: the figures that a sweep reads from the JSON object of `bench run`, and their
+ * medians over repeated runs. An unknown figure is NAN.
+ */
+#ifndef BENCH_SWEEP_MEASUREMENT_H
+#define BENCH_SWEEP_MEASUREMENT_H
+
+#include "engine/base/assert.h"
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#define MEASUREMENT_RUNS_MAX 100u /* Of one median. */
+
+/* The latencies of the response come first. */
+enum figure {
+    FIGURE_P50,
+    FIGURE_P90,
+    FIGURE_P99,
+    FIGURE_P99_9,
+    FIGURE_P99_99,
+    FIGURE_MAX,
+    FIGURE_FLOOR, /* p50 of the commit floor. */
+    FIGURE_ACHIEVED,
+    FIGURE_COUNT,
+};
+#define FIGURE_LATENCIES (FIGURE_MAX + 1)
+
+struct figure_latency {
+    const char *name;
+    const char *key;  /* In the JSON object. */
+    uint64_t samples; /* A run with fewer does not report it. */
+};
+extern const struct figure_latency figure_latencies[FIGURE_LATENCIES];
+
+struct measurement {
+    json_t *result;               /* The texts below point into it. */
+    double figures[FIGURE_COUNT]; /* In nanoseconds, and records a second. */
+    const char *invalid;          /* The first reason; NULL: the run is valid. */
+    const char *untrusted;        /* Why its latencies are not trusted; NULL: they are. */
+    uint64_t refused;             /* Records. */
+    bool is_overloaded;           /* An open loop was answered far below its rate. */
+    bool has_bad_records;         /* Lost, doubled, out of order or damaged. */
+};
+
+/* Read `result` and keep the reference to it. With `strict` untrusted latencies make the run
+ * invalid. Returns false if the object is not the result of a run. */
+MUST_USE bool measurement_read(struct measurement *measurement, json_t *result, bool strict);
+
+/* Return the member `key` of the result's `config`, or NULL. */
+json_t *measurement_config(const struct measurement *measurement, const char *key);
+
+/* Of one figure over repeated runs; all NAN if a run lacks it. */
+struct figure_range {
+    double min;
+    double median;
+    double max;
+};
+
+/* `values` are 1 to MEASUREMENT_RUNS_MAX numbers, and are sorted. */
+struct figure_range figure_range(double *values, uint32_t count);
+
+#endif

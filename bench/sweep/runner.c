@@ -1,0 +1,230 @@
+/* runner.c: see runner.h. */
+#define _GNU_SOURCE /* memfd_create(), pipe2(), asprintf() */
+#include "bench/sweep/runner.h"
+
+#include "bench/options_bench.h"
+#include "bench/processes/child.h"
+#include "bench/processes/run_folder.h"
+#include "engine/base/clock.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define DRAW_MS       1000
+#define STOP_NS       (30 * CLOCK_NS_PER_S) /* An interrupted run verifies and stops its servers. */
+#define MESSAGE_BYTES 4096u
+#define WORDS_ADDED   8u /* thole bench run --json --out --dir -- NULL */
+
+/* The folders of one run; a path is "" if the run needs none. */
+struct folders {
+    struct run_folder out;
+    struct run_folder logs;
+};
+
+/* A command line. Its words are allocated. */
+struct words {
+    char **list;
+    uint32_t count;
+    bool is_incomplete; /* There was no memory. */
+};
+
+/* ---- The command line. ---- */
+
+static void add_word(struct words *words, const char *dashes, const char *name, const char *value)
+{
+    char *word = NULL;
+    if (asprintf(&word, "%s%s%s%s", dashes, name, value != NULL ? "=" : "",
+                 value != NULL ? value : "") < 0) {
+        words->is_incomplete = true;
+        return;
+    }
+    words->list[words->count++] = word;
+}
+
+static struct words
+make_words(const struct options *options, const struct flags *flags, const struct folders *folders)
+{
+    struct words words = {calloc(flags->count + options->eal_argc + WORDS_ADDED, sizeof(char *))};
+    if (words.list == NULL) {
+        return (struct words){.is_incomplete = true};
+    }
+    add_word(&words, "", "thole", NULL);
+    add_word(&words, "", "bench", NULL);
+    add_word(&words, "", "run", NULL);
+    for (uint32_t i = 0; i < flags->count; i++) {
+        add_word(&words, "--", flags->list[i].name, flags->list[i].value);
+    }
+    add_word(&words, "--", "json", NULL);
+    if (options->out != NULL) {
+        add_word(&words, "--", "out", folders->out.path);
+    }
+    if (folders->logs.temporary) {
+        add_word(&words, "--", "dir", folders->logs.path);
+    }
+    if (options->eal_argc > 0) {
+        add_word(&words, "--", "", NULL);
+    }
+    for (uint32_t i = 0; i < options->eal_argc; i++) {
+        add_word(&words, "", options->eal_argv[i], NULL);
+    }
+    return words;
+}
+
+static void free_words(struct words *words)
+{
+    for (uint32_t i = 0; i < words->count; i++) {
+        free(words->list[i]);
+    }
+    free(words->list);
+}
+
+/* ---- The process. ---- */
+
+/* Copy what the child wrote to stderr. Returns false at the end of the pipe, or if it is empty. */
+static bool pass_messages(const struct runner *runner, int messages)
+{
+    char text[MESSAGE_BYTES];
+    ssize_t bytes = read(messages, text, sizeof(text));
+    if (bytes > 0) {
+        progress_clear(runner->progress);
+        (void)fwrite(text, 1, (size_t)bytes, stderr);
+    }
+    return bytes > 0;
+}
+
+static void wait_for_end(const struct runner *runner, struct child *child, int messages)
+{
+    bool is_open = true;
+    while (*runner->interrupted == 0 && !child_has_ended(child)) {
+        if (!is_open) {
+            (void)child_wait(child, DRAW_MS * 1000000ull);
+        } else if (poll(&(struct pollfd){.fd = messages, .events = POLLIN}, 1, DRAW_MS) > 0) {
+            is_open = pass_messages(runner, messages);
+        } else {
+            progress_draw(runner->progress);
+        }
+    }
+    child_stop(child, STOP_NS);
+    while (*runner->interrupted == 0 && pass_messages(runner, messages)) {
+    }
+}
+
+static int read_result(const struct child *child, int output, json_t **result, struct fault *fault)
+{
+    int code = WIFEXITED(child->status) ? WEXITSTATUS(child->status) : FAULT_INTERNAL;
+    bool may_have_result = code == 0 || code == FAULT_FAILED;
+    *result = may_have_result && lseek(output, 0, SEEK_SET) == 0
+                  ? json_loadfd(output, JSON_ALLOW_NUL, NULL)
+                  : NULL;
+    if (*result != NULL) {
+        return 0;
+    }
+    char end[CHILD_TEXT_BYTES];
+    fault_set(fault, code > 0 && code < FAULT_INTERNAL ? code : FAULT_INTERNAL,
+              "`bench run` %s and has no result", child_describe_end(child, end));
+    return fault->code;
+}
+
+static int
+run_child(const struct runner *runner, char **words, json_t **result, struct fault *fault)
+{
+    int messages[2];
+    int file = memfd_create("result", MFD_CLOEXEC);
+    int output = fcntl(file, F_DUPFD_CLOEXEC, STDERR_FILENO + 1); /* For a child, 0 is none. */
+    (void)close(file);
+    if (output < 0 || pipe2(messages, O_CLOEXEC) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot open a pipe: %s", strerror(errno));
+        (void)close(output);
+        return fault->code;
+    }
+    (void)fcntl(messages[0], F_SETFL, O_NONBLOCK);
+    struct child child = {0};
+    struct child_config config = {.argv = (const char *const *)words,
+                                  .program = CHILD_THIS_PROGRAM,
+                                  .output = output,
+                                  .errors = messages[1]};
+    int code = child_start(&child, &config, fault) == 0 ? 0 : fault->code;
+    (void)close(messages[1]);
+    if (code == 0) {
+        wait_for_end(runner, &child, messages[0]);
+        if (*runner->interrupted != 0) {
+            fault_set(fault, FAULT_FAILED, "interrupted");
+        }
+        code =
+            *runner->interrupted != 0 ? FAULT_FAILED : read_result(&child, output, result, fault);
+    }
+    (void)close(messages[0]);
+    (void)close(output);
+    return code;
+}
+
+/* ---- Folders. ---- */
+
+/* Create a folder in `parent` that run_folder_close() removes. A name that ends with XXXXXX is made
+ * unique. */
+static int
+make_folder(struct run_folder *folder, const char *parent, const char *name, struct fault *fault)
+{
+    if (parent == NULL) {
+        return 0;
+    }
+    int bytes = snprintf(folder->path, sizeof(folder->path), "%s/%s", parent, name);
+    errno = ENAMETOOLONG;
+    folder->temporary = (size_t)bytes < sizeof(folder->path) &&
+                        (strstr(name, "XXXXXX") != NULL ? mkdtemp(folder->path) != NULL
+                                                        : mkdir(folder->path, 0777) == 0);
+    if (!folder->temporary) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "cannot make a folder in `%.200s`: %s; run where you may write, or name other "
+                  "folders with --dir and --out",
+                  parent, strerror(errno));
+        return fault->code;
+    }
+    return 0;
+}
+
+/* Return where the logs of a run go, or NULL if it has none. The sweep makes and removes their
+ * folder, so a run that crashes leaves nothing. */
+static const char *logs_parent(const struct options *options)
+{
+    bool is_in_process = options->target == NULL && !options_bench_starts_nodes(options);
+    if (options->config_path != NULL || (is_in_process && options->memory)) {
+        return NULL;
+    }
+    return options->folder != NULL ? options->folder : ".";
+}
+
+int runner_run(const struct runner *runner,
+               const struct flags *flags,
+               const char *name,
+               json_t **result,
+               struct fault *fault)
+{
+    struct folders folders = {0};
+    struct words words = {0};
+    int code = make_folder(&folders.out, runner->options->out, name, fault);
+    if (code == 0) {
+        code =
+            make_folder(&folders.logs, logs_parent(runner->options), "thole-sweep-XXXXXX", fault);
+    }
+    if (code == 0) {
+        words = make_words(runner->options, flags, &folders);
+        if (words.is_incomplete) {
+            fault_set(fault, FAULT_ENVIRONMENT, "no memory");
+        }
+        code = words.is_incomplete ? fault->code : run_child(runner, words.list, result, fault);
+    }
+    free_words(&words);
+    run_folder_close(&folders.logs);
+    if (code != 0) {
+        run_folder_close(&folders.out);
+    }
+    return code;
+}

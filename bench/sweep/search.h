@@ -1,0 +1,68 @@
+/* search.h: finds the highest rate that meets an objective.
+ *
+ * The search doubles the rate, and then bisects between the highest rate that passed and the next
+ * one that failed. A rate fails with its second miss, so one noisy run decides nothing. Latency may
+ * be higher at low rates, where CPUs and disks idle, so a failed rate does not end the doubling:
+ * only overload does, or two failed rates above one that passed.
+ *
+ * The search is pure. It must not know the objective, or how a run is made.
+ */
+#ifndef BENCH_SWEEP_SEARCH_H
+#define BENCH_SWEEP_SEARCH_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define SEARCH_RATES_MAX     40u  /* From 1 to LOAD_RATE_MAX are 28 rates; bisection adds 7. */
+#define SEARCH_PRECISION_MIN 0.01 /* The rates of a bisection have three digits. */
+#define SEARCH_MISSES        2u   /* Of one rate, after which it has failed. */
+
+enum search_outcome {
+    SEARCH_MET,
+    SEARCH_MISSED,
+    SEARCH_OVERLOADED, /* Missed, and the system did not keep up with the rate. */
+};
+
+struct search_config {
+    uint64_t min_per_s; /* 0 < min <= first <= max <= LOAD_RATE_MAX */
+    uint64_t first_per_s;
+    uint64_t max_per_s;
+    double precision;  /* The search ends when the failed rate is at most this share higher. */
+    uint32_t met_runs; /* A rate passes when so many runs met the objective. */
+};
+
+struct search_rate {
+    uint64_t per_s;
+    uint32_t met;
+    uint32_t missed; /* Includes `overloaded`. */
+    uint32_t overloaded;
+};
+
+/* A search begins with only `config` set. */
+struct search {
+    struct search_config config;
+    uint32_t count;
+    struct search_rate rates[SEARCH_RATES_MAX]; /* In the order in which they were tried. */
+};
+
+/* What is known so far; a rate of 0 is none. */
+struct search_state {
+    uint64_t passed_per_s; /* The highest rate that passed. */
+    uint64_t failed_per_s; /* The lowest rate above it that failed. */
+    uint32_t failed_count; /* Of rates above it. */
+    struct search_rate lowest;
+    struct search_rate highest;
+};
+
+struct search_state search_state(const struct search *search);
+
+/* Return the rate of the next run, or 0 if the search is complete. */
+uint64_t search_next(const struct search *search);
+
+/* Add the outcome of a run at the rate of search_next(). */
+void search_record(struct search *search, enum search_outcome outcome);
+
+/* Estimate how many runs remain. */
+uint32_t search_runs_left(const struct search *search);
+
+#endif

@@ -1,0 +1,195 @@
+/* summary.c: the JSON object of a sweep, and its file in the folder of --out.
+ *
+ * Other tools rely on the keys, which docs/SWEEP.md lists.
+ */
+#include "bench/sweep/sweep.h"
+
+#include "bench/out_folder.h"
+#include "engine/admin/command.h"
+#include "engine/admin/payload.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <limits.h>
+#include <math.h>
+#include <string.h>
+
+#define SUMMARY_NAME "sweep.json"
+#define FIRST_RUN    "001_"
+#define PLAIN_PATH   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./,:=+@%"
+
+/* ---- The object. ---- */
+
+static json_t *figure_json(enum figure figure, double value)
+{
+    if (isnan(value)) {
+        return json_null();
+    }
+    return figure == FIGURE_ACHIEVED ? json_real(value) : json_integer(llround(value));
+}
+
+static json_t *rate_json(uint64_t per_s)
+{
+    return per_s != 0 ? json_integer((json_int_t)per_s) : json_null();
+}
+
+static json_t *run_json(const struct plan *plan, const struct sweep_run *run)
+{
+    char why[OBJECTIVE_TEXT_BYTES];
+    bool is_met = objective_is_met(&plan->objective, &run->measurement, why);
+    return json_pack(
+        "{s:s?, s:o, s:s?, s:O}", "folder", plan->options.out != NULL ? run->folder : NULL,
+        "meets_objective", plan->has_objective ? json_boolean(is_met) : json_null(), "missed_why",
+        plan->has_objective && !is_met ? why : NULL, "result", run->measurement.result);
+}
+
+static json_t *row_json(const struct plan *plan, const struct sweep_row *row)
+{
+    static const char *const load_keys[] = {"nodes", "size_bytes", "load", "rate_per_s",
+                                            "outstanding"};
+    json_t *object = json_object();
+    for (uint32_t i = 0; i < sizeof(load_keys) / sizeof(load_keys[0]); i++) {
+        json_object_set(object, load_keys[i],
+                        measurement_config(&row->runs[0]->measurement, load_keys[i]));
+    }
+    json_t *latencies = json_object();
+    for (enum figure figure = 0; figure < FIGURE_LATENCIES; figure++) {
+        json_object_set_new(latencies, figure_latencies[figure].key,
+                            figure_json(figure, row->figures[figure].median));
+    }
+    json_t *runs = json_array();
+    for (uint32_t i = 0; i < row->run_count; i++) {
+        json_array_append_new(runs, run_json(plan, row->runs[i]));
+    }
+    json_object_update_new(
+        object,
+        json_pack("{s:o, s:o, s:o, s:b, s:o, s:o}", "achieved_per_s",
+                  figure_json(FIGURE_ACHIEVED, row->figures[FIGURE_ACHIEVED].median), "latency_ns",
+                  latencies, "floor_p50_ns",
+                  figure_json(FIGURE_FLOOR, row->figures[FIGURE_FLOOR].median), "valid",
+                  row->valid_count == row->run_count, "meets_objective",
+                  plan->has_objective ? json_boolean(row->is_met) : json_null(), "runs", runs));
+    return object;
+}
+
+static json_t *objective_json(const struct objective *objective)
+{
+    json_t *limits = json_array();
+    for (uint32_t i = 0; i < FIGURE_LATENCIES; i++) {
+        const struct objective_limit *limit = &objective->limits[i];
+        if (limit->ns != 0) {
+            json_array_append_new(limits,
+                                  json_pack("{s:s, s:s, s:I}", "latency", figure_latencies[i].key,
+                                            "relation", limit->is_excluded ? "<" : "<=", "limit_ns",
+                                            (json_int_t)limit->ns));
+        }
+    }
+    return limits;
+}
+
+static json_t *searches_json(const struct sweep *sweep)
+{
+    json_t *searches = json_array();
+    /* The first round has the first run of each search. */
+    for (uint32_t i = 0; i < sweep->plan->point_count && i < sweep->run_count; i++) {
+        const struct measurement *first = &sweep->runs[i].measurement;
+        struct search_state state = search_state(&sweep->searches[i]);
+        json_array_append_new(searches,
+                              json_pack("{s:O?, s:O?, s:o, s:o, s:b}", "nodes",
+                                        measurement_config(first, "nodes"), "size_bytes",
+                                        measurement_config(first, "size_bytes"),
+                                        "highest_rate_per_s", rate_json(state.passed_per_s),
+                                        "failed_rate_per_s", rate_json(state.failed_per_s),
+                                        "complete", search_next(&sweep->searches[i]) == 0));
+    }
+    return searches;
+}
+
+json_t *sweep_json(const struct sweep *sweep)
+{
+    const struct plan *plan = sweep->plan;
+    json_t *words = json_array();
+    for (char *const *word = plan->options.command_line; word != NULL && *word != NULL; word++) {
+        json_array_append_new(words, payload_path(*word));
+    }
+    json_t *points = json_array();
+    for (uint32_t i = 0; i < sweep_row_count(sweep); i++) {
+        struct sweep_row row;
+        sweep_row(sweep, i, &row);
+        json_array_append_new(points, row_json(plan, &row));
+    }
+    return json_pack(
+        "{s:s, s:{s:s, s:s}, s:o, s:s?, s:i, s:b, s:o, s:o, s:o}", "schema", "thole-sweep-1",
+        "tool", "version", build_version, "commit", build_commit, "command_line", words, "name",
+        plan->options.name, "repeat", (int)plan->repeat, "complete", sweep->stopped.code == 0,
+        "objective", plan->has_objective ? objective_json(&plan->objective) : json_null(),
+        "searches", plan->searches ? searches_json(sweep) : json_null(), "points", points);
+}
+
+/* ---- The folder. ---- */
+
+int sweep_prepare_folder(const char *folder, struct fault *fault)
+{
+    if (out_folder_prepare(folder, fault) != 0) {
+        return fault->code;
+    }
+    /* `thole report` would take the runs of an earlier sweep for repetitions. */
+    DIR *entries = opendir(folder);
+    bool has_sweep = false;
+    for (struct dirent *entry = NULL; entries != NULL && (entry = readdir(entries)) != NULL;) {
+        has_sweep |= strcmp(entry->d_name, SUMMARY_NAME) == 0 ||
+                     strncmp(entry->d_name, FIRST_RUN, strlen(FIRST_RUN)) == 0;
+    }
+    if (entries != NULL) {
+        (void)closedir(entries);
+    }
+    if (has_sweep) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "--out: %.200s holds a sweep already: remove it, or name another folder", folder);
+        return fault->code;
+    }
+    return 0;
+}
+
+/* Print a path as one argument of a shell command. */
+static void print_argument(FILE *out, const char *path)
+{
+    char rest[PATH_MAX];
+    const char *quote = path[strspn(path, PLAIN_PATH)] == '\0' ? "" : "'";
+    (void)snprintf(rest, sizeof(rest), "%s", path);
+    fprintf(out, "%s%s", quote, path[0] == '-' ? "./" : "");
+    char *part = rest;
+    for (char *end = strchr(part, '\''); end != NULL; end = strchr(part, '\'')) {
+        *end = '\0';
+        payload_print_name(out, part);
+        fputs("'\\''", out);
+        part = end + 1;
+    }
+    payload_print_name(out, part);
+    fputs(quote, out);
+}
+
+int sweep_write_summary(const struct sweep *sweep, struct fault *fault)
+{
+    const struct options *options = &sweep->plan->options;
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s/" SUMMARY_NAME, options->out);
+    json_t *object = sweep_json(sweep);
+    FILE *file = fopen(path, "w");
+    bool is_written = file != NULL &&
+                      json_dumpf(object, file, JSON_INDENT(2) | JSON_REAL_PRECISION(9)) == 0 &&
+                      fputc('\n', file) != EOF;
+    is_written = file != NULL && fclose(file) == 0 && is_written;
+    int error = errno;
+    json_decref(object);
+    if (!is_written) {
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot write %.200s: %s", path, strerror(error));
+        (void)remove(path);
+        return fault->code;
+    }
+    FILE *out = options->json ? stderr : stdout;
+    fprintf(out, "%sfor charts: thole report ", options->json ? "" : "\n");
+    print_argument(out, options->out);
+    fprintf(out, "\n");
+    return 0;
+}

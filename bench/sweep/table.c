@@ -1,0 +1,222 @@
+/* table.c: prints a sweep for people: what its runs share, a line for each row, and the answer. */
+#include "bench/sweep/sweep.h"
+
+#include "engine/admin/payload.h"
+
+#include <math.h>
+#include <stdio.h>
+
+#define CELL_BYTES 32u
+
+static const char *const axis_titles[AXIS_COUNT] = {"replicas", "size, B", "clients", "rate/s"};
+
+static bool is_shown(const struct plan *plan, enum figure figure)
+{
+    return figure == FIGURE_P50 || figure == FIGURE_P99 || figure == FIGURE_P99_9 ||
+           plan->objective.limits[figure].ns != 0;
+}
+
+static bool has_spread(const struct plan *plan)
+{
+    return plan->repeat > 1 && !plan->searches;
+}
+
+/* ---- The heading. ---- */
+
+static void print_shared(const struct plan *plan, const struct measurement *first)
+{
+    const struct options *options = &plan->options;
+    const char *target = json_string_value(measurement_config(first, "target"));
+    const char *net = json_string_value(measurement_config(first, "net"));
+    char text[UNITS_TEXT_BYTES];
+    if (options->name != NULL) {
+        payload_print_name(stdout, options->name);
+        printf(": ");
+    }
+    payload_print_name(stdout, target != NULL ? target : "thole");
+    if (net != NULL) {
+        printf(" over ");
+        payload_print_name(stdout, net);
+    }
+    if (!plan_varies(plan, AXIS_REPLICAS)) {
+        long long nodes = json_integer_value(measurement_config(first, "nodes"));
+        printf(", %lld replica%s", nodes, nodes == 1 ? "" : "s");
+    }
+    if (!plan_varies(plan, AXIS_SIZE)) {
+        printf(", %u B", options->size_bytes);
+    }
+    if (options->closed || (options->rate_max && !plan_varies(plan, AXIS_RATE))) {
+        printf(", closed loop");
+        if (!plan_varies(plan, AXIS_CLIENTS)) {
+            printf(" of %lld", json_integer_value(measurement_config(first, "outstanding")));
+        }
+    } else if (!plan_varies(plan, AXIS_RATE)) {
+        printf(", %s/s", plan_value_text(AXIS_RATE, (uint64_t)options->rate_per_s, text));
+    }
+    printf(", %s a run\n", units_exact_duration(options->duration_ns, text));
+}
+
+static void print_heading(const struct sweep *sweep)
+{
+    const struct plan *plan = sweep->plan;
+    char objective[OBJECTIVE_TEXT_BYTES];
+    print_shared(plan, &sweep->runs[0].measurement);
+    printf("latencies in us, from the due time; floor: p50 of the machine's commit floor");
+    if (has_spread(plan)) {
+        printf("\nmedians of %u runs; spread: highest minus lowest p50, to the median",
+               plan->repeat);
+    }
+    if (plan->has_objective) {
+        printf("\nobjective: %s", objective_text(&plan->objective, objective));
+    }
+    printf("\n\n");
+    for (enum axis axis = 0; axis < AXIS_COUNT; axis++) {
+        if (plan_varies(plan, axis)) {
+            printf("%8s ", axis_titles[axis]);
+        }
+    }
+    printf("%10s", "achieved/s");
+    for (enum figure figure = 0; figure < FIGURE_LATENCIES; figure++) {
+        if (is_shown(plan, figure)) {
+            printf(" %9s", figure_latencies[figure].name);
+        }
+    }
+    printf(" %8s%s  durable  valid%s\n", "floor", has_spread(plan) ? "  spread" : "",
+           plan->has_objective ? "  objective" : "");
+}
+
+/* ---- Rows. ---- */
+
+static void print_us(int columns, double ns)
+{
+    if (isnan(ns)) {
+        printf(" %*s", columns, "-");
+    } else {
+        printf(" %*.1f", columns, ns / 1e3);
+    }
+}
+
+static void print_verdicts(const struct plan *plan, const struct sweep_row *row)
+{
+    char valid[CELL_BYTES];
+    const char *mark = row->is_untrusted ? "*" : "";
+    bool is_durable = true;
+    for (uint32_t i = 0; i < row->run_count; i++) {
+        is_durable &= json_is_true(json_object_get(row->runs[i]->measurement.result, "durable"));
+    }
+    if (has_spread(plan)) {
+        (void)snprintf(valid, sizeof(valid), "%u/%u%s", row->valid_count, row->run_count, mark);
+    } else {
+        (void)snprintf(valid, sizeof(valid), "%s%s", row->valid_count > 0 ? "yes" : "NO", mark);
+    }
+    printf("  %-7s  %-*s", is_durable ? "yes" : "NO", plan->has_objective ? 5 : 0, valid);
+    if (plan->has_objective) {
+        printf("  %s%s", row->is_met ? "met" : "missed: ", row->is_met ? "" : row->why);
+        if (has_spread(plan)) {
+            printf(" (%u/%u met)", row->met_count, row->run_count);
+        }
+    }
+    printf("\n");
+}
+
+static void print_row(const struct plan *plan, const struct sweep_row *row)
+{
+    char text[UNITS_TEXT_BYTES];
+    for (enum axis axis = 0; axis < AXIS_COUNT; axis++) {
+        if (plan_varies(plan, axis)) {
+            printf("%8s ", plan_value_text(axis, row->runs[0]->point.values[axis], text));
+        }
+    }
+    printf("%10.0f", row->figures[FIGURE_ACHIEVED].median);
+    for (enum figure figure = 0; figure < FIGURE_LATENCIES; figure++) {
+        if (is_shown(plan, figure)) {
+            print_us(9, row->figures[figure].median);
+        }
+    }
+    print_us(8, row->figures[FIGURE_FLOOR].median);
+    const struct figure_range *p50 = &row->figures[FIGURE_P50];
+    if (has_spread(plan) && p50->median > 0 && row->run_count > 1) {
+        printf(" %5.0f %%", 100 * (p50->max - p50->min) / p50->median);
+    } else if (has_spread(plan)) {
+        printf(" %7s", "-");
+    }
+    print_verdicts(plan, row);
+}
+
+void sweep_print_rows(struct sweep *sweep, uint32_t end)
+{
+    if (sweep->plan->options.json) {
+        return;
+    }
+    for (; sweep->rows_printed < end; sweep->rows_printed++) {
+        struct sweep_row row;
+        if (sweep->rows_printed == 0) {
+            print_heading(sweep);
+        }
+        sweep_row(sweep, sweep->rows_printed, &row);
+        print_row(sweep->plan, &row);
+    }
+    (void)fflush(stdout);
+}
+
+/* ---- Below the rows. ---- */
+
+static void print_notes(const struct sweep *sweep)
+{
+    const char *gap = "\n";
+    bool is_untrusted = false;
+    for (uint32_t i = 0; i < sweep_row_count(sweep); i++) {
+        struct sweep_row row;
+        sweep_row(sweep, i, &row);
+        is_untrusted |= row.is_untrusted;
+        if (row.invalid != NULL) {
+            struct plan_label label =
+                plan_label(sweep->plan, &row.runs[0]->point, AXIS_COUNT, false);
+            printf("%sinvalid%s%s: ", gap, label.text[0] != '\0' ? " at " : "", label.text);
+            payload_print_name(stdout, row.invalid);
+            printf("\n");
+            gap = "";
+        }
+    }
+    if (is_untrusted) {
+        printf("%s* not trusted: percentiles up to p99 include pauses of the machine\n", gap);
+    }
+}
+
+static void print_answer(const struct sweep *sweep, uint32_t number)
+{
+    const struct plan *plan = sweep->plan;
+    const struct search *search = &sweep->searches[number];
+    struct search_state state = search_state(search);
+    struct point point = plan_point(plan, number);
+    struct plan_label label = plan_label(plan, &point, AXIS_RATE, false);
+    char objective[OBJECTIVE_TEXT_BYTES];
+    char low[UNITS_TEXT_BYTES];
+    char high[UNITS_TEXT_BYTES];
+    bool is_complete = search_next(search) == 0;
+    printf("%s%shighest rate with %s: ", label.text, label.text[0] != '\0' ? ": " : "",
+           objective_text(&plan->objective, objective));
+    if (state.passed_per_s == 0 && !is_complete) {
+        printf("unknown, the search is incomplete\n");
+    } else if (state.passed_per_s == 0) {
+        printf("none from %s/s to %s/s\n", plan_value_text(AXIS_RATE, state.lowest.per_s, low),
+               plan_value_text(AXIS_RATE, state.highest.per_s, high));
+    } else if (!is_complete || state.failed_per_s == 0) {
+        printf("at least %s/s, %s\n", plan_value_text(AXIS_RATE, state.passed_per_s, low),
+               is_complete ? "the limit of the search" : "the search is incomplete");
+    } else {
+        printf("%s/s (%s/s fails)\n", plan_value_text(AXIS_RATE, state.passed_per_s, low),
+               plan_value_text(AXIS_RATE, state.failed_per_s, high));
+    }
+}
+
+void sweep_print_end(const struct sweep *sweep)
+{
+    print_notes(sweep);
+    if (sweep->plan->searches) {
+        printf("\n");
+        for (uint32_t i = 0; i < sweep->plan->point_count; i++) {
+            print_answer(sweep, i);
+        }
+    }
+}

@@ -1,0 +1,300 @@
+/* libraft_driver.c: the program thole-libraft: libraft behind the line protocol (docs/TARGETS.md).
+ *
+ * libraft is a library, so it needs a server around it. This process is the leader, and forks the
+ * followers, which end with it. The records of one read become one entry, as in thole.
+ */
+#define _GNU_SOURCE /* memrchr, rawmemchr, strsep */
+#include "bench/processes/free_ports.h"
+#include "bench/targets/libraft_node.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define INPUT_BYTES    (1024u * 1024u)
+#define ANSWER_BYTES   32u /* "refused SEQUENCE", the line's end, and a NUL. */
+#define READY_CHECK_MS 5u
+#define APPEND         "append "
+#define USAGE          "this is a driver for `thole bench run --target libraft`, which starts it"
+
+_Static_assert(INPUT_BYTES > 2 * RECORD_BYTES_MAX + ANSWER_BYTES, "the input holds any line");
+
+/* An entry under way. The protocol numbers records consecutively. */
+struct batch {
+    struct raft_apply request;
+    uint64_t first_sequence;
+    uint64_t record_count;
+};
+
+struct output {
+    uv_write_t request;
+    char text[];
+};
+
+static struct {
+    struct libraft_cluster cluster;
+    struct libraft_node node;
+    uint32_t record_bytes;
+    pid_t pids[VOTERS_MAX];
+    uv_pipe_t requests;
+    uv_pipe_t answers;
+    uv_timer_t ready_check;
+    size_t input_bytes;
+    char input[INPUT_BYTES];
+} driver;
+
+static void check(int error, const char *what)
+{
+    if (error < 0) {
+        libraft_fail(what, uv_strerror(error));
+    }
+}
+
+static void *require(void *memory)
+{
+    if (memory == NULL) {
+        libraft_fail("malloc", "no memory");
+    }
+    return memory;
+}
+
+static _Noreturn void finish(void)
+{
+    for (uint32_t i = 1; i < driver.cluster.node_count; i++) {
+        (void)kill(driver.pids[i], SIGKILL);
+        (void)waitpid(driver.pids[i], NULL, 0);
+    }
+    _exit(EXIT_SUCCESS); /* exit() would wait for libuv's threads. */
+}
+
+/* ---- Answers. ---- */
+
+static struct output *output_create(size_t line_count)
+{
+    return require(malloc(sizeof(struct output) + line_count * ANSWER_BYTES));
+}
+
+static void output_written(uv_write_t *request, int status)
+{
+    free(request->data);
+    check(status, "stdout");
+}
+
+static void output_send(struct output *output, size_t bytes)
+{
+    uv_buf_t buffer = {.base = output->text, .len = bytes};
+    output->request.data = output;
+    check(uv_write(&output->request, (uv_stream_t *)&driver.answers, &buffer, 1, output_written),
+          "stdout");
+}
+
+static void answer_batch(struct raft_apply *request, int status, void *result)
+{
+    (void)result;
+    struct batch *batch = request->data;
+    if (status != 0) {
+        libraft_fail("an entry was not committed", raft_strerror(status));
+    }
+    struct output *output = output_create(batch->record_count);
+    size_t bytes = 0;
+    for (uint64_t i = 0; i < batch->record_count; i++) {
+        bytes += (size_t)snprintf(output->text + bytes, ANSWER_BYTES, "ok %" PRIu64 "\n",
+                                  batch->first_sequence + i);
+    }
+    output_send(output, bytes);
+    free(batch);
+}
+
+static void answer_count(void)
+{
+    struct output *output = output_create(1);
+    int bytes =
+        snprintf(output->text, ANSWER_BYTES, "count %" PRIu64 "\n", driver.node.record_count);
+    output_send(output, (size_t)bytes);
+}
+
+/* ---- Requests. ---- */
+
+static uint8_t digit_value(char digit)
+{
+    return (uint8_t)((digit & 15) + 9 * (digit >> 6 & 1)); /* Letters have bit 6. */
+}
+
+/* Decode the payload of the line [line, end) into `record`. Returns its sequence. */
+static uint64_t parse_append(const char *line, const char *end, uint8_t *record)
+{
+    char *digits = NULL;
+    uint64_t sequence = strtoull(line + strlen(APPEND), &digits, 10);
+    if (strncmp(line, APPEND, strlen(APPEND)) != 0 ||
+        end - digits != 1 + 2 * (ptrdiff_t)driver.record_bytes) {
+        libraft_fail("stdin", "a line is neither `append SEQUENCE PAYLOAD` nor `count`");
+    }
+    for (size_t i = 0, bytes = driver.record_bytes; i < bytes; i++) {
+        record[i] = (uint8_t)(digit_value(digits[2 * i + 1]) << 4 | digit_value(digits[2 * i + 2]));
+    }
+    return sequence;
+}
+
+/* Propose the appends in [lines, end) as one entry. */
+static void propose(const char *lines, const char *end)
+{
+    uint64_t count = 0;
+    for (const char *line = lines; line < end; line = (char *)rawmemchr(line, '\n') + 1) {
+        count++;
+    }
+    /* libraft requires a multiple of 8 bytes, and takes the memory over. */
+    struct raft_buffer entry = {.len = sizeof(count) + (count * driver.record_bytes + 7) / 8 * 8};
+    uint8_t *bytes = entry.base = require(raft_malloc(entry.len));
+    memset(bytes + entry.len - 8, 0, 8);
+    memcpy(bytes, &count, sizeof(count));
+    struct batch *batch = require(malloc(sizeof(*batch)));
+    *batch = (struct batch){.request.data = batch, .record_count = count};
+    for (uint64_t i = 0; i < count; i++) {
+        const char *line_end = rawmemchr(lines, '\n');
+        uint8_t *record = bytes + sizeof(count) + i * driver.record_bytes;
+        batch->first_sequence = parse_append(lines, line_end, record) - i;
+        lines = line_end + 1;
+    }
+    if (raft_apply(&driver.node.raft, &batch->request, &entry, 1, answer_batch) != 0) {
+        libraft_fail("raft_apply", raft_errmsg(&driver.node.raft));
+    }
+}
+
+static void offer_input(uv_handle_t *handle, size_t suggested_bytes, uv_buf_t *buffer)
+{
+    (void)handle;
+    (void)suggested_bytes;
+    *buffer = (uv_buf_t){.base = driver.input + driver.input_bytes,
+                         .len = sizeof(driver.input) - driver.input_bytes};
+}
+
+static void receive_input(uv_stream_t *stream, ssize_t bytes, const uv_buf_t *buffer)
+{
+    static const char count[] = "count\n"; /* It comes alone: nothing is under way then. */
+    (void)stream;
+    (void)buffer;
+    if (bytes == UV_EOF) {
+        finish();
+    }
+    check((int)bytes, "stdin");
+    driver.input_bytes += (size_t)bytes;
+    const char *last = memrchr(driver.input, '\n', driver.input_bytes);
+    if (last == NULL) {
+        return;
+    }
+    size_t lines_bytes = (size_t)(last + 1 - driver.input);
+    if (lines_bytes == strlen(count) && memcmp(driver.input, count, lines_bytes) == 0) {
+        answer_count();
+    } else {
+        propose(driver.input, last + 1);
+    }
+    driver.input_bytes -= lines_bytes;
+    memmove(driver.input, last + 1, driver.input_bytes);
+}
+
+/* ---- Starting. ---- */
+
+static void greet_if_ready(uv_timer_t *timer)
+{
+    if (!libraft_node_is_ready(&driver.node)) {
+        for (uint32_t i = 1; i < driver.cluster.node_count; i++) {
+            if (waitpid(driver.pids[i], NULL, WNOHANG) != 0) {
+                libraft_fail("start", "a follower has ended");
+            }
+        }
+        return;
+    }
+    check(uv_timer_stop(timer), "timer");
+    for (uint32_t i = 0; i < driver.cluster.node_count; i++) {
+        printf("server %ld\n", (long)driver.pids[i]);
+    }
+    printf("settings committed and applied at the leader; O_DSYNC, TCP_NODELAY, records that "
+           "arrive together share an entry\n"
+           "ready libraft " LIBRAFT_VERSION "\n");
+    (void)fflush(stdout);
+    check(uv_pipe_init(&driver.node.loop, &driver.requests, 0), "stdin");
+    check(uv_pipe_init(&driver.node.loop, &driver.answers, 0), "stdout");
+    check(uv_pipe_open(&driver.requests, STDIN_FILENO), "stdin");
+    check(uv_pipe_open(&driver.answers, STDOUT_FILENO), "stdout");
+    check(uv_read_start((uv_stream_t *)&driver.requests, offer_input, receive_input), "stdin");
+}
+
+static uint32_t parse_field(char **rest, uint32_t min, uint32_t max)
+{
+    char *end = NULL;
+    const char *field = strsep(rest, " ");
+    unsigned long number = field != NULL ? strtoul(field, &end, 10) : 0;
+    if (field == NULL || end == field || *end != '\0' || number < min || number > max) {
+        libraft_fail("stdin", USAGE);
+    }
+    return (uint32_t)number;
+}
+
+/* Read "start 1 NODES SIZE OUTSTANDING dsync FOLDER". Nothing follows it before the greeting, so
+ * stdio reads no further. */
+static void read_start(void)
+{
+    static char line[PATH_MAX];
+    char *rest = fgets(line, sizeof(line), stdin);
+    if (rest == NULL || strcmp(strsep(&rest, " "), "start") != 0) {
+        libraft_fail("stdin", USAGE);
+    }
+    (void)parse_field(&rest, 1, 1);
+    driver.cluster.node_count = parse_field(&rest, 1, VOTERS_MAX);
+    driver.record_bytes = parse_field(&rest, 0, RECORD_BYTES_MAX);
+    (void)parse_field(&rest, 1, UINT32_MAX);
+    const char *durability = strsep(&rest, " ");
+    if (rest == NULL || strcmp(durability, "dsync") != 0) {
+        libraft_fail("start", "libraft always flushes: leave out --durability memory");
+    }
+    driver.cluster.folder = strsep(&rest, "\n");
+}
+
+static _Noreturn void follow(uint32_t id)
+{
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != driver.pids[0]) {
+        libraft_fail("start", "the leader has ended");
+    }
+    /* The client's connection must close when the leader ends. */
+    if (freopen("/dev/null", "r", stdin) == NULL || dup2(STDERR_FILENO, STDOUT_FILENO) < 0) {
+        libraft_fail("/dev/null", strerror(errno));
+    }
+    libraft_node_start(&driver.node, &driver.cluster, id);
+    (void)uv_run(&driver.node.loop, UV_RUN_DEFAULT);
+    libraft_fail("follower", "its loop has ended");
+}
+
+int main(int argc, char **argv)
+{
+    struct fault fault = {0};
+    if (argc > 1 || isatty(STDIN_FILENO)) {
+        libraft_fail(argc > 1 ? argv[1] : "stdin", USAGE);
+    }
+    (void)signal(SIGPIPE, SIG_IGN);
+    read_start();
+    if (free_ports_find(SOCK_STREAM, driver.cluster.node_count, driver.cluster.ports, &fault) !=
+        0) {
+        libraft_fail("ports", fault.text);
+    }
+    driver.pids[0] = getpid();
+    for (uint32_t i = 1; i < driver.cluster.node_count; i++) {
+        driver.pids[i] = fork();
+        if (driver.pids[i] < 0) {
+            libraft_fail("fork", strerror(errno));
+        }
+        if (driver.pids[i] == 0) {
+            follow(i + 1);
+        }
+    }
+    libraft_node_start(&driver.node, &driver.cluster, 1);
+    check(uv_timer_init(&driver.node.loop, &driver.ready_check), "timer");
+    check(uv_timer_start(&driver.ready_check, greet_if_ready, 0, READY_CHECK_MS), "timer");
+    (void)uv_run(&driver.node.loop, UV_RUN_DEFAULT);
+    libraft_fail("leader", "its loop has ended");
+}

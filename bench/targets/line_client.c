@@ -1,0 +1,417 @@
+/* line_client.c: see line_client.h. */
+#include "bench/targets/line_client.h"
+
+#include "bench/processes/child.h"
+#include "bench/targets/servers.h"
+#include "engine/base/clock.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#define REPLY_WAIT_S       30u /* For the greeting, and for the count. */
+#define WAIT_STEP_MS       100
+#define EXIT_WAIT_NS       1000000000u /* From the end of its output to the program's exit. */
+#define APPEND_HEAD_BYTES  32u         /* "append SEQUENCE ", the line's end, and a NUL. */
+#define CONTROL_LINE_BYTES (PATH_MAX + 64u)
+#define MESSAGES_FILE      "messages.log"
+#define BLANKS             " \t"
+#define BYTE_ORDER_MARK    "\xef\xbb\xbf"
+
+enum phase { PHASE_GREETING, PHASE_RECORDS, PHASE_COUNT };
+
+static const char *const expected_lines[] = {
+    [PHASE_GREETING] = "`server PID`, `settings TEXT` or `ready NAME VERSION`",
+    [PHASE_RECORDS] = "`ok SEQUENCE` or `refused SEQUENCE`",
+    [PHASE_COUNT] = "`count NUMBER` or `count unknown`",
+};
+
+struct line_client {
+    struct target target;
+    struct target_config config;
+    struct child program;
+    struct line_stream stream;
+    enum phase phase;
+    bool failed;
+    bool overrun; /* The program has answered records that it has not read. */
+    uint64_t line_count;
+    uint64_t record_count;    /* The answer to `count`. */
+    target_answered answered; /* During line_client_poll(), as `context` and `answer_count`. */
+    void *context;
+    int answer_count;
+};
+
+/* ---- Words. ---- */
+
+/* If the line begins with this word, return what follows it and its blanks; otherwise NULL. */
+static const char *after_word(const char *line, const char *word)
+{
+    size_t bytes = strcspn(line, BLANKS);
+    if (bytes != strlen(word) || strncasecmp(line, word, bytes) != 0) {
+        return NULL;
+    }
+    return line + bytes + strspn(line + bytes, BLANKS);
+}
+
+static bool parse_number(const char *text, uint64_t *number)
+{
+    if (text == NULL || text[0] < '0' || text[0] > '9') {
+        return false;
+    }
+    char *end = NULL;
+    errno = 0;
+    *number = strtoull(text, &end, 10);
+    return errno == 0 && *end == '\0';
+}
+
+/* Results go to terminals and into JSON, so all but printable ASCII becomes `?`. */
+static void copy_text(char out[TARGET_TEXT_BYTES], const char *text, size_t bytes)
+{
+    bytes = bytes < TARGET_TEXT_BYTES ? bytes : TARGET_TEXT_BYTES - 1;
+    for (size_t i = 0; i < bytes; i++) {
+        out[i] = (char)(text[i] == '\t' ? ' ' : text[i] < ' ' || text[i] > '~' ? '?' : text[i]);
+    }
+    out[bytes] = '\0';
+}
+
+/* ---- Lines from the program. These return NULL, or what is wrong with the line. ---- */
+
+static const char unexpected[] = "is not expected";
+
+static const char *receive_server(struct target *target, uint64_t pid)
+{
+    if (target->server_count == VOTERS_MAX) {
+        return "is one too many: a system has at most 7 servers";
+    }
+    if (pid > INT32_MAX || !servers_is_descendant((pid_t)pid)) {
+        return "names neither the program nor a running process that it has started";
+    }
+    for (uint32_t i = 0; i < target->server_count; i++) {
+        if (target->servers[i] == (pid_t)pid) {
+            return "names a server twice";
+        }
+    }
+    target->servers[target->server_count++] = (pid_t)pid;
+    return NULL;
+}
+
+static const char *receive_greeting(struct line_client *client, const char *line)
+{
+    struct target *target = &client->target;
+    const char *settings = after_word(line, "settings");
+    const char *name = after_word(line, "ready");
+    uint64_t pid = 0;
+    if (parse_number(after_word(line, "server"), &pid)) {
+        return receive_server(target, pid);
+    }
+    if (settings != NULL) {
+        copy_text(target->settings, settings, strlen(settings));
+        return NULL;
+    }
+    if (name == NULL || name[0] == '\0') {
+        return unexpected;
+    }
+    size_t name_bytes = strcspn(name, BLANKS);
+    const char *version = name + name_bytes + strspn(name + name_bytes, BLANKS);
+    copy_text(target->name, name, name_bytes);
+    copy_text(target->version, version, strlen(version));
+    client->phase = PHASE_RECORDS;
+    return NULL;
+}
+
+static const char *receive_answer(struct line_client *client, const char *line)
+{
+    uint64_t sequence = 0;
+    bool acknowledged = parse_number(after_word(line, "ok"), &sequence);
+    if (!acknowledged && !parse_number(after_word(line, "refused"), &sequence)) {
+        return unexpected;
+    }
+    if (client->answered == NULL) {
+        return "answers a record that is not under way";
+    }
+    client->answered(client->context, sequence, acknowledged);
+    client->answer_count++;
+    return NULL;
+}
+
+static const char *receive_count(struct line_client *client, const char *line)
+{
+    const char *count = after_word(line, "count");
+    if (count == NULL) {
+        return receive_answer(client, line);
+    }
+    if (strcasecmp(count, "unknown") == 0) {
+        client->record_count = TARGET_COUNT_UNKNOWN;
+    } else if (!parse_number(count, &client->record_count)) {
+        return unexpected;
+    }
+    client->phase = PHASE_RECORDS;
+    return NULL;
+}
+
+static const char *receive_in_phase(struct line_client *client, const char *line)
+{
+    switch (client->phase) {
+    case PHASE_GREETING:
+        return receive_greeting(client, line);
+    case PHASE_RECORDS:
+        return receive_answer(client, line);
+    case PHASE_COUNT:
+        return receive_count(client, line);
+    }
+    return unexpected;
+}
+
+/* ---- The exchange. ---- */
+
+static const char *program_name(const struct line_client *client)
+{
+    return client->target.name[0] != '\0' ? client->target.name : "the target's program";
+}
+
+static char *trim(char *line, size_t bytes)
+{
+    while (bytes > 0 && (line[bytes - 1] == ' ' || line[bytes - 1] == '\t')) {
+        line[--bytes] = '\0';
+    }
+    if (strncmp(line, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0) {
+        line += strlen(BYTE_ORDER_MARK);
+    }
+    return line + strspn(line, BLANKS);
+}
+
+static int receive_line(struct line_client *client, char *raw, size_t bytes, struct fault *fault)
+{
+    const char *wrong = bytes > LINE_STREAM_LINE_BYTES_MAX ? "has more than 1024 bytes"
+                        : strlen(raw) != bytes             ? "contains a NUL byte"
+                                                           : NULL;
+    const char *line = trim(raw, bytes);
+    const char *error = after_word(line, "error");
+    client->line_count++;
+    if (error != NULL) {
+        fault_set(fault, FAULT_FAILED, "%.64s reports: %.400s", program_name(client), error);
+        return fault->code;
+    }
+    if (wrong == NULL && line[0] != '\0' && line[0] != '#') {
+        wrong = receive_in_phase(client, line);
+    }
+    if (wrong == NULL) {
+        return 0;
+    }
+    char quote[TARGET_TEXT_BYTES];
+    copy_text(quote, line, strlen(line));
+    if (wrong == unexpected) {
+        fault_set(fault, FAULT_FAILED,
+                  "line %" PRIu64 " from %.64s, `%.80s`, is not %s; other output belongs on stderr",
+                  client->line_count, program_name(client), quote, expected_lines[client->phase]);
+    } else {
+        fault_set(fault, FAULT_FAILED, "line %" PRIu64 " from %.64s, `%.80s`, %s",
+                  client->line_count, program_name(client), quote, wrong);
+    }
+    return fault->code;
+}
+
+/* The program has closed its stdin or stdout, most likely because it has ended. */
+static int fault_closed(struct line_client *client, struct fault *fault)
+{
+    char messages[CHILD_TEXT_BYTES];
+    /* A traced program that still runs would look ended to child_wait(). */
+    uint64_t give_up_ns = clock_now_ns() + EXIT_WAIT_NS;
+    while (servers_is_descendant(client->program.pid) && clock_now_ns() < give_up_ns) {
+        clock_sleep_ns(EXIT_WAIT_NS / 1000);
+    }
+    if (!servers_is_descendant(client->program.pid) && child_wait(&client->program, EXIT_WAIT_NS)) {
+        return child_fault(&client->program, program_name(client), FAULT_UNAVAILABLE, fault);
+    }
+    fault_set(fault, FAULT_UNAVAILABLE, "%.64s has closed its %s: %s", program_name(client),
+              client->stream.input_ended ? "stdout" : "stdin",
+              child_last_messages(&client->program, messages));
+    return fault->code;
+}
+
+static int exchange(struct line_client *client, struct fault *fault)
+{
+    struct line_stream *stream = &client->stream;
+    size_t bytes = 0;
+    line_stream_transfer(stream);
+    for (char *line = line_stream_next(stream, &bytes); line != NULL;
+         line = line_stream_next(stream, &bytes)) {
+        if (receive_line(client, line, bytes, fault) != 0) {
+            return fault->code;
+        }
+    }
+    if (client->overrun) {
+        fault_set(fault, FAULT_FAILED, "%.64s answered records that it has not read",
+                  program_name(client));
+        return fault->code;
+    }
+    return stream->input_ended || stream->output_broken ? fault_closed(client, fault) : 0;
+}
+
+static void queue_line(struct line_client *client, const char *line)
+{
+    size_t bytes = strlen(line);
+    char *room = line_stream_reserve(&client->stream, bytes + 1);
+    if (room == NULL) {
+        client->overrun = true;
+        return;
+    }
+    memcpy(room, line, bytes + 1);
+    room[bytes] = '\n';
+    line_stream_queue(&client->stream, bytes + 1);
+}
+
+/* Send a line that begins `phase`, and wait for the line `reply`, which ends it. */
+static int request(struct line_client *client,
+                   const char *line,
+                   enum phase phase,
+                   const char *reply,
+                   struct fault *fault)
+{
+    struct pollfd events = {.fd = client->stream.events, .events = POLLIN};
+    uint64_t give_up_ns = clock_now_ns() + REPLY_WAIT_S * 1000000000ull;
+    client->phase = phase;
+    queue_line(client, line);
+    while (exchange(client, fault) == 0) {
+        char messages[CHILD_TEXT_BYTES];
+        if (client->phase != phase) {
+            return 0;
+        }
+        if (*client->config.interrupted != 0) {
+            fault_set(fault, FAULT_FAILED, "interrupted");
+            break;
+        }
+        if (clock_now_ns() >= give_up_ns) {
+            fault_set(fault, FAULT_UNAVAILABLE,
+                      "%.64s has not written `%s` within %u s; does it flush its stdout? "
+                      "Its stderr: %s",
+                      program_name(client), reply, REPLY_WAIT_S,
+                      child_last_messages(&client->program, messages));
+            break;
+        }
+        (void)poll(&events, 1, WAIT_STEP_MS);
+    }
+    client->failed = true;
+    return fault->code;
+}
+
+/* ---- The functions of a kind. ---- */
+
+static size_t append_bytes(const struct target_config *config)
+{
+    return APPEND_HEAD_BYTES + 2 * (size_t)config->record_bytes;
+}
+
+static int start(struct line_client *client,
+                 const char *const *argv,
+                 enum line_channel channel,
+                 struct fault *fault)
+{
+    const struct target_config *config = &client->config;
+    size_t waiting_bytes = config->outstanding_max * append_bytes(config) + CONTROL_LINE_BYTES;
+    int result = line_stream_open(&client->stream, channel, waiting_bytes);
+    if (result != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot connect to %.128s: %s", argv[0],
+                  strerror(-result));
+        return fault->code;
+    }
+    if (strpbrk(config->folder, "\r\n") != NULL) {
+        fault_set(fault, FAULT_USAGE, "the folder's name has a line break: give another --dir");
+        return fault->code;
+    }
+    char text[CONTROL_LINE_BYTES];
+    (void)snprintf(text, sizeof(text), "%s/" MESSAGES_FILE, config->folder);
+    struct child_config program = {.argv = argv,
+                                   .messages = text,
+                                   .input = client->stream.program_input,
+                                   .output = client->stream.program_output};
+    if (child_start(&client->program, &program, fault) != 0) {
+        return fault->code;
+    }
+    line_stream_hand_over(&client->stream);
+    (void)snprintf(text, sizeof(text), "start %d %u %u %u %s %s", LINE_CLIENT_VERSION,
+                   config->node_count, config->record_bytes, config->outstanding_max,
+                   config->durable ? "dsync" : "memory", config->folder);
+    return request(client, text, PHASE_GREETING, "ready NAME VERSION", fault);
+}
+
+int line_client_open(struct target **target,
+                     const struct target_config *config,
+                     const char *const *argv,
+                     enum line_channel channel,
+                     struct fault *fault)
+{
+    struct line_client *client = calloc(1, sizeof(*client));
+    if (client == NULL) {
+        fault_set(fault, FAULT_ENVIRONMENT, "no memory");
+        return fault->code;
+    }
+    client->config = *config;
+    if (start(client, argv, channel, fault) != 0) {
+        client->failed = true;
+        line_client_close(&client->target);
+        return fault->code;
+    }
+    if (client->target.server_count == 0) {
+        client->target.servers[client->target.server_count++] = client->program.pid;
+    }
+    client->target.descriptor = client->stream.events;
+    *target = &client->target;
+    return 0;
+}
+
+void line_client_send(struct target *target, uint64_t sequence, const uint8_t *payload)
+{
+    static const char digits[] = "0123456789abcdef";
+    struct line_client *client = (struct line_client *)target;
+    char *line = line_stream_reserve(&client->stream, append_bytes(&client->config));
+    if (line == NULL) {
+        client->overrun = true;
+        return;
+    }
+    char *end = line + snprintf(line, APPEND_HEAD_BYTES, "append %" PRIu64 " ", sequence);
+    for (uint32_t i = 0, bytes = client->config.record_bytes; i < bytes; i++) {
+        *end++ = digits[payload[i] >> 4];
+        *end++ = digits[payload[i] & 15];
+    }
+    *end++ = '\n';
+    line_stream_queue(&client->stream, (size_t)(end - line));
+}
+
+int line_client_poll(struct target *target,
+                     target_answered answered,
+                     void *context,
+                     struct fault *fault)
+{
+    struct line_client *client = (struct line_client *)target;
+    client->answered = answered;
+    client->context = context;
+    client->answer_count = 0;
+    client->failed = exchange(client, fault) != 0;
+    client->answered = NULL;
+    return client->failed ? -1 : client->answer_count;
+}
+
+int line_client_count(struct target *target, uint64_t *record_count, struct fault *fault)
+{
+    struct line_client *client = (struct line_client *)target;
+    int code = request(client, "count", PHASE_COUNT, "count NUMBER", fault);
+    *record_count = client->record_count;
+    return code;
+}
+
+void line_client_close(struct target *target)
+{
+    struct line_client *client = (struct line_client *)target;
+    line_stream_end_output(&client->stream);
+    if (!client->failed) {
+        (void)child_wait(&client->program, CHILD_STOP_NS);
+    }
+    child_stop(&client->program, CHILD_STOP_NS);
+    line_stream_close(&client->stream);
+    free(client);
+}

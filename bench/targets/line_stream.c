@@ -1,0 +1,195 @@
+/* line_stream.c: see line_stream.h. */
+#define _GNU_SOURCE /* accept4, pipe2 */
+#include "bench/targets/line_stream.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+/* The queue is so many times as large as what may wait, so that waiting output is rarely moved. */
+#define QUEUE_FACTOR 2u
+
+static void close_descriptor(int *descriptor)
+{
+    if (*descriptor >= 0) {
+        (void)close(*descriptor);
+    }
+    *descriptor = -1;
+}
+
+/* ---- Opening. These return false with errno set. ---- */
+
+static bool open_pipe(int *reading, int *writing)
+{
+    int ends[2];
+    if (pipe2(ends, O_CLOEXEC) != 0) {
+        return false;
+    }
+    *reading = ends[0];
+    *writing = ends[1];
+    return true;
+}
+
+/* Each end sends at once, and has a second descriptor, as a pair of pipes would. */
+static bool prepare_socket(int end, int *second)
+{
+    int on = 1;
+    *second = fcntl(end, F_DUPFD_CLOEXEC, 0);
+    return *second >= 0 && setsockopt(end, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) == 0;
+}
+
+static bool connect_to(struct line_stream *stream, int listener)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct sockaddr *general = (struct sockaddr *)&address;
+    socklen_t bytes = sizeof(address);
+    stream->input = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (stream->input < 0 || bind(listener, general, bytes) != 0 || listen(listener, 1) != 0 ||
+        getsockname(listener, general, &bytes) != 0 ||
+        connect(stream->input, general, bytes) != 0) {
+        return false;
+    }
+    stream->program_input = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+    return stream->program_input >= 0 && prepare_socket(stream->input, &stream->output) &&
+           prepare_socket(stream->program_input, &stream->program_output);
+}
+
+static bool open_channel(struct line_stream *stream, enum line_channel channel)
+{
+    if (channel == LINE_PIPES) {
+        return open_pipe(&stream->input, &stream->program_output) &&
+               open_pipe(&stream->program_input, &stream->output);
+    }
+    int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool connected = listener >= 0 && connect_to(stream, listener);
+    int error = errno;
+    close_descriptor(&listener);
+    errno = error;
+    return connected;
+}
+
+int line_stream_open(struct line_stream *stream, enum line_channel channel, size_t waiting_bytes)
+{
+    *stream = (struct line_stream){.input = -1,
+                                   .output = -1,
+                                   .program_input = -1,
+                                   .program_output = -1,
+                                   .queue_bytes = QUEUE_FACTOR * waiting_bytes};
+    struct epoll_event readable = {.events = EPOLLIN};
+    stream->queue = malloc(stream->queue_bytes);
+    stream->events = epoll_create1(EPOLL_CLOEXEC);
+    bool opened = stream->queue != NULL && stream->events >= 0 && open_channel(stream, channel) &&
+                  fcntl(stream->input, F_SETFL, O_NONBLOCK) == 0 &&
+                  fcntl(stream->output, F_SETFL, O_NONBLOCK) == 0 &&
+                  epoll_ctl(stream->events, EPOLL_CTL_ADD, stream->input, &readable) == 0;
+    return opened ? 0 : -errno;
+}
+
+void line_stream_hand_over(struct line_stream *stream)
+{
+    close_descriptor(&stream->program_input);
+    close_descriptor(&stream->program_output);
+}
+
+void line_stream_end_output(struct line_stream *stream)
+{
+    (void)shutdown(stream->output, SHUT_WR); /* For a socket; it fails for a pipe. */
+    close_descriptor(&stream->output);
+}
+
+void line_stream_close(struct line_stream *stream)
+{
+    line_stream_hand_over(stream);
+    close_descriptor(&stream->output);
+    close_descriptor(&stream->input);
+    close_descriptor(&stream->events);
+    free(stream->queue);
+    stream->queue = NULL;
+}
+
+/* ---- Output. ---- */
+
+char *line_stream_reserve(struct line_stream *stream, size_t bytes)
+{
+    size_t waiting_bytes = stream->queue_tail - stream->queue_head;
+    if (waiting_bytes + bytes > stream->queue_bytes / QUEUE_FACTOR) {
+        return NULL;
+    }
+    if (waiting_bytes == 0 || stream->queue_tail + bytes > stream->queue_bytes) {
+        memmove(stream->queue, stream->queue + stream->queue_head, waiting_bytes);
+        stream->queue_head = 0;
+        stream->queue_tail = waiting_bytes;
+    }
+    return stream->queue + stream->queue_tail;
+}
+
+void line_stream_queue(struct line_stream *stream, size_t bytes)
+{
+    stream->queue_tail += bytes;
+    ASSERT(stream->queue_tail <= stream->queue_bytes);
+}
+
+static void write_once(struct line_stream *stream)
+{
+    size_t waiting_bytes = stream->queue_tail - stream->queue_head;
+    if (waiting_bytes == 0) {
+        return;
+    }
+    ssize_t written = write(stream->output, stream->queue + stream->queue_head, waiting_bytes);
+    if (written < 0 && errno != EAGAIN && errno != EINTR) {
+        stream->output_broken = true;
+    }
+    stream->queue_head += written > 0 ? (size_t)written : 0;
+    bool waits = stream->queue_head < stream->queue_tail;
+    struct epoll_event writable = {.events = EPOLLOUT};
+    int change = waits ? EPOLL_CTL_ADD : EPOLL_CTL_DEL;
+    if (waits != stream->waits_for_room &&
+        epoll_ctl(stream->events, change, stream->output, &writable) == 0) {
+        stream->waits_for_room = waits;
+    }
+}
+
+/* ---- Input. ---- */
+
+static void read_once(struct line_stream *stream)
+{
+    size_t kept = stream->received_tail - stream->received_head;
+    ASSERT(kept < LINE_STREAM_INPUT_BYTES);
+    memmove(stream->received, stream->received + stream->received_head, kept);
+    ssize_t bytes = read(stream->input, stream->received + kept, LINE_STREAM_INPUT_BYTES - kept);
+    if (bytes == 0 || (bytes < 0 && errno != EAGAIN && errno != EINTR)) {
+        stream->input_ended = true;
+    }
+    stream->received_head = 0;
+    stream->received_tail = kept + (bytes > 0 ? (size_t)bytes : 0);
+}
+
+void line_stream_transfer(struct line_stream *stream)
+{
+    write_once(stream);
+    read_once(stream);
+}
+
+char *line_stream_next(struct line_stream *stream, size_t *bytes)
+{
+    char *line = stream->received + stream->received_head;
+    size_t available = stream->received_tail - stream->received_head;
+    const char *end = memchr(line, '\n', available);
+    bool too_long = available > LINE_STREAM_LINE_BYTES_MAX + 1; /* A CR may follow a full line. */
+    if (available == 0 || (end == NULL && !too_long && !stream->input_ended)) {
+        return NULL;
+    }
+    *bytes = end != NULL ? (size_t)(end - line) : available;
+    stream->received_head += *bytes + (end != NULL);
+    if (*bytes > 0 && line[*bytes - 1] == '\r') {
+        --*bytes;
+    }
+    line[*bytes] = '\0';
+    return line;
+}

@@ -1,0 +1,106 @@
+/* programs.c: the targets that speak the line protocol: a user's command, and libraft's driver. */
+#define _GNU_SOURCE /* wordexp */
+#include "bench/processes/child.h"
+#include "bench/targets/line_client.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#include <wordexp.h>
+
+#define DRIVER "thole-libraft"
+
+/* Without a shell in between, the process that the run starts is the program itself. So it can be
+ * the server, and the kernel ends it with the run. */
+static int
+open_exec(struct target **target, const struct target_config *config, struct fault *fault)
+{
+    const char *command = config->argument != NULL ? config->argument : "";
+    wordexp_t words = {0};
+    if (wordexp(command, &words, WRDE_NOCMD) != 0) {
+        fault_set(fault, FAULT_USAGE,
+                  "--target: `%.200s` has an open quote or needs a shell: give a program and its "
+                  "arguments, or exec:sh -c '...'",
+                  command);
+        return fault->code;
+    }
+    int code = FAULT_USAGE;
+    if (words.we_wordc == 0) {
+        fault_set(fault, code, "--target exec needs a command, such as 'exec:python3 driver.py'");
+    } else {
+        const char *const *argv = (const char *const *)words.we_wordv;
+        code = line_client_open(target, config, argv, LINE_PIPES, fault);
+    }
+    wordfree(&words);
+    return code;
+}
+
+static bool is_program(char path[PATH_MAX], const char *folder, size_t bytes, const char *name)
+{
+    int length = snprintf(path, PATH_MAX, "%.*s/%s", (int)bytes, folder, name);
+    return length < PATH_MAX && access(path, X_OK) == 0;
+}
+
+/* Search the folder of this program, then PATH. */
+static bool find_driver(char path[PATH_MAX])
+{
+    char self[PATH_MAX] = "";
+    bool known = readlink(CHILD_THIS_PROGRAM, self, sizeof(self) - 1) > 0;
+    const char *slash = known ? strrchr(self, '/') : NULL;
+    if (slash != NULL && is_program(path, self, (size_t)(slash - self), DRIVER)) {
+        return true;
+    }
+    const char *folders = getenv("PATH");
+    while (folders != NULL && *folders != '\0') {
+        size_t bytes = strcspn(folders, ":");
+        if (bytes > 0 && is_program(path, folders, bytes, DRIVER)) {
+            return true;
+        }
+        folders += bytes + (folders[bytes] == ':');
+    }
+    return false;
+}
+
+static int
+open_libraft(struct target **target, const struct target_config *config, struct fault *fault)
+{
+    char path[PATH_MAX];
+    if (config->argument != NULL) {
+        fault_set(fault, FAULT_USAGE, "--target libraft takes nothing after its name");
+        return fault->code;
+    }
+    if (!config->durable) {
+        fault_set(fault, FAULT_USAGE, "libraft always flushes: leave out --durability memory");
+        return fault->code;
+    }
+    if (!find_driver(path)) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "libraft's driver " DRIVER " is neither beside this program nor in PATH. Build "
+                  "it in thole's source folder with");
+        fault_remedy(fault, "sudo apt install libraft-dev libuv1-dev && meson setup --reconfigure "
+                            "build && ninja -C build " DRIVER);
+        return fault->code;
+    }
+    const char *argv[] = {path, NULL};
+    return line_client_open(target, config, argv, LINE_TCP, fault);
+}
+
+const struct target_kind target_exec = {
+    .name = "exec",
+    .open = open_exec,
+    .send = line_client_send,
+    .poll = line_client_poll,
+    .count = line_client_count,
+    .close = line_client_close,
+};
+
+const struct target_kind target_libraft = {
+    .name = "libraft",
+    .open = open_libraft,
+    .send = line_client_send,
+    .poll = line_client_poll,
+    .count = line_client_count,
+    .close = line_client_close,
+};

@@ -1,0 +1,133 @@
+/* proof.c: see proof.h. */
+#include "bench/targets/proof.h"
+
+#include "bench/targets/flush_trace.h"
+#include "engine/base/clock.h"
+
+#include <stdarg.h>
+#include <string.h>
+
+/* Before each record, so that a late flush of the last one does not count for it. One record
+ * without a flush is enough to fail, so only the first wait is long. */
+#define QUIET_NS       1000000u
+#define FIRST_QUIET_NS 50000000u
+
+/* Refused records prove nothing, so others follow them. */
+#define SENDS_MAX (4u * PROOF_RECORDS)
+
+static uint32_t quorum_of(const struct proof *proof)
+{
+    return proof->server_count / 2 + 1;
+}
+
+__attribute__((format(printf, 2, 3))) static void deny(struct proof *proof, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(proof->why_not, sizeof(proof->why_not), format, arguments);
+    va_end(arguments);
+}
+
+/* Whether a flush in the folder can make anything durable. */
+static bool can_be_durable(struct proof *proof, const struct proof_config *config)
+{
+    const struct disk_device *device = config->device;
+    const struct durability *durability = &device->durability;
+    if (!config->durable) {
+        deny(proof, "durability memory, a crash loses acknowledged records");
+    } else if (strstr(device->filesystem, "tmpfs") != NULL ||
+               strstr(device->filesystem, "ramfs") != NULL) {
+        deny(proof, "the folder is on %.32s, which is memory; name one on a disk with --dir",
+             device->filesystem);
+    } else if (durability->means == DURABILITY_NOTHING) {
+        deny(proof, "flushes do not reach the disk: %s %.32s stops them",
+             durability->option[0] != '\0' ? "the mount option" : "the device",
+             durability->option[0] != '\0' ? durability->option : durability->stopped_at);
+    }
+    return proof->why_not[0] == '\0';
+}
+
+static int send_traced(struct proof *proof,
+                       struct sender *sender,
+                       struct flush_trace *trace,
+                       struct fault *fault)
+{
+    for (uint32_t i = 0; i < SENDS_MAX && proof->record_count < PROOF_RECORDS &&
+                         !slice_is_interrupted(sender->slice);
+         i++) {
+        bool acknowledged = false;
+        clock_sleep_ns(i == 0 ? FIRST_QUIET_NS : QUIET_NS);
+        flush_trace_open_window(trace);
+        if (sender_one(sender, &acknowledged, fault) != 0) {
+            return fault->code;
+        }
+        bool flushed = flush_trace_close_window(trace) >= quorum_of(proof);
+        proof->record_count += acknowledged;
+        proof->flushed_count += acknowledged && flushed;
+    }
+    return 0;
+}
+
+static void judge(struct proof *proof, const struct flush_trace *trace)
+{
+    memcpy(proof->flush_counts, trace->flush_counts, sizeof(proof->flush_counts));
+    if (proof->record_count < PROOF_RECORDS) {
+        deny(proof, "only %u of the %u records of the proof were acknowledged", proof->record_count,
+             PROOF_RECORDS);
+    } else if (proof->flushed_count < proof->record_count) {
+        deny(proof, "a quorum flushed only %u of %u records before the acknowledgement%s",
+             proof->flushed_count, proof->record_count,
+             trace->saw_elsewhere  ? "; flushes outside the filesystem of --dir do not count"
+             : trace->saw_io_uring ? "; flushes through io_uring cannot be seen"
+                                   : "");
+    }
+}
+
+int proof_run(struct proof *proof,
+              struct sender *sender,
+              const struct proof_config *config,
+              struct fault *fault)
+{
+    static struct flush_trace trace; /* Too large for the stack. */
+    *proof = (struct proof){.server_count = sender->target->server_count};
+    if (!can_be_durable(proof, config)) {
+        return 0;
+    }
+    if (slice_is_interrupted(sender->slice)) {
+        deny(proof, "not proved, because the run was interrupted");
+        return 0;
+    }
+    int result = flush_trace_start(&trace, sender->target, config->folder);
+    if (result != 0) {
+        deny(proof,
+             "not proved, because the servers cannot be traced: %.40s; a debugger, seccomp or "
+             "kernel.yama.ptrace_scope may forbid it",
+             strerror(-result));
+        return servers_check(sender->servers, fault);
+    }
+    int code = send_traced(proof, sender, &trace, fault);
+    flush_trace_stop(&trace);
+    judge(proof, &trace);
+    return code;
+}
+
+void proof_result(const struct proof *proof, struct result *result)
+{
+    bool proved = proof->why_not[0] == '\0';
+    json_t *flushes = json_array();
+    for (uint32_t i = 0; i < proof->server_count && proof->record_count > 0; i++) {
+        json_array_append_new(flushes, json_integer((json_int_t)proof->flush_counts[i]));
+    }
+    result->config.durable = proved;
+    result->durability_proof = json_pack(
+        "{s:b, s:i, s:i, s:i, s:o, s:s?}", "proved", proved, "records", (int)proof->record_count,
+        "records_flushed", (int)proof->flushed_count, "quorum", (int)quorum_of(proof), "flushes",
+        flushes, "why_not", proved ? NULL : proof->why_not);
+    if (proved) {
+        (void)snprintf(result->durability_text, sizeof(result->durability_text),
+                       "a quorum (%u of %u) flushed each of %u records before its acknowledgement",
+                       quorum_of(proof), proof->server_count, proof->record_count);
+    } else {
+        memcpy(result->durability_text, proof->why_not, sizeof(result->durability_text));
+    }
+}

@@ -1,0 +1,71 @@
+/* target.h: another system under the benchmark's load: what the run needs from its client.
+ *
+ * A target starts the servers of its system, sends records to them without blocking, and reports
+ * the answers. It must not know the schedule, the clock of the run or the result. One thread.
+ */
+#ifndef BENCH_TARGETS_TARGET_H
+#define BENCH_TARGETS_TARGET_H
+
+#include "engine/base/assert.h"
+#include "engine/base/fault.h"
+#include "engine/base/limits.h"
+
+#include <signal.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#define TARGET_TEXT_BYTES    160u
+#define TARGET_COUNT_UNKNOWN UINT64_MAX /* From count(): this time the system cannot tell. */
+
+struct target_config {
+    const char *folder;   /* For the servers' data and messages. It exists and is empty. */
+    const char *argument; /* What follows the name and a colon in --target; NULL: nothing. */
+    uint32_t node_count;
+    uint32_t record_bytes;
+    uint32_t outstanding_max; /* Records under way at once. */
+    bool durable;             /* False: ask the system not to flush. */
+    const volatile sig_atomic_t *interrupted;
+};
+
+/* Receives the answer to one record. `acknowledged` is false if the system refused it. */
+typedef void (*target_answered)(void *context, uint64_t sequence, bool acknowledged);
+
+/* The first member of each kind's own state. */
+struct target {
+    int descriptor; /* Readable whenever poll() has work; an epoll descriptor for several. */
+    uint32_t server_count;
+    pid_t servers[VOTERS_MAX];        /* The leader first. */
+    char version[TARGET_TEXT_BYTES];  /* Of the system, such as "3.4.23". */
+    char settings[TARGET_TEXT_BYTES]; /* What an acknowledgement means there, for the report. */
+    char name[TARGET_TEXT_BYTES];     /* Of the system; "": that of its kind. */
+};
+
+struct target_kind {
+    const char *name;
+    /* Start the servers, wait until they take records, and connect. Returns 0, or an enum
+     * fault_code with `fault` set and nothing left running. */
+    int (*open)(struct target **target, const struct target_config *config, struct fault *fault);
+    /* Queue one record; `payload` has record_bytes and is copied. Sequences count up from 0. */
+    void (*send)(struct target *target, uint64_t sequence, const uint8_t *payload);
+    /* Write what is queued and report the answers that arrived, without blocking. Returns their
+     * number, or -1 with `fault` set if a connection or a server is gone. It may call
+     * child_has_ended() only after a connection has failed: the proof of durability traces the
+     * servers, and a traced server that is stopped looks as if it had ended. */
+    int (*poll)(struct target *target,
+                target_answered answered,
+                void *context,
+                struct fault *fault);
+    /* Ask the system how many records it holds. Nothing is under way. Returns as open(). NULL if
+     * the system cannot tell. */
+    int (*count)(struct target *target, uint64_t *record_count, struct fault *fault);
+    /* Stop the servers, wait for them, and free the target. The folder is the caller's. */
+    void (*close)(struct target *target);
+};
+
+extern const struct target_kind target_etcd;
+extern const struct target_kind target_redis;
+extern const struct target_kind target_libraft;
+extern const struct target_kind target_exec;
+
+#endif

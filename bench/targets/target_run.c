@@ -1,0 +1,252 @@
+/* target_run.c: see target_run.h.
+ *
+ *     start | warm-up | load <= 1 s | floor 0.5 s | ... | proof of durability | count | stop
+ *
+ * The servers start before this thread becomes the client, so that they inherit neither its CPU nor
+ * its short time slices.
+ */
+#define _GNU_SOURCE /* CPU sets. */
+#include "bench/targets/target_run.h"
+
+#include "bench/processes/run_folder.h"
+#include "bench/targets/proof.h"
+#include "bench/targets/sender.h"
+#include "bench/targets/target_flags.h"
+#include "bench/targets/target_floor.h"
+#include "bench/targets/tcp_meter.h"
+#include "engine/admin/command.h"
+#include "engine/node/polling_thread.h"
+
+#include <sched.h>
+
+struct system_run {
+    const struct options *options;
+    const volatile sig_atomic_t *interrupted;
+    struct target_choice choice;
+    struct run_folder folder;
+    struct target *target; /* NULL: not open. */
+    struct target facts;   /* A copy of it, which the result needs after the servers have ended. */
+    struct servers servers;
+    struct target_floor floor;
+    struct slice slice;
+    struct sender sender;
+    struct tcp_meter wire;
+    struct result result;
+};
+
+/* ---- The owner of the slices. ---- */
+
+static int load_slice(void *context, uint64_t length_ns, struct fault *fault)
+{
+    struct system_run *run = context;
+    tcp_meter_resume(&run->wire, run->target);
+    int code = sender_load(&run->sender, length_ns, fault);
+    tcp_meter_stop(&run->wire, run->target);
+    return code;
+}
+
+static void floor_slice(void *context)
+{
+    struct system_run *run = context;
+    target_floor_measure(&run->floor, &run->slice);
+}
+
+static bool begin_floor(void *context, enum floor_mode mode, uint32_t write_pages)
+{
+    return slice_begin_floor(&((struct system_run *)context)->slice, mode, write_pages);
+}
+
+/* ---- Opening. ---- */
+
+/* The servers and the floor inherit the CPUs of --cpu but the last, which is the client's. */
+static int choose_server_cpus(const struct options *options, struct fault *fault)
+{
+    cpu_set_t cpus;
+    CPU_ZERO(&cpus);
+    for (uint32_t i = 0; i + 1 < options->cpu_count; i++) {
+        CPU_SET((size_t)options->cpus[i], &cpus);
+    }
+    if (options->cpu_count > 1 && sched_setaffinity(0, sizeof(cpus), &cpus) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "cannot run on CPU %d: it does not exist or is not allowed to this process; "
+                  "choose another with --cpu",
+                  options->cpus[0]);
+        return fault->code;
+    }
+    return 0;
+}
+
+static int open_target(struct system_run *run, struct fault *fault)
+{
+    const struct options *options = run->options;
+    const struct target_kind *kind = run->choice.kind;
+    struct target *target = NULL;
+    struct target_config config = {
+        .folder = run->folder.path,
+        .argument = run->choice.argument,
+        .node_count = options->nodes,
+        .record_bytes = options->size_bytes,
+        .outstanding_max = options_load(options).outstanding_max,
+        .durable = !options->memory,
+        .interrupted = run->interrupted,
+    };
+    if (choose_server_cpus(options, fault) != 0 || kind->open(&target, &config, fault) != 0) {
+        return fault->code;
+    }
+    run->target = target;
+    run->facts = *target;
+    const char *name = run->facts.name[0] != '\0' ? run->facts.name : kind->name;
+    servers_init(&run->servers, target, name);
+    if (options->nodes_given && target->server_count != options->nodes) {
+        fault_set(fault, FAULT_FAILED, "--nodes is %u, but the number of servers of %.64s is %u",
+                  options->nodes, name, target->server_count);
+        return fault->code;
+    }
+    return 0;
+}
+
+static int open_client(struct system_run *run, struct fault *fault)
+{
+    const struct options *options = run->options;
+    int interrupt_cpu = run->result.machine.device.interrupt_cpu;
+    struct target_floor_config floor = {.wanted = !options->no_floor,
+                                        .durable = !options->memory,
+                                        .node_count = run->target->server_count,
+                                        .folder = run->folder.path};
+    struct slice_config slice = {
+        .load = options_load(options),
+        .record_bytes = options->size_bytes,
+        .idle = options->idle,
+        .cpu = options->cpu_count > 0 ? options->cpus[options->cpu_count - 1] : -1,
+        .common_cpu = options->cpu_count > 0 ? -1 : polling_thread_common_cpu(interrupt_cpu),
+    };
+    run->slice.owner = (struct slice_owner){.context = run,
+                                            .interrupted = run->interrupted,
+                                            .load = load_slice,
+                                            .floor = floor_slice,
+                                            .begin_floor = begin_floor};
+    if (target_floor_open(&run->floor, &floor, &run->slice, slice, fault) != 0 ||
+        slice_start(&run->slice, 0, fault) != 0) {
+        return fault->code;
+    }
+    if (options->verbose) {
+        fprintf(stderr, "client:\n");
+        mem_print(&run->slice.mem, stderr);
+    }
+    run->slice.pauses.beside_nodes = true;
+    run->sender.kind = run->choice.kind;
+    run->sender.target = run->target;
+    run->sender.servers = &run->servers;
+    run->sender.slice = &run->slice;
+    sender_start(&run->sender);
+    return 0;
+}
+
+/* ---- The phases. ---- */
+
+static int measure(struct system_run *run, struct fault *fault)
+{
+    if (slice_run(&run->slice, run->options->warmup_ns, false, fault) != 0) {
+        return fault->code;
+    }
+    load_forget(&run->slice.load);
+    tcp_meter_forget(&run->wire);
+    cost_meter_init(&run->slice.meter, run->target->servers, run->target->server_count,
+                    run->folder.path);
+    if (slice_run(&run->slice, run->options->duration_ns, true, fault) != 0) {
+        return fault->code;
+    }
+    target_floor_result(&run->floor, &run->slice, &run->result);
+    run->result.cost = cost_meter_result(&run->slice.meter, 0);
+    run->result.cost.wire_bytes = tcp_meter_result(&run->wire);
+    return 0;
+}
+
+static int prove_durability(struct system_run *run, struct fault *fault)
+{
+    struct proof proof;
+    struct proof_config config = {.folder = run->folder.path,
+                                  .device = &run->result.machine.device,
+                                  .durable = !run->options->memory};
+    if (proof_run(&proof, &run->sender, &config, fault) != 0) {
+        return fault->code;
+    }
+    proof_result(&proof, &run->result);
+    return 0;
+}
+
+static int count_records(struct system_run *run, struct fault *fault)
+{
+    const struct target_kind *kind = run->choice.kind;
+    struct result_count count = {.acked = run->sender.acked, .sent = run->sender.sent};
+    if (kind->count == NULL || *run->interrupted != 0) {
+        return 0;
+    }
+    if (kind->count(run->target, &count.held, fault) != 0) {
+        return fault->code;
+    }
+    if (count.held != TARGET_COUNT_UNKNOWN) {
+        result_verify_count(&run->result, count);
+    }
+    return servers_check(&run->servers, fault);
+}
+
+static void fill_config(const struct system_run *run, struct result_config *config)
+{
+    const struct target *facts = &run->facts;
+    config->target = run->servers.system;
+    config->target_version = facts->version[0] != '\0' ? facts->version : NULL;
+    config->target_settings = facts->settings[0] != '\0' ? facts->settings : NULL;
+    config->nodes = facts->server_count;
+    config->net = run->choice.kind == &target_exec ? NULL : "tcp";
+    config->idle = idle_mode_name(run->options->idle);
+    config->idle_words = config->idle;
+    config->client = run->choice.kind == &target_exec ? "own process, pipes" : "own process, tcp";
+    config->replicas_cpu = -1;
+    config->client_cpu = run->slice.config.cpu;
+}
+
+static int execute(struct system_run *run, struct fault *fault)
+{
+    if (run_folder_open(&run->folder, run->options->folder, fault) != 0) {
+        return fault->code;
+    }
+    result_machine(&run->result.machine, run->folder.path);
+    if (open_target(run, fault) != 0 || open_client(run, fault) != 0 || measure(run, fault) != 0 ||
+        prove_durability(run, fault) != 0 || count_records(run, fault) != 0) {
+        return fault->code;
+    }
+    fill_config(run, &run->result.config);
+    return 0;
+}
+
+static void do_nothing(int signal_number)
+{
+    (void)signal_number;
+}
+
+int target_run(const struct options *options)
+{
+    static struct system_run run; /* Too large for the stack. */
+    struct fault fault = {0};
+    run.options = options;
+    if (target_flags_check(options, &run.choice, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    run.interrupted = options_catch_interrupts();
+    /* A write to a server that has ended must fail, and not end this process. */
+    struct sigaction survive = {.sa_handler = do_nothing, .sa_flags = SA_RESTART};
+    struct sigaction before;
+    (void)sigaction(SIGPIPE, &survive, &before);
+    int code = execute(&run, &fault);
+    target_floor_close(&run.floor); /* First: its processes keep the target's connections open. */
+    if (run.target != NULL) {
+        run.choice.kind->close(run.target);
+    }
+    run_folder_close(&run.folder);
+    (void)sigaction(SIGPIPE, &before, NULL);
+    code = code == 0 ? options_print(options, "bench run", &run.result) : command_fail(&fault);
+    json_decref(run.result.durability_proof);
+    slice_close(&run.slice);
+    return code;
+}

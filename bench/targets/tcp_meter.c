@@ -1,0 +1,126 @@
+/* tcp_meter.c: see tcp_meter.h. */
+#define _GNU_SOURCE /* SO_PROTOCOL, syscall */
+#include "bench/targets/tcp_meter.h"
+
+#include <dirent.h>
+#include <linux/tcp.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#define PROC_PATH_BYTES 64u
+
+/* Return the socket's place in the sample, or the sample's count. */
+static uint32_t find_socket(const struct tcp_sample *sample, ino_t id)
+{
+    uint32_t i = 0;
+    while (i < sample->count && sample->sockets[i].id != id) {
+        i++;
+    }
+    return i;
+}
+
+/* `copy` is a descriptor of the socket in this process. Returns false if bytes may be missing. */
+static bool add_socket(struct tcp_sample *sample, int copy, ino_t id, bool of_server)
+{
+    int protocol = 0;
+    socklen_t bytes = sizeof(protocol);
+    if (getsockopt(copy, SOL_SOCKET, SO_PROTOCOL, &protocol, &bytes) != 0) {
+        return false;
+    }
+    if (protocol != IPPROTO_TCP) {
+        return protocol != IPPROTO_UDP || !of_server; /* The client's is that of the floor. */
+    }
+    struct tcp_info info = {0};
+    bytes = sizeof(info);
+    if (getsockopt(copy, IPPROTO_TCP, TCP_INFO, &info, &bytes) != 0 ||
+        sample->count == TCP_METER_SOCKETS_MAX) {
+        return false;
+    }
+    sample->sockets[sample->count].id = id;
+    sample->sockets[sample->count++].sent_bytes = info.tcpi_bytes_sent;
+    return true;
+}
+
+/* `process` is a pidfd, and `folder` lists the descriptors of that process. */
+static bool add_listed(struct tcp_sample *sample, int process, DIR *folder, bool of_server)
+{
+    bool complete = true;
+    for (struct dirent *entry = readdir(folder); entry != NULL && complete;
+         entry = readdir(folder)) {
+        struct stat status;
+        if (fstatat(dirfd(folder), entry->d_name, &status, 0) != 0 || !S_ISSOCK(status.st_mode) ||
+            find_socket(sample, status.st_ino) < sample->count) {
+            continue;
+        }
+        int copy = (int)syscall(SYS_pidfd_getfd, process, strtol(entry->d_name, NULL, 10), 0);
+        complete = copy >= 0 && add_socket(sample, copy, status.st_ino, of_server);
+        if (copy >= 0) {
+            (void)close(copy);
+        }
+    }
+    return complete;
+}
+
+static bool add_process(struct tcp_sample *sample, pid_t pid)
+{
+    char path[PROC_PATH_BYTES];
+    (void)snprintf(path, sizeof(path), "/proc/%ld/fd", (long)pid);
+    int process = (int)syscall(SYS_pidfd_open, pid, 0);
+    if (process < 0) {
+        return false;
+    }
+    DIR *folder = opendir(path);
+    bool complete = folder != NULL && add_listed(sample, process, folder, pid != getpid());
+    if (folder != NULL) {
+        (void)closedir(folder);
+    }
+    (void)close(process);
+    return complete;
+}
+
+static void take_sample(struct tcp_sample *sample, const struct target *target)
+{
+    sample->count = 0;
+    sample->complete = add_process(sample, getpid());
+    for (uint32_t i = 0; i < target->server_count && sample->complete; i++) {
+        sample->complete = add_process(sample, target->servers[i]);
+    }
+}
+
+void tcp_meter_resume(struct tcp_meter *meter, const struct target *target)
+{
+    take_sample(&meter->resumed, target);
+}
+
+void tcp_meter_stop(struct tcp_meter *meter, const struct target *target)
+{
+    const struct tcp_sample *before = &meter->resumed;
+    struct tcp_sample *after = &meter->stopped;
+    uint32_t kept_count = 0;
+    take_sample(after, target);
+    for (uint32_t i = 0; i < after->count; i++) {
+        uint32_t place = find_socket(before, after->sockets[i].id);
+        bool kept = place < before->count;
+        kept_count += kept;
+        meter->sent_bytes +=
+            after->sockets[i].sent_bytes - (kept ? before->sockets[place].sent_bytes : 0);
+    }
+    meter->incomplete |= !before->complete || !after->complete || kept_count < before->count;
+}
+
+void tcp_meter_forget(struct tcp_meter *meter)
+{
+    meter->incomplete = false;
+    meter->sent_bytes = 0;
+}
+
+struct cost_count tcp_meter_result(const struct tcp_meter *meter)
+{
+    return (struct cost_count){.known = !meter->incomplete && meter->sent_bytes > 0,
+                               .value = meter->sent_bytes};
+}

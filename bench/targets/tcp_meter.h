@@ -1,0 +1,43 @@
+/* tcp_meter.h: the bytes that a system's servers and this process send over TCP.
+ *
+ * The counters of the loopback interface include other programs, so the meter asks each socket of
+ * these processes. It counts the bytes of the streams, without headers of TCP and IP. The sum is
+ * unknown if it could be incomplete. This module must not know the load or the system.
+ */
+#ifndef BENCH_TARGETS_TCP_METER_H
+#define BENCH_TARGETS_TCP_METER_H
+
+#include "bench/cost.h"
+#include "bench/targets/target.h"
+
+#define TCP_METER_SOCKETS_MAX 4096u
+
+struct tcp_sample {
+    bool complete;
+    uint32_t count;
+    struct {
+        ino_t id;
+        uint64_t sent_bytes;
+    } sockets[TCP_METER_SOCKETS_MAX];
+};
+
+/* All zero is a meter that has measured nothing. */
+struct tcp_meter {
+    struct tcp_sample resumed;
+    struct tcp_sample stopped;
+    bool incomplete;
+    uint64_t sent_bytes;
+};
+
+/* Begin and end a span, as in bench/cost.h. */
+void tcp_meter_resume(struct tcp_meter *meter, const struct target *target);
+void tcp_meter_stop(struct tcp_meter *meter, const struct target *target);
+
+/* End the warm-up: forget the spans so far. */
+void tcp_meter_forget(struct tcp_meter *meter);
+
+/* Unknown if nothing went over TCP, a server has a UDP socket, a connection was closed during a
+ * span, or the kernel does not show the sockets. */
+struct cost_count tcp_meter_result(const struct tcp_meter *meter);
+
+#endif

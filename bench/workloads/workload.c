@@ -1,0 +1,314 @@
+/* workload.c: see workload.h. */
+#include "bench/workloads/workload.h"
+
+#include "bench/options_value.h"
+#include "engine/base/ascii.h"
+#include "engine/config/text.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define KEY_BYTES      32u
+#define QUOTED_BYTES   64u /* Of the file's text in a message. */
+#define OVERRIDDEN_MAX 12u
+
+/* A flag on the command line overrides the key of its own name, and these. */
+static const struct {
+    const char *flag;
+    const char *keys[OVERRIDDEN_MAX];
+} overrides[] = {
+    {"rate", {"rates", "closed", "clients"}},
+    {"rates", {"rate", "closed", "clients"}},
+    {"closed", {"rate", "rates", "outstanding"}},
+    {"clients", {"rate", "rates", "outstanding"}},
+    {"size", {"sizes"}},
+    {"sizes", {"size"}},
+    {"nodes", {"local", "replicas"}},
+    {"replicas", {"local", "nodes"}},
+    {"local", {"nodes", "replicas", "config", "processes", "target"}},
+    {"processes", {"config", "net"}},
+    {"target", {"config", "log-size", "retention", "net"}},
+    {"config",
+     {"local", "nodes", "replicas", "processes", "target", "durability", "log-size", "retention",
+      "dir", "net"}},
+};
+
+struct reader {
+    const struct argp *argp;
+    struct flags *flags;
+    uint32_t line;
+    bool has_section;
+    uint32_t value_bytes;
+    char values[WORKLOAD_BYTES_MAX + 1];    /* Each ends with a NUL, in place of its newline. */
+    char rewritten[WORKLOAD_BYTES_MAX + 2]; /* The current line with a `=` after its first word. */
+};
+
+/* ---- The text. ---- */
+
+static int load_file(const char *path, struct config_span *text, struct fault *fault)
+{
+    static char bytes[WORKLOAD_BYTES_MAX + 1];
+    FILE *file = fopen(path, "rb");
+    size_t count = file != NULL ? fread(bytes, 1, sizeof(bytes), file) : 0;
+    int error = file == NULL || ferror(file) != 0 ? errno : 0;
+    if (file != NULL) {
+        (void)fclose(file);
+    }
+    if (error != 0) {
+        return options_refuse(fault,
+                              "--workload: cannot read `%.200s`: %s; give a file, " WORKLOAD_NAMES,
+                              path, strerror(error));
+    }
+    if (count > WORKLOAD_BYTES_MAX) {
+        return options_refuse(fault, "%.200s: a workload has at most %u KiB: is it another file?",
+                              path, WORKLOAD_BYTES_MAX / 1024);
+    }
+    *text = (struct config_span){bytes, (uint32_t)count};
+    const char *encoding = config_text_encoding(text->text, text->bytes);
+    if (encoding != NULL) {
+        return options_refuse(fault,
+                              "%.200s: the file is %s: save it as UTF-8, or convert it with `iconv "
+                              "-f %s -t UTF-8`",
+                              path, encoding, encoding);
+    }
+    return 0;
+}
+
+static int load_text(const char *workload, struct config_span *text, struct fault *fault)
+{
+    for (const struct workload_shipped *one = workloads_shipped; one->name != NULL; one++) {
+        if (options_is_word(workload, one->name)) {
+            *text = (struct config_span){one->text, (uint32_t)strlen(one->text)};
+            return 0;
+        }
+    }
+    return load_file(workload, text, fault);
+}
+
+/* ---- One line. ---- */
+
+static int quoted_bytes(struct config_span span)
+{
+    return (int)(span.bytes < QUOTED_BYTES ? span.bytes : QUOTED_BYTES);
+}
+
+/* Count the bytes at the start that are `c` or an equivalent; if `negated`, those that are not. */
+static uint32_t run_bytes(struct config_span span, char c, bool negated)
+{
+    uint32_t at = 0;
+    uint32_t bytes = 0;
+    while (at < span.bytes &&
+           (ascii_character(span.text + at, span.bytes - at, &bytes) == c) != negated) {
+        at += bytes;
+    }
+    return at;
+}
+
+static struct config_span skip(struct config_span span, char c)
+{
+    uint32_t bytes = run_bytes(span, c, false);
+    return (struct config_span){span.text + bytes, span.bytes - bytes};
+}
+
+static const struct argp_option *find_option(const struct argp *argp, struct config_span name)
+{
+    name = skip(name, '-');
+    const struct argp_option *option = NULL;
+    for (uint32_t number = 0; (option = flags_option(argp, number)) != NULL; number++) {
+        char key[KEY_BYTES];
+        (void)snprintf(key, sizeof(key), "%s", option->name);
+        for (char *dash = strchr(key, '-'); dash != NULL; dash = strchr(dash, '-')) {
+            *dash = '_';
+        }
+        bool is_letter = name.bytes == 1 && name.text[0] == option->key;
+        if (is_letter || config_name_is(name, key)) {
+            return option;
+        }
+    }
+    return NULL;
+}
+
+/* Return the last line of `text`, without its end. */
+static struct config_span last_line(struct config_span text)
+{
+    uint32_t end = text.bytes;
+    while (end > 0 && (text.text[end - 1] == '\n' || text.text[end - 1] == '\r')) {
+        end--;
+    }
+    uint32_t start = end;
+    while (start > 0 && text.text[start - 1] != '\n' && text.text[start - 1] != '\r') {
+        start--;
+    }
+    return (struct config_span){text.text + start, end - start};
+}
+
+/* Read a line as on a command line: `closed`, or `--rate 20k`. */
+static void read_as_typed(struct reader *reader, struct config_span text, struct config_line *line)
+{
+    text = skip(text, ' ');
+    uint32_t word_bytes = run_bytes(text, ' ', true);
+    memcpy(reader->rewritten, text.text, word_bytes);
+    reader->rewritten[word_bytes] = '=';
+    memcpy(reader->rewritten + word_bytes + 1, text.text + word_bytes, text.bytes - word_bytes);
+    struct config_text one = {.rest = {reader->rewritten, text.bytes + 1}};
+    bool found = config_text_next(&one, line);
+    ASSERT(found);
+}
+
+static const char *keep_value(struct reader *reader, struct config_span value)
+{
+    ASSERT(reader->value_bytes + value.bytes < sizeof(reader->values));
+    char *kept = memcpy(reader->values + reader->value_bytes, value.text, value.bytes);
+    kept[value.bytes] = '\0';
+    reader->value_bytes += value.bytes + 1;
+    return kept;
+}
+
+static int read_switch(const struct flag *flag, bool *is_on, struct fault *fault)
+{
+    static const char *const words[] = {"no", "yes", "false", "true", "off", "on", "0", "1"};
+    for (uint32_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+        if (options_is_word(flag->value, words[i])) {
+            *is_on = i % 2 == 1;
+            return 0;
+        }
+    }
+    return options_refuse(fault, "%s: `%.64s` is neither yes nor no", flag->name, flag->value);
+}
+
+static int add_flag(struct reader *reader,
+                    const struct argp_option *option,
+                    struct config_span value,
+                    struct fault *fault)
+{
+    struct flag flag = {option->name, option->key, keep_value(reader, value), reader->line};
+    const struct flag *earlier = flags_find(reader->flags, flag.name);
+    if (strcmp(flag.name, "workload") == 0) {
+        return options_refuse(fault, "a workload cannot include another one: copy its lines");
+    }
+    if (earlier != NULL && strcmp(flag.name, "objective") != 0) {
+        return options_refuse(fault, "line %u sets %s already: remove one of them", earlier->line,
+                              flag.name);
+    }
+    if (option->arg != NULL && value.bytes == 0) {
+        return options_refuse(fault, "%s has no value: write `%s = %s`", flag.name, flag.name,
+                              option->arg);
+    }
+    bool is_on = true;
+    if (option->arg == NULL && value.bytes > 0 && read_switch(&flag, &is_on, fault) != 0) {
+        return fault->code;
+    }
+    flag.value = option->arg != NULL ? flag.value : NULL;
+    return is_on ? flags_add(reader->flags, flag, fault) : 0;
+}
+
+/* Add the flag of one line. `text` is the whole line. */
+static int read_line(struct reader *reader,
+                     struct config_span text,
+                     struct config_line line,
+                     struct fault *fault)
+{
+    if (line.kind == CONFIG_LINE_SECTION) {
+        bool is_second = reader->has_section;
+        reader->has_section = true;
+        return is_second ? options_refuse(fault, "a second section: a file has one workload") : 0;
+    }
+    struct config_line first = line;
+    if (line.kind != CONFIG_LINE_KEY || find_option(reader->argp, line.name) == NULL) {
+        read_as_typed(reader, text, &line);
+    }
+    if (line.kind != CONFIG_LINE_KEY) {
+        return options_refuse(fault, "%s", first.error != NULL ? first.error : line.error);
+    }
+    const struct argp_option *option = find_option(reader->argp, line.name);
+    if (option == NULL) {
+        struct config_span name = first.kind == CONFIG_LINE_KEY ? first.name : line.name;
+        return options_refuse(fault, "`%.*s` is no flag of this command", quoted_bytes(name),
+                              name.text);
+    }
+    if (line.error != NULL) {
+        return options_refuse(fault, "%s", line.error);
+    }
+    return add_flag(reader, option, line.value, fault);
+}
+
+/* ---- The workload. ---- */
+
+static int read_flags(struct flags *flags, const struct argp *argp, struct fault *fault)
+{
+    static struct reader reader;
+    ASSERT(reader.flags == NULL);
+    reader.argp = argp;
+    reader.flags = flags;
+    struct config_text text = {.rest = {"", 0}};
+    if (load_text(flags->workload, &text.rest, fault) != 0) {
+        return fault->code;
+    }
+    struct config_line line;
+    for (struct config_span rest = text.rest; config_text_next(&text, &line); rest = text.rest) {
+        struct config_span read = {rest.text, rest.bytes - text.rest.bytes};
+        reader.line = text.line;
+        if (read_line(&reader, last_line(read), line, fault) != 0) {
+            return flags_locate(flags, &(struct flag){.line = text.line}, fault);
+        }
+    }
+    if (reader.value_bytes == 0) {
+        return options_refuse(fault, "%.200s: the file sets nothing: write lines like `rate = 20k`",
+                              flags->workload);
+    }
+    return 0;
+}
+
+/* Remove from the workload what a flag of the command line overrides. */
+static void override(struct flags *workload, const struct flag *flag, const struct argp *argp)
+{
+    flags_remove(workload, flag->name);
+    bool is_target = strcmp(flag->name, "target") == 0;
+    if (is_target && options_is_word(flag->value, "thole")) {
+        return;
+    }
+    for (uint32_t i = 0; i < sizeof(overrides) / sizeof(overrides[0]); i++) {
+        const char *const *key = overrides[i].keys;
+        for (; strcmp(flag->name, overrides[i].flag) == 0 && *key != NULL; key++) {
+            flags_remove(workload, *key);
+        }
+    }
+    /* `local = 5` says where the replicas run, and how many. The number still applies. */
+    const struct flag *local = flags_find(workload, "local");
+    if (local != NULL && (is_target || strcmp(flag->name, "processes") == 0)) {
+        const struct argp_option *nodes = flags_option_by_name(argp, "nodes");
+        ASSERT(nodes != NULL);
+        workload->list[local - workload->list] =
+            (struct flag){nodes->name, nodes->key, local->value, local->line};
+    }
+}
+
+int workload_expand(struct flags *flags, const struct argp *argp, struct fault *fault)
+{
+    static struct flags merged;
+    const struct flag *given = flags_find(flags, "workload");
+    if (given == NULL) {
+        return 0;
+    }
+    for (const struct flag *flag = flags->list; flag < given; flag++) {
+        if (flag->key == given->key) {
+            return options_refuse(fault, "--workload is given twice: a run has one workload");
+        }
+    }
+    merged.workload = given->value;
+    flags_remove(flags, "workload");
+    if (read_flags(&merged, argp, fault) != 0) {
+        return fault->code;
+    }
+    for (uint32_t i = 0; i < flags->count; i++) {
+        override(&merged, &flags->list[i], argp);
+    }
+    for (uint32_t i = 0; i < flags->count; i++) {
+        if (flags_add(&merged, flags->list[i], fault) != 0) {
+            return fault->code;
+        }
+    }
+    *flags = merged;
+    return 0;
+}

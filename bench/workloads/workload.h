@@ -1,0 +1,28 @@
+/* workload.h: a workload is a file of flags, one a line. The program has three built in.
+ *
+ * The names are those of the command's argp tables, so a new flag is a new key. This file knows
+ * which flags replace each other. It must not know the values that a flag accepts.
+ */
+#ifndef BENCH_WORKLOADS_WORKLOAD_H
+#define BENCH_WORKLOADS_WORKLOAD_H
+
+#include "bench/workloads/flags.h"
+
+#define WORKLOAD_BYTES_MAX (64u * 1024u)
+#define WORKLOAD_NAMES     "latency, steady or throughput"
+
+struct workload_shipped {
+    const char *name;
+    const char *text;
+};
+
+/* The files *.ini of this folder, as embed_workloads.py lists them. The last entry has no name. */
+extern const struct workload_shipped workloads_shipped[];
+
+/* If `flags` has --workload, replace it by the workload's flags, without those that the command
+ * line overrides. `argp` is the command's parser. One call a process: the values are static.
+ *
+ * Returns 0, or FAULT_USAGE with file, line and cause in `fault`. */
+MUST_USE int workload_expand(struct flags *flags, const struct argp *argp, struct fault *fault);
+
+#endif

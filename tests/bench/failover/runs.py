@@ -1,0 +1,74 @@
+"""What the tests of commands that start nodes share: a run in the background, and its processes."""
+import glob
+import os
+import subprocess
+import time
+
+import support
+
+PATIENCE_S = 120
+SMALL_LOG = ["--log-size", "16MiB"]
+
+
+def wait_for(condition, what):
+    """Poll until the condition returns something true, and return that."""
+    end = time.monotonic() + PATIENCE_S
+    while not (found := condition()):
+        if time.monotonic() > end:
+            raise AssertionError(f"waited in vain for {what}")
+        time.sleep(0.01)
+    return found
+
+
+def command_line(pid):
+    """The words of a process; none if it has ended."""
+    try:
+        with open(f"/proc/{pid}/cmdline", "rb") as file:
+            return [os.fsdecode(word) for word in file.read().split(b"\0")]
+    except OSError:
+        return []
+
+
+class NodesCase(support.Case):
+    """A test whose command runs in the scratch folder."""
+
+    def nodes(self):
+        """The processes of `thole start` whose configuration is in the folder, by node."""
+        found = {}
+        for pid in filter(str.isdigit, os.listdir("/proc")):
+            words = command_line(pid)
+            if words[1:3] == ["start", "-c"] and words[3].startswith(os.path.realpath(self.folder)):
+                found[int(words[5])] = int(pid)
+        return found
+
+    def start(self, *arguments):
+        """Start the command in a process group of its own, as a shell does."""
+        process = subprocess.Popen([support.THOLE, *arguments], cwd=self.folder, text=True,
+                                   stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                                   stderr=subprocess.PIPE, start_new_session=True)
+        self.addCleanup(process.communicate)
+        self.addCleanup(process.kill)
+        return process
+
+    def wait_for_records(self):
+        """Wait until the run has appended a record. Returns the path of its configuration."""
+        path = wait_for(lambda: glob.glob(self.path("*", "cluster.ini")), "the configuration")[0]
+        wait_for(lambda: len(self.nodes()) == 3, "the nodes")
+        wait_for(lambda: support.thole("tail", "-c", path, "-n", "1", "--json").stdout, "a record")
+        return path
+
+    def finish(self, process):
+        stdout, stderr = process.communicate(timeout=PATIENCE_S)
+        return subprocess.CompletedProcess(process.args, process.returncode, stdout, stderr)
+
+    def assert_nothing_is_left(self):
+        self.assertEqual(self.nodes(), {})
+        self.assertEqual(os.listdir(self.folder), [])
+
+    def assert_correct_logs(self, result):
+        """Of `bench failover --json`."""
+        self.assertTrue(result["valid"], result["invalid_reasons"])
+        acked = sum(one["verify"]["acked"] for one in result["repetitions"])
+        self.assertGreater(acked, 0)
+        self.assertEqual(result["verify"], {"acked": acked, "lost": 0, "duplicated": 0,
+                                            "out_of_order": 0, "moved": 0, "damaged": 0})

@@ -1,0 +1,80 @@
+#!/usr/bin/env python3
+"""`thole bench run --processes`: it starts nodes as the flags say, and leaves nothing behind."""
+import os
+import signal
+
+import support
+from runs import NodesCase, SMALL_LOG, command_line, wait_for
+from support import thole
+
+RUN = ["bench", "run", "--processes", *SMALL_LOG, "--warmup", "0", "--closed"]
+SHORT = [*RUN, "--duration", "100ms", "--json"]
+ENDLESS = [*RUN, "--duration", "1h", "--no-floor", "--idle", "block"]
+
+
+class Processes(NodesCase):
+    def test_a_run_is_durable_verified_and_has_a_floor(self):
+        process = thole(*SHORT, cwd=self.folder)
+        self.assert_exit(process, 0)
+        result = self.object_of(process)
+        self.assertEqual((result["config"]["nodes"], result["config"]["net"]), (3, "udp"))
+        self.assertTrue(result["durable"])
+        self.assertGreater(result["verify"]["acked"], 0)
+        self.assertEqual(result["verify"]["lost"], 0)
+        self.assertIsNone(result["floors_why"])
+        self.assert_nothing_is_left()
+
+    def test_the_flags_reach_the_configuration_and_other_files_in_dir_stay(self):
+        os.mkdir(self.path("kept"))
+        with open(self.path("kept", "cluster.ini"), "w", encoding="ascii") as file:
+            file.write("mine")
+        process = thole(*SHORT, "--no-floor", "--nodes", "2", "--durability", "memory",
+                        "--retention", "5MiB", "--dir", "kept", cwd=self.folder)
+        self.assert_exit(process, 0)
+        self.assertFalse(self.object_of(process)["durable"])
+        _, inner = sorted(os.listdir(self.path("kept")))
+        self.assert_says(process, "is not empty", inner)
+        with open(self.path("kept", "cluster.ini"), encoding="ascii") as file:
+            self.assertEqual(file.read(), "mine")
+        with open(self.path("kept", inner, "cluster.ini"), encoding="ascii") as file:
+            text = file.read()
+        self.assertEqual(text.count("[node "), 2)
+        self.assertIn("size = 16MiB\nretention = 5MiB\ndurability = memory\n", text)
+
+    def test_ctrl_c_stops_the_nodes_and_removes_their_files(self):
+        cpu = str(min(os.sched_getaffinity(0)))
+        run = self.start(*ENDLESS, "--cpu", cpu)
+        self.wait_for_records()
+        for pid in self.nodes().values():
+            self.assertEqual(command_line(pid)[6:10], ["--idle", "block", "--cpu", cpu])
+            self.assertNotEqual(os.getpgid(pid), run.pid)
+        os.killpg(run.pid, signal.SIGINT)
+        process = self.finish(run)
+        self.assert_exit(process, 1)
+        self.assertIn("interrupted", process.stdout + process.stderr)
+        self.assert_nothing_is_left()
+
+    def test_sigkill_leaves_no_node(self):
+        run = self.start(*ENDLESS, "--durability", "memory")
+        wait_for(lambda: len(self.nodes()) == 3, "the nodes")
+        run.kill()
+        wait_for(lambda: not self.nodes(), "the end of the nodes")
+
+    def test_a_node_that_cannot_start_fails_the_run_with_its_message(self):
+        process = thole(*SHORT, "--cpu", "1023", "--durability", "memory", cwd=self.folder)
+        self.assert_exit(process, 3)
+        self.assert_says(process, "exited with code 3", "cannot run on CPU 1023")
+        self.assert_nothing_is_left()
+
+    def test_flags_that_such_nodes_cannot_follow_exit_2(self):
+        for flags in [["--slow-disk", "5ms"], ["--net", "ring"], ["--cpu", "0,0,0"],
+                      ["--floor-net", "udp"], ["--floor-address", "10.0.0.1"],
+                      ["--log-size", "1MiB"]]:
+            process = thole(*SHORT, *flags, cwd=self.folder)
+            self.assert_exit(process, 2)
+            self.assert_says(process, flags[0])
+            self.assert_nothing_is_left()
+
+
+if __name__ == "__main__":
+    support.main()

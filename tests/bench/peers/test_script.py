@@ -1,0 +1,133 @@
+"""bench/peers with thole and small programs, and what needs no real etcd or Redis."""
+import glob
+import json
+import os
+import signal
+import sys
+
+import support
+from peers_case import SMALL_THOLE, PeersCase
+
+sys.path.insert(0, os.path.join(support.REPOSITORY, "bench"))
+import peers_table  # noqa: E402
+
+EXAMPLE = "exec:" + os.path.join(support.REPOSITORY, "bench", "targets", "example.py")
+
+
+def run_with(rate, valid=True, p99=9000, proved=True):
+    result = {"valid": valid, "invalid_reasons": [] if valid else ["too <slow>"], "durable": proved,
+              "achieved_per_s": rate, "latency_trusted": valid, "config": {"nodes": 3},
+              "latency_ns": {"response": {"p50": 1e9 / rate, "p99": p99}}, "floors_ns": None,
+              "durability_proof": {"proved": proved, "why_not": None if proved else "no flush"}}
+    return peers_table.Run("a|b", "1 client", 1, "folder", 0 if valid else 1, result, "")
+
+
+class Table(support.Case):
+    def test_failed_and_invalid_runs_are_listed_and_are_in_no_figure(self):
+        failed = peers_table.Run("a|b", "1 client", 5, "folder", 3, None, "no disk \x1b[2J")
+        rows = peers_table.rows_of([run_with(4000), run_with(1000), run_with(9e6, valid=False),
+                                    run_with(2000), failed])
+        self.assertEqual(rows[0]["records_per_s"], {"median": 2000, "min": 1000, "max": 4000})
+        text = peers_table.as_text("title", rows)
+        self.assertRegex(text, r"2.00k \(1.00k-4.00k\) +500 \(250-1000\) .* proved +3 of 5\n")
+        self.assertIn("INVALID: a|b, 1 client, round 1: too <slow>", text)
+        self.assertIn("FAILED: a|b, 1 client, round 5: no disk ?[2J", text)
+        markdown = peers_table.as_markdown("title", rows)
+        self.assertIn(r"| 1 client | a\|b | 2.00k (1.00k-4.00k) |", markdown)
+        self.assertIn(r"too \<slow\>", markdown)
+
+    def test_a_row_claims_only_what_all_its_runs_have(self):
+        rows = peers_table.rows_of([run_with(1000), run_with(2000, p99=None, proved=False)])
+        self.assertIsNone(rows[0]["p99_ns"])
+        text = peers_table.as_text("title", rows)
+        self.assertRegex(text, r" NO +2 of 2\n")
+        self.assertIn("NOT DURABLE: a|b: no flush", text)
+
+
+class Script(PeersCase):
+    def test_systems_alternate_and_the_table_has_the_figures_of_their_runs(self):
+        process = self.peers(SMALL_THOLE, f"one file={EXAMPLE}", "--clients", " 4, ", "--rounds",
+                             "2", "--seed", "5", "--", "--no-floor")
+        self.assert_exit(process, 0)
+        paths = sorted(glob.glob(self.path("out", "*", "result.json")))
+        results = [json.loads(self.read(path)) for path in paths]
+        self.assertEqual([(result["name"], result["config"]["seed"]) for result in results],
+                         [("thole", 5), ("one file", 5), ("one file", 6), ("thole", 6)])
+        summary = json.loads(self.read("out", "peers.json"))
+        self.assertEqual([row["system"] for row in summary["rows"]], ["thole", "one file"])
+        for row in summary["rows"]:
+            rates = [one["achieved_per_s"] for one in results if one["name"] == row["system"]]
+            self.assertEqual(row["records_per_s"],
+                             {"median": sum(rates) / 2, "min": min(rates), "max": max(rates)})
+            self.assertGreater(row["servers_cpu_ns"]["min"], 0)
+        self.assertRegex(process.stdout, r"4 clients +one file .* proved +2 of 2")
+        page = os.path.realpath(self.path("out", "report.html"))
+        self.assertEqual(process.stdout, self.read("out", "peers.txt") + f"page: {page}\n")
+        self.assertIn("one file", self.read(page))
+        self.assertIn("| 4 clients | thole |", self.read("out", "peers.md"))
+        self.assert_says(process, "[4/4] round 2, 4 clients, thole: ")
+        self.assert_nothing_is_left()
+
+    def test_a_system_that_fails_does_not_stop_the_others(self):
+        broken = self.script("broken", "echo 'the disk is on fire' >&2; exit 7")
+        process = self.peers(f"ETCD:{broken}", EXAMPLE, "--clients", "1", "--rounds", "1", "--json",
+                             "--", "--no-floor")
+        self.assert_exit(process, 1)
+        failed, good = self.object_of(process)["rows"]
+        self.assertIsNone(failed["records_per_s"])
+        self.assertIn("exited with code 7: the disk is on fire", failed["runs"][0]["why"])
+        self.assertEqual((good["system"], good["valid_count"]), ("example.py", 1))
+        self.assertRegex(self.read("out", "peers.txt"), r"1 client +etcd +FAILED .* 0 of 1")
+
+    def test_wrong_input_is_refused_before_anything_runs(self):
+        for arguments, code, message in [
+                (["zookeeper"], 2, "is none of thole, libraft, etcd, redis"),
+                (["thole,Thole"], 2, "two systems are called thole"),
+                (["thole", "--rates", "1k,fast"], 2, "`fast` is not a rate"),
+                (["thole", "--rounds", "0"], 2, "--rounds"),
+                (["redis:/no/such/file"], 3, "/no/such/file is not an executable file")]:
+            with self.subTest(arguments):
+                process = self.peers(*arguments)
+                self.assert_exit(process, code)
+                self.assert_says(process, message)
+                self.assertEqual(os.listdir(self.folder), [])
+
+    def test_a_folder_with_files_is_not_used(self):
+        os.makedirs(self.path("out", "old"))
+        process = self.peers("thole")
+        self.assert_exit(process, 2)
+        self.assertEqual(os.listdir(self.path("out")), ["old"])
+
+    def test_no_process_and_no_temporary_file_outlives_the_script(self):
+        for number in [signal.SIGTERM, signal.SIGKILL]:
+            with self.subTest(number.name):
+                process = self.start(self.peers_command(EXAMPLE, "--duration", "10min", "--out",
+                                                        number.name))
+                self.await_true(lambda: glob.glob(self.path("thole-*", "log")), "the run")
+                process.send_signal(number)
+                self.assert_exit(self.finish(process), 1 if number == signal.SIGTERM else -number)
+                self.await_true(lambda: not self.processes(), "the end of the processes")
+                self.assert_nothing_is_left()
+
+
+class Clients(PeersCase):
+    def test_a_missing_server_is_exit_code_3_with_the_command_that_gets_it(self):
+        for system in ["etcd", "redis"]:
+            process = support.thole("bench", "run", "--target", system, cwd=self.folder,
+                                    env={**os.environ, "PATH": self.folder})
+            self.assert_exit(process, 3)
+            self.assert_says(process, f"bench/peers --prepare {system}",
+                             f"`sudo apt-get install {system}-server`")
+        self.assert_nothing_is_left()
+
+    def test_an_etcd_that_must_flush_refuses_memory_mode(self):
+        old = self.script("etcd", "echo 'flag provided but not defined: -unsafe-no-fsync' >&2\n"
+                                  "seq 1000 >&2; exit 2")
+        process = support.thole("bench", "run", "--target", f"etcd:{old}", "--durability", "memory",
+                                cwd=self.folder)
+        self.assert_exit(process, 3)
+        self.assert_says(process, "this etcd always flushes")
+
+
+if __name__ == "__main__":
+    support.main()

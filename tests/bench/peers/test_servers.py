@@ -1,0 +1,148 @@
+"""The clients against real etcd and Redis, which bench/peers gets from Debian's packages."""
+import functools
+import glob
+import json
+import os
+import signal
+import subprocess
+import time
+
+import support
+from peers_case import PEERS, SMALL_THOLE, PeersCase
+
+
+@functools.cache
+def program_of(system):
+    prepared = subprocess.run([PEERS, "--thole", support.THOLE, "--prepare", "--json", system],
+                              stdout=subprocess.PIPE, check=True)
+    return json.loads(prepared.stdout)[system]
+
+
+def listening_addresses(pids):
+    """The addresses, as /proc/net shows them, on which these processes listen for TCP."""
+    sockets = set()
+    for link in (link for pid in pids for link in glob.glob(f"/proc/{pid}/fd/*")):
+        try:
+            sockets.add(os.readlink(link))
+        except FileNotFoundError:
+            pass  # It was closed meanwhile.
+    addresses = set()
+    for table in glob.glob("/proc/net/tcp*"):
+        with open(table, encoding="ascii") as file:
+            rows = [line.split() for line in file][1:]
+        addresses |= {row[1].split(":")[0] for row in rows
+                      if row[3] == "0A" and f"socket:[{row[9]}]" in sockets}
+    return addresses
+
+
+class Server:
+    """The tests that both systems pass."""
+
+    def command(self, *flags, program=None):
+        return [support.THOLE, "bench", "run", "--target",
+                f"{self.system}:{program or program_of(self.system)}", "--closed", "--duration",
+                "300ms", "--warmup", "0", "--no-floor", "--json", *flags]
+
+    def valid_run(self, *flags, env=None):
+        process = support.thole(*self.command(*flags)[1:], cwd=self.folder, env=env)
+        self.assert_exit(process, 0)
+        result = self.object_of(process)
+        self.assertGreater(result["counts"]["acked"], 0)
+        self.assertEqual(result["counts"]["acked"], result["counts"]["sent"])
+        self.assertEqual(result["verify"]["records"], result["verify"]["acked"])
+        self.assert_nothing_is_left()
+        return result
+
+    def start_long_run(self):
+        """Returns the run and its servers once the load has begun."""
+        process = self.start(self.command("--duration", "10min"))
+        # The run starts its first thread after the servers take records.
+        self.await_true(lambda: process.poll() is not None or
+                        len(os.listdir(f"/proc/{process.pid}/task")) > 1, "the load")
+        servers = sorted(pid for pid, name in self.processes().items() if self.system in name)
+        self.assertEqual(len(servers), 3)
+        return process, servers
+
+    def test_many_records_under_way_are_all_stored_and_proved_durable(self):
+        # etcd refuses to start if it inherits a variable that contradicts a flag.
+        result = self.valid_run("--clients", "1000", env={**os.environ, "ETCD_NAME": "other"})
+        self.assertTrue(result["durable"], result["durability_proof"])
+        self.assertRegex(result["config"]["target_version"], r"^\d+\.\d+\.\d+")
+
+    def test_the_largest_records_pass_flow_control_and_full_sockets(self):
+        self.valid_run("--clients", "200", "--size", "60000", "--duration", "100ms")
+
+    def test_one_server_takes_empty_records_without_flushing(self):
+        result = self.valid_run("--nodes", "1", "--size", "0", "--durability", "memory")
+        self.assertFalse(result["durable"])
+
+    def test_servers_listen_on_loopback_and_the_end_of_one_fails_the_run(self):
+        process, servers = self.start_long_run()
+        self.assertEqual(listening_addresses(servers), {"0100007F"})
+        os.kill(servers[-1], signal.SIGKILL)
+        finished = self.finish(process)
+        self.assert_exit(finished, 4)
+        self.assert_says(finished, "was killed by signal 9")
+        self.assert_nothing_is_left()
+
+    def test_servers_end_when_the_run_is_killed(self):
+        process, _ = self.start_long_run()
+        process.kill()
+        self.await_true(lambda: not self.processes(), "the end of the servers")
+
+
+class Etcd(Server, PeersCase):
+    system = "etcd"
+
+    def test_a_put_that_etcd_rejects_fails_the_run_with_its_reason(self):
+        strict = self.script("etcd", f'exec "{program_of("etcd")}" "$@" --max-request-bytes 1000')
+        process = self.finish(self.start(self.command("--size", "2000", program=strict)))
+        self.assert_exit(process, 1)
+        self.assert_says(process, "request is too large")
+
+
+class Redis(Server, PeersCase):
+    system = "redis"
+
+    def test_no_record_is_acknowledged_while_all_replicas_are_stopped(self):
+        process, servers = self.start_long_run()
+        with_replicas = self.growth_of_primary()
+        for pid in servers:
+            if not os.readlink(f"/proc/{pid}/cwd").endswith("/n1"):
+                os.kill(pid, signal.SIGSTOP)
+        self.assertTrue(with_replicas)
+        self.await_true(lambda: not self.growth_of_primary(), "the client to wait")
+        self.assertIsNone(process.poll())
+
+    def growth_of_primary(self):
+        """Whether the primary's file grows within a second."""
+        path, = glob.glob(self.path("thole-*", "n1", "*", "*.incr.aof"))
+        before = os.path.getsize(path)
+        time.sleep(1)
+        return os.path.getsize(path) > before
+
+    def test_full_memory_fails_the_run_with_a_remedy(self):
+        small = self.script("redis", f'exec "{program_of("redis")}" "$@" --maxmemory 8mb')
+        process = self.finish(self.start(self.command("--size", "60000", "--duration", "1min",
+                                                      program=small)))
+        self.assert_exit(process, 3)
+        self.assert_says(process, "shorter --duration")
+
+
+class AllSystems(PeersCase):
+    def test_one_command_measures_all_four_systems_beside_their_floors(self):
+        process = self.peers(SMALL_THOLE, "libraft,etcd,redis", "--clients", "16", "--rounds", "1",
+                             "--duration", "500ms", "--json")
+        self.assert_exit(process, 0)
+        summary = self.object_of(process)
+        self.assertEqual([(row["system"], row["nodes"], row["durable"]) for row in summary["rows"]],
+                         [(name, 3, True) for name in ["thole", "libraft", "etcd", "redis"]])
+        for row in summary["rows"]:
+            for figure in ["records_per_s", "p50_ns", "floor_p50_ns", "servers_cpu_ns"]:
+                self.assertGreater(row[figure]["median"], 0)
+        self.assertIn("etcd", self.read(summary["page"]))
+        self.assert_nothing_is_left()
+
+
+if __name__ == "__main__":
+    support.main()

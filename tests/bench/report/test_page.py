@@ -1,0 +1,295 @@
+"""The page of `thole report` in headless Chromium: what it draws, and that it does so offline."""
+import json
+import os
+
+import fixtures
+import support
+from browser import Browser
+from fixtures import INVALID, LOADS, SYSTEMS, result, save, save_repetitions
+from support import Case, thole
+
+# What dygraphs holds of a chart, and for each point whether the canvas has the colour of its series
+# there. A dash or a dot may be a few pixels away, and is blended at its edges.
+READ_CHART = """(id) => {
+    const area = document.querySelector(`#${id} .plot`);
+    const {chart, graph} = plots.get(area);
+    const canvas = area.querySelector("canvas");
+    const context = new OffscreenCanvas(canvas.width, canvas.height)
+        .getContext("2d", {willReadFrequently: true});
+    context.drawImage(canvas, 0, 0);
+    const frame = graph.getArea();
+    const left = (x) => frame.x + frame.w * graph.toPercentXCoord(x);
+    const painted = (x, y, color) => {
+        const wanted = [1, 3, 5].map((at) => parseInt(color.slice(at, at + 2), 16));
+        const pixels = context.getImageData(x - 5, y - 5, 11, 11).data;
+        return [...Array(121).keys()].some((pixel) => pixels[4 * pixel + 3] > 100 &&
+            wanted.every((value, part) => Math.abs(pixels[4 * pixel + part] - value) < 40));
+    };
+    const series = chart.series.map(({name}, index) => {
+        const label = graph.getLabels()[index + 1];
+        const color = graph.getPropertiesForSeries(label).color;
+        const points = [...Array(graph.numRows()).keys()]
+            .map((row) => [graph.getValue(row, 0), graph.getValue(row, index + 1)])
+            .filter(([, y]) => y !== null && !Number.isNaN(y));
+        return [name, {color, points, dashes: graph.getOption("strokePattern", label),
+            painted: points.map(([x, y]) => painted(left(x), graph.toDomYCoord(y), color))}];
+    });
+    const texts = (selector) => [...area.querySelectorAll(selector)].map((one) => one.textContent);
+    return {series: Object.fromEntries(series),
+        logarithmic: ["x", "y"].filter((axis) => graph.getOptionForAxis("logscale", axis)),
+        x_labels: texts(".dygraph-axis-label-x"), y_labels: texts(".dygraph-axis-label-y"),
+        marks: (chart.marks ?? []).map((mark) => [mark.from, mark.to,
+            painted(left(mark.from), frame.y + 5 * mark.lane, mark.color)]),
+        limits: (chart.limits ?? []).map((limit) => [limit.name, limit.ns,
+            painted(frame.x + frame.w - 9, graph.toDomYCoord(limit.ns), "#c01c28")])};
+}"""
+
+
+def value_at(series, x):
+    value, = {y for at, y in series["points"] if abs(at / x - 1) < 1e-6}
+    return value
+
+
+class PageCase(Case):
+    @classmethod
+    def setUpClass(cls):
+        cls.browser = Browser()
+        cls.addClassCleanup(cls.browser.close)
+
+    def open(self, *folders):
+        self.assert_exit(thole("report", *folders, cwd=self.folder), 0)
+        self.address = self.browser.open(self.path("report.html"))
+
+    def tearDown(self):
+        self.browser.evaluate("0")  # Its answer follows all earlier events.
+        self.assertEqual(self.browser.errors(), [])
+        self.assertEqual(self.browser.requests(), [self.address])
+        self.assertNotRegex(self.text("main"), r"NaN|undefined|\bnull\b|\[object")
+
+    def text(self, selector):
+        return self.browser.evaluate(f"document.querySelector('{selector}').innerText")
+
+    def rows(self, section):
+        return self.browser.evaluate(
+            f"[...document.querySelectorAll('#{section} tbody tr')]"
+            ".map((row) => [...row.cells].map((cell) => cell.textContent))")
+
+    def chart(self, name):
+        """A chart, all of whose series are on the canvas. Where lines cross, one hides another."""
+        chart = self.browser.evaluate(f"({READ_CHART})('{name}')")
+        self.assertGreaterEqual(min(len(chart["x_labels"]), len(chart["y_labels"])), 1, name)
+        for label, series in chart["series"].items():
+            self.assertTrue(any(series["painted"]), f"{name}: {label} is not drawn")
+        return chart
+
+
+class Systems(PageCase):
+    """Four systems under three loads in three rounds. The charts begin with 64 outstanding."""
+
+    def setUp(self):
+        super().setUp()
+        self.open(fixtures.save_peers(self.path("peers")))
+
+    def test_the_summary_has_a_row_for_each_load_and_system(self):
+        rows = self.rows("side-by-side")
+        self.assertEqual(len(rows), len(LOADS) * len(SYSTEMS))
+        spread = "\u22125 +10%"
+        self.assertEqual(rows[4], [
+            "64 outstanding", "thole", "160 k", "\u22120 +0%", "400 µs", spread, "800 µs", spread,
+            "1.20 ms", spread, "1.25×", "2.50 µs", "12.0 KiB", "yes", "yes", "yes"])
+        self.assertEqual([row[0] for row in rows[5:8]], ["etcd", "libraft", "redis"])
+
+    def test_latency_by_percentile_has_each_system_and_the_floor_dashed(self):
+        chart = self.chart("by-percentile")
+        self.assertEqual(set(chart["series"]), {*SYSTEMS, "thole, floor"})
+        self.assertEqual(chart["logarithmic"], ["x", "y"])
+        self.assertEqual(chart["x_labels"], ["p50", "p90", "p99", "p99.9"])
+        for system, p50_ns in SYSTEMS.items():
+            series = chart["series"][system]
+            self.assertEqual((value_at(series, 2), value_at(series, 100)), (2 * p50_ns, 4 * p50_ns))
+            self.assertLessEqual(series["points"][-1][0], fixtures.RECORD_COUNT / 10)
+            self.assertTrue(all(series["painted"]))
+            self.assertFalse(series["dashes"])
+        self.assertEqual(value_at(chart["series"]["thole, floor"], 2), 320000)
+        self.assertTrue(chart["series"]["thole, floor"]["dashes"])
+
+    def test_latency_over_time_marks_the_pauses(self):
+        chart = self.chart("over-time")
+        for system, p50_ns in SYSTEMS.items():
+            self.assertEqual(len(chart["series"][f"{system}, p50"]["points"]),
+                             fixtures.INTERVAL_COUNT)
+            self.assertEqual(value_at(chart["series"][f"{system}, p99"], 0.75),
+                             4 * p50_ns + 16000000)
+        self.assertEqual([(round(begin, 3), round(end, 3), painted)
+                          for begin, end, painted in chart["marks"]], [(0.742, 0.758, True)] * 4)
+
+    def test_latency_by_rate_has_a_point_for_each_load(self):
+        chart = self.chart("by-rate")
+        self.assertEqual(len(chart["series"]), 2 * len(SYSTEMS))
+        for system, p50_ns in SYSTEMS.items():
+            for outstanding, factor in LOADS.items():
+                per_s = outstanding * 1e9 / (p50_ns * factor)
+                self.assertEqual([value_at(chart["series"][f"{system}, {name}"], per_s)
+                                  for name in ["p50", "p99"]],
+                                 [p50_ns * factor, 2 * p50_ns * factor])
+            self.assertEqual(chart["series"][f"{system}, p99"]["painted"], [True] * len(LOADS))
+
+    def test_a_system_has_one_colour_in_all_charts(self):
+        colors = {(label.split(",")[0], series["color"])
+                  for name in ["by-percentile", "by-rate", "over-time"]
+                  for label, series in self.chart(name)["series"].items()}
+        self.assertEqual(len(colors), len(SYSTEMS))
+        self.assertEqual(len({color for _, color in colors}), len(SYSTEMS))
+
+    def test_stages_costs_floor_machine_and_command_line_are_shown(self):
+        self.assertEqual(self.rows("stages")[4], ["submitted → committed", "", "360 µs", "720 µs"])
+        widths = self.browser.evaluate("[...document.querySelectorAll('#stages .bar')]"
+                                       ".map((bar) => bar.getBoundingClientRect().width)")
+        self.assertAlmostEqual(widths[2] / widths[4], 0.8 / 0.9, places=2)
+        self.assertEqual(self.rows("cost")[0][1:3], ["1.50 µs", "500 ns"])
+        floor = self.rows("floor")[0]
+        self.assertEqual(floor[4:6] + floor[-3:], ["320 µs", "640 µs", "1", "16.0 ms", "0.8 %"])
+        for words in ["Example CPU", "ext4 on nvme0n1", "$ thole bench run --target etcd"]:
+            self.assertIn(words, self.text("#setup"))
+
+    def test_a_click_on_a_load_redraws_the_charts(self):
+        self.browser.choose_load(3)
+        self.assertEqual(value_at(self.chart("by-percentile")["series"]["etcd"], 2),
+                         SYSTEMS["etcd"] * LOADS[256])
+
+    def test_the_pointer_shows_the_values_under_it(self):
+        x, y = self.browser.evaluate("""(() => {
+            const area = document.querySelector("#by-percentile .plot");
+            area.scrollIntoView();
+            const {left, top} = area.getBoundingClientRect();
+            return [left + pixelOf(plots.get(area).graph, {x: 100, y: 1})[0], top + 100];
+        })()""")
+        self.browser.call("Input.dispatchMouseEvent", type="mouseMoved", x=x, y=y)
+        self.assertEqual(self.text("#by-percentile .tooltip").splitlines()[:3],
+                         ["p99", "thole: 800 µs", "etcd: 6.00 ms"])
+
+
+class OtherRuns(PageCase):
+    def test_a_real_run_is_drawn_with_the_figures_of_its_result(self):
+        self.assert_exit(thole(*fixtures.REAL_RUN, "--clients", "16", "--out", "run",
+                               cwd=self.folder), 0)
+        self.open("run")
+        saved = json.loads(fixtures.read(self.path("run", "result.json")))
+        series = self.chart("by-percentile")["series"]
+        p50_ns = saved["latency_ns"]["response"]["p50"]
+        self.assertAlmostEqual(value_at(series["thole"], 2) / p50_ns, 1, delta=0.05)
+        self.assertIn("thole, floor", series)
+        self.assertEqual(len(self.chart("over-time")["series"]), 2)
+        self.assertEqual(len(self.rows("stages")), len(saved["stages_ns"]))
+        self.assertIn("--clients 16 --out run", self.text("#setup"))
+
+    def test_a_folder_of_the_released_version_and_a_bare_result_are_drawn(self):
+        save(self.path("old"), fixtures.released_result())
+        fixtures.write(self.path("bare.json"), json.dumps(result("etcd", p50_ns=900000)))
+        self.open("old", "bare.json")
+        series = self.chart("by-percentile")["series"]
+        self.assertEqual({name: value_at(one, 100) for name, one in series.items()},
+                         {"thole": 400000, "thole, floor": 320000, "etcd": 1800000})
+        self.assertIn("no intervals", self.text("#over-time"))
+
+    def test_invalid_untrusted_and_not_durable_runs_are_marked(self):
+        save(self.path("runs", "a"), result(changes={"durable": False}))
+        save(self.path("runs", "b"), result("etcd", p50_ns=900000, changes=INVALID))
+        save_repetitions(self.path("runs", "c"), [400000, 410000], target="redis",
+                         changes={"latency_trusted": False, "latency_why": "p99 has pauses"})
+        save(self.path("runs", "d"), result("redis", changes=INVALID))
+        self.open("runs")
+        self.assertEqual([row[-3:] for row in self.rows("side-by-side")],
+                         [["NOT", "yes", "yes"], ["yes", "INVALID", "–"], ["yes", "2 of 3", "no"]])
+        self.assertEqual(set(self.chart("by-percentile")["series"]), {
+            "thole, NOT durable", "thole, NOT durable, floor", "etcd (INVALID)", "redis"})
+        for reason in ["no record was acknowledged", "p99 has pauses"]:
+            self.assertIn(reason, self.text("#runs"))
+
+    def test_a_percentile_that_only_some_repetitions_have_says_so(self):
+        save(self.path("runs", "a"), result())
+        save(self.path("runs", "b"), result(changes={"latency_ns.response.p99_9": None}))
+        self.open("runs")
+        self.assertEqual(self.rows("side-by-side")[0][8:10], ["602 µs", "1 of 2 runs"])
+
+    def test_a_run_without_a_record_has_a_page(self):
+        nothing = {**dict.fromkeys([*fixtures.PERCENTILES, "max"]), "count": 0}
+        fixtures.write(self.path("run", "result.json"), json.dumps(result("etcd", per_s=0, changes={
+            **INVALID, "latency_ns.response": nothing, "pauses": None, "env": None})))
+        self.open("run")
+        self.assertIn("too few records", self.text("#by-percentile"))
+
+    def test_the_text_of_users_stays_text(self):
+        odd = "</script><img src=x onerror=alert(1)>&amp;"
+        for rate in [1000.0, 2000.0]:
+            save(self.path("runs", f"<i>{rate}"), result(rate=rate, changes={
+                **INVALID, "name": odd, "env.cpu": odd, "invalid_reasons": [odd],
+                "command_line": ["thole", odd, "it's"], "floors_why": odd}))
+        save(self.path("runs", "x"), result(rate=2000.0, changes={"name": "__proto__"}))
+        self.open("runs")
+        for selector in ["#side-by-side", "#by-percentile .legend", "#by-rate .legend", "#floor"]:
+            self.assertIn(odd, self.text(selector))
+        self.assertIn(f"$ thole '{odd}' 'it'\\''s'", self.text("#setup"))
+        self.assertIn(os.path.join("runs", "<i>1000.0"), self.text("#runs"))
+        self.assertEqual(self.browser.evaluate("document.images.length"), 0)
+
+    def test_sizes_and_numbers_of_nodes_get_charts_of_their_own(self):
+        for size, nodes in [(64, 3), (1024, 3), (1024, 5), (4096, 3)]:
+            save(self.path("runs", f"{size}-{nodes}"), result(
+                p50_ns=100 * size * nodes,
+                changes={"config.size_bytes": size, "config.nodes": nodes}))
+        self.open("runs")
+        self.browser.choose_load(2)
+        self.assertEqual(self.chart("by-size")["series"]["thole, p50"]["points"],
+                         [[64, 19200], [1024, 307200], [4096, 1228800]])
+        self.assertEqual(self.chart("by-nodes")["series"]["thole, p50"]["points"],
+                         [[3, 307200], [5, 512000]])
+
+    def test_a_real_sweep_is_drawn_with_its_objective(self):
+        thole("bench", "sweep", "--closed", "--clients", "16,64", "--objective", "p90<=1us",
+              "--duration", "500ms", "--warmup", "0s", "--log-size", "32MiB", "--no-floor", "--out",
+              "sweep", cwd=self.folder)
+        self.open("sweep")
+        chart = self.chart("by-rate")
+        self.assertEqual(chart["limits"], [["p90 ≤ 1 µs", 1000, True]])
+        saved = json.loads(fixtures.read(self.path("sweep", "sweep.json")))
+        self.assertEqual(sorted(ns for _, ns in chart["series"]["thole, p90"]["points"]),
+                         sorted(point["latency_ns"]["p90"] for point in saved["points"]))
+        self.assertEqual([row[-1] for row in self.rows("side-by-side")], ["missed"] * 2)
+        self.assertIn("0 of 2 loads met it", self.text("#sweep-1"))
+
+    def test_a_search_of_twenty_rates_names_the_highest_that_met_the_objective(self):
+        points = []
+        for step in range(1, 21):
+            save(self.path("sweep", str(step)), result(
+                rate=1e4 * step, per_s=1e4 * step, p50_ns=50000 * step,
+                changes=INVALID if step == 20 else None))
+            points.append({"meets_objective": step <= 10, "runs": [{"folder": str(step)}]})
+        fixtures.write(self.path("sweep", "sweep.json"), json.dumps({
+            "schema": "thole-sweep-1", "command_line": ["thole"], "complete": True,
+            "objective": [{"latency": "p99", "relation": "<=", "limit_ns": 1000000}],
+            "searches": [{"nodes": 3, "size_bytes": 256, "highest_rate_per_s": 100000,
+                          "failed_rate_per_s": 110000, "complete": True}], "points": points}))
+        self.open("sweep/")
+        self.assertEqual(self.rows("sweep-1"), [["3", "256 B", "100 k/s", "110 k/s", "yes"]])
+        self.assertEqual([(row[0], row[-1]) for row in self.rows("side-by-side")],
+                         [(f"{10 * step} k/s", "met" if step <= 10 else "missed")
+                          for step in range(1, 21)])
+        self.assertEqual(self.chart("by-rate")["series"]["thole, p99"]["painted"], [True] * 20)
+
+    def test_a_real_failover_is_drawn_with_its_time_without_commits(self):
+        self.assert_exit(thole("bench", "failover", "--repeat", "1", "--at", "300ms", "--rate",
+                               "2k", "--log-size", "32MiB", "--out", "run", cwd=self.folder), 0)
+        self.open("run")
+        saved, = json.loads(fixtures.read(self.path("run", "failover.json")))["repetitions"]
+        series, = self.chart("failover-1")["series"].values()
+        step_ns = saved["timeline"]["step_ns"]
+        self.assertEqual([round(per_s * step_ns / 1e9) for _, per_s in series["points"]],
+                         saved["timeline"]["acked"])
+        number, unit = self.rows("failover-1")[0][2].split()
+        self.assertAlmostEqual(float(number) * {"ms": 1e6, "s": 1e9}[unit] / saved["outage_ns"], 1,
+                               delta=0.01)
+
+
+if __name__ == "__main__":
+    support.main()

@@ -1,0 +1,145 @@
+/* test_intervals.c: the interval to which a load assigns each answer and each pause. */
+#include "bench/load.h"
+#include "tests/support/cmocka.h"
+
+#define MS     1000000ull
+#define SECOND (1000 * MS)
+
+static struct mem mem;
+static struct load load;
+
+static void send_nowhere(void *context, uint64_t first_sequence, uint32_t count, uint64_t now_ns)
+{
+    (void)context;
+    (void)first_sequence;
+    (void)count;
+    (void)now_ns;
+}
+
+/* A closed loop of one client for a second, in intervals of 10 ms. */
+static int open_load(void **state)
+{
+    (void)state;
+    struct load_config config = {.closed = true, .outstanding_max = 1, .duration_ns = SECOND};
+    assert_int_equal(mem_open(&mem, load_memory_bytes(&config)), 0);
+    load_init(&load, &mem, &config);
+    return 0;
+}
+
+static int close_load(void **state)
+{
+    (void)state;
+    mem_close(&mem);
+    return 0;
+}
+
+static void send_at(uint64_t now_ns)
+{
+    assert_int_equal(load_step(&load, now_ns, send_nowhere, NULL), 1);
+}
+
+static void answer_at(uint64_t now_ns)
+{
+    load_answered(&load, load.next_sequence - 1, 1, WIRE_OK, now_ns);
+}
+
+static void every_duration_has_between_48_and_120_intervals(void **state)
+{
+    (void)state;
+    for (uint64_t duration_ns = MS; duration_ns < UINT64_MAX / 2; duration_ns += duration_ns / 7) {
+        uint64_t length_ns = intervals_length_ns(duration_ns);
+        assert_in_range((duration_ns + length_ns - 1) / length_ns, 48, INTERVALS_MAX);
+    }
+    assert_int_equal(intervals_length_ns(10 * SECOND), 100 * MS);
+    assert_int_equal(intervals_memory_bytes(MS), intervals_memory_bytes(86400 * SECOND));
+}
+
+static void record_belongs_to_the_interval_of_its_answer(void **state)
+{
+    (void)state;
+    load_resume(&load, SECOND);
+    send_at(SECOND + 5 * MS);
+    answer_at(SECOND + 32 * MS);
+    load_stop(&load, SECOND + 45 * MS);
+    assert_int_equal(intervals_count(&load.intervals), 5);
+    for (uint32_t i = 0; i < 5; i++) {
+        assert_int_equal(load.intervals.slots[i].acked, i == 3);
+        assert_int_equal(intervals_lasted_ns(&load.intervals, i), i < 4 ? 10 * MS : 5 * MS);
+    }
+    assert_int_equal(load.intervals.slots[3].max_ns, 27 * MS);
+}
+
+static void time_between_slices_is_in_no_interval(void **state)
+{
+    (void)state;
+    load_resume(&load, 0);
+    send_at(19 * MS);
+    load_stop(&load, 20 * MS);
+    answer_at(70 * MS);
+    load_resume(&load, 5 * SECOND);
+    send_at(5 * SECOND);
+    answer_at(5 * SECOND + MS);
+    load_stop(&load, 5 * SECOND + 10 * MS);
+    assert_int_equal(intervals_count(&load.intervals), 3);
+    assert_int_equal(load.intervals.slots[1].max_ns, 51 * MS);
+    assert_int_equal(load.intervals.slots[2].max_ns, MS);
+}
+
+static void intervals_begin_after_the_warm_up(void **state)
+{
+    (void)state;
+    load_resume(&load, 0);
+    send_at(0);
+    answer_at(3 * MS);
+    load_stop(&load, 1505 * MS);
+    load_forget(&load);
+    assert_int_equal(intervals_count(&load.intervals), 0);
+    load_resume(&load, 2 * SECOND);
+    send_at(2 * SECOND + 8 * MS);
+    answer_at(2 * SECOND + 9 * MS);
+    load_stop(&load, 2 * SECOND + 10 * MS);
+    assert_int_equal(intervals_count(&load.intervals), 1);
+    assert_int_equal(load.intervals.slots[0].acked, 1);
+    assert_int_equal(load.intervals.slots[0].max_ns, MS);
+}
+
+static void last_interval_holds_what_exceeds_the_duration(void **state)
+{
+    (void)state;
+    load_resume(&load, 0);
+    send_at(0);
+    answer_at(100 * SECOND);
+    load_stop(&load, 100 * SECOND);
+    assert_int_equal(intervals_count(&load.intervals), 100);
+    assert_int_equal(intervals_lasted_ns(&load.intervals, 99), 99 * SECOND + 10 * MS);
+    assert_int_equal(load.intervals.slots[99].counters[HISTOGRAM_COUNTERS - 1], 1);
+}
+
+static void pause_counts_once_and_its_time_is_divided(void **state)
+{
+    (void)state;
+    static const uint64_t expected_ns[] = {0, 3 * MS, 10 * MS, 4 * MS, 0};
+    load_resume(&load, 0);
+    intervals_add_pause(&load.intervals, 17 * MS, 34 * MS, 1);
+    for (uint32_t i = 0; i < 5; i++) {
+        assert_int_equal(load.intervals.slots[i].pause_count, i == 1);
+        assert_int_equal(load.intervals.slots[i].pause_ns, expected_ns[i]);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_duration_has_between_48_and_120_intervals),
+        cmocka_unit_test_setup_teardown(record_belongs_to_the_interval_of_its_answer, open_load,
+                                        close_load),
+        cmocka_unit_test_setup_teardown(time_between_slices_is_in_no_interval, open_load,
+                                        close_load),
+        cmocka_unit_test_setup_teardown(intervals_begin_after_the_warm_up, open_load, close_load),
+        cmocka_unit_test_setup_teardown(last_interval_holds_what_exceeds_the_duration, open_load,
+                                        close_load),
+        cmocka_unit_test_setup_teardown(pause_counts_once_and_its_time_is_divided, open_load,
+                                        close_load),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

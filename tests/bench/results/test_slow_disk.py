@@ -1,0 +1,34 @@
+"""`bench run --slow-disk`: a commit does not wait for the one disk that is slow."""
+import json
+
+import support
+from support import Case, thole
+
+DELAY_NS = 100_000_000
+RUN = ["bench", "run", "--closed", "--duration", "800ms", "--warmup", "0s", "--log-size", "16MiB",
+       "--no-floor", "--json"]
+
+
+class SlowDisk(Case):
+    def run_with(self, nodes):
+        process = thole(*RUN, "--local", str(nodes), "--slow-disk", f"{DELAY_NS}ns",
+                        cwd=self.folder)
+        self.assert_exit(process, 0)
+        result = json.loads(process.stdout)
+        self.assertEqual(result["config"]["slow_disks"], list(range(1, nodes + 1)))
+        return result
+
+    def test_three_replicas_commit_past_the_slow_disk_that_one_replica_waits_for(self):
+        one, three = self.run_with(1), self.run_with(3)
+        self.assertGreaterEqual(one["latency_ns"]["response"]["max"], DELAY_NS)
+        self.assertGreater(three["counts"]["acked"], 3 * one["counts"]["acked"])
+
+    def test_a_wrong_form_exits_2_and_shows_the_right_one(self):
+        for value in ["slow", "5ms,share=101", "5ms,file=x"]:
+            process = thole(*RUN, "--slow-disk", value, cwd=self.folder)
+            self.assert_exit(process, 2)
+            self.assertIn("5ms,share=0.5", process.stderr)
+
+
+if __name__ == "__main__":
+    support.main()

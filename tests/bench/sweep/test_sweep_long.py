@@ -1,0 +1,84 @@
+"""Sweeps of many runs: a whole search, and the other places where servers run."""
+import os
+import shlex
+import signal
+import socket
+import subprocess
+import sys
+
+import support
+from support import Case, thole
+
+BRIEF = ["--duration", "200ms", "--warmup", "0", "--no-floor"]
+LIMITED = shlex.join([sys.executable, os.path.join(os.path.dirname(os.path.abspath(__file__)),
+                                                   "limited_system.py")])
+
+
+class Sweeps(Case):
+    def sweep(self, *flags):
+        process = thole("bench", "sweep", *flags, "--json", cwd=self.folder)
+        self.assert_exit(process, 0)
+        return self.object_of(process)
+
+    def test_searches_alternate_and_find_the_rate_above_which_records_are_refused(self):
+        found = self.sweep("--target", f"exec:{LIMITED} 300", "--objective", "p50<5s", "--rate",
+                           "1k", "--sizes", "8,16", "--precision", "10", "--arrivals", "uniform",
+                           "--durability", "memory", *BRIEF)
+        self.assertEqual([point["size_bytes"] for point in found["points"][:4]], [8, 16, 8, 16])
+        self.assertEqual([search["size_bytes"] for search in found["searches"]], [8, 16])
+        for search in found["searches"]:
+            passed, failed = search["highest_rate_per_s"], search["failed_rate_per_s"]
+            self.assertTrue(search["complete"])
+            self.assertLessEqual(passed, 1510)
+            self.assertLess(passed, failed)
+            self.assertLessEqual(failed, 1.1 * passed)
+        for point in found["points"]:
+            if point["valid"] and abs(point["rate_per_s"] - 1500) > 10:
+                self.assertIs(point["meets_objective"], point["rate_per_s"] < 1500)
+
+    def test_a_search_stops_at_up_to_and_says_so(self):
+        process = thole("bench", "sweep", "--target", f"exec:{LIMITED} 9999", "--objective",
+                        "p50<5s", "--rate", "1k", "--up-to", "1.5k", "--durability", "memory",
+                        *BRIEF, cwd=self.folder)
+        self.assert_exit(process, 0)
+        self.assertIn("highest rate with p50 < 5s: at least 1.5k/s, the limit", process.stdout)
+
+    def test_nodes_may_be_processes_in_the_folder_of_dir(self):
+        found = self.sweep("--processes", "--replicas", "1,3", "--closed", "--log-size", "128MiB",
+                           "--dir", "logs", *BRIEF)
+        self.assertEqual([point["nodes"] for point in found["points"]], [1, 3])
+        self.assertEqual(os.listdir(self.path("logs")), [])
+
+    def test_a_running_cluster_serves_every_run(self):
+        with socket.socket(type=socket.SOCK_DGRAM) as probe:
+            probe.bind(("127.0.0.1", 0))
+            port = probe.getsockname()[1]
+        config = self.path("cluster.ini")
+        with open(config, "w", encoding="ascii") as out:
+            out.write(f"[cluster]\nid = 5eeb0a4e5b6d7788\n[node 1]\naddress = 127.0.0.1:{port}\n"
+                      "data = n1\n[storage]\nsegment = 1MiB\nsize = 64MiB\n")
+        self.assert_exit(thole("format", "-c", config, "--node", "1"), 0)
+        node = subprocess.Popen([support.THOLE, "start", "-c", config, "--node", "1"],
+                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.addCleanup(node.wait)
+        self.addCleanup(node.send_signal, signal.SIGTERM)
+        found = self.sweep("-c", config, "--clients", "1,2", *BRIEF)
+        self.assertEqual([point["runs"][0]["result"]["config"]["leader"]
+                          for point in found["points"]], [1, 1])
+
+    def test_arguments_for_dpdk_reach_each_run(self):
+        process = thole("bench", "sweep", "--repeat", "2", "--durability", "memory", *BRIEF, "--",
+                        "--no-such-eal-flag", cwd=self.folder)
+        self.assert_exit(process, 2)
+        self.assert_says(process, "stopped in run 1")
+
+    def test_a_run_without_arguments_is_the_canonical_one(self):
+        process = thole("bench", "run", cwd=self.folder)
+        self.assertIn(process.returncode, [0, 1], process.stderr)
+        self.assertRegex(process.stdout.splitlines()[0], r"records/s.*p99")
+        self.assertRegex(process.stdout, r"3 replicas over ring, 256 bytes a record, open loop")
+        self.assertEqual(os.listdir(self.folder), [])
+
+
+if __name__ == "__main__":
+    support.main()

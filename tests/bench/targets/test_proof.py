@@ -1,0 +1,73 @@
+"""The proof of durability: what counts as a flush, and what does not."""
+import os
+import subprocess
+import sys
+import tempfile
+
+import support
+from target_case import TargetCase, mock
+
+# Root keeps its files, and loses the right to trace any process.
+UNPRIVILEGED = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.getuid() == 0 else []
+NEIGHBOUR = """
+import os
+file = os.open("neighbour", os.O_WRONLY | os.O_CREAT | os.O_DSYNC)
+while True:
+    os.pwrite(file, b"x", 0)
+"""
+
+
+class Proof(TargetCase):
+    def proof_of(self, target, *flags, durable):
+        result = self.result_of(target, "--duration", "1ms", *flags, before=UNPRIVILEGED)
+        proof = result["durability_proof"]
+        self.assertEqual((result["durable"], proof["proved"]), (durable, durable), proof)
+        self.assertEqual(proof["why_not"] is None, durable)
+        return proof
+
+    def test_each_kind_of_flush_counts_once(self):
+        for behaviour in ["good", "o_dsync", "rwf_dsync", "msync", "new_thread"]:
+            with self.subTest(behaviour):
+                proof = self.proof_of(mock(behaviour), durable=True)
+                self.assertEqual((proof["records_flushed"], proof["flushes"]), (48, [48]))
+
+    def test_a_majority_must_flush(self):
+        self.assertEqual(self.proof_of(mock("good", "3", "2"), durable=True)["flushes"],
+                         [48, 48, 0])
+        proof = self.proof_of(mock("good", "3", "1"), durable=False)
+        self.assertEqual((proof["quorum"], proof["flushes"]), (2, [48, 0, 0]))
+
+    def test_flushes_of_another_program_do_not_count(self):
+        with subprocess.Popen([sys.executable, "-c", NEIGHBOUR], cwd=self.folder) as neighbour:
+            try:
+                self.wait_until(lambda: os.path.exists(self.path("neighbour")))
+                proof = self.proof_of(mock("no_flush"), durable=False)
+            finally:
+                neighbour.kill()
+        self.assertEqual((proof["records"], proof["flushes"]), (48, [0]))
+
+    def test_a_flush_after_the_answer_does_not_count(self):
+        self.assertLess(self.proof_of(mock("flushes_late"), durable=False)["records_flushed"], 48)
+
+    def test_a_flush_of_something_else_does_not_count(self):
+        self.assertEqual(self.proof_of(mock("folder_flush"), durable=False)["flushes"], [0])
+        self.assertIn("outside the filesystem",
+                      self.proof_of(mock("memory_file"), durable=False)["why_not"])
+
+    def test_a_folder_in_memory_is_not_durable(self):
+        with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
+            self.assertIn("tmpfs",
+                          self.proof_of(mock("good"), "--dir", folder, durable=False)["why_not"])
+
+    def test_a_server_that_cannot_be_traced_is_not_proved(self):
+        self.assertIn("cannot be traced",
+                      self.proof_of(mock("untraceable"), durable=False)["why_not"])
+
+    def test_the_report_marks_a_system_that_was_asked_not_to_flush(self):
+        process = self.run_target(mock("good"), "--durability", "memory")
+        self.assert_exit(process, 0)
+        self.assertIn("NOT DURABLE: durability memory", process.stdout)
+
+
+if __name__ == "__main__":
+    support.main()
