@@ -60,11 +60,15 @@ static int parse_limit(struct condition *condition, const char *text, struct fau
                   text, condition->metric->name, examples[condition->metric->unit]);
         return FAULT_USAGE;
     }
-    /* "throughput<5%" most likely means a loss of 5 %, but it reads as less than a gain of 5 %. */
-    if (condition->kind == CONDITION_PERCENT && !has_sign && !condition->above &&
+    /* People write both "throughput<5%" and "throughput>5%" for a loss of more than 5 %. Read as
+     * a gain, the first would fail equal runs and the second would pass every loss. */
+    bool limits_a_rising_cost = condition->above && condition->metric->unit != METRIC_PER_S;
+    if (condition->kind == CONDITION_PERCENT && !has_sign && !limits_a_rising_cost &&
         condition->limit > 0) {
-        fault_set(fault, FAULT_USAGE, "`%s` needs a sign: -%s is a decrease, +%s an increase", text,
-                  text, text);
+        const char *name = condition->metric->name;
+        fault_set(fault, FAULT_USAGE,
+                  "`%s` needs a sign: '%s<-%s' fails on a decrease, '%s>+%s' on an increase", text,
+                  name, text, name, text);
         return FAULT_USAGE;
     }
     condition->limit = negative ? -condition->limit : condition->limit;

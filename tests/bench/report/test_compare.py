@@ -198,6 +198,7 @@ class Conditions(Sides):
                             ("p99>nan%", "not a limit"), ("p99>1.2.3%", "not a limit"),
                             ("p99>5%x", "not a limit"), ("p99>>5%", "not a limit"),
                             ("throughput>max", "50k"), ("throughput<5%", "-5%"),
+                            ("throughput>5%", "'throughput<-5%' fails on a decrease"),
                             ("p99>" + "1" * 200 + "%", "95 characters")]:
             self.assert_says(self.compare("--fail-if", text, code=2), "--fail-if", cause)
         self.assert_says(self.compare(*["--fail-if=p99>1ms"] * 65, code=2), "at most 64")
