@@ -3,7 +3,9 @@
 #include "bench/bench.h"
 #include "bench/compare/print.h"
 
+#include <ctype.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { KEY_FAIL_IF = 256 };
 
@@ -26,12 +28,31 @@ static void add_condition(const struct argp_state *state, const char *text)
     }
 }
 
+/* Add conditions with commas between them. A comma before a digit is a decimal point: "p99,9". */
+static void add_conditions(const struct argp_state *state, const char *list)
+{
+    char *copy = strdup(list);
+    ASSERT(copy != NULL);
+    const char *text = copy;
+    for (char *comma = strchr(copy, ','); comma != NULL; comma = strchr(comma + 1, ',')) {
+        if (isdigit((unsigned char)comma[1]) == 0) {
+            *comma = '\0';
+            add_condition(state, text);
+            text = comma + 1;
+        }
+    }
+    if (text == copy || text[strspn(text, " ")] != '\0') { /* A list may end with a comma. */
+        add_condition(state, text);
+    }
+    free(copy);
+}
+
 static error_t compare_parse(int key, char *value, struct argp_state *state)
 {
     struct compare *compare = state->input;
     switch (key) {
     case KEY_FAIL_IF:
-        add_condition(state, value);
+        add_conditions(state, value);
         return 0;
     case 'j':
         compare->json = true;
@@ -55,7 +76,8 @@ static error_t compare_parse(int key, char *value, struct argp_state *state)
 static const struct argp_option compare_options[] = {
     {"fail-if", KEY_FAIL_IF, "CONDITION", 0,
      "Exit with 1 if the medians meet it, or if it cannot be evaluated. 'p99>+10%' and 'p99>+50us' "
-     "limit the change from A to B, 'p99.9>500us' limits B itself. May be repeated",
+     "limit the change from A to B, 'p99.9>500us' limits B itself. Repeat the flag for several "
+     "conditions, or put commas between them",
      0},
     {"json", 'j', NULL, 0, "Print one JSON object", 0},
     {0},

@@ -191,6 +191,13 @@ class Conditions(Sides):
                  "p99 > + 10 %", "Throughput < \u22125%", "records/s<4.6k/s", "Leader CPU >= 1.5us"]
         self.assertEqual(self.outcomes(*typed, code=1), ["failed"] * len(typed))
 
+    def test_conditions_may_have_commas_between_them(self):
+        self.sides([200000], [250000], per_s=4500.0)
+        self.assertEqual(self.outcomes("p99>+50%, throughput<4000,p99,9>700us, ", code=1),
+                         ["passed", "passed", "failed"])
+        for text in [",", "p99>+50%,,p50>1s", "p99>+10,5%", "throughput<4,000"]:
+            self.compare("--fail-if", text, code=2)
+
     def test_a_wrong_condition_exits_2_with_its_cause(self):
         for text, cause in [("p99", "Quote"), ("", "Quote"), ("p98>1ms", "p99.9"),
                             ("p9.9>1ms", "p50"), ("p99>", "500us"), ("p99>500", "500us"),
