@@ -171,6 +171,25 @@ static void note_side(const struct saved_group *group, enum side side, json_t *n
     saved_group_note_differences(group, side_name(side), notes);
 }
 
+/* A run is on both sides if one folder is within the other, or if a link leads to it. */
+static void note_shared_runs(const struct pair *pair, json_t *notes)
+{
+    const struct saved_group *a = pair->groups[SIDE_A];
+    const struct saved_group *b = pair->groups[SIDE_B];
+    uint32_t shared_count = 0;
+    for (uint32_t i = 0; i < a->run_count; i++) {
+        for (uint32_t k = 0; k < b->run_count; k++) {
+            shared_count +=
+                a->runs[i].device == b->runs[k].device && a->runs[i].inode == b->runs[k].inode;
+        }
+    }
+    if (shared_count > 0) {
+        json_array_append_new(
+            notes, json_sprintf("A and B have %u run%s in common, which can hide a difference",
+                                shared_count, shared_count == 1 ? "" : "s"));
+    }
+}
+
 static json_t *make_notes(const struct pair *pair)
 {
     json_t *notes = json_array();
@@ -180,6 +199,7 @@ static json_t *make_notes(const struct pair *pair)
             return notes;
         }
     }
+    note_shared_runs(pair, notes);
     const struct traits *a = &pair->groups[SIDE_A]->runs->traits;
     const struct traits *b = &pair->groups[SIDE_B]->runs->traits;
     uint32_t set = traits_differing(a, b) & ~(1u << TRAIT_NAME);
@@ -188,9 +208,9 @@ static json_t *make_notes(const struct pair *pair)
     }
     for (uint32_t i = 0; i < TRAIT_COUNT; i++) {
         if ((set >> i & 1) != 0) {
-            json_array_append_new(notes,
-                                  json_sprintf("%s differs: `%s` in A, `%s` in B", traits_title(i),
-                                               traits_text(a, i), traits_text(b, i)));
+            json_array_append_new(notes, json_sprintf("%s differs: `%s` in A, `%s` in B",
+                                                      traits_title(i), traits_text_or_none(a, i),
+                                                      traits_text_or_none(b, i)));
         }
     }
     for (uint32_t side = 0; side < SIDE_COUNT; side++) {

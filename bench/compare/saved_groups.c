@@ -129,8 +129,8 @@ void saved_group_note_differences(const struct saved_group *group, const char *w
             if ((set >> i & 1) != 0) {
                 json_array_append_new(
                     notes, json_sprintf("%s differs between the runs of %s: `%s` and `%s`",
-                                        traits_title(i), who, traits_text(first, i),
-                                        traits_text(other, i)));
+                                        traits_title(i), who, traits_text_or_none(first, i),
+                                        traits_text_or_none(other, i)));
             }
         }
         noted |= set;

@@ -28,6 +28,7 @@ static const struct {
     [TRAIT_SETTINGS] = {"the system's configuration", "config.target_settings"},
     [TRAIT_IDLE] = {"the idle policy", "config.idle"},
     [TRAIT_DURATION] = {"the duration"},
+    [TRAIT_OUTSTANDING_MAX] = {"the limit of records under way"},
     [TRAIT_CPU] = {"the machine's CPU", "env.cpu"},
     [TRAIT_CPU_COUNT] = {"the machine's number of CPUs"},
     [TRAIT_KERNEL] = {"the machine's kernel", "env.kernel"},
@@ -47,10 +48,15 @@ static const char *text_at(const json_t *result, const char *keys, const char *o
     return text != NULL ? text : otherwise;
 }
 
+static bool is_closed(const json_t *result)
+{
+    return strcmp(text_at(result, "config.load", ""), "closed") == 0;
+}
+
 /* Nothing is rounded, because two loads with the same text count as one. */
 static json_t *loop_text(const json_t *result)
 {
-    if (strcmp(text_at(result, "config.load", ""), "closed") == 0) {
+    if (is_closed(result)) {
         return json_sprintf("%.0f outstanding", number_at(result, "config.outstanding"));
     }
     double rate = number_at(result, "config.rate_per_s");
@@ -115,6 +121,9 @@ static void compose(json_t **texts, const json_t *result)
     texts[TRAIT_NODES] = json_sprintf("%.0f node%s", node_count, node_count == 1 ? "" : "s");
     texts[TRAIT_READERS] = readers_text(result);
     texts[TRAIT_DURATION] = optional_number_text(input_at(result, "config.duration_s"), " s");
+    /* In a closed loop this number is the load itself. */
+    texts[TRAIT_OUTSTANDING_MAX] =
+        optional_number_text(is_closed(result) ? NULL : input_at(result, "config.outstanding"), "");
     texts[TRAIT_CPU_COUNT] = optional_number_text(input_at(result, "env.cpus"), "");
 }
 
@@ -140,6 +149,11 @@ void traits_fini(struct traits *traits)
 const char *traits_text(const struct traits *traits, enum trait trait)
 {
     return json_string_value(traits->texts[trait]);
+}
+
+const char *traits_text_or_none(const struct traits *traits, enum trait trait)
+{
+    return json_string_length(traits->texts[trait]) > 0 ? traits_text(traits, trait) : "none";
 }
 
 const char *traits_title(enum trait trait)

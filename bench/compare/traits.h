@@ -1,7 +1,7 @@
 /* traits.h: what a run was, in words: its system, its load, and the circumstances.
  *
  * Runs with the same system and the same load are repetitions of each other. Circumstances, such as
- * the machine, do not separate runs, but the user is told when they differ.
+ * the machine, do not separate runs, but a note names those that differ.
  */
 #ifndef BENCH_COMPARE_TRAITS_H
 #define BENCH_COMPARE_TRAITS_H
@@ -28,6 +28,7 @@ enum trait {
     TRAIT_SETTINGS,
     TRAIT_IDLE,
     TRAIT_DURATION,
+    TRAIT_OUTSTANDING_MAX,
     TRAIT_CPU,
     TRAIT_CPU_COUNT,
     TRAIT_KERNEL,
@@ -51,6 +52,9 @@ void traits_init(struct traits *traits, const json_t *result);
 void traits_fini(struct traits *traits);
 
 const char *traits_text(const struct traits *traits, enum trait trait);
+
+/* The same for a note on a difference, where an empty text is "none". */
+const char *traits_text_or_none(const struct traits *traits, enum trait trait);
 
 /* The name of a trait in messages, such as "the machine's CPU". */
 const char *traits_title(enum trait trait);

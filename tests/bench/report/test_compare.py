@@ -141,6 +141,25 @@ class Matching(Sides):
         for note in notes:
             self.assertIn(note, self.compare().stdout)
 
+    def test_open_loops_with_other_limits_of_records_under_way_get_a_note(self):
+        save(self.path("a", "1"), result(rate=2000.0, outstanding=1024))
+        save(self.path("a", "2"), result(rate=2000.0, outstanding=2))
+        save(self.path("b"), result(rate=2000.0, outstanding=64))
+        self.assertEqual(self.pairs()[0]["notes"], [
+            "the limit of records under way differs: `1024` in A, `64` in B",
+            "the limit of records under way differs between the runs of A: `1024` and `2`"])
+
+    def test_a_note_names_what_only_one_side_has(self):
+        self.sides([200000], [200000], changes={"config.slow_disks": [2]})
+        self.assertEqual(self.pairs()[0]["notes"],
+                         ["the set of slowed disks differs: `none` in A, `slow disk 2` in B"])
+
+    def test_a_run_that_is_on_both_sides_gets_a_note(self):
+        save_repetitions(self.path("a"), [200000, 900000])
+        os.symlink("a/1", self.path("b"))
+        self.assertEqual(self.pairs()[0]["notes"],
+                         ["A and B have 1 run in common, which can hide a difference"])
+
     def test_runs_that_are_not_durable_are_no_repetitions_of_durable_ones(self):
         self.sides([200000], [200000])
         save(self.path("b", "memory"), result(p50_ns=9000, changes={"durable": False}))
