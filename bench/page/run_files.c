@@ -39,7 +39,9 @@ static json_t *parse_distribution(struct input *input, struct fault *fault)
 {
     json_t *points = json_array();
     double columns[HGRM_COLUMNS] = {0};
+    bool has_footer = false; /* A histogram without samples has no row, but it has this. */
     for (const char *line = input_line(input); line != NULL; line = input_line(input)) {
+        has_footer = has_footer || line[0] == '#';
         if (line[0] == '#' || strncmp(line, "Value", strlen("Value")) == 0) {
             continue;
         }
@@ -54,10 +56,10 @@ static json_t *parse_distribution(struct input *input, struct fault *fault)
         json_array_append_new(points, json_pack("[f, f]", columns[HGRM_PERCENTILE],
                                                 round(columns[HGRM_VALUE] * NS_PER_US)));
     }
-    if (json_array_size(points) > 0 && columns[HGRM_PERCENTILE] < 1) {
+    if (json_array_size(points) > 0 ? columns[HGRM_PERCENTILE] < 1 : !has_footer) {
         fault_set(fault, FAULT_USAGE,
                   "%s:%u: the file ends before the percentile 1: it is truncated", input->path,
-                  input->line);
+                  input->line > 0 ? input->line : 1);
         json_decref(points);
         return NULL;
     }

@@ -131,6 +131,15 @@ class Report(Case):
             os.remove(self.path("run", name))
         self.assertEqual(fixtures.read(self.path("report.html")), "old")
 
+    def test_an_empty_histogram_file_is_truncated_but_one_without_samples_is_not(self):
+        save(self.path("run"), result())
+        head = "       Value     Percentile TotalCount 1/(1-Percentile)\n"
+        for text in ["", head]:
+            fixtures.write(self.path("run", "response.hgrm"), text)
+            self.assert_says(self.report("run", code=2), "run/response.hgrm:1: ", "truncated")
+        fixtures.write(self.path("run", "response.hgrm"), head + "\n#[Mean    = 0.000]\n")
+        self.assertEqual(self.page("run").data["groups"][0]["response"]["points"], [])
+
     def test_wrong_usage_exits_2_and_a_page_that_cannot_be_written_3(self):
         save(self.path("run"), result())
         for words in [[], [""], ["run", "missing"], ["run", "--json", "-o", "-"],
