@@ -159,9 +159,15 @@ static int deliver(const struct report *report, const json_t *data, const struct
     }
     char in_folder[2 * PATH_MAX];
     const char *path = report->output;
-    if (exists && S_ISDIR(status.st_mode)) {
-        (void)snprintf(in_folder, sizeof(in_folder), "%s%s" PAGE_NAME, path,
-                       path[strlen(path) - 1] == '/' ? "" : "/");
+    bool has_slash = path[0] != '\0' && path[strlen(path) - 1] == '/';
+    if (!exists && has_slash && mkdir(path, 0777) != 0) {
+        fault_set(&fault, FAULT_ENVIRONMENT,
+                  "cannot create the folder %s: %s; name another one with -o", path,
+                  strerror(errno));
+        return command_fail(&fault);
+    }
+    if (has_slash || (exists && S_ISDIR(status.st_mode))) {
+        (void)snprintf(in_folder, sizeof(in_folder), "%s%s" PAGE_NAME, path, has_slash ? "" : "/");
         path = in_folder;
     }
     if (write_file(path, data, library, &fault) != 0) {

@@ -38,10 +38,11 @@ class Report(Case):
     def page(self, *words):
         return Page(self.report(*words, "-o", "-").stdout)
 
-    def test_the_page_goes_where_it_is_told_and_its_path_is_printed(self):
+    def test_the_page_goes_to_the_named_place_and_its_path_is_printed(self):
         save(self.path("run"), result())
         for words, path in [([], "report.html"), (["-o", "a b.html"], "a b.html"),
-                            (["-o", "run"], "run/report.html")]:
+                            (["-o", "run"], "run/report.html"),
+                            (["-o", "new/"], "new/report.html")]:
             process = self.report("run", *words)
             self.assertEqual((process.stdout, process.stderr), (path + "\n", ""))
             self.assertEqual(fixtures.read(self.path(path)), self.report("run", "-o", "-").stdout)
@@ -147,6 +148,7 @@ class Report(Case):
             self.report(*words, code=2)
         for path in ["missing/page.html", "/dev/full"]:
             self.assert_says(self.report("run", "-o", path, code=3), f"cannot write {path}")
+        self.assert_says(self.report("run", "-o", "missing/new/", code=3), "cannot create")
 
     def test_more_results_than_the_limit_are_refused(self):
         text = json.dumps(fixtures.released_result())
