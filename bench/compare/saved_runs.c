@@ -88,15 +88,30 @@ check(const struct input *input, const json_t *object, enum saved_kind kind, str
     return code;
 }
 
-/* Returns the checked object of a file, or NULL with `fault` set. */
-static json_t *read_object(const char *path, enum saved_kind kind, struct fault *fault)
+static enum saved_kind kind_by_schema(const json_t *object, enum saved_kind otherwise)
+{
+    const char *schema = json_string_value(input_at(object, "schema"));
+    for (uint32_t i = 0; schema != NULL && i < KIND_COUNT; i++) {
+        if (strcmp(schema, kinds[i].schema) == 0) {
+            return (enum saved_kind)i;
+        }
+    }
+    return otherwise;
+}
+
+/* Returns the checked object of a file, or NULL with `fault` set. The schema of a file that the
+ * user named overrides `kind`, because the output of --json is saved under any name. */
+static json_t *read_object(const FTSENT *entry, enum saved_kind *kind, struct fault *fault)
 {
     struct input input;
-    if (input_open(&input, path, fault) != 0) {
+    if (input_open(&input, entry->fts_path, fault) != 0) {
         return NULL;
     }
     json_t *object = input_object(&input, NULL, fault);
-    if (object != NULL && check(&input, object, kind, fault) != 0) {
+    if (entry->fts_level == FTS_ROOTLEVEL) {
+        *kind = kind_by_schema(object, *kind);
+    }
+    if (object != NULL && check(&input, object, *kind, fault) != 0) {
         json_decref(object);
         object = NULL;
     }
@@ -118,7 +133,7 @@ add_file(struct saved_runs *saved, const FTSENT *entry, enum saved_kind kind, st
                   SAVED_FILES_MAX, entry->fts_path);
         return FAULT_USAGE;
     }
-    json_t *object = read_object(entry->fts_path, kind, fault);
+    json_t *object = read_object(entry, &kind, fault);
     if (object == NULL) {
         return FAULT_USAGE;
     }
@@ -138,7 +153,7 @@ add_file(struct saved_runs *saved, const FTSENT *entry, enum saved_kind kind, st
     return 0;
 }
 
-/* Whether to read an entry of the search, and as what. A file that the user named is a result,
+/* Whether to read an entry of the search, and as what. A file that the user named is read
  * whatever its name, and may be a pipe. */
 static bool is_wanted(const FTSENT *entry, enum saved_kind *kind)
 {

@@ -64,14 +64,15 @@ function searchRow(search) {
 }
 
 /**
- * Null for a complete sweep without an objective: its runs say everything.
+ * Null for a complete sweep without an objective, if the page has runs: they say everything.
  * @param {SavedFile} sweep
  * @param {number} index
  */
 function sweepCard(sweep, index) {
     const {name, points, searches, complete, command_line: words} = sweep.content;
     const objective = limitsOf(sweep).map((limit) => limit.name).join(" and ");
-    if (complete && !objective) {
+    const hasRuns = data.groups.length > 0;
+    if (complete && !objective && hasRuns) {
         return null;
     }
     const metCount = points.filter((/** @type {any} */ point) => point.meets_objective).length;
@@ -83,5 +84,7 @@ function sweepCard(sweep, index) {
     return card(`sweep-${index + 1}`, name ? `Sweep: ${name}` : "Sweep", caption,
         searches ? table(heads, searches.map(searchRow), heads.length) : null,
         complete ? null : element("p.alert", "The sweep ended before its last run."),
+        hasRuns ? null : element("p.alert.mild", "This page has no run of the sweep. For its " +
+            "charts, give thole report the folder that the sweep's --out wrote."),
         element("pre", `$ ${formatCommand(words)}`));
 }

@@ -70,6 +70,8 @@ def result(target="thole", changes=None, **figures):
 
 INVALID = {"valid": False, "invalid_reasons": ["no record was acknowledged"],
            "latency_trusted": False}
+SWEEP = {"schema": "thole-sweep-1", "command_line": ["thole", "bench", "sweep"], "complete": True,
+         "points": [{"runs": [{"folder": "1"}]}]}
 
 
 def distribution(p50_ns):

@@ -277,6 +277,11 @@ class OtherRuns(PageCase):
                           for step in range(1, 21)])
         self.assertEqual(self.chart("by-rate")["series"]["thole, p99"]["painted"], [True] * 20)
 
+    def test_a_sweep_without_its_runs_says_how_to_get_the_charts(self):
+        fixtures.write(self.path("sweep.json"), json.dumps(fixtures.SWEEP))
+        self.open("sweep.json")
+        self.assertIn("give thole report the folder", self.text("#sweep-1"))
+
     def test_a_real_failover_is_drawn_with_its_time_without_commits(self):
         self.assert_exit(thole("bench", "failover", "--repeat", "1", "--at", "300ms", "--rate",
                                "2k", "--log-size", "32MiB", "--out", "run", cwd=self.folder), 0)

@@ -98,6 +98,11 @@ class Report(Case):
         fixtures.write(self.path("run", "other.json"), json.dumps(result(p50_ns=1000)))
         self.assertIsNone(self.page("run/other.json").data["groups"][0]["response"])
 
+    def test_a_named_file_is_read_by_its_schema(self):
+        fixtures.write(self.path("saved.json"), json.dumps(fixtures.SWEEP))
+        sweep, = self.page("saved.json").data["sweeps"]
+        self.assertEqual(sweep["content"], fixtures.SWEEP)
+
     def test_names_and_paths_add_no_element_to_the_page(self):
         name = "</script><img src=x><!-- {{script}} \u2028 \U0001f4c8"
         save(self.path("plain"), result())
