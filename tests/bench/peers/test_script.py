@@ -92,6 +92,12 @@ class Script(PeersCase):
                 self.assert_says(process, message)
                 self.assertEqual(os.listdir(self.folder), [])
 
+    def test_the_help_ends_with_examples(self):
+        process = self.peers("--help")
+        self.assert_exit(process, 0)
+        self.assertRegex(process.stdout,
+                         r"\nExamples:\n  bench/peers thole etcd\n(  bench/peers .+\n)*\Z")
+
     def test_a_folder_with_files_is_not_used(self):
         os.makedirs(self.path("out", "old"))
         process = self.peers("thole")

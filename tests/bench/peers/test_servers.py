@@ -3,6 +3,7 @@ import functools
 import glob
 import json
 import os
+import re
 import signal
 import subprocess
 import time
@@ -130,6 +131,22 @@ class Redis(Server, PeersCase):
 
 
 class AllSystems(PeersCase):
+    def test_thole_and_etcd_get_a_table_and_a_page_under_the_default_loads(self):
+        process = self.peers("thole", "etcd", "--rounds", "1", "--duration", "300ms", "--",
+                             "--no-floor")
+        self.assert_exit(process, 0)
+        page = os.path.realpath(self.path("out", "report.html"))
+        self.assertEqual(process.stdout, self.read("out", "peers.txt") + f"page: {page}\n")
+        data = re.search(r'<script id="data".*?>(.*?)</script>', self.read(page))[1]
+        groups = json.loads(data)["groups"]
+        self.assertEqual([(group["load"]["loop"], group["system"]) for group in groups],
+                         [(f"{count} outstanding", system) for count in [1, 64, 256]
+                          for system in ["thole", "etcd"]])
+        self.assertTrue(all(group["response"]["points"] for group in groups))
+        for system in ["thole", "etcd"]:
+            self.assertEqual(len(re.findall(rf" {system} .* 1 of 1", process.stdout)), 3)
+        self.assert_nothing_is_left()
+
     def test_one_command_measures_all_four_systems_beside_their_floors(self):
         process = self.peers(SMALL_THOLE, "libraft,etcd,redis", "--clients", "16", "--rounds", "1",
                              "--duration", "500ms", "--json")
