@@ -100,6 +100,8 @@ configure() {
         CC=$compiler meson setup "$folder" -Dtests=true "$@"
     elif [ ! -d "$folder/tests" ]; then
         meson configure "$folder" -Dtests=true
+    elif $all && ! grep -q thole-libraft "$folder/build.ninja"; then
+        meson setup --reconfigure "$folder" # It was configured before libraft was installed.
     fi
 }
 
