@@ -99,6 +99,12 @@ static bool node_is_working(const void *context)
     return replica_is_working(node->replica);
 }
 
+static bool node_leads(const void *context)
+{
+    const struct cluster_node *node = context;
+    return atomic_load_explicit(&node->progress.leads, memory_order_relaxed) != 0;
+}
+
 static uint64_t node_deadline_ns(const void *context)
 {
     const struct cluster_node *node = context;
@@ -297,6 +303,7 @@ static void add_sets(struct cluster_local *cluster)
             .poll = node_poll,
             .is_working = node_is_working,
             .deadline_ns = node_deadline_ns,
+            .leads = node_leads,
             .stop = node_stop,
             .is_stopped = node_is_stopped,
             .close = node_close,

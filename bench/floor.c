@@ -310,6 +310,12 @@ static bool node_is_working(const void *context)
     return node->working;
 }
 
+static bool node_leads(const void *context)
+{
+    const struct floor_node *node = context;
+    return node->number == 0;
+}
+
 static uint64_t node_deadline_ns(const void *context)
 {
     const struct floor_node *node = context;
@@ -333,6 +339,7 @@ struct poll_loop_task floor_task(struct floor_node *node)
         .poll = node_poll,
         .is_working = node_is_working,
         .deadline_ns = node_deadline_ns,
+        .leads = node_leads,
         .close = node_close,
     };
 }

@@ -1,7 +1,7 @@
 /* poll_loop.c: see poll_loop.h.
  *
  * Invariant: between two changes of `active` the loop touches the tasks of at most one set. Only
- * this file reads the clock, once an iteration.
+ * this file reads the clock: once an iteration, and before it polls a leader again.
  */
 #define _GNU_SOURCE /* CPU affinity. */
 #include "engine/node/poll_loop.h"
@@ -126,7 +126,36 @@ static void close_all(struct poll_loop *loop)
     }
 }
 
-/* One iteration of one set. */
+/* The state of one iteration of one set. */
+struct iteration {
+    uint64_t now_ns; /* In the set's time. */
+    uint32_t work;
+    bool is_working;
+};
+
+static uint32_t poll_task(const struct poll_loop_task *task, struct iteration *iteration)
+{
+    uint32_t done = task->poll(task->context, iteration->now_ns);
+    iteration->is_working = task->is_working(task->context) || iteration->is_working;
+    iteration->work += done;
+    return done;
+}
+
+/* The task that leads, or NULL if there is none other than `follower`. */
+static const struct poll_loop_task *find_leader(const struct poll_loop_set *set,
+                                                const struct poll_loop_task *follower)
+{
+    for (uint32_t i = 0; i < set->task_count; i++) {
+        const struct poll_loop_task *task = &set->tasks[i];
+        if (task->leads != NULL && task->leads(task->context)) {
+            return task != follower ? task : NULL;
+        }
+    }
+    return NULL;
+}
+
+/* One iteration of one set. A leader sees the ACK of each follower before the next follower runs,
+ * as on separate machines: a commit waits for a quorum, and not for all. */
 static void poll_set(struct poll_loop *loop, uint32_t number)
 {
     struct poll_loop_set *set = &loop->sets[number];
@@ -135,19 +164,23 @@ static void poll_set(struct poll_loop *loop, uint32_t number)
     ASSERT(loop->clocks[number].running);
     ASSERT(now_ns >= stopped_ns);
 
-    uint32_t work = 0;
-    bool is_working = false;
-    uint64_t deadline_ns = UINT64_MAX;
+    struct iteration iteration = {.now_ns = now_ns - stopped_ns};
     for (uint32_t i = 0; i < set->task_count; i++) {
-        struct poll_loop_task *task = &set->tasks[i];
-        uint32_t done = task->poll(task->context, now_ns - stopped_ns);
-        is_working = task->is_working(task->context) || is_working;
+        if (poll_task(&set->tasks[i], &iteration) == 0 || set->task_count == 1) {
+            continue;
+        }
+        const struct poll_loop_task *leader = find_leader(set, &set->tasks[i]);
+        if (leader != NULL) {
+            iteration.now_ns = clock_now_ns() - stopped_ns;
+            (void)poll_task(leader, &iteration);
+        }
         bool shared = loop->config.shares_cpu || idle_is_sharing(&loop->idles[number]);
-        if (done > 0 && shared && i + 1 < set->task_count) {
+        if (shared && i + 1 < set->task_count) {
             idle_take_turns(&loop->idles[number]);
         }
-        work += done;
     }
+    uint32_t work = iteration.work;
+    uint64_t deadline_ns = UINT64_MAX;
     for (uint32_t i = 0; work == 0 && i < set->task_count; i++) {
         const struct poll_loop_task *task = &set->tasks[i];
         ASSERT(task->deadline_ns != NULL);
@@ -157,7 +190,7 @@ static void poll_set(struct poll_loop *loop, uint32_t number)
     if (deadline_ns < UINT64_MAX - stopped_ns) {
         deadline_ns += stopped_ns;
     }
-    idle_step(&loop->idles[number], now_ns, work, work > 0 && is_working, deadline_ns);
+    idle_step(&loop->idles[number], now_ns, work, work > 0 && iteration.is_working, deadline_ns);
 }
 
 static void stop_set(struct poll_loop *loop, uint32_t number)

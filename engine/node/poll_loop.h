@@ -29,6 +29,9 @@ struct poll_loop_task {
     uint32_t (*poll)(void *context, uint64_t now_ns); /* Returns the work done. */
     bool (*is_working)(const void *context);          /* Log or client work (idle policy). */
     uint64_t (*deadline_ns)(const void *context);     /* In the set's time; UINT64_MAX: none. */
+    /* Whether this task waits for the others of its set, as a leader waits for its followers. It is
+     * polled again after each of them that did work. May be NULL. */
+    bool (*leads)(const void *context);
     /* After stop() the task is polled until is_stopped(), at most for POLL_LOOP_STOP_NS. Both may
      * be NULL if the task needs no clean end. */
     void (*stop)(void *context);

@@ -214,6 +214,33 @@ static void loop_yields_between_tasks_only_on_a_shared_cpu(void **state)
     assert_int_equal(loop.idles[0].yield_count, 0);
 }
 
+static bool probe_leads(const void *context)
+{
+    return context == &probes[1];
+}
+
+static void leader_is_polled_again_after_each_follower_that_did_work(void **state)
+{
+    (void)state;
+    struct poll_loop_set *set = &loop.sets[0];
+    set->task_count = 3;
+    for (uint32_t i = 0; i < set->task_count; i++) {
+        set->tasks[i] = task_of(&probes[i]);
+        set->tasks[i].leads = probe_leads;
+    }
+    loop.set_count = 1;
+    start();
+    poll_loop_select(&loop, 0);
+    wait_polls(0, 10);
+    poll_loop_select(&loop, POLL_LOOP_NONE);
+    assert_int_equal(atomic_load(&probes[2].polls), atomic_load(&probes[0].polls));
+    assert_int_equal(atomic_load(&probes[1].polls), 3 * atomic_load(&probes[0].polls));
+    poll_loop_stop(&loop);
+    for (uint32_t i = 0; i < set->task_count; i++) {
+        assert_false(probes[i].clock_fell);
+    }
+}
+
 static void every_set_may_move_to_the_common_cpu(void **state)
 {
     (void)state;
@@ -330,6 +357,7 @@ int main(void)
                                setup),
         cmocka_unit_test_setup(one_set_runs_at_a_time_and_all_its_tasks_in_turn, setup),
         cmocka_unit_test_setup(loop_yields_between_tasks_only_on_a_shared_cpu, setup),
+        cmocka_unit_test_setup(leader_is_polled_again_after_each_follower_that_did_work, setup),
         cmocka_unit_test_setup(every_set_may_move_to_the_common_cpu, setup),
         cmocka_unit_test_setup(a_loop_that_ended_leaves_no_descriptor_open, setup),
         cmocka_unit_test_setup(clock_of_a_set_stops_while_the_set_does_not_run, setup),
