@@ -104,11 +104,16 @@ static uint32_t node_header_crc(const struct node_header *header)
     return crc32c(0, header, offsetof(struct node_header, crc));
 }
 
-static uint32_t page_crc(const uint8_t *page, uint64_t cluster, bool first_page)
+/* The CRC of a page up to `end`. */
+static uint32_t page_crc_until(const uint8_t *page, uint64_t cluster, bool first_page, uint32_t end)
 {
     uint32_t from = first_page ? NODE_HEADER_BYTES : 0;
-    uint32_t seed = crc32c(0, &cluster, sizeof cluster);
-    return crc32c(seed, page + from, PAGE_BYTES - sizeof(uint32_t) - from);
+    return crc32c(crc32c(0, &cluster, sizeof cluster), page + from, end - from);
+}
+
+static uint32_t page_crc(const uint8_t *page, uint64_t cluster, bool first_page)
+{
+    return page_crc_until(page, cluster, first_page, PAGE_BYTES - sizeof(uint32_t));
 }
 
 struct page_mark page_mark_of(const uint8_t *page)
@@ -127,6 +132,31 @@ bool page_mark_valid(const uint8_t *page, uint64_t cluster, bool first_page)
 static uint64_t mark_position(const struct entry_header *header, uint32_t number)
 {
     return header->position + (uint64_t)number * PAGE_BYTES + number;
+}
+
+/* The mark of a page of an entry. The page's padding counts as zeros and is not read: it is most of
+ * a short entry, and has just been written. */
+static struct page_mark
+mark_for(const uint8_t *entry, uint32_t number, const struct entry_header *header)
+{
+    struct page_mark mark = {
+        .position = mark_position(header, number),
+        .term_low = (uint32_t)header->term,
+    };
+    uint32_t rest_bytes = entry_used_bytes(header->body_bytes) - number * PAGE_BYTES;
+    uint32_t end = rest_bytes < PAGE_PAYLOAD_BYTES ? rest_bytes : PAGE_PAYLOAD_BYTES;
+    uint32_t crc = page_crc_until(entry + number * PAGE_BYTES, header->cluster, number == 0, end);
+    crc = crc32c_zeros(crc, PAGE_PAYLOAD_BYTES - end);
+    mark.crc = crc32c(crc, &mark, offsetof(struct page_mark, crc));
+    return mark;
+}
+
+static void zero_padding(uint8_t *entry, const struct entry_header *header)
+{
+    uint32_t used_bytes = entry_used_bytes(header->body_bytes);
+    uint32_t mark_at = header->pages * PAGE_BYTES - PAGE_MARK_BYTES;
+    ASSERT(used_bytes <= mark_at);
+    memset(entry + used_bytes, 0, mark_at - used_bytes);
 }
 
 /* Validate the fields of a header whose CRC is valid. */
@@ -184,21 +214,11 @@ void entry_seal(uint8_t *entry, const struct entry_header *header)
 
     memset(entry, 0, NODE_HEADER_BYTES);
     memcpy(entry + NODE_HEADER_BYTES, &sealed, sizeof sealed);
-    uint32_t used_bytes = entry_used_bytes(sealed.body_bytes);
-    uint32_t marks_at = sealed.pages * PAGE_BYTES - PAGE_MARK_BYTES;
-    ASSERT(used_bytes <= marks_at);
-    memset(entry + used_bytes, 0, marks_at - used_bytes);
-
     for (uint32_t number = 0; number < sealed.pages; number++) {
-        uint8_t *page = entry + number * PAGE_BYTES;
-        struct page_mark mark = {
-            .position = mark_position(&sealed, number),
-            .term_low = (uint32_t)sealed.term,
-        };
-        memcpy(page + PAGE_PAYLOAD_BYTES, &mark, sizeof mark);
-        mark.crc = page_crc(page, sealed.cluster, number == 0);
-        memcpy(page + PAGE_PAYLOAD_BYTES, &mark, sizeof mark);
+        struct page_mark mark = mark_for(entry, number, &sealed);
+        memcpy(entry + number * PAGE_BYTES + PAGE_PAYLOAD_BYTES, &mark, sizeof mark);
     }
+    zero_padding(entry, &sealed);
 }
 
 const char *entry_header_check(const struct entry_header *header, uint64_t cluster)
@@ -302,6 +322,30 @@ const char *entry_check(const uint8_t *entry, uint64_t cluster)
         return "entry padding not zero";
     }
     return header->kind == ENTRY_CLIENT ? records_check(entry, header) : NULL;
+}
+
+const char *entry_check_and_pad(uint8_t *entry, uint32_t used_bytes, uint64_t cluster)
+{
+    ASSERT((uintptr_t)entry % 8 == 0);
+    const struct entry_header *header = entry_header_of(entry);
+    const char *wrong = entry_header_check(header, cluster);
+    if (wrong != NULL) {
+        return wrong;
+    }
+    if (entry_used_bytes(header->body_bytes) != used_bytes) {
+        return "entry length wrong";
+    }
+    for (uint32_t number = 0; wrong == NULL && number < header->pages; number++) {
+        struct page_mark mark = mark_for(entry, number, header);
+        if (memcmp(entry + number * PAGE_BYTES + PAGE_PAYLOAD_BYTES, &mark, sizeof mark) != 0) {
+            wrong = "entry page mark wrong";
+        }
+    }
+    if (wrong == NULL && header->kind == ENTRY_CLIENT) {
+        wrong = records_check(entry, header);
+    }
+    zero_padding(entry, header);
+    return wrong;
 }
 
 void node_header_seal(uint8_t *entry, const struct node_header *header)

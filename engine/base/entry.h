@@ -151,6 +151,10 @@ bool page_mark_valid(const uint8_t *page, uint64_t cluster, bool first_page);
  * ENTRY_BYTES_MAX. Returns NULL if it is valid, otherwise a short text that says what is wrong. */
 const char *entry_check(const uint8_t *entry, uint64_t cluster);
 
+/* The same for an entry that has arrived without its padding: it has `used_bytes`, and the mark of
+ * its last page. Writes the padding if the header is valid and names that length. */
+const char *entry_check_and_pad(uint8_t *entry, uint32_t used_bytes, uint64_t cluster);
+
 /* Write the node header, with magic, version and CRC, just before the entry is written to disk. */
 void node_header_seal(uint8_t *entry, const struct node_header *header);
 

@@ -58,11 +58,9 @@ bool reassembly_finish(struct reassembly *reassembly, uint8_t *bytes, uint64_t c
 {
     uint32_t entry_bytes = (uint32_t)reassembly->pages * PAGE_BYTES;
     memset(bytes, 0, NODE_HEADER_BYTES);
-    memset(bytes + reassembly->used_bytes, 0,
-           entry_bytes - PAGE_MARK_BYTES - reassembly->used_bytes);
     memcpy(bytes + entry_bytes - PAGE_MARK_BYTES, &reassembly->last_mark, PAGE_MARK_BYTES);
     const struct entry_header *header = entry_header_of(bytes);
-    bool is_intact = entry_check(bytes, cluster) == NULL;
+    bool is_intact = entry_check_and_pad(bytes, reassembly->used_bytes, cluster) == NULL;
     bool has_valid_header =
         (is_intact || entry_header_check(header, cluster) == NULL) &&
         header->term == reassembly->term && header->index == reassembly->index &&

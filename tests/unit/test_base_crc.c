@@ -66,6 +66,18 @@ static void crc_of_two_parts_equals_that_of_the_whole(void **state)
     }
 }
 
+static void crc_of_zeros_matches_a_bitwise_one_at_every_length(void **state)
+{
+    (void)state;
+    static const uint8_t zeros[CRC_ZEROS_LIMIT];
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (uint32_t count = 0; count < CRC_ZEROS_LIMIT; count++) {
+        uint32_t begin = (uint32_t)prng_next(&prng);
+        assert_int_equal(crc32c_zeros(begin, count), crc32c_bitwise(begin, zeros, count));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -73,6 +85,7 @@ int main(void)
         cmocka_unit_test(crc_of_no_bytes_is_the_seed),
         cmocka_unit_test(crc_matches_a_bitwise_one_at_every_length_and_alignment),
         cmocka_unit_test(crc_of_two_parts_equals_that_of_the_whole),
+        cmocka_unit_test(crc_of_zeros_matches_a_bitwise_one_at_every_length),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -250,6 +250,43 @@ static void every_flipped_bit_outside_the_node_header_is_detected(void **state)
     assert_null(entry_check(entry, CLUSTER));
 }
 
+/* Copy `entry` without its padding, as a follower receives it. Returns its used bytes. */
+static uint32_t copy_without_padding(void)
+{
+    const struct entry_header *header = entry_header_of(entry);
+    uint32_t used_bytes = entry_used_bytes(header->body_bytes);
+    uint32_t mark_at = header->pages * PAGE_BYTES - PAGE_MARK_BYTES;
+    memcpy(copy, entry, mark_at + PAGE_MARK_BYTES);
+    memset(copy + used_bytes, 0xa5, mark_at - used_bytes);
+    return used_bytes;
+}
+
+static void entry_without_padding_is_validated_and_padded(void **state)
+{
+    (void)state;
+    for (uint32_t bytes = 0; bytes < 3 * PAGE_BYTES; bytes += 8) {
+        entry_make(1, bytes);
+        uint32_t used_bytes = copy_without_padding();
+        assert_string_equal(entry_check_and_pad(copy, used_bytes + 8, CLUSTER),
+                            "entry length wrong");
+        assert_null(entry_check_and_pad(copy, used_bytes, CLUSTER));
+        assert_memory_equal(copy, entry, entry_header_of(entry)->pages * PAGE_BYTES);
+    }
+}
+
+static void flipped_bit_of_an_entry_without_padding_is_detected(void **state)
+{
+    (void)state;
+    entry_make(5, 1000);
+    assert_int_equal(entry_header_of(entry)->pages, 2);
+    for (uint32_t at = NODE_HEADER_BYTES; at < 2 * PAGE_BYTES; at++) {
+        uint32_t used_bytes = copy_without_padding();
+        bool is_padding = at >= used_bytes && at < 2 * PAGE_BYTES - PAGE_MARK_BYTES;
+        copy[at] ^= (uint8_t)(1u << at % 8);
+        assert_int_equal(entry_check_and_pad(copy, used_bytes, CLUSTER) == NULL, is_padding);
+    }
+}
+
 static void entry_check_ignores_the_node_header(void **state)
 {
     (void)state;
@@ -685,6 +722,8 @@ int main(void)
         cmocka_unit_test(body_is_copied_around_the_page_marks),
         cmocka_unit_test(entries_of_every_size_are_valid_and_padded_with_zeros),
         cmocka_unit_test(every_flipped_bit_outside_the_node_header_is_detected),
+        cmocka_unit_test(entry_without_padding_is_validated_and_padded),
+        cmocka_unit_test(flipped_bit_of_an_entry_without_padding_is_detected),
         cmocka_unit_test(entry_check_ignores_the_node_header),
         cmocka_unit_test(flipped_bit_of_a_long_entry_is_detected_in_its_page),
         cmocka_unit_test(page_of_another_position_term_or_number_is_invalid),
