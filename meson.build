@@ -24,6 +24,21 @@ add_project_arguments(
 )
 root = include_directories('.')
 
+# A commit passes through some hundred small functions in six libraries, and takes a seventh less
+# time when gcc optimizes them together. Their objects also contain ordinary code, so that only the
+# link of `thole` takes long. The last two flags avoid `rep movs` for short copies, and wide loads
+# of fields that were just stored one by one; both stall the CPU.
+commit_path_args = []
+commit_path_link_args = []
+if (cc.get_id() == 'gcc' and not client_only and not get_option('b_lto')
+    and get_option('optimization') in ['2', '3'] and get_option('b_sanitize') == 'none')
+  commit_path_args = cc.get_supported_arguments(
+    '-flto', '-ffat-lto-objects', '-mstringop-strategy=libcall', '-fno-tree-slp-vectorize',
+  )
+  commit_path_link_args = ['-flto=auto']
+  add_project_link_arguments('-fno-lto', language: 'c')
+endif
+
 # One static library a layer, in the order of the layers; a layer links only what stands before it.
 # DPDK's and liburing's headers need GNU extensions; the rest of the program stays strict C11.
 isal = dependency('libisal')
@@ -53,7 +68,7 @@ subdir('engine/cli')
 thole = executable(
   'thole', program_sources, cli_sources, lab_sources, build_source,
   include_directories: root, dependencies: [bench, engine, storage, net, jansson, libcrypto],
-  link_with: thole_objects, install: true,
+  link_with: thole_objects, link_args: commit_path_link_args, install: true,
 )
 
 # The benchmark's driver for libraft is a program of its own, so that thole does not depend on that library. It is

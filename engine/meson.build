@@ -64,7 +64,7 @@ engine_sources = files(
 )
 engine_needs = [base, raft, net, storage, client_core]
 engine_lib = static_library(
-  'engine', engine_sources, include_directories: root, dependencies: engine_needs,
+  'engine', engine_sources, include_directories: root, dependencies: engine_needs, c_args: commit_path_args,
 )
 engine = declare_dependency(
   link_with: engine_lib, include_directories: root, dependencies: engine_needs,

@@ -3,7 +3,7 @@ net_pure_sources = files(
   'arp.c', 'capture.c', 'endpoint.c', 'headers.c', 'icmp.c', 'neighbours.c', 'spec.c',
 )
 net_pure_lib = static_library(
-  'net_pure', net_pure_sources, include_directories: root, dependencies: base,
+  'net_pure', net_pure_sources, include_directories: root, dependencies: base, c_args: commit_path_args,
 )
 net_pure = declare_dependency(link_with: net_pure_lib, include_directories: root, dependencies: base)
 
@@ -41,6 +41,7 @@ net_lib = static_library(
   'nic_dpdk_chain.c', 'nic_dpdk_drivers.c', 'nic_dpdk_eal.c', 'nic_dpdk_open.c',
   'nic_dpdk_port.c', 'netlink.c', 'survey.c', 'xdp.c', pcapng_sources,
   include_directories: root, dependencies: [base, dpdk, kernel], override_options: gnu11,
+  c_args: commit_path_args,
 )
 install_data(
   'thole.lua', install_dir: get_option('datadir') / 'thole', install_tag: 'wireshark',

@@ -6,7 +6,7 @@ storage_sources = files(
   'wal_read.c', 'wal_repair.c', 'wal_snapshot.c', 'wal_update.c', 'walk.c',
 )
 storage_lib = static_library(
-  'storage', storage_sources, include_directories: root, dependencies: base,
+  'storage', storage_sources, include_directories: root, dependencies: base, c_args: commit_path_args,
 )
 if client_only
   subdir_done()

@@ -3,6 +3,6 @@ base_sources = files(
   'mem.c', 'prng.c', 'quota.c', 'ring.c', 'units.c',
 )
 base_lib = static_library(
-  'base', base_sources, include_directories: root, dependencies: isal,
+  'base', base_sources, include_directories: root, dependencies: isal, c_args: commit_path_args,
 )
 base = declare_dependency(link_with: base_lib, include_directories: root, dependencies: isal)

@@ -15,10 +15,12 @@ first=$3
 shift 3
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
-# The whole first library, and the objects of the others that it needs.
-$compiler -r -nostdlib -o "$scratch/all.o" \
+# The whole first library, and the objects of the others that it needs. Only their machine code is
+# kept: the sections for link-time optimization would define the hidden names again.
+$compiler -fno-lto -r -nostdlib -o "$scratch/all.o" \
     -Wl,--whole-archive "$first" -Wl,--no-whole-archive -Wl,--start-group "$@" -Wl,--end-group
 sed -n 's/^ *\(thole_[a-z_]*\);$/\1/p' "$symbols" >"$scratch/names"
-objcopy --keep-global-symbols="$scratch/names" "$scratch/all.o" "$scratch/thole.o"
+objcopy --remove-section='.gnu.lto_*' --remove-section='.gnu.debuglto_*' \
+    --keep-global-symbols="$scratch/names" "$scratch/all.o" "$scratch/thole.o"
 rm -f "$output"
 ar rcs "$output" "$scratch/thole.o"

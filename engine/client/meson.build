@@ -10,7 +10,7 @@ client_core_sources = files(
   '../wire/admin_frames.c', '../wire/member_frames.c', '../wire/sessions.c',
 )
 client_core_lib = static_library(
-  'client_core', client_core_sources,
+  'client_core', client_core_sources, c_args: commit_path_args,
   include_directories: root, dependencies: [base, net_pure],
 )
 client_core = declare_dependency(
