@@ -144,6 +144,8 @@ static void fill_config(const struct options *options,
     config->log_bytes = options->log_bytes;
     config->retention_bytes = options->retention_bytes;
     config->replicas_cpu = cluster->cpu;
+    config->slow_delay_ns = cluster->slow_disk.delay_ns;
+    config->slow_share = cluster->slow_disk.share;
     for (uint8_t id = 1; cluster->slow_disk.delay_ns > 0 && id <= options->nodes; id++) {
         config->slowed |= (raft_set)1 << id;
     }

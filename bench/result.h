@@ -66,11 +66,13 @@ struct result_config {
     uint64_t seed;
     int replicas_cpu; /* -1: not pinned. */
     int client_cpu;
-    bool shares_cpu; /* CPU time is limited, so replicas and client share a CPU. */
-    bool registered; /* The disks' buffers are registered with the kernel. */
-    raft_set slowed; /* Nodes with a disk that is slowed on request. */
-    raft_set posix;  /* Nodes with a disk that does without io_uring on request. */
-    uint8_t leader;  /* Of a running cluster, at the end; 0: the cluster was in this process. */
+    bool shares_cpu;        /* CPU time is limited, so replicas and client share a CPU. */
+    bool registered;        /* The disks' buffers are registered with the kernel. */
+    uint64_t slow_delay_ns; /* Of this run's --slow-disk; 0: none. */
+    uint64_t slow_share;    /* Of the writes, in millionths. */
+    raft_set slowed;        /* Nodes with a disk that is slowed on request. */
+    raft_set posix;         /* Nodes with a disk that does without io_uring on request. */
+    uint8_t leader; /* Of a running cluster, at the end; 0: the cluster was in this process. */
 };
 
 /* NULL: not measured. Each part may be missing on its own. */

@@ -85,6 +85,15 @@ static json_t *nodes_json(raft_set nodes)
     return array;
 }
 
+static json_t *slow_disk_json(const struct result_config *config)
+{
+    if (config->slow_delay_ns == 0) {
+        return json_null();
+    }
+    return json_pack("{s:o, s:f}", "delay_ns", integer(config->slow_delay_ns), "share_percent",
+                     (double)config->slow_share / 1e4);
+}
+
 static json_t *config_json(const struct result *result)
 {
     const struct result_config *config = &result->config;
@@ -101,6 +110,7 @@ static json_t *config_json(const struct result *result)
     json_object_set_new(object, "target_version",
                         text(is_thole ? build_version : config->target_version));
     json_object_set_new(object, "target_settings", text(config->target_settings));
+    json_object_set_new(object, "slow_disk", slow_disk_json(config));
     if (config->leader != 0) {
         json_object_set_new(object, "leader", json_integer(config->leader));
     }

@@ -84,6 +84,20 @@ static json_t *disks_text(const json_t *nodes, const char *what)
     return json_string(text);
 }
 
+/* The delay is known only if the run itself slowed the disks. Nothing is rounded. */
+static json_t *slow_disks_text(const json_t *result)
+{
+    json_t *disks = disks_text(input_at(result, "config.slow_disks"), "slow disk");
+    if (input_at(result, "config.slow_disk") == NULL) {
+        return disks;
+    }
+    json_t *text = json_sprintf("%s (%.12g ms before %.9g %% of writes)", json_string_value(disks),
+                                number_at(result, "config.slow_disk.delay_ns") / 1e6,
+                                number_at(result, "config.slow_disk.share_percent"));
+    json_decref(disks);
+    return text;
+}
+
 static json_t *readers_text(const json_t *result)
 {
     char tail[TEXT_BYTES] = "";
@@ -114,7 +128,7 @@ static void compose(json_t **texts, const json_t *result)
                                             text_at(result, "tool.commit", "?"));
     }
     texts[TRAIT_DURABILITY] = json_string(durable ? "durable" : "NOT durable");
-    texts[TRAIT_SLOW_DISKS] = disks_text(input_at(result, "config.slow_disks"), "slow disk");
+    texts[TRAIT_SLOW_DISKS] = slow_disks_text(result);
     texts[TRAIT_POSIX_DISKS] = disks_text(input_at(result, "config.posix_disks"), "posix disk");
     texts[TRAIT_LOOP] = loop_text(result);
     texts[TRAIT_SIZE] = size_text(result);

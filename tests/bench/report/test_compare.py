@@ -154,6 +154,19 @@ class Matching(Sides):
         self.assertEqual(self.pairs()[0]["notes"],
                          ["the set of slowed disks differs: `none` in A, `slow disk 2` in B"])
 
+    def test_runs_with_another_delay_or_share_of_a_slow_disk_are_no_repetitions(self):
+        save(self.path("a"), result())
+        for name, delay_ns, share in [("1", 5000000, 0.5), ("2", 5000000, 0.5),
+                                      ("3", 5000000, 1.0), ("4", 5000001, 0.5)]:
+            slow = {"delay_ns": delay_ns, "share_percent": share}
+            save(self.path("b", name),
+                 result(changes={"config.slow_disks": [1], "config.slow_disk": slow}))
+        groups = [pair["b"] for pair in self.pairs(code=1) if pair["b"]]
+        self.assertEqual({group["system"]: group["valid_runs"] for group in groups}, {
+            "thole, slow disk 1 (5 ms before 0.5 % of writes)": 2,
+            "thole, slow disk 1 (5 ms before 1 % of writes)": 1,
+            "thole, slow disk 1 (5.000001 ms before 0.5 % of writes)": 1})
+
     def test_a_run_that_is_on_both_sides_gets_a_note(self):
         save_repetitions(self.path("a"), [200000, 900000])
         os.symlink("a/1", self.path("b"))

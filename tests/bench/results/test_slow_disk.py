@@ -16,7 +16,15 @@ class SlowDisk(Case):
         self.assert_exit(process, 0)
         result = json.loads(process.stdout)
         self.assertEqual(result["config"]["slow_disks"], list(range(1, nodes + 1)))
+        self.assertEqual(result["config"]["slow_disk"],
+                         {"delay_ns": DELAY_NS, "share_percent": 100})
         return result
+
+    def test_the_result_has_the_delay_and_the_share_or_null(self):
+        for flags, expected in [(["--slow-disk", "5ms,share=0.5"],
+                                 {"delay_ns": 5_000_000, "share_percent": 0.5}), ([], None)]:
+            process = thole(*RUN, "--duration", "50ms", *flags, cwd=self.folder)
+            self.assertEqual(self.object_of(process)["config"]["slow_disk"], expected)
 
     def test_three_replicas_commit_past_the_slow_disk_that_one_replica_waits_for(self):
         one, three = self.run_with(1), self.run_with(3)
