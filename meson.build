@@ -24,6 +24,12 @@ add_project_arguments(
 )
 root = include_directories('.')
 
+# libthole.a and the links with -fno-lto below need machine code, which gcc leaves out if the user
+# asks for link-time optimization. Without -flto this flag has no effect.
+if cc.get_id() == 'gcc'
+  add_project_arguments('-ffat-lto-objects', language: 'c')
+endif
+
 # A commit passes through some hundred small functions in six libraries, and takes a seventh less
 # time when gcc optimizes them together. Their objects also contain ordinary code, so that only the
 # link of `thole` takes long. The last two flags avoid `rep movs` for short copies, and wide loads
@@ -33,7 +39,7 @@ commit_path_link_args = []
 if (cc.get_id() == 'gcc' and not client_only and not get_option('b_lto')
     and get_option('optimization') in ['2', '3'] and get_option('b_sanitize') == 'none')
   commit_path_args = cc.get_supported_arguments(
-    '-flto', '-ffat-lto-objects', '-mstringop-strategy=libcall', '-fno-tree-slp-vectorize',
+    '-flto', '-mstringop-strategy=libcall', '-fno-tree-slp-vectorize',
   )
   commit_path_link_args = ['-flto=auto']
   add_project_link_arguments('-fno-lto', language: 'c')

@@ -264,6 +264,18 @@ class Source(Case):
                                      "libthole.a", "libthole.pc", "thole.h", "thole.py",
                                      "example.c", "example_kv.c", "example_kv.py"})
 
+    def test_the_static_library_has_its_code_if_gcc_optimizes_at_link_time(self):
+        with open(self.path("gcc.ini"), "w", encoding="ascii") as out:
+            out.write("[binaries]\nc = 'gcc'\n")
+        self.meson("build", support.REPOSITORY, "--native-file=gcc.ini", "-Dclient_only=true",
+                   "-Db_lto=true", "--buildtype=plain")
+        library = os.path.relpath(Library.STATIC, BUILD)
+        subprocess.run(["ninja", "-C", self.path("build"), library], check=True,
+                       capture_output=True, timeout=200)
+        names = subprocess.run(["nm", "-g", self.path("build", library)], text=True,
+                               capture_output=True, check=True, timeout=60).stdout
+        self.assertIn(" T thole_open\n", names)
+
     def test_unless_tests_are_asked_for_only_the_program_is_linked(self):
         self.meson("build", support.REPOSITORY)
         self.assertEqual([target["name"] for target in self.introspect("build", "targets")
