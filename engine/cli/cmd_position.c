@@ -16,6 +16,7 @@ struct position {
     const char *path;
     bool json;
     bool forget;
+    bool was_stored; /* With `forget`: whether the name had a position. */
     struct wire_position request;
     struct cluster_query cluster;
     struct query_positions answer;
@@ -45,11 +46,8 @@ static void parse_argument(struct position *position, char *value, struct argp_s
 static error_t position_parse(int key, char *value, struct argp_state *state)
 {
     struct position *position = state->input;
-    if (key == ARGP_KEY_END && position->forget) {
-        if (state->arg_num != 1) {
-            argp_error(state, "--forget needs a NAME, and no OFFSET");
-        }
-        position->request.action = WIRE_POSITION_REMOVE;
+    if (key == ARGP_KEY_END && position->forget && state->arg_num != 1) {
+        argp_error(state, "--forget needs a NAME, and no OFFSET");
     }
     switch (key) {
     case KEY_FORGET:
@@ -100,6 +98,24 @@ static bool request_position(struct position *position)
         clock_sleep_ns(POSITION_PAUSE_NS);
     }
     return false;
+}
+
+static bool answer_has_reader(const struct position *position)
+{
+    return position->answer.count > 0 &&
+           reader_compare(&position->answer.readers[0], &position->request.reader) == 0;
+}
+
+/* The reply to a removal does not say whether there was a position, so ask for that first. */
+static bool request_removal(struct position *position)
+{
+    position->request.action = WIRE_POSITION_LIST;
+    if (!request_position(position)) {
+        return false;
+    }
+    position->was_stored = answer_has_reader(position);
+    position->request.action = WIRE_POSITION_REMOVE;
+    return request_position(position);
 }
 
 static void fault_old_level(struct cluster_query *cluster)
@@ -172,10 +188,14 @@ static int print_result(struct position *position)
     const struct reader_position *reader = &position->request.reader;
     bool has_name = reader_name_bytes(reader) > 0;
     if (has_name) {
-        answer->count = answer->count > 0 && reader_compare(&answer->readers[0], reader) == 0;
+        answer->count = answer_has_reader(position);
     }
     if (answer->count > 0 && position->request.action == WIRE_POSITION_SET) {
         note_stored(position);
+    }
+    if (position->forget && !position->was_stored) {
+        fprintf(stderr, "reader `%.*s` had no position to forget: `thole position` lists all\n",
+                (int)reader_name_bytes(reader), (const char *)reader->name);
     }
     if (has_name && answer->count == 0 && !position->forget) {
         fault_set(&position->cluster.fault, FAULT_FAILED,
@@ -203,7 +223,8 @@ static int position_run(int argc, char **argv)
     if (code != 0) {
         return code;
     }
-    if (!request_position(&position)) {
+    bool is_answered = position.forget ? request_removal(&position) : request_position(&position);
+    if (!is_answered) {
         fault_timeout(&position.cluster);
     } else if (position.answer.reply.outcome != WIRE_POSITION_DONE) {
         fault_refused(&position.cluster, &position.answer.reply);

@@ -55,8 +55,10 @@ class Storing(Positions):
                           ["billing", 2**64 - 1], ["--forget"], ["billing", 1, "--forget"]):
             with self.subTest(arguments=arguments):
                 self.assert_exit(made.command("position", *arguments), 2)
-        for _ in range(2):
-            self.assert_exit(made.command("position", "billing", "--forget"), 0)
+        for name, was_stored in [("bill", False), ("billing", True), ("billing", False)]:
+            done = made.command("position", name, "--forget")
+            self.assert_exit(done, 0)
+            self.assertEqual(f"`{name}` had no position" not in done.stderr, was_stored)
         self.assertEqual(self.positions(made), {"n" * 40: 10})
         self.assertEqual(self.store(made, "billing", 2), 2)
         self.assertEqual(self.read(made), [b"record"] * 10)  # Positions are no records.
