@@ -337,7 +337,7 @@ char *const *options_command_line(int argc, char **argv)
 int options_prepare(const struct options *options)
 {
     struct fault fault = {0};
-    if (options->out != NULL && out_folder_prepare(options->out, &fault) != 0) {
+    if (options->out != NULL && out_folder_begin(options->out, &fault) != 0) {
         return command_fail(&fault);
     }
     return 0;

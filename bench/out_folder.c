@@ -4,6 +4,7 @@
 #include "bench/hlog.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +14,6 @@
 #define NAME_BYTES_MAX 32u /* Of a file in the folder, with its slash and its terminator. */
 #define US_NS          1000.0
 #define RESULT_NAME    "result.json"
-#define PARTIAL_NAME   "result.json.partial"
 
 /* One file of the folder. */
 struct out_file {
@@ -120,7 +120,7 @@ static const struct out_file files[] = {
     {"response.hgrm", NULL, write_response},
     {"floor.hgrm", has_floor, write_floor},
     {"tail.hgrm", has_tail, write_tail},
-    {PARTIAL_NAME, NULL, write_result},
+    {OUT_PARTIAL_NAME, NULL, write_result},
 };
 
 static const char *path_of(const char *folder, const char *name, char path[PATH_MAX])
@@ -163,7 +163,9 @@ static int write_file(const char *path,
         return 0;
     }
     int code = fail(fault, "write", path);
-    (void)unlink(path);
+    if (file->write != write_result) { /* The partial result marks the run as unfinished. */
+        (void)unlink(path);
+    }
     return code;
 }
 
@@ -199,12 +201,25 @@ int out_folder_prepare(const char *folder, struct fault *fault)
     return out_folder_prepare_for("out", folder, fault);
 }
 
+int out_folder_begin(const char *folder, struct fault *fault)
+{
+    char path[PATH_MAX];
+    if (out_folder_prepare(folder, fault) != 0) {
+        return fault->code;
+    }
+    int fd = open(path_of(folder, OUT_PARTIAL_NAME, path), O_WRONLY | O_CREAT | O_CLOEXEC, 0666);
+    if (fd < 0) {
+        return fail(fault, "write", path);
+    }
+    (void)close(fd);
+    return remove_file(path_of(folder, RESULT_NAME, path), fault);
+}
+
 int out_folder_write(const char *folder, const struct result *result, struct fault *fault)
 {
     char result_path[PATH_MAX];
     char path[PATH_MAX];
-    if (out_folder_prepare(folder, fault) != 0 ||
-        remove_file(path_of(folder, RESULT_NAME, result_path), fault) != 0) {
+    if (out_folder_begin(folder, fault) != 0) {
         return fault->code;
     }
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
@@ -215,7 +230,8 @@ int out_folder_write(const char *folder, const struct result *result, struct fau
             return fault->code;
         }
     }
-    if (rename(path_of(folder, PARTIAL_NAME, path), result_path) != 0) {
+    (void)path_of(folder, RESULT_NAME, result_path);
+    if (rename(path_of(folder, OUT_PARTIAL_NAME, path), result_path) != 0) {
         return fail(fault, "write", result_path);
     }
     return 0;

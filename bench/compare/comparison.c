@@ -223,10 +223,11 @@ int comparison_init(struct comparison *comparison, struct fault *fault)
 {
     for (uint32_t side = 0; side < SIDE_COUNT; side++) {
         struct saved_runs *saved = &comparison->sides[side];
+        saved->accepts_unfinished = true;
         if (saved_runs_add(saved, comparison->paths[side], fault) != 0) {
             return FAULT_USAGE;
         }
-        if (saved->run_count == 0) {
+        if (saved->run_count == 0 && saved->unfinished == NULL) {
             fault_set(fault, FAULT_USAGE, "%s has a summary, but no %s of a run to compare",
                       comparison->paths[side], SAVED_RESULT_NAME);
             return FAULT_USAGE;

@@ -3,6 +3,7 @@
 #include "bench/compare/saved_runs.h"
 
 #include "bench/compare/input.h"
+#include "bench/out_folder.h"
 
 #include <errno.h>
 #include <fts.h>
@@ -175,6 +176,18 @@ static bool is_wanted(const FTSENT *entry, enum saved_kind *kind)
     return named;
 }
 
+/* List the folder of a file that marks a run as unfinished. */
+static void add_unfinished(struct saved_runs *saved, const FTSENT *entry)
+{
+    char *folder = strndup(entry->fts_path, (size_t)entry->fts_pathlen - entry->fts_namelen - 1);
+    ASSERT(folder != NULL);
+    if (saved->unfinished == NULL) {
+        saved->unfinished = json_array();
+    }
+    json_array_append_new(saved->unfinished, input_printable(folder));
+    free(folder);
+}
+
 static int search(struct saved_runs *saved, FTS *tree, const char *path, struct fault *fault)
 {
     bool found = false;
@@ -191,6 +204,11 @@ static int search(struct saved_runs *saved, FTS *tree, const char *path, struct 
             fault_set(fault, FAULT_USAGE, "%s has more than %u files: name the folders of the runs",
                       path, SAVED_ENTRIES_MAX);
             return FAULT_USAGE;
+        }
+        if (entry->fts_info == FTS_F && entry->fts_level > FTS_ROOTLEVEL &&
+            strcmp(entry->fts_name, OUT_PARTIAL_NAME) == 0) {
+            add_unfinished(saved, entry);
+            found = found || saved->accepts_unfinished;
         }
         enum saved_kind kind = SAVED_RESULT;
         if (!is_wanted(entry, &kind)) {
@@ -243,6 +261,7 @@ void saved_runs_fini(struct saved_runs *saved)
         json_decref(saved->groups[i].system);
         json_decref(saved->groups[i].load);
     }
+    json_decref(saved->unfinished);
 }
 
 bool saved_run_is_valid(const struct saved_file *run)

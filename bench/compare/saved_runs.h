@@ -46,6 +46,8 @@ struct saved_runs {
     uint32_t run_count;
     struct saved_group groups[SAVED_FILES_MAX]; /* By ascending load, then by system. */
     uint32_t group_count;
+    json_t *unfinished; /* Printable paths of the folders of runs without a result; NULL: none. */
+    bool accepts_unfinished; /* Set by the caller: a folder with only such runs is no error. */
 };
 
 /* Add one file, or the results and summaries at any depth below a folder. Returns 0, or

@@ -3,6 +3,8 @@ import itertools
 import json
 import os
 import random
+import subprocess
+import time
 
 import fixtures
 import support
@@ -186,6 +188,27 @@ class Matching(Sides):
         self.assertEqual(self.pairs()[0]["metrics"]["p50"]["b"]["max"], 200000)
         self.assertIn("INVALID: b/broken/result.json: no record was acknowledged",
                       self.compare().stdout)
+
+    def test_a_run_that_failed_is_invalid_and_its_earlier_result_does_not_count(self):
+        self.sides([200000], [200000, 200000])
+        for name, code in [("b/0", 0), ("b/1", 1)]:
+            failed = thole("bench", "run", "--dir", os.devnull, "--out", name, cwd=self.folder)
+            self.assert_exit(failed, 3)
+            self.assertIn(f"INVALID: {name}: no result: the run failed",
+                          self.compare("--fail-if=p99>+10%", code=code).stdout)
+        side = self.object_of(self.compare("--json", code=1))["b"]
+        self.assertEqual(side["valid_runs"], 0)
+        self.assertEqual([run["path"] for run in side["invalid_runs"]], ["b/0", "b/1"])
+
+    def test_a_run_that_was_killed_is_invalid(self):
+        save(self.path("a"), result())
+        words = ["bench", "run", "--durability", "memory", "--duration", "60s", "--out", "b"]
+        with subprocess.Popen([support.THOLE, *words], cwd=self.folder, stdout=subprocess.DEVNULL,
+                              stderr=subprocess.DEVNULL) as run:
+            while run.poll() is None and not os.path.exists(self.path("b/result.json.partial")):
+                time.sleep(0.01)
+            run.kill()
+        self.assertIn("INVALID: b: no result", self.compare("--fail-if=p99>+10%", code=1).stdout)
 
     def test_a_link_neither_doubles_a_run_nor_makes_the_search_endless(self):
         self.sides([200000], [200000])
