@@ -141,21 +141,22 @@ static uint32_t poll_task(const struct poll_loop_task *task, struct iteration *i
     return done;
 }
 
-/* The task that leads, or NULL if there is none other than `follower`. */
-static const struct poll_loop_task *find_leader(const struct poll_loop_set *set,
-                                                const struct poll_loop_task *follower)
+/* The task that leads, unless it is that of `index` or has the next turn anyway. Or NULL. */
+static const struct poll_loop_task *find_waiting_leader(const struct poll_loop_set *set,
+                                                        uint32_t index)
 {
-    for (uint32_t i = 0; i < set->task_count; i++) {
-        const struct poll_loop_task *task = &set->tasks[i];
+    for (uint32_t ahead = 2; ahead < set->task_count; ahead++) {
+        const struct poll_loop_task *task = &set->tasks[(index + ahead) % set->task_count];
         if (task->leads != NULL && task->leads(task->context)) {
-            return task != follower ? task : NULL;
+            return task;
         }
     }
     return NULL;
 }
 
-/* One iteration of one set. A leader sees the ACK of each follower before the next follower runs,
- * as on separate machines: a commit waits for a quorum, and not for all. */
+/* One iteration of one set. A leader sees the ACK of a follower before the next follower runs, as
+ * on separate machines: a commit waits for a quorum, and not for all. Under heavy load that would
+ * only fill the queues of the followers beyond the CPU's caches. */
 static void poll_set(struct poll_loop *loop, uint32_t number)
 {
     struct poll_loop_set *set = &loop->sets[number];
@@ -166,11 +167,12 @@ static void poll_set(struct poll_loop *loop, uint32_t number)
 
     struct iteration iteration = {.now_ns = now_ns - stopped_ns};
     for (uint32_t i = 0; i < set->task_count; i++) {
-        if (poll_task(&set->tasks[i], &iteration) == 0 || set->task_count == 1) {
+        uint32_t done = poll_task(&set->tasks[i], &iteration);
+        if (done == 0) {
             continue;
         }
-        const struct poll_loop_task *leader = find_leader(set, &set->tasks[i]);
-        if (leader != NULL) {
+        const struct poll_loop_task *leader = find_waiting_leader(set, i);
+        if (leader != NULL && done <= POLL_LOOP_LIGHT_WORK) {
             iteration.now_ns = clock_now_ns() - stopped_ns;
             (void)poll_task(leader, &iteration);
         }

@@ -30,7 +30,7 @@ struct poll_loop_task {
     bool (*is_working)(const void *context);          /* Log or client work (idle policy). */
     uint64_t (*deadline_ns)(const void *context);     /* In the set's time; UINT64_MAX: none. */
     /* Whether this task waits for the others of its set, as a leader waits for its followers. It is
-     * polled again after each of them that did work. May be NULL. */
+     * polled after each of them that did little work. May be NULL. */
     bool (*leads)(const void *context);
     /* After stop() the task is polled until is_stopped(), at most for POLL_LOOP_STOP_NS. Both may
      * be NULL if the task needs no clean end. */
@@ -61,8 +61,9 @@ struct poll_loop_config {
     void *waiting_context;
 };
 
-#define POLL_LOOP_STOP_NS 2000000000u /* Longest wait for a clean end. */
-#define POLL_LOOP_NONE    UINT32_MAX  /* No set runs. */
+#define POLL_LOOP_LIGHT_WORK 16u         /* Little work: about that of one short entry. */
+#define POLL_LOOP_STOP_NS    2000000000u /* Longest wait for a clean end. */
+#define POLL_LOOP_NONE       UINT32_MAX  /* No set runs. */
 
 struct poll_loop_clock {
     uint64_t stopped_ns; /* Sum of the time during which the set did not run. */

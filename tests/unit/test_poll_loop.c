@@ -20,6 +20,7 @@ struct probe {
     uint32_t closes;
     uint32_t stops;
     uint32_t polls_to_stop; /* How many polls it needs after stop(). */
+    uint32_t more_work;     /* What a poll reports beyond 1. */
     int open_result;
     bool wrong_thread;
     bool clock_fell;
@@ -60,7 +61,7 @@ static uint32_t probe_poll(void *context, uint64_t now_ns)
         probe->polls_to_stop--;
     }
     atomic_fetch_add(&probe->polls, 1);
-    return 1;
+    return 1 + probe->more_work;
 }
 
 static bool probe_is_working(const void *context)
@@ -219,12 +220,14 @@ static bool probe_leads(const void *context)
     return context == &probes[1];
 }
 
-static void leader_is_polled_again_after_each_follower_that_did_work(void **state)
+/* How often the leader is polled in an iteration in which each of three tasks does `work`. */
+static uint64_t leader_polls_with(uint32_t work)
 {
-    (void)state;
+    (void)setup(NULL);
     struct poll_loop_set *set = &loop.sets[0];
     set->task_count = 3;
     for (uint32_t i = 0; i < set->task_count; i++) {
+        probes[i].more_work = work - 1;
         set->tasks[i] = task_of(&probes[i]);
         set->tasks[i].leads = probe_leads;
     }
@@ -232,13 +235,21 @@ static void leader_is_polled_again_after_each_follower_that_did_work(void **stat
     start();
     poll_loop_select(&loop, 0);
     wait_polls(0, 10);
-    poll_loop_select(&loop, POLL_LOOP_NONE);
-    assert_int_equal(atomic_load(&probes[2].polls), atomic_load(&probes[0].polls));
-    assert_int_equal(atomic_load(&probes[1].polls), 3 * atomic_load(&probes[0].polls));
     poll_loop_stop(&loop);
+    uint64_t iterations = atomic_load(&probes[0].polls);
+    assert_int_equal(atomic_load(&probes[2].polls), iterations);
+    assert_int_equal(atomic_load(&probes[1].polls) % iterations, 0);
     for (uint32_t i = 0; i < set->task_count; i++) {
         assert_false(probes[i].clock_fell);
     }
+    return atomic_load(&probes[1].polls) / iterations;
+}
+
+static void leader_is_polled_after_each_follower_that_did_little_work(void **state)
+{
+    (void)state;
+    assert_int_equal(leader_polls_with(POLL_LOOP_LIGHT_WORK), 2);
+    assert_int_equal(leader_polls_with(POLL_LOOP_LIGHT_WORK + 1), 1);
 }
 
 static void every_set_may_move_to_the_common_cpu(void **state)
@@ -357,7 +368,7 @@ int main(void)
                                setup),
         cmocka_unit_test_setup(one_set_runs_at_a_time_and_all_its_tasks_in_turn, setup),
         cmocka_unit_test_setup(loop_yields_between_tasks_only_on_a_shared_cpu, setup),
-        cmocka_unit_test_setup(leader_is_polled_again_after_each_follower_that_did_work, setup),
+        cmocka_unit_test(leader_is_polled_after_each_follower_that_did_little_work),
         cmocka_unit_test_setup(every_set_may_move_to_the_common_cpu, setup),
         cmocka_unit_test_setup(a_loop_that_ended_leaves_no_descriptor_open, setup),
         cmocka_unit_test_setup(clock_of_a_set_stops_while_the_set_does_not_run, setup),
