@@ -18,6 +18,11 @@ static struct disk_memory *of_disk(struct disk *disk)
 static void request_execute(struct disk_memory *memory, const struct disk_io *io)
 {
     if (io->op == DISK_WRITE) {
+        /* A log is written in order. The page after the next one has time to arrive. */
+        uint64_t ahead = io->offset + io->bytes + PAGE_BYTES;
+        if (ahead + PAGE_BYTES <= memory->disk.bytes) {
+            mem_prefetch_page(memory->image + ahead);
+        }
         memcpy(memory->image + io->offset, io->buffer, io->bytes);
     } else {
         memcpy(io->buffer, memory->image + io->offset, io->bytes);

@@ -5,8 +5,6 @@
 #define _DEFAULT_SOURCE /* MAP_ANONYMOUS, madvise() */
 #include "engine/base/mem.h"
 
-#include "engine/base/limits.h"
-
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>

@@ -8,6 +8,7 @@
 #define ENGINE_BASE_MEM_H
 
 #include "engine/base/assert.h"
+#include "engine/base/limits.h"
 
 #include <stdint.h>
 #include <stdio.h>
@@ -51,5 +52,14 @@ mem_alloc(struct mem *mem, const char *what, uint64_t count, uint64_t bytes_each
 
 void mem_seal(struct mem *mem);
 void mem_print(const struct mem *mem, FILE *out);
+
+/* Begin to load the page at `page` into the CPU's cache, because it will soon be written. */
+static inline void mem_prefetch_page(const uint8_t *page)
+{
+    const uint32_t line_bytes = 64;
+    for (uint32_t at = 0; at < PAGE_BYTES; at += line_bytes) {
+        __builtin_prefetch(page + at, 1, 2);
+    }
+}
 
 #endif

@@ -10,8 +10,6 @@
 /* Limits the memory of the index for a large disk. */
 #define STRIDES_MAX 65536u
 
-#define CACHE_LINE 64u
-
 static uint64_t stride_bytes_for(uint64_t disk_ring_bytes)
 {
     uint64_t stride = ENTRY_BYTES_MAX;
@@ -131,16 +129,6 @@ static void index_entry(struct log *log, const struct entry_header *header)
         .position = header->position, .index = header->index, .first_offset = header->first_offset};
 }
 
-/* The next entry's first page was used a whole ring ago, and has left the CPU's caches. Loading it
- * now, while the disk and the network work, saves the next commit that wait. */
-static void prefetch_next_slot(const struct log *log)
-{
-    const uint8_t *slot = log_slot(log, log->end_position);
-    for (uint32_t at = 0; at < PAGE_BYTES; at += CACHE_LINE) {
-        __builtin_prefetch(slot + at, 1, 2);
-    }
-}
-
 void log_append(struct log *log, const struct entry_header *header, bool resident)
 {
     ASSERT(header->index == log->last.index + 1);
@@ -163,7 +151,8 @@ void log_append(struct log *log, const struct entry_header *header, bool residen
     log->next_offset += header->record_count;
     log->last_time_ns = header->leader_time_ns;
     if (resident) {
-        prefetch_next_slot(log);
+        /* The next slot was last used a whole ring ago, and has left the CPU's caches. */
+        mem_prefetch_page(log_slot(log, log->end_position));
     } else {
         log->resident_position = log->end_position;
     }
