@@ -30,7 +30,7 @@ if cc.get_id() == 'gcc'
   add_project_arguments('-ffat-lto-objects', language: 'c')
 endif
 
-# A commit passes through some hundred small functions in six libraries, and takes a seventh less
+# A commit passes through some hundred small functions in six libraries, and takes a fifth less
 # time when gcc optimizes them together. Their objects also contain ordinary code, so that only the
 # link of `thole` takes long. The last two flags avoid `rep movs` for short copies, and wide loads
 # of fields that were just stored one by one; both stall the CPU.
@@ -39,7 +39,7 @@ commit_path_link_args = []
 if (cc.get_id() == 'gcc' and not client_only and not get_option('b_lto')
     and get_option('optimization') in ['2', '3'] and get_option('b_sanitize') == 'none')
   commit_path_args = cc.get_supported_arguments(
-    '-flto', '-mstringop-strategy=libcall', '-fno-tree-slp-vectorize',
+    '-flto', '-O3', '-mstringop-strategy=libcall', '-fno-tree-slp-vectorize',
   )
   commit_path_link_args = ['-flto=auto']
   add_project_link_arguments('-fno-lto', language: 'c')
