@@ -30,10 +30,10 @@ if cc.get_id() == 'gcc'
   add_project_arguments('-ffat-lto-objects', language: 'c')
 endif
 
-# A commit passes through some hundred small functions in six libraries, and takes a fifth less
-# time when gcc optimizes them together. Their objects also contain ordinary code, so that only the
-# link of `thole` takes long. The last two flags avoid `rep movs` for short copies, and wide loads
-# of fields that were just stored one by one; both stall the CPU.
+# A commit passes through some hundred small functions in seven libraries, and takes a fifth less
+# time when gcc optimizes them together with -O3. Their objects also contain ordinary code, so that
+# only the link of `thole` takes long. The last two flags avoid `rep movs` for short copies, and
+# wide loads of fields that were just stored one by one; both stall the CPU.
 commit_path_args = []
 commit_path_link_args = []
 if (cc.get_id() == 'gcc' and not client_only and not get_option('b_lto')
