@@ -165,6 +165,11 @@ static inline bool nic_accepts(const struct nic_accept *accept, const uint8_t *d
     return same;
 }
 
+static inline bool nic_is_loopback(uint32_t ipv4)
+{
+    return ipv4 >> 24 == 127;
+}
+
 static inline bool nic_address_equal(struct nic_address a, struct nic_address b)
 {
     return a.ipv4 == b.ipv4 && a.port == b.port;

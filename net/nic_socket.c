@@ -23,7 +23,6 @@
 #define PACKET_HEAD_BYTES 28u /* IPv4 without options, and UDP. */
 #define MTU_UNKNOWN_BYTES 1500u
 #define MULTICAST_FIRST   0xe0000000u
-#define LOOPBACK_NET      127u
 #define INTERFACES_MAX    64u
 #define RECEIVE_TRIES     3u /* One receive may fail with the error of an earlier send. */
 
@@ -300,7 +299,7 @@ static uint32_t route_mtu(struct nic_address local, struct nic_address peer)
 
 static bool interface_matches(uint32_t interface_ipv4, uint32_t bound_ipv4)
 {
-    bool both_loopback = interface_ipv4 >> 24 == LOOPBACK_NET && bound_ipv4 >> 24 == LOOPBACK_NET;
+    bool both_loopback = nic_is_loopback(interface_ipv4) && nic_is_loopback(bound_ipv4);
     return bound_ipv4 == INADDR_ANY || interface_ipv4 == bound_ipv4 || both_loopback;
 }
 

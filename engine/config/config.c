@@ -26,7 +26,6 @@
 #include <unistd.h>
 
 #define ALLOWED_SECTIONS "[cluster], [node 1] to [node 63], [net], [storage], [raft]"
-#define LOOPBACK_NET     127u
 #define HEARTBEAT_NS_MIN 1000000u /* The shortest default. */
 /* A pipe without a writer is refused after PIPE_WAIT_MS, and one that stays empty after
  * PIPE_WAITS_MAX times that: its writer may have to ask for a password. */
@@ -306,7 +305,7 @@ static bool is_same_host(const struct config_node *a, const struct config_node *
     uint32_t own = a->address.ipv4;
     uint32_t other = b->address.ipv4;
     return strcasecmp(a->host, b->host) == 0 &&
-           (own == other || (own >> 24 == LOOPBACK_NET && other >> 24 == LOOPBACK_NET));
+           (own == other || (nic_is_loopback(own) && nic_is_loopback(other)));
 }
 
 /* Refuse two nodes with the same address, or with the same folder on one machine. */

@@ -14,7 +14,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LOOPBACK_NET  127u
 #define PORT_MAX      65535u
 #define HOST_PAUSE_NS 250000000
 
@@ -46,8 +45,8 @@ bool config_host_parse(const char *text, char host[CONFIG_HOST_BYTES], uint16_t 
 /* Whether to prefer the address `a` of a host to `b`, which may be 0. */
 static bool is_better(uint32_t a, uint32_t b)
 {
-    bool a_local = a >> 24 == LOOPBACK_NET;
-    bool b_local = b >> 24 == LOOPBACK_NET;
+    bool a_local = nic_is_loopback(a);
+    bool b_local = nic_is_loopback(b);
     return b == 0 || (a_local != b_local ? b_local : a < b);
 }
 
@@ -165,12 +164,12 @@ int config_host_check_self(const struct config *config,
         config_host_fault(self, fault);
         return -EHOSTUNREACH;
     }
-    if (self->host[0] == '\0' || self->address.ipv4 >> 24 != LOOPBACK_NET) {
+    if (self->host[0] == '\0' || !nic_is_loopback(self->address.ipv4)) {
         return 0;
     }
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct nic_address other = config->nodes[i].address;
-        if (other.port != 0 && other.ipv4 >> 24 != LOOPBACK_NET) {
+        if (other.port != 0 && !nic_is_loopback(other.ipv4)) {
             fault_set(
                 fault, FAULT_ENVIRONMENT,
                 "this machine's host name %.100s, line %u of the configuration, has the address "
