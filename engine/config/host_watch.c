@@ -4,6 +4,7 @@
 
 #include "engine/config/host_names.h"
 
+#include <netdb.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>
@@ -31,7 +32,8 @@ struct watched_host {
 struct member_host {
     char name[CONFIG_HOST_BYTES]; /* "": none. */
     uint32_t rounds;
-    uint32_t ipv4; /* 0: not found yet. */
+    uint32_t ipv4;   /* 0: not found yet. */
+    bool has_result; /* The host was found, or the system has said that there is none. */
 };
 
 /* Static, because the thread may still resolve a name when the node stops. */
@@ -61,11 +63,16 @@ static void resolve_member(struct member_host *host, uint32_t round)
     (void)pthread_mutex_unlock(&watch.members_lock);
     uint32_t ipv4 = 0;
     bool is_due = copy.ipv4 == 0 || (copy.rounds != 0 && round % copy.rounds == 0);
-    if (copy.name[0] != '\0' && is_due && config_host_resolve(copy.name, copy.ipv4, &ipv4) == 0) {
-        (void)pthread_mutex_lock(&watch.members_lock);
-        host->ipv4 = strcmp(host->name, copy.name) == 0 ? ipv4 : host->ipv4;
-        (void)pthread_mutex_unlock(&watch.members_lock);
+    if (copy.name[0] == '\0' || !is_due) {
+        return;
     }
+    int error = config_host_resolve(copy.name, copy.ipv4, &ipv4);
+    (void)pthread_mutex_lock(&watch.members_lock);
+    if (error != EAI_AGAIN && strcmp(host->name, copy.name) == 0) {
+        host->ipv4 = error == 0 ? ipv4 : host->ipv4;
+        host->has_result = true;
+    }
+    (void)pthread_mutex_unlock(&watch.members_lock);
 }
 
 static void *watch_run(void *unused)
@@ -176,27 +183,32 @@ bool host_watch_collect(uint32_t place, struct nic_address *address)
     return ipv4 != 0;
 }
 
-bool host_watch_member(uint8_t node,
-                       const char *text,
-                       enum host_watch_rate rate,
-                       struct nic_address *address)
+enum host_watch_result host_watch_member(uint8_t node,
+                                         const char *text,
+                                         enum host_watch_rate rate,
+                                         struct nic_address *address)
 {
     struct member_host *host = &watch.members[node];
     char name[CONFIG_HOST_BYTES] = "";
     bool is_host = config_host_parse(text, name, &address->port);
     if (pthread_mutex_trylock(&watch.members_lock) != 0) {
-        return false;
+        return HOST_WATCH_PENDING;
     }
     bool is_new = strcmp(host->name, name) != 0;
     if (is_new) {
         memcpy(host->name, name, sizeof name);
         host->ipv4 = 0;
+        host->has_result = false;
     }
     host->rounds = rounds_between[rate];
     address->ipv4 = host->ipv4;
+    bool has_result = host->has_result;
     (void)pthread_mutex_unlock(&watch.members_lock);
     if (is_new && is_host) {
         (void)sem_post(&watch.wake);
     }
-    return address->ipv4 != 0;
+    if (!has_result) {
+        return HOST_WATCH_PENDING;
+    }
+    return address->ipv4 != 0 ? HOST_WATCH_FOUND : HOST_WATCH_NOT_FOUND;
 }

@@ -20,6 +20,12 @@ enum host_watch_rate {
     HOST_WATCH_OFTEN,
 };
 
+enum host_watch_result {
+    HOST_WATCH_PENDING, /* No lookup has had an answer yet, or the thread holds the lock. */
+    HOST_WATCH_FOUND,
+    HOST_WATCH_NOT_FOUND, /* The system has answered that there is no such host. */
+};
+
 /* Call this before a node opens its port. It checks that the node's own host name resolves to an
  * address that its peers can reach, and prepares to watch the hosts of the peers. Peers whose names
  * do not resolve yet are reported to `out`. Returns 0, or -errno with the fault set. */
@@ -41,11 +47,11 @@ void host_watch_set_rate(uint32_t place, enum host_watch_rate rate);
 MUST_USE bool host_watch_collect(uint32_t place, struct nic_address *address);
 
 /* Watch the host in `text`, HOST:PORT, for a member of the replicated configuration; any other text
- * ends that. A host that was never found is resolved at once, whatever the rate. Returns whether
- * its address is known. Never blocks. */
-MUST_USE bool host_watch_member(uint8_t node,
-                                const char *text,
-                                enum host_watch_rate rate,
-                                struct nic_address *address);
+ * ends that. A host that was never found is resolved at once, whatever the rate. `address` is
+ * valid with HOST_WATCH_FOUND. Never blocks. */
+MUST_USE enum host_watch_result host_watch_member(uint8_t node,
+                                                  const char *text,
+                                                  enum host_watch_rate rate,
+                                                  struct nic_address *address);
 
 #endif

@@ -21,8 +21,12 @@ static void poll_member(struct peer_hosts *hosts, struct replica *replica, uint8
         return;
     }
     hosts->members = text[0] != '\0' ? hosts->members | bit : hosts->members & ~bit;
-    if (host_watch_member(node, text, rates[replica_reach(replica, node)], &address)) {
+    enum host_watch_result result =
+        host_watch_member(node, text, rates[replica_reach(replica, node)], &address);
+    if (result == HOST_WATCH_FOUND) {
         replica_resolve_member(replica, node, address);
+    } else if (result == HOST_WATCH_NOT_FOUND) {
+        replica_member_not_found(replica, node);
     }
 }
 

@@ -72,6 +72,7 @@ struct node_addresses {
     struct nic_address reported; /* By a node with a newer configuration. */
     uint32_t text_crc;           /* Of the replicated address as typed. */
     bool is_newer_than_file;     /* That text has changed since this node started. */
+    bool awaits_lookup;          /* That text names a host, and no lookup has had a result yet. */
     uint64_t heard_ns;           /* When a frame last came from `current`; 0: never. */
 };
 
@@ -190,8 +191,7 @@ struct replica {
     struct node_addresses addresses[NODE_ID_MAX + 1];
     raft_set addressed;     /* The members whose replicated addresses are in `addresses`. */
     uint64_t readdress_ns;  /* When a leader next compares these with its file. */
-    bool started_elsewhere; /* This node has opened its log at another than its replicated address.
-                             */
+    bool started_elsewhere; /* This node's log had another address for it than its file. */
     struct discovery discovery;
     uint64_t peer_incarnations[NODE_ID_MAX + 1]; /* The highest seen of the store below. */
     uint64_t peer_stores[NODE_ID_MAX + 1];
@@ -314,6 +314,9 @@ uint32_t replica_peer_place(const struct replica *r, uint8_t node);
 raft_set replica_listed_nodes(const struct replica *r);
 /* The address of a node as the configuration file has it; "": the file lacks the node. */
 void replica_listed_text(const struct replica *r, uint8_t node, char text[MEMBER_ADDRESS_BYTES]);
+/* Whether the file is known to have another address for the node than the log. A host name that is
+ * not found counts as another address. */
+bool replica_file_differs(const struct replica *r, uint8_t node);
 /* Whether frames of this node may come from there. */
 bool replica_is_address_of(const struct replica *r, uint8_t node, struct nic_address address);
 /* A frame of this node, with the right store id, has come from such an address. */

@@ -122,9 +122,8 @@ static bool had_listed_address(const struct replica *r, uint8_t node)
 static bool has_moved_by_file(const struct replica *r, uint8_t node)
 {
     const struct node_addresses *addresses = &r->addresses[node];
-    return !addresses->is_newer_than_file && addresses->listed.port != 0 &&
+    return !addresses->is_newer_than_file && replica_file_differs(r, node) &&
            nic_address_equal(addresses->current, addresses->listed) &&
-           !nic_address_equal(addresses->member, addresses->listed) &&
            (node == r->config.self || replica_peer_is_heard(r, node)) &&
            (r->started_elsewhere || !had_listed_address(r, node));
 }

@@ -233,8 +233,7 @@ int replica_log_open(struct replica *r, enum wal_accept accept, struct fault *fa
     r->discovery.led_ns = r->context.now_ns;
     r->bootstrap.opened_ns = r->context.now_ns;
     replica_peers_update(r); /* Before `opened`: these addresses are older than the file. */
-    const struct node_addresses *own = &r->addresses[r->config.self];
-    r->started_elsewhere = !nic_address_equal(own->member, own->listed);
+    r->started_elsewhere = replica_file_differs(r, r->config.self);
     r->opened = true;
     replica_peers_update(r);
     r->context.repairing = false;

@@ -26,4 +26,7 @@ const char *replica_member_address(const struct replica *replica, uint8_t node);
 /* That address names a host, which resolves to `address`. */
 void replica_resolve_member(struct replica *replica, uint8_t node, struct nic_address address);
 
+/* That address names a host, and the system says that there is no such host. */
+void replica_member_not_found(struct replica *replica, uint8_t node);
+
 #endif

@@ -136,15 +136,24 @@ static void update_member_address(struct replica *r, uint8_t node, const char *t
     if (is_added || text_crc != addresses->text_crc) {
         addresses->text_crc = text_crc;
         addresses->is_newer_than_file = r->opened;
+        addresses->awaits_lookup = false;
         if (!config_parse_address(text, &addresses->member)) {
-            addresses->member =
-                is_listed_text(r, node, text) ? addresses->listed : (struct nic_address){0};
+            bool is_listed = is_listed_text(r, node, text);
+            addresses->member = is_listed ? addresses->listed : (struct nic_address){0};
+            addresses->awaits_lookup = !is_listed && text[0] != '\0';
         }
     }
     if (addresses->current.port == 0 || is_bound_to_address(r, node) ||
         (is_added && r->opened && !replica_peer_is_heard(r, node))) {
         use_address(r, node, addresses->member);
     }
+}
+
+bool replica_file_differs(const struct replica *r, uint8_t node)
+{
+    const struct node_addresses *addresses = &r->addresses[node];
+    return !addresses->awaits_lookup && addresses->listed.port != 0 &&
+           !nic_address_equal(addresses->member, addresses->listed);
 }
 
 static void update_addresses(struct replica *r)
@@ -285,11 +294,26 @@ const char *replica_member_address(const struct replica *replica, uint8_t node)
     return text[0] == '\0' || is_listed_text(replica, node, text) ? "" : text;
 }
 
+/* A failed lookup does not show that this node has moved, so `started_elsewhere` stays. */
+void replica_member_not_found(struct replica *replica, uint8_t node)
+{
+    replica->addresses[node].awaits_lookup = false;
+}
+
 void replica_resolve_member(struct replica *replica, uint8_t node, struct nic_address address)
 {
     ASSERT(address.port != 0);
-    replica->addresses[node].member = address;
-    if (replica->addresses[node].current.port == 0 || is_bound_to_address(replica, node)) {
+    struct node_addresses *addresses = &replica->addresses[node];
+    bool is_self = node == replica->config.self;
+    if (is_self && nic_is_loopback(address.ipv4) && !nic_is_loopback(addresses->listed.ipv4)) {
+        return; /* Installers give a machine's own name this address. Its peers find another. */
+    }
+    addresses->member = address;
+    addresses->awaits_lookup = false;
+    if (is_self && !addresses->is_newer_than_file) {
+        replica->started_elsewhere = replica_file_differs(replica, node);
+    }
+    if (addresses->current.port == 0 || is_bound_to_address(replica, node)) {
         use_address(replica, node, address);
     }
 }

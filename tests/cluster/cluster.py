@@ -101,9 +101,9 @@ class Node:
         with open(self.said_path, encoding="utf-8", errors="replace") as file:
             return file.read()
 
-    def format(self, *more):
+    def format(self, *more, place=network.HERE):
         done = thole("format", "-c", self.cluster.path, "--node", str(self.number), *more,
-                     program=self.program)
+                     place=place, program=self.program)
         if done.returncode != 0:
             raise AssertionError(f"format of node {self.number}: {done.stderr}")
 

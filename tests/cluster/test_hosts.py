@@ -1,10 +1,11 @@
 """Nodes that the configuration names by host, while names are late and machines move.
 
-Every process has an /etc/hosts of the test's own, in a mount namespace; all hosts are addresses of
-loopback.
+Every process has an /etc/hosts of the test's own, in a mount namespace, and asks no name server.
+All hosts are addresses of loopback.
 """
 import json
 import os
+import re
 import subprocess
 
 import cluster
@@ -18,7 +19,11 @@ class Hosts(cluster.Case):
         self.hosts = os.path.join(self.made.folder, "hosts")
         self.tell({})
         apart = ["unshare", "--mount"] if os.geteuid() == 0 else ["unshare", "-Ur", "--mount"]
-        script = f'mount --bind {self.hosts} /etc/hosts && exec "$@"'
+        sources = os.path.join(self.made.folder, "nsswitch.conf")
+        with open(sources, "w", encoding="ascii") as out:
+            out.write("hosts: files\n")
+        script = (f'mount --bind {self.hosts} /etc/hosts && '
+                  f'mount --bind {sources} /etc/nsswitch.conf && exec "$@"')
         place = Place([*apart, "sh", "-c", script, "sh"])
         try:
             tried = place.run("true", capture_output=True, text=True)
@@ -36,6 +41,10 @@ class Hosts(cluster.Case):
             node.address = f"127.0.0.{node.number}:{port}"
         with open(self.made.path, "w", encoding="ascii") as out:
             out.write(text)
+
+    def format(self):
+        for node in self.made.nodes:
+            node.format(place=node.place)
 
     def tell(self, addresses):
         """What the hosts of these numbers are from now on; others are not known."""
@@ -59,7 +68,7 @@ class Hosts(cluster.Case):
     def test_a_node_starts_without_the_names_of_others_and_finds_them_later(self):
         made = self.made
         self.tell_all()
-        made.format()
+        self.format()
         self.tell({1: "127.0.0.1"})
         made[1].start()
         self.assertIn("the host db2.test of [node 2]", made[1].said())
@@ -72,7 +81,7 @@ class Hosts(cluster.Case):
     def test_a_node_that_moves_is_found_at_its_new_address(self):
         made = self.made
         self.tell_all()
-        made.format()
+        self.format()
         made.start()
         leader = made.wait_healthy()["leader"]
         moved = made[leader % 3 + 1]
@@ -89,7 +98,7 @@ class Hosts(cluster.Case):
     def test_a_follower_finds_another_one_that_moves_while_a_leader_serves_both(self):
         made = self.made
         self.tell_all()
-        made.format()
+        self.format()
         made.start()
         leader = made.wait_healthy()["leader"]
         moved, other = (made[(leader + k) % 3 + 1] for k in [0, 1])
@@ -103,10 +112,31 @@ class Hosts(cluster.Case):
                   "the other follower finds it")
         made.wait_healthy()
 
+    def test_numbers_in_the_files_replace_names_in_the_log_that_are_gone(self):
+        made = self.made
+        self.tell_all()
+        self.format()
+        made.start()
+        made.wait_healthy()
+        made.stop()
+        self.tell({})
+        with open(made.path, encoding="ascii") as file:
+            text = file.read()
+        with open(made.path, "w", encoding="ascii") as out:
+            out.write(re.sub(r"db(\d)\.test", r"127.0.0.\1", text))
+        made.start()
+
+        def replicated():
+            done = cluster.thole("member", "list", "--json", "-c", made.path, place=made.place)
+            members = json.loads(done.stdout)["members"] if done.returncode == 0 else []
+            return [member["address"] for member in members]
+        made.wait(lambda: replicated() == [node.address for node in made.nodes],
+                  "the log has the numbers")
+
     def test_a_status_that_goes_on_finds_nodes_that_have_moved(self):
         made = self.made
         self.tell_all()
-        made.format()
+        self.format()
         made.start()
         made.wait_healthy()
         watcher = made.place.popen(cluster.THOLE, "status", "--watch", "--json", "-c", made.path,
@@ -121,7 +151,7 @@ class Hosts(cluster.Case):
     def test_a_status_that_goes_on_returns_to_the_address_of_its_file(self):
         made = self.made
         self.tell_all()
-        made.format()
+        self.format()
         made.start()
         away = made[made.wait_healthy()["leader"] % 3 + 1]
         away.kill()
@@ -147,7 +177,7 @@ class Hosts(cluster.Case):
     def test_a_client_that_follows_finds_nodes_that_have_moved(self):
         made = self.made
         self.tell_all()
-        made.format()
+        self.format()
         made.start()
         made.wait_healthy()
         reader = made.place.popen(cluster.THOLE, "tail", "-f", "-c", made.path,
@@ -164,7 +194,7 @@ class Hosts(cluster.Case):
 
     def test_a_node_whose_own_name_is_not_known_says_which_and_ends(self):
         self.tell_all()
-        self.made.format()
+        self.format()
         self.tell({2: "127.0.0.2", 3: "127.0.0.3"})
         done = cluster.thole("start", "-c", self.made.path, "--node", "1", place=self.made.place)
         self.assertEqual(done.returncode, 3, done.stderr)
@@ -173,7 +203,7 @@ class Hosts(cluster.Case):
 
     def test_doctor_names_a_host_that_is_not_found_and_judges_the_rest(self):
         self.tell_all()
-        self.made.format()
+        self.format()
         doctor = ["doctor", "-c", self.made.path, "--node", "1", "--json"]
         known = self.rows(cluster.thole(*doctor, place=self.made.place))
         self.assertEqual(known["node's host"]["severity"], "ok")
@@ -194,7 +224,7 @@ class Hosts(cluster.Case):
     def test_a_client_works_with_the_nodes_that_are_known(self):
         made = self.made
         self.tell_all()
-        made.format()
+        self.format()
         made.start()
         leader = made.wait_healthy()["leader"]
         self.tell({leader: f"127.0.0.{leader}"})

@@ -242,6 +242,9 @@ static void client_receive(struct world *w)
         } else if (frame.header.kind == WIRE_UPGRADE_REPLY) {
             w->upgrade_reply = frame.upgrade_reply;
             w->upgrade_replies++;
+        } else if (frame.header.kind == WIRE_CHANGE_REPLY) {
+            w->change_reply = frame.change_reply;
+            w->change_replies++;
         } else if (frame.header.kind == WIRE_TRIM_REPLY) {
             w->trim_reply = frame.trim_reply;
         } else if (frame.header.kind == WIRE_OPEN_REPLY) {
@@ -343,8 +346,11 @@ void world_ask(struct world *w, uint32_t node, struct wire_frame *frame)
     frame->header.from_incarnation = 1;
     uint8_t head[WIRE_HEAD_BYTES_MAX];
     uint32_t head_bytes = wire_encode(frame, head);
-    struct nic_send send = {
-        .to = w->net.ports[node].nic.self, .head = head, .head_bytes = head_bytes};
+    struct nic_send send = {.to = w->net.ports[node].nic.self,
+                            .head = head,
+                            .head_bytes = head_bytes,
+                            .body = frame->payload,
+                            .body_bytes = frame->payload_bytes};
     (void)nic_tx_burst(&w->net.ports[WORLD_NODES].nic, &send, 1);
 }
 
@@ -385,6 +391,24 @@ struct wire_upgrade_reply world_ask_upgrade(struct world *w, uint32_t node, uint
     world_run(w, 1);
     assert_int_equal(w->upgrade_replies, before + 1);
     return w->upgrade_reply;
+}
+
+uint8_t world_ask_move(
+    struct world *w, uint32_t node, uint8_t member, const char *text, struct nic_address address)
+{
+    struct wire_frame frame = {
+        .header = {.kind = WIRE_CHANGE, .token = 1},
+        .change = {.what = {.kind = RAFT_MOVE, .node = member},
+                   .base_index = raft_configuration(replica_raft(w->replica[node]))->index,
+                   .address = address},
+        .payload = (const uint8_t *)text,
+        .payload_bytes = (uint32_t)strlen(text),
+    };
+    uint32_t before = w->change_replies;
+    world_ask(w, node, &frame);
+    world_run(w, 1);
+    assert_int_equal(w->change_replies, before + 1);
+    return w->change_reply.outcome;
 }
 
 uint64_t world_commit_index(struct world *w, uint32_t node)

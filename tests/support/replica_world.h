@@ -55,6 +55,8 @@ struct world {
     uint32_t status_replies;
     struct wire_upgrade_reply upgrade_reply;
     uint32_t upgrade_replies;
+    struct wire_change_reply change_reply;
+    uint32_t change_replies;
     struct wire_trim_reply trim_reply;
     uint32_t open_replies;
 
@@ -111,7 +113,7 @@ uint32_t world_wait_leader(struct world *w);
 /* Send one record, in fragments when it is large. */
 void world_send_record(struct world *w, uint32_t node, uint64_t sequence, uint32_t bytes);
 
-/* Send a request without a payload. The caller sets its kind, token and body. */
+/* Send a request. The caller sets its kind, token, body and payload. */
 void world_ask(struct world *w, uint32_t node, struct wire_frame *frame);
 
 void world_send_read(struct world *w, uint32_t node, uint64_t offset, uint32_t skip);
@@ -124,6 +126,11 @@ struct wire_status_reply world_ask_status(struct world *w, uint32_t node);
 
 /* Request a higher feature level. */
 struct wire_upgrade_reply world_ask_upgrade(struct world *w, uint32_t node, uint32_t level);
+
+/* Request another address for `member`, and return the outcome in the reply. `text` is the address
+ * as typed. */
+uint8_t world_ask_move(
+    struct world *w, uint32_t node, uint8_t member, const char *text, struct nic_address address);
 
 uint64_t world_commit_index(struct world *w, uint32_t node);
 

@@ -1,0 +1,131 @@
+/* test_replica_addresses.c: when a leader replaces a host name in the log by the address of its
+ * file. The tests stand in for the thread that looks up the names. */
+#include "engine/replica/peer_address.h"
+#include "tests/support/cmocka.h"
+#include "tests/support/replica_world.h"
+
+#define STEP_NS (WORLD_MS / 10)
+#define STEPS   10000u /* A leader compares the addresses several times in these. */
+
+#define LEADER 1 /* The node that leads after the restart. */
+#define NAMED  2 /* Another member with a host name. */
+#define MOVING 3
+
+#define LEADER_NAME    "db1.test:7000"
+#define NAMED_NAME     "db2.test:7000"
+#define MOVING_ADDRESS "10.0.9.9:7000"
+
+static const struct nic_address elsewhere = {0x0a000909u, 7000}; /* MOVING_ADDRESS */
+
+static struct nic_address listed_address(const struct world *w, uint8_t node)
+{
+    return w->net.ports[node - 1].nic.self;
+}
+
+static struct replica *leader_of(const struct world *w)
+{
+    return w->replica[LEADER - 1];
+}
+
+static void move(struct world *w, uint8_t node, const char *text, struct nic_address address)
+{
+    assert_int_equal(world_ask_move(w, world_wait_leader(w), node, text, address), RAFT_CHANGE_OK);
+    world_run_by(w, STEPS, STEP_NS);
+}
+
+/* The files have numbers only. The log has host names for LEADER and NAMED, and for MOVING an
+ * address at which that node does not run yet. All nodes restart, and no lookup has ended. */
+static int restart_with_host_names(void **state)
+{
+    struct world *w = world_open(FRAME_BYTES_USUAL, 0);
+    (void)world_wait_leader(w);
+    world_run_by(w, STEPS, STEP_NS);
+    move(w, LEADER, LEADER_NAME, listed_address(w, LEADER));
+    move(w, NAMED, NAMED_NAME, listed_address(w, NAMED));
+    move(w, MOVING, MOVING_ADDRESS, elsewhere);
+    world_restart(w, 0);
+    uint32_t first = world_wait_leader(w);
+    if (first != LEADER - 1) {
+        assert_int_equal(world_ask_transfer(w, first, LEADER), RAFT_TRANSFER_OK);
+        assert_int_equal(world_other_leader(w, first), LEADER - 1);
+    }
+    *state = w;
+    return 0;
+}
+
+static int close_world(void **state)
+{
+    world_close(*state);
+    return 0;
+}
+
+/* Run, and check the addresses in the leader's log. "" is the address of the file. */
+static void check_log(struct world *w, const char *leader, const char *named, const char *moving)
+{
+    world_run_by(w, STEPS, STEP_NS);
+    assert_int_equal(world_leader(w), LEADER - 1);
+    assert_string_equal(replica_member_address(leader_of(w), LEADER), leader);
+    assert_string_equal(replica_member_address(leader_of(w), NAMED), named);
+    assert_string_equal(replica_member_address(leader_of(w), MOVING), moving);
+}
+
+static void names_stay_before_their_lookup_and_if_they_resolve_to_the_file(void **state)
+{
+    struct world *w = *state;
+    check_log(w, LEADER_NAME, NAMED_NAME, MOVING_ADDRESS);
+    replica_resolve_member(leader_of(w), LEADER, listed_address(w, LEADER));
+    replica_resolve_member(leader_of(w), NAMED, listed_address(w, NAMED));
+    check_log(w, LEADER_NAME, NAMED_NAME, MOVING_ADDRESS);
+}
+
+/* The leader's own address shows that its file is the newer one, for all members. */
+static void file_wins_if_the_name_of_the_leader_resolves_to_another_address(void **state)
+{
+    struct world *w = *state;
+    replica_resolve_member(leader_of(w), LEADER, (struct nic_address){0x0a000901u, 7000});
+    check_log(w, "", NAMED_NAME, "");
+    replica_resolve_member(leader_of(w), NAMED, (struct nic_address){0x0a000902u, 7000});
+    check_log(w, "", "", "");
+}
+
+static void file_that_is_newer_replaces_a_name_that_is_not_found(void **state)
+{
+    struct world *w = *state;
+    replica_resolve_member(leader_of(w), LEADER, (struct nic_address){0x0a000901u, 7000});
+    replica_member_not_found(leader_of(w), NAMED);
+    check_log(w, "", "", "");
+}
+
+static void failed_lookups_do_not_let_an_outdated_file_undo_moves(void **state)
+{
+    struct world *w = *state;
+    replica_member_not_found(leader_of(w), LEADER);
+    replica_member_not_found(leader_of(w), NAMED);
+    check_log(w, LEADER_NAME, NAMED_NAME, MOVING_ADDRESS);
+}
+
+static void loopback_address_of_the_own_name_changes_nothing(void **state)
+{
+    struct world *w = *state;
+    replica_resolve_member(leader_of(w), LEADER, (struct nic_address){0x7f000101u, 7000});
+    check_log(w, LEADER_NAME, NAMED_NAME, MOVING_ADDRESS);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(
+            names_stay_before_their_lookup_and_if_they_resolve_to_the_file, restart_with_host_names,
+            close_world),
+        cmocka_unit_test_setup_teardown(
+            file_wins_if_the_name_of_the_leader_resolves_to_another_address,
+            restart_with_host_names, close_world),
+        cmocka_unit_test_setup_teardown(file_that_is_newer_replaces_a_name_that_is_not_found,
+                                        restart_with_host_names, close_world),
+        cmocka_unit_test_setup_teardown(failed_lookups_do_not_let_an_outdated_file_undo_moves,
+                                        restart_with_host_names, close_world),
+        cmocka_unit_test_setup_teardown(loopback_address_of_the_own_name_changes_nothing,
+                                        restart_with_host_names, close_world),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
