@@ -50,6 +50,23 @@ void member_fault_no_leader(struct member_steps *steps)
     }
 }
 
+static const char *lag_remedy(const struct member_steps *steps, const struct wire_member *learner)
+{
+    if (!learner->is_working) {
+        return steps->is_replacing
+                   ? "The leader gets no acknowledgements from it: check that it runs at its "
+                     "address"
+                   : "The leader gets no acknowledgements from it: check that it runs at its "
+                     "address, or remove it with `thole member remove`";
+    }
+    if (steps->wait_ns == 0) {
+        return steps->is_replacing ? "Give it time with --wait 30s"
+                                   : "Wait for it with `thole member promote --wait 30s`";
+    }
+    return "It does not gain on the leader: check its disk and its `size`, or raise `catchup` in "
+           "[raft]";
+}
+
 static void refuse_lagging(struct member_steps *steps, uint8_t node)
 {
     const struct wire_member *learner = member_view_find(&steps->cluster.members, node);
@@ -58,16 +75,10 @@ static void refuse_lagging(struct member_steps *steps, uint8_t node)
         refuse(steps, FAULT_FAILED, "node %u has not caught up: see `thole member list`", node);
         return;
     }
-    const char *remedy = "The leader gets no acknowledgements from it: check that it runs at its "
-                         "address, or remove it with `thole member remove`";
-    if (learner->is_working) {
-        remedy = steps->wait_ns == 0 ? "Wait for it with `thole member promote --wait 30s`"
-                                     : "It does not gain on the leader: check its disk and its "
-                                       "`size`, or raise `catchup` in [raft]";
-    }
     refuse(steps, FAULT_FAILED,
            "node %u has not caught up: %" PRIu64 " committed entries are missing, %s. %s", node,
-           learner->missing_entries, units_format_size(learner->missing_bytes, size), remedy);
+           learner->missing_entries, units_format_size(learner->missing_bytes, size),
+           lag_remedy(steps, learner));
 }
 
 static void refuse_unknown(struct member_steps *steps, const struct raft_change *change)

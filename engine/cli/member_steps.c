@@ -331,6 +331,7 @@ static bool remove_stale_learner(struct member_steps *steps, uint8_t old)
 bool member_replace(struct member_steps *steps, uint8_t old)
 {
     const struct wire_members_reply *members = &steps->cluster.members.reply;
+    steps->is_replacing = true;
     if (!member_find_leader(steps) || !check_replacement(steps, old) || !wait_for_node(steps) ||
         !member_find_leader(steps)) {
         return false;

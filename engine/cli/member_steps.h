@@ -15,9 +15,10 @@ struct member_steps {
     uint8_t node;                    /* The node that the command is about. */
     char text[MEMBER_ADDRESS_BYTES]; /* Its address as typed, if the command has one; else "". */
     struct nic_address address;
-    uint64_t store;   /* Of the node that answers there; 0: none does. */
-    uint64_t wait_ns; /* How long a learner may make no progress. */
-    bool has_changed; /* An earlier step has changed the members. */
+    uint64_t store;    /* Of the node that answers there; 0: none does. */
+    uint64_t wait_ns;  /* How long a learner may make no progress. */
+    bool has_changed;  /* An earlier step has changed the members. */
+    bool is_replacing; /* The command removes its learner again if that does not become a voter. */
 };
 
 /* Get the members from a leader, with the address of steps->node. */

@@ -217,6 +217,7 @@ class RefusalsLong(Refusals):
         self.assertEqual(one.returncode, 1, said)
         self.assertIn("node 4 has not caught up", said)
         self.assertIn("The learner was removed again", said)
+        self.assertNotIn("thole member remove", said)
         self.assert_voters(made)
 
     def test_a_seventeenth_member_is_refused(self):
