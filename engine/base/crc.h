@@ -11,9 +11,9 @@
  * followed by b is crc32c(crc32c(0, a, a_bytes), b, b_bytes). */
 uint32_t crc32c(uint32_t seed, const void *bytes, uint64_t count);
 
-/* The same as crc32c() of `count` zero bytes, fewer than CRC_ZEROS_LIMIT, but without reading any.
- */
 #define CRC_ZEROS_LIMIT 4096u
+
+/* The same as crc32c() of `count` zero bytes, without reading any. `count` is below the limit. */
 uint32_t crc32c_zeros(uint32_t seed, uint32_t count);
 
 #endif

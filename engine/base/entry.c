@@ -135,7 +135,7 @@ static uint64_t mark_position(const struct entry_header *header, uint32_t number
 }
 
 /* The mark of a page of an entry. The page's padding counts as zeros and is not read: it is most of
- * a short entry, and has just been written. */
+ * a short entry. The callers zero it afterwards. */
 static struct page_mark
 mark_for(const uint8_t *entry, uint32_t number, const struct entry_header *header)
 {
