@@ -10,7 +10,6 @@
 #define CELL_BYTES  80u
 #define ROW_FORMAT  "  %-15s %9s %-9s %9s %-9s %8s %5s  %s\n"
 #define JSON_DIGITS 12
-#define UNFINISHED  "no result: the run failed, was killed, or is still running"
 
 static const struct {
     const char *key;
@@ -66,7 +65,7 @@ static void print_side(const struct comparison *comparison, enum side side)
         printf("\n");
     }
     for (size_t i = 0; i < json_array_size(saved->unfinished); i++) {
-        printf("   left out as INVALID: %s: " UNFINISHED "\n",
+        printf("   left out as INVALID: %s: " SAVED_UNFINISHED "\n",
                json_string_value(json_array_get(saved->unfinished, i)));
     }
 }
@@ -195,7 +194,7 @@ static json_t *side_json(const struct comparison *comparison, enum side side)
     for (size_t i = 0; i < json_array_size(saved->unfinished); i++) {
         json_array_append_new(invalid, json_pack("{s:O, s:[s]}", "path",
                                                  json_array_get(saved->unfinished, i), "reasons",
-                                                 UNFINISHED));
+                                                 SAVED_UNFINISHED));
     }
     return json_pack("{s:o, s:i, s:o}", "path", input_printable(comparison->paths[side]),
                      "valid_runs", (int)count_valid(saved), "invalid_runs", invalid);

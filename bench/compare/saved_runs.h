@@ -18,6 +18,7 @@
 #define SAVED_FILES_MAX   2000u    /* Results and summaries together. */
 #define SAVED_ENTRIES_MAX 1000000u /* Files and folders that one search looks at. */
 #define SAVED_RESULT_NAME "result.json"
+#define SAVED_UNFINISHED  "no result: the run failed, was killed, or is still running"
 
 enum saved_kind { SAVED_RESULT, SAVED_SWEEP, SAVED_FAILOVER };
 

@@ -124,19 +124,25 @@ write_file(const char *path, const json_t *data, const struct library *library, 
 static int print_outcome(const struct report *report, const char *path)
 {
     const struct saved_runs *saved = &report->saved;
+    size_t unfinished_count = json_array_size(saved->unfinished);
     uint32_t invalid_count = 0;
     for (uint32_t i = 0; i < saved->run_count; i++) {
         invalid_count += !saved_run_is_valid(&saved->files[i]);
     }
     if (report->json) {
-        return payload_print_json(json_pack("{s:o, s:i, s:i}", "path", input_printable(path),
+        return payload_print_json(json_pack("{s:o, s:i, s:i, s:i}", "path", input_printable(path),
                                             "runs", (int)saved->run_count, "invalid_runs",
-                                            (int)invalid_count),
+                                            (int)invalid_count, "unfinished_runs",
+                                            (int)unfinished_count),
                                   JSON_INDENT(2));
     }
     if (invalid_count > 0) {
         fprintf(stderr, "thole: invalid runs: %u of %u; the page marks them\n", invalid_count,
                 saved->run_count);
+    }
+    for (size_t i = 0; i < unfinished_count; i++) {
+        fprintf(stderr, "thole: %s: " SAVED_UNFINISHED "\n",
+                json_string_value(json_array_get(saved->unfinished, i)));
     }
     payload_print((const uint8_t *)path, (uint32_t)strlen(path));
     putchar('\n');

@@ -103,9 +103,10 @@ json_t *page_data(const struct saved_runs *saved, struct fault *fault)
         }
         json_array_append_new(groups, group);
     }
-    json_t *data = json_pack("{s:s, s:o, s:o, s:o}", "version", build_version, "groups", groups,
-                             "sweeps", summaries_json(saved, SAVED_SWEEP), "failovers",
-                             summaries_json(saved, SAVED_FAILOVER));
+    json_t *unfinished = saved->unfinished != NULL ? json_incref(saved->unfinished) : json_array();
+    json_t *data = json_pack("{s:s, s:o, s:o, s:o, s:o}", "version", build_version, "groups",
+                             groups, "sweeps", summaries_json(saved, SAVED_SWEEP), "failovers",
+                             summaries_json(saved, SAVED_FAILOVER), "unfinished", unfinished);
     ASSERT(data != NULL);
     return data;
 }

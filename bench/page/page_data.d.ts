@@ -9,6 +9,8 @@ interface PageData {
     groups: Group[];
     sweeps: SavedFile[];
     failovers: SavedFile[];
+    /** The folders of runs without a result. */
+    unfinished: string[];
 }
 
 /** A JSON file as the benchmark wrote it. docs/BENCHMARK.md has the keys of a result. */

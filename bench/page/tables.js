@@ -89,6 +89,9 @@ function alerts() {
         invalidCount === 0 ? null : element("p.alert",
             `${invalidCount} of ${counted(runs.length, "run")} INVALID: medians leave them ` +
             "out, and a row without a valid run is struck through. The reasons are under Runs."),
+        data.unfinished.length === 0 ? null : element("p.alert",
+            `${counted(data.unfinished.length, "run")} without a result (failed, killed or still ` +
+            `running): ${data.unfinished.join(", ")}.`),
         ...notes.map((note) => element("p.alert.mild", note)),
     ];
 }

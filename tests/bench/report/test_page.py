@@ -219,6 +219,12 @@ class OtherRuns(PageCase):
         self.open("run")
         self.assertIn("too few records", self.text("#by-percentile"))
 
+    def test_a_run_without_a_result_is_named_before_the_figures(self):
+        save(self.path("runs", "1"), result())
+        fixtures.write(self.path("runs", "<b>", "result.json.partial"), "")
+        self.open("runs")
+        self.assertRegex(self.text("p.alert"), "^1 run without a result .*runs/<b>")
+
     def test_the_text_of_users_stays_text(self):
         odd = "</script><img src=x onerror=alert(1)>&amp;"
         for rate in [1000.0, 2000.0]:

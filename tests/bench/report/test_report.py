@@ -47,7 +47,15 @@ class Report(Case):
             self.assertEqual((process.stdout, process.stderr), (path + "\n", ""))
             self.assertEqual(fixtures.read(self.path(path)), self.report("run", "-o", "-").stdout)
         self.assertEqual(self.object_of(self.report("run", "--json")),
-                         {"path": "report.html", "runs": 1, "invalid_runs": 0})
+                         {"path": "report.html", "runs": 1, "invalid_runs": 0,
+                          "unfinished_runs": 0})
+
+    def test_a_run_without_a_result_is_counted_and_named(self):
+        save(self.path("runs", "1"), result())
+        fixtures.write(self.path("runs", "2", "result.json.partial"), "")
+        self.assertIn("runs/2: no result", self.report("runs").stderr)
+        self.assertEqual(self.object_of(self.report("runs", "--json"))["unfinished_runs"], 1)
+        self.assertEqual(self.page("runs").data["unfinished"], ["runs/2"])
 
     def test_the_page_carries_the_library_with_its_licence_and_refers_to_nothing(self):
         save(self.path("run"), result())
