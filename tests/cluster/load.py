@@ -170,10 +170,10 @@ class Client:
 
     def read(self):
         while not self.stopped.is_set():
-            more = []
+            node = None
             if self.random.randrange(4) == 0:  # From any node, up to the end that the leader names.
-                more = ["--node", str(self.random.choice(self.load.made.nodes).number)]
-            one = self.read_once(max(0, self.end - READ_BACK), *more,
+                node = self.random.choice(list(self.load.made.nodes))
+            one = self.read_once(max(0, self.end - READ_BACK), node,
                                  linearizable=self.random.randrange(8) > 0)
             if one is None:
                 self.reads_failed += 1
@@ -182,9 +182,10 @@ class Client:
             self.end = max(self.end, one.reached)
             self.stopped.wait(self.random.uniform(0.01, 0.1))
 
-    def read_once(self, first, *more, linearizable=True):
-        """A read by a process of its own; None when it was not answered, or the log was trimmed
-        beyond its beginning."""
+    def read_once(self, first, node=None, linearizable=True):
+        """A read by a process of its own; None when it was not answered, the log was trimmed
+        beyond its beginning, or the test has taken `node` out of the file meanwhile."""
+        more = [] if node is None else ["--node", str(node.number)]
         if linearizable:
             more = [*more, "--linearizable"]
         invoked = now()
@@ -193,6 +194,9 @@ class Client:
             "--json", "--from", str(first), *more, stdin=DEVNULL, capture_output=True)
         returned = now()
         if done.returncode == 4:
+            return None
+        if (done.returncode == 2 and node is not None and node not in self.load.made.nodes
+                and b"there is no [node %d]" % node.number in done.stderr):
             return None
         trimmed = re.search(rb"is trimmed: .* starts at (\d+)", done.stderr)
         if trimmed:
