@@ -268,6 +268,15 @@ static uint32_t pass_lines(struct append *append, uint64_t now_ns)
     return accepted;
 }
 
+/* The writer has nothing under way. If it has stopped, the line that waits for it has failed. */
+static void fail_waiting_line(struct append *append)
+{
+    if (writer_is_stopped(append->writer) && append->record_next < append->record_count) {
+        struct writer_outcome refusal = writer_refusal(append->writer);
+        record_failure(append, &refusal);
+    }
+}
+
 /* Whether more lines can be read: the previous ones are with the writer, and none has failed. */
 static bool needs_lines(const struct append *append)
 {
@@ -306,6 +315,7 @@ static int append_lines(struct append *append, struct fault *fault)
             if (append->held_count > 0 && release_held(append, fault) != 0) {
                 return fault->code;
             }
+            fail_waiting_line(append);
             bool over = append->lines.ended || append->lines.too_long;
             if (append->failed || (over && append->record_next == append->record_count)) {
                 return 0;

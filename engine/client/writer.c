@@ -163,7 +163,23 @@ void writer_stop(struct writer *writer,
     queue->sent = queue->tail;
     writer->request_head = writer->request_tail;
     writer->state = state;
+    writer->stop_status = status;
+    writer->stop_detail = detail;
     ASSERT(writer_is_stopped(writer));
+}
+
+struct writer_outcome writer_refusal(const struct writer *writer)
+{
+    ASSERT(writer_is_stopped(writer));
+    struct writer_slot slot = {.state = SLOT_WAITING};
+    settle_unanswered(&slot, writer->stop_status, writer->stop_detail);
+    return (struct writer_outcome){
+        .first_number = writer->queue.tail,
+        .count = 1,
+        .result = slot.result,
+        .status = slot.status,
+        .detail = slot.value,
+    };
 }
 
 /* Whether the record continues the outcome, with the next sequence number and the next offset. */

@@ -47,7 +47,7 @@ struct writer {
     enum writer_state state;
 
     /* If not WRITER_IDLE, the writer stops with this state and reason when all requests in flight
-     * are answered. */
+     * are answered. A stopped writer keeps its reason here. */
     enum writer_state stop_state;
     enum wire_status stop_status;
     uint64_t stop_detail;

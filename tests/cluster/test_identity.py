@@ -4,6 +4,7 @@ import errno
 import json
 import os
 import shutil
+import signal
 import sys
 import time
 
@@ -187,6 +188,26 @@ class Commands(Logs):
         self.assertEqual(code, 1, said)
         self.assertIn("this is another log", said)
         self.assertEqual(self.read(made), [(0, b"new")])
+
+    def test_append_that_notices_the_other_log_without_a_line_refuses_the_next_one(self):
+        made, _ = self.healthy()
+        streams = [Stream(self, "append", "-c", made.path, "--session", name) for name in "ab"]
+        for stream in streams:
+            stream.put(b"old")
+            made.wait(lambda s=stream: s.lines, "the line is acknowledged")
+            stream.process.send_signal(signal.SIGSTOP)  # Silent nodes would be asked less often.
+        self.format_anew(made)
+        made.wait_healthy()
+        for stream in streams:
+            stream.process.send_signal(signal.SIGCONT)
+        time.sleep(2)  # An idle command asks for the members once a second.
+        streams[0].put(b"late")
+        code, said = streams[0].end()
+        self.assertEqual(code, 1, said)
+        self.assertIn("line 2 was refused: this is another log", said)
+        self.assertIn("line 1 is in the log, line 2 and those after it are not", said)
+        self.assertEqual(streams[1].end(), (0, ""))
+        self.assertEqual(self.read(made), [])
 
     def test_an_offset_beyond_the_end_names_the_end(self):
         made, _ = self.healthy()

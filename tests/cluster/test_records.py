@@ -48,8 +48,8 @@ class Stream:
             self.process.stdin.close()
         except BrokenPipeError:
             pass
+        code = self.process.wait(timeout=120)  # First, because reading has no time limit.
         said = self.process.stderr.read().decode()
-        code = self.process.wait(timeout=120)
         self.thread.join()
         return code, said
 

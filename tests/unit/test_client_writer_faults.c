@@ -174,6 +174,29 @@ static void reply_in_several_parts_settles_a_request(void **state)
     writers_end(f);
 }
 
+static void writer_that_stops_without_records_says_why_it_refuses_the_next_one(void **state)
+{
+    (void)state;
+    struct writers *f = writers_begin(1);
+    struct author *author = &f->authors[1];
+    f->watches_log = true;
+    writers_add_author(f, 1, writers_named());
+    (void)writers_append(f, 1, 10);
+    writers_finish(f);
+    session_model_format(f->model);
+    client_request_leader_status(author->client);
+    writers_step(f);
+    writers_step(f);
+    assert_int_equal(writer_state(author->writer), WRITER_EXPIRED);
+    assert_int_equal(writers_append(f, 1, 1), 0);
+    writers_assert_results(author, 10, 0, 0, 0);
+    struct writer_outcome refusal = writer_refusal(author->writer);
+    assert_int_equal(refusal.first_number, 10);
+    assert_int_equal(refusal.result, WRITER_UNSENT);
+    assert_int_equal(refusal.status, WIRE_NO_SESSION);
+    writers_end(f);
+}
+
 /* ---- Random faults. ---- */
 
 /* Start or end faults at random. */
@@ -201,6 +224,20 @@ static void inject_faults(struct writers *f)
     if (prng_chance(prng, 200) || model->full) {
         model->full = !model->full && model->log_count > 100;
     }
+}
+
+/* The next record is refused for the reason that the writer's state names. */
+static void check_refusal(const struct author *author)
+{
+    static const enum wire_status reasons[] = {
+        [WRITER_FENCED] = WIRE_FENCED,     [WRITER_EXPIRED] = WIRE_NO_SESSION,
+        [WRITER_FULL] = WIRE_FULL,         [WRITER_GAP] = WIRE_GAP,
+        [WRITER_REFUSED] = WIRE_CONDITION, [WRITER_TIMED_OUT] = WIRE_OK,
+    };
+    struct writer_outcome refusal = writer_refusal(author->writer);
+    assert_int_equal(refusal.first_number, author->accepted);
+    assert_int_equal(refusal.result, WRITER_UNSENT);
+    assert_int_equal(refusal.status, reasons[writer_state(author->writer)]);
 }
 
 /* Two authors append, in one session or in two, while faults occur. */
@@ -235,6 +272,7 @@ static void run_with_faults(uint64_t seed, uint64_t counts[WRITER_UNKNOWN + 1])
             }
             if (writer_is_stopped(author->writer) && writer_pending(author->writer) == 0 &&
                 f->model->session_count + 4 < SESSION_MODEL_MAX && prng_chance(prng, 20000)) {
+                check_refusal(author);
                 writer_reopen(author->writer, ++id);
             }
         }
@@ -294,6 +332,7 @@ int main(void)
         cmocka_unit_test(last_reply_of_a_dead_leader_does_not_delay_the_search),
         cmocka_unit_test(new_leader_without_the_newest_entries_gets_them_again),
         cmocka_unit_test(reply_in_several_parts_settles_a_request),
+        cmocka_unit_test(writer_that_stops_without_records_says_why_it_refuses_the_next_one),
         cmocka_unit_test(outcomes_match_the_log_under_random_faults),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
