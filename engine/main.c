@@ -6,6 +6,7 @@
 #include "engine/admin/command.h"
 
 #include <argp.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -164,15 +165,34 @@ static void move_help(int argc, char **argv)
     argv[argc - 1] = flag;
 }
 
+/* Otherwise a command's first socket or file would get the number of a closed stdin, stdout or
+ * stderr, and be used as that. Each is opened in the wrong direction, so that using it still fails.
+ * Returns the code of the fault. */
+static int reserve_closed_descriptors(struct fault *fault)
+{
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO && fault->code == 0; fd++) {
+        int mode = fd == STDIN_FILENO ? O_WRONLY : O_RDONLY;
+        if (fcntl(fd, F_GETFD) == -1 && open("/dev/null", mode | O_CLOEXEC) != fd) {
+            fault_set(fault, FAULT_ENVIRONMENT,
+                      "descriptor %d is closed, and /dev/null cannot be opened in its place: %s",
+                      fd, strerror(errno));
+        }
+    }
+    return fault->code;
+}
+
 /* Run a command. One that succeeded fails all the same when its output could not be written, unless
  * the caller had closed stdout. */
 static int run(const struct command *command, int argc, char **argv)
 {
     bool wants_output = fcntl(STDOUT_FILENO, F_GETFD) != -1;
+    struct fault fault = {0};
+    if (reserve_closed_descriptors(&fault) != 0) {
+        return command_fail(&fault);
+    }
     int code = command->run(argc, argv);
     bool written = fflush(stdout) == 0 && ferror(stdout) == 0;
     if (code == 0 && wants_output && !written) {
-        struct fault fault = {0};
         fault_set(&fault, FAULT_ENVIRONMENT, "cannot write to stdout: is it full?");
         return command_fail(&fault);
     }

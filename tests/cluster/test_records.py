@@ -48,7 +48,7 @@ class Stream:
             self.process.stdin.close()
         except BrokenPipeError:
             pass
-        code = self.process.wait(timeout=120)  # First, because reading has no time limit.
+        code = self.process.wait(timeout=120)  # Wait first, because read() has no time limit.
         said = self.process.stderr.read().decode()
         self.thread.join()
         return code, said
@@ -122,6 +122,13 @@ class Content(Records):
         self.assertRegex(done.stdout.decode(),
                          r'\A\{"offset":0,"term":\d+,"data":"a"\}\n'
                          r'\{"offset":1,"term":\d+,"data_base64":"/w=="\}\n\Z')
+
+    def test_a_closed_stdin_is_refused_and_the_socket_is_not_read_in_its_place(self):
+        made, _ = self.healthy()
+        done = subprocess.run(["sh", "-c", 'exec "$@" <&-', "sh", cluster.THOLE, "append", "-c",
+                               made.path], timeout=120, check=False, capture_output=True)
+        self.assert_ran(done, 3, "cannot read line 1 from stdin")
+        self.assertEqual(self.read(made), [])
 
     def test_ranges_are_cut_where_asked(self):
         made, _ = self.healthy()
