@@ -10,14 +10,14 @@
 const char *append_where(const struct append_view *view, char *text)
 {
     uint64_t line = view->acked + 1;
+    const char *log = writer_log_changed(view->writer) ? " in the old log" : " in the log";
     char before[64] = "";
     if (view->acked == 1) {
-        (void)snprintf(before, sizeof before, "line 1 is in the log, ");
+        (void)snprintf(before, sizeof before, "line 1 is%s, ", log);
     } else if (view->acked > 1) {
-        (void)snprintf(before, sizeof before, "lines 1 to %" PRIu64 " are in the log, ",
-                       view->acked);
+        (void)snprintf(before, sizeof before, "lines 1 to %" PRIu64 " are%s, ", view->acked, log);
     }
-    const char *log = view->acked == 0 ? " in the log" : "";
+    log = view->acked == 0 ? log : "";
     if (view->doubted < line) {
         (void)snprintf(text, APPEND_WHERE_BYTES, "%sline %" PRIu64 " and those after it are not%s",
                        before, line, log);

@@ -24,7 +24,7 @@ void append_fault(const struct append_view *view,
                   struct fault *fault);
 
 /* Write which lines are in the log, which may be, and which are not, without a full stop. */
-#define APPEND_WHERE_BYTES 128u
+#define APPEND_WHERE_BYTES 160u
 const char *append_where(const struct append_view *view, char *text);
 
 /* Write how to continue without appending a line twice, without a full stop. */

@@ -136,7 +136,7 @@ enum writer_state writer_state(const struct writer *writer);
 bool writer_is_stopped(const struct writer *writer);
 
 /* Why a stopped writer does not accept the next record, as a WRITER_UNSENT outcome for that record.
- * No reported outcome may have told: a writer can stop while all of its records are committed. */
+ * The reported outcomes may not show it: a writer can stop when all its records are committed. */
 struct writer_outcome writer_refusal(const struct writer *writer);
 
 /* The number of records without an outcome, and the number of all accepted records. */

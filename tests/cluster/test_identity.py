@@ -195,7 +195,8 @@ class Commands(Logs):
         for stream in streams:
             stream.put(b"old")
             made.wait(lambda s=stream: s.lines, "the line is acknowledged")
-            stream.process.send_signal(signal.SIGSTOP)  # Silent nodes would be asked less often.
+            # Pause it, so that it does not back off while the nodes are down.
+            stream.process.send_signal(signal.SIGSTOP)
         self.format_anew(made)
         made.wait_healthy()
         for stream in streams:
@@ -205,7 +206,7 @@ class Commands(Logs):
         code, said = streams[0].end()
         self.assertEqual(code, 1, said)
         self.assertIn("line 2 was refused: this is another log", said)
-        self.assertIn("line 1 is in the log, line 2 and those after it are not", said)
+        self.assertIn("line 1 is in the old log, line 2 and those after it are not", said)
         self.assertEqual(streams[1].end(), (0, ""))
         self.assertEqual(self.read(made), [])
 
