@@ -3,7 +3,7 @@
  *     contender   READ_LEASE, READ_LOCK, and again; CREATE_LEASE once for a new name
  *                 the lock is free:              ACQUIRE
  *                 no change for a whole lease:   END_LEASE, FREE
- *     holder      RENEW, CHECK_OWNER, and again; FREE at the end
+ *     holder      RENEW, CHECK_OWNER, and again; CHECK_OWNER and FREE at the end
  */
 #include "engine/client/lock.h"
 
@@ -120,6 +120,18 @@ static void start_over(struct lock *lock, uint64_t now_ns)
     }
 }
 
+/* The cluster has said whether this client owns the epoch that it acquired. */
+static void owner_checked(struct lock *lock, bool is_owner, uint64_t now_ns)
+{
+    if (!is_owner) {
+        finish(lock, lock->end == LOCK_END_RELEASED ? LOCK_END_FENCED : lock->end);
+    } else if (lock->state == LOCK_RELEASING) {
+        request(lock, LOCK_STEP_FREE, now_ns);
+    } else {
+        request_renewal(lock);
+    }
+}
+
 static void process_reply(struct lock *lock, uint64_t now_ns)
 {
     const struct wire_open_reply reply = lock->swap.reply;
@@ -158,13 +170,32 @@ static void process_reply(struct lock *lock, uint64_t now_ns)
         request(lock, LOCK_STEP_CHECK_OWNER, now_ns);
         return;
     case LOCK_STEP_CHECK_OWNER:
-        if (ok) {
-            request_renewal(lock);
-        } else {
-            finish(lock, LOCK_END_FENCED);
-        }
+        owner_checked(lock, ok, now_ns);
         return;
     }
+}
+
+/* Forget the epochs, and the request in flight, if the nodes serve another log now. Returns whether
+ * they do. */
+static bool check_log(struct lock *lock, uint64_t now_ns)
+{
+    uint32_t before = lock->log;
+    lock->log = client_log_number(lock->config.client);
+    if (before == 0 || before == lock->log) {
+        return false;
+    }
+    if (lock->state == LOCK_WAITING) {
+        lock->lock_epoch = 0;
+        lock->lease_epoch = 0;
+        lock->changed_ns = now_ns;
+        lock->holder_is_alive = false;
+        request(lock, LOCK_STEP_READ_LEASE, now_ns);
+    } else if (lock->step == LOCK_STEP_RENEW || lock->step == LOCK_STEP_CHECK_OWNER) {
+        owner_checked(lock, false, now_ns);
+    } else {
+        finish(lock, lock->end);
+    }
+    return true;
 }
 
 /* ---- The interface ---- */
@@ -193,9 +224,9 @@ void lock_release(struct lock *lock, uint64_t now_ns)
         bool must_finish = lock->step == LOCK_STEP_ACQUIRE || lock->step == LOCK_STEP_FREE;
         lock->state = must_finish ? LOCK_RELEASING : LOCK_IDLE;
     } else if (lock->owner != 0 && lock->end != LOCK_END_FENCED) {
+        request(lock, LOCK_STEP_CHECK_OWNER, now_ns);
         lock->owner = 0;
         lock->state = LOCK_RELEASING;
-        request(lock, LOCK_STEP_FREE, now_ns);
     }
 }
 
@@ -219,6 +250,9 @@ uint64_t lock_check(struct lock *lock, uint64_t now_ns)
 uint32_t lock_poll(struct lock *lock, uint64_t now_ns)
 {
     (void)lock_check(lock, now_ns); /* First, so that a late reply renews nothing. */
+    if (lock_is_active(lock) && check_log(lock, now_ns)) {
+        return 1;
+    }
     bool has_reply = lock_is_active(lock) && lock->swap.answered;
     if (has_reply) {
         process_reply(lock, now_ns);

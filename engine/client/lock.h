@@ -10,6 +10,9 @@
  * renewal, and never renews a lease that has ended. A contender counts from after it saw both
  * epochs. Its swap of lease:NAME then proves that no renewal was committed since.
  *
+ * The same epochs have other owners in another log. So a contender starts again when the log
+ * changes, and a holder asks whether it still owns its epoch before it frees the lock.
+ *
  * The lock uses a client and its writer, and no clock or socket of its own.
  */
 #ifndef ENGINE_CLIENT_LOCK_H
@@ -75,6 +78,7 @@ struct lock {
     struct prng prng;
     uint32_t lock_epoch; /* The last ones that the client has seen. */
     uint32_t lease_epoch;
+    uint32_t log; /* client_log_number() of the log that has these epochs; 0: not known yet. */
 
     uint64_t changed_ns;  /* Of a contender: when it last saw an epoch change. */
     bool holder_is_alive; /* It has seen another client acquire or renew the lock. */

@@ -317,6 +317,36 @@ class Library(Logs):
         log.reopen()
         self.assertEqual(log.append(b"5"), 1)
 
+    def test_a_holder_of_the_log_before_does_not_free_a_lock_of_the_new_one(self):
+        made, _ = self.healthy()
+        old = self.client(made)
+        token = old.lock("job", lease=600).token
+        self.format_anew(made)
+        made.wait_healthy()
+        holder = self.client(made)
+        self.assertEqual(holder.lock("job", lease=600).token, token)
+        self.assert_error(errno.ENOLCK, "is lost", old.unlock)
+        self.assertEqual(holder.append(b"still held"), 0)
+        holder.unlock()
+        self.assertEqual(old.lock("job").token, token + 2)
+
+    def test_a_contender_of_the_log_before_waits_a_whole_lease_in_the_new_one(self):
+        lease = 4
+        made, _ = self.healthy()
+        self.client(made).lock("job", lease=lease)
+        contender = Stream(self, "lock", "-c", made.path, "--lease", f"{lease}s", "job", "--",
+                           "echo", "mine")
+        time.sleep(1)  # It has seen the epochs, which the new log will have too.
+        contender.process.send_signal(signal.SIGSTOP)
+        self.format_anew(made)
+        made.wait_healthy()
+        began = time.monotonic()
+        self.client(made).lock("job", lease=lease)
+        contender.process.send_signal(signal.SIGCONT)
+        made.wait(lambda: contender.lines, "the contender breaks the lock")
+        self.assertGreater(time.monotonic() - began, lease)
+        self.assertEqual(contender.end(), (0, ""))
+
 
 if __name__ == "__main__":
     main()
