@@ -240,6 +240,25 @@ static void run_job(struct lock_command *command, struct fault *fault)
     }
 }
 
+/* Release the lock after a job without a fault. Returns the exit code. */
+static int release(struct lock_command *command)
+{
+    bool was_held = thole_lock_left_ms(command->client) > 0;
+    int result = thole_unlock(command->client);
+    if (result == -ENOLCK && was_held) { /* It was lost within its lease, at an unknown time. */
+        struct fault fault = {0};
+        fault_set(&fault, FAULT_FAILED, "%s", thole_error_text(command->client));
+        return command_fail(&fault);
+    }
+    if (result != 0) {
+        fprintf(stderr,
+                "thole: the command ran under the lock, but the release failed, so the next holder "
+                "may wait for a lease: %s\n",
+                thole_error_text(command->client));
+    }
+    return command->job.code;
+}
+
 static int lock_run(int argc, char **argv)
 {
     struct lock_command command = {.lease_ns = THOLE_LEASE_DEFAULT_NS, .wait_ns = UINT64_MAX};
@@ -253,13 +272,10 @@ static int lock_run(int argc, char **argv)
     if (acquire(&command, &fault) == 0) {
         run_job(&command, &fault);
     }
-    int code = fault.code != 0 ? command_fail(&fault) : command.job.code;
+    int code = fault.code != 0 ? command_fail(&fault) : release(&command);
     /* If renewals got no answer, the lease ends sooner than a release would give up. */
-    if (!command.terminated && thole_unlock(command.client) != 0 && fault.code == 0) {
-        fprintf(stderr,
-                "thole: the command ran under the lock, but the release failed, so the next holder "
-                "may wait for a lease: %s\n",
-                thole_error_text(command.client));
+    if (fault.code != 0 && !command.terminated) {
+        (void)thole_unlock(command.client);
     }
     thole_close(command.client);
     return code;

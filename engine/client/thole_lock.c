@@ -27,9 +27,10 @@ static int fail_not_held(struct thole *client)
                           "program paused or the cluster did not answer",
                           name);
     case LOCK_END_FENCED:
-        return thole_fail(
-            client, -ENOLCK,
-            "lock `%s` is lost: another client has broken it, or its session has ended", name);
+        return thole_fail(client, -ENOLCK,
+                          "lock `%s` is lost: another client has broken it, its session has ended, "
+                          "or the cluster was formatted anew",
+                          name);
     case LOCK_END_APPEND:
         return thole_fail(client, -ENOLCK, "lock `%s` is lost: an append timed out", name);
     case LOCK_END_FULL:

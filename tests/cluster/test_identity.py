@@ -210,6 +210,17 @@ class Commands(Logs):
         self.assertEqual(streams[1].end(), (0, ""))
         self.assertEqual(self.read(made), [])
 
+    def test_lock_fails_when_its_release_finds_another_log(self):
+        made, _ = self.healthy()
+        stream = Stream(self, "lock", "-c", made.path, "--lease", "600s", "job", "--",
+                        "sh", "-c", "echo mine; cat")
+        made.wait(lambda: stream.lines, "the command runs")
+        self.format_anew(made)
+        made.wait_healthy()
+        code, said = stream.end()
+        self.assertEqual(code, 1, said)
+        self.assertIn("lock `job` is lost", said)
+
     def test_an_offset_beyond_the_end_names_the_end(self):
         made, _ = self.healthy()
         self.append(made, lines(0, 10))
