@@ -165,9 +165,9 @@ static void move_help(int argc, char **argv)
     argv[argc - 1] = flag;
 }
 
-/* Otherwise a command's first socket or file would get the number of a closed stdin, stdout or
- * stderr, and be used as that. Each is opened in the wrong direction, so that using it still fails.
- * Returns the code of the fault. */
+/* Open /dev/null in place of a closed stdin, stdout or stderr. Otherwise a command's first socket
+ * or file would get that number. Each is opened in the wrong direction, so that using it still
+ * fails. Returns the code of the fault. */
 static int reserve_closed_descriptors(struct fault *fault)
 {
     for (int fd = STDIN_FILENO; fd <= STDERR_FILENO && fault->code == 0; fd++) {

@@ -29,6 +29,13 @@ uint32_t epoch_swap_poll(struct epoch_swap *swap, struct client *client, uint64_
     return 1;
 }
 
+void epoch_swap_repeat(struct epoch_swap *swap, struct client *client, uint64_t now_ns)
+{
+    swap->token = client_new_token(client);
+    swap->answered = false;
+    swap->due_ns = now_ns;
+}
+
 void epoch_swap_receive(struct epoch_swap *swap,
                         struct client *client,
                         const struct wire_frame *frame,

@@ -33,6 +33,9 @@ struct epoch_swap {
 /* Send the request if it is due. Returns the number of frames sent. */
 uint32_t epoch_swap_poll(struct epoch_swap *swap, struct client *client, uint64_t now_ns);
 
+/* Send the request again, and ignore the replies to its earlier copies. */
+void epoch_swap_repeat(struct epoch_swap *swap, struct client *client, uint64_t now_ns);
+
 /* Process an OPEN_REPLY. Replies to other requests are ignored. */
 void epoch_swap_receive(struct epoch_swap *swap,
                         struct client *client,

@@ -175,8 +175,7 @@ static void process_reply(struct lock *lock, uint64_t now_ns)
     }
 }
 
-/* Forget the epochs, and the request in flight, if the nodes serve another log now. Returns whether
- * they do. */
+/* Forget the epochs if the nodes serve another log now. Returns true if the log has changed. */
 static bool check_log(struct lock *lock, uint64_t now_ns)
 {
     uint32_t before = lock->log;
@@ -184,16 +183,16 @@ static bool check_log(struct lock *lock, uint64_t now_ns)
     if (before == 0 || before == lock->log) {
         return false;
     }
-    if (lock->state == LOCK_WAITING) {
-        lock->lock_epoch = 0;
-        lock->lease_epoch = 0;
-        lock->changed_ns = now_ns;
-        lock->holder_is_alive = false;
-        request(lock, LOCK_STEP_READ_LEASE, now_ns);
+    lock->lock_epoch = 0;
+    lock->lease_epoch = 0;
+    lock->changed_ns = now_ns;
+    lock->holder_is_alive = false;
+    if (lock->step == LOCK_STEP_ACQUIRE) { /* It may have succeeded, in either log. */
+        epoch_swap_repeat(&lock->swap, lock->config.client, now_ns);
     } else if (lock->step == LOCK_STEP_RENEW || lock->step == LOCK_STEP_CHECK_OWNER) {
         owner_checked(lock, false, now_ns);
     } else {
-        finish(lock, lock->end);
+        start_over(lock, now_ns);
     }
     return true;
 }

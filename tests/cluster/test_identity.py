@@ -328,7 +328,7 @@ class Library(Logs):
         log.reopen()
         self.assertEqual(log.append(b"5"), 1)
 
-    def test_a_holder_of_the_log_before_does_not_free_a_lock_of_the_new_one(self):
+    def test_a_holder_of_the_old_log_does_not_free_a_lock_of_the_new_one(self):
         made, _ = self.healthy()
         old = self.client(made)
         token = old.lock("job", lease=600).token
@@ -341,7 +341,26 @@ class Library(Logs):
         holder.unlock()
         self.assertEqual(old.lock("job").token, token + 2)
 
-    def test_a_contender_of_the_log_before_waits_a_whole_lease_in_the_new_one(self):
+    def test_a_contender_keeps_a_lock_that_it_acquires_before_it_notices_the_new_log(self):
+        made = self.cluster(1)  # So the contender's first request reaches the new leader.
+        made.format()
+        made.start()
+        client = self.client(made)
+
+        def contend(wait_ms):
+            return client._call(library._library.thole_lock, b"job", 3600 * 10**9, wait_ms)
+
+        def step_until_the_lease_has_a_session():
+            contend(0)  # It reads one reply and sends one request.
+            return "lease:job" in thole("sessions", "-c", made.path).stdout
+
+        made.wait(step_until_the_lease_has_a_session, "the contender creates the lease")
+        contend(0)  # It asks whether the lock is free, and reads the reply only after the format.
+        self.format_anew(made)
+        made.wait_healthy()
+        self.assertEqual(contend(60000), 0)
+
+    def test_a_contender_of_the_old_log_waits_a_whole_lease_in_the_new_one(self):
         lease = 4
         made, _ = self.healthy()
         self.client(made).lock("job", lease=lease)
