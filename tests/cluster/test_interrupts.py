@@ -9,6 +9,7 @@ import os
 import signal
 import sys
 import threading
+import time
 
 import cluster
 from cluster import Case
@@ -25,6 +26,13 @@ BYTECODES_MAX = 50000
 
 class Interrupted(Exception):
     pass
+
+
+def press_ctrl_c(expected, delay_s):
+    """Send SIGINT to this process, `delay_s` after the lock `expected` was released."""
+    expected.acquire()
+    time.sleep(delay_s)
+    os.kill(os.getpid(), signal.SIGINT)
 
 
 class Bytecodes:
@@ -166,12 +174,15 @@ class Reads(Interrupts):
         tail = log.tail(2)
         self.assertEqual([next(tail).offset, next(tail).offset], [1, 2])
         for offset in range(3, 6):
-            timer = threading.Timer(self.random.uniform(0, 0.2), os.kill,
-                                    (os.getpid(), signal.SIGINT))
-            timer.start()
+            expected = threading.Lock()  # Unlike an Event, a signal cannot leave it half set.
+            expected.acquire()
+            sender = threading.Thread(target=press_ctrl_c,
+                                      args=(expected, self.random.uniform(0, 0.2)))
+            sender.start()
             with self.assertRaises(KeyboardInterrupt):
+                expected.release()
                 next(tail)
-            timer.join()
+            sender.join()
             writer.append(b"more")
             self.assertEqual(next(tail).offset, offset)
 
