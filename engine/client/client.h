@@ -76,6 +76,7 @@ struct client_read_result {
     /* client_log_number() of the log that the reply is from. 0: it is not known yet, so a reply
      * with committed records does not count; read again. */
     uint32_t log;
+    bool store_is_known; /* The node belongs to the current log, even if it has no records. */
     struct wire_read_reply reply;
     const uint8_t *records; /* As in the body of an entry. Valid only during the callback. */
     uint32_t records_bytes;

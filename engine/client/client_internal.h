@@ -124,6 +124,9 @@ void client_members_receive(struct client *client,
 enum log_origin
 client_identify_log(struct client *client, const struct wire_frame *frame, uint64_t now_ns);
 
+/* Whether the sender's store is known to belong to the current log. */
+bool client_knows_store(const struct client *client, const struct wire_frame *frame);
+
 /* Request the status of every node if that is due to identify the log. */
 void client_request_log_status(struct client *client, uint64_t now_ns);
 

@@ -17,6 +17,16 @@ client_identify_log(struct client *client, const struct wire_frame *frame, uint6
     return log_identity_receive(&client->log, place, frame, now_ns);
 }
 
+bool client_knows_store(const struct client *client, const struct wire_frame *frame)
+{
+    uint32_t place = client_place(client, frame->header.from);
+    if (!client->config.watches_log || place == client->config.node_count) {
+        return true;
+    }
+    const struct log_node *node = &client->log.nodes[place];
+    return node->known && node->store == frame->header.from_store;
+}
+
 bool client_heard_leader(const struct client *client, uint64_t now_ns)
 {
     const struct log_node *leader = &client->log.nodes[client->leader_place];

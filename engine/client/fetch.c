@@ -218,11 +218,13 @@ static void receive_view(struct fetch *fetch, const struct client_read_result *r
 }
 
 /* Whether the leader's log still has all committed records that were seen before. A new leader may
- * not know yet that they are committed, so only a linearizable read proves that they are lost. */
+ * not know yet that they are committed, so only a linearizable read proves that they are lost.
+ * A reply without records may be from another log, so the leader's store must be of this one. */
 static bool has_known_end(struct fetch *fetch, const struct client_read_result *result)
 {
     uint64_t end = result->reply.committed_offset;
-    bool proven = fetch->needs_proof;
+    bool is_same_log = result->store_is_known && fetch->log == client_log_number(fetch->client);
+    bool proven = fetch->needs_proof && is_same_log;
     bool less = fetch->config.node == 0 && end < fetch->committed_max && end <= fetch->offset;
     fetch->needs_proof = less && !proven;
     if (less && proven) {

@@ -140,7 +140,9 @@ static void receive(struct cluster_model *model, uint8_t node, const struct wire
         return;
     }
     if (frame->header.kind == WIRE_STATUS) {
-        receive_status(model, node, frame);
+        if (!model->loses_status) {
+            receive_status(model, node, frame);
+        }
         return;
     }
     ASSERT(frame->header.kind == WIRE_READ);

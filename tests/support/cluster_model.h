@@ -25,6 +25,7 @@ struct cluster_model {
     struct nic nic;
     struct prng prng;
     uint32_t lose_ppm;
+    bool loses_status;                     /* Every STATUS request is lost. */
     uint8_t leader;                        /* 0: none. */
     bool dead[MODEL_NODES + 1];            /* By node id. A dead node does not answer. */
     uint8_t leader_hints[MODEL_NODES + 1]; /* The leader that a node names; 0: `leader`. */

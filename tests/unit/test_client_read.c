@@ -391,6 +391,43 @@ static void another_log_ends_the_fetch_without_a_record(void **state)
     }
 }
 
+/* A reply without records does not identify its log, so the fetch waits for a status. */
+static void empty_new_log_is_not_taken_for_one_that_lost_its_records(void **state)
+{
+    (void)state;
+    struct fixture *f = begin(1472, 0, 1);
+    model_append(f->model, 10);
+    run_to_view(f);
+    fetch_range(&f->fetch, 0, FETCH_NO_END);
+    run(f, 1000);
+    model_format(f->model);
+    f->model->loses_status = true;
+    f->now_ns += TIMEOUT_NS;
+    run(f, 3000);
+    assert_int_equal(f->fetch.ended, FETCH_ACTIVE);
+    f->model->loses_status = false;
+    f->now_ns += TIMEOUT_NS; /* So one poll receives the status, and then the reply to a read. */
+    run(f, STEPS_MAX);
+    assert_int_equal(f->fetch.ended, FETCH_OTHER_LOG);
+    end(f);
+}
+
+static void log_that_lost_all_records_ends_the_fetch(void **state)
+{
+    (void)state;
+    struct fixture *f = begin(1472, 0, 1);
+    model_append(f->model, 10);
+    run_to_view(f);
+    fetch_range(&f->fetch, 0, FETCH_NO_END);
+    run(f, 1000);
+    f->model->record_count = 0;
+    f->now_ns += TIMEOUT_NS;
+    run(f, 3000);
+    assert_int_equal(f->fetch.ended, FETCH_ROLLED_BACK);
+    f->model->record_count = 1; /* So that model_close() frees the record. */
+    end(f);
+}
+
 static void new_disk_of_one_node_does_not_end_the_fetch(void **state)
 {
     (void)state;
@@ -530,6 +567,8 @@ int main(void)
         cmocka_unit_test(node_without_a_log_does_not_make_the_log_empty),
         cmocka_unit_test(log_that_ends_too_early_needs_a_linearizable_read),
         cmocka_unit_test(another_log_ends_the_fetch_without_a_record),
+        cmocka_unit_test(empty_new_log_is_not_taken_for_one_that_lost_its_records),
+        cmocka_unit_test(log_that_lost_all_records_ends_the_fetch),
         cmocka_unit_test(new_disk_of_one_node_does_not_end_the_fetch),
         cmocka_unit_test(lost_records_end_the_fetch_but_an_uninformed_leader_does_not),
         cmocka_unit_test(stopped_or_slow_reader_does_not_time_out),
