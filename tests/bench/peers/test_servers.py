@@ -60,6 +60,8 @@ class Server:
         # The run starts its first thread after the servers take records.
         self.await_true(lambda: process.poll() is not None or
                         len(os.listdir(f"/proc/{process.pid}/task")) > 1, "the load")
+        if process.poll() is not None:
+            self.fail(f"the run ended with {process.returncode}: {self.finish(process).stderr}")
         servers = sorted(pid for pid, name in self.processes().items() if self.system in name)
         self.assertEqual(len(servers), 3)
         return process, servers
