@@ -226,6 +226,7 @@ static int start_server(struct etcd *etcd, uint32_t server, struct fault *fault)
         "--initial-advertise-peer-urls", peer_url,
         "--initial-cluster", members,
         "--quota-backend-bytes", "-1", /* No quota. */
+        "--election-timeout", "5000", /* In ms. A disk that stalls must not end the run. */
         "--logger", "zap",
         "--log-level", "error", /* A warning about each slow request would cost time. */
         config->durable ? NULL : "-" NO_FSYNC_FLAG,

@@ -1,4 +1,5 @@
 """The clients against real etcd and Redis, which bench/peers gets from Debian's packages."""
+import contextlib
 import functools
 import glob
 import json
@@ -54,15 +55,24 @@ class Server:
         self.assert_nothing_is_left()
         return result
 
-    def start_long_run(self):
-        """Returns the run and its servers once the load has begun."""
-        process = self.start(self.command("--duration", "10min"))
+    def servers(self):
+        return sorted(pid for pid, name in self.processes().items() if self.system in name)
+
+    def await_load(self, process):
         # The run starts its first thread after the servers take records.
         self.await_true(lambda: process.poll() is not None or
                         len(os.listdir(f"/proc/{process.pid}/task")) > 1, "the load")
+
+    def assert_running(self, process):
         if process.poll() is not None:
             self.fail(f"the run ended with {process.returncode}: {self.finish(process).stderr}")
-        servers = sorted(pid for pid, name in self.processes().items() if self.system in name)
+
+    def start_long_run(self):
+        """Returns the run and its servers once the load has begun."""
+        process = self.start(self.command("--duration", "10min"))
+        self.await_load(process)
+        self.assert_running(process)
+        servers = self.servers()
         self.assertEqual(len(servers), 3)
         return process, servers
 
@@ -102,6 +112,30 @@ class Etcd(Server, PeersCase):
         process = self.finish(self.start(self.command("--size", "2000", program=strict)))
         self.assert_exit(process, 1)
         self.assert_says(process, "request is too large")
+
+    def stall_in_turn(self, servers):
+        """Stop each server for longer than etcd's default election timeout of 1 to 2 s."""
+        for pid in servers:
+            with contextlib.suppress(ProcessLookupError):  # The run has ended.
+                os.kill(pid, signal.SIGSTOP)
+                time.sleep(2.2)
+                os.kill(pid, signal.SIGCONT)
+                time.sleep(0.5)
+
+    def test_a_leader_that_stalls_for_seconds_stays_the_leader(self):
+        process, servers = self.start_long_run()
+        self.stall_in_turn(servers)
+        self.assert_running(process)
+
+    def test_an_election_fails_the_run(self):
+        hasty = self.script("etcd", f'exec "{program_of("etcd")}" "$@" --election-timeout 1000')
+        process = self.start(self.command("--duration", "10min", program=hasty))
+        self.await_load(process)
+        self.await_true(lambda: self.stall_in_turn(self.servers()) or process.poll() is not None,
+                        "the end of the run")
+        finished = self.finish(process)
+        self.assert_exit(finished, 1)
+        self.assert_says(finished, "held an election")
 
 
 class Redis(Server, PeersCase):
