@@ -243,10 +243,12 @@ static void run_job(struct lock_command *command, struct fault *fault)
 /* Release the lock after a job without a fault. Returns the exit code. */
 static int release(struct lock_command *command)
 {
-    bool was_held = thole_lock_left_ms(command->client) > 0;
+    struct fault fault = {0};
+    uint64_t end_ns = lease_end_ns(command, &fault);
     int result = thole_unlock(command->client);
-    if (result == -ENOLCK && was_held) { /* It was lost within its lease, at an unknown time. */
-        struct fault fault = {0};
+    /* A lock that was lost within its lease may have been lost while the command ran. After the
+     * lease, a contender breaks it as usual. */
+    if (result == -ENOLCK && clock_now_ns() < end_ns) {
         fault_set(&fault, FAULT_FAILED, "%s", thole_error_text(command->client));
         return command_fail(&fault);
     }

@@ -189,6 +189,20 @@ class Leases(Locks):
         self.finish(successor, 0)
         self.assertEqual(self.records(), ["early", "next", "last"])
 
+    def test_a_lock_that_is_broken_during_a_slow_release_does_not_fail_the_command(self) -> None:
+        self.serve()
+        holder = self.start("echo $$; read _; exit 7", lease=LEASE_S)
+        command = Path("/proc", holder.stdout.readline().strip())
+        self.made[1].kill()
+        print(file=holder.stdin, flush=True)
+        self.made.wait(lambda: not command.exists(), "the command ends")
+        time.sleep(0.2)  # The release begins.
+        holder.send_signal(signal.SIGSTOP)
+        self.made[1].start()
+        self.finish(self.start("true", lease=LEASE_S), 0)
+        holder.send_signal(signal.SIGCONT)
+        self.finish(holder, 7, "the command ran under the lock, but the release failed")
+
     def test_the_lock_of_a_killed_holder_is_broken_only_after_its_lease(self) -> None:
         self.serve()
         holder = self.start(SLEEPER, lease=LEASE_S)
