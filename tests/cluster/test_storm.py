@@ -2,10 +2,10 @@
 client of the cluster says is answered by nothing, and a storm of it costs a client next to nothing.
 
 A storm is what one core can send (tests/cluster/storm.c), so it gets one CPU, the cluster and its
-client the others. The rate is half of what the client gets while that same storm blows at a port
-that nobody reads: what the sender alone takes from the machine is no node's fault. If all checksums
-are wrong, the rate is a quarter. No filter drops such frames, and receiving them takes the leader
-up to half of a CPU.
+client the others. The client first measures its highest rate while the storm hits an unused
+port, so that the sender's own cost does not count against the nodes. It then offers half of that
+rate, or a quarter if all checksums are wrong. No filter drops such frames, and the leader needs
+about half of a CPU to receive them.
 """
 import json
 import os
