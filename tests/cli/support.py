@@ -13,6 +13,11 @@ import tempfile
 import unittest
 
 REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+sys.path.insert(0, os.path.join(REPOSITORY, "tests", "support"))
+import cases
+from cases import alone, part
+from ports import free_ports
+
 THOLE = os.environ.get("THOLE", os.path.join(REPOSITORY, "build", "thole"))
 QUICK = ["--duration", "300ms", "--warmup", "100ms", "--log-size", "64MiB", "--seed", "7"]
 PAGE = 4096
@@ -20,7 +25,7 @@ PAGE = 4096
 
 def thole(*arguments, cwd=None, env=None, before=()):
     """Run the program; returns the finished process with text output."""
-    return subprocess.run([*before, THOLE, *arguments], cwd=cwd, env=env, text=True, timeout=120,
+    return subprocess.run([*before, THOLE, *arguments], cwd=cwd, env=env, text=True, timeout=600,
                           stdin=subprocess.DEVNULL, capture_output=True, check=False)
 
 
@@ -91,12 +96,4 @@ def main():
     global THOLE
     if len(sys.argv) > 1 and not sys.argv[1].startswith("-"):
         THOLE = os.path.abspath(sys.argv.pop(1))
-    program = unittest.main(module="__main__", exit=False, verbosity=2)
-    result = program.result
-    if not result.wasSuccessful():
-        sys.exit(1)
-    if result.testsRun > len(result.skipped):
-        sys.exit(0)
-    print("skipped: " + "; ".join(f"{test.id().split('.')[-1]}: {why}"
-                                  for test, why in result.skipped), file=sys.stderr)
-    sys.exit(77)
+    cases.main()

@@ -40,8 +40,7 @@ class Skips(Case):
     def test_a_file_of_skips_alone_exits_77_and_ends_with_the_reasons(self):
         process = self.run_file("self.skipTest('no right')")
         self.assert_exit(process, 77)
-        self.assertEqual(process.stderr.splitlines()[-1],
-                         "skipped: test_first: no device; test_second: no right")
+        self.assertEqual(process.stderr.splitlines()[-1], "skipped: no device; no right")
 
     def test_a_failure_is_1_whatever_was_skipped(self):
         self.assert_exit(self.run_file("self.fail()"), 1)

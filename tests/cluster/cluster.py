@@ -3,7 +3,7 @@ tests/cluster/network.py, in a scratch folder beside the build.
 
 Starts, stops, kills and pauses only processes that it started itself; they die with it. A test
 that cannot run here skips with its reason. Every program of tests takes `--seed N` (or THOLE_SEED),
-`--long`, which is what the suite `long` adds, and `--net SPEC`, the port of nodes in namespaces.
+`--long`, for more rounds and records, and `--net SPEC`, the port of nodes in namespaces.
 """
 import contextlib
 import glob
@@ -13,7 +13,6 @@ import random
 import re
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -22,30 +21,22 @@ import unittest
 
 import network
 
+sys.path.insert(0, os.path.join(network.REPOSITORY, "tests", "support"))
+import cases
+from cases import alone, part
+from ports import free_ports
+
 REPOSITORY = network.REPOSITORY
 THOLE = network.THOLE
-PATIENCE_S = 30  # Of every wait: what has not come by then never will.
+PATIENCE_S = 120  # Of every wait: what has not come by then never will.
 CLUSTER_ID = "9f3c0a4e5b6d7788"
 FOLDER = network.FOLDER
 PORT = 7001  # Of every node that has a namespace of its own.
 
-
-def take_option(name):
-    """The value of `--name VALUE` on the command line, which unittest must not see."""
-    if name not in sys.argv:
-        return None
-    at = sys.argv.index(name)
-    value = sys.argv[at + 1]
-    del sys.argv[at:at + 2]
-    return value
-
-
-SEED = int(take_option("--seed") or os.environ.get("THOLE_SEED", "0"))
+SEED = int(cases.take_option("--seed") or os.environ.get("THOLE_SEED", "0"))
 SEED = SEED or random.SystemRandom().randrange(1, 1 << 31)
-NET = take_option("--net")  # Instead of a kernel socket: then their kernel gives the address up.
-LONG = "--long" in sys.argv
-if LONG:
-    sys.argv.remove("--long")
+NET = cases.take_option("--net")  # Instead of a kernel socket, whose kernel gives the address up.
+LONG = cases.take_flag("--long")
 
 
 def rng(case):
@@ -57,24 +48,6 @@ def thole(*arguments, cwd=None, place=network.HERE, program=None):
     """Run a command to its end; returns the finished process with text output."""
     return place.run(program or THOLE, *arguments, cwd=cwd, text=True,
                      stdin=subprocess.DEVNULL, capture_output=True)
-
-
-def free_ports(count):
-    """UDP ports of loopback that nobody has now, all different; below those that the kernel gives
-    to whoever names none, so that no client has one of them when its node comes back."""
-    sockets = []
-    try:
-        while len(sockets) < count:
-            one = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-            try:
-                one.bind(("127.0.0.1", random.SystemRandom().randrange(10000, 32000)))
-                sockets.append(one)
-            except OSError:
-                one.close()
-        return [one.getsockname()[1] for one in sockets]
-    finally:
-        for one in sockets:
-            one.close()
 
 
 def remove_left_behind():
@@ -316,12 +289,4 @@ def main():
     if len(sys.argv) > 1 and not sys.argv[1].startswith("-"):
         THOLE = network.THOLE = os.path.abspath(sys.argv.pop(1))
     print(f"seed {SEED}", flush=True)
-    program = unittest.main(module="__main__", exit=False, verbosity=2)
-    result = program.result
-    if not result.wasSuccessful():
-        sys.exit(1)
-    if result.testsRun > len(result.skipped):
-        sys.exit(0)
-    reasons = dict.fromkeys(why for _, why in result.skipped)
-    print("skipped: " + "; ".join(reasons), file=sys.stderr)
-    sys.exit(77)
+    cases.main()

@@ -1,0 +1,110 @@
+"""The main() of every Python test program, and the marks that tests/run.sh schedules a case by.
+
+Beside unittest's own arguments a program takes `--list`, which prints its cases as JSON, and
+`--case NAME`, which runs one of them. The cases of a class with a setUpClass() share what it
+makes, so that class is listed and run as one case.
+"""
+import json
+import sys
+import unittest
+
+SKIPPED = 77
+
+
+def part(name):
+    """Put a case, or the cases of a class, into another part than that of their program."""
+    def mark(target):
+        target.test_part = name
+        return target
+    return mark
+
+
+def alone(target):
+    """No other test may run beside this case, or beside the cases of this class."""
+    target.test_alone = True
+    return target
+
+
+def take_option(name):
+    """The value of `--name VALUE` on the command line, which unittest must not see."""
+    if name not in sys.argv:
+        return None
+    at = sys.argv.index(name)
+    value = sys.argv[at + 1]
+    del sys.argv[at:at + 2]
+    return value
+
+
+def take_flag(name):
+    """Whether `--name` is on the command line, which unittest must not see."""
+    found = name in sys.argv
+    if found:
+        sys.argv.remove(name)
+    return found
+
+
+def flatten(suite):
+    for test in suite:
+        if isinstance(test, unittest.TestSuite):
+            yield from flatten(test)
+        else:
+            yield test
+
+
+def full_name(test):
+    return f"{type(test).__name__}.{test.id().rsplit('.', 1)[1]}"
+
+
+def case_name(test):
+    shares = type(test).setUpClass.__func__ is not unittest.TestCase.setUpClass.__func__
+    return type(test).__name__ if shares else full_name(test)
+
+
+def describe(tests):
+    """What `--list` prints."""
+    cases = {}
+    for test in tests:
+        name = case_name(test)
+        method = getattr(test, test.id().rsplit(".", 1)[1])
+        marks = {mark: getattr(method, f"test_{mark}", getattr(test, f"test_{mark}", None))
+                 for mark in ("part", "alone")}
+        case = cases.setdefault(name, {"name": name, **marks, "members": []})
+        if any(case[mark] != value for mark, value in marks.items()):
+            sys.exit(f"{name} has a setUpClass(): mark the class, not {full_name(test)}")
+        case["members"].append(full_name(test))
+    return list(cases.values())
+
+
+class Program(unittest.TestProgram):
+    """unittest's command line with `--list` and `--case`."""
+
+    def __init__(self):
+        self.lists = take_flag("--list")
+        self.case = take_option("--case")
+        super().__init__(module="__main__", exit=False, verbosity=2)
+
+    def runTests(self):
+        tests = list(flatten(self.test))
+        if self.lists:
+            print(json.dumps(describe(tests)))
+            sys.exit(0)
+        if self.case is not None:
+            tests = [test for test in tests if self.case in (case_name(test), full_name(test))]
+        if not tests:
+            sys.exit("no case has that name; --list shows them")
+        self.test = unittest.TestSuite(tests)
+        super().runTests()
+
+
+def main():
+    """Run the cases of the calling file. If all skip, exit with 77 and end with their reasons."""
+    result = Program().result
+    if not result.wasSuccessful():
+        sys.exit(1)
+    # unittest also lists the skip of a setUpClass() or of a subtest. Neither is a case.
+    skipped_cases = [test for test, _ in result.skipped
+                     if isinstance(test, unittest.TestCase) and not hasattr(test, "test_case")]
+    if result.testsRun > len(skipped_cases):
+        sys.exit(0)
+    print("skipped: " + "; ".join(dict.fromkeys(why for _, why in result.skipped)), file=sys.stderr)
+    sys.exit(SKIPPED)

@@ -1,0 +1,38 @@
+"""UDP ports of loopback for tests that run at the same time."""
+import random
+import socket
+
+# Below the ports that the kernel hands out, so that no client has the port of a stopped node.
+PORTS = range(10000, 32000)
+
+
+def reserve(port):
+    """Claim a port against all other tests until this process ends; False if one has it already.
+    The claim is a name in the abstract namespace, so the port itself stays free for a node."""
+    claim = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+    try:
+        claim.bind(f"\0thole-test-port-{port}")
+    except OSError:
+        claim.close()
+        return False
+    claim.detach()  # The descriptor stays open.
+    return True
+
+
+def is_unused(port):
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        try:
+            probe.bind(("127.0.0.1", port))
+        except OSError:
+            return False
+    return True
+
+
+def free_ports(count):
+    """Ports that no socket has now, and that no other call or test gets while this one runs."""
+    ports = []
+    while len(ports) < count:
+        port = random.SystemRandom().choice(PORTS)
+        if reserve(port) and is_unused(port):
+            ports.append(port)
+    return ports
