@@ -11,7 +11,7 @@ import history
 import load
 import network
 from cluster import thole
-from test_records import Stream, run
+from records import Stream, run
 
 SETTINGS = {
     "storage": {"size": "8MiB", "segment": "512KiB"},

@@ -29,9 +29,16 @@ from ports import free_ports
 REPOSITORY = network.REPOSITORY
 THOLE = network.THOLE
 PATIENCE_S = 120  # Of every wait: what has not come by then never will.
+POLL_MIN_S = 0.01
+POLL_MAX_S = 0.25
 CLUSTER_ID = "9f3c0a4e5b6d7788"
 FOLDER = network.FOLDER
 PORT = 7001  # Of every node that has a namespace of its own.
+
+# The [raft] keys of a cluster. With STEADY a busy host does not change the leader. HASTY has the
+# program's defaults: for cases that tolerate an election at any time, or that need many.
+STEADY = "election = 1s-2s\nheartbeat = 100ms\ndisk_stall = 5s\n"
+HASTY = "election = 150ms-300ms\nheartbeat = 15ms\n"
 
 SEED = int(cases.take_option("--seed") or os.environ.get("THOLE_SEED", "0"))
 SEED = SEED or random.SystemRandom().randrange(1, 1 << 31)
@@ -145,11 +152,12 @@ class Cluster:
 
     With a network, node K stands at its host nK, and commands run at `place`, first of all its host
     `home`, which is to be out of every cut. `data` names the data folders or devices of the nodes,
-    where they are not those of this cluster's own folder.
+    where they are not those of this cluster's own folder. `raft` is the text of the [raft] keys,
+    and `extra` follows it.
     """
 
     def __init__(self, count=3, durability="dsync", extra="", storage="",
-                 size="32MiB", segment="1MiB", net=None, data=None):
+                 size="32MiB", segment="1MiB", net=None, data=None, raft=STEADY):
         remove_left_behind()
         self.folder = tempfile.mkdtemp(prefix=f"{FOLDER}{os.getpid()}-", dir=os.getcwd())
         self.path = os.path.join(self.folder, "cluster.ini")
@@ -170,7 +178,7 @@ class Cluster:
                           f"data = {f'n{node.number}' if data is None else node.data}\n")
             out.write(f"[net]\nspec = udp\n[storage]\nsize = {size}\nsegment = {segment}\n"
                       f"durability = {durability}\n{storage}"
-                      f"[raft]\nelection = 150ms-300ms\nheartbeat = 15ms\n{extra}")
+                      f"[raft]\n{raft}{extra}")
 
     def __getitem__(self, number):
         return self.nodes[number - 1]
@@ -208,13 +216,16 @@ class Cluster:
         return found
 
     def wait(self, holds, what):
-        """Until `holds()` is true; its value."""
+        """Until `holds()` is true; its value. It asks less and less often, because many
+        conditions start a process."""
         end = time.monotonic() + PATIENCE_S
+        pause_s = POLL_MIN_S
         while time.monotonic() < end:
             value = holds()
             if value:
                 return value
-            time.sleep(0.02)
+            time.sleep(pause_s)
+            pause_s = min(pause_s * 1.5, POLL_MAX_S)
         raise AssertionError(f"waited {PATIENCE_S} s in vain until {what}; {self.describe()}")
 
     def wait_status(self, holds, what):
@@ -255,9 +266,9 @@ class Case(unittest.TestCase):
         self.addCleanup(made.close)
         return made
 
-    def healthy(self):
+    def healthy(self, **more):
         """Three formatted nodes that serve; and their status."""
-        made = self.cluster()
+        made = self.cluster(**more)
         made.format()
         made.start()
         return made, made.wait_healthy()

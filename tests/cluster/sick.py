@@ -5,7 +5,7 @@ import struct
 import sys
 
 import network
-from test_records import Records
+from records import Records
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 

@@ -12,20 +12,8 @@ import subprocess
 import cluster
 from cluster import main, thole
 from logfile import crc32c
+from records import NEW_ID, Records, Writer, renamed
 from sick import forbidden
-from test_reads import Writer
-from test_records import Records
-
-NEW_ID = "00000000000000b7"
-
-
-def renamed(made, old=cluster.CLUSTER_ID, new=NEW_ID):
-    """Give a cluster that is not formatted yet an id of its own."""
-    with open(made.path, encoding="ascii") as file:
-        text = file.read()
-    with open(made.path, "w", encoding="ascii") as file:
-        file.write(text.replace(old, new))
-    return made
 
 
 class Backups(Records):

@@ -1,11 +1,9 @@
 """A follower that was away for long: behind the log start, and far behind its end."""
-import os
 import threading
 
 import cluster
 from cluster import Case, thole
-from test_level import Level
-from test_records import Stream, record_of, run
+from records import Level, Stream, record_of, run
 
 
 class Behind(Case):

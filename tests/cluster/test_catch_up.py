@@ -9,7 +9,7 @@ import time
 
 import cluster
 from changing import Case
-from test_library import thole as binding
+from library import thole as binding
 
 MIB = 1 << 20
 RATE_MIB = 8

@@ -7,7 +7,7 @@ import changing
 import cluster
 from changing import WAIT, Case
 from cluster import thole
-from test_level import Level
+from records import Level
 
 UNCHANGED = "nothing was changed"
 

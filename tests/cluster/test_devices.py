@@ -9,7 +9,7 @@ import blocks
 import cluster
 import network
 from cluster import thole
-from test_records import Records
+from records import Records
 
 MIB = 1 << 20
 BLOCKS = 512, 4096

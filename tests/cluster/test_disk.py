@@ -7,8 +7,8 @@ import time
 import cluster
 from cluster import thole
 from logfile import LogFile
+from records import Records, Stream
 from sick import Slowable, forbidden
-from test_records import Records, Stream
 
 TRIES = 6  # Of a machine that others use too.
 STALL_S = 0.5

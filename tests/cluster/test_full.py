@@ -6,7 +6,7 @@ import subprocess
 
 import cluster
 from cluster import main, thole
-from test_records import Records, Stream
+from records import Records, Stream
 
 LINE = b"x" * 59990
 

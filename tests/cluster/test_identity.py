@@ -5,17 +5,12 @@ import json
 import os
 import shutil
 import signal
-import sys
 import time
 
 import cluster
 from cluster import main, thole
-from test_backup import NEW_ID, renamed
-from test_records import Records, Stream, run
-
-os.environ["THOLE_LIBRARY"] = os.path.join(os.getcwd(), "engine", "client", "libthole.so.0")
-sys.path.insert(0, os.path.join(cluster.REPOSITORY, "engine", "client"))
-import thole as library  # noqa: E402  pylint: disable=wrong-import-position
+from library import thole as library
+from records import NEW_ID, Records, Stream, renamed, run
 
 
 def lines(first, end):

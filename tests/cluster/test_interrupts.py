@@ -13,10 +13,7 @@ import time
 
 import cluster
 from cluster import Case
-
-os.environ["THOLE_LIBRARY"] = os.path.join(os.getcwd(), "engine", "client", "libthole.so.0")
-sys.path.insert(0, os.path.join(cluster.REPOSITORY, "engine", "client"))
-import thole  # noqa: E402
+from library import thole
 
 RECORDS = 30000
 LATEST_S = 0.003  # When a signal comes, at the latest.

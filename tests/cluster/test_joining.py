@@ -8,7 +8,7 @@ import changing
 import cluster
 from changing import WAIT, Case
 from cluster import thole
-from test_records import run
+from records import run
 
 LINE = b"x" * 50000
 

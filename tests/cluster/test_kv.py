@@ -6,7 +6,7 @@ from pathlib import Path
 
 import cluster
 from cluster import Case, main
-from test_library import BUILD, CLIENT, thole
+from library import BUILD, CLIENT, thole
 
 PROGRAMS = {"c": [os.path.join(BUILD, "tests", "cluster", "example_kv")],
             "python": [sys.executable, os.path.join(CLIENT, "example_kv.py")]}

@@ -4,8 +4,7 @@ import threading
 
 import cluster
 from cluster import Case, thole
-from test_level import Level
-from test_records import Stream, record_of, run
+from records import Level, Stream, record_of, run
 
 
 class Leader(Case):

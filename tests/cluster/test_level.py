@@ -3,7 +3,6 @@
 A restored cluster begins with level 1, like one of a version that knows no other; tests/compat has
 those.
 """
-import json
 import os
 import pty
 import re
@@ -12,41 +11,13 @@ import socket
 import subprocess
 
 import cluster
-from cluster import Case, thole
+from cluster import thole
+from records import Level
 
 NEWEST = 3
-NEW_ID = "00000000000000b7"
 
 
-class Level(Case):
-    def upgrade(self, made, *more):
-        return thole("upgrade", "-c", made.path, *more)
-
-    def told(self, made, *more):
-        """The object of `thole upgrade --json`, and its exit code."""
-        done = self.upgrade(made, "--json", *more)
-        self.assertEqual(done.stdout.count("\n"), 1, done.stderr)
-        return json.loads(done.stdout), done.returncode
-
-    def level(self, made):
-        return made.status()["level"]
-
-    def first_level(self, **more):
-        """A cluster of three nodes at level 1."""
-        old, _ = self.healthy()
-        path = os.path.join(old.folder, "log.bak")
-        self.assert_exit(thole("backup", "-c", old.path, "--output", path), 0)
-        made = self.cluster(**more)
-        with open(made.path, encoding="ascii") as file:
-            text = file.read()
-        with open(made.path, "w", encoding="ascii") as file:
-            file.write(text.replace(cluster.CLUSTER_ID, NEW_ID))
-        self.assert_exit(thole("restore", "-c", made.path, path), 0)
-        made.start()
-        made.wait_healthy()
-        self.assertEqual(self.level(made), 1)
-        return made
-
+class Upgrade(Level):
     def on_a_terminal(self, made, answer):
         """The exit code of `thole upgrade` with this answer, and what it said."""
         parent, child = pty.openpty()
@@ -57,8 +28,6 @@ class Level(Case):
         os.close(child)
         return done
 
-
-class Upgrade(Level):
     def test_a_new_cluster_has_the_newest_level_and_stays_there(self):
         made, found = self.healthy()
         self.assertEqual(found["level"], NEWEST)

@@ -15,12 +15,7 @@ import unittest
 
 import cluster
 from cluster import Case
-
-BUILD = os.getcwd()
-CLIENT = os.path.join(cluster.REPOSITORY, "engine", "client")
-os.environ["THOLE_LIBRARY"] = os.path.join(BUILD, "engine", "client", "libthole.so.0")
-sys.path.insert(0, CLIENT)
-import thole  # noqa: E402  pylint: disable=wrong-import-position
+from library import BUILD, CLIENT, thole
 
 COMPILER = os.environ.get("CC", "cc").split()
 APPENDS = int(os.environ.get("THOLE_APPENDS", "6000"))

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import cluster
 from cluster import Case, main
-from test_library import thole
+from library import thole
 
 FOREVER_S = 3600  # No test outlasts this lease.
 LEASE_S = 6  # For holders that must renew in time, also on a loaded machine.

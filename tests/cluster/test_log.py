@@ -6,9 +6,7 @@ import json
 import os
 import pty
 import shutil
-import struct
 import subprocess
-import sys
 
 import cluster
 from cluster import thole

@@ -11,8 +11,7 @@ import time
 import cluster
 import network
 from cluster import CLUSTER_ID, Case, main, thole
-from test_level import Level
-from test_records import Records
+from records import Level, Records
 
 MISMATCH = 2  # The exit code of `check --wait` where waiting is in vain.
 

@@ -4,7 +4,7 @@ import json
 
 import cluster
 from changing import Case
-from test_library import thole as binding
+from library import thole as binding
 
 LINE = b"x" * 50000
 READERS_MAX = 64

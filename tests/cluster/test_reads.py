@@ -1,39 +1,9 @@
 """Following the log while nodes die, and reads that must hold all that was committed before."""
-import threading
 import time
 
 import cluster
 from cluster import Case, main
-from test_records import Records, Stream, record_of, run
-
-
-class Writer:
-    """Appends in the background, whoever leads; a command that ends is followed by another."""
-
-    def __init__(self, case, made):
-        self.case = case
-        self.made = made
-        self.acked = 0
-        self.sent = 0
-        self.stopped = False
-        self.thread = threading.Thread(target=self.write)
-        self.thread.start()
-        case.addCleanup(self.stop)
-
-    def write(self):
-        while not self.stopped:
-            stream = Stream(self.case, "append", "-c", self.made.path, "--timeout", "2s")
-            before = self.acked
-            while not self.stopped and stream.put(b"line %d" % self.sent):
-                self.sent += 1
-                self.acked = before + len(stream.lines)
-                time.sleep(0.001)
-            stream.end()
-            self.acked = before + len(stream.lines)
-
-    def stop(self):
-        self.stopped = True
-        self.thread.join()
+from records import Records, Stream, Writer, record_of, run
 
 
 class Reads(Records):

@@ -1,5 +1,4 @@
 """Records through `thole append`, `read` and `tail`, with nodes that die meanwhile."""
-import base64
 import json
 import os
 import signal
@@ -8,95 +7,9 @@ import threading
 import time
 
 import cluster
-from cluster import Case
+from records import Records, Stream, record_of, run
 
 COMMANDS = "append", "read", "tail"
-
-
-def run(*arguments, stdin=b""):
-    """Run a command on bytes; returns the finished process with bytes output."""
-    return subprocess.run([cluster.THOLE, *arguments], input=stdin, timeout=120, check=False,
-                          capture_output=True)
-
-
-class Stream:
-    """A command that runs on: lines go in and come out while it does."""
-
-    def __init__(self, case, *arguments):
-        self.process = subprocess.Popen([cluster.THOLE, *arguments], stdin=subprocess.PIPE,
-                                        stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        self.lines = []
-        self.thread = threading.Thread(target=self.collect)
-        self.thread.start()
-        case.addCleanup(self.close)
-
-    def collect(self):
-        for line in self.process.stdout:
-            self.lines.append(line.rstrip(b"\n"))
-
-    def put(self, line):
-        try:
-            self.process.stdin.write(line + b"\n")
-            self.process.stdin.flush()
-            return True
-        except BrokenPipeError:
-            return False
-
-    def end(self):
-        """Close its stdin; its exit code and what it said."""
-        try:
-            self.process.stdin.close()
-        except BrokenPipeError:
-            pass
-        code = self.process.wait(timeout=120)  # Wait first, because read() has no time limit.
-        said = self.process.stderr.read().decode()
-        self.thread.join()
-        return code, said
-
-    def close(self):
-        if self.process.poll() is None:
-            self.process.kill()
-        self.process.wait()
-        self.thread.join()
-        for pipe in (self.process.stdin, self.process.stdout, self.process.stderr):
-            try:
-                pipe.close()
-            except BrokenPipeError:
-                pass
-
-
-class Records(Case):
-    def assert_ran(self, done, code, *words):
-        self.assertEqual(done.returncode, code, done.stderr)
-        for word in words:
-            self.assertIn(word, done.stderr.decode())
-
-    def append(self, made, stdin, *more):
-        done = run("append", "-c", made.path, *more, stdin=stdin)
-        self.assert_ran(done, 0)
-        return done.stdout
-
-    def read(self, made, *more):
-        """The records as (offset, bytes)."""
-        done = run("read", "-c", made.path, "--json", *more)
-        self.assert_ran(done, 0)
-        return [record_of(line) for line in done.stdout.splitlines()]
-
-    def read_everywhere(self, made, expected):
-        """Every node has these records, from offset 0, as soon as it knows them to be committed."""
-        for node in made.nodes:
-            made.wait(lambda n=node: len(self.read(made, "--node", str(n.number)))
-                      == len(expected), f"node {node.number} knows of all records")
-            self.assertEqual(self.read(made, "--node", str(node.number)),
-                             list(enumerate(expected)))
-
-
-def record_of(line):
-    found = json.loads(line)
-    assert found["term"] >= 1
-    if "data" in found:
-        return found["offset"], found["data"].encode()
-    return found["offset"], base64.b64decode(found["data_base64"], validate=True)
 
 
 class Content(Records):

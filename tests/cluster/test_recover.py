@@ -8,7 +8,7 @@ from pathlib import Path
 import cluster
 from cluster import Case, Cluster, Node, main, thole
 from logfile import PAYLOAD, LogFile, dump
-from test_backup import NEW_ID, renamed
+from records import NEW_ID, renamed
 
 SIZE = "16MiB"
 

@@ -3,18 +3,12 @@ many names a cluster remembers."""
 import concurrent.futures
 import errno
 import json
-import os
-import sys
 import threading
 
 import cluster
 from cluster import thole
-from test_level import Level
-from test_records import Records, Stream, run
-
-os.environ["THOLE_LIBRARY"] = os.path.join(os.getcwd(), "engine", "client", "libthole.so.0")
-sys.path.insert(0, os.path.join(cluster.REPOSITORY, "engine", "client"))
-import thole as library  # noqa: E402  pylint: disable=wrong-import-position
+from library import thole as library
+from records import Level, Records, Stream, run
 
 FIRST_NAMES_MAX = 256  # At feature level 1.
 

@@ -1,0 +1,162 @@
+"""Records through the commands: what the tests of running clusters have in common."""
+import base64
+import json
+import os
+import subprocess
+import threading
+import time
+
+import cluster
+from cluster import Case, thole
+
+NEW_ID = "00000000000000b7"
+
+
+def renamed(made, old=cluster.CLUSTER_ID, new=NEW_ID):
+    """Give a cluster that is not formatted yet an id of its own."""
+    with open(made.path, encoding="ascii") as file:
+        text = file.read()
+    with open(made.path, "w", encoding="ascii") as file:
+        file.write(text.replace(old, new))
+    return made
+
+
+def run(*arguments, stdin=b""):
+    """Run a command on bytes; returns the finished process with bytes output."""
+    return subprocess.run([cluster.THOLE, *arguments], input=stdin, timeout=120, check=False,
+                          capture_output=True)
+
+
+class Stream:
+    """A command that runs on: lines go in and come out while it does."""
+
+    def __init__(self, case, *arguments):
+        self.process = subprocess.Popen([cluster.THOLE, *arguments], stdin=subprocess.PIPE,
+                                        stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        self.lines = []
+        self.thread = threading.Thread(target=self.collect)
+        self.thread.start()
+        case.addCleanup(self.close)
+
+    def collect(self):
+        for line in self.process.stdout:
+            self.lines.append(line.rstrip(b"\n"))
+
+    def put(self, line):
+        try:
+            self.process.stdin.write(line + b"\n")
+            self.process.stdin.flush()
+            return True
+        except BrokenPipeError:
+            return False
+
+    def end(self):
+        """Close its stdin; its exit code and what it said."""
+        try:
+            self.process.stdin.close()
+        except BrokenPipeError:
+            pass
+        code = self.process.wait(timeout=120)  # Wait first, because read() has no time limit.
+        said = self.process.stderr.read().decode()
+        self.thread.join()
+        return code, said
+
+    def close(self):
+        if self.process.poll() is None:
+            self.process.kill()
+        self.process.wait()
+        self.thread.join()
+        for pipe in (self.process.stdin, self.process.stdout, self.process.stderr):
+            try:
+                pipe.close()
+            except BrokenPipeError:
+                pass
+
+
+class Records(Case):
+    def assert_ran(self, done, code, *words):
+        self.assertEqual(done.returncode, code, done.stderr)
+        for word in words:
+            self.assertIn(word, done.stderr.decode())
+
+    def append(self, made, stdin, *more):
+        done = run("append", "-c", made.path, *more, stdin=stdin)
+        self.assert_ran(done, 0)
+        return done.stdout
+
+    def read(self, made, *more):
+        """The records as (offset, bytes)."""
+        done = run("read", "-c", made.path, "--json", *more)
+        self.assert_ran(done, 0)
+        return [record_of(line) for line in done.stdout.splitlines()]
+
+    def read_everywhere(self, made, expected):
+        """Every node has these records, from offset 0, as soon as it knows them to be committed."""
+        for node in made.nodes:
+            made.wait(lambda n=node: len(self.read(made, "--node", str(n.number)))
+                      == len(expected), f"node {node.number} knows of all records")
+            self.assertEqual(self.read(made, "--node", str(node.number)),
+                             list(enumerate(expected)))
+
+
+def record_of(line):
+    found = json.loads(line)
+    assert found["term"] >= 1
+    if "data" in found:
+        return found["offset"], found["data"].encode()
+    return found["offset"], base64.b64decode(found["data_base64"], validate=True)
+
+
+class Writer:
+    """Appends in the background, whoever leads; a command that ends is followed by another."""
+
+    def __init__(self, case, made):
+        self.case = case
+        self.made = made
+        self.acked = 0
+        self.sent = 0
+        self.stopped = False
+        self.thread = threading.Thread(target=self.write)
+        self.thread.start()
+        case.addCleanup(self.stop)
+
+    def write(self):
+        while not self.stopped:
+            stream = Stream(self.case, "append", "-c", self.made.path, "--timeout", "2s")
+            before = self.acked
+            while not self.stopped and stream.put(b"line %d" % self.sent):
+                self.sent += 1
+                self.acked = before + len(stream.lines)
+                time.sleep(0.001)
+            stream.end()
+            self.acked = before + len(stream.lines)
+
+    def stop(self):
+        self.stopped = True
+        self.thread.join()
+
+
+class Level(Case):
+    def upgrade(self, made, *more):
+        return thole("upgrade", "-c", made.path, *more)
+
+    def told(self, made, *more):
+        """The object of `thole upgrade --json`, and its exit code."""
+        done = self.upgrade(made, "--json", *more)
+        self.assertEqual(done.stdout.count("\n"), 1, done.stderr)
+        return json.loads(done.stdout), done.returncode
+
+    def level(self, made):
+        return made.status()["level"]
+
+    def first_level(self, **more):
+        """A cluster of three nodes at level 1."""
+        old, _ = self.healthy()
+        path = os.path.join(old.folder, "log.bak")
+        self.assert_exit(thole("backup", "-c", old.path, "--output", path), 0)
+        made = renamed(self.cluster(**more))
+        self.assert_exit(thole("restore", "-c", made.path, path), 0)
+        made.start()
+        made.wait_healthy()
+        self.assertEqual(self.level(made), 1)
+        return made
