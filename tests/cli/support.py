@@ -2,14 +2,21 @@
 
 A test that cannot run here skips with its reason, which unittest prints beside its name; a file of
 which every test was skipped exits 77, its last line saying why.
+
+A load ends after a time, and a slow host does little in it. So a test that needs work to be done
+takes its durations from longer_and_longer(), and accepts a run that is invalid for being late.
 """
+import contextlib
+import glob
 import json
 import os
+import re
 import shutil
 import struct
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 
 REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -19,7 +26,13 @@ from cases import alone, part
 from ports import free_ports
 
 THOLE = os.environ.get("THOLE", os.path.join(REPOSITORY, "build", "thole"))
-QUICK = ["--duration", "300ms", "--warmup", "100ms", "--log-size", "64MiB", "--seed", "7"]
+SMALL = ["--duration", "100ms", "--warmup", "0s", "--log-size", "16MiB", "--seed", "7"]
+QUICK = [*SMALL, "--no-floor"]  # The floor spins for more than half a second.
+PATIENCE_S = 120  # Of every wait: what has not come by then never will.
+DURATION_MAX_MS = 30000
+# The reasons for an invalid run that a slow host explains.
+LATE = re.compile("of the scheduled sends|the sender's own delay|of a closed loop were not answered"
+                  "|no record was acknowledged")
 PAGE = 4096
 
 
@@ -29,13 +42,70 @@ def thole(*arguments, cwd=None, env=None, before=()):
                           stdin=subprocess.DEVNULL, capture_output=True, check=False)
 
 
+def wait_for(condition, what):
+    """Poll, ever more rarely, until the condition returns something true; returns that."""
+    end = time.monotonic() + PATIENCE_S
+    nap_s = 0.01
+    while not (found := condition()):
+        if time.monotonic() > end:
+            raise AssertionError(f"waited in vain for {what}")
+        time.sleep(nap_s)
+        nap_s = min(1.2 * nap_s, 0.2)
+    return found
+
+
+def thread_names(pid):
+    names = []
+    for path in glob.glob(f"/proc/{pid}/task/*/comm"):
+        with contextlib.suppress(OSError), open(path, encoding="ascii") as file:  # It may end.
+            names.append(file.read().strip())
+    return names
+
+
+def wait_for_load(process):
+    """Wait until the replicas in the process of a durable run have written some records."""
+    def written_bytes():
+        assert process.poll() is None, process.communicate()
+        with open(f"/proc/{process.pid}/io", encoding="ascii") as file:
+            return int(re.search(r"^write_bytes: (\d+)", file.read(), re.M)[1])
+    # The watcher starts when the logs are formatted. An election writes only a few pages.
+    wait_for(lambda: written_bytes() and "thole-watcher" in thread_names(process.pid), "the logs")
+    formatted_bytes = written_bytes()
+    wait_for(lambda: written_bytes() > formatted_bytes + 100 * PAGE, "records")
+
+
+def longer_and_longer(first_ms=100):
+    """The flag --duration, twice as long each time. The caller stops when a run has done enough."""
+    duration_ms = first_ms
+    while duration_ms <= DURATION_MAX_MS:
+        yield ["--duration", f"{duration_ms}ms"]
+        duration_ms *= 2
+    raise AssertionError(f"no run of up to {duration_ms // 2} ms did the work that the test needs")
+
+
+def none_was_answered(process):
+    """Whether a run on nodes gave up without a result: they took over a second for each record."""
+    return process.returncode == 4 and "records was answered" in process.stderr
+
+
+def has_records(result):
+    return result["counts"]["acked"] > 0
+
+
+def crc32c_of_byte(crc):
+    for _ in range(8):
+        crc = crc >> 1 ^ (0x82f63b78 if crc & 1 else 0)
+    return crc
+
+
+CRC32C_TABLE = [crc32c_of_byte(byte) for byte in range(256)]
+
+
 def crc32c(data):
-    """CRC-32C, bit by bit: a page takes a few milliseconds, and no library is needed."""
+    """CRC-32C without a library."""
     crc = 0xffffffff
     for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x82f63b78 if crc & 1 else 0)
+        crc = crc >> 8 ^ CRC32C_TABLE[(crc ^ byte) & 0xff]
     return crc ^ 0xffffffff
 
 
@@ -45,6 +115,7 @@ class Case(unittest.TestCase):
     def setUp(self):
         self.folder = tempfile.mkdtemp(prefix="thole-cli-", dir=os.getcwd())
         self.addCleanup(shutil.rmtree, self.folder, True)
+        self.ports = []
 
     def path(self, *names):
         return os.path.join(self.folder, *names)
@@ -62,17 +133,59 @@ class Case(unittest.TestCase):
         """The one JSON object that stdout must be."""
         return json.loads(process.stdout)
 
-    def configuration(self, nodes=1, size="64MiB", segment="1MiB"):
-        """A configuration file; returns its path."""
+    def assert_at_worst_late(self, process, result):
+        """A slow host may make a run invalid. It may not make it lose anything."""
+        self.assert_exit(process, 0 if result["valid"] else 1)
+        self.assertIs(result["valid"], not result["invalid_reasons"])
+        for reason in result["invalid_reasons"]:
+            self.assertRegex(reason, LATE)
+
+    def run_json(self, *arguments, **more):
+        """The result of one run of a load."""
+        process = thole(*arguments, "--json", cwd=self.folder, **more)
+        self.assertIn(process.returncode, [0, 1], process.stderr)
+        result = self.object_of(process)
+        self.assert_at_worst_late(process, result)
+        return result
+
+    def run_until(self, enough, *arguments, first_ms=100, keeps=None, **more):
+        """The result of the first run that has done `enough`, and whose logs stay in `keeps`."""
+        for duration in longer_and_longer(first_ms):
+            result = self.run_json(*arguments, *duration, *(["--dir", keeps] if keeps else []),
+                                   **more)
+            if enough(result):
+                return result
+            if keeps:
+                shutil.rmtree(keeps)
+
+    def demo_logs(self, entries, **more):
+        """The folder of three logs with at least so many entries, of one record each."""
+        kept = self.path("kept")
+        self.run_until(lambda result: result["counts"]["acked"] >= entries, "demo", *QUICK,
+                       "--rate", "max", "--outstanding", "1", keeps=kept, **more)
+        return kept
+
+    def background(self, *arguments, **more):
+        """Start the program in the scratch folder. It does not outlive the test."""
+        process = subprocess.Popen([THOLE, *arguments], cwd=self.folder, text=True,
+                                   stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                                   stderr=subprocess.PIPE, **more)
+        self.addCleanup(process.communicate)
+        self.addCleanup(process.kill)
+        return process
+
+    def configuration(self, nodes=1, size="8MiB", segment="1MiB"):
+        """A configuration file, with the ports of `self.ports`; returns its path."""
+        self.ports += free_ports(nodes - len(self.ports))
         path = self.path("cluster.ini")
         with open(path, "w", encoding="ascii") as out:
             out.write("[cluster]\nid = 9f3c0a4e5b6d7788\n")
-            for node in range(1, nodes + 1):
-                out.write(f"[node {node}]\naddress = 127.0.0.1:{7000 + node}\ndata = n{node}\n")
+            for node, port in enumerate(self.ports[:nodes], 1):
+                out.write(f"[node {node}]\naddress = 127.0.0.1:{port}\ndata = n{node}\n")
             out.write(f"[storage]\nsegment = {segment}\nsize = {size}\n")
         return path
 
-    def formatted(self, size="64MiB"):
+    def formatted(self, size="8MiB"):
         """A fresh log of node 1; returns its folder."""
         process = thole("format", "-c", self.configuration(size=size), "--node", "1")
         self.assert_exit(process, 0)

@@ -7,10 +7,9 @@ import resource
 import shutil
 import struct
 import subprocess
-import time
 
 import support
-from support import Case, QUICK, thole
+from support import Case, PATIENCE_S, QUICK, has_records, thole
 
 SYS_PWRITE64 = 18
 SYS_FALLOCATE = 285
@@ -71,7 +70,7 @@ class Folder(Case):
 
     def test_a_truncated_log_is_3(self):
         data = self.formatted()
-        os.truncate(os.path.join(data, "log"), 32 << 20)
+        os.truncate(os.path.join(data, "log"), 6 << 20)
         self.assert_refused(data)
 
     def refuse_version(self, version, readable, *words):
@@ -108,9 +107,7 @@ class Folder(Case):
             self.assert_exit(process, 3)
 
     def test_a_rotten_page_in_the_middle_is_1(self):
-        kept = self.path("kept")
-        process = thole("demo", *QUICK, "--rate", "2k", "--dir", kept, cwd=self.folder)
-        self.assertIn(process.returncode, [0, 1])
+        kept = self.demo_logs(entries=16)
         log = os.path.join(kept, "n2", "log")
         with open(log, "r+b") as file:
             file.seek(os.path.getsize(log) - 4096)
@@ -216,7 +213,7 @@ class Format(Case):
                 ({SYS_PWRITEV2: errno.EIO}, ["superblock", "Input/output error"])]:
             process = subprocess.run(
                 [support.THOLE, "format", "-c", path, "--node", "1"], cwd=self.folder, text=True,
-                capture_output=True, timeout=60, check=False,
+                capture_output=True, timeout=PATIENCE_S, check=False,
                 preexec_fn=lambda answers=answers: refuse_calls(answers))
             if process.returncode == 125:
                 self.skipTest("seccomp filters are not allowed here")
@@ -280,7 +277,7 @@ class Machine(Case):
 
     def test_a_kernel_without_io_uring_is_3_and_says_so(self):
         process = subprocess.run([support.THOLE, "demo", *QUICK], cwd=self.folder, text=True,
-                                 capture_output=True, timeout=60, check=False,
+                                 capture_output=True, timeout=PATIENCE_S, check=False,
                                  preexec_fn=forbid_io_uring)
         if process.returncode == 125:
             self.skipTest("seccomp filters are not allowed here")
@@ -297,17 +294,11 @@ class Machine(Case):
     def test_a_disk_that_fails_while_serving_is_5(self):
         # The limit of a file's length falls below where the log is written: EFBIG, as from a disk
         # that refuses writes. Python ignores the signal that comes with it, and so does its child.
-        process = subprocess.Popen(
-            [support.THOLE, "demo", "--rate", "1k", "--duration", "60s", "--no-floor", "--log-size",
-             "16MiB", "--verbose"], cwd=self.folder, stdin=subprocess.DEVNULL, text=True,
-            stdout=subprocess.PIPE, stderr=subprocess.PIPE, restore_signals=False)
-        self.addCleanup(process.kill)
-        for line in process.stderr:
-            if line.startswith("memory of the whole run"):
-                break
-        time.sleep(1)
+        process = self.background("demo", *QUICK, "--rate", "1k", "--duration", "10min",
+                                  restore_signals=False)
+        support.wait_for_load(process)
         resource.prlimit(process.pid, resource.RLIMIT_FSIZE, (4096, resource.RLIM_INFINITY))
-        _, error = process.communicate(timeout=30)
+        _, error = process.communicate(timeout=PATIENCE_S)
         self.assertEqual(process.returncode, 5, error)
         self.assertRegex(error, r"thole: replica \d stopped: its disk failed: ")
         self.assertEqual(os.listdir(self.folder), [])
@@ -316,36 +307,49 @@ class Machine(Case):
 class Load(Case):
     """Full and busy are answers: no request of a load is left without one."""
 
-    def run_load(self, *arguments):
-        process = thole("demo", "--rate", "max", "--duration", "1s", "--warmup", "0s", "--no-floor",
-                        "--log-size", "16MiB", "--json", *arguments, cwd=self.folder)
-        self.assertIn(process.returncode, [0, 1], process.stderr)
-        found = self.object_of(process)
+    BUSY = ["--size", "8000", "--outstanding", "900"]
+    LARGE = ["--size", "60000"]
+    FULL = ["--size", "8000", "--outstanding", "16", "--retention", "0"]
+
+    def run_load(self, enough, *arguments, first_ms=100):
+        found = self.run_until(enough, "demo", *QUICK, "--rate", "max", *arguments,
+                               first_ms=first_ms)
         counts = found["counts"]
-        self.assertEqual(counts["sent"], counts["acked"] + sum(counts["refused"].values()))
-        self.assertEqual(counts["unanswered"], 0)
+        self.assertEqual(counts["sent"],
+                         counts["acked"] + sum(counts["refused"].values()) + counts["unanswered"])
         self.assertEqual(found["verify"]["lost"], 0)
         return found
 
-    def test_a_client_faster_than_the_log_is_told_busy(self):
-        found = self.run_load("--size", "8000", "--outstanding", "900")
-        self.assertGreater(found["counts"]["refused"]["busy"], 0)
+    def run_in_time(self, *arguments):
+        """The client gives up a record after a second, which only a quiet host can promise."""
+        found = self.run_load(lambda found: True, *arguments, first_ms=1000)
+        self.assertEqual(found["counts"]["unanswered"], 0)
+        return found
 
+    def test_a_client_faster_than_the_log_is_told_busy(self):
+        self.run_load(lambda found: found["counts"]["refused"]["busy"] > 0, *self.BUSY)
+
+    @support.part("measure")
     def test_as_many_as_the_ports_hold_are_answered_or_told_busy(self):
         for size, outstanding in [("8000", "4096"), ("60000", "512")]:
-            found = self.run_load("--size", size, "--outstanding", outstanding, "--log-size",
-                                  "128MiB")  # So that it is never full.
+            found = self.run_in_time("--size", size, "--outstanding", outstanding, "--log-size",
+                                     "128MiB")  # So that it is never full.
             refused = found["counts"]["refused"]
             self.assertGreater(refused["busy"], 0)
             self.assertEqual(sum(refused.values()), refused["busy"])
 
     def test_without_outstanding_large_records_get_as_many_as_the_ports_hold(self):
-        found = self.run_load("--size", "60000")
+        found = self.run_load(has_records, *self.LARGE)
         self.assertEqual(found["config"]["outstanding"], 512)
 
     def test_a_full_log_says_full(self):
-        found = self.run_load("--size", "8000", "--outstanding", "16", "--retention", "0")
-        self.assertGreater(found["counts"]["refused"]["full"], 0)
+        self.run_load(lambda found: found["counts"]["refused"]["full"] > 0, *self.FULL,
+                      first_ms=400)
+
+    @support.part("measure")
+    def test_a_busy_or_full_log_answers_every_request(self):
+        for flags in [self.BUSY, self.LARGE, self.FULL]:
+            self.run_in_time(*flags)
 
 
 if __name__ == "__main__":

@@ -115,7 +115,7 @@ class Typed(Case):
         clean = self.read(self.write(CLEAN))
         process = subprocess.run([support.THOLE, "config", "-c", "/dev/stdin", "--json"],
                                  input=CLEAN, capture_output=True, text=True, check=False,
-                                 timeout=60)
+                                 timeout=support.PATIENCE_S)
         self.assert_exit(process, 0)
         self.assertEqual(json.loads(process.stdout)["storage"], clean["storage"])
         fifo = self.path("fifo.ini")
@@ -132,7 +132,7 @@ class Typed(Case):
         """Such as `-c <(ssh HOST cat cluster.ini)`, which may ask for a password."""
         source = f"{{ sleep 6; cat {self.write(CLEAN)}; }} | {support.THOLE} config -c /dev/stdin"
         process = subprocess.run(["sh", "-c", source], capture_output=True, text=True, check=False,
-                                 timeout=60)
+                                 timeout=support.PATIENCE_S)
         self.assert_exit(process, 0)
 
 

@@ -269,5 +269,5 @@ class Dissector(Case):
 if __name__ == "__main__":
     if GENERATOR is None:
         sys.exit("usage: test_dissector.py THOLE WIRE_FRAMES [--seed N]")
-    print(f"seed {SEED}")
+    print(f"seed {SEED}", file=sys.stderr)
     support.main()

@@ -218,10 +218,10 @@ class Doctor(DoctorCase):
         config = self.configuration()
         self.assertEqual(self.examine("-c", config)["UDP port"]["severity"], "ok")
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as other:
-            other.bind(("127.0.0.1", 7001))
+            other.bind(("127.0.0.1", self.ports[0]))
             row = self.examine("-c", config)["UDP port"]
         self.assertEqual(row["severity"], "error")
-        self.assertIn("7001", row["mend"])
+        self.assertIn(str(self.ports[0]), row["mend"])
 
     def test_whom_a_folder_is_shut_to_is_told_so(self):
         if os.geteuid() != 0:

@@ -14,6 +14,7 @@ HUGE_PAGE_KIB = 2048
 PROGRAM_KIB = 32 * 1024  # Code, libraries and EAL's own: what the table at start does not tell.
 
 
+@support.alone  # It keeps the CPUs and the disk as busy as it can.
 class Memory(Case):
     def resident_kib(self, process):
         try:
@@ -32,6 +33,7 @@ class Memory(Case):
                  "--verbose"],
                 cwd=self.folder, stdin=subprocess.DEVNULL, stdout=out, stderr=told)
             self.addCleanup(process.kill)
+            support.wait_for_load(process)
             time.sleep(SETTLE_S)
             samples = []
             while process.poll() is None:

@@ -17,6 +17,7 @@ def what_was_made(folder, names):
 SCREEN_LINES = 40
 
 
+@support.alone  # The run must be valid.
 class Quickstart(Case):
     def quickstart(self, tree):
         """The finished script, stderr in stdout."""

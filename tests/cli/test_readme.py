@@ -1,8 +1,9 @@
 """Every command in the README and in docs/CLUSTER.md runs as it stands.
 
 The blocks marked `sh` are run in order in one scratch folder, with the program under test in the
-place of `build/thole`; the block marked `ini` stands there as cluster.ini, as the manual says. A
-block that starts processes is run as one script, any other line by line.
+place of `build/thole`; the block marked `ini` stands there as cluster.ini, as the manual says, with
+ports that no other test has. A block that starts processes is run as one script, any other line by
+line.
 Commands that install or test everything (quickstart.sh, run.sh, meson, apt) run elsewhere and are
 only checked to exist here.
 """
@@ -39,6 +40,10 @@ def commands(block):
     return found
 
 
+def starts_processes(block):
+    return re.search(r"&$", block, re.MULTILINE) is not None
+
+
 def example_of_the_unit_test():
     """The configuration that tests/unit/test_config.c parses as the manual's."""
     with open(os.path.join(REPOSITORY, "tests", "unit", "test_config.c"), encoding="utf-8") as test:
@@ -71,7 +76,7 @@ class Readme(Case):
             return
         self.assertEqual(words[0], "build/thole", "a command that this test does not know")
         process = subprocess.run(words, cwd=self.folder, text=True, capture_output=True,
-                                 timeout=120, check=False)
+                                 timeout=600, check=False)
         odd = words[1] in ["demo", "bench", "doctor"]
         self.assertIn(process.returncode, [0, 1] if odd else [0], process.stderr)
         if process.returncode == 1 and words[1] == "doctor":  # An odd machine, and it says how.
@@ -82,23 +87,35 @@ class Readme(Case):
     def run_script(self, block):
         """A block of processes; none of them outlives it, whatever happens."""
         script = "set -e\ntrap 'kill $(jobs -p) 2>/dev/null || true' EXIT\n" + block
-        process = subprocess.run(["timeout", "100", "bash", "-c", script], cwd=self.folder,
-                                 text=True, capture_output=True, timeout=120, check=False)
+        process = subprocess.run(["timeout", "500", "bash", "-c", script], cwd=self.folder,
+                                 text=True, capture_output=True, timeout=600, check=False)
         self.assertEqual(process.returncode, 0, process.stdout + process.stderr)
         self.assertIn("\n".join(str(offset) for offset in range(10)), process.stdout)
         self.assertIn('"offset"', process.stdout)
 
-    def test_every_command_runs(self):
+    def prepare(self, configuration):
+        own = re.sub(r"(?m)^(address = 127\.0\.0\.1):\d+$",
+                     lambda found: f"{found[1]}:{support.free_ports(1)[0]}", configuration)
         with open(self.path("cluster.ini"), "w", encoding="utf-8") as out:
-            out.write(blocks("ini")[0])
+            out.write(own)
         os.mkdir(self.path("build"))
         os.symlink(support.THOLE, self.path("build", "thole"))
+
+    def test_the_commands_of_a_cluster_run_with_small_logs_and_long_timeouts(self):
+        small = re.sub(r"(?m)^size = .*", "size = 8MiB\nsegment = 1MiB", blocks("ini")[0])
+        self.prepare(re.sub(r"(?m)^election = .*", "election = 1s-2s", small))
+        script, = filter(starts_processes, blocks("sh"))
+        self.run_script(script)
+
+    @support.part("commands")
+    def test_every_command_runs(self):
+        self.prepare(blocks("ini")[0])
         self.assertGreaterEqual(len(blocks("sh")), 3)
         for block in blocks("sh"):
             if " lab " in block and why_no_lab():
                 print(f"    not run, no lab here: {why_no_lab()}", flush=True)
                 continue
-            if re.search(r"&$", block, re.MULTILINE):
+            if starts_processes(block):
                 with self.subTest(block=block):
                     self.run_script(block)
                 continue

@@ -6,6 +6,7 @@ They speak docs/WIRE.md. What real nodes answer is tested in tests/cluster/test_
 import socket
 import struct
 import threading
+import time
 
 import support
 from support import Case, crc32c, thole
@@ -17,6 +18,9 @@ STATUS, STATUS_REPLY, STATS, STATS_REPLY = 36, 37, 42, 43
 OK, BUSY, FULL, NOT_LEADER, FENCED = 0, 1, 2, 3, 7
 LEADS = 2  # A role.
 PAGE = 19  # Sessions in one reply.
+SO_TIMESTAMP = 29
+TIMEVAL = struct.Struct("@ll")
+LATE_S = 0.08  # `thole check` waits 100 ms for the names, and does without them after that.
 
 
 class Session:
@@ -41,6 +45,7 @@ class Cluster:
         self.asked = []  # What each END named.
         self.old = False  # Version 0.1.0.
         self.listed = 0  # How many SESSIONS came.
+        self.was_late = False  # With an answer, because the host did not run this program.
 
     def status(self, node):
         leads = node == self.leader
@@ -84,6 +89,7 @@ class Node(threading.Thread):
         super().__init__()
         self.cluster, self.number = cluster, number
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+        self.socket.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMP, 1)
         self.socket.bind(("127.0.0.1", 0))
         self.port = self.socket.getsockname()[1]
 
@@ -102,7 +108,7 @@ class Node(threading.Thread):
 
     def run(self):
         while True:
-            data, address = self.socket.recvfrom(8192)
+            data, stamps, _, address = self.socket.recvmsg(8192, socket.CMSG_SPACE(TIMEVAL.size))
             if not data:  # By close().
                 return
             asked = HEADER.unpack_from(data)
@@ -113,6 +119,9 @@ class Node(threading.Thread):
                       CLUSTER, 100 + self.number, 5, asked[12], 0, asked[15]]
             fields[8] = crc32c(HEADER.pack(*fields) + body)
             self.socket.sendto(HEADER.pack(*fields) + body, address)
+            seconds, microseconds = TIMEVAL.unpack(stamps[0][2])
+            if time.time() - (seconds + microseconds / 1e6) > LATE_S:
+                self.cluster.was_late = True
 
     def close(self):
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as other:
@@ -237,7 +246,12 @@ class Sessions(Commands):
 
 class Check(Commands):
     def check(self, cluster):
-        done = self.run_with(cluster, command="check")
+        """What the command says of nodes that answer in time."""
+        def run_in_time():
+            cluster.was_late = False
+            done = self.run_with(cluster, command="check")
+            return None if cluster.was_late else done
+        done = support.wait_for(run_in_time, "nodes that answer in time")
         self.assert_exit(done, 0)
         self.assertTrue(done.stdout.startswith("healthy: node 1 leads 2 nodes in term 4"),
                         done.stdout)

@@ -7,13 +7,28 @@ way.
 
 import os
 import re
+import shutil
 
 import support
-from support import Case, thole
+from support import Case, QUICK, thole
 
 CALL = re.compile(r"^\d+\s+(\w+)\((.*)$")
 WRITES = ("write", "writev", "pwrite64", "pwritev", "pwritev2", "fsync", "fdatasync",
           "sync_file_range", "fallocate", "ftruncate", "sendfile", "copy_file_range", "io_submit")
+
+
+def whole_calls(lines):
+    """strace splits the line of a call if another thread has something to report meanwhile."""
+    begun = {}
+    for line in lines:
+        thread = line.split(" ", 1)[0]
+        if " <unfinished ...>" in line:
+            begun[thread] = line.split(" <unfinished ...>")[0]
+        elif resumed := re.match(r"\d+\s+<\.\.\. \w+ resumed>(.*)", line):
+            yield begun.pop(thread, "") + resumed[1]
+        else:
+            yield line
+    yield from begun.values()
 
 
 class Trace:
@@ -31,7 +46,7 @@ class Trace:
         self.offences = []  # Calls that write, on such a descriptor.
         self.rings = 0
         self.serving = {}  # Descriptor -> path.
-        for line in lines:
+        for line in whole_calls(lines):
             match = CALL.match(line)
             if match is not None:
                 self.call(line, *match.groups())
@@ -71,17 +86,16 @@ class Trace:
 class Syscalls(Case):
     def test_log_is_opened_direct_and_written_through_io_uring_alone(self):
         out = self.path("strace")
-        try:
-            process = thole("demo", "--json", "--rate", "200", "--duration", "1s",
-                            "--warmup", "200ms", "--log-size", "64MiB", "--dir", self.path("logs"),
-                            before=["strace", "-f", "-o", out, "-s", "256", "-e",
-                                    "trace=openat,close,io_uring_enter," + ",".join(WRITES)])
-        except FileNotFoundError:
+        if shutil.which("strace") is None:
             self.skipTest("strace is not installed")
-        if "ptrace" in process.stderr and not process.stdout:
+        strace = ["strace", "-f", "--seccomp-bpf", "-o", out, "-s", "256", "-e",
+                  "trace=openat,close,io_uring_enter," + ",".join(WRITES)]
+        if "ptrace" in thole("version", before=strace).stderr.lower():
             self.skipTest("ptrace is not allowed here")
-        # Valid or not: a traced program is slow, and its sender late.
-        result = self.object_of(process)
+        # One record at a time, so that no two of them share a write.
+        result = self.run_until(lambda result: result["counts"]["acked"] >= 3, "demo", *QUICK,
+                                "--rate", "max", "--outstanding", "1", keeps=self.path("logs"),
+                                before=strace)
         self.assertTrue(result["durable"])
         self.assertGreater(result["verify"]["acked"], 0)
         for fate in ("lost", "duplicated", "out_of_order"):
@@ -108,7 +122,9 @@ class Syscalls(Case):
                       '1 close(5) = 0',
                       f'1 openat(AT_FDCWD, {path}, O_RDWR|O_DSYNC|O_DIRECT|O_CLOEXEC) = 5',
                       '1 close(5) = 0',
-                      f'1 openat(AT_FDCWD, {path}, O_RDWR|O_DIRECT|O_CLOEXEC) = {node + 5}',
+                      f'1 openat(AT_FDCWD, {path}, O_RDWR|O_DIRECT|O_CLOEXEC <unfinished ...>',
+                      '3 +++ exited with 0 +++',
+                      f'1 <... openat resumed>) = {node + 5}',
                       f'2 pwrite64({node + 5}, "x", 1, 0) = 1']
         found = Trace(lines)
         self.assertEqual(len(found.served), 3)
