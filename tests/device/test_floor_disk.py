@@ -14,20 +14,18 @@ import subprocess
 import sys
 import tempfile
 import time
+import unittest
 
-SKIPPED = 77
+TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.path.insert(0, os.path.join(TESTS, "support"))
+import cases  # noqa: E402
+
 ROUNDS = 11
 SERIES_MAX = 3
 PAUSE_S = 20  # Between two series: what disturbs one of them may pass.
 SECONDS = 0.8
 FILE_MIB = 64
 TOLERANCE = 0.10
-CASES = [(1, 4096), (4, 65536)]  # depth, bytes
-
-
-def skip(reason):
-    print(f"skipped: {reason}")
-    sys.exit(SKIPPED)
 
 
 def run(arguments):
@@ -38,8 +36,8 @@ def run(arguments):
     if done.returncode != 0:
         reason = f"{arguments[0]} failed here: {done.stderr.strip()[-300:]}"
         if arguments[0] == "fio":
-            skip(reason)
-        sys.exit(reason)  # Our own probe, where fio can: a failure.
+            raise unittest.SkipTest(reason)
+        raise AssertionError(reason)  # Our own probe, where fio can: a failure.
     return json.loads(done.stdout[done.stdout.index("{"):])
 
 
@@ -85,19 +83,28 @@ def case_run(probe, path, depth, size):
     return False
 
 
-def main():
-    probe = os.path.abspath(sys.argv[1])
-    if shutil.which("fio") is None:
-        skip("fio is not installed (apt install fio)")
-    with tempfile.TemporaryDirectory(dir=os.environ.get("THOLE_TEST_DIR", ".")) as folder:
-        path = os.path.join(folder, "floor")
-        with open(path, "wb") as file:
-            for _ in range(FILE_MIB):
-                file.write(bytes(1 << 20))
-            os.fsync(file.fileno())
-            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        results = [case_run(probe, path, depth, size) for depth, size in CASES]
-    sys.exit(0 if all(results) else 1)
+@cases.part("measure")
+@unittest.skipIf(shutil.which("fio") is None, "fio is not installed (apt install fio)")
+class Floor(unittest.TestCase):
+    def compare(self, depth, size):
+        with tempfile.TemporaryDirectory(dir=os.environ.get("THOLE_TEST_DIR", ".")) as folder:
+            path = os.path.join(folder, "floor")
+            with open(path, "wb") as file:
+                for _ in range(FILE_MIB):
+                    file.write(bytes(1 << 20))
+                os.fsync(file.fileno())
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            self.assertTrue(case_run(PROBE, path, depth, size), "see the printed ratios")
+
+    def test_one_page_at_a_time_costs_what_fio_measures(self):
+        self.compare(depth=1, size=4096)
+
+    def test_four_large_writes_in_flight_cost_what_fio_measures(self):
+        self.compare(depth=4, size=65536)
 
 
-main()
+if __name__ == "__main__":
+    if len(sys.argv) < 2 or sys.argv[1].startswith("-"):
+        sys.exit("usage: test_floor_disk.py FLOOR_PROBE")
+    PROBE = os.path.abspath(sys.argv.pop(1))
+    cases.main()
