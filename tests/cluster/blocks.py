@@ -36,7 +36,12 @@ class Device:
         self.path = f"/dev/loop{number}"
         if not os.path.exists(self.path):
             raise OSError(f"{self.path} is not there")
-        self.fd = os.open(self.path, os.O_RDWR | os.O_CLOEXEC)
+        try:
+            self.fd = os.open(self.path, os.O_RDWR | os.O_CLOEXEC)
+        except OSError as error:
+            if error.errno != 6:  # ENXIO: the kernel is taking it away from another test.
+                raise
+            return False
         # struct loop_config: the file, the size of a block, struct loop_info64, eight reserved.
         info = bytearray(232)
         struct.pack_into("<I", info, 52, FLAG_AUTOCLEAR | FLAG_DIRECT_IO)

@@ -5,6 +5,7 @@ Starts, stops, kills and pauses only processes that it started itself; they die 
 that cannot run here skips with its reason. Every program of tests takes `--seed N` (or THOLE_SEED),
 `--long`, for more rounds and records, and `--net SPEC`, the port of nodes in namespaces.
 """
+import concurrent.futures
 import contextlib
 import glob
 import json
@@ -57,6 +58,22 @@ def thole(*arguments, cwd=None, place=network.HERE, program=None):
                      stdin=subprocess.DEVNULL, capture_output=True)
 
 
+def together(function, items):
+    """`function` of each item, all at once: for commands that each wait out a time limit."""
+    with concurrent.futures.ThreadPoolExecutor(len(items)) as pool:
+        return list(pool.map(function, items))
+
+
+def thread_states(pid):
+    """The letters that `ps` shows for the threads of a process."""
+    states = set()
+    for path in glob.glob(f"/proc/{pid}/task/*/stat"):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # It has ended.
+            with open(path, encoding="ascii") as file:
+                states.add(file.read().rsplit(")", 1)[1].split()[0])
+    return states
+
+
 def remove_left_behind():
     """Folders of tests that were killed: their names begin with a process that is no more."""
     for path in glob.glob(f"{FOLDER}[0-9]*-*"):
@@ -75,6 +92,7 @@ class Node:
         self.place = place
         self.process = None
         self.program = None  # Instead of THOLE.
+        self.flags = []  # Of every start.
         self.said_path = os.path.join(cluster.folder, f"n{number}.err")
 
     def said(self):
@@ -97,7 +115,7 @@ class Node:
             self.process = self.place.popen(  # It dies with the thread that calls this.
                 "setpriv", "--pdeathsig", "KILL", "--",
                 self.program or THOLE, "start", "-c", self.cluster.path,
-                "--node", str(self.number), *more,
+                "--node", str(self.number), *self.flags, *more,
                 stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=said,
                 env=env, restore_signals=False)
         if waits:
@@ -130,13 +148,7 @@ class Node:
     def pause(self):
         """Returns when every thread stands: the one that takes the signal may get to run late."""
         self.process.send_signal(signal.SIGSTOP)
-        self.cluster.wait(lambda: set(self.thread_states()) <= {"T"}, "it stands")
-
-    def thread_states(self):
-        for path in glob.glob(f"/proc/{self.process.pid}/task/*/stat"):
-            with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # It has ended.
-                with open(path, encoding="ascii") as file:
-                    yield file.read().rsplit(")", 1)[1].split()[0]
+        self.cluster.wait(lambda: thread_states(self.process.pid) <= {"T"}, "it stands")
 
     def resume(self):
         self.process.send_signal(signal.SIGCONT)
@@ -255,6 +267,8 @@ class Cluster:
         for node in self.nodes:
             if os.path.exists(node.said_path):
                 words.append(f"node {node.number} said: {node.said()[-500:]}")
+            if node.process is not None and node.process.poll() is not None:
+                words.append(f"node {node.number} has ended with {node.process.returncode}")
         return "\n".join(words)
 
 
@@ -267,7 +281,7 @@ class Case(unittest.TestCase):
         return made
 
     def healthy(self, **more):
-        """Three formatted nodes that serve; and their status."""
+        """Formatted nodes that serve, three without a `count`; and their status."""
         made = self.cluster(**more)
         made.format()
         made.start()
@@ -277,6 +291,17 @@ class Case(unittest.TestCase):
         self.assertEqual(done.returncode, code, f"{done.stdout[-2000:]}\n{done.stderr[-20000:]}")
         for word in words:
             self.assertIn(word, done.stderr)
+
+
+class Light(Case):
+    """A test that puts no load on its clusters. Their logs are small, because a format writes all
+    of a log, and their nodes wait in the kernel instead of polling after each request."""
+
+    def cluster(self, *arguments, size="8MiB", **more):
+        made = super().cluster(*arguments, size=size, **more)
+        for node in made.nodes:
+            node.flags = ["--idle", "block"]
+        return made
 
 
 def become_root_within():

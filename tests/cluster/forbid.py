@@ -1,13 +1,16 @@
 """Run a command to which the kernel refuses io_uring, as a container's seccomp profile does:
 forbid.py ERROR COMMAND..., where ERROR is ENOSYS or EPERM; or for which reads that begin at an
 offset of a file fail: forbid.py EIO@OFFSET COMMAND..., or never end: forbid.py HANG@OFFSET
-COMMAND...; or whose submits to an io_uring never return: forbid.py HANG@submit COMMAND.... Its
+COMMAND...; or whose submits to an io_uring never return: forbid.py HANG@submit COMMAND...; or
+which gets SIGSTOP at its first pwrite() once a file exists: forbid.py STOP@PATH COMMAND.... Its
 process id is the command's."""
 import ctypes
 import errno
+import fcntl
 import os
 import platform
 import signal
+import struct
 import sys
 
 PR_SET_PDEATHSIG, PR_SET_NO_NEW_PRIVS = 1, 38
@@ -16,6 +19,8 @@ SECCOMP_RET_ALLOW, SECCOMP_RET_ERRNO, SECCOMP_RET_USER_NOTIF = 0x7fff0000, 0x000
 SECCOMP = 317 if platform.machine() == "x86_64" else 277
 IO_URING_SETUP, IO_URING_ENTER = 425, 426  # On every architecture.
 PREADV2 = 327 if platform.machine() == "x86_64" else 286
+PWRITE = 18 if platform.machine() == "x86_64" else 68
+NOTIF_RECV, NOTIF_SEND, NOTIF_BYTES, NOTIF_FLAG_CONTINUE = 0xc0502100, 0xc0182101, 80, 1
 OFFSET_AT = 40  # Of its fourth argument, of which the low half is enough here.
 LOAD, JUMP_IF_EQUAL, RETURN = 0x20, 0x15, 0x06  # The call's number stands at offset 0.
 
@@ -33,20 +38,40 @@ class Program(ctypes.Structure):
     _fields_ = [("count", ctypes.c_uint16), ("filter", ctypes.POINTER(Instruction))]
 
 
-def hold(parent):
-    """Keep the descriptor that would answer the filter, and do not, for as long as the command
-    lives."""
+def stop_at_write(parent, listener, path):
+    """Let every write go on. The signal interrupts the one that it comes for."""
+    stopped = False
+    while os.getppid() == parent:
+        try:
+            call = bytearray(NOTIF_BYTES)
+            fcntl.ioctl(listener, NOTIF_RECV, call)
+            if not stopped and os.path.exists(path):
+                stopped = True
+                os.kill(parent, signal.SIGSTOP)
+            fcntl.ioctl(listener, NOTIF_SEND,
+                        struct.pack("<8sqiI", bytes(call[:8]), 0, 0, NOTIF_FLAG_CONTINUE))
+        except (FileNotFoundError, InterruptedError):
+            pass  # The call was interrupted, and will be repeated.
+
+
+def hold(parent, listener, path):
+    """Keep the descriptor that answers the filter for as long as the command lives. Without a path
+    never answer."""
     child = os.fork()
     if child == 0:
         LIBC.prctl(PR_SET_PDEATHSIG, ctypes.c_ulong(signal.SIGKILL), ZERO, ZERO, ZERO)
+        if path is not None:
+            stop_at_write(parent, listener, path)
         while os.getppid() == parent:
             signal.pause()
         os._exit(0)
 
 
-def forbid(verdict, offset):
+def forbid(verdict, offset=None, path=None):
     checks = [Instruction(LOAD, 0, 0, 0), Instruction(JUMP_IF_EQUAL, 0, 1, IO_URING_SETUP)]
-    if offset == "submit":
+    if path is not None:
+        checks[1].value = PWRITE
+    elif offset == "submit":
         checks[1].value = IO_URING_ENTER
     elif offset is not None:
         checks = [Instruction(LOAD, 0, 0, 0), Instruction(JUMP_IF_EQUAL, 0, 3, PREADV2),
@@ -55,16 +80,22 @@ def forbid(verdict, offset):
     program = Program(len(checks), (Instruction * len(checks))(*checks))
     hangs = verdict == SECCOMP_RET_USER_NOTIF
     flags = ctypes.c_ulong(SECCOMP_FILTER_FLAG_NEW_LISTENER if hangs else 0)
-    if (LIBC.prctl(PR_SET_NO_NEW_PRIVS, ctypes.c_ulong(1), ZERO, ZERO, ZERO) != 0 or
-            LIBC.syscall(ctypes.c_long(SECCOMP), ctypes.c_ulong(SECCOMP_SET_MODE_FILTER), flags,
-                         ctypes.byref(program)) < 0):
+    listener = -1
+    if LIBC.prctl(PR_SET_NO_NEW_PRIVS, ctypes.c_ulong(1), ZERO, ZERO, ZERO) == 0:
+        listener = LIBC.syscall(ctypes.c_long(SECCOMP), ctypes.c_ulong(SECCOMP_SET_MODE_FILTER),
+                                flags, ctypes.byref(program))
+    if listener < 0:
         sys.exit(f"cannot set a filter: {os.strerror(ctypes.get_errno())}")
     if hangs:
-        hold(os.getpid())
+        hold(os.getpid(), listener, path)
 
 
 if __name__ == "__main__":
     name, _, at = sys.argv[1].partition("@")
-    forbid(SECCOMP_RET_USER_NOTIF if name == "HANG" else SECCOMP_RET_ERRNO | getattr(errno, name),
-           int(at) if at.isdigit() else at or None)
+    if name == "STOP":
+        forbid(SECCOMP_RET_USER_NOTIF, path=at)
+    else:
+        forbid(SECCOMP_RET_USER_NOTIF if name == "HANG"
+               else SECCOMP_RET_ERRNO | getattr(errno, name),
+               int(at) if at.isdigit() else at or None)
     os.execvp(sys.argv[2], sys.argv[2:])

@@ -7,7 +7,7 @@ import threading
 import time
 
 import cluster
-from cluster import Case, thole
+from cluster import Light, thole
 
 NEW_ID = "00000000000000b7"
 
@@ -34,13 +34,29 @@ class Stream:
         self.process = subprocess.Popen([cluster.THOLE, *arguments], stdin=subprocess.PIPE,
                                         stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         self.lines = []
+        self.changed = threading.Condition()
         self.thread = threading.Thread(target=self.collect)
         self.thread.start()
         case.addCleanup(self.close)
 
     def collect(self):
         for line in self.process.stdout:
-            self.lines.append(line.rstrip(b"\n"))
+            with self.changed:
+                self.lines.append(line.rstrip(b"\n"))
+                self.changed.notify_all()
+
+    def wait_lines(self, count):
+        """Until it has printed so many lines, and no longer, so that a fault can hit its load."""
+        with self.changed:
+            if not self.changed.wait_for(lambda: len(self.lines) >= count, cluster.PATIENCE_S):
+                raise AssertionError(f"{self.process.args} has printed {len(self.lines)} of "
+                                     f"{count} lines; exit code {self.process.poll()}")
+
+    def feed(self, lines):
+        """Put these lines in the background; the thread that does it."""
+        thread = threading.Thread(target=lambda: all(map(self.put, lines)))
+        thread.start()
+        return thread
 
     def put(self, line):
         try:
@@ -73,7 +89,7 @@ class Stream:
                 pass
 
 
-class Records(Case):
+class Records(Light):
     def assert_ran(self, done, code, *words):
         self.assertEqual(done.returncode, code, done.stderr)
         for word in words:
@@ -110,6 +126,9 @@ def record_of(line):
 class Writer:
     """Appends in the background, whoever leads; a command that ends is followed by another."""
 
+    BURST = 10  # Lines. Each commit takes a page, so a small log lasts for minutes at this pace.
+    PAUSE_S = 0.05
+
     def __init__(self, case, made):
         self.case = case
         self.made = made
@@ -122,12 +141,13 @@ class Writer:
 
     def write(self):
         while not self.stopped:
-            stream = Stream(self.case, "append", "-c", self.made.path, "--timeout", "2s")
+            stream = Stream(self.case, "append", "-c", self.made.path)
             before = self.acked
             while not self.stopped and stream.put(b"line %d" % self.sent):
                 self.sent += 1
                 self.acked = before + len(stream.lines)
-                time.sleep(0.001)
+                if self.sent % self.BURST == 0:
+                    time.sleep(self.PAUSE_S)
             stream.end()
             self.acked = before + len(stream.lines)
 
@@ -136,7 +156,7 @@ class Writer:
         self.thread.join()
 
 
-class Level(Case):
+class Level(Light):
     def upgrade(self, made, *more):
         return thole("upgrade", "-c", made.path, *more)
 
@@ -151,7 +171,7 @@ class Level(Case):
 
     def first_level(self, **more):
         """A cluster of three nodes at level 1."""
-        old, _ = self.healthy()
+        old, _ = self.healthy(count=1)
         path = os.path.join(old.folder, "log.bak")
         self.assert_exit(thole("backup", "-c", old.path, "--output", path), 0)
         made = renamed(self.cluster(**more))

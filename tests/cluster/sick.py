@@ -2,8 +2,10 @@
 import mmap
 import os
 import struct
+import subprocess
 import sys
 
+import cluster
 import network
 from records import Records
 
@@ -13,6 +15,18 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 def forbidden(error="EPERM"):
     """A place where io_uring is refused, or reads at an offset fail or never end."""
     return network.Place([sys.executable, os.path.join(HERE, "forbid.py"), error])
+
+
+def stopped_in(case, made, path, *arguments):
+    """The process of a command, stopped while it fills the file `path`."""
+    process = case.enterContext(forbidden(f"STOP@{path}").popen(
+        cluster.THOLE, *arguments, stderr=subprocess.PIPE, text=True))
+    case.addCleanup(process.kill)
+    made.wait(lambda: process.poll() is not None or "T" in cluster.thread_states(process.pid),
+              f"{path} is being made")
+    if process.poll() is not None:
+        case.fail(f"it ended with {process.returncode}: {process.stderr.read()}")
+    return process
 
 
 class SlowDisk:
@@ -34,9 +48,9 @@ class SlowDisk:
 
 
 class Slowable(Records):
-    def slowable(self, *more):
+    def slowable(self, *more, **options):
         """Three healthy nodes whose disks can be slowed."""
-        made = self.cluster()
+        made = self.cluster(**options)
         made.format()
         self.slow = {}
         for node in made.nodes:

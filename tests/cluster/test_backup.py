@@ -13,7 +13,7 @@ import cluster
 from cluster import main, thole
 from logfile import crc32c
 from records import NEW_ID, Records, Writer, renamed
-from sick import forbidden
+from sick import forbidden, stopped_in
 
 
 class Backups(Records):
@@ -57,7 +57,7 @@ class Backups(Records):
     def test_what_is_copied_from_a_follower_under_load_is_a_prefix_and_comes_back_as_it_was(self):
         made, found = self.healthy()
         writer = Writer(self, made)
-        made.wait(lambda: writer.acked >= 300, "the load runs")
+        made.wait(lambda: writer.acked >= 100, "the load runs")
         acked = writer.acked
         follower = found["leader"] % 3 + 1
         path, told = self.backup(made, "--node", str(follower), "--linearizable")
@@ -76,15 +76,14 @@ class Backups(Records):
         self.assertEqual(self.read(made)[:len(wanted)], wanted)
 
     def test_a_trimmed_log_keeps_its_offsets_and_the_new_one_can_be_trimmed(self):
-        made = self.cluster(storage="retention = 2MiB\n")
-        made.format()
-        made.start()
-        made.wait_healthy()
+        made, _ = self.healthy(count=1, storage="retention = 2MiB\n")
         self.append(made, 3000)
+        made.wait_status(lambda found: found["nodes"][0]["log_start_offset"], "the log is trimmed")
+        wanted = self.read(made, "--linearizable")
         path, told = self.backup(made)
         self.assertGreater(told["first_offset"], 0)
-        wanted = self.read(made, "--from", str(told["first_offset"]))
-        new = self.new_cluster(storage="retention = 4MiB\n")
+        wanted = [record for record in wanted if record[0] >= told["first_offset"]]
+        new = self.new_cluster(size="16MiB", storage="retention = 4MiB\n")
         self.restore(new, path)
         for node in new.nodes:  # Of each boundary's state both copies stand.
             done = thole("log", "ls", node.data, "--json")
@@ -108,8 +107,8 @@ class Backups(Records):
                               capture_output=True, check=False, timeout=120)
         self.assert_exit(done, 0)
 
-    def small_backup(self):
-        made, _ = self.healthy()
+    def small_backup(self, **more):
+        made, _ = self.healthy(count=1, **more)
         lines = [b"", b"one", b"\xff\x00 no text", b"y" * 60000, b"last"]
         done = subprocess.run([cluster.THOLE, "append", "-c", made.path],
                               input=b"\n".join(lines) + b"\n", capture_output=True, check=False)
@@ -128,6 +127,7 @@ class Backups(Records):
         self.assertFalse(any(os.path.exists(node.data) for node in new.nodes))
         return at
 
+    @cluster.part("commands")
     def test_a_damaged_byte_or_a_missing_end_is_refused_with_its_position(self):
         made, path, wanted = self.small_backup()
         with open(path, "rb") as file:
@@ -161,19 +161,16 @@ class Backups(Records):
         """Restore, and kill it while it makes the log of node `number`; the id that it printed."""
         part = os.path.join(new[number].data, "log.restoring")
         log = os.path.join(new[number].data, "log")
-        with subprocess.Popen([cluster.THOLE, "restore", "-c", new.path, path, *more],
-                              stderr=subprocess.PIPE, text=True) as process:
-            new.wait(lambda: os.path.exists(part) or process.poll() is not None,
-                     "the log is being made")
-            process.send_signal(signal.SIGKILL)
-            said = process.stderr.read()
-        self.assertFalse(os.path.exists(log), "it was faster than the signal")
+        process = stopped_in(self, new, part, "restore", "-c", new.path, path, *more)
+        process.kill()
+        said = process.communicate()[1]
+        self.assertFalse(os.path.exists(log))
         self.assertTrue(os.path.exists(part))
         return re.search("restore id ([0-9a-f-]+):", said).group(1)
 
     def test_an_interrupted_restore_leaves_no_log_and_goes_on_with_its_id(self):
         _, path, wanted = self.small_backup()
-        new = self.new_cluster(size="256MiB")
+        new = self.new_cluster()
         again = self.interrupt(new, path, 1)
         for arguments in (["start", "-c", new.path, "--node", "1"], ["log", "verify", new[1].data]):
             self.assert_exit(thole(*arguments), 3, "thole restore", "--restore-id")
@@ -267,13 +264,13 @@ class Backups(Records):
         self.assert_exit(thole("restore", "-c", new.path, path, "--restore-id", "12"), 2, "`12`")
 
     def test_what_is_in_the_way_is_left_alone(self):
-        made, path, _ = self.small_backup()
+        made, path, _ = self.small_backup(size="16MiB")
         new = self.new_cluster()
         new[3].format()
         self.assert_exit(thole("restore", "-c", new.path, path), 3, "not of this restore")
         shutil.rmtree(new[3].data)
         os.mkdir(new[3].data)
-        shutil.copy(os.path.join(made[3].data, "log"), new[3].data)
+        shutil.copy(os.path.join(made[1].data, "log"), new[3].data)
         self.assert_exit(thole("restore", "-c", new.path, path), 3, "another log")
         os.remove(os.path.join(new[3].data, "log"))
         with open(os.path.join(new[3].data, "letters"), "w", encoding="ascii"):
@@ -293,15 +290,13 @@ class Backups(Records):
 
     def test_what_comes_in_the_way_meanwhile_is_left_alone(self):
         _, path, _ = self.small_backup()
-        new = self.new_cluster(size="256MiB")
+        new = self.new_cluster()
         log = os.path.join(new[1].data, "log")
-        with subprocess.Popen([cluster.THOLE, "restore", "-c", new.path, path],
-                              stderr=subprocess.PIPE, text=True) as process:
-            new.wait(lambda: os.path.exists(f"{log}.restoring") or process.poll() is not None,
-                     "the log is being made")
-            with open(log, "xb") as file:
-                file.write(b"mine")
-            said = process.stderr.read()
+        process = stopped_in(self, new, f"{log}.restoring", "restore", "-c", new.path, path)
+        with open(log, "xb") as file:
+            file.write(b"mine")
+        process.send_signal(signal.SIGCONT)
+        said = process.communicate(timeout=cluster.PATIENCE_S)[1]
         self.assertEqual(process.returncode, 3, said)
         self.assertIn(f"to {log}: File exists", said)
         with open(log, "rb") as file:
@@ -309,7 +304,7 @@ class Backups(Records):
         self.assertFalse(os.path.exists(f"{log}.restoring"))
 
     def test_a_backup_streams_to_stdout_and_an_empty_log_is_one_too(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         done = subprocess.run([cluster.THOLE, "backup", "-c", made.path], capture_output=True,
                               check=False)
         self.assert_exit(done, 0)

@@ -2,11 +2,11 @@
 import threading
 
 import cluster
-from cluster import Case, thole
+from cluster import Light, thole
 from records import Level, Stream, record_of, run
 
 
-class Behind(Case):
+class Behind(Light):
     def one_away(self, **more):
         """Three nodes, and the number of a follower of theirs that was killed."""
         made = self.cluster(**more)
@@ -47,6 +47,7 @@ class LogStart(Behind, Level):
         made.stop()
         self.assert_exit(thole("log", "verify", made[away].data), 0)
 
+    @cluster.part("faults")
     def test_at_the_first_level_such_a_follower_is_named_until_an_upgrade(self):
         made = self.first_level(size="16MiB", storage="retention = 4MiB\n")
         away = made.status()["leader"] % 3 + 1
@@ -88,7 +89,7 @@ class LogStart(Behind, Level):
 
 class CatchUp(Behind):
     def test_what_a_follower_lacks_is_kept_beyond_the_retention_while_there_is_room(self):
-        made, away = self.one_away(storage="retention = 4MiB\n")
+        made, away = self.one_away(size="32MiB", storage="retention = 4MiB\n")
         self.append(made, [b"%d" % i + b"x" * 50000 for i in range(400)])
         found = made.status()
         self.assertEqual(found["nodes"][found["leader"] - 1]["log_start_offset"], 0)
@@ -96,6 +97,7 @@ class CatchUp(Behind):
         made.wait_status(lambda found: found["healthy"] and all(
             node["log_start_offset"] > 0 for node in found["nodes"]), "all are in step and trim")
 
+    @cluster.part("faults")
     def test_a_follower_away_for_100000_records_catches_up_under_load(self):
         made, away = self.one_away(size="256MiB", extra="catchup = 16MiB\n")
         rng = cluster.rng(self)

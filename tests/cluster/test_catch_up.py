@@ -21,6 +21,7 @@ RUNS = 5
 MARGIN = 0.2
 
 
+@cluster.part("measure")
 class CatchUp(Case):
     def measure(self, made):
         """The records a second and the median latency in us of a client that waits for each."""

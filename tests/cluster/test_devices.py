@@ -43,9 +43,10 @@ class Devices(Records):
         self.addCleanup(os.unlink, image)
         return blocks.make(self, image, size_bytes, block_bytes)
 
-    def on(self, devices, **more):
+    def on(self, devices, size="32MiB", **more):
         """A cluster, each node's log on one of them."""
-        return self.cluster(len(devices), data=[device.path for device in devices], **more)
+        return self.cluster(len(devices), data=[device.path for device in devices], size=size,
+                            **more)
 
     def look(self, made, place=network.HERE):
         """Doctor's rows about node 1."""
@@ -99,6 +100,7 @@ class Raw(Devices):
         self.assertLess(listed["ring_bytes"], 32 * MIB)
         self.assertIn("record 499", thole("log", "dump", devices[0].path).stdout)
 
+    @cluster.part("commands")
     def test_a_cluster_on_devices_of_512_bytes_a_block_serves_restarts_and_is_read(self):
         self.serves_restarts_and_is_read(512)
 
@@ -126,7 +128,7 @@ class Raw(Devices):
         self.assert_exit(thole("log", "verify", devices[1].path), 0)
 
     def test_a_backup_is_restored_onto_devices_that_hold_nothing_else(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         self.append(made, b"one\ntwo\n")
         backup = os.path.join(made.folder, "backup")
         self.assert_exit(thole("backup", "-c", made.path, "--output", backup), 0)
@@ -299,6 +301,7 @@ class Filesystems(Devices):
             rows = self.serves(made, f"ext4 on {device.name} ")
             self.assertIn(f"blocks of {block_bytes} bytes", rows["device"]["current"])
 
+    @cluster.part("tools")
     def test_a_file_on_xfs_serves_with_both_sizes_of_blocks(self):
         for block_bytes in BLOCKS:
             made, device = self.on_filesystem("xfs", "mkfs.xfs -q", block_bytes)
@@ -333,10 +336,12 @@ class Filesystems(Devices):
         made.start()
         made.wait_healthy()
 
+    @cluster.part("tools")
     def test_btrfs_is_refused_by_name(self):
         made, _ = self.on_filesystem("btrfs", "mkfs.btrfs -q", 4096)
         self.refused(made, "btrfs", "copies on write")
 
+    @cluster.part("tools")
     def test_f2fs_is_refused_by_name(self):
         made, _ = self.on_filesystem("f2fs", "mkfs.f2fs -q", 4096)
         self.refused(made, "f2fs", "copies on write")

@@ -15,7 +15,8 @@ STALL_S = 0.5
 RATE = 600  # Records a second: at most 300 pages while a disk stalls, a third of the ring of slots.
 GAP = 0.4  # Of the stall, at most, between two acknowledgements.
 KEPT = 0.7  # Of the rate, while it lasts.
-LIMIT_S = 1  # `disk_stall` of the configuration, by default.
+WATCHFUL = cluster.STEADY.replace("disk_stall = 5s", "disk_stall = 2s")
+HELD_S = 8  # Well beyond that limit, and less than the 10 s after which a node ends.
 
 
 class WithoutRing(Records):
@@ -134,9 +135,9 @@ class Broken(Records):
 
 class Stalls(Slowable):
     def stalled_leader_goes(self, *more):
-        made, old = self.slowable(*more)
+        made, old = self.slowable(*more, raft=WATCHFUL)
         self.append(made, b"before\n")
-        self.slow[old].set(3 * LIMIT_S)
+        self.slow[old].set(HELD_S)
         self.append(made, b"while it stalls\n")  # The others' disks commit.
         made.wait_other_leader(old)
         self.append(made, b"another leads\n")
@@ -149,13 +150,14 @@ class Stalls(Slowable):
     def test_a_leader_whose_disk_stalls_hands_over_and_serves_on(self):
         self.stalled_leader_goes()
 
+    @cluster.part("faults")
     def test_a_leader_whose_posix_disk_stalls_hands_over_too(self):
         self.stalled_leader_goes("--io", "posix")
 
     def test_a_disk_that_stalls_is_told_by_check_until_it_does_no_more(self):
-        made, leader = self.slowable()
+        made, leader = self.slowable(raft=WATCHFUL)
         sick = leader % 3 + 1
-        self.slow[sick].set(5 * LIMIT_S)
+        self.slow[sick].set(HELD_S)
         self.append(made, b"one\n")
         made.wait_status(lambda found: f"node {sick} is degraded: its disk stalls"
                          in found["notes"], "the stall is told")
@@ -163,6 +165,8 @@ class Stalls(Slowable):
         self.slow[sick].set(0)
         made.wait_healthy()
 
+
+@cluster.part("measure")
 class Gap(Slowable):
     """The longest time without an acknowledgement, while one disk of three stalls."""
 
@@ -205,7 +209,7 @@ class Gap(Slowable):
     def goes_on_while_the_disk_stalls(self, of_leader):
         tries = []
         for _ in range(TRIES):
-            made, leader = self.slowable()
+            made, leader = self.slowable(size="32MiB")
             sick = leader if of_leader else leader % 3 + 1
             marks = []
 

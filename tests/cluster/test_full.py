@@ -59,6 +59,7 @@ class Full(Records):
         self.assertEqual(len(done.stdout.splitlines()), count + 10 - start)
         self.check_equal(made)
 
+    @cluster.part("faults")
     def test_leaders_come_and_go_over_a_full_log_until_a_retention_makes_room(self):
         made = self.cluster(size="8MiB")
         made.format()
@@ -127,6 +128,7 @@ class Full(Records):
         self.assertEqual(room // 2 + room * 2 // 5 + left, room + 1 - 4)
         made.wait_full()
 
+    @cluster.part("faults")
     def test_full_is_what_the_smallest_log_among_the_voters_is(self):
         made = self.cluster(size="16MiB")
         made[1].format()

@@ -72,8 +72,8 @@ class Hangs(Slowable):
 
     def test_tools_do_not_take_a_disk_that_hangs_for_a_damaged_log(self):
         made, hanging = self.stopped()
-        for command in ["ls", "dump", "verify"]:
-            done = thole("log", command, made[1].data, place=hanging)
+        for done in cluster.together(lambda name: thole("log", name, made[1].data, place=hanging),
+                                     ["ls", "dump", "verify"]):
             self.assert_exit(done, 3, "the log could not be read", self.HANGS)
         self.assert_exit(thole("log", "verify", made[1].data), 0)
 

@@ -59,13 +59,16 @@ class LostMajority(Logs):
     def test_no_command_serves_an_empty_log(self):
         for node in self.made.nodes[1:]:  # Those two would have a leader of their own.
             node.start()
-        time.sleep(1)
+        self.made.wait_status(lambda found: "leader" in [node["role"] for node in found["nodes"]],
+                              "one of them has won an election")
         with open(self.path, "rb") as file:
             before = file.read()
-        for arguments in (["read"], ["read", "--node", "2"], ["tail", "-n", "5"],
-                          ["backup", "--output", self.path],
-                          ["backup", "--output", self.path, "--node", "3"]):
-            done = run(arguments[0], "-c", self.made.path, *arguments[1:])
+        reads = [["read"], ["read", "--node", "2"], ["tail", "-n", "5"]]
+        backup = ["backup", "--output", self.path]
+
+        def ask(arguments):
+            return run(*arguments, "-c", self.made.path)
+        for done in [*cluster.together(ask, [*reads, backup]), ask([*backup, "--node", "3"])]:
             self.assert_ran(done, 4)
             self.assertEqual(done.stdout, b"")
         with open(self.path, "rb") as file:
@@ -74,9 +77,11 @@ class LostMajority(Logs):
 
     def test_check_names_the_new_logs_and_how_to_save_the_old_one(self):
         self.made.start()
-        found = self.made.wait(
-            lambda: "new" in thole("check", "-c", self.made.path).stdout and
-            thole("check", "-c", self.made.path), "check names the new logs")
+
+        def check():
+            done = thole("check", "-c", self.made.path)
+            return done if "nodes 2, 3 are new" in done.stdout else None
+        found = self.made.wait(check, "check names the new logs")
         self.assertEqual(found.returncode, 1)
         for word in ("the logs of nodes 2, 3 are new", "node 1 served before",
                      "thole backup --node 1", "restore"):
@@ -110,7 +115,7 @@ class Replaced(Logs):
     """What `thole backup` does with a file that is there."""
 
     def test_a_backup_that_reaches_further_stays_unless_told_otherwise(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         self.append(made, lines(0, 20))
         path = os.path.join(made.folder, "log.bak")
         command = ["backup", "-c", made.path, "--output", path]
@@ -129,10 +134,10 @@ class Replaced(Logs):
         self.assert_exit(thole(*command), 0)
 
     def test_a_backup_of_another_cluster_stays_unless_told_otherwise(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         path = os.path.join(made.folder, "log.bak")
         self.assert_exit(thole("backup", "-c", made.path, "--output", path), 0)
-        other = renamed(self.cluster())
+        other = renamed(self.cluster(1))
         other.format()
         other.start()
         other.wait_healthy()
@@ -217,7 +222,7 @@ class Commands(Logs):
         self.assertIn("lock `job` is lost", said)
 
     def test_an_offset_beyond_the_end_names_the_end(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         self.append(made, lines(0, 10))
         self.assert_ran(run("read", "-c", made.path, "--from", "10"), 0)
         for command in ["read"], ["read", "--node", "1"], ["tail"], ["read", "--linearizable"]:
@@ -225,11 +230,10 @@ class Commands(Logs):
             self.assert_ran(done, 1, "the log ends at offset 10")
             self.assertEqual(done.stdout, b"")
         stream = Stream(self, "tail", "-c", made.path, "-f", "--from", "12")
-        time.sleep(0.5)
+        self.assertIn(b"the log ends at offset 10", stream.process.stderr.readline())
         self.append(made, lines(10, 14))
         made.wait(lambda: len(stream.lines) == 2, "tail waits for its record")
-        stream.process.terminate()
-        self.assertIn("the log ends at offset 10", stream.end()[1])
+        self.assertEqual(stream.lines, [b"12", b"13"])
 
 
 class SameLog(Logs):

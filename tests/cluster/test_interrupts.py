@@ -12,13 +12,14 @@ import threading
 import time
 
 import cluster
-from cluster import Case
+from cluster import Light
 from library import thole
 
 RECORDS = 30000
 LATEST_S = 0.003  # When a signal comes, at the latest.
 FEW = 12  # Records where each bytecode is one run.
 BYTECODES_MAX = 50000
+HANDLED = 200  # Signals whose handler appends.
 
 
 class Interrupted(Exception):
@@ -55,12 +56,11 @@ class Bytecodes:
         sys.settrace(None)
 
 
-class Interrupts(Case):
+class Interrupts(Light):
     def setUp(self):
         self.random = cluster.rng(self)
         self.raised = 0
-        self.made = self.cluster(1)
-        self.made.format()
+        self.made = self.cluster(1, durability="memory", size="32MiB")  # Thousands of commits.
         self.made.start()
         self.made.wait_healthy()
         ignored = []
@@ -226,30 +226,31 @@ class Reads(Interrupts):
 
     def test_a_thread_reads_on_after_exceptions_of_another_thread(self):
         log = self.client()
-        self.fill(log, RECORDS)
-        records = log.read(0)
+        writer = self.client()
+        parts = 10
+        records = log.read(0, follow=True)  # It cannot end before the last exception.
         found = []
-        caught = []
-        began = threading.Event()
+        tries = []
 
         def read():
             while len(found) < RECORDS:
                 try:
-                    began.set()
+                    tries.append(len(found))
                     for record in records:
                         found.append(record.offset)
-                except Interrupted as interrupted:
-                    caught.append(interrupted)
-        reader = threading.Thread(target=read)
+                        if record.offset == RECORDS - 1:
+                            return
+                except Interrupted:
+                    pass
+        reader = threading.Thread(target=read, daemon=True)
         reader.start()
-        began.wait()
-        while len(found) < RECORDS // 2 and reader.is_alive():
-            seen = len(caught)
-            ctypes.pythonapi.PyThreadState_SetAsyncExc(
-                ctypes.c_ulong(reader.ident), ctypes.py_object(Interrupted))
-            self.made.wait(lambda: len(caught) > seen or not reader.is_alive(), "it is raised")
-        reader.join()
-        self.assertGreater(len(caught), 0)
+        for part in range(1, parts + 1):
+            self.made.wait(lambda: len(tries) == part, "the thread reads")
+            self.fill(writer, RECORDS // parts)
+            if part < parts:
+                ctypes.pythonapi.PyThreadState_SetAsyncExc(
+                    ctypes.c_ulong(reader.ident), ctypes.py_object(Interrupted))
+        reader.join(cluster.PATIENCE_S)
         self.assertEqual(found, list(range(RECORDS)))
 
 
@@ -266,6 +267,7 @@ class Appends(Interrupts):
                              list(range(offset, offset + len(appends))))
             offset += len(appends)
 
+    @cluster.part("commands")
     def test_flush_goes_on_after_an_exception_at_each_bytecode(self):
         log = self.client()
         offsets = iter(range(0, BYTECODES_MAX * FEW, FEW))
@@ -295,6 +297,7 @@ class Appends(Interrupts):
         self.assertGreater(caught, 3)
         self.assertEqual([int(record.data) for record in log.read()], list(range(1, 20001)))
 
+    @cluster.part("commands")
     def test_submit_is_interrupted_at_each_bytecode(self):
         log = self.client(session="counted", records_max=2)
         ends = iter(range(3, BYTECODES_MAX, 3))
@@ -310,14 +313,19 @@ class Appends(Interrupts):
     def test_a_signal_handler_may_append(self):
         log = self.client()
         handled = []
-        signal.signal(signal.SIGALRM, lambda *_: handled.append(log.submit(b"handler")))
-        signal.setitimer(signal.ITIMER_REAL, 0.001, 0.0007)
+
+        def handle(*_):
+            """A periodic timer would leave a slow host no time for anything else."""
+            handled.append(log.submit(b"handler"))
+            if len(handled) < HANDLED:
+                signal.setitimer(signal.ITIMER_REAL, 0.0007)
+        signal.signal(signal.SIGALRM, handle)
+        signal.setitimer(signal.ITIMER_REAL, 0.001)
         appends = [log.submit(b"main") for _ in range(5000)]
         log.flush()
         found = [record.data for record in log.read()]
-        signal.setitimer(signal.ITIMER_REAL, 0)
+        self.made.wait(lambda: len(handled) == HANDLED, "the last signal is handled")
         log.flush()
-        self.assertGreater(len(handled), 0)
         self.assertEqual(found.count(b"main"), len(appends))
         offsets = [append.result() for append in appends + handled]
         self.assertEqual(sorted(offsets), list(range(len(appends) + len(handled))))
@@ -328,6 +336,7 @@ class Clients(Interrupts):
     def descriptors():
         return len(os.listdir("/proc/self/fd"))
 
+    @cluster.part("commands")
     def test_a_client_whose_opening_is_interrupted_is_closed(self):
         before = self.descriptors()
         opened = []

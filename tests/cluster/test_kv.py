@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 import cluster
-from cluster import Case, main
+from cluster import Light, main
 from library import BUILD, CLIENT, thole
 
 PROGRAMS = {"c": [os.path.join(BUILD, "tests", "cluster", "example_kv")],
@@ -13,9 +13,9 @@ PROGRAMS = {"c": [os.path.join(BUILD, "tests", "cluster", "example_kv")],
 ROUNDS = 30 if cluster.LONG else 2
 
 
-class KeyValue(Case):
+class KeyValue(Light):
     def serve(self, count: int, storage: str = "") -> None:
-        self.made = self.cluster(count, storage=storage, size="64MiB" if cluster.LONG else "16MiB")
+        self.made = self.cluster(count, storage=storage, size="64MiB" if cluster.LONG else "8MiB")
         self.made.format()
         self.made.start()
         self.log = self.enterContext(thole.Client(self.made.path))
@@ -60,6 +60,7 @@ class KeyValue(Case):
                     self.assertEqual(self.ask(copy, f"get {key}"), str(model[key]))
             leader.start()
 
+    @cluster.part("faults")
     def test_increments_count_once_although_applications_and_nodes_are_killed(self) -> None:
         self.serve(3)
         rng = cluster.rng(self)

@@ -1,13 +1,12 @@
 """`thole leader show` and `transfer` on real processes: who leads, and handing that over."""
 import json
-import threading
 
 import cluster
-from cluster import Case, thole
+from cluster import Light, thole
 from records import Level, Stream, record_of, run
 
 
-class Leader(Case):
+class Leader(Light):
     def show(self, made):
         done = thole("leader", "show", "-c", made.path, "--json")
         found = json.loads(done.stdout)
@@ -143,23 +142,21 @@ class Transfer(Leader):
         made, _ = self.healthy()
         streams = [Stream(self, "append", "-c", made.path) for _ in range(2)]
         lines = [[b"%d.%d" % (k, i) for i in range(8000)] for k in range(2)]
-        writers = [threading.Thread(target=lambda s=s, l=l: all(map(s.put, l)))
-                   for s, l in zip(streams, lines)]
-        for writer in writers:
-            writer.start()
-        for turn in range(1, 5):
-            made.wait(lambda t=turn: all(len(s.lines) >= t * 1200 for s in streams),
-                      "lines are acknowledged")
+        for turn in range(4):
             before = self.show(made)["leader"]
-            arguments = [str(before % 3 + 1)] if turn % 2 == 0 else []
+            writers = [stream.feed(sent[turn * 2000:][:2000])
+                       for stream, sent in zip(streams, lines)]
+            for stream in streams:
+                stream.wait_lines(turn * 2000 + 1)
+            arguments = [str(before % 3 + 1)] if turn % 2 == 1 else []
             done = self.transfer(made, *arguments)
             self.assert_exit(done, 0)
             after = self.show(made)["leader"]
             self.assertNotEqual(after, before)
             if arguments:
                 self.assertEqual(after, before % 3 + 1)
-        for writer in writers:
-            writer.join()
+            for writer in writers:
+                writer.join()
         for stream in streams:
             self.assertEqual(stream.end(), (0, ""))
         records = self.records(made)

@@ -71,8 +71,11 @@ class Upgrade(Level):
 
     def test_it_is_refused_while_a_member_does_not_answer(self):
         made = self.first_level()
-        away = made.status()["leader"] % 3 + 1
-        made[away].kill()
+        away = 3
+        made.stop()  # A leader relies on an answer for two election timeouts.
+        made[1].start()
+        made[2].start()
+        made.wait_status(lambda found: found["available"], "one of the two leads")
         self.assert_exit(self.upgrade(made, "--yes"), 4, f"no answer from node {away}",
                          "stays at feature level 1")
         told, code = self.told(made, "--yes")

@@ -7,6 +7,7 @@ import os
 import select
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -14,7 +15,7 @@ import time
 import unittest
 
 import cluster
-from cluster import Case
+from cluster import Light
 from library import BUILD, CLIENT, thole
 
 COMPILER = os.environ.get("CC", "cc").split()
@@ -22,6 +23,8 @@ APPENDS = int(os.environ.get("THOLE_APPENDS", "6000"))
 BURST = 25  # Appends every BURST_S: the next entry takes them all.
 BURST_S = 0.01
 KILL_EVERY_S = 2
+LIMIT_S = 5  # Of operations that must succeed, in the cases about time limits.
+AWAY_S = 5.5
 
 
 def run(*command, env=None):
@@ -32,11 +35,11 @@ def run(*command, env=None):
     return done.stdout
 
 
-class FromC(Case):
+class FromC(Light):
     """The example, compiled as a user would, from an installation in a folder of its own."""
 
     def setUp(self):
-        self.made = self.cluster()
+        self.made = self.cluster(1)
         self.root = os.path.join(self.made.folder, "root")
         run("meson", "install", "-C", BUILD, "--no-rebuild", "--destdir", self.root)
         with open(os.path.join(BUILD, "meson-info", "intro-buildoptions.json"),
@@ -85,6 +88,7 @@ class FromC(Case):
         said = self.run_example(shared, "first", 1500, env)
         self.assertIn("0 committed now, 0 not; 1500 found in the log", said)
 
+    @cluster.part("commands")
     def test_a_cluster_that_is_not_there_is_named_with_what_mends_it(self):
         path = self.compile("example", *self.flags("--libs"))
         done = subprocess.run([path, self.made.path, "s", "1"], text=True, capture_output=True,
@@ -92,6 +96,7 @@ class FromC(Case):
                               timeout=120)
         self.assert_exit(done, 1, "no answer from 127.0.0.1:", f"thole start -c {self.made.path}")
 
+    @cluster.part("tools")
     @unittest.skipUnless(shutil.which("c++"), "no C++ compiler is installed")
     def test_the_header_is_also_cpp(self):
         path = os.path.join(self.made.folder, "user.cc")
@@ -124,7 +129,7 @@ class FromC(Case):
             self.assertEqual([int(number) for number in numbers], found, name)
 
 
-class FromPython(Case):
+class FromPython(Light):
     def client(self, made, **options):
         client = thole.Client(made.path, **options)
         self.addCleanup(client.close)
@@ -146,7 +151,7 @@ class FromPython(Case):
         self.assertEqual(list(log.read(5000)), [])
 
     def test_records_of_every_size_come_back(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         log = self.client(made)
         sizes = [0, 1, 7, 8, 1000, 8192, 60000]
         offsets = [log.append(b"x" * size) for size in sizes]
@@ -156,7 +161,7 @@ class FromPython(Case):
             log.append(b"x" * 60001)
 
     def test_a_condition_that_fails_is_refused_with_the_end(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         log = self.client(made)
         self.assertEqual(log.append(b"0", expect=0), 0)
         self.assertEqual(log.append(b"1", expect=1), 1)
@@ -166,7 +171,7 @@ class FromPython(Case):
         self.assertEqual(log.append(b"2"), 2)
 
     def test_a_later_client_fences_the_earlier_one_and_goes_on(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         first = self.client(made, session="only one")
         self.assertEqual(first.append(b"a"), 0)
         second = self.client(made, session="only one")
@@ -183,7 +188,7 @@ class FromPython(Case):
         self.assertEqual([record.data for record in second.read()], [b"a", b"d", b"e"])
 
     def test_records_that_are_repeated_get_their_old_offsets(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         first = self.client(made, session="again")
         offsets = [first.append(b"%d" % number) for number in range(5)]
         first.close()
@@ -197,7 +202,7 @@ class FromPython(Case):
             second.set_first(1)
 
     def test_clients_of_one_process_do_not_meet(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         clients = [self.client(made, session=f"client {number}") for number in range(3)]
         for number in range(300):
             clients[number % 3].submit(b"%d" % number)
@@ -210,7 +215,7 @@ class FromPython(Case):
             self.assertEqual(own, sorted(own))
 
     def test_what_is_not_bounded_enough_waits(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         log = self.client(made, records_max=4)
         appends = []
         for number in range(50):
@@ -270,7 +275,7 @@ class FromPython(Case):
 
     def test_without_a_quorum_an_append_is_unknown_and_its_fate_is_found_out_later(self):
         made, found = self.healthy()
-        log = self.client(made, session="doubt", timeout=1)
+        log = self.client(made, session="doubt", timeout=LIMIT_S)
         log.append(b"before")
         followers = [node for node in made.nodes if node.number != found["leader"]]
         for node in followers:
@@ -280,6 +285,7 @@ class FromPython(Case):
         self.assertEqual(unknown.exception.reason, "timed_out")
         for node in followers:
             node.resume()
+        made.wait_healthy()
         log.reopen()
         taken = log.connect().next - 1
         self.assertIn(taken, [1, 2])
@@ -303,7 +309,7 @@ class FromPython(Case):
         self.assertEqual(len(list(reader.read(linearizable=True))), 20)
 
     def test_a_reader_that_is_slow_misses_nothing(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         log = self.client(made)
         count = 3 * thole.RECORDS_HELD_MAX
         tail = log.read(follow=True)
@@ -316,7 +322,7 @@ class FromPython(Case):
         tail.close()
 
     def test_an_event_loop_needs_the_descriptor_and_the_time(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         log = self.client(made)
         append = log.submit(b"x")
         log.poll(0)
@@ -328,17 +334,17 @@ class FromPython(Case):
 
     def test_an_event_loop_that_comes_back_late_gets_every_outcome(self):
         made, _ = self.healthy()
-        log = self.client(made, timeout=0.5)
+        log = self.client(made, timeout=LIMIT_S)
         appends = [log.submit(b"%d " % number + b"x" * 1000) for number in range(500)]
-        for _ in range(4):
-            time.sleep(0.8)
+        for _ in range(2):
+            time.sleep(AWAY_S)
             log.poll(0)
         log.flush()
         self.assertEqual([append.result() for append in appends], list(range(500)))
 
     def test_a_loop_that_is_slow_with_a_record_reads_and_appends_on(self):
         made, _ = self.healthy()
-        log = self.client(made, timeout=0.5)
+        log = self.client(made, timeout=LIMIT_S)
         count = thole.RECORDS_HELD_MAX + 100
         for number in range(count):
             log.submit(b"%d" % number)
@@ -346,38 +352,40 @@ class FromPython(Case):
         found = []
         for record in log.read():
             found.append(record.offset)
-            if record.offset % (count // 3) == 0:
+            if record.offset % (count // 2) == 0:
                 append = log.submit(b"more")
-                time.sleep(1)
+                time.sleep(AWAY_S)
         self.assertEqual(found, list(range(count)))
         self.assertGreaterEqual(append.result(), count)
 
     def test_a_client_that_was_stopped_while_it_connects_goes_on(self):
-        made, _ = self.healthy()
-        for node in made.nodes:
-            node.pause()
-        code = ("import sys, thole; log = thole.Client(sys.argv[1]); print(flush=True); "
-                "print(log.connect(timeout=1).next)")
-        with subprocess.Popen([sys.executable, "-c", code, made.path], stdout=subprocess.PIPE,
-                              env={**os.environ, "PYTHONPATH": CLIENT}) as process:
-            process.stdout.readline()
-            time.sleep(0.1)
+        made = self.cluster(1)
+        made.format()
+        host, port = made[1].address.split(":")
+        code = f"import sys, thole; print(thole.Client(sys.argv[1]).connect({LIMIT_S}).next)"
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as node:
+            node.bind((host, int(port)))
+            node.settimeout(cluster.PATIENCE_S)
+            process = self.enterContext(subprocess.Popen(
+                [sys.executable, "-c", code, made.path], stdout=subprocess.PIPE,
+                env={**os.environ, "PYTHONPATH": CLIENT}))
+            self.addCleanup(process.kill)
+            node.recv(1)  # The client waits for an answer now.
             process.send_signal(signal.SIGSTOP)
-            for node in made.nodes:
-                node.resume()
-            made.wait_healthy()
-            time.sleep(1)
-            process.send_signal(signal.SIGCONT)
-            self.assertEqual(process.stdout.readline(), b"1\n")
+        made.start()
+        made.wait_healthy()
+        time.sleep(AWAY_S)
+        process.send_signal(signal.SIGCONT)
+        self.assertEqual(process.stdout.readline(), b"1\n")
 
     def test_a_signal_ends_a_wait(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         log = self.client(made)
         tail = log.tail()
         before = signal.signal(signal.SIGALRM, lambda *_: (_ for _ in ()).throw(TimeoutError()))
         self.addCleanup(signal.signal, signal.SIGALRM, before)
-        signal.setitimer(signal.ITIMER_REAL, 0.3)
         with self.assertRaises(TimeoutError):
+            signal.setitimer(signal.ITIMER_REAL, 0.3)
             next(tail)
 
     def test_a_client_that_is_closed_says_so(self):
@@ -391,7 +399,7 @@ class FromPython(Case):
         log.close()
 
     def test_no_thread_and_no_descriptor_stays(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         def held():
             return len(os.listdir("/proc/self/fd")), len(os.listdir("/proc/self/task"))
         before = held()
@@ -440,12 +448,9 @@ class Killer(threading.Thread):
         self.join()
 
 
-class LeadersKilled(Case):
+class LeadersKilled(Light):
     def test_nothing_is_lost_doubled_or_reordered(self):
-        made = self.cluster(size="256MiB")
-        made.format()
-        made.start()
-        made.wait_healthy()
+        made, _ = self.healthy(size="8MiB" if APPENDS <= 6000 else "256MiB", raft=cluster.HASTY)
         log = thole.Client(made.path, session="survivor")
         self.addCleanup(log.close)
         killer = Killer(made)
@@ -455,7 +460,8 @@ class LeadersKilled(Case):
         gaps = [0]
         last = begin = time.monotonic()
         while len(appends) < APPENDS or log.pending > 0:
-            due = min(APPENDS, int((time.monotonic() - begin) / BURST_S) * BURST)
+            allowed = APPENDS if killer.kills > 0 or killer.idle.is_set() else APPENDS - BURST
+            due = min(allowed, int((time.monotonic() - begin) / BURST_S) * BURST)
             while len(appends) < due and log.pending < 8000:
                 appends.append(log.submit(b"%d" % len(appends)))
             now = time.monotonic()

@@ -8,7 +8,7 @@ import unittest
 from pathlib import Path
 
 import cluster
-from cluster import Case, main
+from cluster import Light, main
 from library import thole
 
 FOREVER_S = 3600  # No test outlasts this lease.
@@ -24,9 +24,9 @@ def is_running(pid: int) -> bool:
         return False
 
 
-class Locks(Case):
+class Locks(Light):
     def serve(self, count: int = 1) -> None:
-        self.made = self.cluster(count, size="16MiB")
+        self.made = self.cluster(count)
         self.made.format()
         self.made.start()
 
@@ -196,7 +196,7 @@ class Leases(Locks):
         self.made[1].kill()
         print(file=holder.stdin, flush=True)
         self.made.wait(lambda: not command.exists(), "the command ends")
-        time.sleep(0.2)  # The release begins.
+        self.made.wait(lambda: cluster.thread_states(holder.pid) == {"S"}, "the release waits")
         holder.send_signal(signal.SIGSTOP)
         self.made[1].start()
         self.finish(self.start("true", lease=LEASE_S), 0)

@@ -15,13 +15,13 @@ from logfile import MARK, PAGE, PAYLOAD, SUPERBLOCKS, WATERMARKS, LogFile, dump,
 WHOLE = ["ok", "apart"]
 
 
-class Logs(cluster.Case):
+class Logs(cluster.Light):
     """Three nodes, stopped, with records of all sizes; and copies of their logs to damage. `early`
     is a follower's, stopped after a quarter of the records."""
 
     @classmethod
     def setUpClass(cls):
-        cls.made = cluster.Cluster()
+        cls.made = cluster.Cluster(size="8MiB")
         cls.addClassCleanup(cls.made.close)
         cls.made.format()
         cls.made.start()
@@ -219,6 +219,7 @@ class Whole(Logs):
         self.assert_exit(done, 3, cluster.CLUSTER_ID, "0000000000000001")
 
 
+@cluster.part("commands")
 class Damaged(Logs):
     """Each kind of damage: every command goes on, says what is where, and counts right."""
 
@@ -405,7 +406,7 @@ class Damaged(Logs):
         self.assert_exit(thole("log", "diff", data, self.made[2].data), 0)
 
 
-class Trimmed(cluster.Case):
+class Trimmed(cluster.Light):
     def state_offsets(self, data):
         """Where the two copies of the small state at the start lie in the file."""
         found = run_json("ls", data)
@@ -434,7 +435,7 @@ class Trimmed(cluster.Case):
             self.assertEqual(verdict["bad_state_copies"], [])
 
     def test_a_trimmed_log_shows_its_start_and_a_bad_small_state_is_damage(self):
-        made = self.cluster(1, storage="retention = 4MiB\n")
+        made = self.cluster(1, size="16MiB", storage="retention = 4MiB\n")
         made.format()
         made.start()
         made.wait_healthy()
@@ -484,7 +485,7 @@ class Trimmed(cluster.Case):
                          sum(one["entries"] for one in found["segments"]))
 
 
-class Terminal(cluster.Case):
+class Terminal(cluster.Light):
     def test_control_characters_are_escaped_on_a_terminal_alone(self):
         made = self.cluster(1)
         made.format()

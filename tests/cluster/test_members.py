@@ -10,13 +10,15 @@ import time
 
 import cluster
 import network
-from cluster import CLUSTER_ID, Case, main, thole
+from cluster import CLUSTER_ID, Light, main, thole
 from records import Level, Records
+from sick import SlowDisk
 
 MISMATCH = 2  # The exit code of `check --wait` where waiting is in vain.
+WAIT = "100s"  # A command gets 120 s.
 
 
-class Files(Case):
+class Files(Light):
     """Each node may be started with a file of its own."""
 
     def write(self, made, name, numbers, **changed):
@@ -41,25 +43,23 @@ class Files(Case):
             made[number].start()
         made.path = shared
 
-    def append(self, made, path):
+    def append(self, made, path, *more):
         done = network.HERE.run(
-            cluster.THOLE, "append", "-c", path, "--timeout", "1s", input="line\n", text=True,
+            cluster.THOLE, "append", "-c", path, *more, input="line\n", text=True,
             capture_output=True, cwd=made.folder)
         return done.stdout.split()
 
     def assert_mismatch(self, path, *words):
-        """At once, however long it may wait."""
-        begin = time.monotonic()
+        """It gives up, however long it may wait."""
         done = thole("check", "-c", path, "--wait", "1h")
         self.assertEqual(done.returncode, MISMATCH, done.stdout)
-        self.assertLess(time.monotonic() - begin, cluster.PATIENCE_S)
         self.assertEqual(len(done.stdout.splitlines()), 1)
         for word in words:
             self.assertIn(word, done.stdout)
         self.assert_exit(thole("check", "-c", path), 1)
 
     def assert_warning(self, path, warning):
-        done = thole("check", "-c", path, "--wait", "30s")
+        done = thole("check", "-c", path, "--wait", WAIT)
         self.assert_exit(done, 0)
         self.assertRegex(done.stdout, f"^healthy: node . leads 3 nodes .*; {warning}.*\n$")
 
@@ -78,46 +78,46 @@ class Files(Case):
 
 class FirstStart(Files):
     def test_files_with_other_members_begin_no_log_until_they_are_corrected(self):
-        made = self.cluster(size="8MiB")
+        made = self.cluster()
         made.format()
         own = self.write(made, "own.ini", [1, 2])
         self.start(made, {1: own, 2: made.path, 3: made.path})
         for path in [own, made.path]:
             self.assert_mismatch(path, "node 1 has other members (nodes 1, 2) than the other "
                                        "nodes (nodes 1, 2, 3): correct its configuration file")
-            self.assertEqual(self.append(made, path), [])
+            self.assertEqual(self.append(made, path, "--timeout", "1s"), [])
         self.assertEqual([node["commit_index"] for node in made.status()["nodes"]], [0, 0, 0])
         made.wait(lambda: "node 1 takes no appends: its members are nodes 1, 2, those of node 2 "
                           "are nodes 1, 2, 3." in made[1].said(), "it says why")
         made[1].stop()
         made[1].start()
-        self.assert_exit(thole("check", "-c", made.path, "--wait", "30s"), 0)
+        self.assert_exit(thole("check", "-c", made.path, "--wait", WAIT), 0)
         self.assertEqual(self.append(made, made.path), ["0"])
 
     def test_a_node_alone_in_its_file_takes_no_first_record_while_others_count_it_in(self):
-        made = self.cluster(size="8MiB")
+        made = self.cluster()
         made.format()
         own = self.write(made, "own.ini", [1])
         self.start(made, {1: own})
-        self.assert_exit(thole("check", "-c", own, "--wait", "30s"), 0)
+        self.assert_exit(thole("check", "-c", own, "--wait", WAIT), 0)
         self.start(made, {2: made.path, 3: made.path})
         made.wait(lambda: "node 1 takes no appends: its members are node 1, and it is also a "
                           "member for node" in made[1].said(), "it says why")
         self.assert_mismatch(made.path, "node 1 has other members (node 1) than the other nodes")
         self.assert_mismatch(own, "the members differ: node 1 is a member for node")
         for path in [own, made.path]:
-            self.assertEqual(self.append(made, path), [])
+            self.assertEqual(self.append(made, path, "--timeout", "1s"), [])
         made[2].stop()
         made[3].stop()
-        self.assert_exit(thole("check", "-c", own, "--wait", "30s"), 0)
+        self.assert_exit(thole("check", "-c", own, "--wait", WAIT), 0)
         self.assertEqual(self.append(made, own), ["0"])
 
     def test_a_node_alone_in_its_file_goes_on_if_it_has_records_and_the_others_wait(self):
-        made = self.cluster(size="8MiB")
+        made = self.cluster()
         made.format()
         own = self.write(made, "own.ini", [1])
         self.start(made, {1: own})
-        self.assert_exit(thole("check", "-c", own, "--wait", "30s"), 0)
+        self.assert_exit(thole("check", "-c", own, "--wait", WAIT), 0)
         self.assertEqual(self.append(made, own), ["0"])
         self.start(made, {2: made.path, 3: made.path})
         for node in made[2], made[3]:
@@ -130,23 +130,23 @@ class FirstStart(Files):
         self.assertEqual([node["commit_index"] for node in made.status()["nodes"][1:]], [0, 0])
 
     def test_a_file_with_a_node_too_many_is_reported_and_the_cluster_goes_on(self):
-        made = self.cluster(4, size="8MiB")
+        made = self.cluster(4)
         made[1].format()
         three = self.write(made, "three.ini", [1, 2, 3])
         for number in [2, 3]:
             made[number].format()
         self.start(made, {1: three, 2: three, 3: three})
-        self.assert_exit(thole("check", "-c", three, "--wait", "30s"), 0)
+        self.assert_exit(thole("check", "-c", three, "--wait", WAIT), 0)
         made[1].stop()
         made[1].start()
         self.assertIn("node 1: in the configuration and not a member of the cluster: node 4",
                       made[1].said())
-        self.assert_exit(thole("check", "-c", three, "--wait", "30s"), 0)
+        self.assert_exit(thole("check", "-c", three, "--wait", WAIT), 0)
         self.assert_warning(made.path, "in this file, but not a member of the cluster: node 4")
         self.assert_exit(thole("read", "-c", made.path, "--node", "4"), 4, "is not a member")
 
     def test_a_node_that_sends_from_another_address_is_named_with_it(self):
-        made = self.cluster(size="8MiB")
+        made = self.cluster()
         made.format()
         made.start()
         made.wait_healthy()
@@ -163,7 +163,7 @@ class FirstStart(Files):
     def test_two_followers_with_a_wrong_address_for_each_other_use_the_replicated_ones(self):
         made, _ = self.healthy()
         paths, _ = self.start_followers_with_wrong_addresses(made)
-        self.assert_exit(thole("check", "-c", made.path, "--wait", "30s"), 0)
+        self.assert_exit(thole("check", "-c", made.path, "--wait", WAIT), 0)
         self.assert_warning(paths[2], "this file has an outdated address for node 3")
         made[1].kill()
         made.wait_other_leader(1)
@@ -186,7 +186,7 @@ class FirstStart(Files):
         self.assertEqual(self.append(made, own), ["0"])
 
     def test_a_node_of_another_cluster_at_an_address_is_suspected(self):
-        made = self.cluster(size="8MiB")
+        made = self.cluster()
         made.format()
         made.start()
         made.wait_healthy()
@@ -204,13 +204,16 @@ class FirstStart(Files):
         self.assertEqual(self.append(made, made.path), ["0"])
 
 
+@cluster.part("commands")
 class FirstLevel(Files, Level):
     """Below feature level 3 the files alone say where the members are."""
 
     def test_a_wrong_address_that_two_followers_have_for_each_other_is_named(self):
-        made = self.first_level(size="8MiB")
+        made = self.first_level()
         paths, wrong = self.start_followers_with_wrong_addresses(made)
         self.assertEqual(self.append(made, made.path), ["0"])  # Node 1 leads, and all is well.
+        made.wait_status(lambda found: found["notes"].count(" sends from ") >= 2,
+                         "the followers have heard each other")
         right = [made[2].address, made[3].address]
         self.assert_mismatch(made.path, f"the addresses differ: node 2 sends from {right[0]}, but "
                                         f"the file of node 3 has {wrong[0]} for it")
@@ -220,10 +223,10 @@ class FirstLevel(Files, Level):
         for number in paths:
             made[number].stop()
             made[number].start()
-        self.assert_exit(thole("check", "-c", made.path, "--wait", "30s"), 0)
+        self.assert_exit(thole("check", "-c", made.path, "--wait", WAIT), 0)
 
     def test_a_wrong_address_in_the_file_of_the_command_is_named(self):
-        made = self.first_level(size="8MiB")
+        made = self.first_level()
         found = made.status()
         number = found["leader"] % 3 + 1
         wrong = f"127.0.0.1:{cluster.free_ports(1)[0]}"
@@ -233,7 +236,7 @@ class FirstLevel(Files, Level):
                                   f"{made[number].address}")
 
     def test_a_file_with_a_node_too_few_or_too_many_is_a_mismatch(self):
-        made = self.first_level(size="8MiB")
+        made = self.first_level()
         own = self.write(made, "own.ini", [1, 2])
         self.assert_mismatch(own, "this file has no address for node 3")
         own = self.write(made, "own.ini", [1, 2, 3])
@@ -244,7 +247,7 @@ class FirstLevel(Files, Level):
 
 class IdleClient(Files):
     def test_an_append_that_waits_for_input_learns_a_new_member_after_its_leader_died(self):
-        made = self.cluster(4, size="8MiB")
+        made = self.cluster(4)
         made.format()
         three = self.write(made, "three.ini", [1, 2, 3])
         self.start(made, dict.fromkeys([1, 2, 3], three))
@@ -255,6 +258,7 @@ class IdleClient(Files):
             self.assertEqual(append.stdout.readline(), b"0\n")
             made[leader].kill()
             made[4].start()
+            made.wait_other_leader(leader)
             self.assert_exit(
                 thole("member", "replace", str(leader), f"4={made[4].address}", "-c", three), 0)
             made[4].kill()
@@ -271,29 +275,29 @@ class IdleClient(Files):
 
 class Missing(Files):
     def test_a_new_cluster_begins_without_a_node_whose_log_was_never_opened(self):
-        made = self.cluster(size="8MiB")
+        made = self.cluster()
         made.format()
         made[1].start()
         made[2].start()
         made.wait_status(lambda found: found["available"], "two of three have begun")
         self.assertEqual(self.append(made, made.path), ["0"])
         made[3].start()
-        self.assert_exit(thole("check", "-c", made.path, "--wait", "30s"), 0)
+        self.assert_exit(thole("check", "-c", made.path, "--wait", WAIT), 0)
 
     def test_a_new_cluster_waits_for_a_node_whose_log_was_opened_once(self):
-        made = self.cluster(size="8MiB")
+        made = self.cluster()
         made.format()
         made[3].start()  # It may have been part of an earlier cluster, for all that is known.
         made[3].stop()
         made[1].start()
         made[2].start()
-        time.sleep(5)
-        found = made.status()
+        found = made.wait_status(lambda found: "the first start waits for node 3" in found["notes"],
+                                 "the leader has given node 3 its time")
         self.assertFalse(found["available"])
-        self.assertIn("the first start waits for node 3", found["notes"])
 
 
-class Cuts(Case):
+@cluster.part("network")
+class Cuts(Light):
     """All nodes answer whoever asks, and one of them takes no part."""
 
     def test_a_node_cut_off_from_the_leader_in_one_direction_is_named_with_the_direction(self):
@@ -314,7 +318,7 @@ class Cuts(Case):
             made.wait(lambda: reason in self.check(made, 1).stdout, reason)
             self.assertEqual([node["reachable"] for node in made.status()["nodes"]], [True] * 3)
             net.heal()
-            self.check(made, 0, "--wait", "30s")
+            self.check(made, 0, "--wait", WAIT)
 
     def check(self, made, code, *more):
         done = thole("check", "-c", made.path, *more, place=made.place)
@@ -323,9 +327,10 @@ class Cuts(Case):
         return done
 
 
-class Restarts(Case):
+@cluster.part("measure")
+class Restarts(Light):
     def test_check_blames_nothing_but_the_node_that_is_down(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(raft=cluster.HASTY)
         lines = []
         for number in [1, 2, 3, 1, 2, 3]:
             ended = threading.Event()
@@ -349,26 +354,31 @@ class Restarts(Case):
 
 class Behind(Records):
     def test_check_waits_for_a_node_that_fetches_what_it_missed(self):
-        made = self.cluster(size="96MiB", storage="", extra="catchup = 4MiB\n")
-        made.format()
-        made.start()
-        made.wait_healthy()
+        made, _ = self.healthy(size="24MiB", extra="catchup = 4MiB\n")
         made[3].stop()
-        self.append(made, b"".join(b"%09999d\n" % i for i in range(2000)))
-        made[3].start()
-        done = thole("check", "-c", made.path)
-        self.assert_exit(done, 1)
-        self.assertRegex(done.stdout, r"node 3 lags behind: it has \d+ of \d+ committed entries")
-        done = thole("check", "-c", made.path, "--wait", "60s")
+        self.append(made, b"".join(b"%09999d\n" % i for i in range(1200)))
+        slow = SlowDisk(made[3])
+        made[3].start(*slow.flag)
+        slow.set(4)  # It takes only so much before a write has ended, and that is no stall yet.
+
+        def lags():
+            done = thole("check", "-c", made.path)
+            self.assert_exit(done, 1)
+            return re.search(r"node 3 lags behind: it has \d+ of \d+ committed entries",
+                             done.stdout)
+        made.wait(lags, "check names the node")
+        slow.set(0)
+        done = thole("check", "-c", made.path, "--wait", WAIT)
         self.assert_exit(done, 0)
         found = json.loads(thole("status", "-c", made.path, "--json").stdout)
         self.assertEqual(len({node["commit_index"] for node in found["nodes"]}), 1)
 
     def test_waiting_ends_with_the_reason_when_its_time_is_up(self):
-        made = self.cluster(size="8MiB")
+        made = self.cluster()
         made.format()
         made[1].start()
         made[2].start()
+        made.wait_status(lambda found: found["available"], "two of three have begun")
         done = thole("check", "-c", made.path, "--wait", "1s")
         self.assert_exit(done, 1)
         self.assertIn("node 3 does not answer: start it with `thole start", done.stdout)

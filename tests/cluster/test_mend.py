@@ -12,7 +12,7 @@ from cluster import thole
 from logfile import PAGE, LogFile, dump
 
 
-class Mending(cluster.Case):
+class Mending(cluster.Light):
     """Three nodes with records of all sizes, stopped; and the entries of their logs."""
 
     def setUp(self):
@@ -115,6 +115,7 @@ class Mending(cluster.Case):
         self.made[2].wait_serving()
         self.assert_mended(1, 2)
 
+    @cluster.part("faults")
     def test_a_node_that_is_killed_while_it_mends_goes_on_where_it_was(self):
         hurt = self.entries[2:50:3]
         log = LogFile(self.made[2].data)
@@ -163,6 +164,7 @@ class Mending(cluster.Case):
         for node in self.made.nodes:
             self.assert_exit(thole("log", "verify", node.data), 0)
 
+    @cluster.part("faults")
     def test_a_suspect_node_helps_a_whole_one_to_lead(self):
         """Its vote is enough, as the other has all that it can have acknowledged, and more."""
         self.spoil_end(2)
@@ -179,6 +181,7 @@ class Mending(cluster.Case):
         self.made.wait(lambda: "node 2 has every entry again" in self.made[2].said(),
                        "the threshold is reached")
 
+    @cluster.part("faults")
     def test_ends_that_all_have_lost_are_given_up_by_an_operator(self):
         for number in (1, 2, 3):
             self.spoil_end(number)
@@ -203,6 +206,7 @@ class Mending(cluster.Case):
         self.assert_exit(thole("start", "-c", self.made.path, "--node", "1", "--discard-damaged"),
                          2, "is only for a cluster of one")
 
+    @cluster.part("faults")
     def test_an_old_copy_of_a_disk_counts_no_more_until_it_was_started_again(self):
         """What it lacks, it has acknowledged to the leader; which says so and goes on without. So
         does the next leader. Started again, the node counts as soon as it has caught up."""
@@ -272,9 +276,11 @@ class Mending(cluster.Case):
         self.assert_exit(done, 1)
         self.assertIn(words, done.stdout)
 
+    @cluster.part("faults")
     def test_a_node_with_committed_entries_of_the_same_term_that_the_leader_lacks_is_told(self):
         self.assert_divergence_told(transfers=0)
 
+    @cluster.part("faults")
     def test_a_node_with_other_committed_entries_than_the_leader_is_told(self):
         self.assert_divergence_told(transfers=3)
 
@@ -289,7 +295,7 @@ class Mending(cluster.Case):
         self.made[2].wait_serving()
 
 
-class Alone(cluster.Case):
+class Alone(cluster.Light):
     def test_a_cluster_of_one_is_refused_with_what_may_be_given_up(self):
         made = self.cluster(1)
         made.format()
@@ -307,7 +313,7 @@ class Alone(cluster.Case):
         self.assert_exit(thole(*start), 1, "is suspect", "--discard-suspect")
         service = subprocess.run([cluster.THOLE, *start, "--discard-suspect"], text=True,
                                  capture_output=True, check=False, timeout=60,
-                                 env={**os.environ, "NOTIFY_SOCKET": "@thole-test"})
+                                 env={**os.environ, "NOTIFY_SOCKET": f"{made.folder}/notify"})
         self.assert_exit(service, 1, "--discard-suspect is ignored in a service", "is suspect")
         made[1].start("--discard-suspect")
         made.wait_healthy()

@@ -8,7 +8,7 @@ from cluster import thole
 from logfile import LogFile, dump
 
 
-class Unread(cluster.Case):
+class Unread(cluster.Light):
     def append(self, made, stdin):
         done = subprocess.run([cluster.THOLE, "append", "-c", made.path], input=stdin,
                               capture_output=True, check=False, timeout=60)
@@ -48,7 +48,8 @@ class Unread(cluster.Case):
         entry = next(entry for entry in entries if entry["kind"] == "client")
         LogFile(made[1].data).flip(entry["position"] + 200)
         self.start_unread(made[1])
-        time.sleep(2.5)  # It reports twice what it waits for.
+        made.wait_status(lambda found: found["nodes"][0]["faulty"], "it waits for its entry")
+        time.sleep(2.5)  # It reports that once a second.
         made[2].start()
         made[3].start()
         made.wait_healthy()

@@ -116,7 +116,8 @@ class Warnings(Positions):
         self.assertNotIn("billing", self.warnings(made))
 
         self.assert_exit(made.command("trim", "--before", 50, "--force"), 0, "warning", "`billing`")
-        self.assertIn("a trim has passed reader `billing` at offset 30", self.warnings(made))
+        made.wait(lambda: "a trim has passed reader `billing` at offset 30" in self.warnings(made),
+                  "status warns")
         self.assertIn("billing  (a trim has passed it)", made.command("position").stdout)
         self.store(made, "billing", 60)
         self.assertNotIn("billing", self.warnings(made))

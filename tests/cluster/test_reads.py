@@ -2,7 +2,7 @@
 import time
 
 import cluster
-from cluster import Case, main
+from cluster import Light, main
 from records import Records, Stream, Writer, record_of, run
 
 
@@ -28,7 +28,7 @@ class Reads(Records):
         print(f"{len(log)} records, {writer.acked} acknowledged", flush=True)
 
     def test_a_follower_killed_and_started_again_is_followed_without_gap_or_repeat(self):
-        made, found = self.healthy()
+        made, found = self.healthy(size="16MiB")
         follower = made[found["leader"] % 3 + 1]
         tail = self.follow(made, "--node", str(follower.number))
         writer = Writer(self, made)
@@ -42,7 +42,7 @@ class Reads(Records):
         self.check(made, writer, tail)
 
     def test_a_killed_leader_is_followed_and_survived_without_gap_or_repeat(self):
-        made, found = self.healthy()
+        made, found = self.healthy(size="16MiB", raft=cluster.HASTY)
         of_leader = self.follow(made)
         of_node = self.follow(made, "--node", str(found["leader"]))
         writer = Writer(self, made)
@@ -57,7 +57,7 @@ class Reads(Records):
         self.check(made, writer, of_leader, of_node)
 
     def test_a_paused_leader_is_left_and_followed_on_when_it_comes_back(self):
-        made, found = self.healthy()
+        made, found = self.healthy(size="16MiB")
         of_leader = self.follow(made)
         of_node = self.follow(made, "--node", str(found["leader"]))
         writer = Writer(self, made)
@@ -97,7 +97,7 @@ class Linearizable(Records):
         self.assertEqual(done.stdout.splitlines(), expected[-10:])
 
     def test_a_linearizable_read_survives_a_killed_leader(self):
-        made, found = self.healthy()
+        made, found = self.healthy(raft=cluster.HASTY)  # A read waits only 5 s for a leader.
         self.append(made, b"a\nb\n")
         made[found["leader"]].kill()
         other = found["leader"] % 3 + 1
@@ -112,13 +112,13 @@ class Linearizable(Records):
         for node in made.nodes:
             if node.number != left:
                 node.kill()
-        for more in [], ["--node", str(left)]:
-            self.assert_ran(run("read", "-c", made.path, "--linearizable", *more), 4,
-                            "none of them leads", "majority")
+        for done in cluster.together(lambda more: run("read", "-c", made.path, *more),
+                                     [["--linearizable"], ["--linearizable", f"--node={left}"]]):
+            self.assert_ran(done, 4, "none of them leads", "majority")
         self.assertEqual(self.read(made, "--node", str(left)), [(0, b"a")])
 
 
-class Alone(Case):
+class Alone(Light):
     def test_a_cluster_of_one_confirms_its_own_reads(self):
         made = self.cluster(1)
         made.format()

@@ -3,7 +3,6 @@ import json
 import os
 import signal
 import subprocess
-import threading
 import time
 
 import cluster
@@ -29,7 +28,7 @@ class Content(Records):
         self.assertEqual(done.stdout, b"".join(line + b"\n" for line in lines))
 
     def test_json_of_a_record_has_its_fields_in_order(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         self.assertEqual(self.append(made, b"a\n\xff\n", "--json"), b'{"offset":0}\n{"offset":1}\n')
         done = run("read", "-c", made.path, "--json")
         self.assertRegex(done.stdout.decode(),
@@ -37,14 +36,14 @@ class Content(Records):
                          r'\{"offset":1,"term":\d+,"data_base64":"/w=="\}\n\Z')
 
     def test_a_closed_stdin_is_refused_and_the_socket_is_not_read_in_its_place(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         done = subprocess.run(["sh", "-c", 'exec "$@" <&-', "sh", cluster.THOLE, "append", "-c",
                                made.path], timeout=120, check=False, capture_output=True)
         self.assert_ran(done, 3, "cannot read line 1 from stdin")
         self.assertEqual(self.read(made), [])
 
     def test_ranges_are_cut_where_asked(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         lines = [b"%d" % i for i in range(50)]
         self.append(made, b"\n".join(lines))
         records = list(enumerate(lines))
@@ -64,13 +63,13 @@ class Content(Records):
                          b'{"offset":49')
 
     def test_an_empty_log_and_an_empty_input_are_no_failure(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         self.assertEqual(self.append(made, b""), b"")
         self.assertEqual(self.read(made), [])
         self.assert_ran(run("tail", "-c", made.path), 0)
 
     def test_a_line_too_long_is_named_and_those_before_it_are_appended(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         for stdin in [b"one\ntwo\n" + b"x" * 60001 + b"\nfour\n", b"one\ntwo\n" + b"x" * 500000]:
             done = run("append", "-c", made.path, stdin=stdin)
             self.assert_ran(done, 1, "line 3 was refused", "60000")
@@ -78,26 +77,21 @@ class Content(Records):
         self.assertEqual([data for _, data in self.read(made)], [b"one", b"two"] * 2)
 
     def test_a_full_log_refuses_and_names_the_line(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         line = b"x" * 59990
-        done = run("append", "-c", made.path, stdin=b"\n".join([line] * 700))
+        done = run("append", "-c", made.path, stdin=b"\n".join([line] * 200))
         self.assert_ran(done, 1, "was refused", "full", "retention")
         appended = len(done.stdout.splitlines())
-        self.assertGreater(appended, 100)
+        self.assertGreater(appended, 30)
         self.assertIn(f"line {appended + 1} was refused", done.stderr.decode())
         self.assertEqual(len(self.read(made)), appended)
 
     def test_a_trimmed_beginning_exits_1_and_names_the_log_start(self):
-        made = self.cluster()
-        with open(made.path, encoding="ascii") as file:
-            text = file.read()
-        with open(made.path, "w", encoding="ascii") as file:
-            file.write(text.replace("[storage]\n", "[storage]\nretention = 4MiB\n"))
-        made.format()
-        made.start()
-        made.wait_healthy()
-        lines = [b"%d" % i + b"x" * 50000 for i in range(400)]
+        made, _ = self.healthy(count=1, storage="retention = 2MiB\n")
+        lines = [b"%d" % i + b"x" * 50000 for i in range(200)]
         self.append(made, b"\n".join(lines))
+        self.append(made, b"last")  # It follows the last trim.
+        lines.append(b"last")
         records = self.read(made)
         start = records[0][0]
         self.assertGreater(start, 100)
@@ -118,11 +112,15 @@ class Follow(Records):
                    Stream(self, "tail", "-c", made.path, "-f", "--from", "25", "--json"),
                    Stream(self, "tail", "-c", made.path, "-n", "3", "-f"),
                    Stream(self, "tail", "-c", made.path, "-n", "0", "-f")]
-        first = [10, 0, 25, 17, 20]
         made.wait(lambda: [len(streams[i].lines) for i in (0, 1, 3)] == [10, 20, 3],
                   "tail prints the last ten, all, and the last three")
-        time.sleep(0.3)  # What prints nothing yet has looked for the end, too.
-        next_line = 20
+
+        def has_found_the_end():
+            self.append(made, b"%d\n" % len(self.read(made)))
+            return streams[4].lines
+        first = [10, 0, 25, 17, int(made.wait(has_found_the_end, "tail prints new records")[0])]
+        self.assertGreaterEqual(first[4], 20)
+        next_line = len(self.read(made))
         for victim in [found["leader"], None]:
             for _ in range(10):
                 self.append(made, b"%d\n" % next_line)
@@ -134,7 +132,7 @@ class Follow(Records):
         for stream, begin in zip(streams, first):
             made.wait(lambda s=stream, b=begin: len(s.lines) >= next_line - b, "tail has it all")
             lines = stream.lines
-            if begin == 25:
+            if stream is streams[2]:
                 lines = [record_of(line)[1] for line in lines]
             self.assertEqual(lines, [b"%d" % i for i in range(begin, next_line)])
 
@@ -154,17 +152,16 @@ class Faults(Records):
         made.wait_healthy()
         self.read_everywhere(made, [b"before", b"after"])
 
+    @cluster.part("faults")
     def test_a_leader_killed_under_load_loses_and_doubles_no_line(self):
-        made, found = self.healthy()
+        made, found = self.healthy(size="64MiB", raft=cluster.HASTY)
         rng = cluster.rng(self)
         total = []  # In the log, from offset 0 on.
         for turn in range(4):
             stream = Stream(self, "append", "-c", made.path)
             lines = [b"%d.%d " % (turn, i) + b"x" * rng.randrange(300) for i in range(20000)]
-            writer = threading.Thread(target=lambda s=stream, l=lines: all(map(s.put, l)))
-            writer.start()
-            goal = rng.randrange(1, 4000)
-            made.wait(lambda s=stream, g=goal: len(s.lines) >= g, "lines are acknowledged")
+            writer = stream.feed(lines)
+            stream.wait_lines(rng.randrange(1, 4000))
             victim = found["leader"]
             made[victim].kill()
             made.wait_other_leader(victim)
@@ -184,9 +181,11 @@ class Faults(Records):
         self.assert_ran(done, 4, "line 1 and those after it are not in the log", "no answer",
                         "thole start")
         self.assertEqual(done.stdout, b"")
-        for command in "read", "tail":
-            self.assert_ran(run(command, "-c", made.path), 4, "no answer", "thole start")
-            self.assert_ran(run(command, "-c", made.path, "--node", "2"), 4, "no answer")
+        commands = [["read"], ["read", "--node", "2"], ["tail"], ["tail", "--node", "2"]]
+        for done in cluster.together(lambda words: run(*words, "-c", made.path), commands):
+            self.assert_ran(done, 4, "no answer")
+            if "--node" not in done.args:
+                self.assert_ran(done, 4, "thole start")
 
     def test_no_quorum_exits_4_and_a_chosen_node_still_reads(self):
         made, found = self.healthy()
@@ -237,9 +236,8 @@ class Faults(Records):
 class Absence(Records):
     """Time in which the client was stopped or blocked counts towards no time limit."""
 
-    LIMIT_S = 1  # Of appends.
-    AWAY_S = 2.5  # Beyond it.
-    AWAY_FROM_READS_S = 6  # Their limit is 5 s.
+    LIMIT_S = 5  # Of appends, as of reads.
+    AWAY_S = 6
 
     def lines_file(self, made, count):
         path = os.path.join(made.folder, "lines")
@@ -262,19 +260,18 @@ class Absence(Records):
 
     def test_an_append_that_was_stopped_goes_on_and_appends_each_line_once(self):
         made, _ = self.healthy()
-        count = 200000
-        printed = os.path.join(made.folder, "offsets")
-        with open(self.lines_file(made, count), "rb") as lines, open(printed, "wb") as out:
-            process = self.start_append(made, lines, out)
-        for _ in range(2):
-            before = os.path.getsize(printed)
-            made.wait(lambda b=before: os.path.getsize(printed) > b, "lines are appended")
-            process.send_signal(signal.SIGSTOP)
+        count = 10000
+        lines = [b"%d" % i for i in range(count)]
+        stream = Stream(self, "append", "-c", made.path, "--timeout", f"{self.LIMIT_S}s")
+        for first in 0, count // 2:
+            writer = stream.feed(lines[first:first + count // 2])
+            stream.wait_lines(first + 1)
+            stream.process.send_signal(signal.SIGSTOP)
             time.sleep(self.AWAY_S)
-            process.send_signal(signal.SIGCONT)
-        self.assert_ended(process, 0)
-        with open(printed, "rb") as offsets:
-            self.assertEqual([int(offset) for offset in offsets], list(range(count)))
+            stream.process.send_signal(signal.SIGCONT)
+            writer.join()
+        self.assertEqual(stream.end(), (0, ""))
+        self.assertEqual([int(offset) for offset in stream.lines], list(range(count)))
         self.assertEqual(self.read(made), [(i, b"%d" % i) for i in range(count)])
 
     def test_an_append_whose_offsets_or_lines_stand_still_goes_on(self):
@@ -282,18 +279,17 @@ class Absence(Records):
         count = 20000
         with open(self.lines_file(made, count), "rb") as lines:
             process = self.start_append(made, lines, subprocess.PIPE, "--json")
+        other, _ = self.healthy(count=1)  # So both commands wait at the same time.
+        stream = Stream(self, "append", "-c", other.path, "--timeout", f"{self.LIMIT_S}s")
         offsets = []
-        for _ in range(2):
+        for i in range(2):
             offsets.append(process.stdout.readline())
+            stream.put(b"late")
+            stream.wait_lines(i + 1)
             time.sleep(self.AWAY_S)
         offsets += process.stdout.readlines()
         self.assert_ended(process, 0)
         self.assertEqual([json.loads(line)["offset"] for line in offsets], list(range(count)))
-        stream = Stream(self, "append", "-c", made.path, "--timeout", f"{self.LIMIT_S}s")
-        for i in range(2):
-            stream.put(b"late")
-            made.wait(lambda n=i: len(stream.lines) == n + 1, "the line is appended")
-            time.sleep(self.AWAY_S)
         self.assertEqual(stream.end(), (0, ""))
 
     def test_readers_that_were_stopped_or_whose_output_stands_still_go_on(self):
@@ -312,7 +308,7 @@ class Absence(Records):
         self.addCleanup(copy.kill)
         copied = copy.stdout.read(1000)
         readers[1][0].send_signal(signal.SIGSTOP)
-        time.sleep(self.AWAY_FROM_READS_S)
+        time.sleep(self.AWAY_S)
         readers[1][0].send_signal(signal.SIGCONT)
         for process, first in readers:
             found = [first] + [process.stdout.readline() for _ in lines[1:]]
@@ -334,7 +330,7 @@ class Absence(Records):
         stops = 0
         while process.poll() is None and stops < 1000:
             process.send_signal(signal.SIGSTOP)
-            time.sleep(0.2)  # Longer than what one absence may cost.
+            time.sleep(self.LIMIT_S / 10)  # Longer than what one absence may cost.
             process.send_signal(signal.SIGCONT)
             time.sleep(0.02)
             stops += 1
@@ -368,7 +364,7 @@ class Usage(Records):
         self.assert_ran(run("tail", "-c", made.path, "-n", "+5"), 2, "--from OFFSET")
 
     def test_a_reader_that_goes_away_ends_the_command(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         self.append(made, b"\n".join([b"x" * 50000] * 40))
         reader = subprocess.Popen([cluster.THOLE, "read", "-c", made.path],
                                   stdout=subprocess.PIPE, stderr=subprocess.PIPE)

@@ -6,11 +6,9 @@ import subprocess
 from pathlib import Path
 
 import cluster
-from cluster import Case, Cluster, Node, main, thole
+from cluster import Cluster, Light, Node, main, thole
 from logfile import PAYLOAD, LogFile, dump
 from records import NEW_ID, renamed
-
-SIZE = "16MiB"
 
 
 def append(made: Cluster, text: str, *more: str) -> "subprocess.CompletedProcess[str]":
@@ -22,10 +20,10 @@ def log_bytes(node: Node) -> bytes:
     return Path(node.data, "log").read_bytes()
 
 
-class Recover(Case):
+class Recover(Light):
     def served(self, count: int) -> Cluster:
         """A running cluster whose nodes all have the records a, b and c, each in its own entry."""
-        made = self.cluster(count, size=SIZE)
+        made = self.cluster(count)
         made.format()
         made.start()
         for line in "abc":
@@ -57,7 +55,7 @@ class Recover(Case):
         old[1].kill()
         old[2].kill()
 
-        new = self.cluster(size=SIZE)
+        new = self.cluster()
         shutil.copy(old.path, new.path)
         renamed(new)
         for node in new.nodes:
@@ -85,7 +83,7 @@ class Recover(Case):
     def test_last_records_are_kept_and_reported_as_uncertain(self) -> None:
         old = self.served(1)
         old[1].kill()
-        new = renamed(self.cluster(1, size=SIZE))
+        new = renamed(self.cluster(1))
         done = self.recover(new, old[1].data, "--json")
         self.assert_exit(done, 0, "from offset 2 on are not known to be committed")
         summary = json.loads(done.stdout)
@@ -103,7 +101,7 @@ class Recover(Case):
         old.stop()
         entries = [entry for entry in dump(old[1].data)[0] if entry["record_count"] > 0]
         LogFile(old[1].data).flip(entries[1]["position"] + PAYLOAD)
-        new = renamed(self.cluster(1, size=SIZE))
+        new = renamed(self.cluster(1))
         self.assert_exit(self.recover(new, old[1].data), 1, "from offset 1 on", "--accept-damage")
         self.assertEqual(os.listdir(new.folder), ["cluster.ini"])
         done = self.recover(new, old[1].data, "--accept-damage", "--json")
@@ -115,7 +113,7 @@ class Recover(Case):
     def test_mistakes_are_refused_and_change_nothing(self) -> None:
         old = self.served(1)
         data = old[1].data
-        new = self.cluster(1, size=SIZE)
+        new = self.cluster(1)
         self.assert_exit(self.recover(new, data), 3, "stop the node")
         old.stop()
         before = log_bytes(old[1])
@@ -129,7 +127,7 @@ class Recover(Case):
         self.assert_exit(self.recover(new, data, "--node", "2"), 2)
         self.assert_exit(self.recover(new, "nowhere"), 3, "nowhere")
         self.assert_exit(thole("recover", "-c", new.path), 2, "DATA is missing")
-        unused = self.cluster(1, size=SIZE)
+        unused = self.cluster(1)
         unused.format()
         self.assert_exit(self.recover(new, unused[1].data), 1, "has no entries")
         self.assertEqual(os.listdir(new.folder), ["cluster.ini"])

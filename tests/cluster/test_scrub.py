@@ -14,7 +14,7 @@ RARELY = "scrub = 64MiB\nscrub_every = 1h\n"  # Only what somebody meets is look
 PAYLOAD_AT = 300  # In a first page, behind its headers.
 
 
-class Scrub(cluster.Case):
+class Scrub(cluster.Light):
     """Three nodes that serve a log of whose entries the places are known, no longer in memory."""
 
     def begin(self, extra):

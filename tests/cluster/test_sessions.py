@@ -3,7 +3,7 @@ many names a cluster remembers."""
 import concurrent.futures
 import errno
 import json
-import threading
+import re
 
 import cluster
 from cluster import thole
@@ -31,7 +31,7 @@ class Sessions(Records):
         self.assertEqual(self.read(made), list(enumerate(expected)))
 
     def test_offsets_that_the_session_no_longer_keeps_are_read_from_the_log(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         lines = []
         for i in range(40):  # In runs of their own, so that a session forgets the oldest.
             lines += [b"%d.%d" % (i, j) for j in range(2)]
@@ -44,7 +44,7 @@ class Sessions(Records):
         self.assertEqual(len(self.read(made)), 120)
 
     def test_a_forgotten_number_that_was_refused_is_named_at_once(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         self.append(made, b"0\n", "--session", "s")
         for _ in range(14):  # Runs of their own: the oldest are forgotten.
             done = run("append", "-c", made.path, "--session", "s", "--expect", "99", stdin=b"x\n")
@@ -55,18 +55,11 @@ class Sessions(Records):
         self.assertEqual(len(self.read(made)), 1)
 
     def test_a_forgotten_offset_that_was_trimmed_is_named(self):
-        made = self.cluster()
-        with open(made.path, encoding="ascii") as file:
-            text = file.read()
-        with open(made.path, "w", encoding="ascii") as file:
-            file.write(text.replace("[storage]\n", "[storage]\nretention = 4MiB\n"))
-        made.format()
-        made.start()
-        made.wait_healthy()
+        made, _ = self.healthy(count=1, storage="retention = 2MiB\n")
         for i in range(20):
             self.append(made, b"%d\n" % i, "--session", "s")
             self.append(made, b"between\n")
-        self.append(made, b"\n".join([b"x" * 50000] * 400))
+        self.append(made, b"\n".join([b"x" * 50000] * 200))
         numbered = ["append", "-c", made.path, "--session", "s", "--first"]
         done = run(*numbered, "2", stdin=b"1\n2\n")
         self.assert_ran(done, 1, "line 1", "its number 2", "trimmed")
@@ -74,14 +67,14 @@ class Sessions(Records):
         self.assert_ran(run(*numbered, "20", stdin=b"19\n20\n"), 0)
 
     def test_numbers_left_out_are_refused_with_the_one_expected(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         self.append(made, b"a\nb\n", "--session", "s")
         done = run("append", "-c", made.path, "--session", "s", "--first", "4", stdin=b"d\n")
         self.assert_ran(done, 1, "expects 3 next", "line 1 and those after it are not in the log")
         self.assertEqual(self.read(made), [(0, b"a"), (1, b"b")])
 
     def test_a_second_writer_fences_the_first(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         first = Stream(self, "append", "-c", made.path, "--session", "s")
         first.put(b"a")
         made.wait(lambda: len(first.lines) == 1, "the first writer's line is acknowledged")
@@ -101,7 +94,7 @@ class Sessions(Records):
 
 class Conditions(Records):
     def test_an_expected_offset_that_is_right_appends_and_a_wrong_one_does_not(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         self.assertEqual(self.append(made, b"a\nb\n", "--expect", "0"), b"0\n1\n")
         for session in [], ["--session", "s"]:
             done = run("append", "-c", made.path, "--expect", "1", *session, stdin=b"c\nd\n")
@@ -115,7 +108,7 @@ class Conditions(Records):
 
     def test_no_line_is_appended_behind_a_refused_one(self):
         # Enough lines for many requests, one of which would find its own offset at the tail.
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1)
         self.append(made, b"\n".join([b"x"] * 1024))
         done = run("append", "-c", made.path, "--expect", "0", stdin=b"\n".join([b"y"] * 5000))
         self.assert_ran(done, 1, "line 1 was refused", "ended at 1024")
@@ -123,15 +116,15 @@ class Conditions(Records):
 
 
 class Kills(Records):
+    @cluster.part("faults")
     def test_a_leader_killed_twice_under_a_long_append_costs_no_line(self):
-        made, found = self.healthy()
+        made, found = self.healthy(size="32MiB", raft=cluster.HASTY)
         rng = cluster.rng(self)
         lines = [b"%d " % i + b"x" * rng.randrange(200) for i in range(60000)]
         stream = Stream(self, "append", "-c", made.path, "--session", "long", "--first", "1")
-        writer = threading.Thread(target=lambda: all(map(stream.put, lines)))
-        writer.start()
+        writer = stream.feed(lines)
         for part in 1, 2:
-            made.wait(lambda p=part: len(stream.lines) >= p * 15000, "lines are acknowledged")
+            stream.wait_lines(part * 15000)
             victim = found["leader"]
             made[victim].kill()
             found = made.wait_other_leader(victim)
@@ -147,14 +140,12 @@ class Kills(Records):
     def test_an_append_killed_and_repeated_appends_each_line_once(self):
         made, _ = self.healthy()
         rng = cluster.rng(self)
-        lines = [b"%d" % i for i in range(30000)]
+        lines = [b"%d" % i for i in range(10000)]
         numbered = ["append", "-c", made.path, "--session", "s", "--first", "1"]
         for _ in range(3):
             stream = Stream(self, *numbered)
-            writer = threading.Thread(target=lambda s=stream: all(map(s.put, lines)))
-            writer.start()
-            goal = rng.randrange(1, 8000)
-            made.wait(lambda s=stream, g=goal: len(s.lines) >= g, "lines are acknowledged")
+            writer = stream.feed(lines)
+            stream.wait_lines(rng.randrange(1, 4000))
             stream.process.kill()
             writer.join()
         done = run(*numbered, stdin=b"\n".join(lines))
@@ -164,7 +155,7 @@ class Kills(Records):
     def test_no_quorum_says_which_lines_are_in_doubt_and_the_repetition_settles_it(self):
         made, found = self.healthy()
         self.append(made, b"a\n", "--session", "s")
-        stream = Stream(self, "append", "-c", made.path, "--session", "s", "--timeout", "1s")
+        stream = Stream(self, "append", "-c", made.path, "--session", "s", "--timeout", "5s")
         stream.put(b"b")
         made.wait(lambda: len(stream.lines) == 1, "the line is acknowledged")
         others = [node for node in made.nodes if node.number != found["leader"]]
@@ -173,7 +164,7 @@ class Kills(Records):
         stream.put(b"c")
         code, said = stream.end()
         self.assertEqual(code, 4, said)
-        for word in ("not answered within 1", "line 1 is in the log", "line 2 may be",
+        for word in ("not answered within 5", "line 1 is in the log", "line 2 may be",
                      "--session s --first 2"):
             self.assertIn(word, said)
         for node in others:
@@ -214,8 +205,12 @@ class Names(Records, Level):
         self.assert_exit(done, 0)
         return done.stdout
 
+    def wait_check(self, made, pattern):
+        """A check leaves out the names if the leader is slow to count them."""
+        made.wait(lambda: re.search(pattern, self.check(made)), f"check says `{pattern}`")
+
     def test_repeated_lines_keep_their_offsets_after_300_other_names(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(count=1, size="16MiB")
         offsets = self.append(made, self.LINES, *self.NUMBERED)
         self.open_names(made, range(300))
         self.assertEqual(self.append(made, self.LINES, *self.NUMBERED), offsets)
@@ -253,6 +248,7 @@ class Names(Records, Level):
         self.assertEqual([session["name"] for session in self.sessions(made)["sessions"]],
                          ["other", "orders"])
 
+    @cluster.part("commands")
     def test_a_further_name_is_refused_until_a_session_is_ended(self):
         made = self.cluster(size="3328KiB", segment="256KiB", storage="retention = 256KiB\n")
         made.format()
@@ -261,7 +257,7 @@ class Names(Records, Level):
         self.append(made, self.LINES, *self.NUMBERED)
         limit = self.fill_names(made)
         self.assertLess(limit, 2000, "a small log remembers fewer names")
-        self.assertRegex(self.check(made), rf"remembers {limit} of \d+ session names")
+        self.wait_check(made, rf"remembers {limit} of \d+ session names")
         done = run("append", "-c", made.path, "--session", "new", stdin=b"line\n")
         self.assert_ran(done, 1, "session new cannot be opened", "the most that it can",
                         "line 1 and those after it are not in the log", "thole sessions")
@@ -282,11 +278,12 @@ class Names(Records, Level):
         made.wait(lambda: run(*command, stdin=b"line\n").returncode == 0, "the name is remembered")
         self.assertEqual(self.sessions(made)["names"], limit)
 
+    @cluster.part("commands")
     def test_the_first_level_forgets_names_until_it_is_raised(self):
-        made = self.first_level()
+        made = self.first_level(size="16MiB")
         self.assertEqual(self.append(made, self.LINES, *self.NUMBERED), b"0\n1\n2\n")
         self.open_names(made, range(FIRST_NAMES_MAX - 1))
-        self.assertIn("thole upgrade", self.check(made))
+        self.wait_check(made, "thole upgrade")
         self.assert_exit(thole("sessions", "-c", made.path, "--end", "orders"), 1,
                          "thole upgrade", "is at level 1")
         self.open_names(made, [FIRST_NAMES_MAX])

@@ -8,12 +8,13 @@ import subprocess
 import time
 
 import cluster
-from cluster import Case, thole
+from cluster import Case, Light, thole
+from sick import stopped_in
 
 SUPERBLOCK_SLOT_COPIES = [0, 128 << 10]  # Both copies of slot 0 (docs/STORAGE.md).
 
 
-class Refused(Case):
+class Refused(Light):
     def start(self, made, *more, number=1):
         return thole("start", "-c", made.path, "--node", str(number), *more)
 
@@ -27,18 +28,17 @@ class Refused(Case):
         made = self.cluster()
         os.mkdir(made[1].data)
         with open(os.path.join(made[1].data, "log"), "wb") as out:
-            out.write(bytes(32 << 20))
+            out.write(bytes(8 << 20))
         self.assert_exit(self.start(made), 3, f"thole format -c {made.path} --node 1")
 
     def test_an_interrupted_format_leaves_no_log_and_can_be_repeated(self):
-        made = self.cluster(1, size="256MiB")
+        made = self.cluster(1)
         log = os.path.join(made[1].data, "log")
-        with subprocess.Popen([cluster.THOLE, "format", "-c", made.path, "--node", "1"],
-                              stderr=subprocess.DEVNULL) as process:
-            made.wait(lambda: os.path.exists(f"{log}.formatting") or process.poll() is not None,
-                      "the log is being made")
-            process.kill()
-        self.assertFalse(os.path.exists(log), "it was faster than the signal")
+        process = stopped_in(self, made, f"{log}.formatting",
+                             "format", "-c", made.path, "--node", "1")
+        process.kill()
+        process.wait()
+        self.assertFalse(os.path.exists(log))
         self.assert_exit(self.start(made), 3, "`thole format` was interrupted", "run it again")
         made[1].format()
         self.assertEqual(os.listdir(made[1].data), ["log"])
@@ -46,7 +46,7 @@ class Refused(Case):
         made.wait_healthy()
 
     def test_a_start_and_a_format_agree_on_a_file_that_is_no_log_yet(self):
-        for size in [0, 32 << 20]:
+        for size in [0, 8 << 20]:
             made = self.cluster(1)
             os.mkdir(made[1].data)
             with open(os.path.join(made[1].data, "log"), "wb") as out:
@@ -137,13 +137,13 @@ class Refused(Case):
     def test_whoever_asks_where_no_node_answers_exits_4_and_says_who_was_asked(self):
         made = self.cluster()
         asked = ", ".join(node.address for node in made.nodes)
-        for command in [["read"], ["backup", "--output", f"{made.folder}/log.bak"],
-                        ["net", "stat"]]:
-            done = thole(*command, "-c", made.path)
+        commands = [["read"], ["backup", "--output", f"{made.folder}/log.bak"], ["net", "stat"],
+                    ["read", "--node", "2"]]
+        *of_all, of_one = cluster.together(lambda words: thole(*words, "-c", made.path), commands)
+        for done in of_all:
             self.assert_exit(done, 4, f"no answer from {asked} for", "nothing runs there",
                              f"thole start -c {made.path} --node N")
-        done = thole("read", "-c", made.path, "--node", "2")
-        self.assert_exit(done, 4, f"no answer from {made[2].address} for")
+        self.assert_exit(of_one, 4, f"no answer from {made[2].address} for")
 
 
 class Words(Case):
@@ -156,7 +156,7 @@ class Words(Case):
         return said
 
     def test_a_start_says_a_few_lines_and_the_memory_table_when_asked(self):
-        made = self.cluster(1)
+        made = self.cluster(1, size="8MiB")
         made.format()
         self.assertLessEqual(len(self.lines(made)), 2)
         self.assertLessEqual(len(self.lines(made, "--io", "posix", "--slow-disk", "1us")), 5)
@@ -165,8 +165,9 @@ class Words(Case):
         self.assertTrue(any(line.startswith("used, with alignment") for line in said))
 
     def test_a_changed_size_or_segment_is_reported_and_has_no_effect(self):
-        for old, new in [("size = 32MiB", "size = 64MiB"), ("segment = 1MiB", "segment = 2MiB")]:
-            made = self.cluster(1)
+        for old, new in [("size = 8MiB", "size = 16MiB"),
+                         ("segment = 1MiB", "segment = 512KiB")]:
+            made = self.cluster(1, size="8MiB")
             made.format()
             self.assertFalse(any("keeps its" in line for line in self.lines(made)))
             with open(made.path, encoding="ascii") as file:
@@ -187,7 +188,7 @@ def receive_ready(manager):
     return report
 
 
-class End(Case):
+class End(Light):
     def test_sigterm_and_sigint_end_with_0_and_leave_a_clean_log(self):
         for number in [signal.SIGTERM, signal.SIGINT]:
             made, _ = self.healthy()
@@ -243,7 +244,7 @@ class End(Case):
                 self.assertEqual(process.wait(cluster.PATIENCE_S), 0)
 
     def test_idle_modes_all_serve(self):
-        made = self.cluster()
+        made = self.cluster(raft=cluster.HASTY)  # They take much CPU time until one leads.
         made.format()
         for node, mode in zip(made.nodes, ["yield", "block", "sleep"]):
             node.start("--idle", mode, "--net", "udp")
@@ -253,9 +254,10 @@ class End(Case):
         made.wait_healthy()
 
 
+@cluster.part("measure")
 class Cost(Case):
     def test_three_idle_nodes_take_less_than_a_tenth_of_a_core(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(raft=cluster.HASTY)
         time.sleep(1)
         before = [node.cpu_seconds() for node in made.nodes]
         begin = time.monotonic()
