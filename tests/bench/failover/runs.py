@@ -2,22 +2,11 @@
 import glob
 import os
 import subprocess
-import time
 
 import support
+from support import PATIENCE_S, wait_for
 
-PATIENCE_S = 120
 SMALL_LOG = ["--log-size", "16MiB"]
-
-
-def wait_for(condition, what):
-    """Poll until the condition returns something true, and return that."""
-    end = time.monotonic() + PATIENCE_S
-    while not (found := condition()):
-        if time.monotonic() > end:
-            raise AssertionError(f"waited in vain for {what}")
-        time.sleep(0.01)
-    return found
 
 
 def command_line(pid):
@@ -43,12 +32,7 @@ class NodesCase(support.Case):
 
     def start(self, *arguments):
         """Start the command in a process group of its own, as a shell does."""
-        process = subprocess.Popen([support.THOLE, *arguments], cwd=self.folder, text=True,
-                                   stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                   stderr=subprocess.PIPE, start_new_session=True)
-        self.addCleanup(process.communicate)
-        self.addCleanup(process.kill)
-        return process
+        return self.background(*arguments, start_new_session=True)
 
     def wait_for_records(self):
         """Wait until the run has appended a record. Returns the path of its configuration."""

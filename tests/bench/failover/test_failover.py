@@ -10,7 +10,9 @@ import support
 from runs import NodesCase, SMALL_LOG
 from support import thole
 
-RUN = ["bench", "failover", *SMALL_LOG, "--rate", "500", "--at", "50ms", "--election", "50-100 ms"]
+# An election needs durable writes, which take long on a busy host. At this rate the log holds 20 s.
+RUN = ["bench", "failover", *SMALL_LOG, "--rate", "100", "--at", "50ms", "--election", "500-900 ms",
+       "--idle", "block"]
 
 
 class Failover(NodesCase):
@@ -19,7 +21,7 @@ class Failover(NodesCase):
         self.assert_exit(process, 0)
         result = self.object_of(process)
         self.assert_correct_logs(result)
-        self.assertEqual(result["config"]["heartbeat_ns"], 5000000)
+        self.assertEqual(result["config"]["heartbeat_ns"], 15000000)
         outages = [one["outage_ns"] for one in result["repetitions"]]
         self.assertEqual(len(outages), 2)
         median = int(statistics.median(outages))
@@ -55,8 +57,13 @@ class Failover(NodesCase):
         run = self.start(*RUN, "--repeat", "1000", "--fault", "pause")
         path = self.wait_for_records()
         # The run may stop the nodes before this command gets its answer.
-        subprocess.run([support.THOLE, "append", "-c", path, "--timeout", "5s"], input=b"foreign\n",
-                       capture_output=True, check=False)
+        append = subprocess.Popen([support.THOLE, "append", "-c", path, "--timeout", "10min"],
+                                  stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
+                                  stderr=subprocess.DEVNULL)
+        self.addCleanup(append.wait)
+        self.addCleanup(append.kill)
+        with append.stdin:
+            append.stdin.write(b"foreign\n")
         process = self.finish(run)
         self.assert_exit(process, 1)
         self.assertRegex(process.stdout, r"0 lost, 0 duplicated, .* [1-3] damaged\n")
@@ -81,7 +88,7 @@ class Failover(NodesCase):
                             ("--heartbeat", "6ms"), ("--heartbeat", "0"), ("--rate", "max"),
                             ("--rate", "1"), ("--size", "7"), ("--size", "60001"),
                             ("--log-size", "1KiB"), ("--idle", "never"), ("--seed", "x")]:
-            process = thole(*RUN, flag, value, cwd=self.folder)
+            process = thole(*RUN, "--election", "50-100 ms", flag, value, cwd=self.folder)
             self.assert_exit(process, 2)
             self.assert_says(process, flag)
         self.assert_nothing_is_left()

@@ -34,6 +34,14 @@ class Bound(NodesCase):
     def test_the_median_meets_the_bound_with_five_nodes_and_fragmented_records(self):
         self.run_with("--fault", "cut", "--nodes", "5", "--size", "4KiB", "--rate", "300")
 
+    def test_a_short_election_timeout_gets_a_tenth_of_it_as_heartbeat(self):
+        process = thole("bench", "failover", "--log-size", "16MiB", "--rate", "500", "--at", "50ms",
+                        "--election", "50-100 ms", "--repeat", "2", "--json", cwd=self.folder)
+        self.assert_exit(process, 0)
+        result = self.object_of(process)
+        self.assert_correct_logs(result)
+        self.assertEqual(result["config"]["heartbeat_ns"], 5000000)
+
 
 if __name__ == "__main__":
     support.main()

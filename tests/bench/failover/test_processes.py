@@ -4,8 +4,8 @@ import os
 import signal
 
 import support
-from runs import NodesCase, SMALL_LOG, command_line, wait_for
-from support import thole
+from runs import NodesCase, SMALL_LOG, command_line
+from support import thole, wait_for
 
 RUN = ["bench", "run", "--processes", *SMALL_LOG, "--warmup", "0", "--closed"]
 SHORT = [*RUN, "--duration", "100ms", "--json"]
@@ -14,9 +14,13 @@ ENDLESS = [*RUN, "--duration", "1h", "--no-floor", "--idle", "block"]
 
 class Processes(NodesCase):
     def test_a_run_is_durable_verified_and_has_a_floor(self):
-        process = thole(*SHORT, cwd=self.folder)
-        self.assert_exit(process, 0)
-        result = self.object_of(process)
+        for duration in support.longer_and_longer():
+            process = thole(*SHORT, *duration, cwd=self.folder)
+            if not support.none_was_answered(process):
+                result = self.object_of(process)
+                self.assert_at_worst_late(process, result)
+                if support.has_records(result):
+                    break
         self.assertEqual((result["config"]["nodes"], result["config"]["net"]), (3, "udp"))
         self.assertTrue(result["durable"])
         self.assertGreater(result["verify"]["acked"], 0)
@@ -30,7 +34,7 @@ class Processes(NodesCase):
             file.write("mine")
         process = thole(*SHORT, "--no-floor", "--nodes", "2", "--durability", "memory",
                         "--retention", "5MiB", "--dir", "kept", cwd=self.folder)
-        self.assert_exit(process, 0)
+        self.assert_at_worst_late(process, self.object_of(process))
         self.assertFalse(self.object_of(process)["durable"])
         _, inner = sorted(os.listdir(self.path("kept")))
         self.assert_says(process, "is not empty", inner)

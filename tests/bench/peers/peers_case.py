@@ -2,7 +2,6 @@
 import glob
 import os
 import subprocess
-import time
 
 import support
 
@@ -28,7 +27,7 @@ class PeersCase(support.Case):
         return process
 
     def finish(self, process):
-        output, errors = process.communicate(timeout=120)
+        output, errors = process.communicate(timeout=support.PATIENCE_S)
         return subprocess.CompletedProcess(process.args, process.returncode, output, errors)
 
     def script(self, name, text):
@@ -55,10 +54,7 @@ class PeersCase(support.Case):
         return found
 
     def await_true(self, condition, what):
-        deadline = time.monotonic() + 90
-        while not condition():
-            self.assertLess(time.monotonic(), deadline, f"waited in vain for {what}")
-            time.sleep(0.02)
+        support.wait_for(condition, what)
 
     def assert_nothing_is_left(self):
         self.assertEqual(self.processes(), {})

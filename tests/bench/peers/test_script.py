@@ -45,6 +45,8 @@ class Table(support.Case):
 
 
 class Script(PeersCase):
+    @support.part("commands")
+    @support.alone  # Every run must be valid.
     def test_systems_alternate_and_the_table_has_the_figures_of_their_runs(self):
         process = self.peers(SMALL_THOLE, f"one file={EXAMPLE}", "--clients", " 4, ", "--rounds",
                              "2", "--seed", "5", "--", "--no-floor")
@@ -79,6 +81,7 @@ class Script(PeersCase):
         self.assertEqual((good["system"], good["valid_count"]), ("example.py", 1))
         self.assertRegex(self.read("out", "peers.txt"), r"1 client +etcd +FAILED .* 0 of 1")
 
+    @support.part("commands")
     def test_wrong_input_is_refused_before_anything_runs(self):
         for arguments, code, message in [
                 (["zookeeper"], 2, "is none of thole, libraft, etcd, redis"),

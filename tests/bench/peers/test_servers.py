@@ -143,11 +143,10 @@ class Redis(Server, PeersCase):
 
     def test_no_record_is_acknowledged_while_all_replicas_are_stopped(self):
         process, servers = self.start_long_run()
-        with_replicas = self.growth_of_primary()
+        self.await_true(self.growth_of_primary, "records")
         for pid in servers:
             if not os.readlink(f"/proc/{pid}/cwd").endswith("/n1"):
                 os.kill(pid, signal.SIGSTOP)
-        self.assertTrue(with_replicas)
         self.await_true(lambda: not self.growth_of_primary(), "the client to wait")
         self.assertIsNone(process.poll())
 
@@ -166,6 +165,7 @@ class Redis(Server, PeersCase):
         self.assert_says(process, "shorter --duration")
 
 
+@support.alone  # Every run must be valid, and have enough records for its figures.
 class AllSystems(PeersCase):
     def test_thole_and_etcd_get_a_table_and_a_page_under_the_default_loads(self):
         process = self.peers("thole", "etcd", "--rounds", "1", "--duration", "300ms", "--",

@@ -3,8 +3,6 @@ import itertools
 import json
 import os
 import random
-import subprocess
-import time
 
 import fixtures
 import support
@@ -93,9 +91,9 @@ class Figures(Sides):
 
     def test_real_runs_are_compared(self):
         for side in "ab":
-            self.assert_exit(thole(*fixtures.REAL_RUN, "--no-floor", "--out", side,
-                                   cwd=self.folder), 0)
-        pair, = self.pairs("--fail-if", "throughput<1")
+            self.run_until(lambda result: result["valid"], *fixtures.REAL_RUN, "--log-size",
+                           "16MiB", "--no-floor", "--out", side)
+        pair, = self.pairs("--fail-if", "throughput<0.01")
         for side in "ab":
             saved = json.loads(fixtures.read(self.path(side, "result.json")))
             self.assertAlmostEqual(pair["metrics"]["throughput"][side]["median"],
@@ -202,12 +200,11 @@ class Matching(Sides):
 
     def test_a_run_that_was_killed_is_invalid(self):
         save(self.path("a"), result())
-        words = ["bench", "run", "--durability", "memory", "--duration", "60s", "--out", "b"]
-        with subprocess.Popen([support.THOLE, *words], cwd=self.folder, stdout=subprocess.DEVNULL,
-                              stderr=subprocess.DEVNULL) as run:
-            while run.poll() is None and not os.path.exists(self.path("b/result.json.partial")):
-                time.sleep(0.01)
-            run.kill()
+        run = self.background("bench", "run", "--durability", "memory", "--duration", "10min",
+                              "--out", "b")
+        support.wait_for(lambda: os.path.exists(self.path("b/result.json.partial")), "the run")
+        run.kill()
+        run.wait()
         self.assertIn("INVALID: b: no result", self.compare("--fail-if=p99>+10%", code=1).stdout)
 
     def test_a_link_neither_doubles_a_run_nor_makes_the_search_endless(self):

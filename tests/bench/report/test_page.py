@@ -169,6 +169,7 @@ class Systems(PageCase):
                          ["p99", "thole: 800 µs", "etcd: 6.00 ms"])
 
 
+@support.alone  # Its real runs must be valid, and have enough records for their percentiles.
 class OtherRuns(PageCase):
     def test_a_real_run_is_drawn_with_the_figures_of_its_result(self):
         self.assert_exit(thole(*fixtures.REAL_RUN, "--clients", "16", "--out", "run",

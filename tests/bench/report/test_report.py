@@ -163,6 +163,7 @@ class Report(Case):
             self.assert_says(self.report("run", "-o", path, code=3), f"cannot write {path}")
         self.assert_says(self.report("run", "-o", "missing/new/", code=3), "cannot create")
 
+    @support.part("commands")
     def test_more_results_than_the_limit_are_refused(self):
         text = json.dumps(fixtures.released_result())
         for number in range(2001):

@@ -11,7 +11,7 @@ import zlib
 import support
 from support import Case, thole
 
-SHORT = ["--duration", "300ms", "--warmup", "100ms", "--log-size", "16MiB"]
+SHORT = ["--warmup", "100ms", "--log-size", "16MiB", "--rate", "10k", "--size", "1024"]
 TINY = ["--duration", "20ms", "--warmup", "0s", "--log-size", "16MiB", "--durability", "memory",
         "--no-floor"]
 
@@ -58,6 +58,13 @@ class Folder(Case):
         self.assertIn(process.returncode, [0, 1], process.stderr)
         return process, json.loads(self.read(out, "result.json"))
 
+    def bench_until(self, records, *arguments, first_ms):
+        for duration in support.longer_and_longer(first_ms):
+            process, found = self.bench(*arguments, *duration)
+            self.assert_at_worst_late(process, found)
+            if found["counts"]["acked"] >= records:
+                return process, found
+
     def read(self, *names):
         with open(self.path(*names), encoding="utf-8") as file:
             return file.read()
@@ -102,20 +109,26 @@ class Folder(Case):
                                found["latency_ns"]["response"]["p99"] or 0, delta=51)
         self.assertRegex(report, r"\nCPU per record: all replicas .+, client .+\n"
                                  r"I/O per record: .*wire ")
-        cost, acked = found["cost_per_record"], found["counts"]["acked"]
+        cost = found["cost_per_record"]
         self.assertIsNone(cost["leader_cpu_ns"], "the replicas share one thread")
         self.assertIsNone(cost["follower_cpu_ns"])
         self.assertGreater(cost["servers_cpu_ns"], 0)
+        # A record travels to the leader, and from there to at least one follower.
+        self.assertGreater(cost["wire_bytes"], 2 * 1024)
+
+    @support.part("measure")
+    def test_the_costs_of_a_record_are_those_of_the_load_alone(self):
+        _, found = self.bench(*SHORT, "--duration", "300ms")
+        cost, acked = found["cost_per_record"], found["counts"]["acked"]
         # With the floor's half second the client would have had more than all of the load's time.
         self.assertLess(cost["client_cpu_ns"] * acked,
                         1.2 * found["pauses"]["total_ns"] + 1.2e9 * acked / found["achieved_per_s"])
-        # A record travels to the leader, and from there to at least one follower.
-        self.assertTrue(2 * 1024 < cost["wire_bytes"] < 8 * 1024, cost)
+        self.assertLess(cost["wire_bytes"], 8 * 1024)
         written = found["writes"]["count"] * found["writes"]["mean_pages"] * 4096
         self.assertAlmostEqual(cost["disk_bytes"] * acked / written, 1, delta=0.25)
 
     def test_the_files_and_the_report_of_a_run_agree_with_its_result(self):
-        process, found = self.bench(*SHORT, "--rate", "10k", "--size", "1024")
+        process, found = self.bench_until(100, *SHORT, first_ms=300)
         self.check_headline_and_costs(process.stdout, found)
         self.assertEqual(sorted(os.listdir(self.path("out"))),
                          ["floor.hgrm", "intervals.ndjson", "machine.json", "response.hgrm",
@@ -130,11 +143,12 @@ class Folder(Case):
         self.check_hlog(found, self.check_intervals(found))
 
     def test_an_interval_without_answers_has_no_percentiles(self):
-        process, found = self.bench(*TINY, "--rate", "1k", "--json")
+        process, found = self.bench_until(1, *TINY, "--rate", "1k", "--json", first_ms=20)
         self.assertEqual(found, self.object_of(process))
         intervals = self.check_intervals(found)
         self.assertIn((0, None), [(interval["acked"], interval["p50"]) for interval in intervals])
 
+    @support.part("commands")
     def test_a_second_run_removes_files_of_the_first_and_keeps_those_of_the_user(self):
         os.makedirs(self.path("a/b"))
         for name in ["floor.hgrm", "tail.hgrm", "result.json", "notes.txt"]:
@@ -145,6 +159,7 @@ class Folder(Case):
                          ["intervals.ndjson", "machine.json", "notes.txt", "response.hgrm",
                           "response.hlog", "result.json"])
 
+    @support.part("commands")
     def test_parents_are_created_and_any_bytes_may_be_in_the_command_line(self):
         _, found = self.bench(*TINY, out=os.fsdecode(b"new/caf\xe9"))
         self.assertEqual(found["command_line"][-2:], ["--out", "new/caf\\xe9"])

@@ -8,6 +8,7 @@ from support import Case, thole
 JAR = "/usr/share/java/hdrhistogram.jar"  # Of Debian's libhdrhistogram-java.
 
 
+@support.alone  # A late end of the load changes the intervals.
 class Java(Case):
     def rows(self, name):
         with open(self.path(name), encoding="ascii") as file:

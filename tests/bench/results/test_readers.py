@@ -3,12 +3,13 @@ import json
 import os
 import signal
 import subprocess
-import time
 
 import cluster
+import support
 from cluster import Case, thole
 
-SHORT = ["--duration", "400ms", "--warmup", "50ms", "--no-floor"]
+SHORT = ["--warmup", "50ms", "--no-floor", "--idle", "block"]
+RECORDS_MIN = 100  # Enough for a median.
 
 
 class Readers(Case):
@@ -20,14 +21,23 @@ class Readers(Case):
         made.wait_healthy()
         return made
 
-    def bench(self, made, *arguments):
+    def bench(self, made, *arguments, records=RECORDS_MIN):
+        """The report and the result of a run in which so many records were acknowledged."""
         out = os.path.join(made.folder, "out")
-        done = thole("bench", "run", "-c", made.path, *arguments, "--out", out)
-        self.assertIn(done.returncode, [0, 1], done.stderr)
-        with open(os.path.join(out, "result.json"), encoding="utf-8") as file:
-            return done.stdout, json.load(file)
+        for duration in support.longer_and_longer(400):
+            done = thole("bench", "run", "-c", made.path, *arguments, *duration, "--out", out)
+            if support.none_was_answered(done):
+                continue
+            self.assertIn(done.returncode, [0, 1], done.stderr)
+            with open(os.path.join(out, "result.json"), encoding="utf-8") as file:
+                found = json.load(file)
+            self.assert_exact(found)
+            if found["counts"]["acked"] >= records:
+                return done.stdout, found
 
     def assert_exact(self, found):
+        if found["readers"] is None:
+            return
         for wrong in ["missed", "duplicated", "out_of_order"]:
             self.assertEqual(found["readers"][wrong], 0, found["readers"])
         self.assertNotIn("reader", " ".join(found["invalid_reasons"]))
@@ -45,18 +55,16 @@ class Readers(Case):
     def test_tail_readers_get_each_record_and_a_late_reader_gets_the_backlog(self):
         made = self.started(size="64MiB")
         _, first = self.bench(made, *SHORT, "--rate", "1k", "--size", "20000", "--readers", "1")
-        self.assert_exact(first)
         self.assertIsNone(first["readers"]["catch_up"])
         report, found = self.bench(made, *SHORT, "--rate", "2k", "--readers", "2", "--catch-up")
         readers, catch_up = found["readers"], found["readers"]["catch_up"]
-        self.assert_exact(found)
         self.assertEqual(readers["compared"], 3)
         self.assertGreaterEqual(readers["received"], 3 * found["verify"]["acked"])
         if found["counts"]["unanswered"] == 0:
             self.assertEqual(readers["tail_latency_ns"]["count"], 2 * found["counts"]["acked"])
         # A record arrives after it was due, and before the run gives up its reader.
         self.assertTrue(0 < readers["tail_latency_ns"]["p50"] < cluster.PATIENCE_S * 1e9)
-        self.assertEqual(catch_up["start_s"], 0.2)
+        self.assertEqual(catch_up["start_s"], found["config"]["duration_s"] / 2)
         self.assertGreaterEqual(catch_up["backlog"], first["verify"]["acked"])
         if catch_up["reached_end"]:
             self.assertGreaterEqual(catch_up["records"], catch_up["backlog"])
@@ -70,28 +78,32 @@ class Readers(Case):
             self.assertIn(words, report)
         self.assertGreater(self.check_costs(found)["disk_bytes"], 2 * 64)
 
+    @support.part("commands")
     def test_a_late_reader_of_a_log_that_wraps_begins_at_its_start(self):
         made = self.started(size="16MiB", storage="retention = 4MiB\n")
-        self.bench(made, *SHORT, "--rate", "1k", "--size", "30000")
-        _, found = self.bench(made, *SHORT, "--rate", "1k", "--size", "30000", "--catch-up")
-        self.assert_exact(found)
+        self.bench(made, *SHORT, "--rate", "1k", "--size", "30000", records=300)
+        _, found = self.bench(made, *SHORT, "--rate", "1k", "--size", "30000", "--catch-up",
+                              records=300)
         self.assertIsNone(found["readers"]["tail_latency_ns"])
         self.assertLess(found["readers"]["catch_up"]["backlog"], (16 << 20) / 30000)
 
     def test_nodes_in_memory_mode_have_readers_and_costs_too(self):
         made = self.started(durability="memory")
         _, found = self.bench(made, *SHORT, "--rate", "2k", "--readers", "1")
-        self.assert_exact(found)
         self.assertEqual(found["readers"]["compared"], 1)
         self.assertLess(self.check_costs(found)["disk_bytes"], 64)
 
+        def last_record():
+            return thole("tail", "-c", made.path, "-n", "1", "--json").stdout
+        before = last_record()
         process = subprocess.Popen([cluster.THOLE, "bench", "run", "-c", made.path, "--no-floor",
                                     "--rate", "1k", "--duration", "1h", "--warmup", "0s",
                                     "--readers", "1", "--catch-up"],
                                    stdout=subprocess.PIPE, text=True)
         self.addCleanup(process.kill)
-        made.wait(lambda: len(os.listdir(f"/proc/{process.pid}/task")) >= 4, "readers run")
-        time.sleep(0.1)
+        support.wait_for(lambda: support.thread_names(process.pid).count("thole-reader") == 2,
+                         "the readers")
+        support.wait_for(lambda: last_record() not in ("", before), "the load")
         process.send_signal(signal.SIGINT)
         report, _ = process.communicate(timeout=cluster.PATIENCE_S)
         self.assertEqual(process.returncode, 1)

@@ -1,33 +1,36 @@
 """`bench run --slow-disk`: a commit does not wait for the one disk that is slow."""
-import json
-
 import support
-from support import Case, thole
+from support import Case, QUICK, thole
 
 DELAY_NS = 100_000_000
-RUN = ["bench", "run", "--closed", "--duration", "800ms", "--warmup", "0s", "--log-size", "16MiB",
-       "--no-floor", "--json"]
+RUN = ["bench", "run", "--closed", *QUICK, "--json"]
 
 
 class SlowDisk(Case):
-    def run_with(self, nodes):
-        process = thole(*RUN, "--local", str(nodes), "--slow-disk", f"{DELAY_NS}ns",
-                        cwd=self.folder)
-        self.assert_exit(process, 0)
-        result = json.loads(process.stdout)
+    def run_with(self, nodes, first_ms):
+        result = self.run_until(support.has_records, *RUN, "--local", str(nodes), "--slow-disk",
+                                f"{DELAY_NS}ns", first_ms=first_ms)
         self.assertEqual(result["config"]["slow_disks"], list(range(1, nodes + 1)))
         self.assertEqual(result["config"]["slow_disk"],
                          {"delay_ns": DELAY_NS, "share_percent": 100})
         return result
 
+    @support.part("commands")
     def test_the_result_has_the_delay_and_the_share_or_null(self):
         for flags, expected in [(["--slow-disk", "5ms,share=0.5"],
                                  {"delay_ns": 5_000_000, "share_percent": 0.5}), ([], None)]:
             process = thole(*RUN, "--duration", "50ms", *flags, cwd=self.folder)
             self.assertEqual(self.object_of(process)["config"]["slow_disk"], expected)
 
+    def test_one_replica_waits_for_its_slow_disk_and_three_take_turns(self):
+        one = self.run_with(1, first_ms=50)
+        self.assertGreaterEqual(one["latency_ns"]["response"]["max"], DELAY_NS)
+        self.run_with(3, first_ms=50)
+
+    @support.part("measure")
     def test_three_replicas_commit_past_the_slow_disk_that_one_replica_waits_for(self):
-        one, three = self.run_with(1), self.run_with(3)
+        one, three = self.run_with(1, first_ms=800), self.run_with(3, first_ms=800)
+        self.assertTrue(one["valid"] and three["valid"])
         self.assertGreaterEqual(one["latency_ns"]["response"]["max"], DELAY_NS)
         self.assertGreater(three["counts"]["acked"], 3 * one["counts"]["acked"])
 

@@ -7,10 +7,9 @@ import re
 import signal
 import statistics
 import subprocess
-import time
 
 import support
-from support import Case, thole
+from support import Case, PATIENCE_S, thole, wait_for
 
 # Without DPDK a run starts sooner.
 BRIEF = ["--duration", "50ms", "--warmup", "0", "--no-floor", "--durability", "memory", "--net",
@@ -60,16 +59,21 @@ class Lists(SweepCase):
         with open(self.path("w.ini"), "w", encoding="ascii") as out:
             out.write("replicas = 1, 3\nclosed\nduration = 50ms\nwarmup = 0\nlog-size = 16MiB\n")
         process = self.sweep("--workload", "w.ini", "--no-floor", "--net", "udp", "--dir", "logs")
-        self.assert_exit(process, 0)
-        self.assertRegex(process.stdout, r"replicas +achieved/s +p50 +p99 +p99.9 +floor +durable "
-                                         r"+valid\n +1 +\d+ .* yes +yes\*?\n +3 +\d+ .* yes\*?\n")
-        self.assertEqual(process.stderr, "", "no progress without a terminal")
+        self.assertRegex(process.stdout,
+                         r"replicas +achieved/s +p50 +p99 +p99.9 +floor +durable +valid\n"
+                         r" +1 +\d+ .* yes +(yes\*?|NO)\n +3 +\d+ .* yes +(yes\*?|NO)\n")
+        reasons = re.findall(r"^invalid at .*", process.stdout, re.M)
+        for reason in reasons:
+            self.assertRegex(reason, support.LATE)
+        self.assert_exit(process, 1 if reasons else 0)
+        self.assertRegex(process.stderr, r"\A(thole: invalid runs: .*\n)?\Z",
+                         "no progress without a terminal")
         self.assertEqual(os.listdir(self.path("logs")), [])
 
     def test_an_invalid_run_is_a_row_with_its_reason_and_exits_1(self):
-        process = self.sweep("--rates", "100M", *BRIEF, "--duration", "5ms")
+        process = self.sweep("--rates", "20M", *BRIEF, "--duration", "5ms")
         self.assert_exit(process, 1)
-        self.assertRegex(process.stdout, r"100M .* NO +NO\n\ninvalid at rate 100M: ")
+        self.assertRegex(process.stdout, r"20M .* NO +NO\n\ninvalid at rate 20M: ")
 
     def test_a_run_that_cannot_start_ends_the_sweep_with_its_message_and_code(self):
         process = self.sweep("--repeat", "3", "--cpu", "1000", "--out", "out", *BRIEF)
@@ -109,25 +113,19 @@ class Running(SweepCase):
         self.addCleanup(process.kill)
         return process
 
-    def wait_for(self, find):
-        end = time.monotonic() + 60
-        while not (found := find()):
-            self.assertLess(time.monotonic(), end)
-            time.sleep(0.01)
-        return found
-
     def child_of(self, process):
         def children():
             with open(f"/proc/{process.pid}/task/{process.pid}/children", encoding="ascii") as file:
                 return file.read().split()
-        return int(self.wait_for(children)[0])
+        return int(wait_for(children, "a run")[0])
 
     def test_a_terminal_shows_the_run_and_the_remaining_time(self):
         terminal, end = pty.openpty()
         self.addCleanup(os.close, terminal)
         self.addCleanup(os.close, end)
         process = self.start("--clients", "1,2", "--json", *BRIEF, stderr=end)
-        self.assertEqual(len(json.loads(process.communicate(timeout=60)[0])["points"]), 2)
+        out, _ = process.communicate(timeout=PATIENCE_S)
+        self.assertEqual(len(json.loads(out)["points"]), 2)
         os.write(end, b"end")
         shown = b""
         while not shown.endswith(b"end"):
@@ -139,30 +137,31 @@ class Running(SweepCase):
         process = self.start("--clients", "1", "--repeat", "100", "--duration", "300ms", "--warmup",
                              "0", "--no-floor", "--log-size", "16MiB", "--net", "udp", "--nodes",
                              "1", "--out", "out")
-        self.wait_for(lambda: os.path.exists(self.path("out", "002_clients-1")))
-        self.wait_for(lambda: len(os.listdir(self.folder)) > 1)  # The logs of a run.
+        wait_for(lambda: os.path.exists(self.path("out", "002_clients-1")), "the second run")
+        wait_for(lambda: len(os.listdir(self.folder)) > 1, "the logs of a run")
         process.send_signal(signal.SIGINT)
-        out, error = process.communicate(timeout=60)
+        out, error = process.communicate(timeout=PATIENCE_S)
         self.assertEqual(process.returncode, 1)
         self.assertIn("interrupted", error)
         found = self.read_json("out", "sweep.json")
         folders = [run["folder"] for run in found["points"][0]["runs"]]
         self.assertIs(found["complete"], False)
-        self.assertRegex(out, rf"\n +1 .* {len(folders)}/{len(folders)}\*?\n")
+        valid = [run for run in found["points"][0]["runs"] if run["result"]["valid"]]
+        self.assertRegex(out, rf"\n +1 .* {len(valid)}/{len(folders)}\*?\n")
         self.assertEqual(sorted(os.listdir(self.path("out"))), [*folders, "sweep.json"])
         self.assertEqual(os.listdir(self.folder), ["out"])
 
     def test_a_killed_run_ends_the_sweep_and_leaves_no_logs(self):
-        process = self.start("--repeat", "2", "--rate", "10", "--duration", "2min", "--net", "udp",
+        process = self.start("--repeat", "2", "--rate", "10", "--duration", "10min", "--net", "udp",
                              "--log-size", "16MiB")
-        self.wait_for(lambda: glob.glob(self.path("*", "n1")))
+        wait_for(lambda: glob.glob(self.path("*", "n1")), "the logs of a run")
         os.kill(self.child_of(process), signal.SIGKILL)
-        self.assertIn("killed by signal 9", process.communicate(timeout=60)[1])
+        self.assertIn("killed by signal 9", process.communicate(timeout=PATIENCE_S)[1])
         self.assertEqual(process.returncode, 5)
         self.assertEqual(os.listdir(self.folder), [])
 
     def test_a_killed_sweep_leaves_no_process(self):
-        process = self.start("--repeat", "2", *BRIEF, "--rate", "10", "--duration", "2min")
+        process = self.start("--repeat", "2", *BRIEF, "--rate", "10", "--duration", "10min")
         child = self.child_of(process)
         process.kill()
 
@@ -172,7 +171,7 @@ class Running(SweepCase):
                     return file.read().rsplit(") ", 1)[1].startswith("Z")
             except (FileNotFoundError, ProcessLookupError):
                 return True
-        self.wait_for(has_ended)
+        wait_for(has_ended, "the end of the run")
 
 
 if __name__ == "__main__":

@@ -2,7 +2,6 @@
 import os
 import shlex
 import signal
-import socket
 import subprocess
 import sys
 
@@ -50,13 +49,7 @@ class Sweeps(Case):
         self.assertEqual(os.listdir(self.path("logs")), [])
 
     def test_a_running_cluster_serves_every_run(self):
-        with socket.socket(type=socket.SOCK_DGRAM) as probe:
-            probe.bind(("127.0.0.1", 0))
-            port = probe.getsockname()[1]
-        config = self.path("cluster.ini")
-        with open(config, "w", encoding="ascii") as out:
-            out.write(f"[cluster]\nid = 5eeb0a4e5b6d7788\n[node 1]\naddress = 127.0.0.1:{port}\n"
-                      "data = n1\n[storage]\nsegment = 1MiB\nsize = 64MiB\n")
+        config = self.configuration(size="64MiB")
         self.assert_exit(thole("format", "-c", config, "--node", "1"), 0)
         node = subprocess.Popen([support.THOLE, "start", "-c", config, "--node", "1"],
                                 stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)

@@ -48,6 +48,7 @@ class Workloads(Case):
                                            "--closed", "--local", "1", *BRIEF))["config"]
         self.assertEqual([config["outstanding"], config["rate_max"]], [1, False])
 
+    @support.part("commands")
     def test_the_shipped_workloads_are_built_in(self):
         paths = glob.glob(os.path.join(support.REPOSITORY, "bench", "workloads", "*.ini"))
         self.assertEqual(len(paths), 3)

@@ -3,14 +3,13 @@ import os
 import shlex
 import subprocess
 import sys
-import time
 
 import support
 
 MOCK = os.path.join(os.path.dirname(os.path.abspath(__file__)), "mock.py")
 EXAMPLE = os.path.join(support.REPOSITORY, "bench", "targets", "example.py")
 SHORT = ["--duration", "30ms", "--warmup", "0", "--no-floor", "--idle", "block"]
-ENDLESS = ["--duration", "100s", "--warmup", "0", "--idle", "block", "--rate", "500"]
+ENDLESS = ["--duration", "10min", "--warmup", "0", "--idle", "block", "--rate", "500"]
 
 
 def python_target(*words):
@@ -61,14 +60,11 @@ class TargetCase(support.Case):
 
     @staticmethod
     def finished(process):
-        stdout, stderr = process.communicate(timeout=100)
+        stdout, stderr = process.communicate(timeout=support.PATIENCE_S)
         return subprocess.CompletedProcess(process.args, process.returncode, stdout, stderr)
 
     def wait_until(self, condition):
-        give_up = time.monotonic() + 60
-        while not condition():
-            self.assertLess(time.monotonic(), give_up, "the condition did not come true")
-            time.sleep(0.01)
+        support.wait_for(condition, "the condition")
 
     def assert_nothing_is_left(self):
         self.wait_until(lambda: not processes_in(self.folder))
