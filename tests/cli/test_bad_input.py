@@ -338,6 +338,7 @@ class Load(Case):
             self.assertGreater(refused["busy"], 0)
             self.assertEqual(sum(refused.values()), refused["busy"])
 
+    @support.part("commands")
     def test_without_outstanding_large_records_get_as_many_as_the_ports_hold(self):
         found = self.run_load(has_records, *self.LARGE)
         self.assertEqual(found["config"]["outstanding"], 512)

@@ -304,6 +304,7 @@ class Result(Case):
         process.wait(timeout=PATIENCE_S)
         return shown.decode()
 
+    @support.part("commands")
     def test_not_durable_is_red_on_a_terminal(self):
         shown = self.on_a_terminal("demo", *QUICK, "--durability", "memory", "--rate", "1k")
         self.assertIn("\033[1;31mNOT DURABLE", shown)
@@ -417,6 +418,7 @@ class Result(Case):
         self.assertRegex(latency, r"^LATENCY: NOT TRUSTED: p\d+ is ")
         self.assertRegex(result, r"^RESULT: VALID, but --strict ")
 
+    @support.part("commands")
     def test_idle_says_what_it_comes_to(self):
         found = self.run_json("demo", *QUICK, "--rate", "1k", "--durability", "memory")
         self.assertEqual(found["config"]["idle"], "auto (yield)")
@@ -439,18 +441,21 @@ class Result(Case):
         counts = found["counts"]  # A slow host may cause an election.
         self.assertEqual(counts["sent"], counts["acked"] + counts["refused"]["not_leader"])
 
+    @support.part("commands")
     def test_rate_max_is_a_labelled_closed_loop(self):
         found = self.run_json("demo", *QUICK, "--rate", "max", "--outstanding", "64")
         self.assertEqual(found["config"]["load"], "closed")
         self.assertTrue(found["config"]["rate_max"])
         self.assertIsNone(found["offered_per_s"])
 
+    @support.part("commands")
     def test_bench_run_alone_has_three_replicas_over_ring(self):
         found = self.run_json("bench", "run", "--net", "ring", "--rate", "1k", *QUICK)
         self.assertEqual(found["config"]["nodes"], 3)
         self.assertEqual(found["config"]["net"], "ring")
         self.assertEqual(found["verify"]["lost"], 0)
 
+    @support.part("commands")
     def test_any_number_of_replicas_up_to_seven_commits(self):
         for nodes in ["1", "2", "4", "5", "7"]:
             found = self.run_until(has_records, "bench", "run", "--local", nodes, "--closed",
@@ -491,6 +496,7 @@ class Result(Case):
         self.assert_exit(process, 3)
         self.assert_says(process, "holds a log already")
 
+    @support.part("commands")
     def test_out_writes_the_result_and_the_distribution(self):
         process = thole("demo", *QUICK, "--rate", "2k", "--out", self.path("out"), cwd=self.folder)
         self.assertIn(process.returncode, [0, 1])
