@@ -4,7 +4,6 @@ import json
 import os
 import threading
 import types
-import unittest
 
 import cluster
 import history
@@ -13,15 +12,11 @@ import network
 from cluster import thole
 from records import Stream, run
 
-SETTINGS = {
-    "storage": {"size": "8MiB", "segment": "512KiB"},
-    "raft": {"election": "150ms-300ms", "heartbeat": "15ms"},
-}
+STEADY, HASTY = (dict(line.split(" = ") for line in text.splitlines())
+                 for text in (cluster.STEADY, cluster.HASTY))
+SETTINGS = {"storage": {"size": "8MiB", "segment": "512KiB"}, "raft": STEADY}
 WAIT = f"{cluster.PATIENCE_S}s"
 WRITER_PAUSE_S = 0.03
-
-# For classes whose names end in `Long`: the suite `long` selects them by that.
-long_only = unittest.skipUnless(cluster.LONG, "needs --long")
 
 
 def free_address(taken):
@@ -49,15 +44,17 @@ class Node(cluster.Node):
 
 class Cluster(cluster.Cluster):
     """`nodes` are the nodes that the operator's file, `path`, lists. The first ones are 1 to
-    `count`, not formatted yet. `storage` and `raft` are keys of these sections."""
+    `count`, not formatted yet. `storage` and `raft` are keys of these sections, and `flags` are for
+    every start of a node."""
 
-    def __init__(self, count=3, storage=None, raft=None):
+    def __init__(self, count=3, storage=None, raft=None, flags=()):
         super().__init__(count=0)
         self.settings = {"storage": {**SETTINGS["storage"], **(storage or {})},
                          "raft": {**SETTINGS["raft"], **(raft or {})}}
         self.id = cluster.CLUSTER_ID
         self.addresses = set()
         self.created = []
+        self.flags = list(flags)
         self.nodes = [self.create(number) for number in range(1, count + 1)]
         self.write_all()
 
@@ -71,6 +68,7 @@ class Cluster(cluster.Cluster):
     def create(self, number, address=None):
         """A node that no file lists yet."""
         self.created.append(Node(self, number, address or free_address(self.addresses)))
+        self.created[-1].flags = self.flags
         return self.created[-1]
 
     def write(self, name, nodes, **changed):
@@ -187,6 +185,13 @@ class Case(cluster.Case):
     def assert_voters(self, made):
         """The operator's nodes are the members, and all vote."""
         self.assertEqual(made.roles(), {node.number: "voter" for node in made.nodes})
+
+
+class Light(Case):
+    """A test without load: its nodes wait in the kernel instead of polling after each request."""
+
+    def cluster(self, *arguments, **more):
+        return super().cluster(*arguments, flags=["--idle", "block"], **more)
 
 
 class Traffic:

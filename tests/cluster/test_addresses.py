@@ -4,10 +4,10 @@ import time
 
 import changing
 import cluster
-from changing import WAIT, Case
+from changing import WAIT, Light
 
 
-class Addresses(Case):
+class Addresses(Light):
     def assert_note(self, made, path, words):
         """`check` and `status` find the cluster healthy, and say what is wrong with the file."""
         for arguments in (["check", "--wait", WAIT], ["status"]):
@@ -48,7 +48,7 @@ class Move(Addresses):
         leader.start()
         made.lead(leader)
         self.append(made, [b"first"])
-        time.sleep(0.3)  # A leader compares the addresses once per election timeout.
+        time.sleep(2)  # A leader compares the addresses once per election timeout.
         self.assertEqual(made.member_addresses(), wanted)
         self.restart_at(made, first, address)
         self.assert_note(made, made.path, f"an outdated address for node {first.number}")
@@ -83,8 +83,7 @@ class Move(Addresses):
         made.start()
         wanted = {node.number: node.address for node in made.nodes}
         made.wait(lambda: made.member_addresses() == wanted, "the new addresses are replicated")
-        made.wait_healthy()
-        self.assertEqual(made.status()["notes"], "")
+        self.assertEqual(made.wait_healthy()["notes"], "")
 
         follower = made.followers()[0]
         path = made.write("one.ini", [follower])

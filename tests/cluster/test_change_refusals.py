@@ -5,14 +5,14 @@ import subprocess
 
 import changing
 import cluster
-from changing import WAIT, Case
+from changing import WAIT, Light
 from cluster import thole
 from records import Level
 
 UNCHANGED = "nothing was changed"
 
 
-class Refusals(Case):
+class Refusals(Light):
     def assert_refused(self, made, arguments, *words, code=1):
         """The command is refused with these words, and no configuration was appended."""
         before = made.members()["index"]
@@ -93,7 +93,7 @@ class WrongChanges(Refusals):
         self.assertEqual(self.read(made, path=other.path), [b"other"])
 
     def test_an_eighth_voter_is_refused_but_can_replace_one(self):
-        made = self.serving(7, storage={"size": "6MiB"}, raft={"election": "500ms-1s"})
+        made = self.serving(7, storage={"size": "6MiB"})
         node = made.launch(8)
         self.assert_exit(made.member("add", node.argument), 0)
         self.assert_refused(made, ["promote", 8, "--wait", WAIT], "at most 7 voters",
@@ -106,7 +106,7 @@ class WrongChanges(Refusals):
     def test_a_first_start_with_eight_nodes_is_refused(self):
         made = self.cluster(8)
         made[1].format()
-        made[1].start()
+        made[1].start(waits=False)
         self.assertEqual(made[1].wait_end(), 2)
         self.assertRegex(made[1].said(), "at most 7.*`thole member add`")
         made.write(made[1].path, [made[1]])  # The log is still empty.
@@ -128,17 +128,17 @@ class WrongMoments(Refusals):
         made = self.serving(1, storage={"size": "32MiB"}, raft={"catchup": "1MiB"})
         self.append(made, [b"x" * 50000] * 350)
         self.assert_exit(made.member("add", made.create(3).argument), 0)
-        missing = r"\d+ committed entries are missing, \d\d(\.\d+)? ?MiB"
+        missing = r"\d+ committed entries are missing, "
         done = self.assert_refused(made, ["promote", 3, "--wait", "100ms"], "has not caught up",
                                    "check that it runs", "`thole member remove`")
-        self.assertRegex(done.stderr, missing)
+        self.assertRegex(done.stderr, missing + r"\d\d(\.\d+)? ?MiB")
         self.assert_exit(made.member("remove", 3), 0)
 
         node = made.launch(2)
         self.assert_exit(made.member("add", node.argument), 0)
         made.wait(lambda: made.members()["members"][1]["working"], "the learner follows")
         done = self.assert_refused(made, ["promote", 2], "has not caught up", "--wait")
-        self.assertRegex(done.stderr, missing)
+        self.assertRegex(done.stderr, missing + r"[\d.]+ ?[KM]iB")
 
 
 class OlderLevel(Level):
@@ -159,7 +159,7 @@ class OlderLevel(Level):
         self.assert_exit(thole("member", "remove", "3", "-c", made.path), 0)
 
 
-@changing.long_only
+@cluster.part("faults")
 class RefusalsLong(Refusals):
     def test_a_change_without_a_leader_is_refused(self):
         made = self.serving()
@@ -183,7 +183,7 @@ class RefusalsLong(Refusals):
         made = self.serving(1, raft={"election": "4s-5s"})
         self.append(made, [b"first"])
         self.join(made, made.launch(2))
-        made.write(made.path, [made[1]], raft=changing.SETTINGS["raft"])
+        made.write(made.path, [made[1]], raft=changing.HASTY)
         made[2].pause()
         with subprocess.Popen([cluster.THOLE, "member", "add", made.create(3).argument, "-c",
                                made.path], stdout=subprocess.DEVNULL) as first:

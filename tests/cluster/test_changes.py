@@ -1,7 +1,7 @@
 """Membership changes under load, while nodes are killed: no record is lost or appended twice.
 
-Each change of the short run kills one node. With --long every node in turn is killed during each
-kind of change.
+In the life of a cluster each change kills one node. In the other cases every node in turn is killed
+during each kind of change.
 """
 import subprocess
 import time
@@ -18,7 +18,8 @@ REMOVED = "was removed from the cluster"
 class UnderLoad(Case):
     def begin(self, count, size):
         self.rng = cluster.rng(self)
-        self.made = self.serving(count, storage={"size": size, "segment": "1MiB"})
+        self.made = self.serving(count, storage={"size": size, "segment": "1MiB"},
+                                 raft=changing.HASTY)
         self.traffic = changing.Traffic(self, self.made, self.rng)
         self.traffic.wait_progress()
         return self.made
@@ -87,6 +88,7 @@ class UnderLoad(Case):
         self.made.enlist(new)
 
 
+@cluster.part("faults")
 class LifeOfACluster(UnderLoad):
     def is_harmless(self, removed):
         """Restart a removed node, which says so again. Returns whether all terms stay."""
@@ -129,7 +131,7 @@ class LifeOfACluster(UnderLoad):
         self.traffic.finish()
 
 
-@changing.long_only
+@cluster.part("faults")
 class KillsLong(UnderLoad):
     def victim(self, turn, *others):
         """The leader first, then the followers, then the nodes that are no members."""

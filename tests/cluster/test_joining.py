@@ -4,16 +4,15 @@ import os
 import re
 import shutil
 
-import changing
 import cluster
-from changing import WAIT, Case
+from changing import WAIT, Light
 from cluster import thole
 from records import run
 
 LINE = b"x" * 50000
 
 
-class Joining(Case):
+class Joining(Light):
     def test_a_learner_that_is_added_before_it_runs_gets_the_snapshot_and_can_lead(self):
         made = self.serving()
         once = ["--session", "once", "--first", "1"]
@@ -63,7 +62,7 @@ class Joining(Case):
         made = self.serving(1)
         self.append(made, [b"first"])
         node = made.prepare(made.create(2))
-        node.start("--slow-disk", "200ms")
+        node.start("--slow-disk", "500ms")
         self.assert_exit(made.member("add", node.argument), 0)
         copy = os.path.join(made.folder, "copy")
 
@@ -89,7 +88,7 @@ class Joining(Case):
         self.assertEqual(self.read(made, "--node", node.number), [b"first", b"second"])
 
 
-class LargerLog(Case):
+class LargerLog(Light):
     def fill(self, made):
         """Append until the log is full, and return how many records fitted."""
         done = run("append", "-c", made.path, stdin=(LINE + b"\n") * 400)
@@ -118,8 +117,8 @@ class LargerLog(Case):
             self.assertTrue(self.read(made, "--node", node.number) == [LINE] * (count + more))
 
 
-@changing.long_only
-class JoiningLong(Case):
+@cluster.part("faults")
+class JoiningLong(Light):
     def test_a_node_that_missed_the_exchange_of_all_others_follows_the_new_ones(self):
         made = self.serving()
         away, *others = made.nodes

@@ -23,7 +23,7 @@ def blocks(heading):
     return re.findall(r"(?ms)^```(\w+)\n(.*?)^```$", section)
 
 
-class Page(changing.Case):
+class Page(changing.Light):
     def begin(self, first_level=False):
         """Nodes 1 to 3 with records. The machine of node 3 is gone."""
         made = self.made = self.cluster()
@@ -117,7 +117,7 @@ class MachineDied(Page):
         self.follow("A majority is lost", [1, 4, 5], "new.ini")
 
 
-@changing.long_only
+@cluster.part("faults")
 class MachineDiedLong(Page):
     def test_below_feature_level_3(self):
         self.begin(first_level=True)
