@@ -27,12 +27,17 @@ class FaultCase(cluster.Case):
 
     def loaded(self, net=None, **more):
         """A healthy cluster of three, its load at work; nodes with ports of their own need hosts
-        of their own."""
+        of their own. Elections are quick, and may happen at any time: `leader` is the last one
+        that was seen, and no verdict may rely on it."""
         self.rng = cluster.rng(self)
         if net is None and cluster.NET:
             net = self.network()
         self.besides = history.History()  # What the test itself appended.
-        self.made = self.cluster(size=more.pop("size", "64MiB"), net=net, **more)
+        self.made = self.cluster(size=more.pop("size", "64MiB"), net=net, raft=cluster.HASTY,
+                                 **more)
+        if not cluster.LONG and not cluster.NET:  # Polling nodes would take a whole CPU.
+            for node in self.made.nodes:
+                node.flags = ["--idle", "block"]
         self.made.format()
         self.made.start()
         self.leader = self.made.wait_healthy()["leader"]

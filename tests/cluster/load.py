@@ -14,6 +14,7 @@ TIMEOUT = "1s"  # Of an append without an acknowledgement.
 LINES_UNDER_WAY_MAX = 64
 STOP_NS = 30 * 10**9  # Longest wait for what is under way at the end.
 READ_BACK = 8  # A read begins so many records before the end that its client knows.
+READ_LAG_MAX = 256  # A slow reader skips records: otherwise each read takes longer than the last.
 
 
 def now():
@@ -47,7 +48,8 @@ class Stream:
         for line in self.process.stdout:
             if not line.endswith(b"\n"):
                 break  # It was killed in the middle.
-            self.appends[self.acked].acknowledge(json.loads(line)["offset"], now())
+            self.client.acked_offset = json.loads(line)["offset"]
+            self.appends[self.acked].acknowledge(self.client.acked_offset, now())
             with self.changed:
                 self.acked += 1
                 self.changed.notify()
@@ -123,6 +125,7 @@ class Client:
         self.reads = history.History()  # Of the other thread.
         self.reads_failed = 0
         self.end = 0  # Of the log, as far as its reads know.
+        self.acked_offset = 0
         self.streams = 0
         self.stream = None
         self.sequence = 0
@@ -173,7 +176,7 @@ class Client:
             node = None
             if self.random.randrange(4) == 0:  # From any node, up to the end that the leader names.
                 node = self.random.choice(list(self.load.made.nodes))
-            one = self.read_once(max(0, self.end - READ_BACK), node,
+            one = self.read_once(self.recent_offset(), node,
                                  linearizable=self.random.randrange(8) > 0)
             if one is None:
                 self.reads_failed += 1
@@ -181,6 +184,10 @@ class Client:
             self.reads.reads.append(one)
             self.end = max(self.end, one.reached)
             self.stopped.wait(self.random.uniform(0.01, 0.1))
+
+    def recent_offset(self):
+        """Where its next read begins."""
+        return max(0, self.end - READ_BACK, self.acked_offset - READ_LAG_MAX)
 
     def read_once(self, first, node=None, linearizable=True):
         """A read by a process of its own; None when it was not answered, the log was trimmed

@@ -89,6 +89,7 @@ class Death(FaultCase):
         self.finish()
 
 
+@cluster.part("faults")
 class Stillness(FaultCase):
     def test_a_leader_stopped_for_ten_seconds_serves_nothing_old(self):
         made = self.loaded()
@@ -103,6 +104,7 @@ class Stillness(FaultCase):
         self.finish()
 
 
+@cluster.part("faults")
 class Absence(FaultCase):
     def write_many(self, made, name, count):
         """So many small records through one client, as fast as it goes; the end of the log then."""

@@ -24,6 +24,7 @@ class PartitionCase(FaultCase):
 
 
 class Cut(PartitionCase):
+    @cluster.part("network")
     def test_a_leader_cut_off_with_a_client_takes_nothing_and_serves_nothing_old(self):
         made, net = self.rigged()
         for client in self.rng.sample(CLIENTS, 2 if cluster.LONG else 1):
@@ -50,7 +51,7 @@ class Cut(PartitionCase):
     def test_a_leader_that_wakes_up_cut_off_serves_nothing_old(self):
         # It slept through its replacement, and for an election timeout it still believes.
         made, net = self.rigged()
-        for client in self.rng.sample(CLIENTS, 3):
+        for client in self.rng.sample(CLIENTS, 3 if cluster.LONG or cluster.NET else 1):
             old = self.leader
             made[old].pause()
             net.isolate([f"n{old}", client])
@@ -72,10 +73,15 @@ class Cut(PartitionCase):
         self.finish()
 
     def read_besides(self, name):
-        one = self.load.clients[CLIENTS.index(name)].read_once(0)
-        if one is not None:
-            self.besides.reads.append(one)
+        client = self.load.clients[CLIENTS.index(name)]
 
+        def read():
+            one = client.read_once(client.recent_offset())
+            if one is not None:
+                self.besides.reads.append(one)
+        client.guard(read)
+
+    @cluster.part("network")
     def test_a_majority_cut_off_from_the_clients_takes_nothing(self):
         made, net = self.rigged()
         away = f"n{self.follower()}"
@@ -89,6 +95,7 @@ class Cut(PartitionCase):
         self.assert_counted("cut")
         self.finish()
 
+    @cluster.part("network")
     def test_a_link_between_two_nodes_is_missed_by_nobody_else(self):
         _, net = self.rigged()
         for name in NODES:
@@ -104,6 +111,7 @@ class Cut(PartitionCase):
 
 
 class OneWay(PartitionCase):
+    @cluster.part("network")
     def test_a_leader_that_only_hears_is_left_for_another(self):
         made, net = self.rigged()
         old = self.leader
@@ -126,6 +134,7 @@ class OneWay(PartitionCase):
         self.assert_counted("one_way_cut")
         self.finish()
 
+    @cluster.part("network")
     def test_a_follower_that_only_speaks_disturbs_nobody(self):
         _, net = self.rigged()
         deaf = f"n{self.follower()}"
@@ -135,6 +144,7 @@ class OneWay(PartitionCase):
         self.assert_counted("one_way_cut")
         self.finish()
 
+    @cluster.part("network")
     def test_clients_that_hear_no_answers_are_told_the_truth_later(self):
         _, net = self.rigged()
         for client in CLIENTS:
@@ -147,6 +157,7 @@ class OneWay(PartitionCase):
         self.finish()
 
 
+@cluster.part("network")
 class Flap(PartitionCase):
     def test_links_that_flap_lose_and_double_nothing(self):
         made, net = self.rigged()
@@ -177,6 +188,7 @@ class Weather(PartitionCase):
         self.assert_counted("lost", "repeated")
         self.finish()
 
+    @cluster.part("network")
     def test_everything_at_random_loses_and_doubles_nothing(self):
         # Each burst of each client may be an entry of 4 KiB, and the history needs them all.
         made, net = self.rigged(size="512MiB" if cluster.LONG else "64MiB")
