@@ -1,7 +1,7 @@
 """`thole bench run -c FILE`: a result over real processes, its floor and its verification.
 
-No time is judged: a run says whether it is valid, and a busy machine may make it invalid. What must
-hold is that nothing acknowledged is lost, and that what could not be measured is null and says why.
+A busy machine may make a run invalid. Even then nothing acknowledged may be lost, and what could
+not be measured is null and says why. Only the cases of `measure` need a machine that keeps up.
 """
 import json
 import os
@@ -10,12 +10,19 @@ import subprocess
 import time
 
 import cluster
-from cluster import Case, thole
+from cluster import Light, thole
 
-SHORT = ["--duration", "1s", "--warmup", "200ms"]
+SHORT = ["--duration", "300ms", "--warmup", "0s", "--idle", "block"]
+ENDLESS = ["--rate", "50", "--duration", "120s", "--warmup", "0s", "--idle", "block"]
 
 
-class Bench(Case):
+class Roomy(Light):
+    def cluster(self, *arguments, size="32MiB", **more):
+        """With room for a page a record."""
+        return super().cluster(*arguments, size=size, **more)
+
+
+class Bench(Roomy):
     def object_of(self, done):
         self.assertIn(done.returncode, [0, 1], done.stderr)
         found = json.loads(done.stdout)
@@ -30,12 +37,18 @@ class Bench(Case):
         for wrong in ["lost", "duplicated", "out_of_order", "damaged"]:
             self.assertEqual(found["verify"][wrong], 0, found["verify"])
 
+    def assert_only_its_records(self, found):
+        """A record that the client has given up may be in the log, too."""
+        verify = found["verify"]
+        self.assertIn(verify["records"] - verify["acked"], range(found["counts"]["unanswered"] + 1))
+
     def folders(self, made):
         return [sorted(os.listdir(node.data)) for node in made.nodes]
 
     def test_a_closed_loop_is_a_whole_result_beside_its_floor(self):
         made, status = self.healthy()
-        found = self.bench(made.path, "--closed", "--clients", "1", *SHORT)
+        found = self.bench(made.path, "--closed", "--clients", "1", "--duration", "300ms",
+                           "--warmup", "0s")
         self.assertIs(found["durable"], True)
         self.assertEqual(found["config"]["net"], "udp")
         self.assertEqual(found["config"]["nodes"], 3)
@@ -51,24 +64,33 @@ class Bench(Case):
                          counts["acked"] + counts["unanswered"] + sum(counts["refused"].values()))
         self.assertEqual(found["latency_ns"]["response"]["count"], counts["acked"])
         self.assertIsNone(found["floors_why"])
-        self.assertGreater(found["floors_ns"]["commit_count"], 0)
+        self.assertIn("commit_count", found["floors_ns"])
         self.assertEqual(set(found["ratio_to_floor"]), {"p50", "p99"})
         self.assert_nothing_lost(found)
         self.assertEqual(found["verify"]["by"], "log files")
         self.assertEqual(found["verify"]["foreign"], 0)
         self.assertGreaterEqual(found["verify"]["acked"], counts["acked"])
-        self.assertEqual(found["verify"]["records"], found["verify"]["acked"])
+        self.assert_only_its_records(found)
         for unknown in ["stages_ns", "writes"]:
             self.assertIsNone(found[unknown])
         self.assertEqual(self.folders(made), [["log"]] * 3, "the floor leaves no file")
 
+    @cluster.part("measure")
+    def test_a_closed_loop_after_a_warm_up_has_rounds_of_its_floor(self):
+        made, _ = self.healthy()
+        found = self.bench(made.path, "--closed", "--duration", "1s", "--warmup", "200ms")
+        self.assertGreater(found["floors_ns"]["commit_count"], 0)
+        self.assert_nothing_lost(found)
+        self.assertGreater(found["verify"]["acked"], found["counts"]["acked"])
+        self.assertEqual(found["verify"]["records"], found["verify"]["acked"])
+
     def test_runs_one_after_the_other_begin_where_the_log_ends(self):
         made, _ = self.healthy()
-        for _ in range(2):  # About 8 MiB each: more than one segment lies below the second.
+        for _ in range(2):  # About 2 MiB each: more than one segment lies below the second.
             found = self.bench(made.path, "--rate", "1k", "--size", "8KiB", "--no-floor", *SHORT)
             self.assert_nothing_lost(found)
             self.assertEqual(found["verify"]["foreign"], 0)
-            self.assertEqual(found["verify"]["records"], found["verify"]["acked"])
+            self.assert_only_its_records(found)
             self.assertEqual(found["floors_why"], "not asked for")
             self.assertIsNone(found["floors_ns"])
             self.assertIsNone(found["ratio_to_floor"]["p50"])
@@ -79,10 +101,19 @@ class Bench(Case):
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
-        end = made.status()["nodes"][0]["log_end_offset"]
-        made.wait(lambda: (made.status()["nodes"][0]["log_end_offset"] or 0) > end + 10,
-                  "the load has begun")
+        self.wait_progress(made)
         return process
+
+    def wait_progress(self, made):
+        """Until more than ten further records are committed."""
+        def end(found):
+            return max(node["log_end_offset"] or 0 for node in found["nodes"])
+        before = end(made.status())
+        made.wait_status(lambda found: end(found) > before + 10, "the load goes on")
+
+    def interrupted(self, process):
+        process.send_signal(signal.SIGINT)
+        return self.finished(process)
 
     def finished(self, process):
         out, error = process.communicate(timeout=cluster.PATIENCE_S)
@@ -90,19 +121,22 @@ class Bench(Case):
 
     def test_records_of_another_client_are_told_apart(self):
         made, _ = self.healthy()
-        process = self.running(made, "--rate", "500", "--duration", "3s", "--warmup", "0s")
+        process = self.running(made, *ENDLESS)
         done = subprocess.run([cluster.THOLE, "append", "-c", made.path], text=True, check=False,
                               input="a\nb\nc\n", capture_output=True, timeout=cluster.PATIENCE_S)
         self.assert_exit(done, 0)
-        found = self.finished(process)
+        self.wait_progress(made)
+        found = self.interrupted(process)
         self.assert_nothing_lost(found)
         self.assertEqual(found["verify"]["foreign"], 3)
 
     def test_a_leader_that_dies_in_the_middle_loses_nothing(self):
         made, status = self.healthy()
-        process = self.running(made, "--rate", "500", "--duration", "3s", "--warmup", "0s")
+        process = self.running(made, *ENDLESS)
         made[status["leader"]].kill()
-        found = self.finished(process)
+        made.wait_other_leader(status["leader"])
+        self.wait_progress(made)
+        found = self.interrupted(process)
         self.assert_nothing_lost(found)
         self.assertGreater(found["counts"]["acked"], 0)
 
@@ -115,7 +149,7 @@ class Bench(Case):
             found = self.bench(path, "--rate", "200", "--size", size, *SHORT)
             self.assert_nothing_lost(found)
             self.assertEqual(found["verify"]["by"], "reads")
-            self.assertEqual(found["verify"]["records"], found["verify"]["acked"])
+            self.assert_only_its_records(found)
             self.assertIn("no folder here", found["floors_why"])
             self.assertIsNone(found["floors_ns"])
             self.assertIsNone(found["ratio_to_floor"]["p50"])
@@ -139,7 +173,7 @@ class Bench(Case):
 
     def test_a_cluster_that_dies_under_the_load_exits_4(self):
         made, _ = self.healthy()
-        process = self.running(made, "--rate", "500", "--duration", "10s", "--warmup", "0s")
+        process = self.running(made, *ENDLESS)
         for node in made.nodes:
             node.kill()
         out, error = process.communicate(timeout=cluster.PATIENCE_S)
@@ -147,31 +181,46 @@ class Bench(Case):
         self.assertIn("no node takes appends", error)
         self.assertEqual(out, "")
 
-    def test_a_client_that_the_machine_pauses_leaves_the_run_valid(self):
-        made, _ = self.healthy()
-        process = self.running(made, "--rate", "500", "--duration", "2s", "--warmup", "0s",
-                               "--no-floor")
-        for _ in range(5):  # As if its machine stood still.
+    def pause_often(self, process):
+        """As if its machine stood still."""
+        for _ in range(5):
             process.send_signal(signal.SIGSTOP)
             time.sleep(0.06)
             process.send_signal(signal.SIGCONT)
             time.sleep(0.1)
-        found = self.finished(process)
-        self.assertEqual(found["invalid_reasons"], [])
+
+    def assert_paused(self, found):
         self.assert_nothing_lost(found)
         self.assertGreater(found["pauses"]["count"], 0)
         self.assertGreater(found["pauses"]["longest_ns"], 50e6)
         self.assertIs(found["pauses"]["replicas_watched"], False)
         self.assertIs(found["latency_trusted"], False)
 
+    def test_pauses_of_the_client_are_counted(self):
+        made, _ = self.healthy()
+        process = self.running(made, "--rate", "100", "--duration", "60s", "--warmup", "0s",
+                               "--no-floor")
+        self.pause_often(process)
+        self.wait_progress(made)
+        self.assert_paused(self.interrupted(process))
+
+    @cluster.part("measure")
+    def test_a_client_that_the_machine_pauses_leaves_the_run_valid(self):
+        made, _ = self.healthy()
+        process = self.running(made, "--rate", "500", "--duration", "2s", "--warmup", "0s",
+                               "--no-floor")
+        self.pause_often(process)
+        found = self.finished(process)
+        self.assertEqual(found["invalid_reasons"], [])
+        self.assert_paused(found)
+
     def test_an_interrupt_leaves_neither_files_nor_processes(self):
         made, _ = self.healthy()
-        process = self.running(made, "--rate", "500", "--duration", "60s", "--warmup", "0s")
+        process = self.running(made, *ENDLESS)
         with open(f"/proc/{process.pid}/task/{process.pid}/children", encoding="ascii") as file:
             children = [int(pid) for pid in file.read().split()]
         self.assertEqual(len(children), 3, "one process of the floor for each node")
-        process.send_signal(signal.SIGINT)
-        found = self.finished(process)
+        found = self.interrupted(process)
         self.assertIn("interrupted", found["invalid_reasons"])
         self.assert_nothing_lost(found)
         self.assertFalse(any(os.path.exists(f"/proc/{pid}") for pid in children))
@@ -179,7 +228,7 @@ class Bench(Case):
 
     def test_the_floor_dies_with_a_run_that_is_killed(self):
         made, _ = self.healthy()
-        process = self.running(made, "--rate", "500", "--duration", "60s", "--warmup", "0s")
+        process = self.running(made, *ENDLESS)
         with open(f"/proc/{process.pid}/task/{process.pid}/children", encoding="ascii") as file:
             children = [int(pid) for pid in file.read().split()]
         process.kill()

@@ -1,8 +1,8 @@
 """`thole bench run --local` over real ports, and the echoes of `thole floor net`, most of them on
 virtual cards in a namespace that ends with the command.
 
-No time is judged: a run says whether it is valid, and a busy machine may make it invalid. What must
-hold is that nothing is lost, that the floor was measured over the same ports, and its order.
+A busy machine may make a run invalid, and may leave its floor without rounds. Nothing may be lost
+even then. The cases of the part `measure` also need a valid run, and the floor's times in order.
 """
 import json
 import os
@@ -20,7 +20,9 @@ from cluster import Case
 NOBODY = ["setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups", "--bounding-set",
           "-all", "--inh-caps", "-all", "--"]
 SHORT = ["--duration", "1s", "--warmup", "300ms", "--log-size", "64MiB", "--seed", "7", "--json"]
-ECHO = ["--duration", "200ms", "--json"]
+BRIEF = ["--duration", "300ms", "--warmup", "0s", "--log-size", "16MiB", "--idle", "block",
+         "--seed", "7", "--json"]
+ECHO = ["--duration", "100ms", "--json"]
 
 
 class PortsCase(Case):
@@ -52,9 +54,9 @@ class PortsCase(Case):
 
 
 class Run(PortsCase):
-    def measured(self, net, before=()):
+    def measured(self, net, before=(), flags=BRIEF):
         """A run over these ports, with its floor over the same."""
-        done = self.run_here("bench", "run", "--local", "3", "--net", net, "--closed", *SHORT,
+        done = self.run_here("bench", "run", "--local", "3", "--net", net, "--closed", *flags,
                              before=before)
         self.assertIn(done.returncode, [0, 1], done.stderr)
         found = json.loads(done.stdout)
@@ -64,7 +66,7 @@ class Run(PortsCase):
         self.assertGreater(found["counts"]["acked"], 0, found["invalid_reasons"])
         for wrong in ["lost", "duplicated", "out_of_order", "damaged"]:
             self.assertEqual(found["verify"][wrong], 0, found["verify"])
-        self.assertGreater(found["floors_ns"]["commit_count"], 0)
+        self.assertIsNone(found["floors_why"])
         self.assertEqual(os.listdir(self.folder), [])
         return found
 
@@ -72,7 +74,7 @@ class Run(PortsCase):
         """One of a few runs is valid and has enough rounds of floor for its medians, whatever else
         the machine and its disk do."""
         for _ in range(4):
-            found = self.measured(net, before)
+            found = self.measured(net, before, SHORT)
             floors = found["floors_ns"]
             if found["valid"] and floors["commit_p50"] is not None:
                 self.assertIsNotNone(floors["peer_echo_p50"])
@@ -81,12 +83,21 @@ class Run(PortsCase):
                 return
         self.fail(f"{found['invalid_reasons']} {found['floors_ns']}")
 
+    def test_a_cluster_in_one_process_loses_nothing_over_sockets(self):
+        self.measured("udp")
+
+    def test_a_cluster_in_one_process_loses_nothing_over_af_packet(self):
+        self.measured("af_packet", before=self.need_cards())
+
+    @cluster.part("measure")
     def test_a_cluster_in_one_process_is_measured_over_sockets(self):
         self.valid("udp")
 
+    @cluster.part("measure")
     def test_a_cluster_in_one_process_is_measured_over_af_packet(self):
         self.valid("af_packet", before=self.need_cards())
 
+    @cluster.part("measure")
     def test_a_cluster_in_one_process_is_measured_over_af_xdp(self):
         self.need_root()
         self.valid("af_xdp,mtu=3000")
@@ -103,27 +114,30 @@ class Run(PortsCase):
         net.do(net["home"], ["ip", "-batch", "-"], words)
         return net, ["nsenter", f"--net={net.namespaces['home']}", "--"]
 
+    @cluster.part("network")
     def test_interfaces_that_are_there_are_taken_by_their_numbers(self):
         net, inside = self.bridged()
-        self.valid("af_packet:p%d", before=inside)
+        self.measured("af_packet:p%d", before=inside)
         net.do(net["home"], ["ip", "-batch", "-"], "link set b2 nomaster\n")
-        done = self.run_here("bench", "run", "--local", "3", "--net", "af_packet:p%d", *SHORT,
+        done = self.run_here("bench", "run", "--local", "3", "--net", "af_packet:p%d", *BRIEF,
                              before=inside)
         self.assert_exit(done, 3, "do not hear")
         self.assertEqual(os.listdir(self.folder), [])
 
+    @cluster.part("network")
     def test_replicas_that_elect_nobody_exit_4(self):
         net, inside = self.bridged()
         # The ports hear each other, the nodes do not: whose datagrams begin with THOF.
         net.do(net["home"], ["nft", "-f", "-"],
                "table bridge deaf { chain forward { type filter hook forward priority 0; "
                "ether type ip meta l4proto udp @th,64,32 0x54484f46 drop; }; }\n")
-        done = self.run_here("bench", "run", "--local", "3", "--net", "af_packet:p%d", *SHORT,
+        done = self.run_here("bench", "run", "--local", "3", "--net", "af_packet:p%d", *BRIEF,
                              before=inside)
         self.assert_exit(done, 4, "no leader was elected within 10 s")
         self.assertEqual(os.listdir(self.folder), [])
 
 
+@cluster.part("measure")
 class Beside(PortsCase):
     """A running cluster at hosts of its own, and its floor on a second card of each host."""
 
@@ -212,13 +226,14 @@ class Echo(PortsCase):
         self.assertEqual(found["driver"], "net_af_packet")
         self.assertEqual(found["mtu"], 1500)
 
+    @cluster.part("network")
     def test_frames_come_back_over_af_xdp(self):
         self.need_root()
         self.assertEqual(self.echoes("af_xdp,mtu=3000")["mtu"], 3000)
 
     def test_all_is_the_disk_and_the_ports(self):
         found = self.judge(self.run_here("floor", "all", "--net", "ring", "--size", "100",
-                                         "--duration", "50ms", "--json"), "ring", "both")
+                                         *ECHO), "ring", "both")
         self.assertEqual([row["bytes"] for row in found["net"]["rows"]], [100, 100])
         self.assertEqual(len(found["disk"]), 4)
         self.assertEqual(os.listdir(self.folder), [])
@@ -253,7 +268,7 @@ class Echo(PortsCase):
         magic, echo, reply = b"THFL", 5, 6  # bench/floor_frame.h
         frame = magic + bytes([echo, 1]) + bytes(2) + (7).to_bytes(8, "little") + bytes(84)
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as own:
-            own.settimeout(2)
+            own.settimeout(cluster.PATIENCE_S)
             for wrong in [b"x", frame[:23], b"XXXX" + frame[4:],
                           magic + bytes([reply]) + frame[5:], bytes(100)]:
                 own.sendto(wrong, server)
@@ -266,6 +281,7 @@ class Echo(PortsCase):
             except TimeoutError:
                 return found
 
+    @cluster.part("network")
     def test_two_processes_at_two_hosts_echo_over_ports_of_their_own(self):
         self.need_root()
         net = network.Network(["n1", "home"])
@@ -285,7 +301,7 @@ class Echo(PortsCase):
 
     def test_nobody_who_answers_exits_4(self):
         at = "127.0.0.1:" + str(cluster.free_ports(1)[0])
-        done = self.run_here("floor", "net", "--to", at)
+        done = self.run_here("floor", "net", "--to", at, "--idle", "block")
         self.assert_exit(done, 4, at, "--serve")
         self.assertEqual(done.stdout, "")
 

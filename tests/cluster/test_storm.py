@@ -41,36 +41,37 @@ def pinned(place, cpus):
 
 
 class Hostile(Case):
-    def rigged(self, spec):
-        """Three healthy nodes on such ports; where the strangers stand; a port that nobody reads;
-        and on two CPUs or more, one for the strangers."""
-        cpus = sorted(os.sched_getaffinity(0))
-        self.strange = str(cpus[0])
-        self.rest = ",".join(str(cpu) for cpu in cpus[1:] or cpus)
+    def rigged(self, spec, cpus=None, **more):
+        """Three healthy nodes on such ports, and on these CPUs; and where the strangers stand."""
         if spec == "udp":
-            made = self.cluster(size="256MiB", storage=ROOM)
-            self.stranger = sink = network.HERE
-            sink_address = ["127.0.0.1", "0"]
+            self.net = None
+            self.stranger = network.HERE
         else:
             network.need()
-            net = network.Network(NAMES)
-            self.addCleanup(net.close)
-            made = self.cluster(size="256MiB", storage=ROOM, net=net)
-            self.stranger, sink = net["stranger"], net["sink"]
-            sink_address = [net.address("sink"), "7001"]
-            for node in made.nodes:
-                node.place.run("ip", "address", "flush", "dev", "eth0")
+            self.net = network.Network(NAMES)
+            self.addCleanup(self.net.close)
+            self.stranger = self.net["stranger"]
+        made = self.cluster(net=self.net, **more)
         made.format()
         for node in made.nodes:
-            node.place = pinned(node.place, self.rest)
+            if self.net is not None:
+                node.place.run("ip", "address", "flush", "dev", "eth0")
+            node.place = node.place if cpus is None else pinned(node.place, cpus)
             node.start(*([] if spec == "udp" else ["--net", f"{spec}:eth0"]))
-        process = sink.popen(*MORTAL, "python3", "-c", SINK, *sink_address, stdout=subprocess.PIPE,
-                             text=True)
-        self.addCleanup(process.communicate)
-        self.addCleanup(process.kill)
-        self.sink = f"{sink_address[0]}:{process.stdout.readline().strip()}"
         self.leader = made[made.wait_healthy()["leader"]]
         return made
+
+    def open_sink(self):
+        """The address of a port that nobody reads."""
+        if self.net is None:
+            place, host, port = network.HERE, "127.0.0.1", "0"
+        else:
+            place, host, port = self.net["sink"], self.net.address("sink"), "7001"
+        process = place.popen(*MORTAL, "python3", "-c", SINK, host, port, stdout=subprocess.PIPE,
+                              text=True)
+        self.addCleanup(process.communicate)
+        self.addCleanup(process.kill)
+        return f"{host}:{process.stdout.readline().strip()}"
 
     def words(self, kinds, targets, *more):
         program = os.path.join(os.path.dirname(cluster.THOLE), "tests", "cluster", "storm")
@@ -96,7 +97,7 @@ class Hostile(Case):
                               text=True, capture_output=True)
         self.assert_exit(done, 0)
         targets = [node.address for node in made.nodes]
-        before = made.status()
+        before = made.wait_healthy()
         for kinds in [UNWANTED, CLEVER, "forged"]:
             done = self.stranger.run(*self.words(kinds, targets, "--count", str(DATAGRAMS)),
                                      text=True, capture_output=True)
@@ -156,7 +157,10 @@ class Hostile(Case):
         return kept
 
     def storms(self, spec):
-        made = self.rigged(spec)
+        self.strange, *rest = map(str, sorted(os.sched_getaffinity(0)))
+        self.rest = ",".join(rest)
+        made = self.rigged(spec, self.rest, size="256MiB", storage=ROOM, raft=cluster.HASTY)
+        self.sink = self.open_sink()
         before = self.resident(made)
         everywhere = [node.address for node in made.nodes]
         kinds_and_targets = [(UNWANTED, [self.leader.address]),
@@ -176,17 +180,40 @@ class Hostile(Case):
         return self.counted(self.leader)
 
 
-class Strangers(Hostile):
+class Strangers(Hostile, cluster.Light):
     def test_nobody_is_answered_by_sockets(self):
         self.nobody_answers("udp")
 
+    def test_records_are_committed_during_a_storm(self):
+        made = self.rigged("udp")
+        lines = "".join(f"line {number}\n" for number in range(200))
+        words = self.words(f"{UNWANTED},{CLEVER}", [node.address for node in made.nodes])
+        with self.stranger.popen(*MORTAL, *words, stdout=subprocess.PIPE, text=True) as storm:
+            try:
+                made.wait(lambda: self.wrong_checksums(made), "the storm has begun")
+                done = made.place.run(cluster.THOLE, "append", "-c", made.path, "--timeout", "100s",
+                                      input=lines, text=True, capture_output=True)
+            finally:
+                storm.terminate()
+            self.assertEqual(json.loads(storm.communicate()[0])["replies"], 0)
+        self.assert_exit(done, 0)
+        made.wait_healthy()
+        self.assertEqual(thole("read", "-c", made.path, "--linearizable").stdout, lines)
+
+    def wrong_checksums(self, made):
+        nodes = json.loads(thole("net", "stat", "-c", made.path, "--json").stdout)["nodes"]
+        return sum(node["drops"]["frames.wrong_crc"] for node in nodes if node["reachable"])
+
+    @cluster.part("network")
     def test_nobody_is_answered_by_af_packet(self):
         self.nobody_answers("af_packet")
 
+    @cluster.part("network")
     def test_nobody_is_answered_by_af_xdp(self):
         self.nobody_answers("af_xdp")
 
 
+@cluster.part("measure")
 class Storms(Hostile):
     def setUp(self):
         super().setUp()
