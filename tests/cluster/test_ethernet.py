@@ -3,6 +3,7 @@ namespaces on a bridge, with clients that are plain kernel sockets."""
 import json
 import os
 import re
+import shutil
 import subprocess
 import tempfile
 import time
@@ -28,7 +29,7 @@ class EthernetCase(Case):
         for those in `kernel`."""
         self.net = network.Network(list(names))
         self.addCleanup(self.net.close)
-        made = self.cluster(len(names) - 1, net=self.net, **more)
+        made = self.cluster(len(names) - 1, net=self.net, **{"size": "8MiB", **more})
         for name in names:
             if name != "home" and name not in kernel:
                 self.ip(name, "address", "flush", "dev", "eth0")
@@ -53,15 +54,15 @@ class EthernetCase(Case):
         return [int(word) for word in done.stdout.split()]
 
     def read(self, made):
-        done = thole("read", "-c", made.path, place=made.place)
+        done = thole("read", "-c", made.path, "--linearizable", place=made.place)
         self.assert_exit(done, 0)
         return done.stdout.splitlines()
 
     def ping(self, made, node):
-        done = made.place.run("ping", "-q", "-c", "2", "-i", "0.2", "-W", "5",
-                              node.address.split(":")[0], text=True, capture_output=True)
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-        self.assertIn(" 0% packet loss", done.stdout)
+        for _ in range(2):  # After a first reply, ping would wait only two round trips for another.
+            done = made.place.run("ping", "-q", "-c", "1", "-W", "60", node.address.split(":")[0],
+                                  text=True, capture_output=True)
+            self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
     def start_refused(self, made, spec, *words, code=3, prefix=()):
         node = made[1]
@@ -100,15 +101,18 @@ class Serve(EthernetCase):
             self.assertNotIn("rx_arp_conflicts", counted)
         self.assertEqual({name: self.link(name) for name in NODES}, before)
 
+    @cluster.part("network")
     def test_af_packet(self):
         self.serve("af_packet:eth0")
 
+    @cluster.part("network")
     def test_af_packet_that_blocks_when_idle(self):
         self.serve("af_packet:eth0", "--idle", "block")
 
     def test_af_xdp(self):
         self.serve("af_xdp:eth0")
 
+    @cluster.part("network")
     def test_af_xdp_that_blocks_when_idle(self):
         self.serve("af_xdp:eth0", "--idle", "block")
 
@@ -123,6 +127,7 @@ class Serve(EthernetCase):
             done = thole("read", "-c", made.path, "--node", str(node.number), place=made.place)
             self.assert_exit(done, 0)
 
+    @cluster.part("network")
     def test_a_tap_is_a_link_to_the_kernel_beside_it(self):
         for spec in ["tap:thole0", "vdev:net_tap7,iface=thole0"]:
             made = self.rigged(["n1", "home"])
@@ -137,6 +142,7 @@ class Serve(EthernetCase):
             self.assertEqual(made[1].stop(), 0)
             self.assertNotIn("thole0", self.ip("n1", "link", "show"))
 
+    @cluster.part("network")
     def test_an_idle_node_that_blocks_sleeps(self):
         for spec in ["af_packet:eth0", "af_xdp:eth0"]:
             made = self.rigged(["n1", "home"])
@@ -169,7 +175,7 @@ for n in 1 2 3; do
 done
 trap 'kill $pids' EXIT
 printf 'one\\ntwo\\n' | "$THOLE" append -c cluster.ini
-"$THOLE" read -c cluster.ini
+"$THOLE" read -c cluster.ini --linearizable
 """
 
 
@@ -205,19 +211,21 @@ def readdress(made, net):
 class Unprivileged(Case):
     def test_any_driver_of_dpdk_is_a_port(self):
         # Two nodes on the two ends of a shared-memory link: no kernel carries their frames.
-        made = self.cluster(2)
+        made = self.cluster(2, size="8MiB", raft=cluster.HASTY)
         readdress(made, "127.255.77")
         made.format()
-        for patience_s in range(1, 8):  # A log is read when its node has ended.
-            with tempfile.TemporaryDirectory() as folder:
-                made[1].start("--net", f"vdev:net_vhost0,iface={folder}/v")
-                made[2].start("--net", f"vdev:net_virtio_user0,path={folder}/v")
-                time.sleep(patience_s)
-                self.assertEqual([node.stop() for node in made.nodes], [0, 0])
-            entries = [self.entries(node) for node in made.nodes]
-            if min(entries) > 0:
-                break
-        self.assertGreater(min(entries), 0)
+        with tempfile.TemporaryDirectory() as folder:
+            made[1].start("--net", f"vdev:net_vhost0,iface={folder}/v")
+            made[2].start("--net", f"vdev:net_virtio_user0,path={folder}/v")
+            for node in made.nodes:
+                made.wait(lambda: self.knows_a_commit(node), f"node {node.number} knows a commit")
+            self.assertEqual([node.stop() for node in made.nodes], [0, 0])
+        self.assertGreater(min(self.entries(node) for node in made.nodes), 0)
+
+    def knows_a_commit(self, node):
+        """No command reaches the node, so its superblock has to tell."""
+        copy = shutil.copytree(node.data, node.data + ".copy", dirs_exist_ok=True)
+        return re.search(r'"bootstrapped": ?true', thole("log", "ls", "--json", copy).stdout)
 
     def entries(self, node):
         done = thole("log", "verify", node.data, "--json")
@@ -232,7 +240,7 @@ class Unprivileged(Case):
         self.assert_exit(done, 3, "has the same number. Start again")
 
     def test_three_nodes_serve_in_a_user_namespace_without_any_privilege(self):
-        made = self.cluster()
+        made = self.cluster(size="8MiB")
         readdress(made, "10.0.0")
         plain = []
         if os.geteuid() == 0:  # Then as nobody.
@@ -249,6 +257,7 @@ class Unprivileged(Case):
         self.assertEqual(done.stdout.split(), ["0", "1", "one", "two"])
 
 
+@cluster.part("network")
 class Change(EthernetCase):
     def test_a_node_that_comes_back_with_another_mac_is_followed(self):
         for spec in ["af_packet:eth0", "af_xdp:eth0"]:
@@ -290,6 +299,7 @@ class Change(EthernetCase):
             made.wait_healthy()
 
 
+@cluster.part("network")
 class Manners(EthernetCase):
     def test_what_a_killed_node_left_is_replaced_and_what_is_anothers_is_not(self):
         made = self.rigged(["n1", "home"])

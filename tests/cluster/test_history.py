@@ -36,6 +36,10 @@ def read(invoked, returned, first, names, bound=None, reached=0, linearizable=Tr
 class Planted(unittest.TestCase):
     """One history for each kind of violation, and its right neighbour."""
 
+    @classmethod
+    def setUpClass(cls):
+        """Makes these cases one job: together they take less time than a start of Python."""
+
     def assert_kinds(self, kinds, one, log, start=0):
         found = history.check(one, start, [name.encode() for name in log])
         self.assertEqual([kind for kind, _ in found], kinds, found)

@@ -12,7 +12,7 @@ import cluster
 from network import Place
 
 
-class Hosts(cluster.Case):
+class Hosts(cluster.Light):
     def setUp(self):
         super().setUp()
         self.made = self.cluster()
@@ -71,12 +71,12 @@ class Hosts(cluster.Case):
         self.format()
         self.tell({1: "127.0.0.1"})
         made[1].start()
-        self.assertIn("the host db2.test of [node 2]", made[1].said())
+        made.wait(lambda: "the host db2.test of [node 2]" in made[1].said(), "it names the host")
         self.tell_all()
         made[2].start()
         made[3].start()
         made.wait_healthy()
-        self.assertIn("node 2 now has the address 127.0.0.2", made[1].said())
+        made.wait(lambda: "node 2 now has the address 127.0.0.2" in made[1].said(), "it says so")
 
     def test_a_node_that_moves_is_found_at_its_new_address(self):
         made = self.made
@@ -146,7 +146,12 @@ class Hosts(cluster.Case):
         self.addCleanup(watcher.kill)
         self.assertTrue(json.loads(watcher.stdout.readline())["healthy"])
         self.move_all()
-        made.wait(lambda: json.loads(watcher.stdout.readline())["healthy"], "it sees them again")
+
+        def sees_them():
+            found = json.loads(watcher.stdout.readline())  # It may be from before the move.
+            return found["healthy"] and ([node["address"] for node in found["nodes"]]
+                                         == [node.address for node in made.nodes])
+        made.wait(sees_them, "it sees them again")
 
     def test_a_status_that_goes_on_returns_to_the_address_of_its_file(self):
         made = self.made

@@ -19,7 +19,7 @@ from cluster import Case
 NOBODY = ["setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups", "--bounding-set",
           "-all", "--inh-caps", "-all", "--"]
 LINES = [f"line {number}" for number in range(100)]
-SIZE = ["--size", "32MiB"]
+SIZE = ["--size", "8MiB"]
 
 
 # Runs a command as nobody in a user namespace in which no other one may be made.
@@ -93,7 +93,7 @@ class LabCase(Case):
         return [int(word) for word in words.split()]
 
     def read(self):
-        return self.inside("thole", "read", "-c", "cluster.ini").splitlines()
+        return self.inside("thole", "read", "-c", "cluster.ini", "--linearizable").splitlines()
 
     def status(self):
         return json.loads(self.run_lab("status", "--json").stdout)
@@ -104,6 +104,7 @@ class LabCase(Case):
             found = self.status()
             if holds(found):
                 return found
+            time.sleep(0.1)
         self.fail(f"waited {cluster.PATIENCE_S} s in vain until {what}; {found}")
 
     def wait_healthy(self):
@@ -156,7 +157,7 @@ class LabCase(Case):
         self.down()
 
     def kill_and_start(self):
-        old = self.status()["cluster"]["leader"]
+        old = self.wait_healthy()["cluster"]["leader"]
         self.lab("kill", str(old))
         self.append(["while one is away"])
         found = self.status()
@@ -213,15 +214,20 @@ class LabCase(Case):
     def slow_a_disk(self):
         words = self.lab("slow-disk", "2", "3ms", "--share", "50", "--seed", "77")
         self.assertIn("3 ms before 50 % of its writes, seed 77", words)
-        found = self.wait_healthy()
+        found = self.wait_status(lambda found: found["cluster"]["healthy"]
+                                 and found["cluster"]["nodes"][1]["slow_disk"], "node 2 is slow")
         self.assertEqual(found["nodes"][1]["slow_disk"],
                          {"delay_ns": 3000000, "share_percent": 50.0, "seed": 77})
         self.assertEqual([node["slow_disk"] for node in found["cluster"]["nodes"]],
                          [False, True, False])
-        self.assertIn("SLOW DISK", self.inside("thole", "status", "-c", "cluster.ini"))
+        done = self.run_lab("shell", "--", "thole", "status", "-c", "cluster.ini")
+        self.assertIn(done.returncode, [0, 1], done.stderr)  # An election may be under way.
+        self.assertIn("SLOW DISK", done.stdout)
         self.append(["on a slow disk"])
         self.lab("slow-disk", "2", "off")
-        self.assertIsNone(self.status()["nodes"][1]["slow_disk"])
+        found = self.wait_status(lambda found: found["cluster"]["nodes"][1]["slow_disk"] is False,
+                                 "node 2 is not slow")
+        self.assertIsNone(found["nodes"][1]["slow_disk"])
         self.assertNotIn("SLOW DISK", self.run_lab("status").stdout)
 
     def flap_and_pause(self):
@@ -240,8 +246,10 @@ class LabCase(Case):
         end = time.monotonic() + cluster.PATIENCE_S
         while os.path.exists(f"/proc/{keeper}/ns/net"):
             self.assertLess(time.monotonic(), end)
+            time.sleep(0.001)
 
 
+@cluster.part("network")
 class AsRoot(LabCase):
     def setUp(self):
         network.need()
@@ -325,6 +333,7 @@ class AsRoot(LabCase):
                             "--clients", "1", "--duration", duration, "--warmup", "50ms",
                             "--no-floor", *more).stdout
 
+    @cluster.part("measure")
     def test_results_against_a_slow_disk_say_so(self):
         self.lab("up", "--size", "128MiB", "--net", "udp")  # Room for a page a record.
         found = json.loads(self.bench("1s", "--json"))
@@ -432,6 +441,7 @@ class Refusals(LabCase):
         self.assertFalse(os.path.exists(self.dir))
 
 
+@cluster.part("network")
 class Wrong(LabCase):
     """In one lab: words that make no sense there."""
 

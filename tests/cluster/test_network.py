@@ -31,6 +31,7 @@ except BlockingIOError:
 """
 
 
+@cluster.part("network")
 class Rig(Case):
     def setUp(self):
         network.need()

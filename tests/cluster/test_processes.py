@@ -12,12 +12,12 @@ import termios
 import time
 
 import cluster
-from cluster import Case
+from cluster import Light
 
 
-class Election(Case):
+class Election(Light):
     def test_three_nodes_elect_and_become_healthy(self):
-        made, found = self.healthy()
+        made, found = self.healthy(size="32MiB")
         self.assertEqual(found["exit"], 0)
         self.assertEqual(found["cluster"], cluster.CLUSTER_ID)
         self.assertIn(found["leader"], [1, 2, 3])
@@ -169,9 +169,9 @@ class Election(Case):
         self.assertEqual(len({node["term"] for node in found["nodes"]}), 1)
 
 
-class Bootstrap(Case):
+class Bootstrap(Light):
     def test_a_first_start_waits_for_every_voter_and_says_for_whom(self):
-        made = self.cluster()
+        made = self.cluster(raft=cluster.HASTY)  # The pause below lasts many election timeouts.
         made[1].format()
         made[2].format()
         made[1].start()
@@ -182,9 +182,12 @@ class Bootstrap(Case):
         self.assertFalse(found["healthy"])
         for node in found["nodes"][:2]:
             self.assertEqual(node["commit_index"], 0)
-        done = cluster.thole("status", "-c", made.path)
-        self.assert_exit(done, 1)
-        self.assertIn("waits for node 3", done.stdout)
+
+        def table():
+            done = cluster.thole("status", "-c", made.path)
+            self.assert_exit(done, 1)
+            return done.stdout
+        made.wait(lambda: "waits for node 3" in table(), "the table says it too")
         time.sleep(4)  # Its log is not there, so nobody can know that it never was.
         self.assertFalse(made.status()["available"])
         made[3].format()
@@ -193,7 +196,7 @@ class Bootstrap(Case):
         self.assertEqual(found["notes"], "")
 
     def test_a_node_formatted_anew_is_a_stranger_and_the_others_go_on(self):
-        made, found = self.healthy()
+        made, found = self.healthy(raft=cluster.HASTY)  # Many elections are to fail below.
         lost = found["leader"] % 3 + 1
         made[lost].kill()
         shutil.rmtree(made[lost].data)
@@ -233,7 +236,7 @@ class Bootstrap(Case):
         self.assertFalse(os.path.exists(made[1].data))
 
 
-class Tests(Case):
+class Tests(Light):
     """These tests themselves."""
 
     def test_nothing_runs_on_and_little_stays_when_a_test_is_killed(self):
@@ -251,7 +254,7 @@ class Tests(Case):
             self.assertEqual(len(pids), 3)
             test.kill()
         made = self.cluster()
-        self.assertFalse(os.path.exists(folder))
+        made.wait(lambda: not os.path.exists(folder), "its folder is gone")
         made.wait(lambda: not any(is_running(pid) for pid in pids), "its nodes are gone")
 
 

@@ -9,6 +9,7 @@ from cluster import thole
 LINES = test_ethernet.LINES
 
 
+@cluster.part("network")
 class Routes(test_ethernet.EthernetCase):
     def check(self, made):
         """The cluster works, and its nodes answer pings."""

@@ -2,6 +2,7 @@
 and what they have counted (`thole net stat`)."""
 import json
 import os
+import pathlib
 import re
 import shutil
 import socket
@@ -11,7 +12,7 @@ import time
 
 import cluster
 import network
-from cluster import Case, REPOSITORY, thole
+from cluster import Light, REPOSITORY, thole
 
 DISSECTOR = os.path.join(REPOSITORY, "net", "thole.lua")
 LINES = [f"line {number}" for number in range(300)]
@@ -47,7 +48,7 @@ def statistics(path):
     return options
 
 
-class WireCase(Case):
+class WireCase(Light):
     def tshark(self, path, *arguments):
         if shutil.which("tshark") is None:
             self.skipTest("there is no tshark (Debian: apt install tshark)")
@@ -136,6 +137,7 @@ class Capture(WireCase):
         self.assertTrue(seen(leader, 32, 1), "requests")
         self.assertTrue(seen(leader, 33, 2), "replies")
 
+    @cluster.part("tools")
     def test_udp(self):
         made = self.cluster()
         self.serve_and_capture(made, "udp")
@@ -156,7 +158,7 @@ class Capture(WireCase):
             net[name].run("ip", "address", "flush", "dev", "eth0")
 
         def ping(made):
-            done = made.place.run("ping", "-q", "-c", "2", "-i", "0.2", "-W", "5",
+            done = made.place.run("ping", "-q", "-c", "1", "-W", "60",
                                   made[1].address.split(":")[0], text=True, capture_output=True)
             self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.serve_and_capture(made, spec, ping)
@@ -166,23 +168,29 @@ class Capture(WireCase):
         for told in ["ARP\t0x00000001\t", "ICMP\t0x00000001\t8", "ICMP\t0x00000002\t0"]:
             self.assertIn(told, protocols)
 
+    @cluster.part("tools")
     def test_af_packet(self):
         self.on_ethernet("af_packet:eth0")
 
+    @cluster.part("tools")
     def test_af_xdp(self):
         self.on_ethernet("af_xdp:eth0")
 
-    def test_a_file_ends_at_its_size_and_says_what_is_missing(self):
+    def overfilled(self):
+        """A stopped cluster of one whose capture is full, and the drops that it has reported."""
         made = self.cluster(1)
         made.format()
-        path = self.pcap(made, 1)
-        made[1].start("--pcap", f"{path},size=64KiB")
+        made[1].start("--pcap", f"{self.pcap(made, 1)},size=64KiB")
         made.wait_healthy()
         self.append(made, ["x" * 1000] * 400)
-        _, nodes = self.stat(made)
-        told = nodes[0]["drops"]["capture.dropped_full"]
-        self.assertGreater(told, 0)
+        told = made.wait(lambda: self.stat(made)[1][0]["drops"]["capture.dropped_full"],
+                         "packets are dropped")
         self.assertEqual(made[1].stop(), 0)
+        return made, told
+
+    def test_a_file_ends_at_its_size_and_says_what_is_missing(self):
+        made, told = self.overfilled()
+        path = self.pcap(made, 1)
         self.assertLessEqual(os.path.getsize(path), 65536)
         self.assertIn("missed after it was full: `,size=` allows more", made[1].said())
         dropped = statistics(path)[DROPPED]
@@ -190,8 +198,8 @@ class Capture(WireCase):
         kept = [kind for kind, _ in blocks(path)].count(PACKET)
         self.assertEqual(kept + dropped, self.counted(made[1], "rx_frames") +
                          self.counted(made[1], "tx_frames"))
-        self.packets(path)
 
+    @cluster.part("tools")
     def test_a_snap_keeps_that_much_of_every_packet(self):
         made = self.cluster(1)
         made.format()
@@ -205,17 +213,28 @@ class Capture(WireCase):
             self.assertEqual(int(packet["frame.cap_len"]), min(int(packet["frame.len"]), 100))
             self.assertEqual(packet["_ws.expert.message"], "")
 
-    def test_what_a_killed_node_had_written_can_be_read(self):
+    def capture_of_a_killed_node(self):
+        """Its path. It has the requests and replies of six appends."""
         made = self.cluster(1)
         made.format()
         path = self.pcap(made, 1)
         made[1].start("--pcap", path)
         made.wait_healthy()
-        self.append(made, LINES)
-        made.wait(lambda: os.path.getsize(path) > 10000, "something is written")
+        for line in [*LINES[:6], "the last line"]:
+            self.append(made, [line])
+        made.wait(lambda: b"the last line" in pathlib.Path(path).read_bytes(), "all is written")
         made[1].kill()
+        return path
+
+    def test_what_a_killed_node_had_written_can_be_read(self):
+        path = self.capture_of_a_killed_node()
         self.assertGreater([kind for kind, _ in blocks(path)].count(PACKET), 10)
-        self.packets(path)
+
+    @cluster.part("tools")
+    def test_tshark_reads_a_full_file_and_that_of_a_killed_node(self):
+        for path in [self.pcap(self.overfilled()[0], 1), self.capture_of_a_killed_node()]:
+            self.assertEqual(len(self.packets(path)),
+                             [kind for kind, _ in blocks(path)].count(PACKET))
 
     def test_files_that_cannot_be_written_are_refused_and_left_alone(self):
         made = self.cluster(2)
@@ -263,7 +282,8 @@ class Stat(WireCase):
         made.format()
         made.start()
         made.wait_healthy()
-        self.append(made, LINES)
+        for line in LINES[:10]:
+            self.append(made, [line])
         code, before = self.stat(made)
         self.assertEqual(code, 0)
         self.assertEqual([node["id"] for node in before], [1, 2])
