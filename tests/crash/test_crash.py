@@ -22,14 +22,13 @@ import subprocess
 import sys
 import tempfile
 import time
-import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 import cluster  # pylint: disable=wrong-import-position
 from cluster import thole  # pylint: disable=wrong-import-position
 
-IMAGES = int(cluster.take_option("--images") or "2700")
-RECORDS = int(cluster.take_option("--records") or "5000")
+IMAGES = int(cluster.cases.take_option("--images") or "2700")
+RECORDS = int(cluster.cases.take_option("--records") or "5000")
 SEGMENT_BYTES = 256 * 1024  # The least.
 RETENTION_BYTES = 2 * SEGMENT_BYTES
 SIZE = "4608KiB"  # Room for it, beside what is not trimmed yet because a follower lags.
@@ -104,10 +103,17 @@ class Disks:
 class Crash(cluster.Case):
     """A recorded run, and its power cuts."""
 
+    def setUp(self):
+        if not os.path.exists("/dev/fuse"):
+            self.skipTest("no /dev/fuse")
+        if IN_NAMESPACE not in os.environ:
+            self.skipTest("neither root nor a user namespace to mount in")
+
     def record(self, count, devices):
         """A cluster's run of RECORDS acknowledged records: the disks."""
         made = self.cluster(count, size=SIZE, segment="256KiB",
-                            storage=f"retention = {RETENTION_BYTES // 1024}KiB\n")
+                            storage=f"retention = {RETENTION_BYTES // 1024}KiB\n",
+                            raft=cluster.HASTY)
         made.format()
         disks = Disks(self, made, devices)
         self.acks = os.path.join(made.folder, "acks")
@@ -137,12 +143,18 @@ class Crash(cluster.Case):
     def acked(self):
         return os.path.getsize(self.acks) // 24
 
+    def wait_acked(self, count, writer):
+        """It looks often: otherwise a fast writer would end before the faults."""
+        end = time.monotonic() + cluster.PATIENCE_S
+        while self.acked() < count and writer.poll() is None:
+            self.assertLess(time.monotonic(), end, f"{count} records are not acknowledged")
+            time.sleep(0.01)
+
     def disturb(self, made, writer):
         """Kill, stop and start nodes, one at a time, and hand over, at even parts of the run."""
         random = cluster.rng(self)
         for part in range(1, 7):
-            made.wait(lambda part=part: self.acked() >= RECORDS * part // 7
-                      or writer.poll() is not None, "records are acknowledged")
+            self.wait_acked(RECORDS * part // 7, writer)
             node = made.nodes[random.randrange(len(made.nodes))]
             if part % 3 == 0 and len(made.nodes) > 1:
                 thole("leader", "transfer", "-c", made.path)
@@ -222,16 +234,12 @@ def enter_namespace():
     within = ["unshare", *user, "--mount", "--propagation", "private", "--"]
     if shutil.which(within[0]) is None or subprocess.run([*within, "true"], check=False,
                                                          capture_output=True).returncode != 0:
-        print("skipped: neither root nor a user namespace to mount in")
-        sys.exit(SKIPPED)
+        return
     os.environ[IN_NAMESPACE] = "1"
     os.execvp(within[0], [*within, *sys.orig_argv])
 
 
 if __name__ == "__main__":
-    if not os.path.exists("/dev/fuse"):
-        print("skipped: no /dev/fuse")
-        sys.exit(SKIPPED)
     enter_namespace()
     TOOLS = os.path.abspath(sys.argv.pop(2))
     sys.argv[1] = os.path.abspath(sys.argv[1])
