@@ -1,32 +1,54 @@
 #!/usr/bin/env python3
-"""make_archive.py: make tests/compat/500b0a7.tar.xz, with the programs of version 500b0a7.
+"""Make the archive of a released version in tests/compat, with the programs of that version.
 
-Usage: tests/compat/make_archive.py [THOLE]
+It builds them beside THOLE. At each feature level of the release a cluster is filled until its ring
+has wrapped and is trimmed; then come records of all sizes, sessions with names, refused appends,
+and several terms. From level 2 on there are more names than level 1 keeps, and an ended session.
+Level 3 adds positions of readers, a trim by command, and a voter and a learner that joined from a
+snapshot. The archive has
 
-It builds them beside THOLE (build/thole). A cluster of three is filled until its ring has wrapped
-and is trimmed; then come records of all sizes, sessions with names, refused appends, and several
-terms. The archive has
-
-    n1/log n2/log n3/log  the logs of the stopped nodes
-    records.bak           a backup of the cluster
-    told.json             what 500b0a7 said of all that: see tell()
+    n1/log n2/log n3/log  the logs of the stopped nodes at level 1
+    records.bak           a backup of that cluster
+    told.json             what the release said of all that, and the keys of its other JSON
+    level2/ level3/       the same three at the further levels
     frames.pcap           frames of every kind, as its encoder wrote them
     options.bash          the commands and their options
-    thole.h thole.py example.c
+    thole.h thole.py      the library's header and binding, and its examples
 """
+import argparse
+import concurrent.futures
+import contextlib
 import json
 import os
+import pathlib
 import shutil
-import subprocess
+import socket
+import struct
 import sys
 import tarfile
+import tempfile
 
 import released
-from released import cluster
+from released import append, cluster
+
+import changing  # In the folder of cluster.py.
+
+sys.path.insert(0, os.path.join(cluster.REPOSITORY, "tests", "cli"))
+from support import crc32c  # noqa: E402  pylint: disable=wrong-import-position
 
 thole = cluster.thole
 FILL_LINES = 40
+NAMES = 260  # Level 1 keeps 256.
+WRITERS = 16  # That open these names at the same time.
 SIZES = [0, 1, 100, 3000, 9000, 60000]  # The last one travels in fragments.
+FRAMES = "tests/cli/wire_frames"
+UPGRADE = 44  # The kind of frame.
+
+
+def address(number):
+    """Logs of level 3 hold addresses, and nodes that start with them send there. So these are
+    addresses that no test uses."""
+    return f"127.0.2.1:{9020 + number}"
 
 
 def text(name, size):
@@ -34,29 +56,82 @@ def text(name, size):
     return (f"{name} " * size)[:size]
 
 
-def append(made, lines, *more, code=0):
-    """Append lines; their offsets."""
-    done = subprocess.run([cluster.THOLE, "append", "-c", made.path, *more], text=True,
-                          input="".join(line + "\n" for line in lines), capture_output=True,
-                          check=False)
-    assert done.returncode == code, done.stderr
-    return [int(offset) for offset in done.stdout.split()]
+def command(made, *arguments):
+    done = made.command(*arguments)
+    assert done.returncode == 0, done.stderr
 
 
-def write_sessions(made):
+def request_level(made, level):
+    """Send the leader an UPGRADE (docs/WIRE.md). `thole upgrade` asks only for the newest level."""
+    frame = bytearray(struct.pack("<4sHBxBBHIIIQQQQQQ16xI4x", b"THOF", 1, UPGRADE, 0, 0, 0, 96, 0,
+                                  0, int(made.id, 16), 1, 1, 0, 0, 1, level))
+    struct.pack_into("<I", frame, 16, crc32c(frame))
+    host, port = made[made.wait_healthy()["leader"]].address.split(":")
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
+        sender.sendto(frame, (host, int(port)))
+
+
+def begin(made, release, level):
+    """Start a new cluster at this level. At level 3 node 5 has the place that node 3 takes."""
+    numbers = (1, 2, 5) if level >= 3 else (1, 2, 3)
+    made.nodes = [made.create(number, address(number)) for number in numbers]
+    made.write_all()
+    made.format()
+    for node in made.nodes:
+        if node is made.nodes[-1] and level < release.level:  # Without it they begin at level 1.
+            made.wait_status(lambda found: found["available"], "two nodes have begun")
+        node.start()
+    made.wait_healthy()
+    while made.status().get("level", 1) < level:
+        request_level(made, level)
+    assert made.wait_healthy().get("level", 1) == level
+
+
+def change_members(made):
+    """Node 3 replaces node 5, and node 4 stays a learner. Both lack what is trimmed."""
+    voter = made.launch(3, address=address(3))
+    command(made, "member", "replace", 5, voter.argument)
+    made.forget(made[5])
+    made.enlist(voter)
+    learner = made.launch(4, address=address(4))
+    command(made, "member", "add", learner.argument)
+    made.enlist(learner)
+    made.write_all()
+    made.wait_healthy()
+
+
+def fill(made, level):
+    """Write what is trimmed again, so that only snapshots and restated sessions tell of it."""
+    with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:
+        list(pool.map(lambda number: append(made, ["name"], "--session", f"name{number}"),
+                      range(NAMES if level >= 2 else 0)))
+    if level >= 3:
+        command(made, "position", "slow", 1)
+    end = append(made, [text(f"fill {number}", 60000) for number in range(FILL_LINES)])[-1]
+    made.wait_status(lambda found: all(node["log_start_offset"] > 2 for node in found["nodes"]),
+                     "all logs are trimmed")
+    if level >= 3:
+        start = max(node["log_start_offset"] for node in made.status()["nodes"])
+        trimmed = objects(made.folder, "trim", "--before", str(end), "--force")[0]
+        assert trimmed["log_start_offset"] > start, trimmed
+
+
+def write_sessions(made, level):
     """What is in the log at the end, beside what fills it. The lines of each session by its name,
     each session numbered from 1 on."""
     sessions = {"early": ["first", "second"]}
     append(made, sessions["early"], "--session", "early")
-    append(made, [text(f"fill {number}", 60000) for number in range(FILL_LINES)])
-    made.wait_status(lambda found: all(node["log_start_offset"] > 2 for node in found["nodes"]),
-                     "all logs are trimmed")
+    fill(made, level)
     sessions["orders"] = [text(f"order {size}", size) for size in SIZES]
-    append(made, sessions["orders"], "--session", "orders", "--first", "1")
+    offsets = append(made, sessions["orders"], "--session", "orders", "--first", "1")
     append(made, ["refused"], "--session", "orders", "--expect", "1", code=1)
     append(made, ["refused"], "--expect", "1", code=1)
-    leader = made.status()["leader"]
-    assert thole("leader", "transfer", "-c", made.path).returncode == 0
+    if level >= 2:
+        command(made, "sessions", "--end", "name0")
+    if level >= 3:
+        command(made, "position", "billing", offsets[-1])
+        change_members(made)
+    command(made, "leader", "transfer")
     append(made, ["gr\u00fc\u00dfe", "tab\there"])
     sessions["billing"] = ["paid", "owed"]
     append(made, sessions["billing"][:1], "--session", "billing")
@@ -69,15 +144,15 @@ def write_sessions(made):
     return sessions
 
 
-def objects(folder, *command, codes=(0,)):
+def objects(folder, *arguments, codes=(0,)):
     """What a command prints with --json, run in a folder, so that no other path is in it."""
-    done = thole(*command, "--json", cwd=folder)
+    done = thole(*arguments, "--json", cwd=folder)
     assert done.returncode in codes, done.stderr
     return released.objects(done.stdout)
 
 
 def blank(value):
-    """The same keys and types, without what was measured."""
+    """The same keys and types, without what was measured or belongs to this machine."""
     if isinstance(value, dict):
         return {key: blank(one) for key, one in value.items()}
     if isinstance(value, list):
@@ -85,63 +160,101 @@ def blank(value):
     return None if value is None else type(value)()
 
 
-def tell(made, sessions):
+def tell(made, release, level, sessions):
     """What the programs say: of the cluster while it serves, then of the logs; with the offsets of
     each session's lines, which are given again."""
+    def ask(*arguments):
+        return objects(made.folder, *arguments, "-c", "cluster.ini")
     told = {"sessions": {
         name: {"lines": lines, "offsets": append(made, lines, "--session", name, "--first", "1")}
         for name, lines in sessions.items()}}
-    for command in ("backup --output records.bak", "read", "status", "leader show", "net stat"):
-        told[command.split(" --")[0]] = objects(made.folder, *command.split(), "-c", "cluster.ini")
+    for words in ("backup --output records.bak", "read", *released.QUERIES):
+        told[words.split(" --")[0]] = ask(*words.split())
+    if release.level >= 2:
+        told["names"] = ask("sessions")
+    if level >= 3:
+        told["position"] = ask("position")
+        told["member list"] = ask("member", "list")
     made.stop()
-    for command in ("ls", "dump", "verify"):
-        told[f"log {command}"] = {node.number: objects(made.folder, "log", command,
-                                                       f"n{node.number}") for node in made.nodes}
-    for command in released.MEASURE:  # Pauses of the machine make a run invalid: exit code 1.
-        told[command] = blank(objects(made.folder, *command.split(), codes=(0, 1)))
+    for name in ("ls", "dump", "verify"):
+        told[f"log {name}"] = {node.number: objects(made.folder, "log", name, f"n{node.number}")
+                               for node in made.nodes}
     return told
 
 
-def pack(folder):
+def tell_keys(release):
+    """The keys and types in the JSON of the release's commands."""
+    with contextlib.closing(cluster.Cluster()) as made:
+        made.format()
+        made.start()
+        made.wait_healthy()
+        append(made, ["one"], "--session", "writer")
+        # Pauses of the machine make a run invalid: exit code 1.
+        return {words: blank(objects(made.folder, *words.split(),
+                                     codes=(0, 1) if words in released.MEASURE else (0,)))
+                for words in release.commands}
+
+
+def keep_level(release, level, folder):
+    """Put the logs, the backup and told.json of a feature level into a folder."""
+    with contextlib.closing(changing.Cluster(0, storage=released.STORAGE)) as made:
+        begin(made, release, level)
+        told = tell(made, release, level, write_sessions(made, level))
+        for node in made.nodes:
+            os.makedirs(folder / f"n{node.number}")
+            shutil.copy(os.path.join(node.data, "log"), folder / f"n{node.number}")
+        shutil.move(os.path.join(made.folder, "records.bak"), folder)
+    if level == 1:
+        told.update(tell_keys(release))
+    (folder / "told.json").write_text(json.dumps(told, indent=1, sort_keys=True), encoding="ascii")
+
+
+def refuse_private(folder):
+    """An archive is published, so it must not tell where it was made."""
+    host = socket.gethostname()
+    words = [cluster.FOLDER, cluster.REPOSITORY + "/", *([host] if len(host) >= 6 else [])]
+    for path in filter(pathlib.Path.is_file, folder.rglob("*")):
+        content = path.read_bytes()
+        for word in words:
+            if word.encode() in content:
+                sys.exit(f"{path.relative_to(folder)} contains `{word}`; no archive was written")
+
+
+def pack(folder, path):
     def plain(member):
         member.uid = member.gid = member.mtime = 0
         member.uname = member.gname = ""
         return member
-    with tarfile.open(released.ARCHIVE, "w:xz", preset=9) as archive:
+    with tarfile.open(path, "w:xz", preset=9) as archive:
         for name in sorted(os.listdir(folder)):
-            archive.add(os.path.join(folder, name), name, filter=plain)
+            archive.add(folder / name, name, filter=plain)
 
 
 def main():
-    if len(sys.argv) > 1:
-        cluster.THOLE = os.path.abspath(sys.argv[1])
-    frames = "tests/cli/wire_frames"
-    release = released.build(frames)
-    cluster.THOLE = release.thole
-    made = cluster.Cluster(**released.CLUSTER)
-    try:
-        folder = os.path.join(made.folder, "archive")
-        os.mkdir(folder)
-        made.format()
-        made.start()
-        made.wait_healthy()
-        told = tell(made, write_sessions(made))
-        shutil.move(os.path.join(made.folder, "records.bak"), folder)
-        for node in made.nodes:
-            os.mkdir(os.path.join(folder, f"n{node.number}"))
-            shutil.copy(os.path.join(node.data, "log"), os.path.join(folder, f"n{node.number}"))
-        with open(os.path.join(folder, "told.json"), "w", encoding="ascii") as out:
-            json.dump(told, out, indent=1, sort_keys=True)
-        with open(os.path.join(folder, "options.bash"), "w", encoding="ascii") as out:
-            out.write(thole("completion", "bash").stdout)
-        released.run(os.path.join(release.built, frames), "1", "2",
-                     os.path.join(folder, "frames.pcap"), os.devnull)
-        for name in ("thole.h", "thole.py", "example.c"):
-            shutil.copy(os.path.join(release.client, name), folder)
-        pack(folder)
-    finally:
-        made.close()
-    print(f"{released.ARCHIVE}: {os.path.getsize(released.ARCHIVE)} bytes")
+    releases = {release.version: release for release in released.RELEASES}
+    parser = argparse.ArgumentParser(description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("version", choices=releases)
+    parser.add_argument("thole", metavar="THOLE", nargs="?", default=cluster.THOLE,
+                        help="today's program (build/thole)")
+    parser.add_argument("--output", metavar="FILE", help="instead of tests/compat/COMMIT.tar.xz")
+    arguments = parser.parse_args()
+    cluster.THOLE = os.path.abspath(arguments.thole)
+    release = releases[arguments.version].build(FRAMES)
+    output = arguments.output or release.archive
+    with tempfile.TemporaryDirectory(prefix="thole-archive-") as name:
+        folder = pathlib.Path(name)
+        released.run(os.path.join(release.built, FRAMES), "1", "2", str(folder / "frames.pcap"),
+                     os.devnull)
+        for file in release.client_files:
+            shutil.copy(os.path.join(release.client, file), folder)
+        cluster.THOLE = release.thole  # Last: the paths of a release depend on it.
+        (folder / "options.bash").write_text(thole("completion", "bash").stdout, encoding="ascii")
+        for level in release.levels:
+            keep_level(release, level, folder / released.level_folder(level))
+        refuse_private(folder)
+        pack(folder, output)
+    print(f"{output}: {os.path.getsize(output)} bytes")
 
 
 if __name__ == "__main__":

@@ -1,23 +1,10 @@
-# What version 500b0a7 stored, sent and offered works today: tests/compat/released.py.
-compat_frames = executable(
-  'frames', 'frames.c', '../support/frames.c',
-  include_directories: root, dependencies: engine,
-)
-foreach name, parts : {
-  'frames': ['compat', compat_frames],
-  'programs': ['compat', libthole],
-  'stored': ['compat', []],
-  'upgrade': ['long', libthole], # It builds 500b0a7, and so does the next one.
-  'level': ['long', []],
+# What the released versions stored, sent and offered works today: tests/compat/released.py. The
+# suite `default` needs only their archives, and the suite `compat` builds their programs.
+compat_frames = executable('frames', 'frames.c', dependencies: [engine, models])
+python_tests += {
+  'compat_frames': {'file': files('test_frames.py'), 'suite': ['default'], 'depends': compat_frames},
+  'compat_programs': {'file': files('test_programs.py'), 'suite': ['default']},
+  'compat_stored': {'file': files('test_stored.py'), 'suite': ['default']},
+  'compat_upgrade': {'file': files('test_upgrade.py'), 'suite': ['compat'], 'timeout': 1200},
+  'compat_level': {'file': files('test_level.py'), 'suite': ['compat'], 'timeout': 1200},
 }
-  test(
-    'compat_' + name,
-    find_program('python3'),
-    args: [files('test_' + name + '.py'), thole],
-    depends: parts[1],
-    suite: parts[0],
-    is_parallel: parts[0] != 'long',
-    timeout: parts[0] == 'long' ? 3600 : 300,
-    workdir: meson.project_build_root(),
-  )
-endforeach

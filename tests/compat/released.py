@@ -1,37 +1,192 @@
-"""The released version 500b0a7: its programs, built from the history, and what is kept of it.
+"""The released versions: their programs, built from the history, and what is kept of them.
 
-Every later version works with its logs, backups, nodes and clients. tests/compat/500b0a7.tar.xz
-has what it stored, sent and offered, so that most tests need no build of it; make_archive.py made
-that file. The others build its programs once in a build folder.
+Every later version works with their logs, backups, nodes and clients. tests/compat/COMMIT.tar.xz
+has what a release stored, sent and offered, so that the default run needs no build of it;
+make_archive.py makes these files. The part `compat` builds the programs once in a build folder.
+
+A new release needs a row in RELEASES and its archive.
 """
+import dataclasses
 import fcntl
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
 import tarfile
+import tempfile
 import unittest
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
 import cluster  # noqa: E402  pylint: disable=wrong-import-position
 
-VERSION = "500b0a7"
-COMMIT = "500b0a725003d7d816df27bc4c273a8ecba471a4"
-ARCHIVE = os.path.join(HERE, f"{VERSION}.tar.xz")
-LIBRARY = os.path.join("engine", "client", "libthole.so.0.1.0")
-# The cluster whose logs are kept. Its ring wraps after 1.5 MiB.
-CLUSTER = {"size": "4MiB", "segment": "256KiB", "storage": "retention = 256KiB\n"}
+LIBRARY = os.path.join("engine", "client", "libthole.so.0")
+# The clusters whose logs are kept. Their ring wraps after 1.5 MiB.
+STORAGE = {"size": "4MiB", "segment": "256KiB", "retention": "256KiB"}
 
+# Commands whose JSON is kept as the kept cluster answered them.
+QUERIES = ("status", "leader show", "net stat")
 # Commands that measure: of their JSON the keys and types are kept.
-MEASURE = ["demo --duration 200ms --warmup 100ms --log-size 64MiB", "floor disk --duration 100ms"]
+MEASURE = ("demo --duration 200ms --warmup 100ms --log-size 64MiB", "floor disk --duration 100ms")
+# The same is kept of these, which run in this order on a new cluster with one named session.
+SINCE_0_2_0 = ("version", *(f"{command} -c cluster.ini" for command in (
+    "config", "status", "tail", "member list", "sessions", "position reader 1", "position",
+    "trim --before 1", "upgrade --yes", "leader transfer")))
 
 
-def unpack(folder):
-    """Put all that is kept into a folder."""
-    with tarfile.open(ARCHIVE) as archive:
-        archive.extractall(folder)
+@dataclasses.dataclass(frozen=True)
+class Release:
+    """A released version. Its programs are in the build folder of today's, after build()."""
+
+    version: str
+    commit: str
+    level: int  # The newest feature level that it knows.
+    frame_kinds: int
+    commands: tuple  # Of which the keys and types of the JSON are kept.
+    client_files: tuple  # Of engine/client, which are kept.
+    library_file: str = "libthole.so.0.1.0"
+    tests_option: str = "-Dtests=true"  # With it Meson knows the test programs.
+    packages: tuple = ()  # What only its build needs: (name for pkg-config, Debian package).
+
+    @property
+    def archive(self):
+        return os.path.join(HERE, f"{self.commit[:7]}.tar.xz")
+
+    @property
+    def levels(self):
+        return range(1, self.level + 1)
+
+    @property
+    def folder(self):
+        return os.path.join(os.path.dirname(cluster.THOLE), "tests", "compat", self.commit[:7])
+
+    @property
+    def source(self):
+        return os.path.join(self.folder, "source")
+
+    @property
+    def client(self):
+        """The folder of its thole.h and thole.py."""
+        return os.path.join(self.source, "engine", "client")
+
+    @property
+    def built(self):
+        return os.path.join(self.folder, "build")
+
+    @property
+    def thole(self):
+        return os.path.join(self.built, "thole")
+
+    @property
+    def library(self):
+        return os.path.join(self.built, LIBRARY)
+
+    def unpack(self, add_cleanup, level=None):
+        """A new folder with the logs, backup and told.json of a level; without one, with all that
+        is kept but logs."""
+        folder = tempfile.mkdtemp(prefix=f"{cluster.FOLDER}{os.getpid()}-kept-", dir=os.getcwd())
+        add_cleanup(shutil.rmtree, folder, True)
+        within = level_folder(level or 1)
+        wanted = re.escape(within) + (r"(n\d+/)?[^/]+" if level else r"[^/]+")
+        with tarfile.open(self.archive) as archive:
+            for member in archive:
+                if member.isfile() and re.fullmatch(wanted, member.name):
+                    archive.extract(member, folder)
+        return os.path.join(folder, within)
+
+    def why_not(self):
+        """The reason why its programs cannot be built here, or None."""
+        if shutil.which("git") is None:
+            return f"git is missing, which brings the source of version {self.version}"
+        if not succeeds(*GIT, "cat-file", "-e", f"{self.commit}^{{commit}}"):
+            return (f"version {self.version} is not in the history here: this is a source archive, "
+                    "or a shallow clone that `git fetch --unshallow` completes")
+        for name, package in self.packages:
+            if not succeeds("pkg-config", "--exists", name):
+                return f"version {self.version} needs the Debian package {package}"
+        return None
+
+    def build(self, *more):
+        """Build the program, the shared library and `more` targets, unless they are there. Skips
+        the test where that cannot be. Returns the release."""
+        reason = self.why_not()
+        if reason is not None:
+            raise unittest.SkipTest(reason)
+        os.makedirs(self.folder, exist_ok=True)
+        complete = os.path.join(self.built, "complete")
+        with open(os.path.join(self.folder, "lock"), "w", encoding="ascii") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)  # Another test may want the same.
+            if not os.path.exists(complete):
+                self.configure()
+                run("ninja", "-C", self.built, "thole",
+                    os.path.join(os.path.dirname(LIBRARY), self.library_file))
+                os.mknod(complete)
+            if more:
+                if self.tests_option:
+                    run("meson", "configure", self.tests_option, self.built)
+                run("ninja", "-C", self.built, *more)
+        return self
+
+    def configure(self):
+        for path in (self.source, self.built):
+            shutil.rmtree(path, ignore_errors=True)
+        packed = os.path.join(self.folder, "source.tar")
+        run(*GIT, "archive", "-o", packed, self.commit)
+        with tarfile.open(packed) as archive:
+            archive.extractall(self.source)
+        os.remove(packed)
+        # The tests put little load on these programs, so optimizing costs more than it saves.
+        run("meson", "setup", "-Dwerror=false", "-Doptimization=0", "-Ddebug=false", self.built,
+            self.source)
+
+
+V0_1_0 = Release(
+    "0.1.0", "500b0a725003d7d816df27bc4c273a8ecba471a4", level=1, frame_kinds=24, commands=MEASURE,
+    client_files=("thole.h", "thole.py", "example.c"), tests_option="",
+    packages=(("inih", "libinih-dev"),))
+V0_2_0 = Release(
+    "0.2.0", "ab3b6f51195e2eab67df1a7f25c2565e85ce75fb", level=3, frame_kinds=38,
+    commands=SINCE_0_2_0 + MEASURE, client_files=(*V0_1_0.client_files, "example_kv.c"))
+RELEASES = (V0_1_0, V0_2_0)
+
+GIT = ("git", "-c", "safe.directory=*", "-C", cluster.REPOSITORY)  # Whoever owns the repository.
+
+
+def level_folder(level):
+    """Where an archive has what was stored at a feature level."""
+    return "" if level == 1 else f"level{level}/"
+
+
+def define(template, release, suffix="", **attributes):
+    """Add a subclass for this release to the module of a class of tests."""
+    name = f"{template.__name__}_{release.version.replace('.', '_')}{suffix}"
+    attributes.update(release=release, __module__=template.__module__)
+    setattr(sys.modules[template.__module__], name, type(name, (template,), attributes))
+
+
+def each_release(template):
+    """Replace a class of tests by one for each release, which is its `release`: NAME_0_1_0."""
+    for release in RELEASES:
+        define(template, release)
+
+
+def each_level(template):
+    """The same for each feature level of each release, which is its `level`: NAME_0_2_0_level3."""
+    for release in RELEASES:
+        for level in release.levels:
+            define(template, release, f"_level{level}", level=level)
+
+
+def append(made, lines, *more, code=0, program=None):
+    """Append lines; their offsets."""
+    done = subprocess.run([program or cluster.THOLE, "append", "-c", made.path, *more], text=True,
+                          input="".join(line + "\n" for line in lines), capture_output=True,
+                          check=False, timeout=cluster.PATIENCE_S)
+    if done.returncode != code:
+        raise AssertionError(f"append exits {done.returncode}: {done.stderr}")
+    return [int(offset) for offset in done.stdout.split()]
 
 
 def objects(text):
@@ -45,69 +200,16 @@ def objects(text):
     return found
 
 
-def git(*arguments):
-    """Git in this repository, whoever owns it."""
-    return subprocess.run(["git", "-c", "safe.directory=*", "-C", cluster.REPOSITORY, *arguments],
-                          capture_output=True, text=True, check=False)
+def succeeds(*command):
+    return subprocess.run(command, capture_output=True, check=False).returncode == 0
 
 
-def why_not():
-    """The reason why its programs cannot be built here, or None."""
-    if shutil.which("git") is None:
-        return f"git is missing, which brings the source of version {VERSION}"
-    if git("cat-file", "-e", f"{COMMIT}^{{commit}}").returncode != 0:
-        return (f"version {VERSION} is not in the history here: this is a source archive, or a "
-                "shallow clone that `git fetch --unshallow` completes")
-    if subprocess.run(["pkg-config", "--exists", "inih"], check=False).returncode != 0:
-        return f"version {VERSION} needs the Debian package libinih-dev"
-    return None
-
-
-def run(*command, cwd=None):
-    done = subprocess.run(command, cwd=cwd, text=True, capture_output=True, check=False,
-                          env={**os.environ, "CCACHE_NOHASHDIR": "1"})
+def run(*command):
+    # The build folder may lie in today's repository, whose commit a release must not print.
+    ceiling = os.path.dirname(cluster.THOLE)
+    done = subprocess.run(
+        command, text=True, capture_output=True, check=False,
+        env={**os.environ, "CCACHE_NOHASHDIR": "1", "GIT_CEILING_DIRECTORIES": ceiling})
     if done.returncode != 0:
         raise AssertionError(f"{' '.join(command)}: {done.returncode}: "
                              f"{done.stdout[-3000:]}{done.stderr[-3000:]}")
-
-
-class Release:
-    """The source and the programs of version 500b0a7 in the build folder of today's."""
-
-    def __init__(self):
-        self.folder = os.path.join(os.path.dirname(cluster.THOLE), "tests", "compat", VERSION)
-        self.source = os.path.join(self.folder, "source")
-        self.built = os.path.join(self.folder, "build")
-        self.client = os.path.join(self.source, "engine", "client")  # thole.h and thole.py.
-        self.thole = os.path.join(self.built, "thole")
-        self.library = os.path.join(self.built, LIBRARY)
-
-    def build(self, *more):
-        """Build the program, the shared library and `more` targets, unless they are there."""
-        os.makedirs(self.folder, exist_ok=True)
-        with open(os.path.join(self.folder, "lock"), "w", encoding="ascii") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)  # Another test may want the same.
-            if not os.path.exists(os.path.join(self.built, "build.ninja")):
-                self.configure()
-            run("ninja", "-C", self.built, "thole", LIBRARY, *more)
-
-    def configure(self):
-        for path in (self.source, self.built):
-            shutil.rmtree(path, ignore_errors=True)
-        packed = os.path.join(self.folder, "source.tar")
-        run("git", "-c", "safe.directory=*", "-C", cluster.REPOSITORY, "archive", "-o", packed,
-            COMMIT)
-        with tarfile.open(packed) as archive:
-            archive.extractall(self.source)
-        os.remove(packed)
-        run("meson", "setup", "-Dwerror=false", self.built, self.source)
-
-
-def build(*more):
-    """The release with its programs built; skips the test where that cannot be."""
-    reason = why_not()
-    if reason is not None:
-        raise unittest.SkipTest(reason)
-    release = Release()
-    release.build(*more)
-    return release

@@ -1,8 +1,13 @@
-"""Clusters of version 500b0a7 and their feature level: only `thole upgrade` raises it, when every
-node runs the version of today. After that 500b0a7 refuses their logs, and says why.
+"""Clusters of the releases and their feature level: only `thole upgrade` raises it, when every node
+knows the new level. After that version 0.1.0 (500b0a7) refuses their logs, and says why. What the
+levels of 0.2.0 brought works between its nodes and today's.
 """
+import json
+
 import released
-from released import cluster
+from released import append, cluster
+
+import changing  # In the folder of cluster.py.
 
 thole = cluster.thole
 NEWEST = 3
@@ -11,7 +16,7 @@ NEWEST = 3
 class Level(cluster.Case):
     def setUp(self):
         super().setUp()
-        self.old = released.build().thole
+        self.old = released.V0_1_0.build().thole
 
     def old_cluster(self):
         made = self.cluster(size="8MiB")
@@ -83,6 +88,74 @@ class Level(cluster.Case):
             node.program = self.old
         made.start()
         made.wait_healthy()
+
+
+class ThirdLevel(changing.Case):
+    """Nodes and commands of version 0.2.0 and of today."""
+
+    def setUp(self):
+        super().setUp()
+        self.old = released.V0_2_0.build().thole
+        self.made = self.cluster(storage={"segment": "256KiB"})
+
+    def ask(self, program, *arguments):
+        """What a command prints with --json."""
+        done = thole(*map(str, arguments), "-c", self.made.path, "--json", program=program)
+        self.assert_exit(done, 0)
+        return json.loads(done.stdout)
+
+    def begin(self, programs):
+        """The first two nodes begin at level 1; a node of 0.2.0 raises the level of all three."""
+        made = self.made
+        made.format()  # By today's program, whichever serves.
+        for node, program in zip(made.nodes, programs):
+            node.program = program
+            if node.number == 3:
+                made.wait_status(lambda found: found["available"], "two nodes have begun")
+            node.start()
+        self.assertEqual(made.wait_healthy()["level"], 1)
+        made.lead(made[programs.index(self.old) + 1])
+        self.assertEqual(self.ask(cluster.THOLE, "upgrade", "--yes")["level"], 3)
+        made.wait_healthy()
+
+    def use_the_level(self, leader, other):
+        """Nodes 1 and 2 run `leader`. Node 3, its successor and the commands run `other`."""
+        made = self.made
+        self.begin([leader, leader, other])
+        made.lead(made[1])
+        append(made, ["early"], "--session", "early", program=other)
+        append(made, ["ended"], "--session", "ended", program=other)
+        self.assert_exit(thole("sessions", "-c", made.path, "--end", "ended", program=other), 0)
+        end = append(made, ["x" * 60000] * 20, program=other)[-1]
+        self.ask(other, "position", "reader", end)
+        self.assertGreater(self.ask(other, "trim", "--before", end)["log_start_offset"], 1)
+        successor = made.create(4)
+        successor.program = other
+        made.prepare(successor).start()  # It needs a snapshot.
+        self.ask(other, "member", "replace", 3, successor.argument, "--wait", changing.WAIT)
+        made.forget(made[3])
+        made.enlist(successor)
+        made.lead(successor)
+        for program in (leader, other):
+            self.assertEqual([(one["name"], one["offset"])
+                              for one in self.ask(program, "position")["readers"]],
+                             [("reader", end)])
+            self.assertEqual([one["name"] for one in self.ask(program, "sessions")["sessions"]],
+                             ["early"])
+            self.assertEqual(append(made, ["early"], "--session", "early", "--first", "1",
+                                    program=program), [0])
+        self.assert_voters(made)
+        self.assertEqual(self.read(made, "--node", 4), self.read(made, "--node", 1))
+        made.stop()
+        for node in made.nodes:
+            for program in (leader, other):
+                self.assert_exit(thole("log", "verify", node.data, program=program), 0)
+
+    def test_a_node_of_today_joins_a_trimmed_cluster_under_a_leader_of_0_2_0(self):
+        self.use_the_level(self.old, cluster.THOLE)
+
+    def test_a_node_of_0_2_0_joins_a_trimmed_cluster_under_a_leader_of_today(self):
+        self.use_the_level(cluster.THOLE, self.old)
 
 
 if __name__ == "__main__":

@@ -1,12 +1,10 @@
-"""Programs written for version 500b0a7 work today: against thole.h, with the Python binding, with
-the commands, their options and their JSON, and with the configuration file."""
+"""Programs written for a release work today: against thole.h, with the Python binding, with the
+commands, their options and their JSON, and with the configuration file."""
 import json
 import os
 import re
-import shutil
 import subprocess
 import sys
-import tempfile
 
 import released
 from released import cluster
@@ -16,7 +14,7 @@ LIBRARIES = os.path.join(BUILD, "engine", "client")
 COMPILER = os.environ.get("CC", "cc").split()
 thole = cluster.thole
 
-# Every key of the configuration, as 500b0a7 described it.
+# Every key of the configuration, as version 0.1.0 described it.
 EVERY_KEY = """; a comment
 [cluster]
 id = 9F3c0a4e5b6d7788
@@ -43,7 +41,22 @@ scrub = 4MiB
 scrub_every = 1h
 """
 
-# Run by Python with the binding of that version, and with that of today.
+# The key and the forms of values that version 0.2.0 added.
+FORMS_OF_0_2_0 = """[cluster]
+id = b7
+[node 63]
+address = localhost:7001  # behind a value
+data = "n 1"
+[storage]
+size = 1.5 GB
+write_cache = protected
+[raft]
+election = 150 to 300 ms
+catchup = 64MiB/s
+scrub_every = 1h 30min
+"""
+
+# Run by Python with the binding of a release, and with that of today.
 BINDING = """
 import sys
 import thole
@@ -77,13 +90,23 @@ with thole.Client(path, session="old") as log:
     assert log.append(b"2") == 2
 """
 
+# What follows that for the releases since 0.2.0.
+BINDING_OF_0_2_0 = """
+    assert log.position("reader") is None
+    log.set_position("reader", 7)
+    assert log.position("reader") == 7
+with thole.Client(path) as log:
+    with log.lock("job", lease=600):
+        assert log.lease_left() > 0
+        assert log.append(b"101") == 101
+    assert log.lease_left() == 0
+"""
+
 
 class Programs(cluster.Case):
     @classmethod
     def setUpClass(cls):
-        cls.folder = tempfile.mkdtemp(prefix=f"{cluster.FOLDER}{os.getpid()}-kept-", dir=BUILD)
-        cls.addClassCleanup(shutil.rmtree, cls.folder, True)
-        released.unpack(cls.folder)
+        cls.folder = cls.release.unpack(cls.addClassCleanup)
 
     def path(self, name):
         return os.path.join(self.folder, name)
@@ -92,13 +115,14 @@ class Programs(cluster.Case):
         with open(self.path(name), encoding="ascii") as file:
             return file.read()
 
-    def run_program(self, *command, **env):
+    def run_program(self, *command, stdin="", **env):
         done = subprocess.run(command, env={**os.environ, **env}, text=True, capture_output=True,
-                              check=False, timeout=120)
+                              input=stdin, check=False, timeout=cluster.PATIENCE_S)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout
 
 
+@released.each_release
 class Library(Programs):
     def compile(self, source, header=None):
         """A program against the kept header, or one in another folder, with today's library."""
@@ -107,10 +131,16 @@ class Library(Programs):
         return self.path("program")
 
     def test_the_example_of_then_runs_with_the_library_of_today(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(size="8MiB")
         program = self.compile(self.path("example.c"))
         said = self.run_program(program, made.path, "old", "1000", LD_LIBRARY_PATH=LIBRARIES)
         self.assertIn("1000 committed now, 0 not; 1000 found in the log", said)
+        if "example_kv.c" in self.release.client_files:
+            made, _ = self.healthy(size="8MiB")
+            said = self.run_program(
+                self.compile(self.path("example_kv.c")), made.path, self.path("state"),
+                stdin="set visits 41\nincr visits\nget visits\n", LD_LIBRARY_PATH=LIBRARIES)
+            self.assertEqual(said.split()[-1], "42")
 
     def declared(self):
         """The header without its comments."""
@@ -148,9 +178,10 @@ class Library(Programs):
         self.assertEqual(now, then)
 
     def run_python(self, binding):
-        made, _ = self.healthy()
-        self.run_program(sys.executable, "-c", BINDING, made.path, PYTHONPATH=binding,
-                         THOLE_LIBRARY=os.path.join(LIBRARIES, "libthole.so.0"))
+        made, _ = self.healthy(size="8MiB")
+        script = BINDING if self.release is released.V0_1_0 else BINDING + BINDING_OF_0_2_0
+        self.run_program(sys.executable, "-c", script, made.path, PYTHONPATH=binding,
+                         THOLE_LIBRARY=os.path.join(BUILD, released.LIBRARY))
 
     def test_the_binding_of_then_works_with_the_library_of_today(self):
         self.run_python(self.folder)
@@ -159,6 +190,7 @@ class Library(Programs):
         self.run_python(os.path.join(cluster.REPOSITORY, "engine", "client"))
 
 
+@released.each_release
 class Commands(Programs):
     @staticmethod
     def offers(script):
@@ -197,10 +229,11 @@ class Commands(Programs):
         return result.get("valid") is False
 
     def test_json_has_the_keys_that_it_had(self):
-        made, _ = self.healthy()
+        made, _ = self.healthy(size="8MiB")
         told = json.loads(self.kept("told.json"))
-        commands = {command: ["-c", made.path] for command in ("status", "leader show", "net stat")}
-        for command, more in {**commands, **dict.fromkeys(released.MEASURE, [])}.items():
+        released.append(made, ["one"], "--session", "writer")
+        for command in (*released.QUERIES, *self.release.commands):
+            more = ["-c", made.path] if command in released.QUERIES else []
             done = thole(*command.split(), *more, "--json", cwd=made.folder)
             self.assertIn(done.returncode, (0, 1), done.stderr)
             found = released.objects(done.stdout)
@@ -208,14 +241,32 @@ class Commands(Programs):
             self.assert_keys(found, told[command], command)
 
 
-class Configuration(Programs):
-    def test_a_file_with_every_key_is_read_as_it_was(self):
-        path = self.path("cluster.ini")
-        with open(path, "w", encoding="ascii") as out:
-            out.write(EVERY_KEY)
-        done = thole("config", "-c", path, "--json")
+class Configuration(cluster.Case):
+    def read(self, text):
+        """What `thole config` makes of a file."""
+        made = self.cluster(0)
+        self.folder = made.folder
+        with open(made.path, "w", encoding="ascii") as out:
+            out.write(text)
+        done = thole("config", "-c", made.path, "--json")
         self.assert_exit(done, 0)
-        found = json.loads(done.stdout)
+        return json.loads(done.stdout)
+
+    def path(self, name):
+        return os.path.join(self.folder, name)
+
+    def test_a_file_with_the_forms_of_0_2_0_is_read_as_it_was(self):
+        found = self.read(FORMS_OF_0_2_0)
+        self.assertEqual([(node["node"], node["address"], node["data"]) for node in found["nodes"]],
+                         [(63, "localhost:7001", self.path("n 1"))])
+        self.assertEqual([found["storage"][key] for key in ("size_bytes", "write_cache")],
+                         [3 << 29, "protected"])
+        self.assertEqual([found["raft"][key] for key in (
+            "election_min_ns", "election_max_ns", "catchup_bytes_per_s", "scrub_every_ns")],
+            [150 * 10**6, 300 * 10**6, 64 << 20, 5400 * 10**9])
+
+    def test_a_file_with_every_key_is_read_as_it_was(self):
+        found = self.read(EVERY_KEY)
         self.assertEqual(found["cluster"]["id"], "9f3c0a4e5b6d7788")
         self.assertEqual(
             [(node["address"], node["data"], node["spec"]) for node in found["nodes"]],

@@ -1,18 +1,17 @@
-"""What version 500b0a7 stored opens today: its logs and its backup.
+"""What the releases stored opens today: their logs and backups, at each feature level.
 
-They come from tests/compat/500b0a7.tar.xz, which also has what 500b0a7 printed about them. Today's
-programs must print the same; they may add keys to their objects.
+They come from the archives in tests/compat, which also have what the release printed about them.
+Today's programs must print the same; they may add keys to their objects.
 """
 import base64
 import json
 import os
 import re
 import shutil
-import subprocess
-import tempfile
+import struct
 
 import released
-from released import cluster
+from released import append, cluster
 
 thole = cluster.thole
 
@@ -25,19 +24,21 @@ def payload(record):
 
 
 class Stored(cluster.Case):
+    """With what `release` stored at feature level `level`."""
+
     @classmethod
     def setUpClass(cls):
-        cls.folder = tempfile.mkdtemp(prefix=f"{cluster.FOLDER}{os.getpid()}-kept-",
-                                      dir=os.getcwd())
-        cls.addClassCleanup(shutil.rmtree, cls.folder, True)
-        released.unpack(cls.folder)
+        cls.folder = cls.release.unpack(cls.addClassCleanup, cls.level)
         with open(os.path.join(cls.folder, "told.json"), encoding="ascii") as file:
             cls.told = json.load(file)
         cls.records = [(record["offset"], payload(record)) for record in cls.told["read"]]
 
     def old_cluster(self):
         """A cluster with the kept logs, nothing started yet."""
-        made = self.cluster(**released.CLUSTER)
+        storage = released.STORAGE
+        made = self.cluster(len(self.told["log ls"]), size=storage["size"],
+                            segment=storage["segment"],
+                            storage=f"retention = {storage['retention']}\n")
         for node in made.nodes:
             shutil.copytree(os.path.join(self.folder, f"n{node.number}"), node.data)
         return made
@@ -50,13 +51,6 @@ class Stored(cluster.Case):
     def read(self, made, *more):
         return [(record["offset"], payload(record))
                 for record in self.objects("read", "-c", made.path, *more)]
-
-    def append(self, made, lines, *more):
-        done = subprocess.run(
-            [cluster.THOLE, "append", "-c", made.path, *more], text=True, capture_output=True,
-            input="".join(line + "\n" for line in lines), check=False, timeout=60)
-        self.assert_exit(done, 0)
-        return [int(offset) for offset in done.stdout.split()]
 
     def assert_holds(self, now, then, place=""):
         """`now` is `then`, but for keys that were added since."""
@@ -72,6 +66,7 @@ class Stored(cluster.Case):
             self.assertEqual(now, then, place)
 
 
+@released.each_level
 class Logs(Stored):
     def test_the_kept_logs_have_what_can_be_in_a_log(self):
         """So that the other tests show something."""
@@ -85,6 +80,44 @@ class Logs(Stored):
         ls = self.told["log ls"]["1"][0]
         self.assertGreater(ls["end"]["position"], ls["ring_bytes"], "the ring has wrapped")
         self.assertIn(60000, {len(data) for _, data in self.records})
+        for number in self.told["log ls"]:
+            with open(os.path.join(self.folder, f"n{number}", "log"), "rb") as log:
+                self.assertEqual(struct.unpack("<4sH", log.read(6)), (b"THSB", self.level + 1))
+        if self.level >= 2:
+            self.assertLessEqual({"restated", "ended"}, {record["kind"] for record in records})
+            self.assertGreater(len(self.told["names"][0]["sessions"]), 256)
+        if self.level >= 3:
+            self.assert_members_and_readers(entries)
+
+    def assert_members_and_readers(self, entries):
+        self.assertIn("positions", {entry["kind"] for entry in entries})
+        self.assertEqual(len(self.told["position"][0]["readers"]), 2)
+        changes = [entry["body"] for entry in entries if entry["kind"] == "configuration"]
+        self.assertIn([1, 2, 5], [change["outgoing"] for change in changes], "a replacement")
+        self.assertEqual((changes[-1]["voters"], changes[-1]["learners"]), ([1, 2, 3], [4]))
+        installed = {node["id"] for node in self.told["net stat"][0]["nodes"]
+                     if node["counters"]["replica.snapshots_installed"] > 0}
+        self.assertIn(4, installed, "its log begins with a snapshot of the leader")
+
+    def assert_state(self, made):
+        """The cluster has the level, sessions, readers and members that it had."""
+        def ask(*command):
+            return self.objects(*command, "-c", made.path)
+
+        def members(listed):  # The nodes run at other addresses now.
+            return [(one["id"], one["role"], one["store"]) for one in listed[0]["members"]]
+        self.assertEqual(made.status()["level"], self.level)
+        if "names" in self.told:
+            self.assert_holds(ask("sessions")[0]["sessions"], self.told["names"][0]["sessions"])
+        if self.level >= 3:
+            self.assert_holds(ask("position"), self.told["position"])
+            self.assertEqual(members(ask("member", "list")), members(self.told["member list"]))
+
+    def assert_sessions_go_on(self, made):
+        for name, session in self.told["sessions"].items():
+            again = append(made, session["lines"], "--session", name, "--first", "1")
+            self.assertEqual(again, session["offsets"], name)
+        self.assertEqual(self.read(made), self.records, "nothing was appended")
 
     def test_the_tools_say_the_same_of_them(self):
         for command in ("ls", "dump", "verify"):
@@ -100,15 +133,13 @@ class Logs(Stored):
         then = max(node["term"] for node in self.told["status"][0]["nodes"])
         self.assertGreater(min(node["term"] for node in status["nodes"]), then)
         self.assert_holds(self.objects("read", "-c", made.path), self.told["read"])
+        self.assert_state(made)
         for node in made.nodes:
             self.assertEqual(self.read(made, "--node", str(node.number), "--linearizable"),
                              self.records)
-        for name, session in self.told["sessions"].items():
-            again = self.append(made, session["lines"], "--session", name, "--first", "1")
-            self.assertEqual(again, session["offsets"], name)
-        self.assertEqual(self.read(made), self.records, "nothing was appended")
+        self.assert_sessions_go_on(made)
         end = self.records[-1][0] + 1
-        self.assertEqual(self.append(made, ["more"], "--session", "orders"), [end])
+        self.assertEqual(append(made, ["more"], "--session", "orders"), [end])
         made.stop()
         made.start()
         made.wait_healthy()
@@ -117,8 +148,23 @@ class Logs(Stored):
         for node in made.nodes:
             self.assert_exit(thole("log", "verify", node.data), 0)
 
+    def test_the_cluster_is_raised_to_the_newest_level_with_all_that_it_has(self):
+        made = self.old_cluster()
+        made.start()
+        made.wait_healthy()
+        raised = self.objects("upgrade", "-c", made.path, "--yes")[0]
+        self.assertEqual((raised["level"], raised["raised"]),
+                         (raised["newest"], self.level < raised["newest"]))
+        self.assertEqual(self.read(made, "--linearizable"), self.records)
+        self.assert_sessions_go_on(made)
+
+
+class Folders(Stored):
+    release = released.V0_1_0
+    level = 1
+
     def test_folders_with_odd_names_serve_where_each_machine_has_its_own(self):
-        """500b0a7 took `~`, `$`, quotes and `#` for a part of the name."""
+        """Version 0.1.0 took `~`, `$`, quotes and `#` for a part of the name."""
         made = self.old_cluster()
         names = ["~/n1", '$HOME/"n2', "#3/n3"]
         with open(made.path, encoding="ascii") as file:
@@ -144,6 +190,7 @@ class Logs(Stored):
         self.assert_exit(thole("config", "-c", shared), 2, "~ is not expanded")
 
 
+@released.each_level
 class Backups(Stored):
     def test_the_kept_backup_is_restored_as_a_new_cluster(self):
         made = self.cluster()
@@ -159,7 +206,7 @@ class Backups(Stored):
         made.start()
         made.wait_healthy()
         self.assertEqual(self.read(made, "--linearizable"), self.records)
-        self.assertEqual(self.append(made, ["more"]), [self.records[-1][0] + 1])
+        self.assertEqual(append(made, ["more"]), [self.records[-1][0] + 1])
 
     def test_a_backup_of_the_kept_logs_is_the_kept_backup(self):
         made = self.old_cluster()

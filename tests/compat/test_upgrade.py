@@ -1,11 +1,13 @@
-"""Clusters with nodes and clients of version 500b0a7 and of today's, upgraded and taken back one
+"""Clusters with nodes and clients of a release and of today's version, upgraded and taken back one
 node at a time under load.
 
-The programs of 500b0a7 are built from the history, once in a build folder; without that commit, as
-in a source archive or a shallow clone, the tests are skipped. A cluster that began with a node of
-500b0a7 keeps to what that version understands.
+The programs of a release are built from the history, once in a build folder; without its commit, as
+in a source archive or a shallow clone, the tests are skipped. A cluster that began with a node of a
+release keeps to what that version understands.
 """
+import ctypes
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -23,22 +25,23 @@ thole = cluster.thole
 LIBRARY_CLIENT = os.path.join(released.HERE, "library_client.py")
 CLIENTS = ["c1", "c2", "c3", "c4"]
 LINE_BYTES = 1000
+# A log that does not become full, however long a slow host lets the clients write.
+RING = {"size": "40MiB", "storage": "retention = 16MiB\n"}
 
 
 class Versions(faults.FaultCase):
-    """Nodes of either version. `self.old` and `self.new` are their programs."""
+    """Nodes of `release` and of today. `self.old` and `self.new` are their programs."""
 
     def setUp(self):
         super().setUp()
         self.rng = cluster.rng(self)
-        self.release = released.build()
-        self.old = self.release.thole
+        self.old = self.release.build().thole
         self.new = cluster.THOLE
         self.besides = history.History()
 
     def make(self, programs, **more):
         """A cluster whose nodes run these programs; none is started."""
-        self.made = self.cluster(**more)
+        self.made = self.cluster(raft=cluster.HASTY, **more)
         for node, program in zip(self.made.nodes, programs):
             node.program = program
         self.made.format()
@@ -59,7 +62,7 @@ class Versions(faults.FaultCase):
     def client_programs(self):
         """The commands of both versions, and programs with their libraries."""
         today = os.path.join(cluster.REPOSITORY, "engine", "client")
-        library = os.path.join(os.path.dirname(self.new), "engine", "client", "libthole.so.0")
+        library = os.path.join(os.path.dirname(self.new), released.LIBRARY)
         return [self.old, self.new,
                 self.write_client("old", self.release.client, self.release.library),
                 self.write_client("new", today, library),
@@ -124,9 +127,10 @@ class Versions(faults.FaultCase):
             append.acknowledge(int(offset), load.now())
 
 
+@released.each_release
 class Upgrade(Versions):
     def test_a_cluster_is_upgraded_and_taken_back_one_node_at_a_time(self):
-        made = self.serve([self.old] * 3, size="40MiB", storage="retention = 16MiB\n")
+        made = self.serve([self.old] * 3, **RING)
         for part in range(10):
             self.write(f"fill{part}", 2000)
         for program in (self.new, self.old):
@@ -156,25 +160,73 @@ class Upgrade(Versions):
             self.agree()
         self.finish()
 
+    def test_clients_of_the_release_work_with_a_cluster_that_began_today(self):
+        made = self.serve([self.new] * 3, **RING)
+        self.assert_exit(thole("upgrade", "-c", made.path, "--yes"), 0)
+        for number in (1, 2, 3):
+            self.change_clients()
+            self.lead(number)
+            self.agree()
+            self.load.wait_progress()
+        self.finish()
 
+
+class AllVersions(Versions):
+    release = released.RELEASES[0]
+
+    def test_a_cluster_goes_through_every_release_and_has_all_of_them_at_once(self):
+        first, second = (release.build().thole for release in released.RELEASES[:2])
+        made = self.serve([first, second, self.new], **RING)
+        self.clients[self.clients.index(self.new)] = second
+        for number in (1, 2, 3):
+            self.change_clients()
+            self.lead(number)
+            self.agree()
+            self.load.wait_progress()
+        self.assertEqual(made.status()["level"], 1)
+        for release in released.RELEASES[1:]:
+            self.change_all(release.build().thole)
+            made.wait(lambda: thole("upgrade", "-c", made.path, "--yes",
+                                    program=release.thole).returncode == 0, "the level is raised")
+            self.assertEqual(made.wait_healthy()["level"], release.level)
+        self.change_all(self.new)
+        self.finish()
+
+    def change_all(self, program):
+        for node in self.made.nodes:
+            if node.program != program:
+                self.change(node.number, program)
+                self.agree()
+                self.load.wait_progress()
+
+    def test_the_releases_that_print_0_1_0_are_told_apart_as_the_changelog_says(self):
+        for release, is_second in ((released.V0_1_0, False), (released.V0_2_0, True)):
+            program = release.build().thole
+            self.assertEqual(thole("version", program=program).stdout.split()[1], "0.1.0")
+            self.assert_exit(thole("upgrade", "--help", program=program), 0 if is_second else 2)
+            self.assertEqual(hasattr(ctypes.CDLL(release.library), "thole_lock"), is_second)
+
+
+@released.each_release
 class Together(Versions):
     def test_nodes_of_both_versions_begin_a_cluster_whoever_leads(self):
         for first in (1, 2, 3):
             for programs in ([self.old, self.old, self.new], [self.old, self.new, self.new]):
-                made = self.make(programs, size="8MiB", extra="disk_stall = 3s\n")
+                made = self.make(programs, size="8MiB", extra="disk_stall = 5s\n")
                 self.start_slowly(made, first)
                 self.assertEqual(made.wait_healthy()["leader"], first)
+                self.assertLessEqual(made.status()["level"], self.release.level)
                 self.agree()
                 self.write(f"first{first}", 10)
                 made.stop()
 
     def start_slowly(self, made, first):
-        """Only node `first` stands for election at once."""
+        """Only node `first` stands for election at once, and it starts before the others."""
         shared = made.path
         slow = os.path.join(made.folder, "slow.ini")
         with open(shared, encoding="ascii") as file, open(slow, "w", encoding="ascii") as out:
-            out.write(file.read().replace("150ms-300ms", "2s-3s"))
-        for node in made.nodes:
+            out.write(re.sub("election = .*", "election = 4s-5s", file.read()))
+        for node in sorted(made.nodes, key=lambda node: node.number != first):
             made.path = shared if node.number == first else slow
             node.start()
         made.path = shared
@@ -222,6 +274,27 @@ class Together(Versions):
                 done = thole("net", "stat", *path, program=program)
                 self.assert_exit(done, 0)
             self.assertEqual(told[0], told[1])
+
+    def test_commands_fail_with_the_exit_codes_that_they_had(self):
+        made = self.make([self.old, self.new, self.new], size="8MiB")
+
+        def expect(code, command):
+            for program in (self.old, self.new):
+                self.assert_exit(thole(*command.split(), cwd=made.folder, program=program), code)
+        made.start()
+        made.wait_healthy()
+        for program in (self.old, self.new):
+            released.append(made, ["refused"], "--expect", "7", code=1, program=program)
+        expect(2, "status -c cluster.ini --no-such-option")
+        expect(2, "start -c cluster.ini --node 9")
+        expect(3, "log ls n1")  # Its node runs.
+        expect(3, "format -c cluster.ini --node 1")
+        made[3].kill()
+        made.wait_other_leader(3)
+        expect(1, "check -c cluster.ini")
+        for number in (1, 2):
+            made[number].kill()
+        expect(4, "leader show -c cluster.ini")
 
 
 if __name__ == "__main__":
