@@ -1,34 +1,45 @@
 """What `meson install` lays down: completion that knows every option, and a service that starts."""
 import configparser
+import functools
+import glob
 import os
 import re
+import shlex
 import shutil
 import subprocess
+import sys
+import tempfile
 import unittest
 
 import support
 from support import Case, thole
 
 BUILD = os.getcwd()
+VERSION = "0.3.0"
+SONAME = "libthole.so.0"
 SHELLS = {"bash": "share/bash-completion/completions/thole",
           "zsh": "share/zsh/site-functions/_thole",
           "fish": "share/fish/vendor_completions.d/thole.fish"}
 TRY = """
 source "$1"
-shift
-COMP_WORDS=("$@")
-COMP_CWORD=$(($# - 1))
-_thole
-printf '%s\\n' "${COMPREPLY[@]}"
+while read -r line; do
+    eval "COMP_WORDS=($line)"
+    COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
+    COMPREPLY=()
+    _thole </dev/null
+    echo "${COMPREPLY[*]}"
+done
 """
 
 
+@functools.cache
 def commands():
     """The names of all commands, as `thole --help` lists them."""
     listed = thole("--help").stdout
     return [match.strip() for match in re.findall(r"^  ([a-z]+(?: [a-z]+)?)  +\S", listed, re.M)]
 
 
+@functools.cache
 def options(command):
     """The long options that a command's --help shows: name -> whether it has a value."""
     shown = thole(*command.split(), "--help").stdout
@@ -36,14 +47,16 @@ def options(command):
     return {name: value == "=" for name, value in found}
 
 
-def offered(script, *words):
-    """What bash offers for the last of these words."""
-    done = subprocess.run(["bash", "--norc", "-c", TRY, "try", script, *words], text=True,
-                          capture_output=True, check=True, timeout=60)
-    return set(done.stdout.split())
+def offered(script, lines):
+    """What bash offers for the last word of each of these lines: line -> words."""
+    done = subprocess.run(["bash", "--norc", "-c", TRY, "try", script], text=True,
+                          input="".join(shlex.join(line) + "\n" for line in lines),
+                          capture_output=True, check=True, timeout=600)
+    return {line: set(words.split())
+            for line, words in zip(lines, done.stdout.splitlines(), strict=True)}
 
 
-class Completion(Case):
+class Scripts(Case):
     def script(self, shell):
         done = thole("completion", shell)
         self.assert_exit(done, 0)
@@ -52,29 +65,47 @@ class Completion(Case):
             out.write(done.stdout)
         return path
 
+
+@support.part("tools")
+class Shells(Scripts):
+    def test_shells_can_read_their_scripts(self):
+        missing = [shell for shell in SHELLS if not shutil.which(shell)]
+        for shell in SHELLS:
+            if shell not in missing:
+                subprocess.run([shell, "-n", self.script(shell)], check=True, timeout=60)
+        if missing:
+            self.skipTest(f"read by bash alone; not installed: {', '.join(missing)}")
+
+
+class Completion(Scripts):
+    @classmethod
+    def setUpClass(cls):
+        """The cases run in one process, which asks each command for its help once."""
+        commands()
+
     def test_bash_offers_every_command_and_every_option_of_its_help(self):
         script = self.script("bash")
         names = commands()
         self.assertLessEqual({"start", "bench sweep", "bench failover", "report", "compare"},
                              set(names))
-        self.assertEqual(offered(script, "thole", ""),
-                         {name.split()[0] for name in names} | {"--help"})
+        lines = [("thole", ""), *(("thole", *name.split(), "-") for name in names),
+                 *{("thole", name.split()[0], "") for name in names if " " in name}]
+        found = offered(script, lines)
+        self.assertEqual(found["thole", ""], {name.split()[0] for name in names} | {"--help"})
         for name in names:
             words = ["thole", *name.split()]
             if len(words) > 2:
-                self.assertIn(words[2], offered(script, *words[:2], ""))
+                self.assertIn(words[2], found[(*words[:2], "")])
             wanted = {"--" + option for option in options(name)}
             self.assertIn("--help", wanted)
-            self.assertEqual({word for word in offered(script, *words, "-")
+            self.assertEqual({word for word in found[(*words, "-")]
                               if word.startswith("--")}, wanted, name)
 
     def test_bash_offers_no_option_as_a_value(self):
-        script = self.script("bash")
-        for name in commands():
-            for option, has_value in options(name).items():
-                if has_value:
-                    found = offered(script, "thole", *name.split(), "--" + option, "")
-                    self.assertEqual(found, set(), (name, option))
+        lines = [("thole", *name.split(), "--" + option, "") for name in commands()
+                 for option, has_value in options(name).items() if has_value]
+        for line, found in offered(self.script("bash"), lines).items():
+            self.assertEqual(found, set(), line)
 
     def test_zsh_and_fish_know_the_options_of_every_help(self):
         with open(self.script("zsh"), encoding="utf-8") as file:
@@ -90,14 +121,6 @@ class Completion(Case):
             self.assertEqual({option: " -x" in rest or " -r" in rest for option, rest in lines},
                              wanted, name)
 
-    def test_shells_can_read_their_scripts(self):
-        missing = [shell for shell in SHELLS if not shutil.which(shell)]
-        for shell in SHELLS:
-            if shell not in missing:
-                subprocess.run([shell, "-n", self.script(shell)], check=True, timeout=60)
-        if missing:
-            self.skipTest(f"read by bash alone; not installed: {', '.join(missing)}")
-
     def test_another_shell_exits_2(self):
         for arguments in [[], ["csh"], ["bash", "zsh"]]:
             done = thole("completion", *arguments)
@@ -105,22 +128,44 @@ class Completion(Case):
             self.assertEqual(done.stdout, "")
 
 
-class Installed(Case):
-    """In a scratch folder that stands for the root."""
+class Installation(Case):
+    """Installed once, in the scratch folder `root`, which stands for the root."""
 
-    def setUp(self):
-        super().setUp()
-        subprocess.run(["meson", "install", "-C", BUILD, "--no-rebuild", "--destdir", self.folder],
-                       check=True, capture_output=True, timeout=120)
+    @classmethod
+    def setUpClass(cls):
+        cls.root = tempfile.mkdtemp(prefix="thole-cli-", dir=BUILD)
+        cls.addClassCleanup(shutil.rmtree, cls.root, True)
+        # Without --no-rebuild this would start ninja, which may already run in that folder.
+        subprocess.run(["meson", "install", "-C", BUILD, "--no-rebuild", "--destdir", cls.root],
+                       check=True, capture_output=True, timeout=600)
         with open(os.path.join(BUILD, "meson-info", "intro-buildoptions.json"),
                   encoding="utf-8") as file:
             prefix = next(option["value"] for option in support.json.load(file)
                           if option["name"] == "prefix")
-        self.prefix = self.folder + prefix
+        cls.prefix = cls.root + prefix
 
     def service(self):
         return os.path.join(self.prefix, "lib", "systemd", "system", "thole@.service")
 
+
+@support.part("tools")
+class Service(Installation):
+    @unittest.skipUnless(shutil.which("systemd-analyze"), "systemd-analyze is not installed")
+    def test_systemd_finds_no_fault_in_the_service(self):
+        # The program stands in the scratch folder and not where the service will look for it.
+        with open(self.service(), encoding="utf-8") as file:
+            text = file.read()
+        begin = f"ExecStart={self.prefix[len(self.root):]}/bin/thole "
+        self.assertIn(begin, text)
+        path = self.path("thole@.service")
+        with open(path, "w", encoding="utf-8") as out:
+            out.write(text.replace(begin, f"ExecStart={self.prefix}/bin/thole "))
+        done = subprocess.run(["systemd-analyze", "verify", "--man=no", path], text=True,
+                              capture_output=True, check=False, timeout=60)
+        self.assertEqual((done.returncode, done.stderr), (0, ""))
+
+
+class Installed(Installation):
     def test_completions_lie_where_shells_look(self):
         for shell, place in SHELLS.items():
             with open(os.path.join(self.prefix, place), encoding="utf-8") as file:
@@ -145,7 +190,7 @@ class Installed(Case):
                          ["latency.ini", "steady.ini", "throughput.ini"])
 
     def test_the_systems_python_looks_where_its_module_lies(self):
-        found = [folder[len(self.folder):] for folder, _, names in os.walk(self.folder)
+        found = [folder[len(self.root):] for folder, _, names in os.walk(self.root)
                  if "thole.py" in names]
         looked = subprocess.run(["/usr/bin/python3", "-c", "import sys; print(*sys.path)"],
                                 text=True, capture_output=True, check=True, timeout=60).stdout
@@ -164,19 +209,31 @@ class Installed(Case):
                               capture_output=True, check=True, timeout=60)
         self.assertEqual(done.stdout, thole("version").stdout)
 
-    @unittest.skipUnless(shutil.which("systemd-analyze"), "systemd-analyze is not installed")
-    def test_systemd_finds_no_fault_in_the_service(self):
-        # The program stands in the scratch folder and not where the service will look for it.
-        with open(self.service(), encoding="utf-8") as file:
-            text = file.read()
-        begin = f"ExecStart={self.prefix[len(self.folder):]}/bin/thole "
-        self.assertIn(begin, text)
-        path = self.path("thole@.service")
-        with open(path, "w", encoding="utf-8") as out:
-            out.write(text.replace(begin, f"ExecStart={self.prefix}/bin/thole "))
-        done = subprocess.run(["systemd-analyze", "verify", "--man=no", path], text=True,
-                              capture_output=True, check=False, timeout=60)
-        self.assertEqual((done.returncode, done.stderr), (0, ""))
+    def test_every_part_tells_the_version_and_the_soname_stays(self):
+        def printed(*command, **env):
+            return subprocess.run(command, env={**os.environ, **env}, text=True, check=True,
+                                  capture_output=True, timeout=60).stdout
+
+        def installed(name):
+            found = glob.glob(os.path.join(glob.escape(self.root), "**", name), recursive=True)
+            self.assertTrue(found, name)
+            return found
+        self.assertEqual(thole("version").stdout.splitlines()[0], f"thole {VERSION}")
+        self.assertEqual(self.object_of(thole("version", "--json"))["version"], VERSION)
+        library = installed(SONAME)[0]
+        self.assertEqual(os.readlink(library), f"libthole.so.{VERSION}")
+        self.assertIn(f"soname: [{SONAME}]", printed("readelf", "-d", library, LC_ALL="C"))
+        self.assertEqual(printed(sys.executable, "-c", "import thole; print(thole.version())",
+                                 PYTHONPATH=os.path.dirname(installed("thole.py")[0]),
+                                 THOLE_LIBRARY=library), VERSION + "\n")
+        self.assertEqual(printed("pkg-config", "--modversion", installed("libthole.pc")[0]),
+                         VERSION + "\n")
+        for page in installed("thole*.[15]"):
+            with open(page, encoding="utf-8") as file:
+                self.assertRegex(file.read(), rf'\n\.TH .* "thole {re.escape(VERSION)}" ', page)
+        with open(os.path.join(support.REPOSITORY, "docs", "CHANGELOG.md"),
+                  encoding="utf-8") as file:
+            self.assertEqual(re.search(r"^## (\d\S*)$", file.read(), re.M)[1], VERSION)
 
     def test_the_service_does_not_repeat_what_cannot_succeed(self):
         service = configparser.ConfigParser(interpolation=None, strict=False)
@@ -232,6 +289,7 @@ class Library(Case):
         self.assertEqual((sections[".data"], sections[".bss"]), ("0", "0"))
 
 
+@support.part("tools")
 class Source(Case):
     """The source tree for a program that wants the client library alone."""
 
@@ -260,7 +318,7 @@ class Source(Case):
                          {"libisal"})
         installed = {os.path.basename(path)
                      for path in self.introspect("build", "installed").values()}
-        self.assertEqual(installed, {"libthole.so.0.1.0", "libthole.so.0", "libthole.so",
+        self.assertEqual(installed, {f"libthole.so.{VERSION}", SONAME, "libthole.so",
                                      "libthole.a", "libthole.pc", "thole.h", "thole.py",
                                      "example.c", "example_kv.c", "example_kv.py"})
 

@@ -170,6 +170,18 @@ class Packages(unittest.TestCase):
         self.assertEqual(run("lintian", "--allow-root", "--fail-on", "error,warning",
                              *self.packages), "")
 
+    def test_the_packages_and_what_they_install_tell_the_version_of_the_source(self):
+        version = re.search(r"^  version: '(.*)',$", run("git", "show", "HEAD:meson.build",
+                                                         cwd=REPOSITORY), re.MULTILINE).group(1)
+        for path in self.packages:
+            self.assertEqual(run("dpkg-deb", "--field", path, "Version").split("~git")[0], version)
+        said = self.enter("""
+            set -e
+            thole version | sed -n 's/^thole //p'
+            pkg-config --modversion libthole
+            /usr/bin/python3 -c 'import thole; print(thole.version())'""")
+        self.assertEqual(said.split(), [version] * 3)
+
     def test_an_ordinary_user_runs_the_demo(self):
         # On a busy machine the run may be invalid, which is exit code 1.
         said = self.enter("cd /home/user && { runuser -u user -- thole demo --duration 1s "
