@@ -75,6 +75,7 @@ class Backups(Records):
         self.check_restored(new, wanted)
         self.assertEqual(self.read(made)[:len(wanted)], wanted)
 
+    @cluster.part("commands")
     def test_a_trimmed_log_keeps_its_offsets_and_the_new_one_can_be_trimmed(self):
         made, _ = self.healthy(count=1, storage="retention = 2MiB\n")
         self.append(made, 3000)
@@ -211,6 +212,7 @@ class Backups(Records):
         self.assert_exit(done, 0)
         return json.loads(done.stdout)["configuration"]["stores"]
 
+    @cluster.part("commands")
     def test_nodes_restored_one_by_one_with_one_id_are_one_cluster(self):
         _, path, wanted = self.small_backup()
         new = self.new_cluster()
@@ -224,6 +226,7 @@ class Backups(Records):
         self.assertEqual(self.stores(new[1]), self.stores(new[3]))
         self.check_restored(new, wanted)
 
+    @cluster.part("commands")
     def test_a_node_restored_anew_is_a_stranger(self):
         """The same backup in the same cluster; but the others never take it for its old self."""
         _, path, wanted = self.small_backup()
@@ -282,6 +285,7 @@ class Backups(Records):
         path, _ = self.backup(made)
         self.assert_exit(thole("restore", "-c", tight.path, path), 3, "size")
 
+    @cluster.part("commands")
     def test_a_restore_needs_no_io_uring(self):
         _, path, wanted = self.small_backup()
         new = self.new_cluster()

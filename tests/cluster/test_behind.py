@@ -88,6 +88,7 @@ class LogStart(Behind, Level):
 
 
 class CatchUp(Behind):
+    @cluster.part("faults")
     def test_what_a_follower_lacks_is_kept_beyond_the_retention_while_there_is_room(self):
         made, away = self.one_away(size="32MiB", storage="retention = 4MiB\n")
         self.append(made, [b"%d" % i + b"x" * 50000 for i in range(400)])

@@ -69,6 +69,7 @@ class WithoutRing(Records):
         for node in made.nodes:
             self.assert_exit(thole("log", "verify", node.data), 0)
 
+    @cluster.part("commands")
     def test_a_log_goes_from_one_disk_to_the_other_and_results_name_whose_is_degraded(self):
         made = self.cluster()
         made.format()

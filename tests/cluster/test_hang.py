@@ -55,6 +55,7 @@ class Hangs(Slowable):
             made.wait_healthy()
             self.assertEqual(node.stop(), 0)
 
+    @cluster.part("faults")
     def test_a_start_that_never_returns_from_a_submit_is_given_up_with_5_and_its_reason(self):
         made, _ = self.stopped()
         done = thole("start", "-c", made.path, "--node", "1", place=forbidden("HANG@submit"))
@@ -62,6 +63,7 @@ class Hangs(Slowable):
         made.start()
         made.wait_healthy()
 
+    @cluster.part("faults")
     def test_a_start_whose_write_never_ends_is_given_up_with_5_and_its_reason(self):
         made, _ = self.stopped()
         done = thole("start", "-c", made.path, "--node", "1", "--slow-disk", "60s")
@@ -77,6 +79,7 @@ class Hangs(Slowable):
             self.assert_exit(done, 3, "the log could not be read", self.HANGS)
         self.assert_exit(thole("log", "verify", made[1].data), 0)
 
+    @cluster.part("faults")
     def test_a_node_that_mends_and_whose_write_never_ends_ends_with_5_and_its_reason(self):
         made, _ = self.slowable()
         self.append(made, b"one\n")
@@ -115,6 +118,7 @@ class Hangs(Slowable):
     def test_a_leader_whose_disk_never_answers_ends_with_5_and_its_reason(self):
         self.dead_disk_ends(of_leader=True)
 
+    @cluster.part("faults")
     def test_a_follower_whose_disk_never_answers_ends_with_5_and_its_reason(self):
         self.dead_disk_ends(of_leader=False)
 

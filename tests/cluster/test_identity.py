@@ -237,6 +237,7 @@ class Commands(Logs):
 
 
 class SameLog(Logs):
+    @cluster.part("faults")
     def test_restarts_a_new_disk_and_a_trimmed_log_are_no_other_log(self):
         made = self.cluster(storage="retention = 2MiB\n")
         made.format()

@@ -165,6 +165,9 @@ class Reads(Interrupts):
         self.at_each_bytecode(prepare)
 
     def test_ctrl_c_ends_the_wait_of_a_tail_and_the_tail_goes_on(self):
+        # A job in the background of a shell begins with SIGINT ignored.
+        before = signal.signal(signal.SIGINT, signal.default_int_handler)
+        self.addCleanup(signal.signal, signal.SIGINT, before)
         log = self.client()
         writer = self.client()
         self.fill(writer, 3)

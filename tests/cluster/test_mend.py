@@ -63,6 +63,7 @@ class Mending(cluster.Light):
         entry = self.entries[len(self.entries) // 2]
         self.mend_one(lambda log: log.flip(entry["position"] + 200), entry["index"])
 
+    @cluster.part("faults")
     def test_ten_entries_heads_and_bodies_are_mended(self):
         hurt = self.entries[1:40:4]
 
@@ -71,6 +72,7 @@ class Mending(cluster.Light):
                 log.flip(entry["position"] + [20, 100, 200, 3000][number % 4])
         self.mend_one(change)
 
+    @cluster.part("faults")
     def test_pages_zeroed_swapped_and_of_another_node_are_mended(self):
         big = next(entry for entry in self.entries if entry["pages"] > 4)
         one, other, foreign, old = [self.entries[at] for at in (2, 5, 8, 11)]
@@ -284,6 +286,7 @@ class Mending(cluster.Light):
     def test_a_node_with_other_committed_entries_than_the_leader_is_told(self):
         self.assert_divergence_told(transfers=3)
 
+    @cluster.part("faults")
     def test_a_stranger_without_the_entries_mends_nobody(self):
         LogFile(self.made[2].data).flip(self.entries[4]["position"] + 200)
         shutil.rmtree(self.made[1].data)

@@ -87,6 +87,7 @@ class Scrub(cluster.Light):
         self.wait_mended(number, big, *hurt)
         self.wait_counted(number, len(hurt) + 1)
 
+    @cluster.part("faults")
     def test_a_follower_mends_what_rots_while_it_serves(self):
         leader = self.begin(SCRUB)
         self.rot_and_mend(leader % 3 + 1)
@@ -98,6 +99,7 @@ class Scrub(cluster.Light):
         self.assertEqual(self.made.status()["leader"], leader)
         self.assert_clean()
 
+    @cluster.part("faults")
     def test_two_nodes_mend_each_other(self):
         self.begin(SCRUB)
         self.made[3].kill()
@@ -113,6 +115,7 @@ class Scrub(cluster.Light):
         self.made.wait_healthy()
         self.assert_clean()
 
+    @cluster.part("faults")
     def test_what_nobody_has_waits_and_the_rest_is_mended(self):
         leader = self.begin(SCRUB)
         away, hurt = [number for number in (1, 2, 3) if number != leader]

@@ -30,6 +30,7 @@ class Sessions(Records):
         expected = [b"before", *lines, b"between", b"300", b"301"]
         self.assertEqual(self.read(made), list(enumerate(expected)))
 
+    @cluster.part("commands")
     def test_offsets_that_the_session_no_longer_keeps_are_read_from_the_log(self):
         made, _ = self.healthy(count=1)
         lines = []
@@ -54,6 +55,7 @@ class Sessions(Records):
         self.assertEqual(done.stdout, b"")
         self.assertEqual(len(self.read(made)), 1)
 
+    @cluster.part("commands")
     def test_a_forgotten_offset_that_was_trimmed_is_named(self):
         made, _ = self.healthy(count=1, storage="retention = 2MiB\n")
         for i in range(20):
