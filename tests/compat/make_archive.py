@@ -237,7 +237,7 @@ def main():
     parser.add_argument("version", choices=releases)
     parser.add_argument("thole", metavar="THOLE", nargs="?", default=cluster.THOLE,
                         help="today's program (build/thole)")
-    parser.add_argument("--output", metavar="FILE", help="instead of tests/compat/COMMIT.tar.xz")
+    parser.add_argument("--output", metavar="FILE", help="instead of the archive in tests/compat")
     arguments = parser.parse_args()
     cluster.THOLE = os.path.abspath(arguments.thole)
     release = releases[arguments.version].build(FRAMES)

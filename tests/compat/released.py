@@ -1,8 +1,8 @@
 """The released versions: their programs, built from the history, and what is kept of them.
 
-Every later version works with their logs, backups, nodes and clients. tests/compat/COMMIT.tar.xz
-has what a release stored, sent and offered, so that the default run needs no build of it;
-make_archive.py makes these files. The part `compat` builds the programs once in a build folder.
+Every later version works with their logs, backups, nodes and clients. An archive in this folder,
+named after the commit, has what a release stored, sent and offered, so that the default run needs
+no build of it; make_archive.py makes it. The part `compat` builds each release once.
 
 A new release needs a row in RELEASES and its archive.
 """
