@@ -1,17 +1,21 @@
 #!/usr/bin/env python3
-"""lint.py: run the usual linters on Python, shell and JavaScript files.
+"""lint.py: run the usual linters of one language.
 
-Usage: tests/lint.py [--root DIR] [--javascript]
+    shell         shellcheck
+    python        flake8; outside tests/ also mypy, which requires type annotations
+    javascript    eslint on the scripts of the report's page, and tsc on their JSDoc types
+    clang-format  the layout of every C file
+    clang-tidy    every C file that --build compiles, with the static analyzer in its shallow mode
+    analyzer      the same with the analyzer in its deep mode, which costs five times as much
 
-Shell files go to shellcheck and Python files to flake8. Python files outside tests/ also need type
-annotations, which mypy checks. tests/lint_exempt.txt lists the files that are older than this rule.
-With --javascript the scripts of the report's page go to eslint, and their JSDoc types to tsc. These
-two need Node.js, so only the suite `long` runs them.
-Exits with 1 when a linter reports anything.
+tests/lint_exempt.txt lists the shell and Python files that are older than this rule. Exits with 1
+when a linter reports anything.
 """
 import argparse
+import concurrent.futures
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -29,7 +33,9 @@ TSC = ["tsc", "--allowJs", "--checkJs", "--strict", "--noEmit", "--target", "es2
 
 
 def language(path):
-    """`python`, `shell`, `javascript` or None, by the file's ending, else by its first line."""
+    """`c`, `python`, `shell`, `javascript` or None, by the ending, else by the first line."""
+    if path.endswith((".c", ".h")):
+        return "c"
     if path.endswith((".js", ".d.ts")):
         return "javascript"
     if path.endswith(".py"):
@@ -40,7 +46,8 @@ def language(path):
         first = file.readline(200).decode("ascii", "replace").split()
     if not first or not first[0].startswith("#!"):
         return None
-    program = os.path.basename(first[1] if first[0].endswith("/env") and first[1:] else first[0])
+    starts_another = first[0].endswith(("/env", "/busybox")) and first[1:]
+    program = os.path.basename(first[1] if starts_another else first[0])
     if program.startswith("python"):
         return "python"
     return "shell" if program in ("sh", "bash", "dash") else None
@@ -78,25 +85,57 @@ def lint_javascript(files):
         return run([(eslint, scripts), (TSC, files)])
 
 
+def lint_c(files, build, deep):
+    """clang-tidy. The warnings of clang itself are among its checks."""
+    units = {}  # Some files are compiled for several programs; one command for each is enough.
+    with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as file:
+        for unit in json.load(file):
+            path = os.path.relpath(os.path.realpath(os.path.join(unit["directory"], unit["file"])))
+            if path in files:
+                units.setdefault(path, unit)
+    print(f"clang-tidy: {len(units)} files", flush=True)
+    analyzer = ["-Xclang", "-analyzer-config", "-Xclang", f"mode={'deep' if deep else 'shallow'}"]
+    with tempfile.TemporaryDirectory() as folder:
+        with open(os.path.join(folder, "compile_commands.json"), "w", encoding="utf-8") as file:
+            json.dump(list(units.values()), file)
+        command = ["clang-tidy", "--quiet", "-p", folder, *(f"--extra-arg={a}" for a in analyzer)]
+
+        def check(path):
+            done = subprocess.run([*command, path], stdout=subprocess.PIPE,
+                                  stderr=subprocess.STDOUT, text=True, check=False)
+            print(re.sub(r"(?m)^\d+ warnings? generated\.\n", "", done.stdout), end="", flush=True)
+            return done.returncode != 0
+        with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+            return int(any(list(pool.map(check, sorted(units)))) or not units)
+
+
 def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser = argparse.ArgumentParser(description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("what", choices=["shell", "python", "javascript", "clang-format",
+                                         "clang-tidy", "analyzer"])
     parser.add_argument("--root", default=os.path.join(os.path.dirname(__file__), ".."))
-    parser.add_argument("--javascript", action="store_true", help="instead of Python and shell")
+    parser.add_argument("--build", default="build-clang", help="a folder configured for clang")
     arguments = parser.parse_args()
     os.chdir(arguments.root)
     with open(EXEMPT, encoding="utf-8") as file:
         exempt = {line.strip() for line in file if not line.startswith("#")}
-    found = {"python": [], "shell": [], "javascript": []}
+    found = {"c": [], "python": [], "shell": [], "javascript": []}
     for path in sorted(find_files(".")):
         if path not in exempt and language(path):
             found[language(path)].append(path)
-    if arguments.javascript:
+    if arguments.what == "shell":
+        return run([(["shellcheck", "--external-sources"], found["shell"])])
+    if arguments.what == "python":
+        typed = [path for path in found["python"] if not path.startswith("tests/")]
+        return run([
+            (["flake8", "--isolated", f"--max-line-length={COLUMNS_MAX}"], found["python"]),
+            (["mypy", "--strict", "--no-error-summary", "--cache-dir", os.devnull], typed)])
+    if arguments.what == "javascript":
         return lint_javascript(found["javascript"])
-    typed = [path for path in found["python"] if not path.startswith("tests/")]
-    return run([
-        (["shellcheck", "--external-sources"], found["shell"]),
-        (["flake8", "--isolated", f"--max-line-length={COLUMNS_MAX}"], found["python"]),
-        (["mypy", "--strict", "--no-error-summary", "--cache-dir", os.devnull], typed)])
+    if arguments.what == "clang-format":
+        return run([(["clang-format", "--dry-run", "-Werror"], found["c"])])
+    return lint_c(set(found["c"]), arguments.build, deep=arguments.what == "analyzer")
 
 
 if __name__ == "__main__":

@@ -1,10 +1,37 @@
-# Suites: unit, trace, sim, planted, fuzz, device, crash, cli, cluster, compat, bench; alone, for what nothing may run
-# beside; and long, for what only `tests/run.sh --all` runs; of these, seeds for the simulations, which need only a CPU.
-fs = import('fs')
-foreach folder : ['unit', 'trace', 'fuzz', 'device', 'crash', 'cli', 'cluster', 'compat', 'bench', 'vm']
-  if fs.exists(folder / 'meson.build')
-    subdir(folder)
-  endif
+# The suites of a test say where tests/run.sh runs it: tests/runner/parts.py. Most are the name of a
+# part. `unit` runs with sanitizers by default, and with both compilers in the part `compilers`.
+# `asan` and `tsan` run in the part `sanitizers`. Tests of higher priority start first.
+python = find_program('python3')
+
+# The Python programs, by name. Each gets the path of `thole`, then its `args`.
+python_tests = {'runner': {'file': files('runner/test_runner.py'), 'suite': ['default']}}
+foreach folder : ['support', 'trace', 'unit', 'fuzz', 'device', 'crash', 'cli', 'cluster', 'compat', 'bench', 'vm']
+  subdir(folder)
+endforeach
+foreach name, one : python_tests
+  test(
+    name, python,
+    args: [one['file'], one.get('program', thole), one.get('args', [])],
+    depends: [libthole, one.get('depends', [])], env: one.get('env', {}),
+    suite: one['suite'], is_parallel: not one.get('alone', false), priority: one.get('priority', 0),
+    timeout: one.get('timeout', 300), workdir: meson.project_build_root(),
+  )
+endforeach
+
+# Static checks.
+test('tidy', python, args: files('tidy.py'), suite: ['default', 'computes'], timeout: 120)
+test('tidy_self_test', python, args: [files('tidy.py'), '--self-test'], suite: ['default', 'computes'])
+foreach name : ['clang-format', 'shell', 'python', 'javascript']
+  test(
+    'lint_' + name.underscorify(), python, args: [files('lint.py'), name],
+    suite: ['lint', 'computes'], timeout: 300,
+  )
+endforeach
+foreach name, part : {'clang-tidy': 'lint', 'analyzer': 'analyzer'}
+  test(
+    'lint_' + name.underscorify(), python, args: [files('lint.py'), name, '--build', meson.project_build_root()],
+    suite: [part, 'every_cpu'], timeout: 1800, priority: 10,
+  )
 endforeach
 
 # The simulator is built as tests/sim, so its folder cannot have a meson.build of its own. It replaces
@@ -15,61 +42,63 @@ sim = executable(
   'sim/chaos.c', 'sim/check.c', 'sim/client.c', 'sim/corruption.c', 'sim/disk.c', 'sim/ledger.c', 'sim/link.c',
   'sim/main.c', 'sim/members.c', 'sim/members_check.c', 'sim/minority.c',
   'sim/node.c', 'sim/queue.c', 'sim/rollback.c', 'sim/rot.c', 'sim/run.c', 'sim/swarm.c',
-  'sim/unknown_sender.c', 'sim/upgrade.c', 'sim/writer.c', 'support/frames.c',
+  'sim/unknown_sender.c', 'sim/upgrade.c', 'sim/writer.c',
   include_directories: root,
   link_with: [engine_lib, client_core_lib, raft_lib, storage_lib, net_pure_lib, base_lib],
-  dependencies: isal,
+  dependencies: [isal, models],
 )
-test('sim', sim, args: ['--seeds', '1:300', '--covered', '--json'], suite: 'sim', timeout: 600)
-test('sim_rot', sim, args: ['--seeds', '1:100', '--rot', '--covered', '--json'], suite: 'sim', timeout: 300)
-test('sim_back', sim, args: ['--seeds', '1:150', '--back', '--covered', '--json'], suite: 'sim', timeout: 300)
-test('sim_minority', sim, args: ['--seeds', '1:80', '--minority', '--covered', '--json'], suite: 'sim', timeout: 600)
-test('sim_behind', sim, args: ['--seeds', '1:60', '--behind', '--covered', '--json'], suite: 'sim', timeout: 300)
-test('sim_members', sim, args: ['--seeds', '1:200', '--members', '--covered', '--json'], suite: 'sim', timeout: 600)
-# A leader read an unreadable page for a peer again and again, and never repaired it.
-foreach seed : ['900321', '900385']
-  test('sim_rot_' + seed, sim, args: ['--seeds', seed + ':1', '--rot'], suite: 'sim', timeout: 300)
+# The arguments of each run. With --covered, every kind of fault must have occurred.
+sim_runs = {
+  'sim': '1:300 --covered --json',
+  'sim_rot': '1:100 --rot --covered --json',
+  'sim_back': '1:150 --back --covered --json',
+  'sim_minority': '1:80 --minority --covered --json',
+  'sim_behind': '1:60 --behind --covered --json',
+  'sim_members': '1:200 --members --covered --json',
+  'sim_harm': '1:1 --harm 13 --json',
+  # A leader read an unreadable page for a peer again and again, and never repaired it.
+  'sim_rot_900321': '900321:1 --rot',
+  'sim_rot_900385': '900385:1 --rot',
+  # Entries without records of clients lay between the start of a full log and those of its peers.
+  'sim_minority_1756': '1756:1 --minority',
+  # A leader had trimmed the entry that a damaged node lost, and took that node for rolled back.
+  'sim_behind_1720': '1720:1 --behind',
+  # A pre-candidate that had heard of a newer term sent replies that no node accepts.
+  'sim_5519': '5519:1',
+  # A client requested the counters of a node whose first entry was damaged.
+  'sim_4870': '4870:1',
+  # A node did not know the address of a leader whose removal was uncommitted in its log.
+  'sim_members_11360': '11360:1 --members',
+  # The power failed when a snapshot had just replaced a log with other, uncommitted entries.
+  'sim_members_9092': '9092:1 --members',
+  # The only voter stepped down with a full log, discarded as its learner had, and could never lead again.
+  'sim_members_1562': '1562:1 --members',
+}
+foreach name, words : sim_runs
+  test(name, sim, args: ['--seeds', words.split()], suite: ['default', 'computes'], timeout: 600, priority: 20)
 endforeach
-# Entries without records of clients lay between the start of a full log and those of its peers.
-test('sim_minority_1756', sim, args: ['--seeds', '1756:1', '--minority'], suite: 'sim', timeout: 300)
-# A leader had trimmed the entry that a damaged node lost, and took that node for rolled back.
-test('sim_behind_1720', sim, args: ['--seeds', '1720:1', '--behind'], suite: 'sim', timeout: 300)
-# A pre-candidate that had heard of a newer term sent replies that no node accepts.
-test('sim_5519', sim, args: ['--seeds', '5519:1'], suite: 'sim', timeout: 300)
-# A client requested the counters of a node whose first entry was damaged.
-test('sim_4870', sim, args: ['--seeds', '4870:1'], suite: 'sim', timeout: 300)
-# A node did not know the address of a leader whose removal was uncommitted in its log.
-test('sim_members_11360', sim, args: ['--seeds', '11360:1', '--members'], suite: 'sim', timeout: 300)
-# The power failed when a snapshot had just replaced a log with other, uncommitted entries.
-test('sim_members_9092', sim, args: ['--seeds', '9092:1', '--members'], suite: 'sim', timeout: 300)
-# The only voter stepped down with a full log, discarded as its learner had, and could never lead again.
-test('sim_members_1562', sim, args: ['--seeds', '1562:1', '--members'], suite: 'sim', timeout: 300)
-test('sim_harm', sim, args: ['--seeds', '1:1', '--harm', '13', '--json'], suite: 'sim', timeout: 300)
+foreach name, words : {
+  'sim_long': '1:5000 --covered --json',
+  'sim_members_long': '201:4000 --members --covered --json',
+  'sim_back_long': '151:2000 --back --covered --json',
+  'sim_behind_long': '61:1000 --behind --covered --json',
+  'sim_harm_every_byte': '2:2 --harm 1 --json',
+}
+  test(name, sim, args: ['--seeds', words.split()], suite: ['sim', 'computes'], timeout: 1800, priority: 20)
+endforeach
+test('sim_clang', sim, args: ['--seeds', '1:300', '--covered'], suite: ['compilers', 'computes'], timeout: 600)
+test('sim_repeats', python, args: [files('sim/repeats.py'), '12', sim], suite: ['default', 'computes'], timeout: 300)
+# tests/run.sh adds the simulator of the gcc build to the arguments.
 test(
-  'sim_harm_every_byte', sim, args: ['--seeds', '2:2', '--harm', '1', '--json'],
-  suite: ['long', 'seeds'], timeout: 3600,
+  'sim_hashes', python, args: [files('sim/repeats.py'), '12', sim],
+  suite: ['hashes', 'against_gcc', 'computes'], timeout: 600, priority: 20,
 )
 test(
-  'sim_repeats', find_program('sim/repeats.py'), args: [sim], suite: 'sim', timeout: 120,
+  'sim_hashes_long', python, args: [files('sim/repeats.py'), '60', sim],
+  suite: ['asan', 'compilers', 'against_gcc', 'computes'], timeout: 600,
 )
-test('sim_long', sim, args: ['--seeds', '1:5000', '--covered', '--json'], suite: ['long', 'seeds'], timeout: 7200)
-test(
-  'sim_back_long', sim, args: ['--seeds', '151:2000', '--back', '--covered', '--json'],
-  suite: ['long', 'seeds'], timeout: 7200,
-)
-test(
-  'sim_behind_long', sim, args: ['--seeds', '61:1000', '--behind', '--covered', '--json'],
-  suite: ['long', 'seeds'], timeout: 7200,
-)
-test(
-  'sim_members_long', sim, args: ['--seeds', '201:4000', '--members', '--covered', '--json'],
-  suite: ['long', 'seeds'], timeout: 7200,
-)
-test(
-  'planted', find_program('planted/run.py'), args: ['--source', meson.project_source_root()],
-  suite: 'planted', timeout: 1800, is_parallel: false,
-)
-test(
-  'planted_rig', find_program('planted/run.py'), args: ['--source', meson.project_source_root(), '--rig'],
-  suite: 'long', timeout: 7200, is_parallel: false,
-)
+
+planted = [files('planted/run.py'), '--source', meson.project_source_root()]
+test('planted_patches_apply', python, args: [planted, '--check'], suite: ['default', 'computes'])
+test('planted', python, args: planted, suite: ['mutants', 'every_cpu'], timeout: 1800)
+test('planted_rig', python, args: [planted, '--rig'], suite: 'mutants', timeout: 1800)

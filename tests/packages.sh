@@ -9,31 +9,38 @@ packages_build=(
     libdpdk-dev liburing-dev libisal-dev libjansson-dev libmnl-dev libssl-dev
     libhiredis-dev libnghttp2-dev zlib1g-dev libjs-dygraphs
 )
-# To test, beside those.
-packages_test=(
-    libcmocka-dev clang clang-format clang-tidy libclang-rt-dev
-    python3 fio strace iproute2 iputils-ping mount nftables procps patch tshark dpdk
-)
-# Programs that single tests compare with or run: dpdk-testpmd, the shells of the completions, a C++
-# compiler, filesystems; and the linters.
-packages_test+=(
-    dpdk-dev zsh fish g++ systemd util-linux e2fsprogs xfsprogs btrfs-progs f2fs-tools
-    flake8 mypy shellcheck ethtool
-)
-# The history, and what the released version in it needs that tests/compat builds.
-packages_test+=(git libinih-dev)
+# To configure any test, beside those.
+packages_test=(libcmocka-dev python3)
 # To run guests (tests/vm). Their kernel and busybox are unpacked there, not installed.
 packages_vm=(qemu-system-x86 iproute2 nftables python3 util-linux)
 # To build the benchmark's driver of libraft. etcd and Redis are in no list, because installing them
 # starts a service: bench/peers unpacks their packages instead.
 packages_libraft=(libraft-dev libuv1-dev)
-# To test the benchmark in full: a browser for its page, HdrHistogram's own reader, and libraft.
-packages_bench=(chromium default-jre-headless libhdrhistogram-java "${packages_libraft[@]}")
-# To lint the page's script.
-packages_bench+=(eslint node-typescript)
 # To build Debian packages, beside the first group; and to test them.
 packages_package=(build-essential debhelper dh-python git)
 packages_package_test=(debootstrap lintian)
+
+# What each part of tests/run.sh needs beside the first two groups.
+packages_clang=(clang libclang-rt-dev)
+packages_processes=(dpdk ethtool iproute2 iputils-ping mount nftables procps strace util-linux)
+packages_part_default=("${packages_clang[@]}" "${packages_processes[@]}" patch)
+packages_part_lint=(clang clang-format clang-tidy eslint flake8 mypy node-typescript shellcheck)
+packages_part_commands=("${packages_processes[@]}")
+packages_part_faults=("${packages_processes[@]}")
+packages_part_network=("${packages_processes[@]}" tshark)
+packages_part_measure=("${packages_processes[@]}" dpdk-dev fio)
+packages_part_compat=("${packages_processes[@]}" git libinih-dev)
+packages_part_tools=(
+    "${packages_processes[@]}" btrfs-progs e2fsprogs f2fs-tools fish g++ systemd tshark xfsprogs zsh
+)
+packages_part_peers=(chromium default-jre-headless libhdrhistogram-java "${packages_libraft[@]}")
+packages_part_sanitizers=("${packages_clang[@]}" "${packages_processes[@]}" llvm)
+packages_part_compilers=("${packages_clang[@]}")
+packages_part_analyzer=(clang clang-tidy)
+packages_part_sim=()
+packages_part_mutants=(mount patch util-linux)
+packages_part_packages=("${packages_package[@]}" "${packages_package_test[@]}")
+packages_part_vm=("${packages_vm[@]}")
 
 # Install what is missing of the named packages; return 3 when that cannot be done.
 packages_install() {
@@ -42,7 +49,7 @@ packages_install() {
         echo "packages: this is not Debian; assuming that these are here: $*" >&2
         return 0
     fi
-    for package in "$@"; do
+    for package in $(printf '%s\n' "$@" | sort -u); do
         if ! dpkg-query -W -f='${Status}' "$package" 2>/dev/null | grep -q ' installed$'; then
             missing+=("$package")
         fi

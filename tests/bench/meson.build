@@ -1,5 +1,49 @@
-# The benchmark's commands from outside. Each folder has the tests of one of them.
-bench_test_env = {'PYTHONPATH': meson.project_source_root() / 'tests/cli'}
-foreach folder : ['failover', 'peers', 'report', 'results', 'sweep', 'targets']
-  subdir(folder)
+# The benchmark. Each folder has the tests of one of its commands.
+foreach name, parts : {
+  'bench_child': [['failover/test_child.c', '../../bench/processes/child.c'], base],
+  'bench_cost': ['results/test_cost.c', bench],
+  'bench_intervals': ['results/test_intervals.c', bench],
+  'bench_sweep_search': ['sweep/test_search.c', bench],
+  'bench_tally': ['results/test_tally.c', bench],
+  'failover_ledger': [
+    ['failover/test_ledger.c', '../../bench/failover/ledger.c', '../../bench/failover/outage.c'],
+    client_core,
+  ],
+}
+  test(
+    name,
+    executable('test_' + name, parts[0], dependencies: [parts[1], unit_test], override_options: unoptimized),
+    suite: ['unit', 'computes'], timeout: 120,
+  )
+endforeach
+
+tests_folder = meson.project_source_root() / 'tests'
+foreach name, parts : {
+  'compare': ['report/test_compare.py', ['default', 'asan']],
+  'failover': ['failover/test_failover.py', ['default', 'asan']],
+  'failover_long': ['failover/test_failover_long.py', ['measure']],
+  'flags': ['sweep/test_flags.py', ['default', 'asan']],
+  'folder': ['results/test_folder.py', ['default', 'asan']],
+  'hlog_java': ['results/test_hlog_java.py', ['peers']],
+  'page': ['report/test_page.py', ['peers']],
+  'peers_script': ['peers/test_script.py', ['default']],
+  'peers_servers': ['peers/test_servers.py', ['peers']],
+  'processes': ['failover/test_processes.py', ['default', 'asan', 'tsan']],
+  'readers': ['results/test_readers.py', ['default', 'asan', 'tsan']],
+  'report': ['report/test_report.py', ['default', 'asan']],
+  'slow_disk': ['results/test_slow_disk.py', ['default', 'asan']],
+  'sweep': ['sweep/test_sweep.py', ['default', 'asan']],
+  'sweep_long': ['sweep/test_sweep_long.py', ['measure']],
+  'target_libraft': ['targets/test_libraft.py', ['peers']],
+  'target_proof': ['targets/test_proof.py', ['default', 'asan', 'tsan']],
+  'target_run': ['targets/test_run.py', ['default', 'asan']],
+  'target_silence': ['targets/test_silence.py', ['commands']],
+  'workloads': ['sweep/test_workloads.py', ['default', 'asan']],
+}
+  python_tests += {
+    'bench_' + name: {
+      'file': files(parts[0]), 'suite': parts[1], 'depends': 'peers' in parts[1] ? [libraft_driver] : [],
+      'env': {'PYTHONPATH': ':'.join(tests_folder / 'cli', tests_folder / 'cluster')},
+    },
+  }
 endforeach

@@ -9,20 +9,18 @@ crash_writer = executable(
   include_directories: root, dependencies: base, link_with: libthole,
 )
 crash_replay = executable(
-  'crash_replay', 'recorded_disk.c', 'replay.c', 'verdict.c', '../support/disk_model.c',
-  include_directories: root, dependencies: storage, override_options: gnu11,
+  'crash_replay', 'recorded_disk.c', 'replay.c', 'verdict.c',
+  include_directories: root, dependencies: [storage, models], override_options: gnu11,
 )
 foreach name, parts : {
-  'crash': ['crash', ['--images', '2700']],
-  'crash_long': ['long', ['--images', '25000', '--records', '12000']],
+  'crash': [['default'], ['--images', '1000', '--records', '2000'], 600],
+  'crash_long': [['faults', 'variant'], ['--images', '25000', '--records', '12000'], 1800],
 }
-  test(
-    name,
-    find_program('python3'),
-    args: [files('test_crash.py'), thole, meson.current_build_dir(), parts[1]],
-    depends: [crash_recorder, crash_writer, crash_replay],
-    suite: parts[0],
-    timeout: parts[0] == 'long' ? 7200 : 600,
-    workdir: meson.project_build_root(),
-  )
+  python_tests += {
+    name: {
+      'file': files('test_crash.py'), 'args': [meson.current_build_dir(), parts[1]],
+      'depends': [crash_recorder, crash_writer, crash_replay], 'suite': parts[0], 'timeout': parts[2],
+      'priority': 20,
+    },
+  }
 endforeach

@@ -13,7 +13,7 @@ device_tests = {
   ],
   'nic_eal': [[net], []],
   'nic_capture': [[net, threads], []],
-  'disk': [[storage, uring, threads, failing_ring], ['../support/assert_mock.c']],
+  'disk': [[storage, uring, threads, failing_ring, assert_mock], []],
 }
 
 foreach name, parts : device_tests
@@ -24,9 +24,9 @@ foreach name, parts : device_tests
       ['test_' + name + '.c'] + parts[1],
       include_directories: root,
       dependencies: parts[0] + [base, cmocka],
-      override_options: gnu11,
+      override_options: gnu11 + unoptimized,
     ),
-    suite: 'device',
+    suite: ['default', 'asan'] + (name in ['disk', 'nic_capture'] ? ['tsan'] : []),
     timeout: 120,
     workdir: meson.current_build_dir(),
   )
@@ -43,9 +43,8 @@ foreach driver : ['af_packet', 'af_xdp', 'tap', 'vhost']
   test(
     'nic_' + driver, nic_port,
     args: [driver],
-    suite: 'device',
+    suite: ['network', 'asan'],
     timeout: 300,
-    is_parallel: false,
     workdir: meson.current_build_dir(),
   )
 endforeach
@@ -55,21 +54,7 @@ floor_probe = executable(
   include_directories: root, dependencies: [base, uring], link_with: bench_uring_lib,
   override_options: gnu11,
 )
-test(
-  'floor_disk',
-  find_program('test_floor_disk.py'),
-  args: [floor_probe],
-  suite: ['device', 'alone'],
-  timeout: 300,
-  is_parallel: false,
-  workdir: meson.current_build_dir(),
-)
-test(
-  'echo_compare',
-  find_program('python3'),
-  args: [files('test_echo_compare.py'), thole],
-  suite: ['alone', 'long'],
-  timeout: 600,
-  is_parallel: false,
-  workdir: meson.current_build_dir(),
-)
+python_tests += {
+  'floor_disk': {'file': files('test_floor_disk.py'), 'program': floor_probe, 'suite': ['measure']},
+  'echo_compare': {'file': files('test_echo_compare.py'), 'suite': ['measure'], 'timeout': 600},
+}

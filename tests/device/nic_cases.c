@@ -373,24 +373,6 @@ static uint64_t now_ns(void)
     return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
 }
 
-static double hop_ns(const struct nic_cases *cases, uint32_t bytes, uint32_t burst)
-{
-    static const uint8_t body[FRAME_BYTES_MAX];
-    struct nic_send sends[TX_BURST_MAX];
-    struct nic_frame frames[RX_BURST_MAX];
-    ASSERT(burst > 0);
-    for (uint32_t i = 0; i < burst; i++) {
-        sends[i] = (struct nic_send){.to = cases->nics[1]->self, .head = body, .head_bytes = bytes};
-    }
-    uint64_t start_ns = now_ns();
-    for (uint32_t i = 0; i < cases->hop_rounds / burst; i++) {
-        (void)nic_tx_burst(cases->nics[0], sends, burst);
-        uint32_t count = nic_rx_burst(cases->nics[1], frames, burst);
-        nic_rx_release(cases->nics[1], frames, count);
-    }
-    return (double)(now_ns() - start_ns) / cases->hop_rounds;
-}
-
 /* The time to send one frame, in the fastest of many bursts of 32, because other processes use the
  * CPU too. The receiver is emptied between bursts. */
 static double send_ns(const struct nic_cases *cases, uint32_t bytes, bool pinned)
@@ -411,7 +393,7 @@ static double send_ns(const struct nic_cases *cases, uint32_t bytes, bool pinned
         };
     }
     uint64_t least_ns = UINT64_MAX;
-    for (uint32_t i = 0; i < cases->hop_rounds / TX_BURST_MAX; i++) {
+    for (uint32_t i = 0; i < cases->timed_frames / TX_BURST_MAX; i++) {
         uint64_t start_ns = now_ns();
         (void)nic_tx_burst(cases->nics[0], sends, TX_BURST_MAX);
         uint64_t spent_ns = now_ns() - start_ns;
@@ -432,23 +414,4 @@ void nic_case_print_fan_out(const struct nic_cases *cases, const char *name)
                           send_ns(cases, sizes[i], true));
         }
     }
-}
-
-void nic_case_print_hops(const struct nic_cases *cases, const char *name)
-{
-    static const uint32_t sizes[] = {64, 1400, 8192};
-    for (uint32_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
-        if (sizes[i] <= cases->nics[0]->frame_bytes_max) {
-            print_message("%s hop, one thread, %u bytes: %.0f ns alone, %.0f ns in bursts of 32\n",
-                          name, sizes[i], hop_ns(cases, sizes[i], 1), hop_ns(cases, sizes[i], 32));
-        }
-    }
-    nic_case_drain(cases);
-    struct nic_frame frame;
-    uint64_t start_ns = now_ns();
-    for (uint32_t i = 0; i < cases->hop_rounds; i++) {
-        assert_int_equal(nic_rx_burst(cases->nics[2], &frame, 1), 0);
-    }
-    print_message("%s empty rx_burst: %.0f ns\n", name,
-                  (double)(now_ns() - start_ns) / cases->hop_rounds);
 }

@@ -17,7 +17,7 @@ struct nic_cases {
     bool not_to_itself; /* A port cannot send to itself, as on a segment. */
     uint32_t external;  /* Bit N: port N sends large pinned bodies from where they lie. */
     uint32_t storm_rounds;
-    uint32_t hop_rounds;
+    uint32_t timed_frames;
     void (*thread_enter)(void); /* For each thread of a case; NULL: nothing to do. */
     void (*thread_leave)(void);
 };
@@ -51,7 +51,5 @@ uint64_t nic_case_two_threads_send_to_each_other(const struct nic_cases *cases, 
 
 /* Print the cost of sending copied and pinned bodies, by size. */
 void nic_case_print_fan_out(const struct nic_cases *cases, const char *name);
-
-void nic_case_print_hops(const struct nic_cases *cases, const char *name);
 
 #endif

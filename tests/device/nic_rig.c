@@ -108,7 +108,7 @@ void rig_open(struct nic_cases *cases, const struct nic_port_config *more)
         .external = rig_external_ports(),
         .count = rig_is_vhost() ? 2 : 0,
         .storm_rounds = STORM_ROUNDS,
-        .hop_rounds = RIG_HOP_ROUNDS,
+        .timed_frames = RIG_TIMED_FRAMES,
         .thread_enter = nic_dpdk_thread_enter,
         .thread_leave = nic_dpdk_thread_leave,
     };

@@ -9,12 +9,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define RIG_PORT       7000u /* Of all addresses. */
-#define RIG_HOP_ROUNDS 4000u
-#define RIG_POLL_TRIES 5000u /* Each takes about a millisecond. */
-#define RIG_TEXT_BYTES 1024u
-#define RIG_SEED       1u
-#define RIG_SKIPPED    77 /* The exit code of a skipped test. */
+#define RIG_PORT         7000u /* Of all addresses. */
+#define RIG_TIMED_FRAMES 4000u
+#define RIG_POLL_TRIES   5000u /* Each takes about a millisecond. */
+#define RIG_TEXT_BYTES   1024u
+#define RIG_SEED         1u
+#define RIG_SKIPPED      77 /* The exit code of a skipped test. */
 
 /* af_packet, af_xdp, tap or vhost. */
 extern const char *rig_driver;

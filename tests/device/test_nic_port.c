@@ -76,15 +76,6 @@ static void two_threads_send_to_each_other(void **state)
     rig_close(&cases);
 }
 
-static void hop_cost_is_printed(void **state)
-{
-    (void)state;
-    struct nic_cases cases;
-    rig_open(&cases, &rig_plain);
-    nic_case_print_hops(&cases, rig_driver);
-    rig_close(&cases);
-}
-
 static void fan_out_cost_is_printed(void **state)
 {
     (void)state;
@@ -332,10 +323,10 @@ static void larger_mtu_carries_larger_frames(void **state)
     assert_int_equal(cases.nics[0]->frame_bytes_max,
                      mtu - 28 < FRAME_BYTES_MAX ? mtu - 28 : FRAME_BYTES_MAX);
     nic_case_frames_of_every_size_arrive(&cases);
-    cases.hop_rounds = RIG_HOP_ROUNDS;
+    cases.timed_frames = RIG_TIMED_FRAMES;
     nic_case_print_fan_out(&cases, rig_driver);
     sink_install();
-    cases.hop_rounds = 100 * RIG_HOP_ROUNDS;
+    cases.timed_frames = 100 * RIG_TIMED_FRAMES;
     nic_case_print_fan_out(&cases, "no driver,");
     fake_driver_remove();
     rig_close(&cases);
@@ -409,7 +400,6 @@ int main(int argc, char **argv)
         {cmocka_unit_test(segment_case_interface_in_use_is_refused_with_a_remedy), ""},
         {cmocka_unit_test(segment_case_address_of_another_host_is_refused), ""},
         {cmocka_unit_test(segment_case_close_restores_the_interface), ""},
-        {cmocka_unit_test(hop_cost_is_printed), "tap"},
         {cmocka_unit_test(fan_out_cost_is_printed), "tap vhost"},
     };
     int failed = 0;

@@ -1,7 +1,6 @@
 /* test_nic_ring.c: the ring (net/nic_dpdk.h) against the contract of net/nic.h.
  *
- * All tests use one EAL. Each one opens a ring, closes it, and checks that no buffer is lost. One
- * prints the cost of a frame.
+ * All tests use one EAL. Each one opens a ring, closes it, and checks that no buffer is lost.
  */
 #define _GNU_SOURCE /* DPDK's headers need it. */
 #include "net/headers.h"
@@ -18,7 +17,6 @@
 #define ENDPOINTS     NIC_CASES_PORTS
 #define BUFFERS_SMALL 256u
 #define SLOTS_SMALL   64u
-#define HOP_ROUNDS    200000u
 #define STORM_ROUNDS  10000u
 #define GROUP_ROUNDS  20u
 #define SEED          1u
@@ -82,7 +80,6 @@ static struct nic_cases cases_for(struct nic **nics)
     struct nic_cases cases = {
         .in_order = true,
         .storm_rounds = STORM_ROUNDS,
-        .hop_rounds = HOP_ROUNDS,
         .thread_enter = nic_dpdk_thread_enter,
         .thread_leave = nic_dpdk_thread_leave,
     };
@@ -311,16 +308,6 @@ static void two_threads_lose_no_buffer(void **state)
     group_close(nics); /* This checks that no buffer is lost. */
 }
 
-static void hop_cost_is_printed(void **state)
-{
-    (void)state;
-    struct nic *nics[ENDPOINTS];
-    group_open(nics, 0, 0);
-    struct nic_cases cases = cases_for(nics);
-    nic_case_print_hops(&cases, "ring");
-    group_close(nics);
-}
-
 static int eal_teardown(void **state)
 {
     (void)state;
@@ -342,7 +329,6 @@ int main(void)
         cmocka_unit_test(ring_can_be_opened_repeatedly),
         cmocka_unit_test(ring_that_exceeds_the_memory_is_refused_with_a_reason),
         cmocka_unit_test(two_threads_lose_no_buffer),
-        cmocka_unit_test(hop_cost_is_printed),
     };
     return cmocka_run_group_tests(tests, NULL, eal_teardown);
 }

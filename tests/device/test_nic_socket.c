@@ -27,7 +27,6 @@
 #define LOOPBACK       0x7f000001u
 #define SEED           1u
 #define STORM_ROUNDS   2000u
-#define HOP_ROUNDS     8000u
 #define OVERFLOW_SENDS 2000u
 #define OPEN_ROUNDS    20u
 #define POLL_MS        5000
@@ -99,7 +98,7 @@ static struct mem memories[NIC_CASES_PORTS];
 
 static void ports_open(struct nic_cases *cases, const struct nic_socket_config *config)
 {
-    *cases = (struct nic_cases){.storm_rounds = STORM_ROUNDS, .hop_rounds = HOP_ROUNDS};
+    *cases = (struct nic_cases){.storm_rounds = STORM_ROUNDS};
     for (uint32_t i = 0; i < NIC_CASES_PORTS; i++) {
         struct fault fault = {0};
         assert_int_equal(mem_open(&memories[i], nic_socket_memory_bytes()), 0);
@@ -213,15 +212,6 @@ static void two_threads_send_to_each_other(void **state)
     ports_open(&cases, &plain);
     uint64_t missing = nic_case_two_threads_send_to_each_other(&cases, SEED);
     print_message("%llu frames waiting or dropped by the kernel\n", (unsigned long long)missing);
-    ports_close(&cases);
-}
-
-static void hop_cost_is_printed(void **state)
-{
-    (void)state;
-    struct nic_cases cases;
-    ports_open(&cases, &plain);
-    nic_case_print_hops(&cases, "socket");
     ports_close(&cases);
 }
 
@@ -724,7 +714,6 @@ int main(void)
         cmocka_unit_test(small_mtu_lowers_the_frame_limit),
         cmocka_unit_test(port_recovers_from_an_overflow),
         cmocka_unit_test(two_threads_send_to_each_other),
-        cmocka_unit_test(hop_cost_is_printed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,6 +3,7 @@
 #
 #     tests/fuzz/fuzz.sh run NAME [RUNS] [FLAG...]   flags are libFuzzer's, such as -max_len=1024
 #     tests/fuzz/fuzz.sh merge NAME                  what adds coverage goes to the corpus
+#     tests/fuzz/fuzz.sh check                       build every target, and run its corpus once
 #
 # NAME is config, wire, recover, client or replica; RUNS is ten million. Needs clang. It builds in
 # build-clang, and keeps inputs found and the log below build-clang/fuzz. An input that fails is
@@ -15,6 +16,12 @@ usage() {
     exit 2
 }
 
+if [ "$*" = check ]; then
+    for corpus in tests/fuzz/corpus/*; do
+        tests/fuzz/fuzz.sh run "${corpus##*/}" 0 || exit
+    done
+    exit 0
+fi
 [ $# -ge 2 ] || usage
 verb=$1
 name=$2

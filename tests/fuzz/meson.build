@@ -1,10 +1,10 @@
-# Fuzz targets. Each is built twice, from the sources that ship and with sanitizers:
+# Fuzz targets. Each is built twice, from the sources that ship:
 #
-#   replay_NAME  runs the saved corpus and seeded mutations of it; a test, with any compiler
-#   fuzz_NAME    libFuzzer's, with clang: tests/fuzz/fuzz.sh run NAME
+#   replay_NAME  runs the saved corpus and seeded mutations of it; a test, with the build's sanitizers
+#   fuzz_NAME    libFuzzer's, with clang and sanitizers: tests/fuzz/fuzz.sh run NAME
 #
 # To add one, add a line to fuzz_targets: 'name': [sources, dependencies], or to fuzz_with_state below,
-# write fuzz_NAME.c and put a first input into corpus/NAME.
+# and one to the list of replays. Write fuzz_NAME.c, and put a first input into corpus/NAME.
 fuzz_targets = {
   'backup': [
     files(
@@ -42,20 +42,32 @@ has_libfuzzer = cc.get_id() == 'clang' and cc.links(
   args: '-fsanitize=fuzzer', name: 'libFuzzer',
 )
 
+replay_lib = static_library(
+  'fuzz_replay', 'checkpoint_copied.c', 'program.c', 'replay.c', include_directories: root,
+)
+# The name of each target, its sources beside fuzz_NAME.c, and arguments for a run of a few seconds.
+foreach name, parts : {
+  'backup': [files('../../engine/cli/backup_file.c'), []],
+  'config': [[], []],
+  'wire': [[], []],
+  'replica': ['fuzz_world.c', ['--rounds', '1']],
+  'client': [[], ['--rounds', '10']],
+  'recover': [[], ['--rounds', '30']],
+}
+  test(
+    'fuzz_' + name,
+    executable(
+      'replay_' + name, 'fuzz_' + name + '.c', parts[0],
+      dependencies: [engine, models], link_with: [replay_lib, thole_objects],
+    ),
+    args: [parts[1], meson.current_source_dir() / 'corpus' / name],
+    suite: ['unit', 'computes'], timeout: 120, priority: 5,
+  )
+endforeach
+
 fuzzers = []
 foreach name, parts : fuzz_targets
   fuzz_sources = ['fuzz_' + name + '.c'] + parts[0] + fuzz_common
-  replay = executable(
-    'replay_' + name,
-    fuzz_sources + ['replay.c'],
-    include_directories: root, dependencies: parts[1],
-    c_args: sanitize, link_args: sanitize,
-  )
-  test(
-    'fuzz_' + name, replay,
-    args: [meson.current_source_dir() / 'corpus' / name],
-    suite: 'fuzz', timeout: 120,
-  )
   if has_libfuzzer
     fuzzers += executable(
       'fuzz_' + name, fuzz_sources,
@@ -76,7 +88,6 @@ fuzz_with_state = {
     'fuzz_recover.c', 'program.c', '../support/disk_model.c', '../support/frames.c', '../support/walk_check.c',
   ),
 }
-state_rounds = {'replica': '1', 'client': '10', 'recover': '30'} # A few seconds each.
 engine_fuzz_sources = base_sources + raft_sources + storage_sources + client_core_sources + engine_sources
 engine_fuzz_sources += net_pure_sources
 engine_fuzz_sources += files(
@@ -84,22 +95,6 @@ engine_fuzz_sources += files(
   '../../engine/client/thole.c', '../../engine/client/thole_fetch.c', '../../engine/client/thole_read.c',
 )
 engine_fuzz_needs = [isal]
-engine_fuzz_lib = static_library(
-  'fuzz_engine', engine_fuzz_sources, include_directories: root, dependencies: engine_fuzz_needs, c_args: sanitize,
-)
-foreach name, sources : fuzz_with_state
-  replay = executable(
-    'replay_' + name,
-    sources + files('checkpoint_copied.c', 'replay.c'),
-    include_directories: root, link_with: engine_fuzz_lib, dependencies: engine_fuzz_needs,
-    c_args: sanitize, link_args: sanitize,
-  )
-  test(
-    'fuzz_' + name, replay,
-    args: ['--rounds', state_rounds[name], meson.current_source_dir() / 'corpus' / name],
-    suite: 'fuzz', timeout: 120,
-  )
-endforeach
 if has_libfuzzer
   # Without trace-cmp: the targets repair checksums as they run, and its calls cost a third of the speed.
   traced = ['-fsanitize-coverage=inline-8bit-counters,pc-table,trace-stores'] + sanitize
@@ -124,3 +119,10 @@ if has_libfuzzer
   endforeach
   alias_target('fuzzers', fuzzers)
 endif
+
+# Each of libFuzzer's programs runs its corpus once. Only a build with clang has them, so this test
+# builds them itself.
+test(
+  'fuzz_with_libfuzzer', find_program('fuzz.sh'), args: 'check', suite: ['compilers', 'every_cpu'],
+  timeout: 600,
+)

@@ -4,9 +4,10 @@ must find it within 2,000 seeds, by a check other than an assertion in the file 
 changed; or, for a bug of what writes to a real disk, the crash rig (tests/crash) within three runs.
 The shipped code carries none of them.
 
-    run.py --source DIR [--rig] [--seeds N] [--only NAME] [--json]
+    run.py --source DIR [--rig] [--seeds N] [--only NAME] [--json] [--check]
 
-The simulator's bugs; with --rig those of the crash rig, which take minutes.
+The simulator's bugs; with --rig those of the crash rig, which take minutes. --check only tries
+whether every patch applies.
 
 The patches must be exactly those of BUGS and RIG_BUGS, and apply without fuzz: a hunk that lands
 elsewhere plants another bug. Prints the seed that each one needed, and all of them in the last
@@ -181,12 +182,18 @@ def main():
     parser.add_argument("--rig", action="store_true")
     parser.add_argument("--only", choices=BUGS + RIG_BUGS)
     parser.add_argument("--json", action="store_true")
+    parser.add_argument("--check", action="store_true")
     options = parser.parse_args()
     here = pathlib.Path(__file__).resolve().parent
     found = sorted(p.stem for p in here.glob("*.patch"))
     if found != sorted(BUGS + RIG_BUGS):
         sys.exit(f"planted: the patches are {', '.join(found)}; "
                  f"they must be {', '.join(sorted(BUGS + RIG_BUGS))}")
+    if options.check:
+        for bug in found:
+            must(["patch", "-p1", "-F0", "--dry-run", "-d", str(options.source),
+                  "-i", str(here / f"{bug}.patch")])
+        return 0
     bugs = RIG_BUGS if options.rig else BUGS
     bugs = bugs if options.only is None else [options.only]
     results = []

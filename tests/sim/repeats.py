@@ -1,26 +1,34 @@
 #!/usr/bin/env python3
-"""The same seed gives the same hash: every seed run twice, alone and among others."""
+"""A seed of the simulator always gives the same hash.
+
+    repeats.py COUNT SIM          each seed alone, and among the others
+    repeats.py COUNT SIM OTHER    in two builds of the simulator
+"""
 import subprocess
 import sys
 
+FIRST = 900
+
 
 def hashes(sim, first, count):
-    args = [sim, "--seeds", f"{first}:{count}", "--hash"]
-    out = subprocess.run(args, check=False, capture_output=True, text=True).stdout
-    return [line for line in out.splitlines() if line.startswith("seed ")]
+    done = subprocess.run([sim, "--seeds", f"{first}:{count}", "--hash"], check=True, text=True,
+                          stdout=subprocess.PIPE)
+    return [line for line in done.stdout.splitlines() if line.startswith("seed ")]
 
 
 def main():
-    sim = sys.argv[1]
-    first, count = 900, 12
-    together = hashes(sim, first, count)
-    alone = [line for i in range(count) for line in hashes(sim, first + i, 1)]
-    if len(together) != count or together != alone:
-        for a, b in zip(together, alone):
-            print(a, "|", b)
-        print("sim_repeats: the same seed gave two hashes")
+    count, sim, *other = int(sys.argv[1]), *sys.argv[2:]
+    together = hashes(sim, FIRST, count)
+    if other:
+        again = hashes(other[0], FIRST, count)
+    else:
+        again = [line for seed in range(FIRST, FIRST + count) for line in hashes(sim, seed, 1)]
+    if len(together) != count or together != again:
+        for one, another in zip(together, again):
+            print(one, "|", another)
+        print("the same seed gave two hashes")
         return 1
-    print(f"sim_repeats: {count} seeds, the same hashes twice")
+    print(f"{count} seeds gave the same hashes twice")
     return 0
 
 

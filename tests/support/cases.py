@@ -14,14 +14,14 @@ SKIPPED = 77
 def part(name):
     """Put a case, or the cases of a class, into another part than that of their program."""
     def mark(target):
-        target.test_part = name
+        target.mark_part = name
         return target
     return mark
 
 
 def alone(target):
     """No other test may run beside this case, or beside the cases of this class."""
-    target.test_alone = True
+    target.mark_alone = True
     return target
 
 
@@ -66,7 +66,7 @@ def describe(tests):
     for test in tests:
         name = case_name(test)
         method = getattr(test, test.id().rsplit(".", 1)[1])
-        marks = {mark: getattr(method, f"test_{mark}", getattr(test, f"test_{mark}", None))
+        marks = {mark: getattr(method, f"mark_{mark}", getattr(test, f"mark_{mark}", None))
                  for mark in ("part", "alone")}
         case = cases.setdefault(name, {"name": name, **marks, "members": []})
         if any(case[mark] != value for mark, value in marks.items()):

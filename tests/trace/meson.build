@@ -1,10 +1,9 @@
 # Scripts of cluster events with the expected output beside them. After a wanted change of behaviour:
 # build/tests/trace/trace --rewrite tests/trace/scripts/*.txt, and read the difference.
+trace_cluster_lib = static_library('trace_cluster', 'cluster.c', include_directories: root)
 trace_exe = executable(
-  'trace',
-  ['trace.c', 'commands.c', 'member_commands.c', 'words.c', 'cluster.c'],
-  include_directories: root,
-  dependencies: [raft],
+  'trace', 'trace.c', 'commands.c', 'member_commands.c', 'words.c',
+  dependencies: raft, link_with: trace_cluster_lib, override_options: unoptimized,
 )
 foreach script : [
   'acknowledgement_of_an_old_session',
@@ -64,5 +63,7 @@ foreach script : [
   'vote_is_durable_before_the_reply',
   'wiped_learner_is_not_promoted',
 ]
-  test(script, trace_exe, args: [files('scripts' / script + '.txt')], suite: 'trace')
+  test(
+    'trace_' + script, trace_exe, args: [files('scripts' / script + '.txt')], suite: ['unit', 'computes'],
+  )
 endforeach

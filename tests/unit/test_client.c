@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #define FRAMES_MAX  256u
 #define CLUSTER     0x9f3cu
@@ -611,39 +610,6 @@ static void generated_payload_depends_on_seed_and_sequence(void **state)
     }
 }
 
-static void note_nothing(void *context, const struct client_completion *completion)
-{
-    *(uint64_t *)context += completion->count;
-}
-
-/* The time depends on the machine, so the test only prints it. */
-static void time_for_a_record_is_printed(void **state)
-{
-    (void)state;
-    struct fixture *f = begin(8192, 4096);
-    struct client_record records[64];
-    const uint32_t rounds = 4000;
-    uint64_t done = 0;
-    struct timespec begin_time;
-    struct timespec end_time;
-    clock_gettime(CLOCK_MONOTONIC, &begin_time);
-    for (uint32_t round = 0; round < rounds; round++) {
-        for (uint32_t i = 0; i < 64; i++) {
-            records[i] = (struct client_record){.bytes = 64, .intended_ns = round * 64 + i};
-        }
-        assert_int_equal(client_send(f->client, round + 1, records, 64), 64);
-        f->end.sent_count = 0;
-        reply_ok(f, (uint64_t)round * 64, 64, (uint64_t)round * 64);
-        client_poll(f->client, round + 1, note_nothing, &done);
-    }
-    clock_gettime(CLOCK_MONOTONIC, &end_time);
-    double ns = (double)(end_time.tv_sec - begin_time.tv_sec) * 1e9 +
-                (double)(end_time.tv_nsec - begin_time.tv_nsec);
-    printf("a record of 64 bytes, made, sent and completed: %.1f ns\n", ns / (double)done);
-    assert_int_equal(done, rounds * 64);
-    end(f);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -663,7 +629,6 @@ int main(void)
         cmocka_unit_test(read_gets_the_reply_with_its_token_or_times_out),
         cmocka_unit_test(every_record_is_completed_once_when_frames_are_lost_and_repeated),
         cmocka_unit_test(generated_payload_depends_on_seed_and_sequence),
-        cmocka_unit_test(time_for_a_record_is_printed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

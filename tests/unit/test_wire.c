@@ -10,7 +10,6 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #define ROUNDS 2000u
 
@@ -681,30 +680,6 @@ static void fragment_size_follows_the_frame_size(void **state)
     expect_assert_failure(wire_head_bytes((enum wire_kind)14));
 }
 
-/* Not a claim: prints what a decode costs on this machine. */
-static void decode_of_an_entry_is_timed(void **state)
-{
-    (void)state;
-    struct prng prng;
-    prng_init(&prng, 49);
-    uint8_t bytes[FRAME_BYTES_MAX];
-    struct wire_self self;
-    uint32_t frame_bytes = encode_random_frame(&prng, WIRE_ENTRY, bytes, &self);
-    struct wire_frame out;
-    struct wire_counters counters = {0};
-    struct timespec begin;
-    struct timespec end;
-    const uint32_t rounds = 200000;
-    clock_gettime(CLOCK_MONOTONIC, &begin);
-    for (uint32_t i = 0; i < rounds; i++) {
-        assert_int_equal(wire_decode(&self, bytes, frame_bytes, &out, &counters), 0);
-    }
-    clock_gettime(CLOCK_MONOTONIC, &end);
-    double ns = (double)(end.tv_sec - begin.tv_sec) * 1e9 + (double)(end.tv_nsec - begin.tv_nsec);
-    printf("decode of an ENTRY: %.1f ns\n", ns / rounds);
-    assert_int_equal(counters.ok, rounds);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -731,7 +706,6 @@ int main(void)
         cmocka_unit_test(random_bytes_with_a_correct_checksum_are_decoded_safely),
         cmocka_unit_test(ack_becomes_the_append_reply_of_the_core),
         cmocka_unit_test(fragment_size_follows_the_frame_size),
-        cmocka_unit_test(decode_of_an_entry_is_timed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

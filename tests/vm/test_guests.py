@@ -9,6 +9,9 @@ import sys
 import unittest
 
 HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(HERE, "..", "support"))
+import cases  # noqa: E402
+
 THOLE = os.path.abspath(sys.argv.pop(1))
 ALL_READ = re.compile(r"^3000 of them read back", re.M)
 
@@ -57,4 +60,4 @@ class Guests(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    cases.main()

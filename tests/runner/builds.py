@@ -1,0 +1,39 @@
+"""Configuring and building in a build folder."""
+import json
+import os
+import shlex
+
+from . import CPUS, ROOT
+
+
+def introspect(build, what):
+    with open(os.path.join(build.path, "meson-info", f"intro-{what}.json"), "rb") as file:
+        return json.load(file)
+
+
+def configure_command(build):
+    """The shell command that gives the folder its tests and brings its description up to date."""
+    folder = shlex.quote(build.path)
+    options = shlex.join(["-Dtests=true", *build.options])
+    if not os.path.exists(os.path.join(build.path, "build.ninja")):
+        return f"CC={build.compiler} meson setup {folder} {shlex.quote(ROOT)} {options}"
+    # bench/quickstart.sh configures without tests. And libraft may have come since.
+    values = {option["name"]: option["value"] for option in introspect(build, "buildoptions")}
+    has_driver = any(one["name"] == "thole-libraft" for one in introspect(build, "targets"))
+    if not values["tests"]:
+        return f"meson setup --reconfigure {folder} {shlex.quote(ROOT)} {options}"
+    if not has_driver and values["libraft"] != "disabled":
+        return (f"if pkg-config --exists 'raft >= 0.15 raft < 0.16 libuv'; then "
+                f"meson setup --reconfigure {folder} {shlex.quote(ROOT)}; "
+                f"else ninja -C {folder} build.ninja; fi")
+    return f"ninja -C {folder} build.ninja"
+
+
+def ninja_command(build, targets):
+    return shlex.join(["ninja", "-C", build.path, "-j", str(CPUS), "--quiet", *sorted(targets)])
+
+
+def build_command(build, targets):
+    """The shell command that configures the folder and builds these files of it."""
+    steps = [configure_command(build), *([ninja_command(build, targets)] if targets else [])]
+    return " && ".join(steps)

@@ -1,0 +1,171 @@
+"""One process that the runner starts, in a process group of its own and with its output in a file.
+
+A Python program is forked from the runner and not executed, because a thousand starts of Python
+would cost more than a minute. So the runner must have no threads.
+"""
+import atexit
+import contextlib
+import dataclasses
+import glob
+import importlib
+import os
+import runpy
+import signal
+import sys
+import tempfile
+import threading
+import time
+import traceback
+
+from . import CPUS, ROOT
+
+PRELOADED = ["base64", "concurrent.futures", "ctypes", "hashlib", "pathlib", "random", "shutil",
+             "socket", "statistics", "subprocess", "tarfile", "unittest"]
+CANNOT_START = 127
+
+
+@dataclasses.dataclass(eq=False)
+class Job:
+    name: str
+    command: list
+    env: dict = dataclasses.field(default_factory=dict)
+    workdir: str = ROOT
+    timeout_s: float = 600
+    priority: int = 0
+    is_python: bool = False  # The command is `python3 FILE ARGUMENT...`.
+    is_build: bool = False
+    alone: bool = False
+    computes: bool = False
+    every_cpu: bool = False
+    urgent: bool = False  # It computes at normal priority.
+    sanitized: bool = False
+    needs: list = dataclasses.field(default_factory=list)  # Jobs that must pass first.
+
+    # What becomes of it.
+    pid: int = 0
+    log: str = ""
+    begin: float = 0
+    code: int = None
+    timed_out: bool = False
+    wall_s: float = 0
+    cpu_s: float = 0
+
+    def start(self, scratch):
+        descriptor, self.log = tempfile.mkstemp(dir=scratch)
+        self.begin = time.monotonic()
+        if self.is_python:
+            for name in PRELOADED:
+                importlib.import_module(name)
+        sys.stdout.flush()
+        self.pid = os.fork()
+        if self.pid == 0:
+            code = CANNOT_START
+            try:
+                self.enter(descriptor)
+                if not self.is_python:
+                    os.execvp(self.command[0], self.command)
+                code = run_python(self.command[1:])
+            except BaseException:  # Nothing may return into the runner's own code.
+                traceback.print_exc()
+            finally:
+                os._exit(code)
+        os.close(descriptor)
+        with contextlib.suppress(OSError):  # The child does the same; the first one wins.
+            os.setpgid(self.pid, self.pid)
+
+    def enter(self, descriptor):
+        """In the child: take the job's surroundings."""
+        os.setpgid(0, 0)
+        for number in (signal.SIGHUP, signal.SIGQUIT, signal.SIGTERM):
+            signal.signal(number, signal.SIG_DFL)
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        if not self.is_python:  # Python ignores these two.
+            signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+            signal.signal(signal.SIGXFSZ, signal.SIG_DFL)
+        signal.pthread_sigmask(signal.SIG_SETMASK, [])
+        os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+        os.dup2(descriptor, 1)
+        os.dup2(descriptor, 2)
+        os.closerange(3, 256)
+        sys.stdout.reconfigure(line_buffering=True)
+        os.chdir(self.workdir)
+        os.environ.update(self.env)
+        if self.sanitized:
+            os.environ.update(sanitizer_options(self.log))
+        if self.computes and not self.urgent:
+            os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+
+    def signal(self, number):
+        with contextlib.suppress(ProcessLookupError, PermissionError):
+            os.killpg(self.pid, number)
+
+    def reap(self, flags=os.WNOHANG):
+        """Whether it has ended. Then what it left running ends too."""
+        if os.waitid(os.P_PID, self.pid, os.WEXITED | os.WNOWAIT | flags) is None:
+            return False
+        self.signal(signal.SIGKILL)  # Before the wait, after which the number could be another's.
+        _, status, usage = os.wait4(self.pid, 0)
+        self.code = os.waitstatus_to_exitcode(status)
+        self.wall_s = time.monotonic() - self.begin
+        self.cpu_s = usage.ru_utime + usage.ru_stime
+        return True
+
+    def output(self):
+        return read_text(self.log)
+
+    def sanitizer_reports(self):
+        """The reports of all its processes, also of those whose exit code no test looks at."""
+        return "".join(map(read_text, sorted(glob.glob(f"{glob.escape(self.log)}.report.*"))))
+
+
+def read_text(path):
+    with open(path, encoding="utf-8", errors="replace") as file:
+        return file.read()
+
+
+def sanitizer_options(log):
+    path = f"log_path='{log}.report'"
+    return {"ASAN_OPTIONS": path, "UBSAN_OPTIONS": f"{path}:print_stacktrace=1",
+            "TSAN_OPTIONS": path}
+
+
+def run_python(arguments):
+    """Do what `python3 FILE ARGUMENT...` does; returns the exit code."""
+    sys.argv = list(arguments)
+    sys.orig_argv = [sys.executable, *arguments]
+    sys.path[:1] = [os.path.dirname(arguments[0]),
+                    *filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))]
+    atexit._clear()  # These are the runner's.
+    code = 0
+    try:
+        runpy.run_path(arguments[0], run_name="__main__")
+    except SystemExit as end:
+        code = end.code or 0
+        if not isinstance(code, int):
+            print(code, file=sys.stderr)
+            code = 1
+    for thread in threading.enumerate():
+        if thread is not threading.current_thread() and not thread.daemon:
+            thread.join()
+    atexit._run_exitfuncs()
+    sys.stdout.flush()
+    sys.stderr.flush()
+    return code
+
+
+def run_all(jobs, scratch):
+    """Run short jobs to their end, one on each CPU."""
+    running = []
+    try:
+        for job in jobs:
+            if len(running) == CPUS:
+                running[0].reap(0)
+                del running[0]
+            job.start(scratch)
+            running.append(job)
+        while running:
+            running[0].reap(0)
+            del running[0]
+    finally:
+        for job in running:
+            job.signal(signal.SIGKILL)

@@ -1,0 +1,87 @@
+"""The builds and the parts.
+
+A test names its suites in its meson.build, and a part runs some suites in some builds. The packages
+of part NAME are `packages_part_NAME` of tests/packages.sh.
+"""
+import dataclasses
+import os
+
+from . import ROOT
+
+
+@dataclasses.dataclass(frozen=True)
+class Build:
+    name: str
+    folder: str
+    compiler: str
+    options: tuple = ()
+    sanitizer: str = ""
+
+    @property
+    def path(self):
+        return os.path.join(ROOT, self.folder)
+
+
+def sanitized(name, sanitizer):
+    # clang's sanitizer of undefined behaviour sees more than gcc's. b_lundef is off because the
+    # symbols of a sanitizer come with the executable.
+    return Build(name, f"build-{name}", "clang", sanitizer=sanitizer, options=(
+        f"-Db_sanitize={sanitizer}", "-Db_lundef=false", "-Ddebug=false", "-Doptimization=1",
+        "-Dc_args=-fno-sanitize-recover=all -gline-tables-only"))
+
+
+GCC = Build("gcc", "build", "gcc")
+ASAN = sanitized("asan", "address,undefined")
+TSAN = sanitized("tsan", "thread")
+CLANG = Build("clang", "build-clang", "clang")
+BUILDS = [GCC, ASAN, TSAN, CLANG]
+
+
+@dataclasses.dataclass(frozen=True)
+class Part:
+    minutes: int
+    covers: str
+    runs: dict = None  # Suites by build. Without it: the suite of the part's name, with gcc.
+
+
+PARTS = {
+    "default": Part(
+        7, "every layer once: unit tests and saved fuzz inputs under sanitizers, the simulator, "
+        "power cuts, real processes with faults, DPDK ports, the commands, the library, and what "
+        "released versions stored",
+        {GCC: ["default"], ASAN: ["unit", "hashes"]}),
+    "lint": Part(
+        3, "clang-format, clang-tidy, shellcheck, flake8, mypy, eslint and tsc", {CLANG: ["lint"]}),
+    "commands": Part(5, "slow cases of the commands and of the benchmark, and the quick start"),
+    "faults": Part(10, "long runs of clusters with faults, and 100,000 images of power cuts"),
+    "network": Part(6, "every port and the lab, with faults; most cases skip without root"),
+    "measure": Part(6, "comparisons of rates and times, one at a time; needs an idle machine"),
+    "compat": Part(6, "clients, mixed clusters and upgrades with the released programs"),
+    "tools": Part(3, "shells, systemd, Meson subprojects, Wireshark and filesystems"),
+    "peers": Part(3, "benchmarks of etcd, Redis and libraft, and the report in Chromium"),
+    "sanitizers": Part(
+        10, "commands, clusters and ports under ASan and UBSan, threads under ThreadSanitizer",
+        {ASAN: ["asan"], TSAN: ["tsan"]}),
+    "compilers": Part(
+        5, "unit tests with gcc and with plain clang, and the targets of libFuzzer",
+        {GCC: ["unit"], CLANG: ["unit", "compilers"]}),
+    "analyzer": Part(8, "clang's static analyzer in its deep mode", {CLANG: ["analyzer"]}),
+    "sim": Part(10, "thousands of seeds of the simulator, every corruption, and crash histories"),
+    "mutants": Part(8, "planted bugs that the simulator and the power cuts must find"),
+    "packages": Part(8, "the Debian packages in a clean Debian; needs root"),
+    "vm": Part(6, "clusters in QEMU guests that lose power"),
+}
+
+# Suites that say how a test runs, and not in which part.
+COMPUTES = "computes"  # It needs only CPU time, so it runs at idle priority.
+EVERY_CPU = "every_cpu"  # It computes on all CPUs at once.
+AGAINST_GCC = "against_gcc"  # It also gets its last argument as the gcc build has it.
+VARIANT = "variant"  # It repeats a program with other arguments, so marks do not move its cases.
+
+
+def runs_of(name):
+    return PARTS[name].runs or {GCC: [name]}
+
+
+def suites_that_run():
+    return {suite for name in PARTS for suites in runs_of(name).values() for suite in suites}

@@ -1,0 +1,91 @@
+"""What tests/run.sh prints: a line for each result, and the summary."""
+import collections
+import os
+import re
+import shlex
+import time
+
+SKIPPED = 77
+OUTPUT_LINES_MAX = 100
+SLOWEST_COUNT = 5
+
+
+def skips_within(output):
+    """The cases that skipped themselves in a program that passed: cmocka's and unittest's."""
+    # cmocka names a case when it skips and again in its summary, below a line with their number.
+    cmocka = dict.fromkeys(re.findall(r"^\[  SKIPPED \] (?!\d+ test)(\S+)", output, re.M))
+    unittest = [f"{name}: {why}" for name, why in
+                re.findall(r"^ *(\S+).*? \.\.\. skipped (.*)$", output, re.M)]
+    told = sum(map(int, re.findall(r"^OK \(.*\bskipped=(\d+)", output, re.M)))
+    return [*cmocka, *unittest] + ["a case without a name"] * (told - len(unittest))
+
+
+def times(job):
+    return f"{job.wall_s:.1f} s, CPU {job.cpu_s:.1f} s"
+
+
+def why_failed(job, reports):
+    if job.timed_out:
+        return f"it had not ended after {job.timeout_s:g} s"
+    if reports:
+        return "a sanitizer reported a fault"
+    return f"exit code {job.code}" if job.code > 0 else f"signal {-job.code}"
+
+
+def command_line(job):
+    settings = [f"{name}={shlex.quote(value)}" for name, value in job.env.items()]
+    return " ".join([f"cd {shlex.quote(job.workdir)} &&", *settings, shlex.join(job.command)])
+
+
+class Report:
+    def __init__(self):
+        self.begin = time.monotonic()
+        self.counts = collections.Counter()
+        self.failures = []
+        self.tests = []
+        self.unbuilt = collections.Counter()
+
+    def say(self, verdict, text):
+        self.counts[verdict] += 1
+        print(f"{verdict} {text}", flush=True)
+
+    def ended(self, job):
+        output = job.output()
+        reports = job.sanitizer_reports()
+        if not job.is_build:
+            self.tests.append(job)
+        if job.timed_out or reports or job.code not in (0, SKIPPED):
+            lines = output.splitlines()[-OUTPUT_LINES_MAX:]
+            lines += reports.splitlines()[:OUTPUT_LINES_MAX]
+            lines += [] if job.is_build else [f"to repeat it: {command_line(job)}"]
+            text = "\n    ".join([f"{job.name} ({times(job)}): {why_failed(job, reports)}", *lines])
+            self.failures.append(text)
+            self.say("FAIL", text)
+        elif job.code == SKIPPED:
+            why = (output.strip().splitlines() or ["no reason is given"])[-1]
+            self.say("SKIP", f"{job.name}: {why.removeprefix('skipped: ')}")
+        else:
+            self.say("PASS", f"{job.name} ({times(job)})")
+            for case in skips_within(output):
+                self.say("SKIP", f"{job.name}: {case}")
+
+    def not_built(self, job):
+        self.counts["SKIP"] += 1
+        self.unbuilt[next(need.name for need in job.needs if need.code != 0)] += 1
+
+    def finish(self):
+        """Print the summary; returns the exit code of the run."""
+        if self.failures:
+            print("What failed, once more:")
+            for text in self.failures:
+                print(f"FAIL {text}")
+        for build, count in self.unbuilt.items():
+            print(f"SKIP {count} tests, because the {build} failed")
+        print("The slowest:")
+        for job in sorted(self.tests, key=lambda job: -job.wall_s)[:SLOWEST_COUNT]:
+            print(f"    {job.name} ({times(job)})")
+        minutes, seconds = divmod(round(time.monotonic() - self.begin), 60)
+        print(f"in {minutes} min {seconds} s, with {sum(os.times()[:4]):.0f} s of CPU time")
+        print(f"{self.counts['PASS']} passed, {self.counts['FAIL']} failed, "
+              f"{self.counts['SKIP']} skipped")
+        return 1 if self.counts["FAIL"] else 0

@@ -1,0 +1,185 @@
+"""The runner of tests/run.sh: its verdicts, its order, and what it chooses."""
+import contextlib
+import io
+import os
+import re
+import subprocess
+import sys
+import time
+
+sys.path[0] = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.path.append(os.path.join(sys.path[0], "cli"))
+import support  # noqa: E402
+from runner import ROOT, catalog, parts, plan  # noqa: E402
+from runner.job import Job  # noqa: E402
+from runner.report import Report  # noqa: E402
+from runner.scheduler import Scheduler  # noqa: E402
+
+PROGRAM = """
+import sys, unittest
+sys.path.insert(0, {folder!r})
+import cases
+
+class Some(unittest.TestCase):
+    def test_passes(self):
+        pass
+
+    @cases.part("measure")
+    def test_fails(self):
+        self.fail("as planned")
+
+class Shared(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        pass
+
+    def test_passes_too(self):
+        pass
+
+    def test_skips(self):
+        self.skipTest("no device")
+
+cases.main()
+"""
+
+
+def shell(name, script, **more):
+    return Job(name, ["sh", "-c", script], **more)
+
+
+def has_ended(pid):
+    try:
+        with open(f"/proc/{pid}/stat", encoding="ascii") as file:
+            return file.read().rsplit(")", 1)[1].split()[0] == "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+
+
+class RunnerCase(support.Case):
+    def run_jobs(self, *jobs):
+        """The exit code of a run of these jobs, and the lines that it prints."""
+        report = Report()
+        printed = io.TextIOWrapper(io.BytesIO(), write_through=True)
+        for job in jobs:
+            job.workdir = self.folder
+        with contextlib.redirect_stdout(printed):
+            Scheduler(jobs, report, self.folder, cpus=2).run()
+            code = report.finish()
+        return code, printed.buffer.getvalue().decode().splitlines()
+
+    def program(self, *suites):
+        """A Python program in these suites, with its cases listed."""
+        with open(self.path("test_some.py"), "w", encoding="ascii") as out:
+            out.write(PROGRAM.format(folder=os.path.join(ROOT, "tests", "support")))
+        test = catalog.test_of({
+            "name": "some", "cmd": [sys.executable, self.path("test_some.py")], "env": {},
+            "workdir": self.folder, "suite": [f"thole:{suite}" for suite in suites], "depends": [],
+            "timeout": 60, "priority": 0, "is_parallel": True}, {})
+        catalog.list_cases([test], self.folder)
+        return test
+
+
+class Verdicts(RunnerCase):
+    def test_last_line_counts_each_kind_of_end(self):
+        code, lines = self.run_jobs(
+            shell("passes", "true"), shell("fails", "echo why; exit 3"), shell("dies", "kill $$"),
+            shell("skips", "echo no device; exit 77"), Job("absent", ["./absent"]))
+        self.assertEqual((code, lines[-1]), (1, "1 passed, 3 failed, 1 skipped"))
+        self.assertIn("SKIP skips: no device", lines)
+        self.assertEqual(lines.count("    why"), 2)
+
+    def test_summary_names_five_tests(self):
+        code, lines = self.run_jobs(*(shell(f"job{number}", "true") for number in range(7)))
+        self.assertEqual((code, lines[-1]), (0, "7 passed, 0 failed, 0 skipped"))
+        self.assertEqual(sum(line.startswith("    job") for line in lines), 5)
+
+    def test_job_that_hangs_fails(self):
+        code, lines = self.run_jobs(shell("hangs", "exec sleep 1000", timeout_s=0.1))
+        self.assertEqual((code, lines[-1]), (1, "0 passed, 1 failed, 0 skipped"))
+
+    def test_report_of_a_sanitizer_fails_a_job_that_exits_with_0(self):
+        script = 'eval "$ASAN_OPTIONS"; echo overflow >"$log_path.1"'
+        code, lines = self.run_jobs(shell("quiet", script, sanitized=True))
+        self.assertEqual(code, 1)
+        self.assertIn("    overflow", lines)
+
+    def test_tests_of_a_failed_build_do_not_run(self):
+        build = shell("build", "false", is_build=True)
+        code, lines = self.run_jobs(build, shell("test", "touch ran", needs=[build]))
+        self.assertEqual((code, lines[-1]), (1, "0 passed, 1 failed, 1 skipped"))
+        self.assertFalse(os.path.exists(self.path("ran")))
+
+    def test_python_cases_pass_fail_and_skip_one_by_one(self):
+        chosen = plan.choose([self.program("default")], ["default", "measure"], [], once=False)
+        code, lines = self.run_jobs(*map(plan.job_of, chosen))
+        self.assertEqual((code, lines[-1]), (1, "2 passed, 1 failed, 1 skipped"))
+        self.assertIn("    AssertionError: as planned", lines)
+
+
+class Order(RunnerCase):
+    def test_job_that_computes_runs_beside_one_that_waits(self):
+        os.mkfifo(self.path("meet"))
+        code, _ = self.run_jobs(shell("waits", "cat meet"),
+                                shell("computes", "echo >meet", computes=True))
+        self.assertEqual(code, 0)
+
+    def test_nothing_runs_beside_a_job_that_is_alone(self):
+        jobs = [shell(f"job{number}", "sleep 0.1", alone=number % 2 == 0) for number in range(5)]
+        self.run_jobs(*jobs)
+        for one in filter(lambda job: job.alone, jobs):
+            beside = [job.name for job in jobs if job.begin < one.begin + one.wall_s
+                      and one.begin < job.begin + job.wall_s]
+            self.assertEqual(beside, [one.name])
+
+    def test_process_that_a_job_leaves_behind_ends(self):
+        job = shell("leaves", "sleep 1000 & echo $!")
+        self.run_jobs(job)
+        while not has_ended(int(job.output())):
+            time.sleep(0.01)
+
+
+class Choosing(RunnerCase):
+    def names(self, test, in_parts, *words, once=False):
+        return [f"{choice.title} {choice.case.name}"
+                for choice in plan.choose([test], in_parts, words, once)]
+
+    def test_mark_moves_a_case_but_not_one_of_a_variant(self):
+        self.assertEqual(self.names(self.program("default"), ["measure"]), ["some Some.test_fails"])
+        self.assertEqual(self.names(self.program("faults", parts.VARIANT), ["measure"]), [])
+
+    def test_word_chooses_a_program_a_case_or_a_member_of_a_class(self):
+        test = self.program("default")
+        self.assertEqual(len(self.names(test, parts.PARTS, "some")), 3)
+        self.assertEqual(self.names(test, parts.PARTS, "passes"),
+                         ["some Shared.test_passes_too", "some Some.test_passes"])
+
+    def test_word_without_a_part_runs_a_case_in_one_build(self):
+        test = self.program("default", "asan")
+        self.assertEqual(self.names(test, parts.PARTS, "some.test_passes"),
+                         ["some Some.test_passes", "asan/some Some.test_passes"])
+        self.assertEqual(self.names(test, parts.PARTS, "some.test_passes", once=True),
+                         ["some Some.test_passes"])
+
+
+class CommandLine(support.Case):
+    def run_sh(self, *arguments):
+        return subprocess.run([os.path.join(ROOT, "tests", "run.sh"), *arguments], text=True,
+                              capture_output=True, check=False)
+
+    def test_help_has_every_part_with_at_most_20_minutes(self):
+        minutes = dict(re.findall(r"^  (\w+) +(\d+)  \S", self.run_sh("--help").stdout, re.M))
+        self.assertEqual(list(minutes), list(parts.PARTS))
+        self.assertLessEqual(max(map(int, minutes.values())), 20)
+
+    def test_wrong_arguments_exit_with_2(self):
+        for arguments in (["lnit"], ["--al"], ["-k"], ["-k", " "]):
+            self.assert_exit(self.run_sh(*arguments), 2)
+
+    def test_every_part_has_its_packages(self):
+        for name in parts.PARTS:
+            script = f"source tests/packages.sh; declare -p packages_part_{name}"
+            subprocess.run(["bash", "-c", script], cwd=ROOT, check=True, capture_output=True)
+
+
+if __name__ == "__main__":
+    support.main()

@@ -1,0 +1,34 @@
+# What the C tests share, compiled once. The linker takes from a library only what a test uses.
+# This folder must not be searched for headers: its cmocka.h would hide the library's.
+support = {'include_directories': root, 'implicit_include_directories': false}
+cmocka_library = dependency('cmocka')
+cmocka = declare_dependency(
+  link_whole: static_library('case_filter', 'case_filter.c', kwargs: support),
+  include_directories: root, dependencies: cmocka_library,
+)
+assert_mock = declare_dependency(
+  link_whole: static_library('assert_mock', 'assert_mock.c', kwargs: support),
+)
+# These need no cmocka.
+models = declare_dependency(
+  link_with: static_library(
+    'models', 'disk_model.c', 'frames.c', 'loop_nic.c', 'walk_check.c', kwargs: support,
+  ),
+  include_directories: root,
+)
+fixtures = declare_dependency(
+  link_with: static_library(
+    'fixtures',
+    'batcher_fixture.c', 'cluster_model.c', 'log_space.c', 'replica_world.c', 'root_folder.c',
+    'session_log.c', 'session_model.c', 'stream_pair.c', 'writers.c',
+    kwargs: support,
+  ),
+)
+# It defines log_append(), as the engine does, so only tests of storage/ can link it.
+log_fixture = declare_dependency(
+  link_with: static_library('log_fixture', 'log_fixture.c', kwargs: support),
+)
+unit_test = declare_dependency(dependencies: [cmocka, assert_mock, fixtures, models])
+
+# For the bodies of tests, which take longer to optimize than to run.
+unoptimized = ['optimization=0']
