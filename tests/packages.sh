@@ -21,17 +21,19 @@ packages_package=(build-essential debhelper dh-python git)
 packages_package_test=(debootstrap lintian)
 
 # What each part of tests/run.sh needs beside the first two groups.
-packages_clang=(clang libclang-rt-dev)
-packages_processes=(dpdk ethtool iproute2 iputils-ping mount nftables procps strace util-linux)
+packages_clang=(clang libclang-rt-dev lld)
+packages_processes=(
+    dpdk e2fsprogs ethtool iproute2 iputils-ping mount nftables procps strace util-linux
+)
 packages_part_default=("${packages_clang[@]}" "${packages_processes[@]}" patch)
 packages_part_lint=(clang clang-format clang-tidy eslint flake8 mypy node-typescript shellcheck)
 packages_part_commands=("${packages_processes[@]}")
 packages_part_faults=("${packages_processes[@]}")
-packages_part_network=("${packages_processes[@]}" tshark)
+packages_part_network=("${packages_processes[@]}")
 packages_part_measure=("${packages_processes[@]}" dpdk-dev fio)
 packages_part_compat=("${packages_processes[@]}" git libinih-dev)
 packages_part_tools=(
-    "${packages_processes[@]}" btrfs-progs e2fsprogs f2fs-tools fish g++ systemd tshark xfsprogs zsh
+    "${packages_processes[@]}" btrfs-progs f2fs-tools fish g++ systemd tshark xfsprogs zsh
 )
 packages_part_peers=(chromium default-jre-headless libhdrhistogram-java "${packages_libraft[@]}")
 packages_part_sanitizers=("${packages_clang[@]}" "${packages_processes[@]}" llvm)

@@ -16,6 +16,7 @@ foreach name, suite : {
   python_tests += {
     'cli_' + name: {
       'file': files('test_' + name + '.py'), 'suite': suite,
+      'depends': name == 'install' ? installed_targets : [],
       'timeout': 'default' in suite ? 300 : 1200,
     },
   }

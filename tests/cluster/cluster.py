@@ -24,7 +24,7 @@ import network
 
 sys.path.insert(0, os.path.join(network.REPOSITORY, "tests", "support"))
 import cases
-from cases import alone, part
+from cases import alone, part, unsanitized
 from ports import free_ports
 
 REPOSITORY = network.REPOSITORY

@@ -6,7 +6,8 @@ import cluster
 
 BUILD = os.getcwd()
 CLIENT = os.path.join(cluster.REPOSITORY, "engine", "client")
-os.environ["THOLE_LIBRARY"] = os.path.join(BUILD, "engine", "client", "libthole.so.0")
+os.environ["THOLE_LIBRARY"] = os.path.join(os.environ.get("THOLE_PLAIN_BUILD", BUILD),
+                                           "engine", "client", "libthole.so.0")
 sys.path.insert(0, CLIENT)
 import thole  # noqa: E402
 

@@ -19,7 +19,8 @@ cluster_slowest = ['changes', 'faults', 'hang', 'partitions']
 foreach name : cluster_tests
   python_tests += {
     'cluster_' + name: {
-      'file': files('test_' + name + '.py'), 'depends': [storm, example_kv],
+      'file': files('test_' + name + '.py'),
+      'depends': [storm, example_kv, name == 'library' ? installed_targets : []],
       'suite': ['default', 'asan'] + (name in cluster_with_threads ? ['tsan'] : []),
       'priority': name in cluster_slowest ? 20 : 10,
     },

@@ -35,6 +35,7 @@ def run(*command, env=None):
     return done.stdout
 
 
+@cluster.unsanitized("a plain program cannot link a library with sanitizers")
 class FromC(Light):
     """The example, compiled as a user would, from an installation in a folder of its own."""
 

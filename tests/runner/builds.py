@@ -16,7 +16,8 @@ def configure_command(build):
     folder = shlex.quote(build.path)
     options = shlex.join(["-Dtests=true", *build.options])
     if not os.path.exists(os.path.join(build.path, "build.ninja")):
-        return f"CC={build.compiler} meson setup {folder} {shlex.quote(ROOT)} {options}"
+        linker = f" CC_LD={build.linker}" if build.linker else ""
+        return f"CC={build.compiler}{linker} meson setup {folder} {shlex.quote(ROOT)} {options}"
     # bench/quickstart.sh configures without tests. And libraft may have come since.
     values = {option["name"]: option["value"] for option in introspect(build, "buildoptions")}
     has_driver = any(one["name"] == "thole-libraft" for one in introspect(build, "targets"))

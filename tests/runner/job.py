@@ -7,20 +7,20 @@ import atexit
 import contextlib
 import dataclasses
 import glob
-import importlib
+import importlib.machinery
 import os
-import runpy
 import signal
 import sys
 import tempfile
 import threading
 import time
 import traceback
+import types
 
 from . import CPUS, ROOT
 
-PRELOADED = ["base64", "concurrent.futures", "ctypes", "hashlib", "pathlib", "random", "shutil",
-             "socket", "statistics", "subprocess", "tarfile", "unittest"]
+PRELOADED = ["base64", "concurrent.futures.thread", "ctypes", "hashlib", "pathlib", "random",
+             "shutil", "socket", "statistics", "subprocess", "tarfile", "unittest"]
 CANNOT_START = 127
 
 
@@ -64,7 +64,7 @@ class Job:
                 self.enter(descriptor)
                 if not self.is_python:
                     os.execvp(self.command[0], self.command)
-                code = run_python(self.command[1:])
+                code = run_python(self.command[1:], scratch)
             except BaseException:  # Nothing may return into the runner's own code.
                 traceback.print_exc()
             finally:
@@ -129,16 +129,22 @@ def sanitizer_options(log):
             "TSAN_OPTIONS": path}
 
 
-def run_python(arguments):
+def run_python(arguments, scratch):
     """Do what `python3 FILE ARGUMENT...` does; returns the exit code."""
     sys.argv = list(arguments)
     sys.orig_argv = [sys.executable, *arguments]
     sys.path[:1] = [os.path.dirname(arguments[0]),
                     *filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))]
+    # Each file is compiled once in a run, also where the environment forbids __pycache__.
+    sys.pycache_prefix = os.path.join(scratch, "pycache")
+    sys.dont_write_bytecode = False
     atexit._clear()  # These are the runner's.
     code = 0
     try:
-        runpy.run_path(arguments[0], run_name="__main__")
+        loader = importlib.machinery.SourceFileLoader("__main__", arguments[0])
+        main = sys.modules["__main__"] = types.ModuleType("__main__")
+        main.__file__ = arguments[0]
+        exec(loader.get_code("__main__"), main.__dict__)
     except SystemExit as end:
         code = end.code or 0
         if not isinstance(code, int):

@@ -63,6 +63,7 @@ def job_of(choice):
         env["THOLE_CASE"] = case.name  # See tests/support/case_filter.c.
     if build.sanitizer:
         env["THOLE_SANITIZER"] = build.sanitizer
+        env["THOLE_PLAIN_BUILD"] = GCC.path  # Python cannot load a library with sanitizers.
     return Job(
         f"{choice.title} {case.name}".rstrip(), command, env=env, workdir=moved(test.workdir),
         is_python=test.is_unittest, timeout_s=test.timeout_s * TIMEOUT_FACTOR,

@@ -5,6 +5,7 @@ Beside unittest's own arguments a program takes `--list`, which prints its cases
 makes, so that class is listed and run as one case.
 """
 import json
+import os
 import sys
 import unittest
 
@@ -23,6 +24,11 @@ def alone(target):
     """No other test may run beside this case, or beside the cases of this class."""
     target.mark_alone = True
     return target
+
+
+def unsanitized(reason):
+    """Skip a case, or the cases of a class, in the builds with sanitizers."""
+    return unittest.skipIf(os.environ.get("THOLE_SANITIZER"), reason)
 
 
 def take_option(name):

@@ -3,12 +3,13 @@
 # `meson install --tags runtime,devel,completion` installs no service, and no dissector
 # (net/meson.build: `wireshark`).
 datadir = get_option('datadir')
+installed_targets = [thole, libthole, libthole_static] # Tests of the installation need them built.
 foreach shell, place : {
   'bash': ['thole', datadir / 'bash-completion' / 'completions'],
   'zsh': ['_thole', datadir / 'zsh' / 'site-functions'],
   'fish': ['thole.fish', datadir / 'fish' / 'vendor_completions.d'],
 }
-  custom_target(
+  installed_targets += custom_target(
     'completion_' + shell,
     command: [thole, 'completion', shell], capture: true, output: place[0],
     install: true, install_dir: place[1], install_tag: 'completion',
@@ -16,7 +17,7 @@ foreach shell, place : {
 endforeach
 
 # Folders of pages, so that Meson need not know the commands.
-custom_target(
+installed_targets += custom_target(
   'manual',
   command: [find_program('manual.py'), thole, meson.project_version(), '@INPUT@', '@OUTPUT@'],
   input: '../../../docs/CONFIGURATION.md', output: ['man1', 'man5'],
