@@ -30,9 +30,9 @@ if cc.get_id() == 'gcc'
   add_project_arguments('-ffat-lto-objects', language: 'c')
 endif
 
-# A commit passes through some hundred small functions in seven libraries, and takes a fifth less
-# time when gcc optimizes them together with -O3. Their objects also contain ordinary code, so that
-# only the link of `thole` takes long. The last two flags avoid `rep movs` for short copies, and
+# A commit passes through some hundred small functions in seven libraries, so gcc optimizes them
+# together with -O3: docs/PERFORMANCE.md has the gain. Their objects also contain ordinary code, so
+# that only the link of `thole` takes long. The last two flags avoid `rep movs` for short copies, and
 # wide loads of fields that were just stored one by one; both stall the CPU.
 commit_path_args = []
 commit_path_link_args = []
@@ -41,7 +41,8 @@ if (cc.get_id() == 'gcc' and not client_only and not get_option('b_lto')
   commit_path_args = cc.get_supported_arguments(
     '-flto', '-O3', '-mstringop-strategy=libcall', '-fno-tree-slp-vectorize',
   )
-  commit_path_link_args = ['-flto=auto']
+  # Only the plain -flto cancels -fno-lto. The last flag leaves a proof that survives `strip`.
+  commit_path_link_args = ['-flto', '-flto=auto', '-frecord-gcc-switches']
   add_project_link_arguments('-fno-lto', language: 'c')
 endif
 

@@ -22,7 +22,7 @@ import unittest
 REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(REPOSITORY, "tests", "support"))
 import cases
-from cases import alone, part
+from cases import alone, part, unsanitized
 from ports import free_ports
 
 THOLE = os.environ.get("THOLE", os.path.join(REPOSITORY, "build", "thole"))
@@ -99,6 +99,13 @@ def crc32c_of_byte(crc):
 
 
 CRC32C_TABLE = [crc32c_of_byte(byte) for byte in range(256)]
+
+
+def is_optimized_at_link_time(program):
+    """gcc calls the language of such code GIMPLE. meson.build has it record that."""
+    switches = subprocess.run(["readelf", "--string-dump=.GCC.command.line", program], text=True,
+                              capture_output=True, check=True)
+    return "GNU GIMPLE" in switches.stdout
 
 
 def crc32c(data):

@@ -2,6 +2,7 @@
 import configparser
 import functools
 import glob
+import json
 import os
 import re
 import shlex
@@ -248,6 +249,18 @@ class Installed(Installation):
         for done in [unformatted, misnamed]:
             self.assertIn(str(done.returncode), prevented)
         self.assertNotIn("5", prevented)
+
+
+class Program(Case):
+    def test_gcc_optimizes_it_at_link_time(self):
+        with open(os.path.join(BUILD, "meson-info", "intro-buildoptions.json"), "rb") as file:
+            chosen = {option["name"]: option["value"] for option in json.load(file)}
+        with open(os.path.join(BUILD, "meson-info", "intro-compilers.json"), "rb") as file:
+            compiler = json.load(file)["host"]["c"]["id"]
+        if (compiler != "gcc" or chosen["optimization"] not in ("2", "3") or chosen["b_lto"]
+                or chosen["b_sanitize"] != "none"):
+            self.skipTest("this is not the default build")
+        self.assertTrue(support.is_optimized_at_link_time(support.THOLE))
 
 
 class Library(Case):

@@ -164,6 +164,9 @@ class Packages(unittest.TestCase):
             self.assertEqual(file.read(), "0\n", said)
         return said
 
+    def test_program_is_optimized_at_link_time(self):
+        self.assertTrue(support.is_optimized_at_link_time(os.path.join(self.root, "usr/bin/thole")))
+
     def test_there_are_four_of_which_lintian_says_nothing(self):
         names = [os.path.basename(path).split("_")[0] for path in self.packages]
         self.assertEqual(names, ["libthole-dev", "libthole0", "python3-thole", "thole"])
