@@ -255,8 +255,7 @@ class Program(Case):
     def test_gcc_optimizes_it_at_link_time(self):
         with open(os.path.join(BUILD, "meson-info", "intro-buildoptions.json"), "rb") as file:
             chosen = {option["name"]: option["value"] for option in json.load(file)}
-        with open(os.path.join(BUILD, "meson-info", "intro-compilers.json"), "rb") as file:
-            compiler = json.load(file)["host"]["c"]["id"]
+        compiler = self.object_of(thole("version", "--json"))["compiler"].split()[0]
         if (compiler != "gcc" or chosen["optimization"] not in ("2", "3") or chosen["b_lto"]
                 or chosen["b_sanitize"] != "none"):
             self.skipTest("this is not the default build")

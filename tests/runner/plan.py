@@ -1,5 +1,6 @@
 """From parts and words to jobs: which cases run in which build, and what is built for them."""
 import dataclasses
+import os
 import re
 
 from . import builds
@@ -56,7 +57,7 @@ def job_of(choice):
     command = [moved(word) for word in test.command]
     env = {name: moved(value) for name, value in test.env.items()}
     if AGAINST_GCC in test.suites:
-        command.append(test.command[-1])
+        command.append(os.path.join(GCC.path, test.command[-1]))
     if case.name and test.is_unittest:
         command += ["--case", case.name]
     elif case.name:

@@ -4,6 +4,7 @@
     repeats.py COUNT SIM          each seed alone, and among the others
     repeats.py COUNT SIM OTHER    in two builds of the simulator
 """
+import os
 import subprocess
 import sys
 
@@ -20,6 +21,7 @@ def main():
     count, sim, *other = int(sys.argv[1]), *sys.argv[2:]
     together = hashes(sim, FIRST, count)
     if other:
+        assert not os.path.samefile(sim, other[0])
         again = hashes(other[0], FIRST, count)
     else:
         again = [line for seed in range(FIRST, FIRST + count) for line in hashes(sim, seed, 1)]
