@@ -212,8 +212,10 @@ void child_stop(struct child *child, uint64_t timeout_ns)
 void child_stop_all(struct child *children, uint32_t count, uint64_t timeout_ns)
 {
     for (uint32_t i = 0; i < count; i++) {
+        /* A paused process does not handle signals. SIGCONT comes first, because later it could
+         * cancel the stop for which LeakSanitizer waits when the process exits. */
+        child_signal(&children[i], SIGCONT);
         child_signal(&children[i], SIGTERM);
-        child_signal(&children[i], SIGCONT); /* A paused process does not handle signals. */
     }
     uint64_t start_ns = clock_now_ns();
     for (uint32_t i = 0; i < count; i++) {

@@ -83,9 +83,6 @@ static int signal_node(const struct lab *lab, uint32_t number, int sent, struct 
                   number, number);
         return -ESRCH;
     }
-    if (sent == SIGTERM) {
-        (void)process_signal(process, SIGCONT); /* A paused process does not handle signals. */
-    }
     bool is_end = sent == SIGTERM || sent == SIGKILL;
     if (is_end && !process_wait_end(process, END_MS)) {
         fault_set(fault, FAULT_UNAVAILABLE,

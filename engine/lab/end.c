@@ -23,9 +23,7 @@
 static void stop_nodes(const struct lab *lab)
 {
     for (uint32_t i = 0; i < lab->node_count; i++) {
-        if (process_signal(lab->nodes[i], SIGTERM) == 0) {
-            (void)process_signal(lab->nodes[i], SIGCONT);
-        }
+        (void)process_signal(lab->nodes[i], SIGTERM);
     }
     for (uint32_t i = 0; i < lab->node_count; i++) {
         (void)process_wait_end(lab->nodes[i], STOP_MS);

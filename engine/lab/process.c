@@ -97,6 +97,11 @@ int process_signal(struct process_id process, int number)
     if (fd < 0) {
         return fd;
     }
+    /* SIGCONT comes first, because later it could cancel the stop for which LeakSanitizer waits
+     * when the process exits. */
+    if (number == SIGTERM) {
+        (void)pidfd_send_signal(fd, SIGCONT, NULL, 0);
+    }
     int result = pidfd_send_signal(fd, number, NULL, 0) == 0 ? 0 : -errno;
     (void)close(fd);
     return result;

@@ -26,7 +26,8 @@ bool process_is_alive(struct process_id process);
 /* Whether a signal has stopped the process. */
 bool process_is_stopped(struct process_id process);
 
-/* Send a signal. Returns 0, -ESRCH when the process has ended, or another -errno. */
+/* Send a signal. SIGTERM also resumes a paused process, which would not handle it. Returns 0,
+ * -ESRCH when the process has ended, or another -errno. */
 int process_signal(struct process_id process, int number);
 
 /* Wait until the process has ended. Returns false on a timeout. */
