@@ -11,6 +11,7 @@
 #define _GNU_SOURCE /* DPDK's headers need it. */
 #include "net/nic_dpdk.h"
 
+#include "engine/base/handover.h"
 #include "net/headers.h"
 #include "net/nic_dpdk_eal.h"
 
@@ -68,6 +69,15 @@ static struct ring_port *to_ring_port(struct nic *nic)
     return (struct ring_port *)(void *)nic;
 }
 
+/* The pool may give these buffers to another thread next. */
+static void buffers_free(struct rte_mbuf **buffers, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        HANDOVER_GIVE(buffers[i]);
+    }
+    rte_pktmbuf_free_bulk(buffers, count);
+}
+
 /* ---- Receive ---- */
 
 /* Validate a buffer and describe its frame. Returns false if it is invalid: it is counted, and the
@@ -107,10 +117,11 @@ static uint32_t ring_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_
     uint32_t received = rte_eth_rx_burst(port->port_id, 0, buffers, (uint16_t)frames_max);
     uint32_t count = 0;
     for (uint32_t i = 0; i < received; i++) {
+        HANDOVER_TAKE(buffers[i]);
         if (frame_accept(port, buffers[i], &frames[count])) {
             count++;
         } else {
-            rte_pktmbuf_free(buffers[i]);
+            buffers_free(&buffers[i], 1);
         }
     }
     port->held_count = count;
@@ -127,7 +138,7 @@ static void ring_rx_release(struct nic *nic, const struct nic_frame *frames, uin
         buffers[i] = frames[i].owner;
     }
     if (count > 0) {
-        rte_pktmbuf_free_bulk(buffers, count);
+        buffers_free(buffers, count);
     }
     port->held_count -= count;
 }
@@ -177,6 +188,7 @@ static uint32_t batch_send(struct ring_port *port, uint32_t to)
     uint32_t frame_bytes[TX_BURST_MAX]; /* Read before the burst gives buffers away. */
     for (uint32_t i = 0; i < count; i++) {
         frame_bytes[i] = batch->buffers[i]->data_len - HEADERS_BYTES;
+        HANDOVER_GIVE(batch->buffers[i]);
     }
     uint32_t sent = rte_eth_tx_burst(port->port_id, (uint16_t)to, batch->buffers, (uint16_t)count);
     ASSERT(sent <= count);
@@ -184,7 +196,7 @@ static uint32_t batch_send(struct ring_port *port, uint32_t to)
         bytes += frame_bytes[i];
     }
     if (UNLIKELY(sent < count)) {
-        rte_pktmbuf_free_bulk(batch->buffers + sent, count - sent);
+        buffers_free(batch->buffers + sent, count - sent);
     }
     port->nic.counters.tx_frames += sent;
     port->nic.counters.tx_bytes += bytes;
@@ -219,7 +231,9 @@ static uint32_t ring_tx_burst(struct nic *nic, const struct nic_send *sends, uin
         return 0;
     }
     struct rte_mbuf *buffers[TX_BURST_MAX];
+    HANDOVER_BEGIN();
     uint32_t buffer_count = buffers_alloc(port, buffers, count);
+    HANDOVER_END();
     uint32_t used = 0;
     for (uint32_t i = 0; i < count && used < buffer_count; i++) {
         const struct ring_port *to = destination_find(port, sends[i].to);
@@ -228,12 +242,13 @@ static uint32_t ring_tx_burst(struct nic *nic, const struct nic_send *sends, uin
             continue;
         }
         struct rte_mbuf *buffer = buffers[used++];
+        HANDOVER_TAKE(buffer);
         frame_write(port, to, &sends[i], buffer);
         struct tx_batch *batch = &port->batches[to - port->group->ports];
         batch->buffers[batch->count++] = buffer;
     }
     if (UNLIKELY(used < buffer_count)) {
-        rte_pktmbuf_free_bulk(buffers + used, buffer_count - used);
+        buffers_free(buffers + used, buffer_count - used);
     }
     uint32_t sent = 0;
     for (uint32_t to = 0; to < port->group->count; to++) {

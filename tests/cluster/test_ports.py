@@ -86,6 +86,7 @@ class Run(PortsCase):
     def test_a_cluster_in_one_process_loses_nothing_over_sockets(self):
         self.measured("udp")
 
+    @cluster.unsanitized("ThreadSanitizer's thread rules out a user namespace", "thread")
     def test_a_cluster_in_one_process_loses_nothing_over_af_packet(self):
         self.measured("af_packet", before=self.need_cards())
 

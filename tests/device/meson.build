@@ -26,7 +26,7 @@ foreach name, parts : device_tests
       dependencies: parts[0] + [base, cmocka],
       override_options: gnu11 + unoptimized,
     ),
-    suite: ['default', 'asan'] + (name in ['disk', 'nic_capture'] ? ['tsan'] : []),
+    suite: ['default', 'asan'] + (name in ['disk', 'nic_capture', 'nic_ring', 'nic_socket'] ? ['tsan'] : []),
     timeout: 120,
     workdir: meson.current_build_dir(),
   )

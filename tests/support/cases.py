@@ -26,9 +26,10 @@ def alone(target):
     return target
 
 
-def unsanitized(reason):
-    """Skip a case, or the cases of a class, in the builds with sanitizers."""
-    return unittest.skipIf(os.environ.get("THOLE_SANITIZER"), reason)
+def unsanitized(reason, sanitizer=""):
+    """Skip a case, or the cases of a class, in the builds with this sanitizer, or with any."""
+    active = os.environ.get("THOLE_SANITIZER", "")
+    return unittest.skipIf(active and sanitizer in active, reason)
 
 
 def take_option(name):
