@@ -6,6 +6,7 @@ would cost more than a minute. So the runner must have no threads.
 import atexit
 import contextlib
 import dataclasses
+import functools
 import glob
 import importlib.machinery
 import os
@@ -49,6 +50,11 @@ class Job:
     timed_out: bool = False
     wall_s: float = 0
     cpu_s: float = 0
+
+    @functools.cached_property
+    def kind(self):
+        """All that decides whether it can start."""
+        return (self.alone, self.computes, self.every_cpu, *self.needs)
 
     def start(self, scratch):
         descriptor, self.log = tempfile.mkstemp(dir=scratch)
@@ -125,8 +131,9 @@ def read_text(path):
 
 def sanitizer_options(log):
     path = f"log_path='{log}.report'"
+    leaks = os.path.join(ROOT, "tests", "runner", "leaks.txt")
     return {"ASAN_OPTIONS": path, "UBSAN_OPTIONS": f"{path}:print_stacktrace=1",
-            "TSAN_OPTIONS": path}
+            "LSAN_OPTIONS": f"suppressions='{leaks}':print_suppressions=0", "TSAN_OPTIONS": path}
 
 
 def run_python(arguments, scratch):

@@ -22,13 +22,17 @@ class Choice:
 
     @property
     def title(self):
-        return self.test.name if self.build == GCC else f"{self.build.name}/{self.test.name}"
+        return title_of(self.test, self.build)
 
 
-def matching(test, case, words):
+def title_of(test, build):
+    return test.name if build == GCC else f"{build.name}/{test.name}"
+
+
+def matching(title, case, words):
     """The case if a word names it, or else those of its members that a word names."""
     def is_named(name):
-        return any(word in f"{test.name} {name}".lower() for word in words)
+        return any(word in f"{title} {name}".lower() for word in words)
     if not words or is_named(case.name):
         return [case]
     return [dataclasses.replace(case, name=member, members=[member])
@@ -41,7 +45,8 @@ def choose(tests, parts, words, once):
     for part in parts:
         for build, suites in runs_of(part).items():
             cases = [(test, found) for test in tests for case in test.cases
-                     if case.suites & set(suites) for found in matching(test, case, words)]
+                     if case.suites & set(suites)
+                     for found in matching(title_of(test, build), case, words)]
             for test, case in cases:
                 key = (test.name, case.name, None if once else build)
                 chosen.setdefault(key, Choice(part, build, test, case))

@@ -71,7 +71,7 @@ class Report:
 
     def not_built(self, job):
         self.counts["SKIP"] += 1
-        self.unbuilt[next(need.name for need in job.needs if need.code != 0)] += 1
+        self.unbuilt[next(need.name for need in job.needs if need.code not in (None, 0))] += 1
 
     def finish(self):
         """Print the summary; returns the exit code of the run."""

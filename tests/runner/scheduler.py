@@ -8,9 +8,10 @@ at once.
 import signal
 import time
 
-TICK_S = 0.05
+TICK_S = 0.1
 WAITING_PER_CPU_MAX = 5
-SMOOTHING = 0.15  # The weight of one tick in the average number of runnable threads.
+LOAD_PER_CPU_MAX = 1.5  # No further job starts above this average of runnable threads.
+SMOOTHING = 0.25  # The weight of one tick in that average.
 START_LOAD = 0.4  # What a new job is assumed to add to that average.
 GRACE_S = 10  # For a job to clean up after SIGINT.
 
@@ -55,21 +56,24 @@ class Scheduler:
         if job.computes:
             return len(alike) < self.cpus and not (
                 job.every_cpu and any(other.every_cpu for other in alike))
-        return len(alike) < self.cpus or (
-            len(alike) < self.cpus * WAITING_PER_CPU_MAX and self.load < self.cpus)
+        return len(alike) < self.cpus or (len(alike) < self.cpus * WAITING_PER_CPU_MAX
+                                          and self.load < self.cpus * LOAD_PER_CPU_MAX)
 
     def start_what_fits(self):
+        refused = set()  # Jobs of one kind get the same answer, and there may be a thousand.
         for job in list(self.pending):
-            if any(need.code is None for need in job.needs):
+            if job.kind in refused:
                 continue
-            if any(need.code != 0 for need in job.needs):
+            if any(need.code not in (None, 0) for need in job.needs):
                 self.pending.remove(job)
                 self.report.not_built(job)
-            elif self.fits(job):
+            elif all(need.code == 0 for need in job.needs) and self.fits(job):
                 self.pending.remove(job)
                 job.start(self.scratch)
                 self.running.append(job)
                 self.load += 0 if job.computes else START_LOAD
+            else:
+                refused.add(job.kind)
 
     def collect(self):
         for job in list(self.running):
