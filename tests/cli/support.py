@@ -23,13 +23,13 @@ REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__f
 sys.path.insert(0, os.path.join(REPOSITORY, "tests", "support"))
 import cases
 from cases import alone, part, unsanitized
+from loads import has_records, longer_and_longer, none_was_answered
 from ports import free_ports
 
 THOLE = os.environ.get("THOLE", os.path.join(REPOSITORY, "build", "thole"))
 SMALL = ["--duration", "100ms", "--warmup", "0s", "--log-size", "16MiB", "--seed", "7"]
 QUICK = [*SMALL, "--no-floor"]  # The floor spins for more than half a second.
 PATIENCE_S = 120  # Of every wait: what has not come by then never will.
-DURATION_MAX_MS = 30000
 # The reasons for an invalid run that a slow host explains.
 LATE = re.compile("of the scheduled sends|the sender's own delay|of a closed loop were not answered"
                   "|no record was acknowledged")
@@ -72,24 +72,6 @@ def wait_for_load(process):
     wait_for(lambda: written_bytes() and "thole-watcher" in thread_names(process.pid), "the logs")
     formatted_bytes = written_bytes()
     wait_for(lambda: written_bytes() > formatted_bytes + 100 * PAGE, "records")
-
-
-def longer_and_longer(first_ms=100):
-    """The flag --duration, twice as long each time. The caller stops when a run has done enough."""
-    duration_ms = first_ms
-    while duration_ms <= DURATION_MAX_MS:
-        yield ["--duration", f"{duration_ms}ms"]
-        duration_ms *= 2
-    raise AssertionError(f"no run of up to {duration_ms // 2} ms did the work that the test needs")
-
-
-def none_was_answered(process):
-    """Whether a run on nodes gave up without a result: they took over a second for each record."""
-    return process.returncode == 4 and "records was answered" in process.stderr
-
-
-def has_records(result):
-    return result["counts"]["acked"] > 0
 
 
 def crc32c_of_byte(crc):

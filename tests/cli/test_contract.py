@@ -441,6 +441,13 @@ class Result(Case):
         counts = found["counts"]  # A slow host may cause an election.
         self.assertEqual(counts["sent"], counts["acked"] + counts["refused"]["not_leader"])
 
+    @support.part("measure")
+    def test_a_closed_loop_gets_every_answer_in_its_first_run(self):
+        found = self.run_json("bench", "run", "--local", "3", "--closed", "--clients", "1", *QUICK,
+                              "--duration", "300ms")
+        self.assertGreater(found["counts"]["acked"], 0)
+        self.assertEqual(found["counts"]["sent"], found["counts"]["acked"])
+
     @support.part("commands")
     def test_rate_max_is_a_labelled_closed_loop(self):
         found = self.run_json("demo", *QUICK, "--rate", "max", "--outstanding", "64")

@@ -25,6 +25,7 @@ import network
 sys.path.insert(0, os.path.join(network.REPOSITORY, "tests", "support"))
 import cases
 from cases import alone, part, unsanitized
+from loads import has_records, longer_and_longer, none_was_answered
 from ports import free_ports
 
 REPOSITORY = network.REPOSITORY

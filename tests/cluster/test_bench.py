@@ -29,8 +29,12 @@ class Bench(Roomy):
         self.assertIs(found["valid"], done.returncode == 0, found["invalid_reasons"])
         return found
 
-    def bench(self, path, *arguments):
-        return self.object_of(thole("bench", "run", "-c", path, *arguments, "--json"))
+    def bench(self, path, *arguments, first_ms=300):
+        """The first run that has records. Each attempt takes twice as long as the one before."""
+        for duration in cluster.longer_and_longer(first_ms):
+            done = thole("bench", "run", "-c", path, *arguments, *duration, "--json")
+            if not cluster.none_was_answered(done) and cluster.has_records(self.object_of(done)):
+                return self.object_of(done)
 
     def assert_nothing_lost(self, found):
         self.assertIsNotNone(found["verify"], found["invalid_reasons"])
@@ -47,8 +51,7 @@ class Bench(Roomy):
 
     def test_a_closed_loop_is_a_whole_result_beside_its_floor(self):
         made, status = self.healthy()
-        found = self.bench(made.path, "--closed", "--clients", "1", "--duration", "300ms",
-                           "--warmup", "0s")
+        found = self.bench(made.path, "--closed", "--clients", "1", "--warmup", "0s")
         self.assertIs(found["durable"], True)
         self.assertEqual(found["config"]["net"], "udp")
         self.assertEqual(found["config"]["nodes"], 3)
@@ -78,7 +81,7 @@ class Bench(Roomy):
     @cluster.part("measure")
     def test_a_closed_loop_after_a_warm_up_has_rounds_of_its_floor(self):
         made, _ = self.healthy()
-        found = self.bench(made.path, "--closed", "--duration", "1s", "--warmup", "200ms")
+        found = self.bench(made.path, "--closed", "--warmup", "200ms", first_ms=1000)
         self.assertGreater(found["floors_ns"]["commit_count"], 0)
         self.assert_nothing_lost(found)
         self.assertGreater(found["verify"]["acked"], found["counts"]["acked"])
@@ -86,8 +89,10 @@ class Bench(Roomy):
 
     def test_runs_one_after_the_other_begin_where_the_log_ends(self):
         made, _ = self.healthy()
-        for _ in range(2):  # About 2 MiB each: more than one segment lies below the second.
+        acked = [0]
+        while sum(acked[:-1]) * 8192 <= 1 << 20:  # Until more than a segment lay below a run.
             found = self.bench(made.path, "--rate", "1k", "--size", "8KiB", "--no-floor", *SHORT)
+            acked.append(found["verify"]["acked"])
             self.assert_nothing_lost(found)
             self.assertEqual(found["verify"]["foreign"], 0)
             self.assert_only_its_records(found)

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """`thole bench run --processes`: it starts nodes as the flags say, and leaves nothing behind."""
+import glob
 import os
+import shutil
 import signal
 
 import support
@@ -32,8 +34,13 @@ class Processes(NodesCase):
         os.mkdir(self.path("kept"))
         with open(self.path("kept", "cluster.ini"), "w", encoding="ascii") as file:
             file.write("mine")
-        process = thole(*SHORT, "--no-floor", "--nodes", "2", "--durability", "memory",
-                        "--retention", "5MiB", "--dir", "kept", cwd=self.folder)
+        for duration in support.longer_and_longer():
+            for folder in glob.glob(self.path("kept", "*/")):  # Of the attempt before.
+                shutil.rmtree(folder)
+            process = thole(*SHORT, *duration, "--no-floor", "--nodes", "2", "--durability",
+                            "memory", "--retention", "5MiB", "--dir", "kept", cwd=self.folder)
+            if not support.none_was_answered(process):
+                break
         self.assert_at_worst_late(process, self.object_of(process))
         self.assertFalse(self.object_of(process)["durable"])
         _, inner = sorted(os.listdir(self.path("kept")))
