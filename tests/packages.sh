@@ -22,14 +22,14 @@ packages_package_test=(debootstrap lintian)
 
 # What each part of tests/run.sh needs beside the first two groups.
 packages_clang=(clang libclang-rt-dev lld)
-packages_processes=(
-    dpdk e2fsprogs ethtool iproute2 iputils-ping mount nftables procps strace util-linux
-)
+packages_processes=(dpdk e2fsprogs iproute2 iputils-ping mount nftables procps strace util-linux)
 packages_part_default=("${packages_clang[@]}" "${packages_processes[@]}" patch)
-packages_part_lint=(clang clang-format clang-tidy eslint flake8 mypy node-typescript shellcheck)
+packages_part_lint=(
+    "${packages_clang[@]}" clang-format clang-tidy eslint flake8 mypy node-typescript shellcheck
+)
 packages_part_commands=("${packages_processes[@]}")
 packages_part_faults=("${packages_processes[@]}")
-packages_part_network=("${packages_processes[@]}")
+packages_part_network=("${packages_processes[@]}" ethtool)
 packages_part_measure=("${packages_processes[@]}" dpdk-dev fio)
 packages_part_compat=("${packages_processes[@]}" git libinih-dev)
 packages_part_tools=(
@@ -38,7 +38,7 @@ packages_part_tools=(
 packages_part_peers=(chromium default-jre-headless libhdrhistogram-java "${packages_libraft[@]}")
 packages_part_sanitizers=("${packages_clang[@]}" "${packages_processes[@]}" llvm)
 packages_part_compilers=("${packages_clang[@]}")
-packages_part_analyzer=(clang clang-tidy)
+packages_part_analyzer=("${packages_clang[@]}" clang-tidy)
 packages_part_sim=()
 packages_part_mutants=(mount patch util-linux)
 packages_part_packages=("${packages_package[@]}" "${packages_package_test[@]}")

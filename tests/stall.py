@@ -30,7 +30,8 @@ def own_group():
 def stall(group, command, stopped_ms):
     """Run the command in the group; its exit code."""
     process = subprocess.Popen(command, preexec_fn=lambda: (group / "cgroup.procs").write_text("0"))
-    for number in (signal.SIGINT, signal.SIGTERM):
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # The terminal sends it to the command as well.
+    for number in (signal.SIGHUP, signal.SIGTERM):
         signal.signal(number, lambda received, _: process.send_signal(received))
     while process.poll() is None:
         (group / "cgroup.freeze").write_text("1")

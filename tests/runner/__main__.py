@@ -12,13 +12,14 @@ from .parts import PARTS
 from .report import Report
 from .scheduler import Scheduler
 
+DPKG_STATUS = "/var/lib/dpkg/status"
 DESCRIPTION = """\
 Install the Debian packages that the named parts lack, build their tests and run them. Without a
 part it runs `default`, which must pass before a change is done."""
 RESULTS = """\
 Each result is printed when it is known. Failures follow once more, then the five slowest tests, and
-last `N passed, N failed, N skipped`. The exit code is 1 if a test failed, 2 for a wrong argument,
-and 3 if the machine lacks something. docs/TESTING.md has the details."""
+last `N passed, N failed, N skipped`. The exit code is 1 if anything failed, 2 for a wrong argument,
+and 3 if packages cannot be installed. docs/TESTING.md has the details."""
 
 
 def parts_table():
@@ -51,13 +52,18 @@ def parse(words):
 
 
 def install(parts):
-    """Install what every test needs, and what these parts need."""
+    """Install what every test needs, and what these parts need. Returns whether any was missing."""
     groups = ["build", "test", *(f"part_{name}" for name in parts)]
     names = " ".join(f'"${{packages_{group}[@]}}"' for group in groups)
-    done = subprocess.run(["bash", "-c", f"source tests/packages.sh && packages_install {names}"],
-                          cwd=ROOT, check=False)
-    if done.returncode != 0:
+    script = f"source tests/packages.sh && packages_install {names}"
+    before = installed_when()
+    if subprocess.run(["bash", "-c", script], cwd=ROOT, check=False).returncode != 0:
         raise Failure(3, "the tests need the packages that are named above")
+    return installed_when() != before
+
+
+def installed_when():
+    return os.path.getmtime(DPKG_STATUS) if os.path.exists(DPKG_STATUS) else None
 
 
 def choose(arguments, scratch):
@@ -65,12 +71,15 @@ def choose(arguments, scratch):
     named = list(PARTS) if arguments.all else list(dict.fromkeys(arguments.parts))
     parts = named or (list(PARTS) if arguments.words else ["default"])
     install([] if arguments.words or arguments.list else parts)
-    chosen = plan.choose(catalog.read(scratch), parts, arguments.words, once=not named)
-    if not chosen:
-        raise Failure(2, f"no name in {', '.join(named) or 'any part'} contains "
-                      f"{' or '.join(arguments.words)}; `--all --list` prints the names")
-    if arguments.words and not arguments.list:
-        install(dict.fromkeys(choice.part for choice in chosen))
+    tests = catalog.read(scratch)
+    for word in arguments.words:
+        if not plan.choose(tests, parts, [word], once=True):
+            raise Failure(2, f"no name in {', '.join(named) or 'any part'} contains `{word}`; "
+                          "`--all --list` prints the names")
+    chosen = plan.choose(tests, parts, arguments.words, once=not named)
+    if arguments.words and not arguments.list and install({choice.part for choice in chosen}):
+        # A new package can add to what Meson builds.
+        chosen = plan.choose(catalog.read(scratch), parts, arguments.words, once=not named)
     return chosen
 
 
@@ -93,6 +102,7 @@ def main():
             signal.signal(number, lambda received, _: sys.exit(128 + received))
     try:
         with tempfile.TemporaryDirectory(prefix="thole-tests-") as scratch:
+            os.chmod(scratch, 0o711)  # See Job.start().
             return run(arguments, scratch)
     except Failure as failure:
         print(f"tests/run.sh: {failure}", file=sys.stderr)

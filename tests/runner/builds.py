@@ -5,6 +5,8 @@ import shlex
 
 from . import CPUS, ROOT
 
+CONFIGURED = ["build.ninja", "meson-info/intro-tests.json"]
+
 
 def introspect(build, what):
     with open(os.path.join(build.path, "meson-info", f"intro-{what}.json"), "rb") as file:
@@ -15,9 +17,12 @@ def configure_command(build):
     """The shell command that gives the folder its tests and brings its description up to date."""
     folder = shlex.quote(build.path)
     options = shlex.join(["-Dtests=true", *build.options])
-    if not os.path.exists(os.path.join(build.path, "build.ninja")):
+    if not all(os.path.exists(os.path.join(build.path, name)) for name in CONFIGURED):
+        # After an interrupted setup, coredata.dat would make Meson call the folder configured.
         linker = f" CC_LD={build.linker}" if build.linker else ""
-        return f"CC={build.compiler}{linker} meson setup {folder} {shlex.quote(ROOT)} {options}"
+        return (f"test -f {folder}/{CONFIGURED[0]} -a -f {folder}/{CONFIGURED[1]} || "
+                f"{{ rm -f {folder}/meson-private/coredata.dat && CC={build.compiler}{linker} "
+                f"meson setup {folder} {shlex.quote(ROOT)} {options}; }}")
     # bench/quickstart.sh configures without tests. And libraft may have come since.
     values = {option["name"]: option["value"] for option in introspect(build, "buildoptions")}
     has_driver = any(one["name"] == "thole-libraft" for one in introspect(build, "targets"))
@@ -34,7 +39,12 @@ def ninja_command(build, targets):
     return shlex.join(["ninja", "-C", build.path, "-j", str(CPUS), "--quiet", *sorted(targets)])
 
 
+def exclusive(script):
+    """The command that runs a shell script while no other run builds in this source tree."""
+    return ["flock", "--close", ROOT, "sh", "-c", script]
+
+
 def build_command(build, targets):
-    """The shell command that configures the folder and builds these files of it."""
+    """The command that configures the folder and builds these files of it."""
     steps = [configure_command(build), *([ninja_command(build, targets)] if targets else [])]
-    return " && ".join(steps)
+    return exclusive(" && ".join(steps))

@@ -37,14 +37,14 @@ class Test:
 
 
 def prepare(command, scratch):
-    job = Job("prepare", ["sh", "-c", command])
+    job = Job("prepare", builds.exclusive(command))
     run_all([job], scratch)
     if job.code != 0:
         raise Failure(1, f"this failed: {command}\n{job.output()}")
 
 
 def ninja_name(target):
-    return os.path.relpath(os.path.realpath(target["filename"][0]), os.path.realpath(GCC.path))
+    return os.path.relpath(os.path.realpath(target["filename"][0]), GCC.path)
 
 
 def read(scratch):

@@ -9,7 +9,9 @@ import dataclasses
 import functools
 import glob
 import importlib.machinery
+import math
 import os
+import resource
 import signal
 import sys
 import tempfile
@@ -23,6 +25,7 @@ from . import CPUS, ROOT
 PRELOADED = ["base64", "concurrent.futures.thread", "ctypes", "hashlib", "pathlib", "random",
              "shutil", "socket", "statistics", "subprocess", "tarfile", "unittest"]
 CANNOT_START = 127
+IDLE_PATIENCE = 10
 
 
 @dataclasses.dataclass(eq=False)
@@ -56,8 +59,20 @@ class Job:
         """All that decides whether it can start."""
         return (self.alone, self.computes, self.every_cpu, *self.needs)
 
+    @property
+    def is_idle(self):
+        return self.computes and not self.urgent
+
+    @property
+    def wall_limit_s(self):
+        """At idle priority the timeout limits CPU time, because other jobs may take all of that."""
+        return self.timeout_s * (IDLE_PATIENCE if self.is_idle else 1)
+
     def start(self, scratch):
         descriptor, self.log = tempfile.mkstemp(dir=scratch)
+        if self.sanitized:  # Some cases run programs as another user, who must be able to report.
+            os.mkdir(f"{self.log}.reports")
+            os.chmod(f"{self.log}.reports", 0o1733)
         self.begin = time.monotonic()
         if self.is_python:
             for name in PRELOADED:
@@ -98,7 +113,10 @@ class Job:
         os.environ.update(self.env)
         if self.sanitized:
             os.environ.update(sanitizer_options(self.log))
-        if self.computes and not self.urgent:
+        if self.is_idle:
+            limit_s = math.ceil(self.timeout_s)
+            if resource.getrlimit(resource.RLIMIT_CPU)[1] == resource.RLIM_INFINITY:
+                resource.setrlimit(resource.RLIMIT_CPU, (limit_s, limit_s))
             os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
 
     def signal(self, number):
@@ -121,7 +139,7 @@ class Job:
 
     def sanitizer_reports(self):
         """The reports of all its processes, also of those whose exit code no test looks at."""
-        return "".join(map(read_text, sorted(glob.glob(f"{glob.escape(self.log)}.report.*"))))
+        return "".join(map(read_text, sorted(glob.glob(f"{glob.escape(self.log)}.reports/*"))))
 
 
 def read_text(path):
@@ -130,7 +148,7 @@ def read_text(path):
 
 
 def sanitizer_options(log):
-    path = f"log_path='{log}.report'"
+    path = f"log_path='{log}.reports/report'"
     leaks = os.path.join(ROOT, "tests", "runner", "leaks.txt")
     return {"ASAN_OPTIONS": path, "UBSAN_OPTIONS": f"{path}:print_stacktrace=1",
             "LSAN_OPTIONS": f"suppressions='{leaks}':print_suppressions=0", "TSAN_OPTIONS": path}

@@ -20,7 +20,7 @@ class Build:
 
     @property
     def path(self):
-        return os.path.join(ROOT, self.folder)
+        return os.path.realpath(os.path.join(ROOT, self.folder))  # As Meson names it.
 
 
 def sanitized(name, sanitizer):

@@ -90,8 +90,7 @@ def jobs(chosen):
             targets.setdefault(build, set()).update(choice.test.targets)
     first = min(targets, key=BUILDS.index)  # Every test waits for a build, so this one hurries.
     built = {
-        build: Job(f"build with {build.name}",
-                   ["sh", "-c", builds.build_command(build, targets[build])],
+        build: Job(f"build with {build.name}", builds.build_command(build, targets[build]),
                    timeout_s=BUILD_TIMEOUT_S, computes=True, every_cpu=True, is_build=True,
                    urgent=build == first)
         for build in BUILDS if build in targets}

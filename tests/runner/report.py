@@ -26,7 +26,7 @@ def times(job):
 
 def why_failed(job, reports):
     if job.timed_out:
-        return f"it had not ended after {job.timeout_s:g} s"
+        return f"it had not ended after {job.wall_limit_s:g} s"
     if reports:
         return "a sanitizer reported a fault"
     return f"exit code {job.code}" if job.code > 0 else f"signal {-job.code}"
@@ -64,6 +64,8 @@ class Report:
         elif job.code == SKIPPED:
             why = (output.strip().splitlines() or ["no reason is given"])[-1]
             self.say("SKIP", f"{job.name}: {why.removeprefix('skipped: ')}")
+        elif "THOLE_CASE" in job.env and "[ RUN " not in output:
+            self.say("SKIP", f"{job.name}: the program does not run this case with these arguments")
         else:
             self.say("PASS", f"{job.name} ({times(job)})")
             for case in skips_within(output):

@@ -77,7 +77,7 @@ class Scheduler:
 
     def collect(self):
         for job in list(self.running):
-            overdue_s = time.monotonic() - job.begin - job.timeout_s
+            overdue_s = time.monotonic() - job.begin - job.wall_limit_s
             if job.reap():
                 self.running.remove(job)
                 self.report.ended(job)
