@@ -11,7 +11,8 @@
 
 #include <stdint.h>
 
-#define CHECKPOINT_BYTES_MAX (160u * 1024 * 1024) /* All checkpoints of a program together. */
+/* All checkpoints of a program together. Only the pages in use take memory. */
+#define CHECKPOINT_BYTES_MAX (512u * 1024 * 1024)
 
 struct checkpoint {
     uint8_t *base; /* Aligned to pages, and zero at first. */
