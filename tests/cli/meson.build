@@ -17,7 +17,7 @@ foreach name, suite : {
     'cli_' + name: {
       'file': files('test_' + name + '.py'), 'suite': suite,
       'depends': name == 'install' ? installed_targets : [],
-      'timeout': 'default' in suite ? 300 : 1200,
+      'timeout': 'default' in suite ? 300 : 1200, 'priority': name == 'package' ? 30 : 0,
     },
   }
 endforeach
