@@ -78,6 +78,8 @@ class Disks:
             raise AssertionError(f"node {node.number} has a device without flushes: {said}")
 
     def loop(self, path):
+        if not os.access("/dev/loop-control", os.R_OK | os.W_OK) or not shutil.which("losetup"):
+            self.case.skipTest("loop devices need root and losetup")
         done = subprocess.run(["losetup", "--find", "--show", "--direct-io=on", path],
                               capture_output=True, text=True, check=False)
         if done.returncode != 0:
