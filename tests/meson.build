@@ -77,14 +77,14 @@ sim_runs = {
 foreach name, words : sim_runs
   test(name, sim, args: ['--seeds', words.split()], suite: ['default', 'computes'], timeout: 600, priority: 20)
 endforeach
-foreach name, words : {
-  'sim_long': '1:5000 --covered --json',
-  'sim_members_long': '201:4000 --members --covered --json',
-  'sim_back_long': '151:2000 --back --covered --json',
-  'sim_behind_long': '61:1000 --behind --covered --json',
-  'sim_harm_every_byte': '2:2 --harm 1 --json',
+foreach name, run : {
+  'sim_long': ['sim', '1:5000 --covered --json'],
+  'sim_harm_every_byte': ['sim', '2:2 --harm 1 --json'],
+  'sim_members_long': ['modes', '201:4000 --members --covered --json'],
+  'sim_back_long': ['modes', '151:2000 --back --covered --json'],
+  'sim_behind_long': ['modes', '61:1000 --behind --covered --json'],
 }
-  test(name, sim, args: ['--seeds', words.split()], suite: ['sim', 'computes'], timeout: 1800, priority: 20)
+  test(name, sim, args: ['--seeds', run[1].split()], suite: [run[0], 'computes'], timeout: 1800, priority: 20)
 endforeach
 test('sim_clang', sim, args: ['--seeds', '1:300', '--covered'], suite: ['compilers', 'computes'], timeout: 600)
 test('sim_repeats', python, args: [files('sim/repeats.py'), '12', sim], suite: ['default', 'computes'], timeout: 300)

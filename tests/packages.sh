@@ -40,6 +40,7 @@ packages_part_sanitizers=("${packages_clang[@]}" "${packages_processes[@]}" llvm
 packages_part_compilers=("${packages_clang[@]}")
 packages_part_analyzer=("${packages_clang[@]}" clang-tidy)
 packages_part_sim=()
+packages_part_modes=()
 packages_part_mutants=(mount patch util-linux)
 packages_part_packages=("${packages_package[@]}" "${packages_package_test[@]}")
 packages_part_vm=("${packages_vm[@]}")

@@ -23,7 +23,7 @@ and 3 if packages cannot be installed. docs/TESTING.md has the details."""
 
 
 def parts_table():
-    lines = ["parts, with their minutes on two cores from a fresh clone:"]
+    lines = ["parts, with about the minutes that each takes on two cores from a fresh clone:"]
     for name, part in PARTS.items():
         lines.append(textwrap.fill(part.covers, 100, subsequent_indent=" " * 19,
                                    initial_indent=f"  {name:<12}{part.minutes:>3}  "))

@@ -48,29 +48,30 @@ class Part:
 
 PARTS = {
     "default": Part(
-        7, "every layer once: unit tests and saved fuzz inputs under sanitizers, the simulator, "
+        8, "every layer once: unit tests and saved fuzz inputs under sanitizers, the simulator, "
         "power cuts, real processes with faults, DPDK ports, the commands, the library, and what "
         "released versions stored",
         {GCC: ["default"], ASAN: ["unit", "hashes"]}),
     "lint": Part(
         3, "clang-format, clang-tidy, shellcheck, flake8, mypy, eslint and tsc", {CLANG: ["lint"]}),
-    "commands": Part(5, "slow cases of the commands and of the benchmark, and the quick start"),
-    "faults": Part(10, "long runs of clusters with faults, and 100,000 images of power cuts"),
+    "commands": Part(6, "slow cases of the commands and of the benchmark, and the quick start"),
+    "faults": Part(8, "long runs of clusters with faults, and 100,000 images of power cuts"),
     "network": Part(6, "every port and the lab, with faults; most cases skip without root"),
-    "measure": Part(6, "comparisons of rates and times, one at a time; needs an idle machine"),
-    "compat": Part(6, "clients, mixed clusters and upgrades with the released programs"),
-    "tools": Part(3, "shells, systemd, Meson subprojects, Wireshark and filesystems"),
+    "measure": Part(15, "comparisons of rates and times, one at a time; needs an idle machine"),
+    "compat": Part(3, "clients, mixed clusters and upgrades with the released programs"),
+    "tools": Part(2, "shells, systemd, Meson subprojects, Wireshark and filesystems"),
     "peers": Part(3, "benchmarks of etcd, Redis and libraft, and the report in Chromium"),
     "sanitizers": Part(
-        10, "commands, clusters and ports under ASan and UBSan, threads under ThreadSanitizer",
+        11, "commands, clusters and ports under ASan and UBSan, threads under ThreadSanitizer",
         {ASAN: ["asan"], TSAN: ["tsan"]}),
     "compilers": Part(
         5, "unit tests with gcc and with plain clang, and the targets of libFuzzer",
         {GCC: ["unit"], CLANG: ["unit", "compilers"]}),
     "analyzer": Part(8, "clang's static analyzer in its deep mode", {CLANG: ["analyzer"]}),
-    "sim": Part(10, "thousands of seeds of the simulator, every corruption, and crash histories"),
-    "mutants": Part(8, "planted bugs that the simulator and the power cuts must find"),
-    "packages": Part(8, "the Debian packages in a clean Debian; needs root"),
+    "sim": Part(10, "5,000 seeds of the simulator, every corruption, and crash histories"),
+    "modes": Part(7, "thousands of seeds with changes of members, old disks and snapshots"),
+    "mutants": Part(7, "planted bugs that the simulator and the power cuts must find"),
+    "packages": Part(6, "the Debian packages in a clean Debian; needs root"),
     "vm": Part(6, "clusters in QEMU guests that lose power"),
 }
 
