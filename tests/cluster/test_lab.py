@@ -11,6 +11,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import unittest.mock
 
 import cluster
 import network
@@ -377,6 +378,9 @@ class Unprivileged(LabCase):
         reason = why_no_user_namespace()
         if reason:
             self.skipTest(f"no bridge in a user namespace here: {reason}")
+        # LeakSanitizer cannot find its threads in /proc from within the lab's PID namespace.
+        options = f"{os.environ.get('LSAN_OPTIONS', '')}:detect_leaks=0"
+        self.enterContext(unittest.mock.patch.dict(os.environ, LSAN_OPTIONS=options))
         super().setUp()
 
     def test_an_ordinary_user_has_a_lab_over_af_packet(self):

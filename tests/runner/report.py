@@ -40,6 +40,7 @@ def command_line(job):
 class Report:
     def __init__(self):
         self.begin = time.monotonic()
+        self.cpu_before_s = sum(os.times()[:4])  # A shell that executes the runner leaves its own.
         self.counts = collections.Counter()
         self.failures = []
         self.tests = []
@@ -87,7 +88,8 @@ class Report:
         for job in sorted(self.tests, key=lambda job: -job.wall_s)[:SLOWEST_COUNT]:
             print(f"    {job.name} ({times(job)})")
         minutes, seconds = divmod(round(time.monotonic() - self.begin), 60)
-        print(f"in {minutes} min {seconds} s, with {sum(os.times()[:4]):.0f} s of CPU time")
+        cpu_s = sum(os.times()[:4]) - self.cpu_before_s
+        print(f"in {minutes} min {seconds} s, with {cpu_s:.0f} s of CPU time")
         print(f"{self.counts['PASS']} passed, {self.counts['FAIL']} failed, "
               f"{self.counts['SKIP']} skipped")
         return 1 if self.counts["FAIL"] else 0
