@@ -11,7 +11,7 @@
 #define _GNU_SOURCE /* DPDK's headers need it. */
 #include "net/nic_dpdk.h"
 
-#include "engine/base/handover.h"
+#include "engine/base/tsan.h"
 #include "net/headers.h"
 #include "net/nic_dpdk_eal.h"
 
@@ -73,7 +73,7 @@ static struct ring_port *to_ring_port(struct nic *nic)
 static void buffers_free(struct rte_mbuf **buffers, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        HANDOVER_GIVE(buffers[i]);
+        TSAN_RELEASE(buffers[i]);
     }
     rte_pktmbuf_free_bulk(buffers, count);
 }
@@ -117,7 +117,7 @@ static uint32_t ring_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_
     uint32_t received = rte_eth_rx_burst(port->port_id, 0, buffers, (uint16_t)frames_max);
     uint32_t count = 0;
     for (uint32_t i = 0; i < received; i++) {
-        HANDOVER_TAKE(buffers[i]);
+        TSAN_ACQUIRE(buffers[i]);
         if (frame_accept(port, buffers[i], &frames[count])) {
             count++;
         } else {
@@ -188,7 +188,7 @@ static uint32_t batch_send(struct ring_port *port, uint32_t to)
     uint32_t frame_bytes[TX_BURST_MAX]; /* Read before the burst gives buffers away. */
     for (uint32_t i = 0; i < count; i++) {
         frame_bytes[i] = batch->buffers[i]->data_len - HEADERS_BYTES;
-        HANDOVER_GIVE(batch->buffers[i]);
+        TSAN_RELEASE(batch->buffers[i]);
     }
     uint32_t sent = rte_eth_tx_burst(port->port_id, (uint16_t)to, batch->buffers, (uint16_t)count);
     ASSERT(sent <= count);
@@ -231,9 +231,9 @@ static uint32_t ring_tx_burst(struct nic *nic, const struct nic_send *sends, uin
         return 0;
     }
     struct rte_mbuf *buffers[TX_BURST_MAX];
-    HANDOVER_BEGIN();
+    TSAN_IGNORE_BEGIN();
     uint32_t buffer_count = buffers_alloc(port, buffers, count);
-    HANDOVER_END();
+    TSAN_IGNORE_END();
     uint32_t used = 0;
     for (uint32_t i = 0; i < count && used < buffer_count; i++) {
         const struct ring_port *to = destination_find(port, sends[i].to);
@@ -242,7 +242,7 @@ static uint32_t ring_tx_burst(struct nic *nic, const struct nic_send *sends, uin
             continue;
         }
         struct rte_mbuf *buffer = buffers[used++];
-        HANDOVER_TAKE(buffer);
+        TSAN_ACQUIRE(buffer);
         frame_write(port, to, &sends[i], buffer);
         struct tx_batch *batch = &port->batches[to - port->group->ports];
         batch->buffers[batch->count++] = buffer;

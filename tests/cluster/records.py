@@ -124,7 +124,7 @@ def record_of(line):
 
 
 class Writer:
-    """Appends in the background, whoever leads; a command that ends is followed by another."""
+    """Appends in the background under any leader. It starts a new command when one ends."""
 
     BURST = 10  # Lines. Each commit takes a page, so a small log lasts for minutes at this pace.
     PAUSE_S = 0.05

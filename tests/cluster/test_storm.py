@@ -62,7 +62,7 @@ class Hostile(Case):
         return made
 
     def open_sink(self):
-        """The address of a port that nobody reads."""
+        """The address of a port that no process reads."""
         if self.net is None:
             place, host, port = network.HERE, "127.0.0.1", "0"
         else:

@@ -46,7 +46,7 @@ class Proof(TargetCase):
                 neighbour.kill()
         self.assertEqual((proof["records"], proof["flushes"]), (48, [0]))
 
-    # The proof tells such a flush from the next record's by the time between them.
+    # Only the time between them distinguishes such a flush from that of the next record.
     @support.part("measure")
     def test_a_flush_after_the_answer_does_not_count(self):
         self.assertLess(self.proof_of(mock("flushes_late"), durable=False)["records_flushed"], 48)
