@@ -7,12 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { KEY_FAIL_IF = 256 };
+enum { KEY_FAIL_IF = 256, KEY_SIGNIFICANT };
 
 struct compare {
     struct comparison comparison;
     struct condition conditions[CONDITIONS_MAX];
     uint32_t condition_count;
+    bool significant;
     bool json;
 };
 
@@ -54,6 +55,9 @@ static error_t compare_parse(int key, char *value, struct argp_state *state)
     case KEY_FAIL_IF:
         add_conditions(state, value);
         return 0;
+    case KEY_SIGNIFICANT:
+        compare->significant = true;
+        return 0;
     case 'j':
         compare->json = true;
         return 0;
@@ -67,6 +71,14 @@ static error_t compare_parse(int key, char *value, struct argp_state *state)
             argp_error(state,
                        "give two paths, A and B; the repetitions of a side go in one folder");
         }
+        if (compare->significant && compare->condition_count == 0) {
+            argp_error(
+                state,
+                "--significant applies to conditions: add one, such as --fail-if 'p99>+10%%'");
+        }
+        for (uint32_t i = 0; i < compare->condition_count; i++) {
+            compare->conditions[i].needs_significance = compare->significant;
+        }
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -78,6 +90,10 @@ static const struct argp_option compare_options[] = {
      "Exit with 1 if the medians meet it, or if it cannot be evaluated. 'p99>+10%' and 'p99>+50us' "
      "limit the change from A to B, 'p99.9>500us' limits B itself. Repeat the flag for several "
      "conditions, or put commas between them",
+     0},
+    {"significant", KEY_SIGNIFICANT, NULL, 0,
+     "A condition such as 'p99>+10%' fails only if the difference is also significant (p <= 0.05). "
+     "Needs at least 4 valid runs on each side. Limits on B itself apply as without it",
      0},
     {"json", 'j', NULL, 0, "Print one JSON object", 0},
     {0},
@@ -94,11 +110,11 @@ static const struct argp compare_argp = {
            "\vMetrics: throughput, p50, p90, p99, p99.9, p99.99, max, floor_ratio_p50, "
            "floor_ratio_p99, tail_p50, tail_p99; and per record leader_cpu, follower_cpu, "
            "servers_cpu, client_cpu, disk_bytes, wire_bytes, flushes.\n\n"
-           "Exit codes: 0 compared, and no condition is met; 1 a condition is met or cannot be "
+           "Exit codes: 0 compared, and no condition fails; 1 a condition fails or cannot be "
            "evaluated, or no load has valid runs on both sides; 2 A or B cannot be read.\n\n"
            "Examples:\n"
            "  thole compare before after\n"
-           "  thole compare main branch --fail-if 'p99>+10%' --fail-if 'throughput<-5%'",
+           "  thole compare main branch --significant --fail-if 'p99>+10%, throughput<-5%'",
 };
 
 static struct findings evaluate(const struct compare *compare)
@@ -107,15 +123,18 @@ static struct findings evaluate(const struct compare *compare)
         .comparison = &compare->comparison,
         .conditions = compare->conditions,
         .condition_count = compare->condition_count,
+        .significant = compare->significant,
     };
     for (uint32_t i = 0; i < compare->comparison.pair_count; i++) {
         const struct pair *pair = &compare->comparison.pairs[i];
         findings.compared_count += pair_is_compared(pair);
         for (uint32_t condition = 0; condition < compare->condition_count; condition++) {
-            json_t *why = NULL;
-            findings
-                .outcome_counts[condition_evaluate(&compare->conditions[condition], pair, &why)]++;
-            json_decref(why);
+            struct evaluation evaluation =
+                condition_evaluate(&compare->conditions[condition], pair);
+            findings.outcome_counts[evaluation.outcome]++;
+            findings.noise_count +=
+                evaluation.outcome == OUTCOME_FAILED && evaluation.noise == NOISE_WITHIN;
+            json_decref(evaluation.why);
         }
     }
     findings.passed = findings.compared_count > 0 && findings.outcome_counts[OUTCOME_FAILED] == 0 &&

@@ -113,6 +113,13 @@ static void pair_groups(struct comparison *comparison)
 
 /* ---- Differences. ---- */
 
+double change_percent(const double values[SIDE_COUNT])
+{
+    double a = values[SIDE_A];
+    double b = values[SIDE_B];
+    return a == b ? 0 : (b - a) * 100 / a;
+}
+
 static enum verdict judge(const struct spread *a, const struct spread *b, enum metric_unit unit)
 {
     if (a->count == 0 || b->count == 0) {
@@ -139,7 +146,7 @@ static struct difference differ(const struct pair *pair, const struct metric *me
     }
     const struct spread *a = &difference.sides[SIDE_A];
     const struct spread *b = &difference.sides[SIDE_B];
-    difference.percent = a->median == b->median ? 0 : (b->median - a->median) * 100 / a->median;
+    difference.percent = change_percent((const double[]){a->median, b->median});
     difference.verdict = judge(a, b, metric->unit);
     if (a->count > 1 && b->count > 1) {
         difference.p_value = statistics_mann_whitney(&samples[SIDE_A], &samples[SIDE_B]);
@@ -147,6 +154,33 @@ static struct difference differ(const struct pair *pair, const struct metric *me
     free(samples[SIDE_A].values);
     free(samples[SIDE_B].values);
     return difference;
+}
+
+/* A sample with 0 for each valid run and 1 for each invalid one. The caller frees `values`. */
+static struct sample invalidity_sample(const struct saved_group *group)
+{
+    struct sample sample = {.values = calloc(group->run_count, sizeof(double)),
+                            .count = group->run_count};
+    ASSERT(sample.values != NULL);
+    for (uint32_t i = group->valid_count; i < group->run_count; i++) {
+        sample.values[i] = 1;
+    }
+    return sample;
+}
+
+static bool b_is_invalid_more_often(const struct pair *pair)
+{
+    const struct saved_group *a = pair->groups[SIDE_A];
+    const struct saved_group *b = pair->groups[SIDE_B];
+    if (a == NULL || b == NULL || b->valid_count * a->run_count >= a->valid_count * b->run_count) {
+        return false;
+    }
+    struct sample a_sample = invalidity_sample(a);
+    struct sample b_sample = invalidity_sample(b);
+    double p_value = statistics_mann_whitney(&a_sample, &b_sample);
+    free(a_sample.values);
+    free(b_sample.values);
+    return p_value <= STATISTICS_LEVEL;
 }
 
 /* ---- Notes. ---- */
@@ -240,6 +274,7 @@ int comparison_init(struct comparison *comparison, struct fault *fault)
         for (uint32_t metric = 0; metric < METRIC_COUNT; metric++) {
             pair->differences[metric] = differ(pair, &metrics[metric]);
         }
+        pair->b_is_invalid_more_often = b_is_invalid_more_often(pair);
         pair->notes = make_notes(pair);
     }
     return 0;

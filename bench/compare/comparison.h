@@ -28,6 +28,7 @@ struct difference {
 struct pair {
     const struct saved_group *groups[SIDE_COUNT]; /* One is NULL if it has no counterpart. */
     struct difference differences[METRIC_COUNT];  /* In the order of metrics[]. */
+    bool b_is_invalid_more_often; /* Significantly, so its valid runs may be its best ones. */
     json_t *notes; /* Sentences on what limits the comparison, such as another machine. */
 };
 
@@ -52,6 +53,9 @@ bool pair_has_one_load(const struct pair *pair);
 
 /* The group that names the pair: that of B, if there is one. */
 const struct saved_group *pair_group(const struct pair *pair);
+
+/* From A's value to B's, in percent of A's. It is infinite for a rise from 0. */
+double change_percent(const double values[SIDE_COUNT]);
 
 /* "A" or "B". */
 const char *side_name(enum side side);

@@ -4,9 +4,12 @@
 #include "engine/base/ascii.h"
 #include "engine/base/units.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define REMARK_BYTES 128u
 
 /* A decimal number without sign or exponent, followed by nothing but `suffix`. */
 static bool parse_decimal(const char *text, const char *suffix, double *value)
@@ -137,36 +140,119 @@ static json_t *obstacle(const struct condition *condition, const struct pair *pa
     return needs_a && !pair_has_one_load(pair) ? json_string("A and B have different loads") : NULL;
 }
 
-static json_t *figures(const struct condition *condition, const struct difference *difference)
+/* Whether a value of A and one of B, in this order, meet the condition. */
+static bool is_met(const struct condition *condition, const double values[SIDE_COUNT])
+{
+    double value = values[SIDE_B];
+    if (condition->kind == CONDITION_PERCENT) {
+        value = change_percent(values);
+    } else if (condition->kind == CONDITION_CHANGE) {
+        value -= values[SIDE_A];
+    }
+    bool beyond = condition->above ? value > condition->limit : value < condition->limit;
+    return beyond || (condition->or_equal && value == condition->limit);
+}
+
+static bool detects_difference(const struct condition *condition)
+{
+    return condition->kind != CONDITION_VALUE && !is_met(condition, (const double[]){1, 1});
+}
+
+/* Returns the reason why a test of significance would pass a real regression, or NULL. */
+static json_t *obstacle_to_test(const struct pair *pair)
+{
+    const struct saved_group *a = pair->groups[SIDE_A];
+    const struct saved_group *b = pair->groups[SIDE_B];
+    if (!statistics_has_enough(a->valid_count, b->valid_count)) {
+        return json_sprintf("--significant needs at least %u valid runs on each side; A has %u and "
+                            "B has %u",
+                            STATISTICS_ENOUGH_COUNT, a->valid_count, b->valid_count);
+    }
+    if (pair->b_is_invalid_more_often) {
+        return json_sprintf("%u of %u runs of B are invalid, significantly more than %u of %u of A",
+                            b->run_count - b->valid_count, b->run_count,
+                            a->run_count - a->valid_count, a->run_count);
+    }
+    return NULL;
+}
+
+/* A difference that meets a condition is within the noise unless it is significant. */
+static enum noise noise_of_difference(const struct difference *difference,
+                                      char remark[REMARK_BYTES])
+{
+    if (!statistics_has_enough(difference->sides[SIDE_A].count, difference->sides[SIDE_B].count)) {
+        (void)snprintf(remark, REMARK_BYTES,
+                       "; it may be noise: a test needs %u valid runs on each side",
+                       STATISTICS_ENOUGH_COUNT);
+        return NOISE_UNKNOWN;
+    }
+    bool within = difference->p_value > STATISTICS_LEVEL;
+    (void)snprintf(remark, REMARK_BYTES, "; %s the noise, p = %.2g", within ? "within" : "beyond",
+                   difference->p_value);
+    return within ? NOISE_WITHIN : NOISE_BEYOND;
+}
+
+/* A missed demand is within the noise if the most favourable runs fulfil it. */
+static enum noise noise_of_demand(const struct condition *condition,
+                                  const struct difference *difference,
+                                  char remark[REMARK_BYTES])
+{
+    const struct spread *a = &difference->sides[SIDE_A];
+    const struct spread *b = &difference->sides[SIDE_B];
+    if (b->count == 1 || (a->count == 1 && condition->kind != CONDITION_VALUE)) {
+        (void)snprintf(remark, REMARK_BYTES, "; it may be noise: a single run has no spread");
+        return NOISE_UNKNOWN;
+    }
+    double favourable[] = {condition->above ? a->max : a->min, condition->above ? b->min : b->max};
+    bool within = !is_met(condition, favourable);
+    (void)snprintf(remark, REMARK_BYTES, "; %s",
+                   within ? "within the noise, some runs keep the limit"
+                          : "beyond the noise, no run keeps the limit");
+    return within ? NOISE_WITHIN : NOISE_BEYOND;
+}
+
+static json_t *
+figures(const struct condition *condition, const struct difference *difference, const char *remark)
 {
     char texts[SIDE_COUNT][METRIC_TEXT_BYTES];
     const struct metric *metric = condition->metric;
     const char *b = metric_format(metric, difference->sides[SIDE_B].median, texts[SIDE_B]);
     if (condition->kind == CONDITION_VALUE) {
-        return json_sprintf("%s of B is %s", metric->name, b);
+        return json_sprintf("%s of B is %s%s", metric->name, b, remark);
     }
-    return json_sprintf("%s went from %s to %s, %+.1f %%%s", metric->name,
-                        metric_format(metric, difference->sides[SIDE_A].median, texts[SIDE_A]), b,
-                        difference->percent,
-                        difference->verdict == VERDICT_WITHIN_SPREAD ? ", within the spread" : "");
+    const char *a = metric_format(metric, difference->sides[SIDE_A].median, texts[SIDE_A]);
+    if (isinf(difference->percent)) {
+        return json_sprintf("%s went from %s to %s%s", metric->name, a, b, remark);
+    }
+    return json_sprintf("%s went from %s to %s, %+.1f %%%s", metric->name, a, b,
+                        difference->percent, remark);
 }
 
-enum outcome
-condition_evaluate(const struct condition *condition, const struct pair *pair, json_t **why)
+struct evaluation condition_evaluate(const struct condition *condition, const struct pair *pair)
 {
-    *why = obstacle(condition, pair);
-    if (*why != NULL) {
-        return OUTCOME_UNKNOWN;
+    bool tested = condition->needs_significance && detects_difference(condition);
+    json_t *why = obstacle(condition, pair);
+    if (why == NULL && tested) {
+        why = obstacle_to_test(pair);
+    }
+    if (why != NULL) {
+        return (struct evaluation){.outcome = OUTCOME_UNKNOWN, .why = why};
     }
     const struct difference *difference = &pair->differences[condition->metric - metrics];
-    double value = difference->sides[SIDE_B].median;
-    if (condition->kind == CONDITION_PERCENT) {
-        value = difference->percent;
-    } else if (condition->kind == CONDITION_CHANGE) {
-        value -= difference->sides[SIDE_A].median;
+    double medians[] = {difference->sides[SIDE_A].median, difference->sides[SIDE_B].median};
+    if (!is_met(condition, medians)) {
+        bool overlaps =
+            condition->kind != CONDITION_VALUE && difference->verdict == VERDICT_WITHIN_SPREAD;
+        why = figures(condition, difference, overlaps ? ", within the spread" : "");
+        return (struct evaluation){.outcome = OUTCOME_PASSED, .why = why};
     }
-    *why = figures(condition, difference);
-    bool beyond = condition->above ? value > condition->limit : value < condition->limit;
-    bool met = beyond || (condition->or_equal && value == condition->limit);
-    return met ? OUTCOME_FAILED : OUTCOME_PASSED;
+    char remark[REMARK_BYTES];
+    enum noise noise = detects_difference(condition)
+                           ? noise_of_difference(difference, remark)
+                           : noise_of_demand(condition, difference, remark);
+    return (struct evaluation){
+        .outcome = tested && noise == NOISE_WITHIN ? OUTCOME_PASSED : OUTCOME_FAILED,
+        .noise = noise,
+        .why = figures(condition, difference, remark),
+    };
 }

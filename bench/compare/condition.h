@@ -3,6 +3,9 @@
  *     p99>+10%    throughput<-5%    the change from A's median to B's, in percent
  *     p99>+50us                     that change in the metric's unit
  *     p99.9>500us                   B's median itself
+ *
+ * A condition on a change that equal sides do not meet detects a difference. Only such a condition
+ * can require significance. Any other one is a demand on B, which noise does not excuse.
  */
 #ifndef BENCH_COMPARE_CONDITION_H
 #define BENCH_COMPARE_CONDITION_H
@@ -21,19 +24,32 @@ struct condition {
     bool above; /* > or >=. */
     bool or_equal;
     double limit;
+    bool needs_significance; /* --significant. The caller sets it after parsing. */
 };
 
 enum outcome {
     OUTCOME_PASSED,
-    OUTCOME_FAILED,  /* The condition is met. */
+    OUTCOME_FAILED,  /* The condition is met, and noise does not excuse it. */
     OUTCOME_UNKNOWN, /* It cannot be evaluated, which fails too. */
+};
+
+/* Whether noise explains that the medians meet a condition. */
+enum noise {
+    NOISE_UNKNOWN, /* They do not meet it, or the runs are too few. */
+    NOISE_WITHIN,
+    NOISE_BEYOND,
+};
+
+struct evaluation {
+    enum outcome outcome;
+    enum noise noise;
+    json_t *why; /* A string with the figures, or with the reason that there are none. */
 };
 
 /* Returns 0, or FAULT_USAGE with the cause in `fault`. */
 MUST_USE int condition_parse(struct condition *condition, const char *text, struct fault *fault);
 
-/* Sets `why` to a new string with the figures, or with the reason that there are none. */
-enum outcome
-condition_evaluate(const struct condition *condition, const struct pair *pair, json_t **why);
+/* The caller releases `why`. */
+struct evaluation condition_evaluate(const struct condition *condition, const struct pair *pair);
 
 #endif

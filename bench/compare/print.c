@@ -146,11 +146,10 @@ static void print_pair(const struct findings *findings, const struct pair *pair)
         printf("  note: %s\n", json_string_value(json_array_get(pair->notes, i)));
     }
     for (uint32_t i = 0; i < findings->condition_count; i++) {
-        json_t *why = NULL;
-        enum outcome outcome = condition_evaluate(&findings->conditions[i], pair, &why);
-        printf("  --fail-if '%s' %s: %s\n", findings->conditions[i].text, outcomes[outcome].words,
-               json_string_value(why));
-        json_decref(why);
+        struct evaluation evaluation = condition_evaluate(&findings->conditions[i], pair);
+        printf("  --fail-if '%s' %s: %s\n", findings->conditions[i].text,
+               outcomes[evaluation.outcome].words, json_string_value(evaluation.why));
+        json_decref(evaluation.why);
     }
 }
 
@@ -162,6 +161,13 @@ void findings_print(const struct findings *findings)
     print_side(comparison, SIDE_B);
     for (uint32_t i = 0; i < comparison->pair_count; i++) {
         print_pair(findings, &comparison->pairs[i]);
+    }
+    if (findings->noise_count > 0 && !findings->significant) {
+        printf("\nnote: %u of %u failures %s within the noise. With --significant, noise does not "
+               "fail "
+               "a condition such as 'p99>+10%%'\n",
+               findings->noise_count, counts[OUTCOME_FAILED],
+               findings->noise_count == 1 ? "is" : "are");
     }
     if (findings->compared_count == 0) {
         printf("\nRESULT: FAILED: no load has valid runs on both sides\n");
@@ -223,6 +229,17 @@ static json_t *difference_json(const struct difference *difference, const struct
                      "verdict", verdicts[difference->verdict].key);
 }
 
+static json_t *condition_json(const struct condition *condition, const struct pair *pair)
+{
+    struct evaluation evaluation = condition_evaluate(condition, pair);
+    json_t *within_noise = evaluation.noise == NOISE_UNKNOWN
+                               ? json_null()
+                               : json_boolean(evaluation.noise == NOISE_WITHIN);
+    return json_pack("{s:s, s:s, s:o, s:o}", "fail_if", condition->text, "outcome",
+                     outcomes[evaluation.outcome].key, "within_noise", within_noise, "why",
+                     evaluation.why);
+}
+
 static json_t *pair_json(const struct findings *findings, const struct pair *pair)
 {
     json_t *differences = json_object();
@@ -232,11 +249,7 @@ static json_t *pair_json(const struct findings *findings, const struct pair *pai
     }
     json_t *conditions = json_array();
     for (uint32_t i = 0; i < findings->condition_count; i++) {
-        json_t *why = NULL;
-        enum outcome outcome = condition_evaluate(&findings->conditions[i], pair, &why);
-        json_array_append_new(conditions,
-                              json_pack("{s:s, s:s, s:o}", "fail_if", findings->conditions[i].text,
-                                        "outcome", outcomes[outcome].key, "why", why));
+        json_array_append_new(conditions, condition_json(&findings->conditions[i], pair));
     }
     return json_pack("{s:o, s:o, s:o, s:O, s:o}", "a", group_json(pair->groups[SIDE_A]), "b",
                      group_json(pair->groups[SIDE_B]), "metrics", differences, "notes", pair->notes,
@@ -250,8 +263,9 @@ int findings_print_json(const struct findings *findings)
     for (uint32_t i = 0; i < comparison->pair_count; i++) {
         json_array_append_new(pairs, pair_json(findings, &comparison->pairs[i]));
     }
-    json_t *object = json_pack("{s:s, s:b, s:o, s:o, s:o}", "schema", "thole-compare-1", "passed",
-                               findings->passed, "a", side_json(comparison, SIDE_A), "b",
+    json_t *object = json_pack("{s:s, s:b, s:b, s:o, s:o, s:o}", "schema", "thole-compare-1",
+                               "passed", findings->passed, "significant", findings->significant,
+                               "a", side_json(comparison, SIDE_A), "b",
                                side_json(comparison, SIDE_B), "pairs", pairs);
     return payload_print_json(object, JSON_INDENT(2) | JSON_REAL_PRECISION(JSON_DIGITS));
 }

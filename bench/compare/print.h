@@ -10,7 +10,9 @@ struct findings {
     const struct condition *conditions;
     uint32_t condition_count;
     uint32_t outcome_counts[OUTCOME_UNKNOWN + 1]; /* Of every condition on every pair. */
+    uint32_t noise_count;                         /* Those of them that failed within the noise. */
     uint32_t compared_count;                      /* Pairs with valid runs on both sides. */
+    bool significant;                             /* --significant. */
     bool passed;
 };
 

@@ -127,3 +127,13 @@ double statistics_mann_whitney(const struct sample *a, const struct sample *b)
     free(ranks);
     return p;
 }
+
+/* Two of all ways to divide the values between the samples separate them completely. */
+bool statistics_has_enough(uint32_t a_count, uint32_t b_count)
+{
+    double p = 2;
+    for (uint32_t i = 1; i <= a_count; i++) {
+        p *= (double)i / (b_count + i);
+    }
+    return a_count > 1 && b_count > 1 && p <= STATISTICS_LEVEL;
+}

@@ -3,9 +3,12 @@
 #define BENCH_COMPARE_STATISTICS_H
 
 #include <jansson.h>
+#include <stdbool.h>
 #include <stdint.h>
 
-#define STATISTICS_EXACT_MAX 50u /* Values of both samples for which the test is exact. */
+#define STATISTICS_EXACT_MAX    50u  /* Values of both samples for which the test is exact. */
+#define STATISTICS_LEVEL        0.05 /* The highest p-value that is significant. */
+#define STATISTICS_ENOUGH_COUNT 4u   /* The smallest equal samples that can reach that level. */
 
 struct sample {
     double *values; /* Ascending. */
@@ -30,5 +33,9 @@ json_t *spread_json(const struct spread *spread);
  * as far. Equal values share their mean rank. Larger samples than STATISTICS_EXACT_MAX use the
  * normal approximation. Neither sample is empty. */
 double statistics_mann_whitney(const struct sample *a, const struct sample *b);
+
+/* Whether samples of these sizes are significantly different when their ranges do not overlap.
+ * A single value has no spread, so it never suffices. */
+bool statistics_has_enough(uint32_t a_count, uint32_t b_count);
 
 #endif

@@ -3,6 +3,7 @@ import itertools
 import json
 import os
 import random
+import shutil
 
 import fixtures
 import support
@@ -285,6 +286,94 @@ class Conditions(Sides):
         save(self.path("a"), result(changes={"cost_per_record.flushes": 0}))
         save(self.path("b"), result())
         self.assertEqual(self.outcomes("flushes>+1000%", code=1), ["failed"])
+
+
+class Significance(Sides):
+    NOISY_A = [200000, 150000, 300000, 190000, 260000]
+    NOISY_B = [250000, 160000, 310000, 180000, 270000]  # The median is 25 % higher.
+
+    def sides(self, a_p50s_ns, b_p50s_ns, **b_arguments):
+        for side in "ab":
+            shutil.rmtree(self.path(side), ignore_errors=True)
+        super().sides(a_p50s_ns, b_p50s_ns, **b_arguments)
+
+    def judged(self, condition, *words, code):
+        one, = self.pairs("--fail-if", condition, *words, code=code)[0]["conditions"]
+        return one["outcome"], one["within_noise"]
+
+    def failure_counts(self, factor, draw_count):
+        """Of draws with ten noisy runs a side: the failures without and with the option."""
+        prng = random.Random(SEED)
+        counts = [0, 0]
+        for _ in range(draw_count):
+            for side, median_ns in [("a", 200000), ("b", 200000 * factor)]:
+                for number in range(10):
+                    made = result(p50_ns=round(median_ns * prng.lognormvariate(0, 0.5)))
+                    fixtures.write(self.path(side, str(number), "result.json"), json.dumps(made))
+            for index, words in enumerate([[], ["--significant"]]):
+                process = thole("compare", "a", "b", "--fail-if=p99>+10%", *words, cwd=self.folder)
+                self.assertIn(process.returncode, [0, 1])
+                counts[index] += process.returncode
+        return counts
+
+    def test_equal_noisy_sides_rarely_fail(self):
+        plain_count, tested_count = self.failure_counts(1, 60)
+        self.assertGreaterEqual(plain_count, 15, f"seed {SEED}")
+        self.assertLessEqual(tested_count, 3, f"seed {SEED}")
+
+    def test_a_real_regression_fails_despite_the_noise(self):
+        self.assertEqual(self.failure_counts(3, 20), [20, 20], f"seed {SEED}")
+
+    def test_a_condition_that_noise_meets_says_so_and_passes_only_with_the_option(self):
+        self.sides(self.NOISY_A, self.NOISY_B)
+        for condition in ["p99>+10%", "p99>+50us"]:
+            self.assertEqual(self.judged(condition, code=1), ("failed", True))
+            self.assertEqual(self.judged(condition, "--significant", code=0), ("passed", True))
+        printed = self.compare("--fail-if=p99>+10%", code=1).stdout
+        self.assertRegex(printed, "FAILED: p99 .*within the noise")
+        self.assertIn("--significant", printed)
+
+    def test_a_significant_difference_fails_only_beyond_the_limit(self):
+        self.sides([200000] * 4, [210000] * 4, per_s=4500.0)
+        self.assertEqual(self.judged("p99>+10%", "--significant", code=0), ("passed", None))
+        for words in [[], ["--significant"]]:
+            self.assertEqual(self.judged("throughput<-5%", *words, code=1), ("failed", False))
+
+    def test_too_few_runs_fail_and_every_accepted_number_can_detect_a_regression(self):
+        for a_count, b_count, enough in [(1, 1, False), (3, 3, False), (3, 4, False), (7, 2, False),
+                                         (1, 45, False), (4, 4, True), (5, 3, True), (2, 8, True),
+                                         (2, 49, True)]:
+            self.sides(range(200000, 200000 + a_count), range(900000, 900000 + b_count))
+            self.assertEqual(self.judged("p99>+10%", "--significant", code=1),
+                             ("failed", False) if enough else ("unknown", None))
+            self.assertEqual(self.judged("p99>+10%", code=1), ("failed", False if enough else None))
+        self.sides([200000] * 3, [200000] * 3)
+        self.assertRegex(self.compare("--significant", "--fail-if=p99>+10%", code=1).stdout,
+                         "NOT EVALUATED: .*at least 4 valid runs")
+
+    def test_noise_excuses_neither_a_limit_on_b_nor_a_missing_gain(self):
+        self.sides(self.NOISY_A, self.NOISY_B)
+        for condition, within_noise in [("p50>200us", True), ("p50>100us", False),
+                                        ("p50>-10%", True), ("throughput<+20%", False)]:
+            self.assertEqual(self.judged(condition, "--significant", code=1),
+                             ("failed", within_noise))
+        self.sides([200000], [200000])
+        self.assertEqual(self.judged("p50>1ms", "--significant", code=0), ("passed", None))
+        self.assertEqual(self.judged("p50>100us", "--significant", code=1), ("failed", None))
+
+    def test_invalid_runs_do_not_count_and_significantly_more_of_them_in_b_fail(self):
+        for run_count, side, invalid_count, outcome in [
+                (4, "b", 1, "unknown"), (10, "b", 4, "passed"), (10, "b", 5, "unknown"),
+                (10, "a", 5, "passed")]:
+            self.sides([200000] * run_count, [200000] * run_count)
+            save_repetitions(self.path(side), [200000] * invalid_count, changes=INVALID)
+            self.assertEqual(self.judged("p99>+10%", "--significant", code=outcome != "passed"),
+                             (outcome, None))
+            self.assertEqual(self.judged("p99>+10%", code=0), ("passed", None))
+
+    def test_the_option_without_a_condition_exits_2(self):
+        self.sides([200000], [200000])
+        self.assert_says(self.compare("--significant", code=2), "--fail-if")
 
 
 class Input(Sides):
