@@ -103,18 +103,19 @@ static const struct argp compare_argp = {
     .options = compare_options,
     .parser = compare_parse,
     .args_doc = "A B",
-    .doc = "Compare the runs of B with those of the baseline A: median and range of each side, the "
-           "change, and whether it exceeds the spread. A and B are each a result.json, the folder "
-           "of a run (`thole bench run --out DIR`), or a folder of such folders. Runs are matched "
-           "load by load; invalid runs are left out."
-           "\vMetrics: throughput, p50, p90, p99, p99.9, p99.99, max, floor_ratio_p50, "
-           "floor_ratio_p99, tail_p50, tail_p99; and per record leader_cpu, follower_cpu, "
-           "servers_cpu, client_cpu, disk_bytes, wire_bytes, flushes.\n\n"
-           "Exit codes: 0 compared, and no condition fails; 1 a condition fails or cannot be "
-           "evaluated, or no load has valid runs on both sides; 2 A or B cannot be read.\n\n"
-           "Examples:\n"
-           "  thole compare before after\n"
-           "  thole compare main branch --significant --fail-if 'p99>+10%, throughput<-5%'",
+    .doc =
+        "Compare the runs of B with those of the baseline A: median and range of each side, the "
+        "change, and whether it exceeds the spread. A and B are each a result.json, the folder "
+        "of a run (`thole bench run --out DIR`), or a folder of such folders. Runs are matched "
+        "load by load; invalid runs are left out."
+        "\vMetrics: throughput, refused_share, p50, p90, p99, p99.9, p99.99, max, floor_ratio_p50, "
+        "floor_ratio_p99, tail_p50, tail_p99; and per record leader_cpu, follower_cpu, "
+        "servers_cpu, client_cpu, disk_bytes, wire_bytes, flushes.\n\n"
+        "Exit codes: 0 compared, and no condition fails; 1 a condition fails or cannot be "
+        "evaluated, or no load has valid runs on both sides; 2 A or B cannot be read.\n\n"
+        "Examples:\n"
+        "  thole compare before after\n"
+        "  thole compare main branch --significant --fail-if 'p99>+10%, throughput<-5%'",
 };
 
 static struct findings evaluate(const struct compare *compare)

@@ -36,6 +36,8 @@ static bool parse_amount(const char *text, enum metric_unit unit, double *value)
         break;
     case METRIC_PLAIN:
         break;
+    case METRIC_SHARE: /* No share exceeds 1, so a higher limit would pass every run. */
+        return parse_decimal(text, "", value) && *value <= 1;
     }
     *value = (double)whole;
     return parsed || (unit != METRIC_NS && parse_decimal(text, "", value));
@@ -44,17 +46,17 @@ static bool parse_amount(const char *text, enum metric_unit unit, double *value)
 static int parse_limit(struct condition *condition, const char *text, struct fault *fault)
 {
     static const char *const examples[] = {
-        [METRIC_PER_S] = "50k",
-        [METRIC_NS] = "500us",
-        [METRIC_BYTES] = "4KiB",
-        [METRIC_PLAIN] = "1.5",
+        [METRIC_PER_S] = "50k", [METRIC_NS] = "500us",   [METRIC_BYTES] = "4KiB",
+        [METRIC_PLAIN] = "1.5", [METRIC_SHARE] = "0.5%",
     };
     text += strspn(text, " ");
     bool negative = *text == '-';
     bool has_sign = negative || *text == '+';
     const char *amount = text + has_sign + strspn(text + has_sign, " ");
     if (parse_decimal(amount, "%", &condition->limit)) {
-        condition->kind = CONDITION_PERCENT;
+        bool is_share = condition->metric->unit == METRIC_SHARE && !has_sign;
+        condition->kind = is_share ? CONDITION_VALUE : CONDITION_PERCENT;
+        condition->limit /= is_share ? 100 : 1;
     } else if (parse_amount(amount, condition->metric->unit, &condition->limit)) {
         condition->kind = has_sign ? CONDITION_CHANGE : CONDITION_VALUE;
     } else {

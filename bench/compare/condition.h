@@ -3,6 +3,7 @@
  *     p99>+10%    throughput<-5%    the change from A's median to B's, in percent
  *     p99>+50us                     that change in the metric's unit
  *     p99.9>500us                   B's median itself
+ *     refused_share>1%              likewise: a share's own unit is the percent
  *
  * A condition on a change that equal sides do not meet detects a difference. Only such a condition
  * can require significance. Any other one is a demand on B, which noise does not excuse.

@@ -12,6 +12,7 @@
 
 const struct metric metrics[METRIC_COUNT] = {
     {"throughput", "achieved_per_s", METRIC_PER_S},
+    {"refused_share", "counts.refused", METRIC_SHARE},
     {"p50", "latency_ns.response.p50", METRIC_NS},
     {"p90", "latency_ns.response.p90", METRIC_NS},
     {"p99", "latency_ns.response.p99", METRIC_NS},
@@ -35,8 +36,13 @@ static const struct {
     const char *alias;
     const char *name;
 } aliases[] = {
-    {"records/s", "throughput"}, {"rate", "throughput"}, {"median", "p50"},
-    {"p999", "p99.9"},           {"p9999", "p99.99"},    {"floorratio", "floor_ratio_p50"},
+    {"records/s", "throughput"},
+    {"rate", "throughput"},
+    {"median", "p50"},
+    {"p999", "p99.9"},
+    {"p9999", "p99.99"},
+    {"floorratio", "floor_ratio_p50"},
+    {"refused", "refused_share"},
 };
 
 static bool is_digit(char c)
@@ -83,9 +89,27 @@ const struct metric *metric_find(const char *name)
     return NULL;
 }
 
+/* Results of every version have the counts, whereas only some state the share. */
+static double share_of(json_t *counts, double scheduled_count)
+{
+    if (counts == NULL || scheduled_count == 0) {
+        return (double)NAN;
+    }
+    double sum = 0;
+    for (void *at = json_object_iter(counts); at != NULL; at = json_object_iter_next(counts, at)) {
+        const json_t *count = json_object_iter_value(at);
+        sum += json_is_integer(count) && json_integer_value(count) >= 0 ? json_number_value(count)
+                                                                        : (double)NAN;
+    }
+    return sum > scheduled_count ? 1 : sum / scheduled_count;
+}
+
 double metric_value(const struct metric *metric, const json_t *result)
 {
-    const json_t *value = input_at(result, metric->keys);
+    json_t *value = input_at(result, metric->keys);
+    if (metric->unit == METRIC_SHARE) {
+        return share_of(value, json_number_value(input_at(result, "counts.scheduled")));
+    }
     return json_is_number(value) ? json_number_value(value) : (double)NAN;
 }
 
@@ -97,10 +121,12 @@ const char *metric_format(const struct metric *metric, double value, char text[M
         [METRIC_NS] = {" ns", " us", " ms", " s"},
         [METRIC_BYTES] = {" B", " KiB", " MiB", " GiB"},
         [METRIC_PLAIN] = {"", " k", " M", " G"},
+        [METRIC_SHARE] = {" %"},
     };
     if (isnan(value)) {
         return "-";
     }
+    value *= metric->unit == METRIC_SHARE ? 100 : 1;
     uint32_t prefix = 0;
     for (; value >= 999.5 && prefix + 1 < PREFIX_COUNT; prefix++) {
         value /= metric->unit == METRIC_BYTES ? 1024 : 1000;

@@ -5,7 +5,7 @@
 #include <jansson.h>
 #include <stdint.h>
 
-#define METRIC_COUNT      18u
+#define METRIC_COUNT      19u
 #define METRIC_TEXT_BYTES 32u
 
 enum metric_unit {
@@ -13,11 +13,12 @@ enum metric_unit {
     METRIC_NS,
     METRIC_BYTES,
     METRIC_PLAIN,
+    METRIC_SHARE, /* From 0 to 1, of the scheduled records. */
 };
 
 struct metric {
     const char *name; /* In conditions, tables and JSON. */
-    const char *keys; /* Its place in result.json. */
+    const char *keys; /* Its place in result.json; for a share, an object of counts to add. */
     enum metric_unit unit;
 };
 

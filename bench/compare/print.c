@@ -47,6 +47,7 @@ static uint32_t count_valid(const struct saved_runs *saved)
 static void print_side(const struct comparison *comparison, enum side side)
 {
     const struct saved_runs *saved = &comparison->sides[side];
+    const struct metric *refused = metric_find("refused_share");
     uint32_t valid_count = count_valid(saved);
     printf("%s: ", side_name(side));
     payload_print_name(stdout, comparison->paths[side]);
@@ -62,6 +63,11 @@ static void print_side(const struct comparison *comparison, enum side side)
         printf(": ");
         payload_print_name(stdout,
                            json_is_string(reason) ? json_string_value(reason) : "no reason");
+        double share = metric_value(refused, run->object);
+        if (share > 0) {
+            char text[METRIC_TEXT_BYTES];
+            printf(" (%s refused)", metric_format(refused, share, text));
+        }
         printf("\n");
     }
     for (size_t i = 0; i < json_array_size(saved->unfinished); i++) {
@@ -94,6 +100,8 @@ static void print_row(const struct pair *pair, uint32_t metric)
     char verdict[CELL_BYTES];
     if (isfinite(difference->percent)) {
         (void)snprintf(change, sizeof(change), "%+.1f%%", difference->percent);
+    } else if (isinf(difference->percent)) {
+        (void)snprintf(change, sizeof(change), "from 0");
     }
     if (!isnan(difference->p_value)) {
         (void)snprintf(p_value, sizeof(p_value), "%.3f", difference->p_value);
@@ -188,19 +196,21 @@ static json_t *number_json(double number)
 static json_t *side_json(const struct comparison *comparison, enum side side)
 {
     const struct saved_runs *saved = &comparison->sides[side];
+    const struct metric *refused = metric_find("refused_share");
     json_t *invalid = json_array();
     for (uint32_t i = 0; i < saved->run_count; i++) {
         const struct saved_file *run = &saved->files[i];
         if (!saved_run_is_valid(run)) {
-            json_array_append_new(invalid,
-                                  json_pack("{s:o, s:O}", "path", input_printable(run->path),
-                                            "reasons", input_at(run->object, "invalid_reasons")));
+            json_array_append_new(
+                invalid, json_pack("{s:o, s:O, s:o}", "path", input_printable(run->path), "reasons",
+                                   input_at(run->object, "invalid_reasons"), "refused_share",
+                                   number_json(metric_value(refused, run->object))));
         }
     }
     for (size_t i = 0; i < json_array_size(saved->unfinished); i++) {
-        json_array_append_new(invalid, json_pack("{s:O, s:[s]}", "path",
+        json_array_append_new(invalid, json_pack("{s:O, s:[s], s:n}", "path",
                                                  json_array_get(saved->unfinished, i), "reasons",
-                                                 SAVED_UNFINISHED));
+                                                 SAVED_UNFINISHED, "refused_share"));
     }
     return json_pack("{s:o, s:i, s:o}", "path", input_printable(comparison->paths[side]),
                      "valid_runs", (int)count_valid(saved), "invalid_runs", invalid);
@@ -221,7 +231,8 @@ static json_t *difference_json(const struct difference *difference, const struct
     static const char *const units[] = {[METRIC_PER_S] = "per_s",
                                         [METRIC_NS] = "ns",
                                         [METRIC_BYTES] = "bytes",
-                                        [METRIC_PLAIN] = NULL};
+                                        [METRIC_PLAIN] = NULL,
+                                        [METRIC_SHARE] = "share"};
     return json_pack("{s:s?, s:o, s:o, s:o, s:o, s:s}", "unit", units[metric->unit], "a",
                      spread_json(&difference->sides[SIDE_A]), "b",
                      spread_json(&difference->sides[SIDE_B]), "change_percent",

@@ -33,6 +33,7 @@ static const struct input_rule result_rules[] = {
     {"latency_trusted", INPUT_BOOLEAN, false},
     {"achieved_per_s", INPUT_AMOUNT, true},
     {"latency_ns.response", INPUT_OBJECT, true},
+    {"counts.scheduled", INPUT_AMOUNT, false},
     {"stages_ns", INPUT_OBJECT, false},
     {"floors_ns", INPUT_OBJECT, false},
     {"pauses", INPUT_OBJECT, false},
@@ -86,7 +87,10 @@ check(const struct input *input, const json_t *object, enum saved_kind kind, str
         code = input_check(input, object, rule, fault);
     }
     for (uint32_t i = 0; code == 0 && kind == SAVED_RESULT && i < METRIC_COUNT; i++) {
-        struct input_rule rule = {.keys = metrics[i].keys, .type = INPUT_AMOUNT};
+        struct input_rule rule = {
+            .keys = metrics[i].keys,
+            .type = metrics[i].unit == METRIC_SHARE ? INPUT_OBJECT : INPUT_AMOUNT,
+        };
         code = input_check(input, object, &rule, fault);
     }
     return code;

@@ -30,6 +30,11 @@ const formatBytes = (bytes) => formatScaled(bytes, [" B", " KiB", " MiB", " GiB"
 const formatRatio = (ratio) => formatScaled(ratio, ["×"]);
 /** @type {Format} */
 const formatShare = (share) => `${(100 * share).toFixed(1)} %`;
+/**
+ * With three digits, so that a single refusal does not look like none.
+ * @type {Format}
+ */
+const formatRefused = (share) => formatScaled(100 * share, [" %"]);
 
 /**
  * For a value of a file, which may be null or missing.

@@ -5,6 +5,7 @@
 #include "bench/page/run_files.h"
 #include "engine/admin/command.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 /* Invalid runs give a group its figures only if it has no others. The page marks such a group. */
@@ -64,15 +65,19 @@ static json_t *load_json(const struct saved_group *group)
 static json_t *group_json(const struct saved_group *group, struct fault *fault)
 {
     uint32_t shown = median_run(group);
+    const struct metric *refused = metric_find("refused_share");
     json_t *runs = json_array();
+    json_t *shares = json_array();
     for (uint32_t i = 0; i < group->run_count; i++) {
         json_array_append_new(runs, file_json(&group->runs[i]));
+        double share = metric_value(refused, group->runs[i].object);
+        json_array_append_new(shares, isnan(share) ? json_null() : json_real(share));
     }
     json_t *notes = json_array();
     saved_group_note_differences(group, json_string_value(group->system), notes);
-    json_t *object = json_pack("{s:O, s:o, s:o, s:i, s:o, s:o}", "system", group->system, "load",
-                               load_json(group), "runs", runs, "shown", (int)shown, "metrics",
-                               metrics_json(group), "notes", notes);
+    json_t *object = json_pack("{s:O, s:o, s:o, s:o, s:i, s:o, s:o}", "system", group->system,
+                               "load", load_json(group), "runs", runs, "refused_shares", shares,
+                               "shown", (int)shown, "metrics", metrics_json(group), "notes", notes);
     ASSERT(object != NULL);
     if (run_files_read(group->runs[shown].path, object, fault) != 0) {
         json_decref(object);

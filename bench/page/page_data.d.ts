@@ -24,6 +24,8 @@ interface Group {
     system: string;
     load: Load;
     runs: SavedFile[];
+    /** For each of `runs`, from 0 to 1. */
+    refused_shares: (number | null)[];
     /** By the names of `thole compare`; of the valid runs, or of all if none is valid. */
     metrics: Record<string, Spread | null>;
     notes: string[];

@@ -7,6 +7,7 @@
  */
 const COLUMNS = [
     {metric: "throughput", head: "records/s", format: formatCount, ranged: true},
+    {metric: "refused_share", head: "refused", format: formatRefused},
     {metric: "p50", head: "p50", format: formatNs, ranged: true},
     {metric: "p99", head: "p99", format: formatNs, ranged: true},
     {metric: "p99.9", head: "p99.9", format: formatNs, ranged: true},
@@ -218,14 +219,15 @@ function verdictOf(result) {
 }
 
 function runsCard() {
-    const rows = data.groups.flatMap((group) => group.runs.map(({path, content: result}) => [
+    const rows = data.groups.flatMap((group) => group.runs.map(({path, content: result}, i) => [
         shortLoad(group.load), systemName(group), element("code.wraps", path), verdictOf(result),
-        formatCount(result.achieved_per_s),
+        formatCount(result.achieved_per_s), formatKnown(group.refused_shares[i], formatRefused),
         ...["p50", "p99", "max"].map((key) =>
             formatKnown(result.latency_ns.response[key], formatNs)),
     ]));
     const list = element("details", element("summary", counted(rows.length, "run")),
-        table(["load", "system", "file", "verdict", "records/s", "p50", "p99", "max"], rows, 4));
+        table(["load", "system", "file", "verdict", "records/s", "refused", "p50", "p99", "max"],
+            rows, 4));
     list.toggleAttribute("open", data.groups.some((g) => g.runs.some((run) => !run.content.valid)));
     return card("runs", "Runs", "Every repetition, with the reasons for its verdict", list);
 }

@@ -39,6 +39,7 @@ def released_result(p50_ns=200000, per_s=5000.0, outstanding=1, rate=None):
                    "arrivals": "poisson" if rate else None, "outstanding": outstanding},
         "durable": True, "valid": True, "invalid_reasons": [], "achieved_per_s": per_s,
         "latency_ns": {"response": percentiles(p50_ns)},
+        "counts": {"scheduled": RECORD_COUNT, "refused": {"busy": 0, "full": 0}},
         "latency_trusted": True, "latency_why": None,
         "pauses": {"count": 1, "longest_ns": 16000000, "total_ns": 16000000, "share": 0.008},
         "stages_ns": {key: percentiles(round(share * p50_ns)) for key, share in stages.items()},
@@ -70,6 +71,7 @@ def result(target="thole", changes=None, **figures):
 
 INVALID = {"valid": False, "invalid_reasons": ["no record was acknowledged"],
            "latency_trusted": False}
+REFUSING = {"counts.refused": {"busy": 300, "full": 100}}  # 2 % of the records.
 SWEEP = {"schema": "thole-sweep-1", "command_line": ["thole", "bench", "sweep"], "complete": True,
          "points": [{"runs": [{"folder": "1"}]}]}
 

@@ -7,7 +7,7 @@ import shutil
 
 import fixtures
 import support
-from fixtures import INVALID, result, save, save_repetitions
+from fixtures import INVALID, REFUSING, result, save, save_repetitions
 from support import Case, thole
 
 SEED = 18
@@ -101,6 +101,9 @@ class Figures(Sides):
                                    saved["achieved_per_s"], places=3)
             self.assertEqual(pair["metrics"]["max"][side]["median"],
                              saved["latency_ns"]["response"]["max"])
+            self.assertAlmostEqual(
+                pair["metrics"]["refused_share"][side]["median"],
+                sum(saved["counts"]["refused"].values()) / saved["counts"]["scheduled"])
 
 
 class Matching(Sides):
@@ -286,6 +289,42 @@ class Conditions(Sides):
         save(self.path("a"), result(changes={"cost_per_record.flushes": 0}))
         save(self.path("b"), result())
         self.assertEqual(self.outcomes("flushes>+1000%", code=1), ["failed"])
+
+
+class Refusals(Sides):
+    def test_the_share_is_the_sum_of_all_reasons_over_the_scheduled_records(self):
+        save(self.path("a"), fixtures.released_result())
+        save(self.path("b"), result(changes=REFUSING))
+        share = self.pairs()[0]["metrics"]["refused_share"]
+        self.assertEqual((share["a"]["median"], share["b"]["median"], share["change_percent"]),
+                         (0, 0.02, None))
+        printed = self.compare("--fail-if=refused>+10%", code=1).stdout
+        self.assertRegex(printed, r"refused_share +0 % +2\.00 % +from 0")
+        self.assertNotIn("inf", printed)
+
+    def test_a_percentage_without_a_sign_limits_the_share_itself(self):
+        self.sides([200000], [200000], changes=REFUSING)
+        met = ["refused_share>1%", "refused>=2%", "refused>0", "refused>+0.01", "refused>+900%"]
+        unmet = ["refused_share>2%", "refused>0.03", "refused>+0.02", "refused<1%"]
+        self.assertEqual(self.outcomes(*met, *unmet, code=1),
+                         ["failed"] * len(met) + ["passed"] * len(unmet))
+        self.assert_says(self.compare("--fail-if=refused>5", code=2), "0.5%")
+        self.sides([200000], [200000])
+        self.assertEqual(self.outcomes("refused>+0%", "refused>0", code=0), ["passed"] * 2)
+
+    def test_a_run_without_usable_counts_has_no_share(self):
+        for changes in [{"counts": None}, {"counts.scheduled": 0}, {"counts.refused.busy": "1"},
+                        {"counts.refused.busy": -1}]:
+            self.sides([200000], [200000], changes=changes)
+            self.assertEqual(self.outcomes("refused>1%", code=1), ["unknown"])
+        self.sides([200000], [200000], changes={"counts.refused": 5})
+        self.assert_says(self.compare(code=2), "`counts.refused` must be an object")
+
+    def test_an_invalid_run_is_named_with_its_share(self):
+        self.sides([200000], [200000], changes={**INVALID, **REFUSING})
+        self.assertRegex(self.compare(code=1).stdout, "INVALID: b/0.*2.00 % refused")
+        run, = self.object_of(self.compare("--json", code=1))["b"]["invalid_runs"]
+        self.assertEqual(run["refused_share"], 0.02)
 
 
 class Significance(Sides):

@@ -5,7 +5,7 @@ import os
 import fixtures
 import support
 from browser import Browser
-from fixtures import INVALID, LOADS, SYSTEMS, result, save, save_repetitions
+from fixtures import INVALID, LOADS, REFUSING, SYSTEMS, result, save, save_repetitions
 from support import Case, thole
 
 # What dygraphs holds of a chart, and for each point whether the canvas has the colour of its series
@@ -95,8 +95,8 @@ class Systems(PageCase):
         self.assertEqual(len(rows), len(LOADS) * len(SYSTEMS))
         spread = "\u22125 +10%"
         self.assertEqual(rows[4], [
-            "64 outstanding", "thole", "160 k", "\u22120 +0%", "400 µs", spread, "800 µs", spread,
-            "1.20 ms", spread, "1.25×", "2.50 µs", "12.0 KiB", "yes", "yes", "yes"])
+            "64 outstanding", "thole", "160 k", "\u22120 +0%", "0 %", "400 µs", spread, "800 µs",
+            spread, "1.20 ms", spread, "1.25×", "2.50 µs", "12.0 KiB", "yes", "yes", "yes"])
         self.assertEqual([row[0] for row in rows[5:8]], ["etcd", "libraft", "redis"])
 
     def test_latency_by_percentile_has_each_system_and_the_floor_dashed(self):
@@ -207,11 +207,19 @@ class OtherRuns(PageCase):
         for reason in ["no record was acknowledged", "p99 has pauses"]:
             self.assertIn(reason, self.text("#runs"))
 
+    def test_the_share_of_refused_records_is_in_the_summary_and_beside_each_run(self):
+        for name, changes in [("1", REFUSING), ("2", {**INVALID, "counts.refused.busy": 1}),
+                              ("3", {**INVALID, "counts": None})]:
+            save(self.path("runs", name), result(changes=changes))
+        self.open("runs")
+        self.assertEqual(self.rows("side-by-side")[0][4], "2.00 %")
+        self.assertEqual([row[-4] for row in self.rows("runs")], ["2.00 %", "0.00500 %", "–"])
+
     def test_a_percentile_that_only_some_repetitions_have_says_so(self):
         save(self.path("runs", "a"), result())
         save(self.path("runs", "b"), result(changes={"latency_ns.response.p99_9": None}))
         self.open("runs")
-        self.assertEqual(self.rows("side-by-side")[0][8:10], ["602 µs", "1 of 2 runs"])
+        self.assertEqual(self.rows("side-by-side")[0][9:11], ["602 µs", "1 of 2 runs"])
 
     def test_a_run_without_a_record_has_a_page(self):
         nothing = {**dict.fromkeys([*fixtures.PERCENTILES, "max"]), "count": 0}
