@@ -6,6 +6,7 @@
 
 #include <math.h>
 #include <stdio.h>
+#include <string.h>
 
 #define CELL_BYTES  80u
 #define ROW_FORMAT  "  %-15s %9s %-9s %9s %-9s %8s %5s  %s\n"
@@ -42,7 +43,67 @@ static uint32_t count_valid(const struct saved_runs *saved)
     return count;
 }
 
+/* When and where the valid runs of a side were measured, as far as their results say. */
+struct origin {
+    const char *first_date; /* NULL: no run has a date. */
+    const char *last_date;
+    json_t *clusters; /* The `cluster` of the results, once for each id. The caller releases it. */
+};
+
+static struct origin find_origin(const struct saved_runs *saved)
+{
+    struct origin origin = {.clusters = json_array()};
+    json_t *seen_ids = json_object();
+    for (uint32_t i = 0; i < saved->run_count; i++) {
+        const struct saved_file *run = &saved->files[i];
+        if (!saved_run_is_valid(run)) {
+            continue;
+        }
+        const char *date = json_string_value(input_at(run->object, "date"));
+        if (date != NULL && (origin.first_date == NULL || strcmp(date, origin.first_date) < 0)) {
+            origin.first_date = date;
+        }
+        if (date != NULL && (origin.last_date == NULL || strcmp(date, origin.last_date) > 0)) {
+            origin.last_date = date;
+        }
+        const char *id = json_string_value(input_at(run->object, "cluster.id"));
+        if (id != NULL && json_object_get(seen_ids, id) == NULL) {
+            json_object_set_new(seen_ids, id, json_true());
+            json_array_append(origin.clusters, input_at(run->object, "cluster"));
+        }
+    }
+    json_decref(seen_ids);
+    return origin;
+}
+
 /* ---- Tables. ---- */
+
+/* Continue the line of a side. */
+static void print_origin(const struct saved_runs *saved)
+{
+    struct origin origin = find_origin(saved);
+    if (origin.first_date != NULL && origin.last_date != NULL) {
+        printf(", ");
+        payload_print_name(stdout, origin.first_date);
+        if (strcmp(origin.first_date, origin.last_date) != 0) {
+            printf(" to ");
+            payload_print_name(stdout, origin.last_date);
+        }
+    }
+    if (json_array_size(origin.clusters) > 1) {
+        printf(", %zu clusters", json_array_size(origin.clusters));
+    } else if (json_array_size(origin.clusters) == 1) {
+        const json_t *cluster = json_array_get(origin.clusters, 0);
+        const char *file = json_string_value(input_at(cluster, "file"));
+        printf(", cluster ");
+        payload_print_name(stdout, json_string_value(input_at(cluster, "id")));
+        if (file != NULL) {
+            printf(" of ");
+            payload_print_name(stdout, file);
+        }
+    }
+    json_decref(origin.clusters);
+}
 
 static void print_side(const struct comparison *comparison, enum side side)
 {
@@ -51,7 +112,9 @@ static void print_side(const struct comparison *comparison, enum side side)
     uint32_t valid_count = count_valid(saved);
     printf("%s: ", side_name(side));
     payload_print_name(stdout, comparison->paths[side]);
-    printf(", %u valid run%s\n", valid_count, valid_count == 1 ? "" : "s");
+    printf(", %u valid run%s", valid_count, valid_count == 1 ? "" : "s");
+    print_origin(saved);
+    printf("\n");
     for (uint32_t i = 0; i < saved->run_count; i++) {
         const struct saved_file *run = &saved->files[i];
         if (saved_run_is_valid(run)) {
@@ -212,8 +275,11 @@ static json_t *side_json(const struct comparison *comparison, enum side side)
                                                  json_array_get(saved->unfinished, i), "reasons",
                                                  SAVED_UNFINISHED, "refused_share"));
     }
-    return json_pack("{s:o, s:i, s:o}", "path", input_printable(comparison->paths[side]),
-                     "valid_runs", (int)count_valid(saved), "invalid_runs", invalid);
+    struct origin origin = find_origin(saved);
+    return json_pack("{s:o, s:i, s:o, s:s?, s:s?, s:o}", "path",
+                     input_printable(comparison->paths[side]), "valid_runs",
+                     (int)count_valid(saved), "invalid_runs", invalid, "first_date",
+                     origin.first_date, "last_date", origin.last_date, "clusters", origin.clusters);
 }
 
 static json_t *group_json(const struct saved_group *group)

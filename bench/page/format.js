@@ -76,6 +76,14 @@ function counted(count, noun) {
 }
 
 /**
+ * The `date` of a result, such as "2026-12-26 20:04:01 UTC".
+ * @param {string} date
+ */
+function formatDate(date) {
+    return date.replace(/^([\d-]+)T([\d:]+)Z$/, "$1 $2 UTC");
+}
+
+/**
  * Words as a shell reads them.
  * @param {unknown[]} words
  */

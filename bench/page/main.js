@@ -60,7 +60,9 @@ function subtitle() {
     const common = LOAD_PARTS.filter((part) => part !== "loop")
         .map((part) => distinct(data.groups.map((group) => group.load[part])))
         .flatMap((texts) => (texts.length === 1 ? texts : []));
-    return [counted(runs.length, "run"), ...common,
+    const days = distinct(runs.flatMap((run) => run.content.date?.split("T")[0] ?? [])).sort();
+    const period = days.length > 1 ? `${days[0]} to ${days[days.length - 1]}` : days[0];
+    return [counted(runs.length, "run"), period, ...common,
         machines.length === 1 ? machines[0] : counted(machines.length, "machine")]
         .filter(Boolean).join(" · ");
 }

@@ -174,6 +174,16 @@ function machineLine({env}) {
 }
 
 /**
+ * When and on which cluster a run was measured; empty if its result does not say.
+ * @param {any} result
+ */
+function originLine({date, cluster}) {
+    const source = cluster?.file ? `of ${cluster.file}` : "started by the run";
+    return [date && formatDate(date), cluster?.id && `cluster ${cluster.id}, ${source}`,
+        cluster?.addresses?.join(", ")].filter(Boolean).join(" · ");
+}
+
+/**
  * @param {string} title
  * @param {unknown} value
  */
@@ -197,6 +207,7 @@ function setupCard(groups) {
                 element("h3", dot(colorOf(group.system)), group.system),
                 element("p", system.filter(Boolean).join(" · ")),
                 element("p", machineLine(result)),
+                element("p", originLine(result)),
                 result.command_line
                     ? element("pre", `$ ${formatCommand(result.command_line)}`) : null,
                 folded(path, result),
@@ -220,7 +231,9 @@ function verdictOf(result) {
 
 function runsCard() {
     const rows = data.groups.flatMap((group) => group.runs.map(({path, content: result}, i) => [
-        shortLoad(group.load), systemName(group), element("code.wraps", path), verdictOf(result),
+        shortLoad(group.load), systemName(group),
+        element("div", element("code.wraps", path), element("p.caption.wraps", originLine(result))),
+        verdictOf(result),
         formatCount(result.achieved_per_s), formatKnown(group.refused_shares[i], formatRefused),
         ...["p50", "p99", "max"].map((key) =>
             formatKnown(result.latency_ns.response[key], formatNs)),

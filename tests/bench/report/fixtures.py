@@ -76,6 +76,13 @@ SWEEP = {"schema": "thole-sweep-1", "command_line": ["thole", "bench", "sweep"],
          "points": [{"runs": [{"folder": "1"}]}]}
 
 
+def origin(number, file=None):
+    """Changes that give a run a date and a cluster of its own."""
+    return {"date": f"2026-12-{10 + number}T20:04:01Z",
+            "cluster": {"id": f"5eed5eed{number:04}", "file": file,
+                        "addresses": ["127.0.0.1:7001", "127.0.0.1:7002"]}}
+
+
 def distribution(p50_ns):
     lines = ["       Value     Percentile TotalCount 1/(1-Percentile)", ""]
     for share in sorted({*PERCENTILES.values(), *(1 - 2 ** (-step / 3) for step in range(40))}):

@@ -171,6 +171,21 @@ class Matching(Sides):
             "thole, slow disk 1 (5 ms before 1 % of writes)": 1,
             "thole, slow disk 1 (5.000001 ms before 0.5 % of writes)": 1})
 
+    def test_dates_and_clusters_are_named_and_separate_no_runs(self):
+        for name, changes in [("a/1", fixtures.origin(2)), ("a/2", fixtures.origin(1)), ("a/3", {}),
+                              ("b/1", fixtures.origin(3, "\x1b.ini")),
+                              ("b/2", fixtures.origin(3, "\x1b.ini"))]:
+            save(self.path(name), result(changes=changes))
+        found = self.object_of(self.compare("--json"))
+        pair, = found["pairs"]
+        self.assertEqual((pair["a"]["valid_runs"], pair["notes"]), (3, []))
+        self.assertEqual((found["a"]["first_date"], found["a"]["last_date"]),
+                         ("2026-12-11T20:04:01Z", "2026-12-12T20:04:01Z"))
+        self.assertEqual(found["b"]["clusters"], [fixtures.origin(3, "\x1b.ini")["cluster"]])
+        a, b = self.compare().stdout.splitlines()[:2]
+        self.assertRegex(a, "2026-12-11T.*2026-12-12T.*2 clusters")
+        self.assertRegex(b, r"2026-12-13T.*5eed5eed0003.*\\x1b\.ini")
+
     def test_a_run_that_is_on_both_sides_gets_a_note(self):
         save_repetitions(self.path("a"), [200000, 900000])
         os.symlink("a/1", self.path("b"))

@@ -215,6 +215,17 @@ class OtherRuns(PageCase):
         self.assertEqual(self.rows("side-by-side")[0][4], "2.00 %")
         self.assertEqual([row[-4] for row in self.rows("runs")], ["2.00 %", "0.00500 %", "–"])
 
+    def test_dates_and_clusters_are_shown_and_separate_no_runs(self):
+        for number, changes in enumerate([fixtures.origin(0), fixtures.origin(1, "<b>.ini"), {}]):
+            save(self.path("runs", str(number)), result(p50_ns=200000 + number, changes=changes))
+        self.open("runs")
+        self.assertEqual(len(self.rows("side-by-side")), 1)
+        self.assertEqual(self.browser.evaluate("document.querySelectorAll('.alert').length"), 0)
+        self.assertIn("2026-12-10 to 2026-12-11", self.text("#subtitle"))
+        self.assertRegex(self.text("#setup"),
+                         "2026-12-11 20:04:01 UTC.*5eed5eed0001.*<b>.ini.*127.0.0.1:7002")
+        self.assertRegex(self.rows("runs")[0][2], "2026-12-10 20:04:01 UTC.*5eed5eed0000")
+
     def test_a_percentile_that_only_some_repetitions_have_says_so(self):
         save(self.path("runs", "a"), result())
         save(self.path("runs", "b"), result(changes={"latency_ns.response.p99_9": None}))
@@ -278,7 +289,9 @@ class OtherRuns(PageCase):
         for step in range(1, 21):
             save(self.path("sweep", str(step)), result(
                 rate=1e4 * step, per_s=1e4 * step, p50_ns=50000 * step,
-                changes=INVALID if step == 20 else None))
+                changes={**(INVALID if step == 20 else {}), **fixtures.origin(step),
+                         "config.log_size_bytes": step << 26,
+                         "config.retention_bytes": step << 25}))
             points.append({"meets_objective": step <= 10, "runs": [{"folder": str(step)}]})
         fixtures.write(self.path("sweep", "sweep.json"), json.dumps({
             "schema": "thole-sweep-1", "command_line": ["thole"], "complete": True,
