@@ -1,4 +1,5 @@
-// charts.js: what the charts show: latency by percentile, over time and across loads, and stages.
+// charts.js: what the charts show: latency by percentile, over time and across loads; throughput
+// over time; and stages.
 "use strict";
 
 /** As in a result, a percentile needs this many samples beyond it. */
@@ -109,6 +110,18 @@ function percentileCard(groups) {
             "The runs have too few records for a percentile."));
 }
 
+/** @type {Axis} */
+const TIME_AXIS = {
+    title: "time since the load began",
+    logarithmic: false,
+    format: (s) => `${s.toFixed(3)} s`,
+};
+
+/** @param {Interval} interval */
+function middleOf(interval) {
+    return interval.start_s + interval.length_s / 2;
+}
+
 /** @param {Group[]} groups of one load */
 function timeCard(groups) {
     const timed = groups.filter((group) => group.intervals?.length);
@@ -116,13 +129,12 @@ function timeCard(groups) {
     const seriesOf = (group, key) => ({
         name: `${seriesName(group)}, ${key}`, color: colorOf(group.system),
         stroke: key === "p50" ? "dotted" : "solid",
-        points: (group.intervals ?? [])
-            .map((one) => ({x: one.start_s + one.length_s / 2, y: one[key]})),
+        points: (group.intervals ?? []).map((one) => ({x: middleOf(one), y: one[key]})),
     });
     const marks = timed.flatMap((group, lane) => (group.intervals ?? [])
         .filter((one) => one.pause_ns)
         .map((one) => {
-            const middle = one.start_s + one.length_s / 2;
+            const middle = middleOf(one);
             const half = Math.min(one.length_s, Number(one.pause_ns) / 1e9) / 2;
             return {from: middle - half, to: middle + half, lane, color: colorOf(group.system)};
         }));
@@ -131,9 +143,44 @@ function timeCard(groups) {
     return card("over-time", "Latency over time", caption, plot({
         series: timed.flatMap((group) => [seriesOf(group, "p99"), seriesOf(group, "p50")]),
         legend: [...systemLegend(timed), ...linesFor([])],
-        x: {title: "time under load", format: (s) => `${s.toFixed(3)} s`, logarithmic: false},
+        x: TIME_AXIS,
         marks,
     }, "These runs have no intervals (intervals.ndjson)."));
+}
+
+/**
+ * Null without intervals, which the card of the latency over time says.
+ * @param {Group[]} groups of one load
+ */
+function throughputCard(groups) {
+    const timed = groups.filter((group) => group.intervals?.length);
+    if (timed.length === 0) {
+        return null;
+    }
+    /** @type {(group: Group, key: "acked" | "refused") => Point[]} */
+    const pointsOf = (group, key) => (group.intervals ?? []).filter((one) => one.length_s > 0)
+        .map((one) => ({x: middleOf(one),
+            y: one[key] === null ? null : Number(one[key]) / one.length_s}));
+    const refusing = timed.filter((group) => group.intervals?.some((one) => one.refused));
+    /** @type {Series[]} */
+    const acked = timed.map((group) => ({name: seriesName(group), color: colorOf(group.system),
+        stroke: "solid", points: pointsOf(group, "acked")}));
+    /** @type {Series[]} */
+    const refused = refusing.map((group) => ({name: `${seriesName(group)}, refused`,
+        color: colorOf(group.system), stroke: "dashed", points: pointsOf(group, "refused")}));
+    const legend = systemLegend(timed);
+    if (refused.length > 0) {
+        legend.push({name: "acknowledged", stroke: "solid"}, {name: "refused", stroke: "dashed"});
+    }
+    const ends = distinct(timed.flatMap((group) => {
+        const end = shownResult(group).config.duration_s;
+        return end && group.intervals?.some((one) => middleOf(one) > end) ? [`${end} s`] : [];
+    }));
+    const caption = repetitionCaption(groups) +
+        (ends.length > 0 ? `. Answers continue after the load ends at ${ends.join(" or ")}` : "");
+    return card("throughput", "Throughput over time", caption,
+        plot({series: [...acked, ...refused], legend, x: TIME_AXIS, rates: true},
+            "The intervals of these runs count no records."));
 }
 
 /**

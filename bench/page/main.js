@@ -48,7 +48,7 @@ function showLoad() {
     fill("charts", [
         percentileCard(groups),
         ...DIMENSIONS.map((dimension) => dimensionCard(dimension, groups[0])),
-        timeCard(groups), stagesCard(groups), costCard(groups),
+        timeCard(groups), throughputCard(groups), stagesCard(groups), costCard(groups),
         floorCard(groups), setupCard(groups),
     ]);
     drawPlots();

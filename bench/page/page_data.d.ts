@@ -65,4 +65,6 @@ interface Interval {
     p50: number | null;
     p99: number | null;
     pause_ns: number | null;
+    acked: number | null;
+    refused: number | null;
 }

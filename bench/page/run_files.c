@@ -19,7 +19,8 @@ enum { HGRM_VALUE, HGRM_PERCENTILE, HGRM_COUNT, HGRM_COLUMNS };
 static const struct input_rule interval_rules[] = {
     {"start_s", INPUT_AMOUNT, true},   {"length_s", INPUT_AMOUNT, true},
     {"p50", INPUT_AMOUNT, false},      {"p99", INPUT_AMOUNT, false},
-    {"pause_ns", INPUT_AMOUNT, false},
+    {"pause_ns", INPUT_AMOUNT, false}, {"acked", INPUT_AMOUNT, false},
+    {"refused", INPUT_AMOUNT, false},
 };
 
 static bool parse_hgrm_row(const char *line, double columns[HGRM_COLUMNS])

@@ -181,6 +181,7 @@ class OtherRuns(PageCase):
         self.assertAlmostEqual(value_at(series["thole"], 2) / p50_ns, 1, delta=0.05)
         self.assertIn("thole, floor", series)
         self.assertEqual(len(self.chart("over-time")["series"]), 2)
+        self.assertEqual(list(self.chart("throughput")["series"]), ["thole"])
         self.assertEqual(len(self.rows("stages")), len(saved["stages_ns"]))
         self.assertIn("--clients 16 --out run", self.text("#setup"))
 
@@ -225,6 +226,26 @@ class OtherRuns(PageCase):
         self.assertRegex(self.text("#setup"),
                          "2026-12-11 20:04:01 UTC.*5eed5eed0001.*<b>.ini.*127.0.0.1:7002")
         self.assertRegex(self.rows("runs")[0][2], "2026-12-10 20:04:01 UTC.*5eed5eed0000")
+
+    def test_throughput_over_time_divides_the_counts_by_the_length_of_each_interval(self):
+        save(self.path("runs", "new"), result(changes={"config.duration_s": 3}))
+        save(self.path("runs", "old"), result("etcd"))
+        counts = [(0, 1, 400, 0), (1, 1, 0, 3000), (2, 1, 800, 0), (3, 0.5, 3000, 0),
+                  (3.5, 0, 1, 0)]
+        fixtures.write(self.path("runs", "new", "intervals.ndjson"), "\n".join(
+            json.dumps(dict(zip(["start_s", "length_s", "acked", "refused"], one)))
+            for one in counts))
+        self.open("runs")
+        chart = self.chart("throughput")
+        series = chart["series"]
+        self.assertEqual((set(series), chart["logarithmic"]),
+                         ({"thole", "thole, refused", "etcd"}, []))
+        self.assertEqual(series["thole"]["points"],
+                         [[0.5, 400], [1.5, 0], [2.5, 800], [3.25, 6000]])
+        self.assertEqual(value_at(series["thole, refused"], 1.5), 3000)
+        self.assertEqual([y for _, y in series["etcd"]["points"]],
+                         [10000] * fixtures.INTERVAL_COUNT)
+        self.assertIn("3 s", self.text("#throughput .caption"))
 
     def test_a_percentile_that_only_some_repetitions_have_says_so(self):
         save(self.path("runs", "a"), result())
