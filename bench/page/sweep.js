@@ -64,12 +64,25 @@ function searchRow(search) {
 }
 
 /**
+ * The systems of a sweep's runs on this page; without such runs, the sweep's name if it has one.
+ * @param {SavedFile} sweep
+ */
+function sweepTitle(sweep) {
+    const names = distinct(data.groups.filter((group) => pointOf(sweep, group)).map((group) => {
+        const {name, config: {target}} = shownResult(group);
+        return name && target && name !== target ? `${group.system} (${target})` : group.system;
+    }));
+    const subject = names.join("; ") || sweep.content.name;
+    return subject ? `Sweep: ${subject}` : "Sweep";
+}
+
+/**
  * Null for a complete sweep without an objective, if the page has runs: they say everything.
  * @param {SavedFile} sweep
  * @param {number} index
  */
 function sweepCard(sweep, index) {
-    const {name, points, searches, complete, command_line: words} = sweep.content;
+    const {points, searches, complete, command_line: words} = sweep.content;
     const objective = limitsOf(sweep).map((limit) => limit.name).join(" and ");
     const hasRuns = data.groups.length > 0;
     if (complete && !objective && hasRuns) {
@@ -81,7 +94,7 @@ function sweepCard(sweep, index) {
         : counted(points.length, "load");
     const heads = ["nodes", "record size", "highest rate that met it", "lowest that missed it",
         "search complete"];
-    return card(`sweep-${index + 1}`, name ? `Sweep: ${name}` : "Sweep", caption,
+    return card(`sweep-${index + 1}`, sweepTitle(sweep), caption,
         searches ? table(heads, searches.map(searchRow), heads.length) : null,
         complete ? null : element("p.alert", "The sweep ended before its last run."),
         hasRuns ? null : element("p.alert.mild", "This page has no run of the sweep. For its " +

@@ -303,6 +303,7 @@ class OtherRuns(PageCase):
         self.assertEqual(sorted(ns for _, ns in chart["series"]["thole, p90"]["points"]),
                          sorted(point["latency_ns"]["p90"] for point in saved["points"]))
         self.assertEqual([row[-1] for row in self.rows("side-by-side")], ["missed"] * 2)
+        self.assertIn("thole", self.text("#sweep-1 h2"))
         self.assertIn("0 of 2 loads met it", self.text("#sweep-1"))
 
     def test_a_search_of_twenty_rates_names_the_highest_that_met_the_objective(self):
@@ -325,6 +326,17 @@ class OtherRuns(PageCase):
                          [(f"{10 * step} k/s", "met" if step <= 10 else "missed")
                           for step in range(1, 21)])
         self.assertEqual(self.chart("by-rate")["series"]["thole, p99"]["painted"], [True] * 20)
+
+    def test_each_sweep_names_its_system(self):
+        for folder, target, name in [("a", "thole", None), ("b", "etcd", None),
+                                     ("c", "redis", "<b>tuned")]:
+            save(self.path("runs", folder, "1"), result(target, changes={"name": name}))
+            fixtures.write(self.path("runs", folder, "sweep.json"), json.dumps({
+                **fixtures.SWEEP, "name": name,
+                "objective": [{"latency": "p99", "relation": "<=", "limit_ns": 1000000}]}))
+        self.open("runs")
+        self.assertEqual([self.text(f"#sweep-{number} h2") for number in [1, 2, 3]],
+                         ["Sweep: thole", "Sweep: etcd", "Sweep: <b>tuned (redis)"])
 
     def test_a_sweep_without_its_runs_says_how_to_get_the_charts(self):
         fixtures.write(self.path("sweep.json"), json.dumps(fixtures.SWEEP))
