@@ -72,6 +72,7 @@ function showPage() {
     if (loads.length > 0) {
         document.title = `thole report: ${systems.join("; ")}`;
         fill("subtitle", [subtitle()]);
+        fill("trust", [trustBanner()]);
         fill("summary", [summaryCard(loads)]);
         fill("details", [runsCard()]);
         showLoad();

@@ -73,6 +73,33 @@ function figureCells(group, column) {
     return column.ranged ? [median, range] : [median];
 }
 
+/**
+ * The runs from which the figures of a group come.
+ * @param {Group} group
+ */
+function countedRuns(group) {
+    return isValid(group) ? group.runs.filter((run) => run.content.valid) : group.runs;
+}
+
+/** The warning at the top of the page; null if no figure comes from untrusted latencies. */
+function trustBanner() {
+    /** @type {(run: SavedFile) => boolean} */
+    const isUntrusted = ({content}) => !content.valid || content.latency_trusted === false;
+    const runs = data.groups.flatMap(countedRuns);
+    const untrusted = runs.filter(isUntrusted);
+    if (untrusted.length === 0) {
+        return null;
+    }
+    const names = distinct(data.groups.filter((group) => countedRuns(group).some(isUntrusted))
+        .map((group) => group.system));
+    const {latency_why: why, invalid_reasons: [reason]} = untrusted[0].content;
+    const lead = untrusted.length > 1 ? "One reason" : "The reason";
+    return element("p.banner", element("b", "Latencies are NOT TRUSTED"),
+        ` in ${untrusted.length} of ${counted(runs.length, "run")} (${names.join("; ")}). `,
+        why || reason ? `${lead}: ${why || reason}. ` : null,
+        untrusted.length > 1 ? "All reasons are under Runs." : null);
+}
+
 /** What the reader must know before the figures: invalid runs, and unequal circumstances. */
 function alerts() {
     const runs = data.groups.flatMap((group) => group.runs);

@@ -247,6 +247,20 @@ class OtherRuns(PageCase):
                          [10000] * fixtures.INTERVAL_COUNT)
         self.assertIn("3 s", self.text("#throughput .caption"))
 
+    def test_the_top_of_the_page_warns_of_untrusted_latencies_in_its_figures(self):
+        save(self.path("runs", "1"), result())
+        save(self.path("runs", "2"), result(changes=INVALID))  # No figure comes from it.
+        self.open("runs")
+        self.assertEqual(self.text("#trust"), "")
+        save(self.path("runs", "3"), result("etcd", changes={
+            "latency_trusted": False, "latency_why": "<b>p99 has pauses"}))
+        save(self.path("runs", "4"), result("redis", changes=INVALID))
+        fixtures.write(self.path("runs", "sweep.json"),
+                       json.dumps({**fixtures.SWEEP, "complete": False}))
+        self.open("runs")
+        self.assertRegex(self.text("main").splitlines()[0],
+                         r"NOT TRUSTED.*2 of 3 runs \(etcd; redis\).*<b>p99 has pauses")
+
     def test_a_percentile_that_only_some_repetitions_have_says_so(self):
         save(self.path("runs", "a"), result())
         save(self.path("runs", "b"), result(changes={"latency_ns.response.p99_9": None}))
