@@ -18,14 +18,16 @@ TROUBLE_AT = 5  # The sequence at which a behaviour shows.
 PR_SET_PDEATHSIG = 1
 PR_SET_DUMPABLE = 4
 LIBC = ctypes.CDLL(None)
+# With PYTHONUNBUFFERED, sys.stdout drops the rest of a write that a stop of the process interrupts.
+OUTPUT = open(1, "wb", closefd=False)
 
 
 def say(text):
     if BEHAVIOUR == "untidy":
         word, _, rest = text.partition(" ")
         text = f"\r\n# a comment\r\n  {word.upper()} \t{rest} \r"
-    sys.stdout.buffer.write(text.encode("utf-8", "surrogateescape") + b"\n")
-    sys.stdout.buffer.flush()
+    OUTPUT.write(text.encode("utf-8", "surrogateescape") + b"\n")
+    OUTPUT.flush()
 
 
 def complain(text):
@@ -87,7 +89,7 @@ def greet(followers):
         complain("still loading")
         time.sleep(100)
     if BEHAVIOUR == "untidy":
-        sys.stdout.buffer.write(b"\xef\xbb\xbf")
+        OUTPUT.write(b"\xef\xbb\xbf")
     if BEHAVIOUR == "banner":
         say("Welcome to mock")
     for pid in pids:
