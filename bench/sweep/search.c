@@ -9,14 +9,19 @@
 #define HALVED_RATIO_MAX  8u /* To the first rate, or to a lower one that overloads. */
 #define DOUBLINGS_GUESSED 3u
 
-static bool has_passed(const struct search *search, const struct search_rate *rate)
+static bool exceeds_capacity(const struct search *search, const struct search_rate *rate)
 {
-    return rate->met >= search->config.met_runs;
+    return search->capacity_per_s != 0 && rate->per_s > search->capacity_per_s;
 }
 
-static bool has_failed(const struct search_rate *rate)
+static bool has_passed(const struct search *search, const struct search_rate *rate)
 {
-    return rate->missed >= SEARCH_MISSES;
+    return rate->met >= search->config.met_runs && !exceeds_capacity(search, rate);
+}
+
+static bool has_failed(const struct search *search, const struct search_rate *rate)
+{
+    return rate->missed >= SEARCH_MISSES || exceeds_capacity(search, rate);
 }
 
 static bool overloads(const struct search_rate *rate)
@@ -36,7 +41,7 @@ struct search_state search_state(const struct search *search)
         }
     }
     for (const struct search_rate *rate = search->rates; rate < end; rate++) {
-        if (has_failed(rate) && rate->per_s > state.passed_per_s) {
+        if (has_failed(search, rate) && rate->per_s > state.passed_per_s) {
             bool is_lowest = state.failed_count++ == 0 || rate->per_s < state.failed_per_s;
             state.failed_per_s = is_lowest ? rate->per_s : state.failed_per_s;
         }
@@ -89,7 +94,7 @@ uint64_t search_next(const struct search *search)
         return config->first_per_s;
     }
     const struct search_rate *last = &search->rates[search->count - 1];
-    if (!has_passed(search, last) && !has_failed(last)) {
+    if (!has_passed(search, last) && !has_failed(search, last)) {
         return last->per_s;
     }
     struct search_state state = search_state(search);
@@ -100,7 +105,17 @@ uint64_t search_next(const struct search *search)
     return state.passed_per_s == 0 ? halve(search, state.lowest.per_s) : bisect(config, &state);
 }
 
-void search_record(struct search *search, enum search_outcome outcome)
+static bool overloads_above(const struct search *search, uint64_t per_s)
+{
+    for (uint32_t i = 0; i < search->count; i++) {
+        if (overloads(&search->rates[i]) && search->rates[i].per_s > per_s) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void search_record(struct search *search, enum search_outcome outcome, double achieved_per_s)
 {
     uint64_t per_s = search_next(search);
     ASSERT(per_s != 0);
@@ -112,6 +127,14 @@ void search_record(struct search *search, enum search_outcome outcome)
     rate->met += outcome == SEARCH_MET;
     rate->missed += outcome != SEARCH_MET;
     rate->overloaded += outcome == SEARCH_OVERLOADED;
+    if (achieved_per_s > (double)search->achieved_per_s) {
+        search->achieved_per_s = (uint64_t)achieved_per_s;
+    }
+    uint64_t passed_per_s = search_state(search).passed_per_s;
+    if (search_next(search) == 0 && passed_per_s > search->achieved_per_s &&
+        overloads_above(search, passed_per_s)) {
+        search->capacity_per_s = search->achieved_per_s;
+    }
 }
 
 uint32_t search_runs_left(const struct search *search)

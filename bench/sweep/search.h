@@ -5,6 +5,9 @@
  * be higher at low rates, where CPUs and disks idle, so a failed rate does not end the doubling:
  * only overload does, or two failed rates above one that passed.
  *
+ * A short run can pass slightly above the capacity, before its backlog shows. So if a higher rate
+ * overloads, the search ends only at a rate that some run has achieved.
+ *
  * The search is pure. It must not know the objective, or how a run is made.
  */
 #ifndef BENCH_SWEEP_SEARCH_H
@@ -13,7 +16,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define SEARCH_RATES_MAX     40u  /* From 1 to LOAD_RATE_MAX are 28 rates; bisection adds 7. */
+#define SEARCH_RATES_MAX     48u  /* From 1 to LOAD_RATE_MAX are 28 rates; two bisections follow. */
 #define SEARCH_PRECISION_MIN 0.01 /* The rates of a bisection have three digits. */
 #define SEARCH_MISSES        2u   /* Of one rate, after which it has failed. */
 
@@ -41,6 +44,8 @@ struct search_rate {
 /* A search begins with only `config` set. */
 struct search {
     struct search_config config;
+    uint64_t achieved_per_s; /* The highest of all runs. */
+    uint64_t capacity_per_s; /* Higher rates fail, whatever their runs show; 0: not decided. */
     uint32_t count;
     struct search_rate rates[SEARCH_RATES_MAX]; /* In the order in which they were tried. */
 };
@@ -59,8 +64,8 @@ struct search_state search_state(const struct search *search);
 /* Return the rate of the next run, or 0 if the search is complete. */
 uint64_t search_next(const struct search *search);
 
-/* Add the outcome of a run at the rate of search_next(). */
-void search_record(struct search *search, enum search_outcome outcome);
+/* Add the outcome of a run at the rate of search_next(), and the rate that it achieved. */
+void search_record(struct search *search, enum search_outcome outcome, double achieved_per_s);
 
 /* Estimate how many runs remain. */
 uint32_t search_runs_left(const struct search *search);

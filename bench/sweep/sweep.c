@@ -128,7 +128,8 @@ static void run_searches(struct sweep *sweep, const struct runner *runner)
         char why[OBJECTIVE_TEXT_BYTES];
         enum search_outcome miss = run->is_overloaded ? SEARCH_OVERLOADED : SEARCH_MISSED;
         search_record(&sweep->searches[i],
-                      objective_is_met(&plan->objective, run, why) ? SEARCH_MET : miss);
+                      objective_is_met(&plan->objective, run, why) ? SEARCH_MET : miss,
+                      run->figures[FIGURE_ACHIEVED]);
         sweep_print_rows(sweep, sweep->run_count);
     }
 }

@@ -41,9 +41,11 @@ static struct found search_curve(struct search_config config, struct curve curve
         assert_true(search_runs_left(&search) > 0);
         bool is_met = (rate >= curve.from && rate <= curve.to) || run == curve.lucky_run;
         bool is_overloaded = rate > curve.capacity || run == curve.noisy_run;
-        search_record(&search, is_overloaded ? SEARCH_OVERLOADED
-                               : is_met      ? SEARCH_MET
-                                             : SEARCH_MISSED);
+        search_record(&search,
+                      is_overloaded ? SEARCH_OVERLOADED
+                      : is_met      ? SEARCH_MET
+                                    : SEARCH_MISSED,
+                      (double)(rate < curve.capacity ? rate : curve.capacity));
     }
     assert_int_equal(search_runs_left(&search), 0);
     return (struct found){search_state(&search), run};
