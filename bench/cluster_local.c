@@ -70,17 +70,18 @@ static uint32_t node_poll(void *context, uint64_t now_ns)
     struct cluster_node *node = context;
     uint32_t work = replica_poll(node->replica, now_ns);
     struct cluster_progress *progress = &node->progress;
-    uint64_t published_ns = atomic_load_explicit(&progress->ns, memory_order_relaxed);
-    if (now_ns - published_ns >= PUBLISH_NS) {
+    if (now_ns - node->published_ns >= PUBLISH_NS) {
         take_slow_turn(node, now_ns);
         struct replica_status status;
         replica_status(node->replica, &status);
-        atomic_store_explicit(&progress->commit_position, status.commit_position,
-                              memory_order_relaxed);
+        atomic_store_explicit(&progress->durable_index, status.durable_index, memory_order_relaxed);
+        atomic_store_explicit(&progress->commit_index, status.commit_index, memory_order_relaxed);
+        atomic_store_explicit(&progress->end_offset, status.log_end_offset, memory_order_release);
+        atomic_store_explicit(&progress->failed, status.failed, memory_order_relaxed);
         atomic_store_explicit(&progress->leads,
                               status.role == RAFT_LEADER && status.accepts_proposals,
                               memory_order_relaxed);
-        atomic_store_explicit(&progress->ns, now_ns, memory_order_release);
+        node->published_ns = now_ns;
     }
     return work;
 }
@@ -89,7 +90,7 @@ static int node_open(void *context, uint64_t now_ns, struct fault *fault)
 {
     struct cluster_node *node = context;
     node->thread = gettid();
-    atomic_store_explicit(&node->progress.ns, now_ns, memory_order_relaxed);
+    node->published_ns = now_ns;
     return replica_open(node->replica, now_ns, fault);
 }
 
@@ -408,34 +409,6 @@ int cluster_local_leader(struct cluster_local *cluster)
         }
     }
     return -1;
-}
-
-uint64_t cluster_local_commit_position(struct cluster_local *cluster)
-{
-    uint64_t furthest = 0;
-    for (uint32_t i = 0; i < cluster->config.node_count; i++) {
-        uint64_t position =
-            atomic_load_explicit(&cluster->nodes[i].progress.commit_position, memory_order_relaxed);
-        furthest = position > furthest ? position : furthest;
-    }
-    return furthest;
-}
-
-bool cluster_local_is_even(struct cluster_local *cluster, uint64_t since_ns)
-{
-    for (uint32_t i = 0; i < cluster->config.node_count; i++) {
-        if (atomic_load_explicit(&cluster->nodes[i].progress.ns, memory_order_acquire) < since_ns) {
-            return false;
-        }
-    }
-    uint64_t furthest = cluster_local_commit_position(cluster);
-    for (uint32_t i = 0; i < cluster->config.node_count; i++) {
-        if (atomic_load_explicit(&cluster->nodes[i].progress.commit_position,
-                                 memory_order_relaxed) != furthest) {
-            return false;
-        }
-    }
-    return true;
 }
 
 bool cluster_local_is_registered(const struct cluster_local *cluster)

@@ -57,9 +57,11 @@ struct cluster_local_config {
 
 /* What other threads may read while a replica runs. */
 struct cluster_progress {
-    _Atomic uint64_t commit_position;
-    _Atomic uint32_t leads; /* It is a leader that accepts proposals. */
-    _Atomic uint64_t ns;    /* When the others were written. */
+    _Atomic uint64_t durable_index;
+    _Atomic uint64_t commit_index;
+    _Atomic uint64_t end_offset; /* Of committed records. It is stored after the indexes. */
+    _Atomic int failed;          /* As in struct replica_status. */
+    _Atomic uint32_t leads;      /* It is a leader that accepts proposals. */
 };
 
 struct cluster_node {
@@ -70,7 +72,8 @@ struct cluster_node {
     struct disk_slow_settings slow;
     struct replica *replica;
     struct cluster_progress progress;
-    pid_t thread; /* Of the poll loop. */
+    uint64_t published_ns; /* When that was written. */
+    pid_t thread;          /* Of the poll loop. */
     uint64_t store;
     struct geometry geometry;
     char folder[PATH_MAX];
@@ -115,15 +118,8 @@ static inline void cluster_local_pause(struct cluster_local *cluster)
     poll_loop_select(&cluster->loop, POLL_LOOP_NONE);
 }
 
-/* The next three may be called at any time. The first returns the number (from 0) of a leader that
- * accepts proposals, or -1. */
+/* Return the number (from 0) of a leader that accepts proposals, or -1. At any time. */
 int cluster_local_leader(struct cluster_local *cluster);
-
-/* Return the highest commit position that a replica knows. */
-uint64_t cluster_local_commit_position(struct cluster_local *cluster);
-
-/* Whether every replica has reported since `since_ns`, and all know the same commit position. */
-bool cluster_local_is_even(struct cluster_local *cluster, uint64_t since_ns);
 
 /* Bytes allocated at start, with those of the ports. */
 uint64_t cluster_local_memory_bytes(const struct cluster_local *cluster);

@@ -57,6 +57,12 @@ struct cost_count cost_clock_ns(clockid_t clock)
     return (struct cost_count){true, (uint64_t)time.tv_sec * 1000000000u + (uint64_t)time.tv_nsec};
 }
 
+struct cost_count cost_thread_ns(pthread_t thread)
+{
+    clockid_t clock;
+    return pthread_getcpuclockid(thread, &clock) == 0 ? cost_clock_ns(clock) : unknown;
+}
+
 static struct cost_count process_cpu_ns(pid_t pid)
 {
     clockid_t clock;

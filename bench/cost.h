@@ -10,6 +10,7 @@
 
 #include "engine/base/limits.h"
 
+#include <pthread.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -69,7 +70,8 @@ struct result_cost cost_meter_result(const struct cost_meter *meter, uint32_t le
  * or if the count fell, as it does when a server restarts. */
 void cost_add_growth(struct cost_count *sum, struct cost_count before, struct cost_count after);
 
-/* Return the time on a CPU clock, such as that of pthread_getcpuclockid(). */
+/* Return the time on a CPU clock, and the CPU time of a thread of this process. */
 struct cost_count cost_clock_ns(clockid_t clock);
+struct cost_count cost_thread_ns(pthread_t thread);
 
 #endif

@@ -1,7 +1,7 @@
 /* cost_cluster.c: see cost_cluster.h. */
 #include "bench/cost_cluster.h"
 
-#include "bench/check_cluster.h"
+#include "bench/ports.h"
 #include "engine/admin/create_log.h"
 #include "storage/disk_lock.h"
 #include "storage/disk_survey.h"
@@ -86,7 +86,7 @@ static bool are_on_one_device(const char *folder, const char *other)
 
 static void add_node(struct cost_cluster *cost, const struct config_node *node, bool in_namespace)
 {
-    bool is_local = check_address_is_local(node->address);
+    bool is_local = ports_address_is_local(node->address);
     pid_t pid = is_local || in_namespace ? find_log_owner(cost->cluster, node) : 0;
     if (cost->server_count == 0) {
         cost->folder = node->data;
@@ -141,8 +141,8 @@ void cost_cluster_close(struct cost_cluster *cost)
 
 /* ---- The wire. ---- */
 
-/* Return the bytes that the nodes and the client have received. Once a node has failed to answer,
- * the sum stays unknown, and no slice waits for that node again. */
+/* Return the bytes that the nodes and the client have received. The sum is unknown if a node does
+ * not answer. */
 static struct cost_count received_bytes(struct cost_cluster *cost)
 {
     static struct query_stats answers[NODES_MAX]; /* Too large for the stack. */

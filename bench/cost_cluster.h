@@ -34,7 +34,7 @@ MUST_USE int cost_cluster_open(struct cost_cluster *cost,
                                const char *const namespaces[VOTERS_MAX],
                                struct fault *fault);
 
-/* Begin and end a span of `wire_bytes`. Both query the nodes: call them between slices. */
+/* Begin and end a span of `wire_bytes`. Both query the nodes: call them beside the load. */
 void cost_cluster_resume(struct cost_cluster *cost);
 void cost_cluster_stop(struct cost_cluster *cost);
 

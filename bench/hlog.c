@@ -113,13 +113,13 @@ bool hlog_write(const struct intervals *intervals, double began_s, FILE *out)
     bool written = buffers != NULL;
     fprintf(out,
             "#[Histogram log format version 1.3]\n"
-            "#[Responses in ns, in the time of the load, which stands between slices]\n"
+            "#[Responses in ns, by the time of their answers]\n"
             "#[StartTime: %.3f (seconds since epoch)]\n"
             "#[BaseTime: %.3f (seconds since epoch)]\n"
             "\"StartTimestamp\",\"Interval_Length\",\"Interval_Max\","
             "\"Interval_Compressed_Histogram\"\n",
             began_s, began_s);
-    for (uint32_t i = 0; i < intervals_count(intervals) && written; i++) {
+    for (uint32_t i = 0; i < intervals->count && written; i++) {
         const struct interval *interval = &intervals->slots[i];
         fprintf(out, "%.6f,%.6f,%.6f,", (double)(i * intervals->length_ns) / 1e9,
                 (double)intervals_lasted_ns(intervals, i) / 1e9, (double)interval->max_ns / 1e6);

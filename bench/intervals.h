@@ -1,9 +1,8 @@
-/* intervals.h: the course of a load: answers and pauses in equal intervals of its time.
+/* intervals.h: the course of a load: answers and pauses in equal intervals of time.
  *
  * Each interval has its own counters, so the sender only increments one of them for a record.
  * Nothing is copied, scanned or compressed before the run ends. A record belongs to the interval in
- * which it was answered. What happens while the load's clock stands belongs to the interval in
- * which it stopped. All times are in load time, as in bench/load.h.
+ * which it was answered or given up, so the intervals go on after the schedule has ended.
  */
 #ifndef BENCH_INTERVALS_H
 #define BENCH_INTERVALS_H
@@ -13,10 +12,17 @@
 
 #include <stdint.h>
 
-#define INTERVALS_MAX 120u
+#define INTERVALS_MAX       120u /* Of the schedule. */
+#define INTERVALS_SLOTS_MAX 144u /* With those after it. The last one has no end. */
+
+struct interval_counts {
+    uint64_t acked;
+    uint64_t refused;
+    uint64_t unanswered; /* Given up, whether they were sent or not. */
+};
 
 struct interval {
-    uint64_t acked;
+    struct interval_counts counts;
     uint64_t max_ns;
     uint64_t pause_count; /* Pauses that began here. */
     uint64_t pause_ns;
@@ -26,11 +32,11 @@ struct interval {
 };
 
 struct intervals {
-    struct interval *slots;
-    uint32_t slot_count; /* 0: no intervals are kept. */
+    struct interval *slots; /* NULL: no intervals are kept. */
+    uint32_t count;         /* Of the slots that may be used; after intervals_finish(), that are. */
     uint64_t length_ns;
     uint64_t begin_ns; /* Of the first interval. */
-    uint64_t end_ns;   /* When the clock stopped; UINT64_MAX while it runs. */
+    uint64_t end_ns;   /* Of the last one, after intervals_finish(). */
 };
 
 /* Return the length of an interval in a load of this duration: the shortest of 1, 2 or 5 times a
@@ -41,18 +47,17 @@ uint64_t intervals_length_ns(uint64_t duration_ns);
 uint64_t intervals_memory_bytes(uint64_t duration_ns);
 void intervals_init(struct intervals *intervals, struct mem *mem, uint64_t duration_ns);
 
-/* Forget everything. The first interval begins at `time_ns`. */
-void intervals_restart(struct intervals *intervals, uint64_t time_ns);
+/* Forget everything. The first interval begins at `now_ns`. */
+void intervals_restart(struct intervals *intervals, uint64_t now_ns);
 
-/* Return the interval of this time, or NULL if none are kept. The last one has no end. */
-struct interval *intervals_at(const struct intervals *intervals, uint64_t time_ns);
-
-static inline void interval_record(struct interval *interval, uint64_t response_ns)
-{
-    interval->counters[histogram_counter(response_ns)]++;
-    interval->acked++;
-    interval->max_ns = response_ns > interval->max_ns ? response_ns : interval->max_ns;
-}
+/* Every record that is acknowledged or unanswered has a response. */
+void intervals_add_counts(struct intervals *intervals,
+                          uint64_t now_ns,
+                          struct interval_counts counts);
+void intervals_add_responses(struct intervals *intervals,
+                             uint64_t now_ns,
+                             uint64_t response_ns,
+                             uint32_t count);
 
 /* Divide paused time among the intervals that it overlaps. `count` is 0 if it only prolongs a pause
  * that was added before, otherwise 1. */
@@ -61,10 +66,11 @@ void intervals_add_pause(struct intervals *intervals,
                          uint64_t end_ns,
                          uint32_t count);
 
-/* The rest is for a load whose clock has stopped. Return how many intervals it has begun. */
-uint32_t intervals_count(const struct intervals *intervals);
+/* End the last interval. If it has less than half of the usual length, it becomes part of the one
+ * before it, because the rate of so short a time says little. */
+void intervals_finish(struct intervals *intervals, uint64_t now_ns);
 
-/* Return how long an interval lasted. The last one ends with the load. */
+/* After intervals_finish(): return how long an interval lasted. */
 uint64_t intervals_lasted_ns(const struct intervals *intervals, uint32_t number);
 
 void interval_histogram(const struct interval *interval, struct histogram *response);

@@ -4,12 +4,16 @@
  * before it. The response counts from then, so a stall shows in every record that it delayed. In a
  * closed loop a number of clients have one record each under way.
  *
- * The load has a clock of its own, which stops between slices. It must not know frames or sockets:
- * it calls a function to send, and its caller reports the answers. One thread.
+ * Invariant: after load_finish() every record that was due is acknowledged, refused, unanswered or
+ * unsent. All but the refused ones are in `response`, the last two with the time that they waited.
+ *
+ * All times are of the caller's one monotonic clock. The load must not know frames or sockets: it
+ * calls a function to send, and its caller reports the answers. One thread.
  */
 #ifndef BENCH_LOAD_H
 #define BENCH_LOAD_H
 
+#include "bench/backlog.h"
 #include "bench/intervals.h"
 #include "bench/pauses.h"
 #include "engine/base/histogram.h"
@@ -22,6 +26,7 @@
 #include <stdint.h>
 
 #define LOAD_RATE_MAX 100000000.0 /* Records a second. */
+#define LOAD_ENDLESS  UINT64_MAX  /* As a length: until load_stop(). */
 
 struct load_config {
     bool closed;
@@ -32,21 +37,23 @@ struct load_config {
     uint64_t duration_ns; /* As planned, without the warm-up; 0: keep no intervals. */
 };
 
-/* Sends all records [first_sequence, first_sequence + count). It has room for as many records as
- * may be under way. */
+/* Sends all records [first_sequence, first_sequence + count). */
 typedef void (*load_send)(void *context, uint64_t first_sequence, uint32_t count, uint64_t now_ns);
 
 struct load_counts {
     uint64_t scheduled; /* Due while the load ran; in a closed loop, sent. */
     uint64_t sent;
     uint64_t acked;
+    uint64_t acked_in_run;               /* Those that were acknowledged by the end of the load. */
     uint64_t refused[WIRE_STATUS_COUNT]; /* By status; [WIRE_OK] stays 0. */
-    uint64_t unanswered;                 /* Given up. */
-    uint64_t late;                       /* Answers that came after that. */
+    uint64_t unanswered;                 /* Sent, and given up. */
+    uint64_t unsent;                     /* Due, and given up before there was room to send them. */
+    uint64_t late;                       /* Answers to records that were not under way. */
 };
 
 struct load_record {
-    uint64_t due_ns; /* In load time, as `sent_ns`. */
+    uint64_t sequence;
+    uint64_t due_ns;
     uint64_t sent_ns;
     bool open;
 };
@@ -54,26 +61,27 @@ struct load_record {
 struct load {
     struct load_config config;
     struct prng prng;
-    struct load_record *records; /* Slot = sequence & (capacity - 1). */
+    struct load_record *records; /* Those of [first, end) are in the order of their sequences. */
     uint32_t capacity;
+    uint32_t first; /* Place of the oldest record under way; `end` if there is none. */
+    uint32_t end;
     uint32_t outstanding;
-    uint64_t first_open;    /* All records below it are closed. */
-    uint64_t next_sequence; /* Sequences of the warm-up are not used again. */
-    double next_due_ns;
-    uint64_t base_ns;       /* Monotonic clock = base + load time. */
-    uint64_t stopped_at_ns; /* In load time. */
-    uint64_t answered_ns;   /* Of the last answer since load_stop(), in load time; or the stop. */
-    uint64_t drain_ns;      /* Sum over the slices: from the stop to the last answer. */
-    uint64_t unblocked_ns;  /* When there was room for another record again. */
-    bool blocked;           /* outstanding_max delays records. */
-    bool stopped;           /* No more records become due. */
-    double began_s;         /* After the warm-up, in seconds since 1970; 0: not yet. */
+    uint64_t next_sequence; /* Sequences begin at 0, and none is used twice. */
+    uint64_t begin_ns;
+    uint64_t length_ns;    /* As planned, or LOAD_ENDLESS. */
+    uint64_t end_ns;       /* No record becomes due from then on. */
+    double next_due_ns;    /* Since `begin_ns`. */
+    uint64_t left;         /* Records of the schedule that are not sent yet. */
+    uint64_t unblocked_ns; /* When there was room for another record again. */
+    bool blocked;          /* A lack of room delays records. */
     struct load_counts counts;
+    struct backlog backlog;
     struct intervals intervals;
     struct histogram *response;  /* From the due time to the answer. */
-    struct histogram *service;   /* From the send to the answer. */
+    struct histogram *service;   /* From the send to the acknowledgement. */
     struct histogram *delay;     /* From the due time, once there is room, to the send. */
-    struct histogram *outside;   /* Responses of records that were under way during no pause. */
+    struct histogram *outside;   /* Responses without what pauses explain. */
+    struct histogram *recent;    /* The caller's, which also gets the responses; NULL: none. */
     struct pauses *pauses;       /* Receives slow records; NULL: pauses are not watched for. */
     struct pauses_effect effect; /* Of pauses on this load. */
 };
@@ -81,12 +89,17 @@ struct load {
 uint64_t load_memory_bytes(const struct load_config *config);
 void load_init(struct load *load, struct mem *mem, const struct load_config *config);
 
-/* Continue the load's clock where it stopped. No record is under way. */
-void load_resume(struct load *load, uint64_t now_ns);
+/* Begin a schedule of this length. No record is under way. Counts and histograms add to those of
+ * earlier schedules; the intervals and the backlog begin anew.
+ *
+ * An open loop has exactly rate x length records, rounded up, so that no seed offers less than the
+ * rate. Its random arrivals are those of a Poisson process with that number of events. */
+void load_begin(struct load *load, uint64_t now_ns, uint64_t length_ns);
 
-/* Send the records that are due, or after load_stop() those that were due by then, as far as
- * outstanding_max allows. Returns their number. */
-uint32_t load_step(struct load *load, uint64_t now_ns, load_send send, void *context);
+/* Send the records that are due, as far as outstanding_max allows, and at most `room`. Returns
+ * their number. */
+uint32_t
+load_step(struct load *load, uint64_t now_ns, uint32_t room, load_send send, void *context);
 
 /* Report the answer to records of one request. Records that are not under way count as late. */
 void load_answered(struct load *load,
@@ -96,29 +109,39 @@ void load_answered(struct load *load,
                    uint64_t now_ns);
 
 /* Give up records of one request. */
-void load_unanswered(struct load *load, uint64_t first_sequence, uint32_t count);
-
-/* Return when the next record is due, on the monotonic clock, or UINT64_MAX if it has to wait for
- * an answer to another one. */
-uint64_t load_deadline_ns(const struct load *load);
-
-/* Return when a record under way was due, on the monotonic clock. */
-uint64_t load_due_ns(const struct load *load, uint64_t sequence);
-
-/* Stop the clock. Answers may still arrive. */
-void load_stop(struct load *load, uint64_t now_ns);
-
-/* Whether a record of an open loop is due and not sent. */
-bool load_is_behind(const struct load *load, uint64_t now_ns);
+void load_unanswered(struct load *load, uint64_t first_sequence, uint32_t count, uint64_t now_ns);
 
 /* Give up all records under way. */
-void load_abandon(struct load *load);
+void load_abandon(struct load *load, uint64_t now_ns);
 
-/* End the warm-up: reset counts and latencies, and drop the records that are due and not sent. */
+/* Return when the next record is due, or UINT64_MAX if none is left, or if it has to wait for an
+ * answer to another one. */
+uint64_t load_deadline_ns(const struct load *load);
+
+/* Whether a record is due and not sent. */
+bool load_is_due(const struct load *load, uint64_t now_ns);
+
+/* Return a record that is under way, or NULL. Valid until the next load_step(). */
+const struct load_record *load_find(const struct load *load, uint64_t sequence);
+
+static inline const struct load_record *load_oldest(const struct load *load)
+{
+    return load->first < load->end ? &load->records[load->first] : NULL;
+}
+
+/* End the schedule before its planned end. Answers may still arrive. */
+void load_stop(struct load *load, uint64_t now_ns);
+
+/* Give up the records that are under way, and those that were due and not sent. The schedule has
+ * ended. */
+void load_finish(struct load *load, uint64_t now_ns);
+
+/* Reset counts and histograms, as after a warm-up. */
 void load_forget(struct load *load);
 
-/* Count the records that were due and never sent as scheduled, take the pauses out of `delay`, and
- * fill `outside`. Once, at the end. */
-void load_finish(struct load *load);
+/* Take the pauses out of `delay`, and fill `outside`. Once, at the end. */
+void load_remove_pauses(struct load *load);
+
+uint64_t load_refused_count(const struct load_counts *counts);
 
 #endif

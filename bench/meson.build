@@ -4,13 +4,16 @@ bench_uring_lib = static_library(
   include_directories: root, dependencies: [base, uring], override_options: gnu11,
 )
 bench_sources = files(
-  'cards.c', 'check_cluster.c', 'cluster_local.c', 'cmd_bench.c', 'cmd_demo.c', 'cmd_floor.c', 'cost.c',
+  'cards.c', 'cluster_local.c', 'cmd_bench.c', 'cmd_demo.c', 'cmd_floor.c', 'cost.c',
   'cost_cluster.c', 'echo.c', 'floor.c', 'floor_client.c', 'floor_frame.c', 'floor_nodes.c', 'floor_port.c',
   'floor_report.c', 'floor_writes.c', 'hlog.c', 'intervals.c', 'load.c', 'log_file.c', 'options.c',
   'options_cluster.c', 'options_local.c', 'out_folder.c', 'pauses.c', 'ports.c', 'report.c', 'result.c',
-  'result_json.c', 'run.c', 'run_cluster.c', 'slice.c', 'verify.c', 'watcher.c',
+  'result_json.c', 'run.c', 'run_cluster.c', 'verify.c', 'watcher.c',
 )
-bench_sources += files('options_bench.c', 'options_value.c')
+bench_sources += files(
+  'backlog.c', 'client_sender.c', 'driver.c', 'floor_run.c', 'load_loop.c', 'log_client.c', 'log_size.c',
+  'options_bench.c', 'options_value.c', 'phases.c', 'ticker.c', 'verifier.c', 'verify_logs.c',
+)
 bench_dependencies = [engine, storage, net, jansson, libcrypto, dependency('zlib'), cc.find_library('m')]
 
 # Each folder adds its sources and its libraries.

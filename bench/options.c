@@ -2,6 +2,7 @@
 #include "bench/options.h"
 
 #include "bench/cluster_local.h"
+#include "bench/log_size.h"
 #include "bench/out_folder.h"
 #include "engine/admin/command.h"
 #include "engine/admin/payload.h"
@@ -10,9 +11,11 @@
 #include "engine/wire/wire.h"
 #include "net/nic.h"
 
+#include <libgen.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statvfs.h>
 
 #define NAME_BYTES 64u /* Of a command. */
 
@@ -49,7 +52,8 @@ const struct argp_option options_table[] = {
      "dsync: acknowledged when on stable storage at a quorum; memory: NOT durable (dsync)", 0},
     {"idle", KEY_IDLE, "MODE", 0, "auto, spin, yield, block or sleep (auto)", 0},
     {"cpu", KEY_CPU, "LIST", 0, "CPUs: the first for the replicas, the last for the client", 0},
-    {"log-size", KEY_LOG_SIZE, "BYTES", 0, "Size of each replica's log (256MiB)", 0},
+    {"log-size", KEY_LOG_SIZE, "BYTES", 0,
+     "Size of each replica's log (256MiB; up to 4GiB if the load then fits)", 0},
     {"retention", KEY_RETENTION, "BYTES", 0, "How much log to keep (half of --log-size)", 0},
     {"outstanding", KEY_OUTSTANDING, "N", 0,
      "Most records under way (1024, or what the ports hold)", 0},
@@ -84,7 +88,7 @@ void options_defaults(struct options *options)
         .duration_ns = 5000000000ull,
         .warmup_ns = 1000000000ull,
         .idle = IDLE_AUTO,
-        .log_bytes = 256ull << 20,
+        .log_bytes = LOG_SIZE_MIN_BYTES,
         .outstanding = 1024,
         .clients = 1,
         .seed = 1,
@@ -159,6 +163,7 @@ int options_set(struct options *options, const struct flag *flag, struct fault *
     case KEY_CPU:
         return options_read_cpus(flag->value, options->cpus, &options->cpu_count, fault);
     case KEY_LOG_SIZE:
+        options->log_size_given = true;
         return options_read_bytes(flag, &options->log_bytes, fault);
     case KEY_RETENTION:
         options->retention_given = true;
@@ -172,6 +177,16 @@ int options_set(struct options *options, const struct flag *flag, struct fault *
         set_plain(options, flag);
         return 0;
     }
+}
+
+/* Return one node's share of the free space below the logs' folder, which may not exist yet. */
+static uint64_t free_bytes_of_node(const struct options *options)
+{
+    char path[PATH_MAX];
+    struct statvfs space;
+    (void)snprintf(path, sizeof(path), "%s", options->folder != NULL ? options->folder : ".");
+    bool known = statvfs(path, &space) == 0 || statvfs(dirname(path), &space) == 0;
+    return known ? (uint64_t)space.f_bavail * space.f_frsize / options->nodes : 0;
 }
 
 int options_finish(struct options *options, struct fault *fault)
@@ -195,6 +210,10 @@ int options_finish(struct options *options, struct fault *fault)
     }
     if (options->duration_ns == 0) {
         return options_refuse(fault, "--duration: give more than 0");
+    }
+    if (!options->log_size_given && !options->memory) {
+        struct load_config load = options_load(options);
+        options->log_bytes = log_size_for(&load, options->size_bytes, free_bytes_of_node(options));
     }
     options->log_bytes &= ~(uint64_t)(PAGE_BYTES - 1);
     uint64_t retention_max = cluster_retention_max(options->log_bytes);

@@ -30,6 +30,7 @@ struct options {
     uint32_t cpu_count;
     int cpus[OPTIONS_CPUS_MAX];
     uint64_t log_bytes;
+    bool log_size_given;
     uint64_t retention_bytes;
     bool retention_given;
     uint32_t outstanding;

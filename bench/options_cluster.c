@@ -4,7 +4,6 @@
 #define _GNU_SOURCE /* CPU sets. */
 #include "bench/options.h"
 
-#include "bench/check_cluster.h"
 #include "bench/run_cluster.h"
 #include "engine/admin/command.h"
 #include "engine/admin/member_view.h"
@@ -108,7 +107,7 @@ static void warn_if_crowded(const struct options *options, const struct config *
     }
     uint32_t sides = options->no_floor ? 1 : 2;
     uint32_t loops = sides * cluster->node_count + 1;
-    if (check_address_is_local(cluster->nodes[0].address) &&
+    if (ports_address_is_local(cluster->nodes[0].address) &&
         loops > (uint32_t)CPU_COUNT(&allowed)) {
         fprintf(
             stderr,
@@ -125,7 +124,7 @@ static const char *local_folder(const struct config *cluster)
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         const struct config_node *node = &cluster->nodes[i];
         if (node->data[0] != '\0' && stat(node->data, &status) == 0 &&
-            check_address_is_local(node->address)) {
+            ports_address_is_local(node->address)) {
             return node->data;
         }
     }
@@ -156,6 +155,7 @@ int options_run_cluster(const struct options *options, const char *path)
     int code = run_cluster_execute(run, &config, interrupted, &result, &fault);
     if (code == 0) {
         fill_config(options, &cluster, &config, &result.config);
+        result.cluster.path = options->config_path;
         code = options_print(options, "bench run", &result);
     } else {
         code = command_fail(&fault);

@@ -87,8 +87,8 @@ static json_t *interval_percentile(const struct histogram *response, double at)
     if (response->count == 0) {
         return json_null();
     }
-    uint64_t value_ns = at < 100 ? histogram_percentile(response, at) : response->max;
-    return json_integer((json_int_t)(value_ns < response->max ? value_ns : response->max));
+    return json_integer(
+        (json_int_t)(at < 100 ? histogram_percentile(response, at) : response->max));
 }
 
 static bool write_intervals(const struct result *result, FILE *out)
@@ -96,17 +96,18 @@ static bool write_intervals(const struct result *result, FILE *out)
     const struct intervals *intervals = result->intervals;
     struct histogram *response = malloc(sizeof(*response));
     bool written = response != NULL;
-    for (uint32_t i = 0; i < intervals_count(intervals) && written; i++) {
+    for (uint32_t i = 0; i < intervals->count && written; i++) {
         const struct interval *interval = &intervals->slots[i];
         interval_histogram(interval, response);
         json_t *line = json_pack(
-            "{s:f, s:f, s:I, s:o, s:o, s:o, s:o, s:I, s:I}", "start_s",
+            "{s:f, s:f, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:I, s:I}", "start_s",
             (double)(i * intervals->length_ns) / 1e9, "length_s",
-            (double)intervals_lasted_ns(intervals, i) / 1e9, "acked", (json_int_t)interval->acked,
-            "p50", interval_percentile(response, 50), "p90", interval_percentile(response, 90),
-            "p99", interval_percentile(response, 99), "max", interval_percentile(response, 100),
-            "pauses", (json_int_t)interval->pause_count, "pause_ns",
-            (json_int_t)interval->pause_ns);
+            (double)intervals_lasted_ns(intervals, i) / 1e9, "acked",
+            (json_int_t)interval->counts.acked, "refused", (json_int_t)interval->counts.refused,
+            "unanswered", (json_int_t)interval->counts.unanswered, "p50",
+            interval_percentile(response, 50), "p90", interval_percentile(response, 90), "p99",
+            interval_percentile(response, 99), "max", interval_percentile(response, 100), "pauses",
+            (json_int_t)interval->pause_count, "pause_ns", (json_int_t)interval->pause_ns);
         written = write_json(line, 0, out);
     }
     free(response);

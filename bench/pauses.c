@@ -23,7 +23,6 @@ void pauses_begin(struct pauses *pauses, struct pauses_effect *effect, uint64_t 
     ASSERT(pauses->effect == NULL);
     ASSERT(pauses_are_settled(pauses));
     pauses->effect = effect;
-    pauses->total_before_ns = effect->sum.total_ns;
     pauses->began_ns = now_ns;
     pauses->sampled_ns = now_ns;
     pauses->recent_count = 0;
@@ -96,7 +95,7 @@ static void add_pause(struct pauses *pauses, struct pauses_pause pause)
         ASSERT(new_ns <= whole_ns);
         sum->count += new_ns == whole_ns;
         sum->total_ns += new_ns;
-        uint64_t end_ns = subtract(pause.span.end_ns, pauses->effect->base_ns);
+        uint64_t end_ns = pause.span.end_ns;
         intervals_add_pause(pauses->effect->intervals, subtract(end_ns, new_ns), end_ns,
                             new_ns == whole_ns);
         sum->longest_ns = whole_ns > sum->longest_ns ? whole_ns : sum->longest_ns;
@@ -177,19 +176,27 @@ static void judge_gaps(struct pauses *pauses, uint64_t woke_ns, struct pauses_sp
 
 /* ---- Records. ---- */
 
-/* Return for how much of `span` the sender was paused. `*any`: something was paused. */
-static uint64_t paused_ns(const struct pauses *pauses, struct pauses_span span, bool *any)
+/* Return how much of the record's span the pauses can explain. Only pauses of the sender can delay
+ * a send, and only counted pauses are taken out of a response. */
+static uint64_t paused_ns(const struct pauses *pauses, const struct pauses_record *record)
 {
+    struct pauses_span open = record->span; /* What lies above it is explained already. */
     uint64_t sum_ns = 0;
+    uint32_t used = 0;
     uint64_t count = recent_count(pauses);
-    *any = false;
-    for (uint64_t i = 1; i <= count; i++) {
+    for (uint64_t i = 1; i <= count && used < PAUSES_OF_RECORD_MAX; i++) {
         const struct pauses_pause *pause = recent(pauses, i);
-        if (pause->span.end_ns <= span.begin_ns) {
+        if (pause->span.end_ns <= open.begin_ns) {
             break; /* All earlier pauses ended before, too. */
         }
-        *any = *any || (is_counted(pauses, pause->span) && pause->earliest_ns < span.end_ns);
-        sum_ns += pause->of_sender ? overlap_ns(pause->span, span) : 0;
+        struct pauses_span possible = {pause->earliest_ns, pause->span.end_ns};
+        uint64_t part_ns = overlap_ns(possible, open);
+        used += part_ns > 0;
+        if (part_ns > 0 && (record->sent ? pause->of_sender : is_counted(pauses, pause->span))) {
+            part_ns = part_ns < length_ns(pause->span) ? part_ns : length_ns(pause->span);
+            sum_ns += part_ns;
+            open.end_ns = (possible.end_ns < open.end_ns ? possible.end_ns : open.end_ns) - part_ns;
+        }
     }
     return sum_ns;
 }
@@ -200,16 +207,20 @@ static void judge_record(struct pauses *pauses)
     const struct pauses_record *record =
         &pauses->records[pauses->record_head++ & (PAUSES_RECORDS_MAX - 1)];
     const struct pauses_effect *effect = pauses->effect;
-    bool any = false;
-    uint64_t sender_ns = paused_ns(pauses, record->span, &any);
     uint64_t whole_ns = length_ns(record->span);
-    if (record->sent && sender_ns > 0) {
-        histogram_record_many(effect->delay_measured, whole_ns, record->count);
-        histogram_record_many(effect->delay_corrected, subtract(whole_ns, sender_ns),
-                              record->count);
+    uint64_t pause_ns = paused_ns(pauses, record);
+    uint64_t rest_ns = whole_ns - pause_ns;
+    if (pause_ns == 0) {
+        return;
     }
-    if (!record->sent && any) {
-        histogram_record_many(effect->response, whole_ns, record->count);
+    if (record->sent) {
+        histogram_record_many(effect->delay_measured, whole_ns, record->count);
+        histogram_record_many(effect->delay_corrected, rest_ns, record->count);
+        return;
+    }
+    histogram_record_many(effect->response_measured, whole_ns, record->count);
+    if (rest_ns >= pause_ns || rest_ns >= PAUSES_REST_MAX_NS) {
+        histogram_record_many(effect->response_corrected, rest_ns, record->count);
     }
 }
 
@@ -298,15 +309,6 @@ void pauses_sample(struct pauses *pauses, const struct pauses_sample *sample)
     }
 }
 
-uint64_t pauses_lost_ns(const struct pauses *pauses)
-{
-    uint64_t lost_ns = pauses->effect->sum.total_ns - pauses->total_before_ns;
-    for (uint32_t i = 0; i < pauses->gap_count; i++) {
-        lost_ns += length_ns(pauses->gaps[i]);
-    }
-    return lost_ns;
-}
-
 bool pauses_are_settled(const struct pauses *pauses)
 {
     return pauses->gap_count == 0 && pauses->record_head == pauses->record_tail;
@@ -333,8 +335,9 @@ static void remove_values(struct histogram *h, const struct histogram *values)
         h->counters[i] -= values->counters[i];
     }
     h->count -= values->count;
-    uint64_t highest_ns = histogram_percentile(h, 100);
-    h->max = highest_ns < h->max ? highest_ns : h->max;
+    if (h->max <= HISTOGRAM_VALUE_MAX || h->counters[HISTOGRAM_COUNTERS - 1] == 0) {
+        h->max = histogram_percentile(h, 100);
+    }
 }
 
 void pauses_correct(const struct pauses_effect *effect,
@@ -346,5 +349,6 @@ void pauses_correct(const struct pauses_effect *effect,
     histogram_add(delay, effect->delay_corrected);
     histogram_reset(outside);
     histogram_add(outside, response);
-    remove_values(outside, effect->response);
+    remove_values(outside, effect->response_measured);
+    histogram_add(outside, effect->response_corrected);
 }

@@ -36,9 +36,13 @@
 #define PAUSES_REPLICAS_MIN_NS 1000000u
 #define PAUSES_TURN_NS         50000u
 
-#define PAUSES_GAPS_MAX    256u   /* Gaps whose reason is not known yet. */
-#define PAUSES_RECENT      1024u  /* Pauses that a record is compared with. */
-#define PAUSES_RECORDS_MAX 65536u /* Waiting records, or groups that were due together. */
+/* The begin of a pause is known to one period of the watcher. */
+#define PAUSES_REST_MAX_NS 2000000u
+
+#define PAUSES_OF_RECORD_MAX 64u    /* Of one record, the latest that are taken out of it. */
+#define PAUSES_GAPS_MAX      256u   /* Gaps whose reason is not known yet. */
+#define PAUSES_RECENT        1024u  /* Pauses that a record is compared with. */
+#define PAUSES_RECORDS_MAX   65536u /* Waiting records, or groups that were due together. */
 
 _Static_assert((PAUSES_RECENT & (PAUSES_RECENT - 1)) == 0, "slot = number & (max - 1)");
 _Static_assert((PAUSES_RECORDS_MAX & (PAUSES_RECORDS_MAX - 1)) == 0, "slot = number & (max - 1)");
@@ -82,11 +86,11 @@ static inline double pauses_share(const struct pauses_sum *sum)
 /* What pauses did to one load. */
 struct pauses_effect {
     struct pauses_sum sum;
-    struct histogram *delay_measured;  /* Of the sends that a pause delayed, */
-    struct histogram *delay_corrected; /* and without the pause. */
-    struct histogram *response;        /* Of the records that were under way during a pause. */
+    struct histogram *delay_measured;     /* Of the sends that a pause delayed, */
+    struct histogram *delay_corrected;    /* and without the pause. */
+    struct histogram *response_measured;  /* Of the records that were under way during a pause, */
+    struct histogram *response_corrected; /* and without it, unless it explains all of them. */
     struct intervals *intervals;
-    uint64_t base_ns; /* The clock of the pauses = base + the time of the intervals. */
 };
 
 struct pauses_record {
@@ -106,9 +110,8 @@ struct pauses {
     bool beside_nodes; /* Processes of nodes run on this machine. */
     struct pauses_effect *effect;
     uint64_t began_ns;
-    uint64_t total_before_ns; /* Of the effect's sum, at that time. */
-    uint64_t sampled_ns;      /* End of the last sample. */
-    uint64_t waited_ns;       /* Of the sender, not assigned to a gap yet. */
+    uint64_t sampled_ns; /* End of the last sample. */
+    uint64_t waited_ns;  /* Of the sender, not assigned to a gap yet. */
     uint32_t gap_count;
     struct pauses_span gaps[PAUSES_GAPS_MAX];
     uint64_t explained_ns[PAUSES_GAPS_MAX]; /* How much of each gap has a reason so far. */
@@ -138,17 +141,15 @@ void pauses_sample(struct pauses *pauses, const struct pauses_sample *sample);
 void pauses_sent(struct pauses *pauses, uint64_t due_ns, uint64_t end_ns);
 void pauses_answered(struct pauses *pauses, uint64_t due_ns, uint64_t end_ns, uint32_t count);
 
-/* Return the length of all pauses since pauses_begin(), with the gaps that may become pauses. */
-uint64_t pauses_lost_ns(const struct pauses *pauses);
-
 /* Whether no gap and no record waits for a sample. */
 bool pauses_are_settled(const struct pauses *pauses);
 
 /* Stop counting. Records that still wait are judged by the samples so far. */
 void pauses_end(struct pauses *pauses, uint64_t now_ns);
 
-/* Take the pauses out of `delay`, and fill `outside` with the responses of records that were under
- * way during no pause. Once, at the end. */
+/* Take the pauses out of `delay`, and fill `outside` with the responses less their paused time. A
+ * record with less left than that time and than PAUSES_REST_MAX_NS is left out. Once, at the end.
+ */
 void pauses_correct(const struct pauses_effect *effect,
                     struct histogram *delay,
                     const struct histogram *response,

@@ -12,9 +12,12 @@
 #include "net/nic_socket.h"
 
 #include <errno.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <time.h>
+#include <unistd.h>
 
 #define GREETINGS_MAX   400u /* Rounds in which every port greets every other. */
 #define GREETING_NAP_NS 5000000
@@ -322,4 +325,16 @@ void ports_close(struct ports *ports)
     if (ports->mem.base != NULL) {
         mem_close(&ports->mem);
     }
+}
+
+bool ports_address_is_local(struct nic_address address)
+{
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return false;
+    }
+    struct sockaddr_in local = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(address.ipv4)};
+    bool bound = bind(fd, (const struct sockaddr *)&local, sizeof(local)) == 0;
+    (void)close(fd);
+    return bound;
 }

@@ -93,4 +93,7 @@ struct ports_copies {
 /* Returns false if that is not known for this port. */
 MUST_USE bool ports_copies(const struct nic_spec *spec, struct ports_copies *copies);
 
+/* Whether this machine has the address. */
+bool ports_address_is_local(struct nic_address address);
+
 #endif

@@ -16,6 +16,8 @@
 #define YELLOW "\033[1;33m"
 #define PLAIN  "\033[0m"
 
+#define LATE_SHARE_MIN 0.01 /* A few answers come after the end of every load. */
+
 enum cost_unit { COST_NS, COST_BYTES, COST_TIMES };
 
 static const char *const stage_titles[STAGE_COUNT] = {
@@ -89,15 +91,19 @@ static void print_headline(const struct result *result, FILE *out, bool colors)
 {
     fputs(color(colors, BOLD), out);
     print_text(out, "", result->config.name, ": ");
-    fprintf(out, "%.0f records/s, ", result_per_s(result, result->counts.acked));
+    fprintf(out, "%.0f records/s, ", result_achieved_per_s(result));
     if (histogram_supports(result->response, 99)) {
         fprintf(out, "p99 %.1f us", (double)histogram_percentile(result->response, 99) / 1e3);
     } else {
         fprintf(out, "too few for a p99");
     }
     const char *doubt = result->latency_why[0] != '\0' ? " (latency not trusted)" : "";
-    fprintf(out, ", %s%s%s\n\n", result->config.durable ? "durable" : "NOT DURABLE",
-            result->reason_count > 0 ? " (invalid run)" : doubt, color(colors, PLAIN));
+    fprintf(out, ", %s", result->config.durable ? "durable" : "NOT DURABLE");
+    if (result_refused_share(result) > 0) {
+        fprintf(out, ", %.3g %% refused", 100 * result_refused_share(result));
+    }
+    fprintf(out, "%s%s\n\n", result->reason_count > 0 ? " (invalid run)" : doubt,
+            color(colors, PLAIN));
 }
 
 static void print_load(const struct result *result, FILE *out)
@@ -161,6 +167,17 @@ static void print_placement(const struct result *result, FILE *out)
                 config->replicas_cpu, config->client_cpu, interrupt_cpu);
     }
     print_text(out, ", idle ", config->idle_words, "");
+    fputc('\n', out);
+}
+
+static void print_origin(const struct result *result, FILE *out)
+{
+    char date[RESULT_DATE_BYTES];
+    fputs(result_date_text(result, date), out);
+    if (result->cluster.id != 0) {
+        fprintf(out, ", cluster %016" PRIx64, result->cluster.id);
+        print_text(out, " of ", result->cluster.path, "");
+    }
     fputc('\n', out);
 }
 
@@ -251,16 +268,24 @@ static void print_counts(const struct result *result, FILE *out)
 {
     const struct load_counts *counts = &result->counts;
     fprintf(out, "\nacknowledged %" PRIu64 " of %" PRIu64 " records: %.0f records/s, %.1f MB/s\n",
-            counts->acked, counts->scheduled, result_per_s(result, counts->acked),
-            result_per_s(result, counts->acked) * result->config.size_bytes / 1e6);
+            counts->acked, counts->scheduled, result_achieved_per_s(result),
+            result_achieved_per_s(result) * result->config.size_bytes / 1e6);
     for (uint32_t i = 1; i < WIRE_STATUS_COUNT; i++) {
         if (counts->refused[i] > 0) {
-            fprintf(out, "refused, %s: %" PRIu64 "\n", wire_status_name((enum wire_status)i),
-                    counts->refused[i]);
+            fprintf(out, "refused, %s: %" PRIu64 " (%.3g %%)\n",
+                    wire_status_name((enum wire_status)i), counts->refused[i],
+                    100.0 * (double)counts->refused[i] / (double)counts->scheduled);
         }
     }
-    if (counts->unanswered > 0) {
-        fprintf(out, "unanswered: %" PRIu64 "\n", counts->unanswered);
+    if (counts->unanswered + counts->unsent > 0) {
+        fprintf(out,
+                "unanswered: %" PRIu64 ", never sent: %" PRIu64
+                "; the response has the time that they waited\n",
+                counts->unanswered, counts->unsent);
+    }
+    if ((double)(counts->acked - counts->acked_in_run) > LATE_SHARE_MIN * (double)counts->acked) {
+        fprintf(out, "acknowledged after the load had ended, and not in the rate: %" PRIu64 "\n",
+                counts->acked - counts->acked_in_run);
     }
     if (result->writes > 0) {
         fprintf(out, "log writes: %" PRIu64 ", mean %.1f KiB, %.1f in flight\n", result->writes,
@@ -368,6 +393,13 @@ static void print_verify(const struct result *result, FILE *out)
             " out of order, %" PRIu64 " damaged\n",
             result->verify_by, verify->acked, verify->lost, verify->duplicated,
             verify->out_of_order, verify->damaged);
+    if (verify->unread > 0) {
+        fprintf(out, "NOT VERIFIED: %" PRIu64 " of them left the log before they were read\n",
+                verify->unread);
+    }
+    if (result->verified_beside_load) {
+        fprintf(out, "the verifier read beside the load, which can slow it: give a larger log\n");
+    }
 }
 
 static void print_pauses(const struct result *result, FILE *out)
@@ -403,6 +435,7 @@ int result_print_report(const struct result *result, FILE *out, bool colors)
     bool is_brief = strcmp(result->config.command, "demo") == 0;
     if (!is_brief) {
         print_headline(result, out, colors);
+        print_origin(result, out);
     }
     print_config(result, out, colors);
     print_latencies(result, out);
@@ -421,7 +454,8 @@ int result_print_report(const struct result *result, FILE *out, bool colors)
         fprintf(out, "\n%sLATENCY: TRUSTED up to p99%s\n", color(colors, GREEN), plain);
     }
     if (result->reason_count == 0) {
-        fprintf(out, "%sRESULT: VALID%s%s\n", color(colors, GREEN),
+        fprintf(out, "%sRESULT: VALID%s%s%s\n", color(colors, GREEN),
+                result->verify.unread > 0 ? " (not all records were verified)" : "",
                 result_code(result) == 0 ? "" : ", but --strict requires trusted latencies", plain);
         return result_code(result);
     }

@@ -6,11 +6,13 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <sys/resource.h>
+#include <time.h>
 
 /* The rules of validity, as in docs/BENCHMARK.md. */
 #define ACKED_MIN        0.99 /* Of the scheduled records. */
 #define DELAY_RATIO_MAX  0.10 /* Delay p99 of the sender to response p99. */
 #define DELAY_P99_MAX_NS 1000000u
+#define RATE_LOAD_MIN_S  0.5 /* A shorter load can fall into one pause of the machine. */
 
 /* A percentile includes pauses if it is higher than the same percentile without them by this ratio.
  */
@@ -21,12 +23,13 @@ const struct result_percentile result_percentiles[RESULT_PERCENTILES] = {
 
 void result_take_load(struct result *result, struct load *load)
 {
-    load_finish(load);
-    result->load_s = (double)(load->stopped_at_ns - load->intervals.begin_ns) / 1e9;
-    result->drain_s = load->config.closed ? (double)load->drain_ns / 1e9 : 0;
-    result->began_s = load->began_s;
+    load_remove_pauses(load);
+    result->load_s = (double)(load->end_ns - load->begin_ns) / 1e9;
+    result->backlog_grows =
+        !load->config.closed &&
+        (load->counts.unsent > 0 || backlog_grows(&load->backlog, load->config.rate_per_s));
     result->counts = load->counts;
-    result->intervals = load->intervals.slot_count > 0 ? &load->intervals : NULL;
+    result->intervals = load->intervals.slots != NULL ? &load->intervals : NULL;
     result->response = load->response;
     result->outside = load->outside;
     result->service = load->service;
@@ -47,6 +50,13 @@ void result_verify_count(struct result *result, struct result_count count)
     };
 }
 
+double result_refused_share(const struct result *result)
+{
+    const struct load_counts *counts = &result->counts;
+    return counts->scheduled > 0 ? (double)load_refused_count(counts) / (double)counts->scheduled
+                                 : 0;
+}
+
 /* ---- Verdicts. ---- */
 
 void result_invalid(struct result *result, const char *format, ...)
@@ -60,12 +70,38 @@ void result_invalid(struct result *result, const char *format, ...)
     va_end(arguments);
 }
 
+static void judge_schedule(struct result *result)
+{
+    const struct load_counts *counts = &result->counts;
+    if (result->backlog_grows) {
+        result_invalid(result, "the backlog grows: %.0f records/s were due, and %.0f acknowledged",
+                       result_per_s(result, counts->scheduled), result_achieved_per_s(result));
+    }
+    if ((double)counts->acked < ACKED_MIN * (double)counts->scheduled) {
+        result_invalid(result,
+                       "%.2f %% of the scheduled sends were made and acknowledged, below %g %%: "
+                       "%" PRIu64 " refused, %" PRIu64 " without an answer",
+                       100.0 * (double)counts->acked / (double)counts->scheduled, 100.0 * ACKED_MIN,
+                       load_refused_count(counts), counts->unanswered + counts->unsent);
+    }
+}
+
 static void judge_load(struct result *result)
 {
     const struct load_counts *counts = &result->counts;
+    if (counts->refused[WIRE_FULL] > 0) {
+        result_invalid(result,
+                       "the log was full for %" PRIu64 " of %" PRIu64
+                       " records: give it a retention that leaves room, or a larger size",
+                       counts->refused[WIRE_FULL], counts->scheduled);
+    }
     if (counts->acked == 0) {
         result_invalid(result, "no record was acknowledged");
         return;
+    }
+    if (counts->acked_in_run == 0 && result->load_s >= RATE_LOAD_MIN_S) {
+        result_invalid(result, "no record was acknowledged before the load ended: give a "
+                               "--duration far above the latency");
     }
     if (result->config.closed) {
         if (counts->unanswered > 0) {
@@ -75,11 +111,7 @@ static void judge_load(struct result *result)
         }
         return;
     }
-    if ((double)counts->acked < ACKED_MIN * (double)counts->scheduled) {
-        result_invalid(
-            result, "%.2f %% of the scheduled sends were made and acknowledged, below %g %%",
-            100.0 * (double)counts->acked / (double)counts->scheduled, 100.0 * ACKED_MIN);
-    }
+    judge_schedule(result);
     uint64_t delay_ns = histogram_percentile(result->delay, 99);
     uint64_t response_ns = histogram_percentile(result->response, 99);
     if ((double)delay_ns > DELAY_RATIO_MAX * (double)response_ns) {
@@ -134,6 +166,12 @@ static void judge_readers(struct result *result)
                        "%" PRIu64 " records were trimmed before a tail reader got them: lower the "
                        "rate or raise the retention",
                        readers->trimmed);
+    }
+    if (readers->untimed > 0) {
+        result_invalid(result,
+                       "a tail reader was too far behind to measure the latency of %" PRIu64
+                       " records: lower the rate",
+                       readers->untimed);
     }
 }
 
@@ -218,6 +256,15 @@ void result_machine(struct result_machine *machine, const char *folder)
     disk_device_read(&machine->device, folder);
     bool limited = getrlimit(RLIMIT_MEMLOCK, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
     machine->memlock_bytes = limited ? limit.rlim_cur : UINT64_MAX;
+}
+
+const char *result_date_text(const struct result *result, char text[RESULT_DATE_BYTES])
+{
+    time_t seconds = (time_t)result->began_s;
+    struct tm date = {0};
+    (void)gmtime_r(&seconds, &date);
+    (void)strftime(text, RESULT_DATE_BYTES, "%Y-%m-%dT%H:%M:%SZ", &date);
+    return text;
 }
 
 const char *result_disk_text(const struct disk_device *device, char text[RESULT_DISK_BYTES])

@@ -13,6 +13,7 @@
 #include "engine/base/histogram.h"
 #include "engine/base/host.h"
 #include "engine/replica/replica.h"
+#include "net/nic.h"
 #include "storage/disk_survey.h"
 
 #include <jansson.h>
@@ -81,7 +82,7 @@ struct result_floors {
     const struct histogram *client_echo;
     const struct histogram *peer_echo;
     const struct histogram *commit;
-    const struct histogram *commit_outside; /* Rounds that were under way during no pause. */
+    const struct histogram *commit_outside; /* Rounds without what pauses explain. */
     uint32_t write_pages;                   /* Of one write. */
 };
 
@@ -104,6 +105,7 @@ struct result_readers {
     uint32_t compared;  /* Readers whose records were compared with the acknowledgements. */
     uint32_t misplaced; /* Those of them that got records at other offsets than acknowledged. */
     uint64_t trimmed;   /* Records that a trim removed before a tail reader got them. */
+    uint64_t untimed;   /* Records that reached a tail reader after their due time was forgotten. */
     /* Sums over all readers, of the records of this run with its warm-up: */
     uint64_t received;
     uint64_t missed;
@@ -111,16 +113,25 @@ struct result_readers {
     uint64_t out_of_order;
 };
 
+/* The cluster of thole that a run measured. */
+struct result_cluster {
+    uint64_t id;         /* 0: the run measured another system. */
+    const char *path;    /* Of the user's configuration file; NULL: the run started the nodes. */
+    uint32_t node_count; /* Of the addresses. */
+    struct nic_address addresses[VOTERS_MAX];
+};
+
 struct result {
     struct result_config config;
+    struct result_cluster cluster;
     struct result_machine machine;
     struct load_counts counts;
-    double load_s;  /* Length of the load, without floors and readings. */
-    double drain_s; /* Of a closed loop: the waits for the last answers of its slices. */
-    double began_s; /* In seconds since 1970. */
+    double load_s;                     /* Length of the measured load's schedule. */
+    bool backlog_grows;                /* An open loop offered more than the system served. */
+    double began_s;                    /* In seconds since 1970. */
     const struct intervals *intervals; /* NULL: none were kept. */
     const struct histogram *response;
-    const struct histogram *outside; /* Responses of records that were under way during no pause. */
+    const struct histogram *outside; /* Responses without what pauses explain. */
     const struct histogram *service;
     const struct histogram *delay; /* Without pauses. */
     /* STAGE_COUNT of them, for all replicas together. NULL if the replicas are in other processes;
@@ -131,6 +142,7 @@ struct result {
     bool verified;                      /* False: nothing was read. */
     const char *verify_by;
     struct verify_result verify;
+    bool verified_beside_load; /* The log was too small to be read after the load. */
     bool only_counted; /* `verify` is from result_verify_count(): order and bytes are unknown. */
     /* How the run showed that acknowledged records are durable, or failed to. The caller owns the
      * object; NULL: no proof was tried. The report prints the text after "durable: ", or without
@@ -152,8 +164,8 @@ struct result {
     char reasons[RESULT_REASONS_MAX][RESULT_TEXT_BYTES]; /* Why the run is invalid. */
 };
 
-/* Finish a stopped load (load_finish()), and fill in its counts, length, histograms, intervals and
- * pauses. They live as long as the load. */
+/* Fill in the counts, length, histograms, intervals and pauses of a finished load. They live as
+ * long as the load. */
 void result_take_load(struct result *result, struct load *load);
 
 /* For a system whose records are not read. All three include the warm-up. */
@@ -173,8 +185,17 @@ void result_invalid(struct result *result, const char *format, ...)
 /* Return a count of the load as a rate. */
 static inline double result_per_s(const struct result *result, uint64_t count)
 {
-    return result->load_s > 0 ? (double)count / (result->load_s + result->drain_s) : 0;
+    return result->load_s > 0 ? (double)count / result->load_s : 0;
 }
+
+/* Return the records a second that were acknowledged before the load ended. */
+static inline double result_achieved_per_s(const struct result *result)
+{
+    return result_per_s(result, result->counts.acked_in_run);
+}
+
+/* Return the share of the scheduled records that the system refused, 0 to 1. */
+double result_refused_share(const struct result *result);
 
 /* Divide a total of the load by its acknowledged records. Returns false if that is unknown. */
 MUST_USE bool
@@ -200,6 +221,10 @@ int result_code(const struct result *result);
 
 /* Read the facts of this machine, and of the disk below `folder`. */
 void result_machine(struct result_machine *machine, const char *folder);
+
+/* Write when the load began, as "2026-12-26T20:04:01Z". Returns `text`. */
+#define RESULT_DATE_BYTES 32u
+const char *result_date_text(const struct result *result, char text[RESULT_DATE_BYTES]);
 
 /* Describe the disk in a few words. */
 #define RESULT_DISK_BYTES (4u * RESULT_TEXT_BYTES)

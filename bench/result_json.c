@@ -5,6 +5,7 @@
 #include "engine/admin/payload.h"
 #include "engine/base/assert.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -193,13 +194,14 @@ static json_t *verify_json(const struct result *result)
     }
     const struct verify_result *verify = &result->verify;
     bool read = !result->only_counted;
-    return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "by", result->verify_by,
-                     "foreign", or_null(read, integer(verify->foreign)), "acked",
-                     integer(verify->acked), "lost", integer(verify->lost), "duplicated",
-                     integer(verify->duplicated), "out_of_order",
-                     or_null(read, integer(verify->out_of_order)), "damaged",
-                     or_null(read, integer(verify->damaged)), "records", integer(verify->records),
-                     "bytes_read", or_null(read, integer(verify->bytes_read)));
+    return json_pack(
+        "{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b}", "by", result->verify_by,
+        "foreign", or_null(read, integer(verify->foreign)), "acked", integer(verify->acked), "lost",
+        integer(verify->lost), "duplicated", integer(verify->duplicated), "out_of_order",
+        or_null(read, integer(verify->out_of_order)), "damaged",
+        or_null(read, integer(verify->damaged)), "records", integer(verify->records), "bytes_read",
+        or_null(read, integer(verify->bytes_read)), "unread",
+        or_null(read, integer(verify->unread)), "beside_load", result->verified_beside_load);
 }
 
 static json_t *counts_json(const struct load_counts *counts)
@@ -213,10 +215,11 @@ static json_t *counts_json(const struct load_counts *counts)
         }
         json_object_set_new(refused, key, integer(counts->refused[i]));
     }
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "scheduled", integer(counts->scheduled),
-                     "sent", integer(counts->sent), "acked", integer(counts->acked), "unanswered",
-                     integer(counts->unanswered), "late", integer(counts->late), "refused",
-                     refused);
+    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "scheduled",
+                     integer(counts->scheduled), "sent", integer(counts->sent), "acked",
+                     integer(counts->acked), "acked_in_run", integer(counts->acked_in_run),
+                     "unsent", integer(counts->unsent), "unanswered", integer(counts->unanswered),
+                     "late", integer(counts->late), "refused", refused);
 }
 
 static json_t *writes_json(const struct result *result)
@@ -301,6 +304,21 @@ static json_t *readers_json(const struct result_readers *readers)
         "out_of_order", integer(readers->out_of_order), "compared", integer(readers->compared));
 }
 
+static json_t *cluster_json(const struct result_cluster *cluster)
+{
+    if (cluster->id == 0) {
+        return json_null();
+    }
+    json_t *addresses = json_array();
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        char address[NIC_ADDRESS_BYTES];
+        json_array_append_new(addresses,
+                              json_string(nic_address_text(cluster->addresses[i], address)));
+    }
+    return json_pack("{s:o, s:o, s:o}", "id", json_sprintf("%016" PRIx64, cluster->id), "file",
+                     text(cluster->path), "addresses", addresses);
+}
+
 static json_t *command_line_json(char *const *words)
 {
     json_t *array = json_array();
@@ -322,11 +340,16 @@ json_t *result_json(const struct result *result)
         config_json(result), "durable", result->config.durable, "valid", result->reason_count == 0,
         "invalid_reasons", reasons, "offered_per_s",
         or_null(!result->config.closed, json_real(result_per_s(result, result->counts.scheduled))),
-        "achieved_per_s", result_per_s(result, result->counts.acked), "latency_ns", "response",
+        "achieved_per_s", result_achieved_per_s(result), "latency_ns", "response",
         result_latency_json(result->response), "response_outside_pauses",
         result_latency_json(result->outside), "service", result_latency_json(result->service),
         "delay", result_latency_json(result->delay));
     ASSERT(object != NULL);
+    char date[RESULT_DATE_BYTES];
+    json_object_set_new(object, "date", json_string(result_date_text(result, date)));
+    json_object_set_new(object, "cluster", cluster_json(&result->cluster));
+    json_object_set_new(object, "refused_share", json_real(result_refused_share(result)));
+    json_object_set_new(object, "backlog_grows", json_boolean(result->backlog_grows));
     json_object_set_new(object, "latency_trusted", json_boolean(result->latency_why[0] == '\0'));
     json_object_set_new(object, "latency_why", text(result->latency_why));
     json_object_set_new(object, "pauses", pauses_json(result));

@@ -1,173 +1,130 @@
 /* run.c: see run.h.
  *
- * Invariant: this thread reads a replica (status, profile, trim bound) only while the replicas are
- * stopped, and it stops them only when the client has nothing under way.
+ * Invariant: this thread reads a replica (status, profile) only while the replicas are stopped, and
+ * it stops them only when the client has nothing under way.
  */
-#define _DEFAULT_SOURCE /* nanosleep */
 #include "bench/run.h"
 
-#include "bench/slice.h"
-#include "bench/verify.h"
+#include "bench/client_sender.h"
+#include "bench/phases.h"
 #include "engine/base/assert.h"
 #include "engine/base/clock.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
-#define UNREAD_PART      4u           /* A quarter of the log may be written and not verified. */
 #define ELECTION_WAIT_NS 10000000000u /* Longest wait for a first leader. */
-#define SETTLE_WAIT_NS   10000000000u /* Longest wait until followers know the last commit. */
-#define NAP_NS           1000000
+#define NAP_NS           1000000u
+
+/* What has grown since the start of the process. */
+struct totals {
+    struct replica_write_profile writes;
+    uint64_t wire_bytes;
+    struct cost_count watcher_cpu_ns;
+    struct cost_count verifier_cpu_ns;
+};
 
 struct run {
     struct run_config config;
     struct cluster_local cluster;
-    struct slice slice;
-    struct verify verify;
-    bool verifies;
-    struct histogram *stages;             /* STAGE_COUNT of them. */
-    struct replica_write_profile profile; /* At the end of the warm-up. */
-    /* Since then, during the slices of load: */
-    uint64_t wire_bytes;
-    struct cost_count watcher_cpu_ns;
+    struct phases phases;
+    struct client_sender sender;
+    struct verifier *verifier; /* NULL: the logs are in memory. */
+    struct histogram *stages;  /* STAGE_COUNT of them. */
+    struct totals before;      /* The last load, as the next. */
+    struct totals after;
 };
 
-static void nap(void)
+/* The replicas are stopped. */
+static struct totals totals_of(struct run *run)
 {
-    struct timespec time = {.tv_nsec = NAP_NS};
-    (void)nanosleep(&time, NULL);
-}
-
-static bool is_full(void *context)
-{
-    struct run *run = context;
-    if (!run->verifies) {
-        return false;
-    }
-    uint64_t written = cluster_local_commit_position(&run->cluster);
-    uint64_t read = verify_position(&run->verify);
-    uint64_t unread = written > read ? written - read : 0;
-    return unread > run->cluster.nodes[0].geometry.ring_bytes / UNREAD_PART ||
-           verify_is_filling(&run->verify);
-}
-
-/* Read what has become durable and committed, and let the replicas trim up to there. */
-static void verify_logs(struct run *run)
-{
-    if (!run->verifies) {
-        return;
-    }
+    struct totals sum = {
+        .watcher_cpu_ns = cost_thread_ns(run->phases.driver.watcher.thread),
+        .verifier_cpu_ns = run->verifier != NULL ? verifier_cpu_ns(run->verifier)
+                                                 : (struct cost_count){.known = true},
+    };
     for (uint32_t i = 0; i < run->config.cluster.node_count; i++) {
-        struct replica_status status;
-        replica_status(run->cluster.nodes[i].replica, &status);
-        uint64_t end = status.log_durable_position < status.commit_position
-                           ? status.log_durable_position
-                           : status.commit_position;
-        verify_scan(&run->verify, i, status.log_start_position, end);
+        struct replica_write_profile one = replica_write_profile(run->cluster.nodes[i].replica);
+        sum.writes.writes += one.writes;
+        sum.writes.pages += one.pages;
+        sum.writes.in_flight_sum += one.in_flight_sum;
     }
-    for (uint32_t i = 0; i < run->config.cluster.node_count; i++) {
-        replica_hold_trim(run->cluster.nodes[i].replica, verify_position(&run->verify));
+    for (uint32_t i = 0; i < run->cluster.ports.count; i++) {
+        sum.wire_bytes += run->cluster.ports.nics[i]->counters.rx_bytes;
     }
+    return sum;
 }
 
 /* A replica whose disk failed ends the run, even if the others still have a quorum. */
-static int check_replicas(struct run *run, struct fault *fault)
+static int check_replicas(void *context, struct fault *fault)
 {
+    struct run *run = context;
     for (uint32_t i = 0; i < run->config.cluster.node_count; i++) {
-        struct replica_status status;
-        replica_status(run->cluster.nodes[i].replica, &status);
-        if (status.failed != 0) {
+        int failed = atomic_load(&run->cluster.nodes[i].progress.failed);
+        if (failed != 0) {
             fault_set(fault, FAULT_INTERNAL, "replica %u stopped: its disk failed: %s", i + 1,
-                      strerror(-status.failed));
+                      strerror(-failed));
             return fault->code;
         }
     }
     return 0;
 }
 
-/* Return the bytes that all ports have received. The replicas are stopped. */
-static uint64_t received_bytes(const struct run *run)
-{
-    uint64_t bytes = 0;
-    for (uint32_t i = 0; i < run->cluster.ports.count; i++) {
-        bytes += run->cluster.ports.nics[i]->counters.rx_bytes;
-    }
-    return bytes;
-}
+/* ---- Around each load. ---- */
 
-static struct cost_count watcher_cpu_ns(const struct run *run)
-{
-    clockid_t clock;
-    bool found = pthread_getcpuclockid(run->slice.watcher.thread, &clock) == 0;
-    return found ? cost_clock_ns(clock) : (struct cost_count){.known = false};
-}
-
-static int load_slice(void *context, uint64_t length_ns, struct fault *fault)
+static void before_load(void *context, uint64_t length_ns, bool measured)
 {
     struct run *run = context;
-    uint64_t before_bytes = received_bytes(run);
-    struct cost_count before_ns = watcher_cpu_ns(run);
+    for (uint32_t i = 0; i < run->config.cluster.node_count; i++) {
+        replica_trace_stages(run->cluster.nodes[i].replica, measured);
+    }
+    if (run->verifier != NULL) {
+        verifier_watch(run->verifier, length_ns);
+    }
+    run->before = totals_of(run);
     cluster_local_run_replicas(&run->cluster);
-    slice_load(&run->slice, length_ns);
+}
+
+static int after_load(void *context, bool measured, struct fault *fault)
+{
+    struct run *run = context;
+    (void)measured;
     cluster_local_pause(&run->cluster);
-    cost_add_growth(&run->watcher_cpu_ns, before_ns, watcher_cpu_ns(run));
-    run->wire_bytes += received_bytes(run) - before_bytes;
-    verify_logs(run);
+    run->after = totals_of(run);
+    if (run->verifier != NULL) { /* The followers must run to learn the last commit. */
+        cluster_local_run_replicas(&run->cluster);
+        verifier_read_all(run->verifier);
+        cluster_local_pause(&run->cluster);
+    }
     return check_replicas(run, fault);
 }
 
-/* Return the log writes of all replicas since the end of the warm-up. */
-static struct replica_write_profile write_profile(struct run *run)
+static uint32_t write_pages(void *context)
 {
-    struct replica_write_profile sum = {0};
-    for (uint32_t i = 0; i < run->config.cluster.node_count; i++) {
-        struct replica_write_profile one = replica_write_profile(run->cluster.nodes[i].replica);
-        sum.writes += one.writes;
-        sum.pages += one.pages;
-        sum.in_flight_sum += one.in_flight_sum;
-    }
-    sum.writes -= run->profile.writes;
-    sum.pages -= run->profile.pages;
-    sum.in_flight_sum -= run->profile.in_flight_sum;
-    return sum;
+    const struct run *run = context;
+    uint64_t writes = run->after.writes.writes - run->before.writes.writes;
+    uint64_t pages = run->after.writes.pages - run->before.writes.pages;
+    uint64_t mean = writes > 0 ? (pages + writes / 2) / writes : 1;
+    return mean < 1 ? 1 : mean > ENTRY_PAGES_MAX ? ENTRY_PAGES_MAX : (uint32_t)mean;
 }
 
-static bool begin_floor(void *context, enum floor_mode mode, uint32_t write_pages)
-{
-    struct run *run = context;
-    cluster_local_pause(&run->cluster);
-    floor_begin(&run->cluster.floor, mode, write_pages);
-    cluster_local_run_floor(&run->cluster);
-    return true;
-}
-
-/* The floor's writes are as large as the mean write of the logs. */
-static void floor_slice(void *context)
-{
-    struct run *run = context;
-    struct replica_write_profile sum = write_profile(run);
-    uint64_t mean = sum.writes > 0 ? (sum.pages + sum.writes / 2) / sum.writes : 1;
-    mean = mean < 1 ? 1 : mean > ENTRY_PAGES_MAX ? ENTRY_PAGES_MAX : mean;
-    bool measured = slice_floor(&run->slice, (uint32_t)mean);
-    ASSERT(measured);
-    cluster_local_pause(&run->cluster);
-}
+/* ---- Opening. ---- */
 
 static int find_leader(struct run *run, struct fault *fault)
 {
+    const struct driver *driver = &run->phases.driver;
     uint64_t begin_ns = clock_now_ns();
     int leader = -1;
     cluster_local_run_replicas(&run->cluster);
     while (leader < 0 && clock_now_ns() - begin_ns < ELECTION_WAIT_NS &&
-           !slice_is_interrupted(&run->slice)) {
-        nap();
+           !driver_is_interrupted(driver)) {
+        clock_sleep_ns(NAP_NS);
         leader = cluster_local_leader(&run->cluster);
     }
     cluster_local_pause(&run->cluster);
-    if (slice_is_interrupted(&run->slice)) {
+    if (driver_is_interrupted(driver)) {
         return 0; /* The run has no load, and its result says so. */
     }
     if (leader < 0) {
@@ -178,119 +135,114 @@ static int find_leader(struct run *run, struct fault *fault)
         }
         return fault->code;
     }
-    client_set_leader(run->slice.client, (uint8_t)(leader + 1));
+    struct replica_status status;
+    replica_status(run->cluster.nodes[leader].replica, &status);
+    client_sender_set_leader(&run->sender, status.id, status.term);
     return 0;
 }
 
-/* Wait until the followers know the last commit, so that every file can be read to its end. */
-static void settle(struct run *run)
+static void get_status(void *context, uint64_t timeout_ns, struct query_answer answers[NODES_MAX])
 {
-    uint64_t begin_ns = clock_now_ns();
-    cluster_local_run_replicas(&run->cluster);
-    while (!cluster_local_is_even(&run->cluster, begin_ns) &&
-           clock_now_ns() - begin_ns < SETTLE_WAIT_NS) {
-        nap();
-    }
-    cluster_local_pause(&run->cluster);
-}
-
-static int run_slices(struct run *run, struct fault *fault)
-{
-    if (find_leader(run, fault) != 0 ||
-        slice_run(&run->slice, run->config.warmup_ns, false, fault) != 0) {
-        return fault->code;
-    }
-    load_forget(&run->slice.load);
-    run->profile = write_profile(run);
-    run->wire_bytes = 0;
-    run->watcher_cpu_ns = (struct cost_count){.known = true};
-    pid_t process = getpid();
-    cost_meter_init(&run->slice.meter, &process, 1,
-                    run->config.cluster.durable ? run->config.cluster.folder : NULL);
+    struct run *run = context;
+    (void)timeout_ns;
     for (uint32_t i = 0; i < run->config.cluster.node_count; i++) {
-        replica_trace_stages(run->cluster.nodes[i].replica, true);
+        struct cluster_progress *progress = &run->cluster.nodes[i].progress;
+        answers[i].reachable = atomic_load(&progress->failed) == 0;
+        answers[i].status.end_offset = atomic_load(&progress->end_offset);
+        answers[i].status.commit_index = atomic_load(&progress->commit_index);
+        answers[i].status.durable_index = atomic_load(&progress->durable_index);
     }
-    if (slice_run(&run->slice, run->config.load.duration_ns, run->config.cluster.floors, fault) !=
-        0) {
-        return fault->code;
-    }
-    settle(run);
-    verify_logs(run);
-    return check_replicas(run, fault);
 }
 
-/* ---- Opening. ---- */
+static int
+open_verifier(struct run *run, const volatile sig_atomic_t *interrupted, struct fault *fault)
+{
+    const struct run_config *config = &run->config;
+    struct verify_logs_config logs = {
+        .verify = {.node_count = config->cluster.node_count,
+                   .cluster = run->cluster.cluster,
+                   .payload_seed = config->load.seed,
+                   .record_bytes = config->record_bytes},
+        .retention_bytes = config->cluster.retention_bytes,
+        .status = get_status,
+        .context = run,
+        .interrupted = interrupted,
+    };
+    for (uint32_t i = 0; i < config->cluster.node_count; i++) {
+        logs.nodes[i].id = run->cluster.addresses[i].id;
+        memcpy(logs.nodes[i].path, run->cluster.nodes[i].path, PATH_MAX);
+    }
+    return config->cluster.durable ? verifier_open(&run->verifier, &logs, fault) : 0;
+}
 
-static int open_slice(struct run *run, struct fault *fault)
+static int open_client(struct run *run,
+                       const volatile sig_atomic_t *interrupted,
+                       struct sender *sender,
+                       struct fault *fault)
 {
     const struct run_config *config = &run->config;
     uint32_t node_count = config->cluster.node_count;
-    struct slice_config slice = {
+    struct client_sender_config client = {
         .client = {.cluster = run->cluster.cluster,
                    .group = CLUSTER_GROUP,
                    .node_count = node_count,
                    .payload_seed = config->load.seed},
-        .load = config->load,
+        .load = &config->load,
         .record_bytes = config->record_bytes,
-        .idle = config->cluster.idle,
-        .cpu = config->client_cpu,
-        .common_cpu = config->cluster.common_cpu,
-        .exclusive_cpu = config->client_exclusive,
-        .shares_cpu = config->client_cpu >= 0 && config->client_cpu == config->cluster.cpu,
-        .more_bytes = verify_memory_bytes(node_count) + STAGE_COUNT * sizeof(struct histogram),
+        .verifier = run->verifier,
+        .check = check_replicas,
+        .context = run,
     };
     for (uint32_t i = 0; i < node_count; i++) {
-        slice.client.nodes[i].id = run->cluster.addresses[i].id;
-        slice.client.nodes[i].address = run->cluster.addresses[i].address;
+        client.client.nodes[i].id = run->cluster.addresses[i].id;
+        client.client.nodes[i].address = run->cluster.addresses[i].address;
     }
-    if (slice_open(&run->slice, &slice, run->cluster.ports.nics[node_count], fault) != 0) {
-        return fault->code;
-    }
-    run->slice.floor_client.leader = run->cluster.addresses[0].address;
-    run->stages = mem_alloc(&run->slice.mem, "stages", STAGE_COUNT, sizeof(struct histogram), 64);
-    return 0;
-}
-
-static int open_verify(struct run *run, struct fault *fault)
-{
-    if (!run->config.cluster.durable) {
-        return 0;
-    }
-    struct verify_log logs[VOTERS_MAX];
-    uint32_t node_count = run->config.cluster.node_count;
-    for (uint32_t i = 0; i < node_count; i++) {
-        struct cluster_node *node = &run->cluster.nodes[i];
-        logs[i] = (struct verify_log){
-            .path = node->path, .store = node->store, .geometry = node->geometry};
-        replica_hold_trim(node->replica, 0);
-    }
-    struct verify_config config = {
-        .node_count = node_count,
-        .cluster = run->cluster.cluster,
-        .payload_seed = run->config.load.seed,
-        .record_bytes = run->config.record_bytes,
+    struct phases_config phases = {
+        .driver = {.idle = config->cluster.idle,
+                   .cpu = config->client_cpu,
+                   .common_cpu = config->cluster.common_cpu,
+                   .exclusive_cpu = config->client_exclusive,
+                   .shares_cpu =
+                       config->client_cpu >= 0 && config->client_cpu == config->cluster.cpu,
+                   .interrupted = interrupted},
+        .load = config->load,
+        .warmup_ns = config->warmup_ns,
+        .record_bytes = config->record_bytes,
+        .nic = run->cluster.ports.nics[node_count],
+        .more_bytes = client_sender_memory_bytes(&client) + STAGE_COUNT * sizeof(struct histogram),
     };
-    if (verify_open(&run->verify, &run->slice.mem, &config, logs, fault) != 0) {
+    run->phases.floor.local = config->cluster.floors ? &run->cluster : NULL;
+    if (phases_open(&run->phases, &phases, fault) != 0) {
         return fault->code;
     }
-    run->slice.verify = &run->verify;
-    run->verifies = true;
+    struct mem *mem = &run->phases.mem;
+    *sender = client_sender_init(&run->sender, mem, &client, phases.nic, &run->phases.load);
+    run->stages = mem_alloc(mem, "stages", STAGE_COUNT, sizeof(struct histogram), 64);
+    pid_t process = getpid();
+    cost_meter_init(&run->phases.meter, &process, 1,
+                    config->cluster.durable ? config->cluster.folder : NULL);
     return 0;
 }
 
 static void print_memory(const struct run *run)
 {
     uint64_t total_bytes =
-        cluster_local_memory_bytes(&run->cluster) + run->slice.mem.bytes + sizeof(struct run);
-    fprintf(stderr, "client and verifier:\n");
-    mem_print(&run->slice.mem, stderr);
+        cluster_local_memory_bytes(&run->cluster) + run->phases.mem.bytes + sizeof(struct run);
+    fprintf(stderr, "client:\n");
+    mem_print(&run->phases.mem, stderr);
+    if (run->verifier != NULL) {
+        fprintf(stderr, "verifier:\n");
+        mem_print(verifier_memory(run->verifier), stderr);
+        total_bytes += verifier_memory(run->verifier)->bytes;
+    }
     fprintf(stderr, "%-32s %10s   %10s   %14" PRIu64 "\n", "memory of the whole run", "", "",
             total_bytes);
 }
 
 struct run *run_open(void)
 {
-    return calloc(1, sizeof(struct run));
+    struct run *run = aligned_alloc(_Alignof(struct run), sizeof(struct run));
+    return run != NULL ? memset(run, 0, sizeof(*run)) : NULL;
 }
 
 /* ---- The result. ---- */
@@ -300,13 +252,14 @@ struct run *run_open(void)
  * benchmark's own threads. */
 static struct result_cost measured_cost(const struct run *run)
 {
-    struct result_cost cost = cost_meter_result(&run->slice.meter, COST_NO_LEADER);
+    struct result_cost cost = cost_meter_result(&run->phases.meter, COST_NO_LEADER);
     struct cost_count process_ns = cost.servers_cpu_ns;
-    struct cost_count own_ns = {cost.client_cpu_ns.known && run->watcher_cpu_ns.known,
-                                cost.client_cpu_ns.value + run->watcher_cpu_ns.value};
+    struct cost_count own_ns = cost.client_cpu_ns;
+    cost_add_growth(&own_ns, run->before.watcher_cpu_ns, run->after.watcher_cpu_ns);
+    cost_add_growth(&own_ns, run->before.verifier_cpu_ns, run->after.verifier_cpu_ns);
     cost.servers_cpu_ns.value = 0;
     cost_add_growth(&cost.servers_cpu_ns, own_ns, process_ns);
-    cost.wire_bytes = (struct cost_count){true, run->wire_bytes};
+    cost.wire_bytes = (struct cost_count){true, run->after.wire_bytes - run->before.wire_bytes};
     return cost;
 }
 
@@ -314,33 +267,34 @@ static void fill_result(struct run *run, struct result *result)
 {
     struct cluster_local *cluster = &run->cluster;
     uint32_t node_count = run->config.cluster.node_count;
-    slice_result(&run->slice, run->config.cluster.floors ? cluster->floor.config.measured : NULL,
-                 result);
+    phases_result(&run->phases, result);
+    result->cluster = (struct result_cluster){.id = cluster->cluster, .node_count = node_count};
     result->config.durable = run->config.cluster.durable;
     for (uint32_t i = 0; i < node_count; i++) {
         struct replica *replica = cluster->nodes[i].replica;
         const struct histogram *stages = replica_stages(replica);
         struct replica_status status;
         replica_status(replica, &status);
+        result->cluster.addresses[i] = cluster->addresses[i].address;
         result->config.durable = result->config.durable && status.durable;
         for (uint32_t j = 0; j < STAGE_COUNT; j++) {
             histogram_add(&run->stages[j], &stages[j]);
         }
     }
+    const struct idle *idle = &run->phases.driver.idle;
     result->stages = run->stages;
     result->config.registered = cluster_local_is_registered(cluster);
-    result->config.shares_cpu = idle_is_sharing(&run->slice.idle);
+    result->config.shares_cpu = idle_is_sharing(idle);
     result->config.client_cpu =
-        result->config.shares_cpu ? run->slice.idle.common_cpu : run->config.client_cpu;
-    struct replica_write_profile sum = write_profile(run);
-    result->writes = sum.writes;
-    result->write_pages = sum.pages;
-    result->writes_in_flight = sum.writes > 0 ? (double)sum.in_flight_sum / (double)sum.writes : 0;
+        result->config.shares_cpu ? idle->common_cpu : run->config.client_cpu;
+    uint64_t in_flight_sum = run->after.writes.in_flight_sum - run->before.writes.in_flight_sum;
+    result->writes = run->after.writes.writes - run->before.writes.writes;
+    result->write_pages = run->after.writes.pages - run->before.writes.pages;
+    result->writes_in_flight =
+        result->writes > 0 ? (double)in_flight_sum / (double)result->writes : 0;
     result->cost = measured_cost(run);
-    result->verified = run->verifies;
-    result->verify_by = "log files";
-    if (run->verifies) {
-        result->verify = verify_finish(&run->verify);
+    if (run->verifier != NULL) {
+        verifier_finish(run->verifier, result);
     }
 }
 
@@ -352,22 +306,21 @@ int run_execute(struct run *run,
 {
     ASSERT(config->load.duration_ns > 0);
     run->config = *config;
-    run->slice.owner = (struct slice_owner){.context = run,
-                                            .interrupted = interrupted,
-                                            .load = load_slice,
-                                            .is_full = is_full,
-                                            .floor = floor_slice,
-                                            .begin_floor = begin_floor};
+    struct phases_system system = {.context = run,
+                                   .before_load = before_load,
+                                   .after_load = after_load,
+                                   .write_pages = write_pages};
     FILE *memory_out = config->verbose ? stderr : NULL;
     if (cluster_local_open(&run->cluster, &config->cluster, memory_out, fault) != 0 ||
-        open_slice(run, fault) != 0 || open_verify(run, fault) != 0) {
+        open_verifier(run, interrupted, fault) != 0 ||
+        open_client(run, interrupted, &system.sender, fault) != 0) {
         return fault->code;
     }
     if (config->verbose) {
         print_memory(run);
     }
-    if (slice_start(&run->slice, run->cluster.nodes[0].thread, fault) != 0 ||
-        run_slices(run, fault) != 0) {
+    if (find_leader(run, fault) != 0 ||
+        phases_run(&run->phases, &system, run->cluster.nodes[0].thread, fault) != 0) {
         return fault->code;
     }
     fill_result(run, result);
@@ -376,10 +329,8 @@ int run_execute(struct run *run,
 
 void run_close(struct run *run)
 {
-    if (run->verifies) {
-        verify_close(&run->verify);
-    }
-    slice_close(&run->slice);
+    verifier_close(run->verifier);
+    phases_close(&run->phases);
     if (run->cluster.config.node_count > 0) {
         cluster_local_close(&run->cluster, !run->config.keep_files);
     }

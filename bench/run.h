@@ -1,8 +1,7 @@
 /* run.h: one benchmark run over replicas in this process.
  *
- * The replicas run during a slice of load. Then they stop, the log files are read up to what is
- * durable and committed, and the floor is measured on the same threads. The calling thread is the
- * client's.
+ * The replicas run during each load (bench/phases.h). They stop while the floor is measured on the
+ * same threads. The calling thread is the client's.
  */
 #ifndef BENCH_RUN_H
 #define BENCH_RUN_H

@@ -1,16 +1,9 @@
-/* run_cluster.c: see run_cluster.h.
- *
- * Invariant: the client has nothing under way while files are read, records are read back or the
- * floor is measured.
- */
-#define _DEFAULT_SOURCE /* nanosleep */
+/* run_cluster.c: see run_cluster.h. */
 #include "bench/run_cluster.h"
 
-#include "bench/check_cluster.h"
+#include "bench/client_sender.h"
 #include "bench/cost_cluster.h"
-#include "bench/floor_nodes.h"
-#include "bench/ports.h"
-#include "bench/slice.h"
+#include "bench/phases.h"
 #include "engine/admin/create_log.h"
 #include "engine/admin/health.h"
 #include "engine/admin/query.h"
@@ -21,73 +14,69 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 
-#define LEADER_WAIT_NS 10000000000ull /* Longest wait for a leader. */
-#define LEADER_NAP_NS  50000000
+#define LEADER_NAP_NS 50000000u
 
 struct run_cluster {
     struct run_cluster_config config;
-    struct slice slice;
-    struct ports ports; /* One. */
-    struct check_cluster check;
+    const volatile sig_atomic_t *interrupted;
+    uint64_t payload_seed;
+    struct phases phases;
+    struct client_sender sender;
+    struct ports ports;        /* One. */
+    struct verifier *verifier; /* NULL: the logs are in memory. */
+    struct readers *readers;   /* NULL: there are none. */
     struct cost_cluster cost;
-    bool measures;           /* The warm-up is over. */
-    struct readers *readers; /* NULL: there are none. */
-    struct floor_nodes floor;
-    char floors_why[RESULT_TEXT_BYTES]; /* Why there is no floor; empty: there is one. */
-    uint8_t leader;
-    bool has_one_leader; /* Throughout the measured load. */
-    raft_set slowed;     /* Nodes that reported a disk slowed on request. */
-    raft_set posix;      /* Nodes that reported a disk without io_uring. */
+    uint8_t leader; /* At the start, as the next. */
+    uint64_t term;
+    uint64_t leader_changes; /* Of the client, before the last load. */
+
+    /* Once the verifier is open, its thread uses the rest. */
+    struct query query;
+    bool query_is_open;
+    raft_set slowed; /* Nodes that reported a disk slowed on request. */
+    raft_set posix;  /* Nodes that reported a disk without io_uring. */
+    bool durable;    /* No node has said otherwise. */
 };
 
-static bool is_full(void *context)
+static void get_status(void *context, uint64_t timeout_ns, struct query_answer answers[NODES_MAX])
 {
     struct run_cluster *run = context;
-    return check_cluster_is_full(&run->check, client_next_sequence(run->slice.client));
+    const struct config *cluster = run->config.cluster;
+    query_status(&run->query, timeout_ns, answers);
+    run->slowed |= health_slowed(cluster, answers);
+    run->posix |= health_posix(cluster, answers);
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        run->durable = run->durable && (!answers[i].reachable || answers[i].status.durable);
+    }
 }
 
 /* Wait until a leader accepts appends. */
 static int find_leader(struct run_cluster *run, struct fault *fault)
 {
     static struct health health; /* Too large for the stack. */
-    struct query query;
-    if (query_open(&query, run->config.cluster, fault) != 0) {
-        return fault->code;
-    }
     uint64_t begin_ns = clock_now_ns();
     do {
         struct query_answer answers[NODES_MAX];
-        query_status(&query, QUERY_TIMEOUT_NS, answers);
+        get_status(run, QUERY_TIMEOUT_NS, answers);
         health_judge(&health, run->config.cluster, answers);
-        run->slowed |= health.slowed;
-        run->posix |= health.posix;
         if (!health.available) {
-            struct timespec nap = {.tv_nsec = LEADER_NAP_NS};
-            (void)nanosleep(&nap, NULL);
+            clock_sleep_ns(LEADER_NAP_NS);
         }
-    } while (!health.available && clock_now_ns() - begin_ns < LEADER_WAIT_NS &&
-             !slice_is_interrupted(&run->slice));
-    query_close(&query);
-    if (!health.available && !slice_is_interrupted(&run->slice)) {
+    } while (!health.available && clock_now_ns() - begin_ns < SENDER_PATIENCE_NS &&
+             *run->interrupted == 0);
+    if (!health.available && *run->interrupted == 0) {
         char line[HEALTH_LINE_BYTES];
         fault_set(fault, FAULT_UNAVAILABLE, "no node takes appends: %s",
                   health_line(&health, line));
         return fault->code;
     }
     run->leader = health.available ? health.leader : run->config.cluster->nodes[0].id;
+    run->term = health.term;
     return 0;
 }
 
 /* ---- The floor. ---- */
-
-static void give_up_floor(struct run_cluster *run, const char *why)
-{
-    snprintf(run->floors_why, sizeof(run->floors_why), "%.*s", (int)sizeof(run->floors_why) - 1,
-             why);
-    floor_nodes_stop(&run->floor);
-}
 
 /* Whether a process here can do what this node does in the floor. `fault` says why not. */
 static bool
@@ -95,7 +84,7 @@ can_stand_in(const struct run_cluster_config *config, uint32_t number, struct fa
 {
     const struct config_node *node = &config->cluster->nodes[number];
     struct stat status;
-    if (config->floor_namespaces[number] == NULL && !check_address_is_local(node->address)) {
+    if (config->floor_namespaces[number] == NULL && !ports_address_is_local(node->address)) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "node %u is on another machine, or in another network namespace (--floor-ns)",
                   node->id);
@@ -121,7 +110,7 @@ static void start_floor(struct run_cluster *run)
     const struct run_cluster_config *config = &run->config;
     const struct config *cluster = config->cluster;
     if (!config->floors) {
-        give_up_floor(run, "not asked for");
+        floor_run_give_up(&run->phases.floor, "not asked for");
         return;
     }
     struct floor_nodes_config floor = {.node_count = cluster->node_count,
@@ -134,7 +123,7 @@ static void start_floor(struct run_cluster *run)
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         const struct config_node *node = &cluster->nodes[i];
         if (!can_stand_in(config, i, &fault)) {
-            give_up_floor(run, fault.text);
+            floor_run_give_up(&run->phases.floor, fault.text);
             return;
         }
         uint32_t number = node->id == run->leader ? 0 : next++;
@@ -147,141 +136,84 @@ static void start_floor(struct run_cluster *run)
         floor.nodes[number].folder = node->data;
         floor.nodes[number].cpu = config->floor_cpus[i];
     }
-    if (floor_nodes_start(&run->floor, &floor, &fault) != 0) {
-        give_up_floor(run, fault.text);
-    }
+    floor_run_fork(&run->phases.floor, &floor);
 }
 
-static bool begin_floor(void *context, enum floor_mode mode, uint32_t write_pages)
+/* ---- Around each load. ---- */
+
+static void before_load(void *context, uint64_t length_ns, bool measured)
 {
     struct run_cluster *run = context;
-    return slice_begin_floor(&run->slice, mode, write_pages);
-}
-
-static void floor_slice(void *context)
-{
-    struct run_cluster *run = context;
-    if (run->floors_why[0] == '\0' &&
-        (!slice_floor(&run->slice, check_cluster_write_pages(&run->check)) ||
-         !floor_nodes_are_alive(&run->floor))) {
-        give_up_floor(run, "a process of the floor stopped answering");
-    }
-}
-
-/* ---- The load. ---- */
-
-/* A slice without any answer is an error only if there is no leader either. */
-static int load_slice(void *context, uint64_t length_ns, struct fault *fault)
-{
-    struct run_cluster *run = context;
-    struct load_counts before = run->slice.load.counts;
-    if (run->measures) {
+    if (measured) {
         cost_cluster_resume(&run->cost);
     }
-    slice_load(&run->slice, length_ns);
-    if (run->readers != NULL && readers_settle(run->readers, &run->slice.load, fault) != 0) {
-        return fault->code;
+    if (run->verifier != NULL) {
+        verifier_watch(run->verifier, length_ns);
     }
-    if (run->measures) {
-        cost_cluster_stop(&run->cost);
+    if (measured && run->readers != NULL) {
+        readers_measure(run->readers, &run->phases.load);
     }
-    check_cluster_read(&run->check, client_next_sequence(run->slice.client));
-    run->slice.verify = check_cluster_verify(&run->check);
-    const struct load_counts *counts = &run->slice.load.counts;
-    uint64_t unanswered = counts->unanswered - before.unanswered;
-    if (unanswered > 0 && unanswered == counts->sent - before.sent) {
-        if (find_leader(run, fault) != 0) {
-            return fault->code;
-        }
-        client_set_leader(run->slice.client, run->leader);
-    }
-    return 0;
+    run->leader_changes = client_counters(run->sender.client)->leader_changes;
 }
 
-static int run_slices(struct run_cluster *run, struct fault *fault)
+static int after_load(void *context, bool measured, struct fault *fault)
 {
-    struct load *load = &run->slice.load;
-    if (slice_run(&run->slice, run->config.warmup_ns, false, fault) != 0) {
-        return fault->code;
-    }
-    load_forget(load);
-    run->measures = true;
-    cost_meter_init(&run->slice.meter, run->cost.pids, run->cost.server_count, run->cost.folder);
-    if (run->readers != NULL) {
-        readers_measure(run->readers, load);
-    }
-    uint64_t leader_changes = client_counters(run->slice.client)->leader_changes;
-    if (slice_run(&run->slice, run->config.load.duration_ns, true, fault) != 0) {
-        return fault->code;
-    }
-    run->has_one_leader = client_counters(run->slice.client)->leader_changes == leader_changes;
-    if (load->counts.acked == 0 && load->counts.unanswered > 0) {
+    struct run_cluster *run = context;
+    const struct load_counts *counts = &run->phases.load.counts;
+    if (measured && counts->acked == 0 && counts->unanswered > 0 && *run->interrupted == 0) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "node %u leads, but none of %" PRIu64 " records was answered", run->leader,
-                  load->counts.unanswered);
+                  counts->unanswered);
         return fault->code;
+    }
+    if (run->readers != NULL && readers_settle(run->readers, fault) != 0) {
+        return fault->code;
+    }
+    if (measured) {
+        cost_cluster_stop(&run->cost);
+    }
+    if (run->verifier != NULL) {
+        verifier_read_all(run->verifier);
     }
     return 0;
 }
 
-/* ---- Opening. ---- */
-
-static int open_client(struct run_cluster *run, uint64_t payload_seed, struct fault *fault)
+static uint32_t write_pages(void *context)
 {
-    const struct run_cluster_config *config = &run->config;
-    const struct config *cluster = config->cluster;
-    struct nic_address addresses[VOTERS_MAX];
-    struct ports_one port = {
-        .peers = addresses,
-        .peer_count = cluster->node_count,
-        .frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN,
-    };
-    struct slice_config slice = {
-        .client = {.cluster = cluster->cluster,
-                   .node_count = cluster->node_count,
-                   .read_timeout_ns = CLIENT_READ_TIMEOUT_NS,
-                   .payload_seed = payload_seed},
-        .load = config->load,
-        .record_bytes = config->record_bytes,
-        .idle = config->idle,
-        .cpu = config->client_cpu,
-        .common_cpu = config->common_cpu,
-        .more_bytes = check_cluster_memory_bytes(cluster->node_count),
+    const struct run_cluster *run = context;
+    return run->verifier != NULL ? verifier_write_pages(run->verifier) : 1;
+}
+
+/* ---- Opening. The other threads start before this one is pinned, to keep off its CPU. ---- */
+
+static int open_verifier(struct run_cluster *run, struct fault *fault)
+{
+    const struct config *cluster = run->config.cluster;
+    struct verify_logs_config logs = {
+        .verify = {.node_count = cluster->node_count,
+                   .cluster = cluster->cluster,
+                   .payload_seed = run->payload_seed,
+                   .record_bytes = run->config.record_bytes,
+                   .shared = true},
+        .retention_bytes = cluster->retention_bytes,
+        .cluster = cluster,
+        .leader = run->leader,
+        .status = get_status,
+        .context = run,
+        .interrupted = run->interrupted,
     };
     for (uint32_t i = 0; i < cluster->node_count; i++) {
-        addresses[i] = cluster->nodes[i].address;
-        slice.client.nodes[i] = (struct client_node){cluster->nodes[i].id, addresses[i]};
+        const struct config_node *node = &cluster->nodes[i];
+        logs.nodes[i].id = node->id;
+        if (!ports_address_is_local(node->address) || node->data[0] == '\0' ||
+            !data_log_path(node->data, logs.nodes[i].path, PATH_MAX)) {
+            logs.nodes[i].path[0] = '\0';
+        }
     }
-    if (ports_open_one(&run->ports, &port, fault) != 0 ||
-        slice_open(&run->slice, &slice, run->ports.nics[0], fault) != 0) {
-        return fault->code;
-    }
-    client_set_leader(run->slice.client, run->leader);
-    run->slice.pauses.beside_nodes = check_address_is_local(addresses[0]);
-    if (run->floors_why[0] == '\0') {
-        run->slice.floor_client.leader = floor_nodes_leader(&run->floor);
-    }
-    return 0;
+    return cluster->durability != CONFIG_MEMORY ? verifier_open(&run->verifier, &logs, fault) : 0;
 }
 
-static int open_check(struct run_cluster *run, uint64_t payload_seed, struct fault *fault)
-{
-    struct check_cluster_config config = {
-        .cluster = run->config.cluster,
-        .client = run->slice.client,
-        .payload_seed = payload_seed,
-        .record_bytes = run->config.record_bytes,
-        .interrupted = run->slice.owner.interrupted,
-    };
-    if (check_cluster_open(&run->check, &run->slice.mem, &config, fault) != 0) {
-        return fault->code;
-    }
-    run->slice.verify = check_cluster_verify(&run->check);
-    return 0;
-}
-
-/* The readers' threads start before this thread is pinned, so that they do not share its CPU. */
-static int open_readers(struct run_cluster *run, uint64_t payload_seed, struct fault *fault)
+static int open_readers(struct run_cluster *run, struct fault *fault)
 {
     const struct run_cluster_config *config = &run->config;
     if (config->tail_readers == 0 && !config->catch_up_reader) {
@@ -292,35 +224,91 @@ static int open_readers(struct run_cluster *run, uint64_t payload_seed, struct f
         .leader = run->leader,
         .tail_count = config->tail_readers,
         .catch_up = config->catch_up_reader,
-        .payload_seed = payload_seed,
+        .payload_seed = run->payload_seed,
         .record_bytes = config->record_bytes,
         .duration_ns = config->load.duration_ns,
-        .interrupted = run->slice.owner.interrupted,
+        .interrupted = run->interrupted,
     };
     return readers_open(&run->readers, &readers, fault);
 }
 
+static int open_client(struct run_cluster *run, struct sender *sender, struct fault *fault)
+{
+    const struct run_cluster_config *config = &run->config;
+    struct client_sender_config client = {
+        .client = {.payload_seed = run->payload_seed},
+        .load = &config->load,
+        .record_bytes = config->record_bytes,
+        .verifier = run->verifier,
+        .readers = run->readers,
+    };
+    if (log_client_open_port(&run->ports, config->cluster, &client.client, fault) != 0) {
+        return fault->code;
+    }
+    struct phases_config phases = {
+        .driver = {.idle = config->idle,
+                   .cpu = config->client_cpu,
+                   .common_cpu = config->common_cpu,
+                   .beside_nodes = ports_address_is_local(config->cluster->nodes[0].address),
+                   .interrupted = run->interrupted},
+        .load = config->load,
+        .warmup_ns = config->warmup_ns,
+        .record_bytes = config->record_bytes,
+        .nic = run->ports.nics[0],
+        .more_bytes = client_sender_memory_bytes(&client),
+    };
+    if (phases_open(&run->phases, &phases, fault) != 0 ||
+        cost_cluster_open(&run->cost, config->cluster, phases.nic, config->floor_namespaces,
+                          fault) != 0) {
+        return fault->code;
+    }
+    *sender =
+        client_sender_init(&run->sender, &run->phases.mem, &client, phases.nic, &run->phases.load);
+    client_sender_set_leader(&run->sender, run->leader, run->term);
+    cost_meter_init(&run->phases.meter, run->cost.pids, run->cost.server_count, run->cost.folder);
+    return 0;
+}
+
+static void print_memory(const struct run_cluster *run)
+{
+    fprintf(stderr, "client:\n");
+    mem_print(&run->phases.mem, stderr);
+    if (run->verifier != NULL) {
+        fprintf(stderr, "verifier:\n");
+        mem_print(verifier_memory(run->verifier), stderr);
+    }
+}
+
 static void fill_result(struct run_cluster *run, struct result *result)
 {
-    bool floors = run->floors_why[0] == '\0';
-    slice_result(&run->slice, floors ? floor_nodes_measured(&run->floor) : NULL, result);
-    snprintf(result->floors_why, sizeof(result->floors_why), "%s", run->floors_why);
-    check_cluster_finish(&run->check, result);
+    const struct config *cluster = run->config.cluster;
+    const struct client *client = run->sender.client;
+    phases_result(&run->phases, result);
+    result->cluster =
+        (struct result_cluster){.id = cluster->cluster, .node_count = cluster->node_count};
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        result->cluster.addresses[i] = cluster->nodes[i].address;
+    }
+    if (run->verifier != NULL) {
+        verifier_finish(run->verifier, result);
+    }
     if (run->readers != NULL) {
         readers_finish(run->readers, result);
     }
-    uint32_t leader = cost_cluster_place(&run->cost, client_leader(run->slice.client));
-    result->cost =
-        cost_meter_result(&run->slice.meter, run->has_one_leader ? leader : COST_NO_LEADER);
+    bool has_one_leader = client_counters(client)->leader_changes == run->leader_changes;
+    uint32_t leader = cost_cluster_place(&run->cost, client_leader(client));
+    result->cost = cost_meter_result(&run->phases.meter, has_one_leader ? leader : COST_NO_LEADER);
     result->cost.wire_bytes = run->cost.wire_bytes;
+    result->config.durable = cluster->durability == CONFIG_DSYNC && run->durable;
     result->config.leader = run->leader;
-    result->config.slowed = run->slowed | run->check.slowed;
-    result->config.posix = run->posix | run->check.posix;
+    result->config.slowed = run->slowed;
+    result->config.posix = run->posix;
 }
 
 struct run_cluster *run_cluster_open(void)
 {
-    return calloc(1, sizeof(struct run_cluster));
+    struct run_cluster *run = aligned_alloc(_Alignof(struct run_cluster), sizeof(*run));
+    return run != NULL ? memset(run, 0, sizeof(*run)) : NULL;
 }
 
 int run_cluster_execute(struct run_cluster *run,
@@ -330,30 +318,27 @@ int run_cluster_execute(struct run_cluster *run,
                         struct fault *fault)
 {
     ASSERT(config->load.duration_ns > 0);
-    uint64_t payload_seed = random_id(); /* No record of an earlier run looks like one of this. */
     run->config = *config;
-    run->slice.owner = (struct slice_owner){.context = run,
-                                            .interrupted = interrupted,
-                                            .load = load_slice,
-                                            .is_full = is_full,
-                                            .floor = floor_slice,
-                                            .begin_floor = begin_floor};
-    if (find_leader(run, fault) != 0) {
+    run->interrupted = interrupted;
+    run->payload_seed = random_id(); /* No record of an earlier run looks like one of this. */
+    run->durable = true;
+    run->query_is_open = query_open(&run->query, config->cluster, fault) == 0;
+    if (!run->query_is_open || find_leader(run, fault) != 0) {
         return fault->code;
     }
-    start_floor(run); /* It forks, so it comes before anything stays open. */
-    if (open_readers(run, payload_seed, fault) != 0 || open_client(run, payload_seed, fault) != 0 ||
-        open_check(run, payload_seed, fault) != 0 ||
-        cost_cluster_open(&run->cost, config->cluster, run->ports.nics[0], config->floor_namespaces,
-                          fault) != 0) {
+    start_floor(run); /* It forks, so it comes before files and threads. */
+    struct phases_system system = {.context = run,
+                                   .before_load = before_load,
+                                   .after_load = after_load,
+                                   .write_pages = write_pages};
+    if (open_verifier(run, fault) != 0 || open_readers(run, fault) != 0 ||
+        open_client(run, &system.sender, fault) != 0) {
         return fault->code;
     }
-    run->slice.readers = run->readers;
     if (config->verbose) {
-        fprintf(stderr, "client and verifier:\n");
-        mem_print(&run->slice.mem, stderr);
+        print_memory(run);
     }
-    if (slice_start(&run->slice, 0, fault) != 0 || run_slices(run, fault) != 0) {
+    if (phases_run(&run->phases, &system, 0, fault) != 0) {
         return fault->code;
     }
     fill_result(run, result);
@@ -363,10 +348,12 @@ int run_cluster_execute(struct run_cluster *run,
 void run_cluster_close(struct run_cluster *run)
 {
     readers_close(run->readers);
-    floor_nodes_stop(&run->floor);
+    verifier_close(run->verifier);
     cost_cluster_close(&run->cost);
-    check_cluster_close(&run->check);
-    slice_close(&run->slice);
+    phases_close(&run->phases);
     ports_close(&run->ports);
+    if (run->query_is_open) {
+        query_close(&run->query);
+    }
     free(run);
 }

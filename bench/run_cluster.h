@@ -2,7 +2,7 @@
  *
  * This process is the client, and sends over a kernel socket. It can neither stop the nodes nor
  * read their memory: it queries their status, measures the floor in processes of its own
- * (bench/floor_nodes.h), and verifies the records as bench/check_cluster.h says.
+ * (bench/floor_nodes.h), and verifies the records as bench/verify_logs.h says.
  */
 #ifndef BENCH_RUN_CLUSTER_H
 #define BENCH_RUN_CLUSTER_H

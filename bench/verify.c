@@ -7,7 +7,6 @@
 
 #include "engine/base/assert.h"
 #include "engine/client/client.h"
-#include "storage/disk_uring.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,38 +15,18 @@
 uint64_t verify_memory_bytes(uint32_t node_count)
 {
     ASSERT(node_count <= VOTERS_MAX);
-    uint64_t each = RECOVER_BUFFER_BYTES + disk_uring_memory_bytes() + RECORD_BYTES_MAX +
-                    VERIFY_WINDOW / 8 + 4 * PAGE_BYTES;
+    uint64_t each = RECOVER_BUFFER_BYTES + RECORD_BYTES_MAX + VERIFY_WINDOW / 8 + 4 * PAGE_BYTES;
     return node_count * each + VERIFY_RUNS_MAX * sizeof(struct verify_run) + RECORD_BYTES_MAX +
            4 * PAGE_BYTES;
 }
 
-static void allocate_tables(struct verify_node *node, struct mem *mem)
-{
-    node->payload = mem_alloc(mem, "verify: one record", 1, RECORD_BYTES_MAX, 64);
-    node->seen = mem_alloc(mem, "verify: sequences seen", 1, VERIFY_WINDOW / 8, 64);
-}
-
-static int open_node(struct verify *verify,
-                     struct mem *mem,
-                     uint32_t number,
-                     const struct verify_log *log,
-                     struct fault *fault)
+static void
+init_scan(struct verify *verify, struct mem *mem, uint32_t number, const struct verify_log *log)
 {
     struct verify_node *node = &verify->nodes[number];
     uint8_t *buffer = mem_alloc(mem, "verify: read buffer", 1, RECOVER_BUFFER_BYTES, PAGE_BYTES);
-    allocate_tables(node, mem);
-    struct disk_uring_config config = {.path = log->path, .access = DISK_ACCESS_READ_SHARED};
-    node->disk = log->disk;
-    if (node->disk == NULL) {
-        int result = disk_uring_open(&node->disk, mem, &config, fault);
-        node->owned = result == 0;
-        if (result != 0) {
-            return result;
-        }
-    }
     struct scan_log scan = {
-        .disk = node->disk,
+        .disk = log->disk,
         .geometry = log->geometry,
         .cluster = verify->config.cluster,
         .store = log->store,
@@ -58,35 +37,28 @@ static int open_node(struct verify *verify,
     };
     scan_init(&node->scan, &scan, buffer, log->from.position, log->from.last);
     node->next_offset = log->from.offset;
-    return 0;
 }
 
-int verify_open(struct verify *verify,
-                struct mem *mem,
-                const struct verify_config *config,
-                const struct verify_log *logs,
-                struct fault *fault)
+void verify_init(struct verify *verify,
+                 struct mem *mem,
+                 const struct verify_config *config,
+                 const struct verify_log *logs)
 {
     ASSERT(config->node_count > 0);
-    ASSERT(config->node_count <= VOTERS_MAX);
+    ASSERT(config->node_count <= (logs != NULL ? VOTERS_MAX : 1));
     ASSERT(config->record_bytes <= RECORD_BYTES_MAX);
     *verify = (struct verify){.config = *config};
     verify->runs = mem_alloc(mem, "verify: runs of acknowledgements", VERIFY_RUNS_MAX,
                              sizeof(struct verify_run), 64);
     verify->expected = mem_alloc(mem, "verify: expected record", 1, RECORD_BYTES_MAX, 64);
-    if (logs == NULL) {
-        ASSERT(config->node_count == 1);
-        allocate_tables(&verify->nodes[0], mem);
-        return 0;
-    }
     for (uint32_t i = 0; i < config->node_count; i++) {
-        int result = open_node(verify, mem, i, &logs[i], fault);
-        if (result != 0) {
-            verify_close(verify);
-            return result;
+        struct verify_node *node = &verify->nodes[i];
+        node->payload = mem_alloc(mem, "verify: one record", 1, RECORD_BYTES_MAX, 64);
+        node->seen = mem_alloc(mem, "verify: sequences seen", 1, VERIFY_WINDOW / 8, 64);
+        if (logs != NULL) {
+            init_scan(verify, mem, i, &logs[i]);
         }
     }
-    return 0;
 }
 
 static struct verify_run *run_at(struct verify *verify, uint64_t number)
@@ -104,7 +76,10 @@ bool verify_is_filling(const struct verify *verify)
 /* Insert a run by its offset: a reply may overtake earlier ones. */
 static void insert_run(struct verify *verify, const struct verify_run *run)
 {
-    ASSERT(verify->next_run - verify->first_run < VERIFY_RUNS_MAX);
+    if (verify->next_run - verify->first_run == VERIFY_RUNS_MAX) {
+        verify->result.unread += run->count;
+        return;
+    }
     uint64_t place = verify->next_run++;
     while (place > verify->first_run) {
         const struct verify_run *before = run_at(verify, place - 1);
@@ -181,6 +156,17 @@ static void check_order(struct verify_node *node, uint64_t sequence)
     }
 }
 
+/* Pass the records of the node's current run that lie below skipped_offset. */
+static void pass_skipped(struct verify_node *node, const struct verify_run *run)
+{
+    uint64_t offset = run->first_offset + node->in_run;
+    uint64_t below = node->skipped_offset > offset ? node->skipped_offset - offset : 0;
+    uint32_t count =
+        below < run->count - node->in_run ? (uint32_t)below : run->count - node->in_run;
+    node->in_run += count;
+    node->unread += count;
+}
+
 /* If the next offset of the log was acknowledged, it must be for this sequence. */
 static void check_acknowledged(struct verify *verify, uint32_t number, uint64_t sequence)
 {
@@ -194,6 +180,10 @@ static void check_acknowledged(struct verify *verify, uint32_t number, uint64_t 
             continue;
         }
         uint64_t offset = run->first_offset + node->in_run;
+        if (offset < node->skipped_offset) {
+            pass_skipped(node, run);
+            continue;
+        }
         if (offset > node->next_offset) {
             return; /* The record was not acknowledged. */
         }
@@ -271,10 +261,28 @@ static void skip_runs(struct verify *verify, uint32_t number, uint64_t end)
     struct verify_node *node = &verify->nodes[number];
     for (; node->run < end; node->run++) {
         struct verify_run *run = run_at(verify, node->run);
+        pass_skipped(node, run);
         run->missing[number] += run->count - node->in_run;
         run->closed = true;
         node->in_run = 0;
     }
+}
+
+/* Return the lowest value that a quorum of the files does not exceed. */
+static uint64_t of_quorum(const struct verify *verify, const uint64_t values[VOTERS_MAX])
+{
+    uint32_t node_count = verify->config.node_count;
+    uint32_t quorum = verify->config.quorum > 0 ? verify->config.quorum : node_count / 2 + 1;
+    uint64_t lowest = UINT64_MAX;
+    for (uint32_t i = 0; i < node_count; i++) {
+        uint32_t as_good = 0;
+        for (uint32_t j = 0; j < node_count; j++) {
+            as_good += values[j] <= values[i];
+        }
+        lowest = as_good >= quorum && values[i] < lowest ? values[i] : lowest;
+    }
+    ASSERT(lowest != UINT64_MAX);
+    return lowest;
 }
 
 /* Free the runs that the scans of all files have passed, and count their lost records. */
@@ -290,42 +298,30 @@ static void finish_runs(struct verify *verify)
             skip_runs(verify, i, passed);
         }
     }
-    uint32_t quorum =
-        verify->config.quorum > 0 ? verify->config.quorum : verify->config.node_count / 2 + 1;
     for (; verify->first_run < passed; verify->first_run++) {
         const struct verify_run *run = run_at(verify, verify->first_run);
-        /* A run has lost as many records as the quorum-th best file lacks. */
-        uint32_t lost = run->count;
+        uint64_t missing[VOTERS_MAX] = {0};
         for (uint32_t i = 0; i < verify->config.node_count; i++) {
-            uint32_t as_good = 0;
-            for (uint32_t j = 0; j < verify->config.node_count; j++) {
-                as_good += run->missing[j] <= run->missing[i];
-            }
-            if (as_good >= quorum && run->missing[i] < lost) {
-                lost = run->missing[i];
-            }
+            missing[i] = run->missing[i];
         }
-        verify->result.lost += lost;
+        verify->result.lost += of_quorum(verify, missing);
     }
 }
 
-/* Read the entries up to a position and an index. Returns false if one cannot be read. */
-static bool read_entries(struct verify *verify,
-                         uint32_t number,
-                         uint64_t start_position,
-                         uint64_t end_position,
-                         uint64_t end_index)
+bool verify_advance(struct verify *verify, uint32_t node_number, uint64_t end_index)
 {
-    struct verify_node *node = &verify->nodes[number];
+    ASSERT(node_number < verify->config.node_count);
+    struct verify_node *node = &verify->nodes[node_number];
+    ASSERT(!node->dropped);
     uint64_t begin = node->scan.position;
     bool found = true;
-    node->scan.log.limit = start_position + node->scan.log.geometry.ring_bytes;
+    node->scan.log.limit = begin + node->scan.log.geometry.ring_bytes;
     node->scan.buffer_bytes = 0; /* It may hold old pages from behind the former end of the log. */
-    while (found && node->scan.position < end_position && node->scan.last.index < end_index) {
+    while (found && node->scan.last.index < end_index) {
         const uint8_t *entry = NULL;
         found = scan_next(&node->scan, &entry) == SCAN_ENTRY;
         if (found) {
-            check_entry(verify, number, entry);
+            check_entry(verify, node_number, entry);
         }
     }
     node->bytes_read += node->scan.position - begin;
@@ -333,32 +329,17 @@ static bool read_entries(struct verify *verify,
     return found;
 }
 
-void verify_scan(struct verify *verify,
-                 uint32_t node_number,
-                 uint64_t start_position,
-                 uint64_t end_position)
+void verify_skip(struct verify *verify, uint32_t node_number, const struct log_start *start)
 {
     ASSERT(node_number < verify->config.node_count);
     struct verify_node *node = &verify->nodes[node_number];
-    ASSERT(start_position <= node->scan.position);
-    if (!read_entries(verify, node_number, start_position, end_position, UINT64_MAX)) {
-        set_error(node, node->scan.why != NULL ? node->scan.why : "the log ends too early",
-                  node->scan.position, node->next_offset);
+    ASSERT(start->offset >= node->next_offset);
+    node->next_offset = start->offset;
+    node->skipped_offset = start->offset;
+    if (node->scan.buffer != NULL) {
+        struct scan_log log = node->scan.log;
+        scan_init(&node->scan, &log, node->scan.buffer, start->position, start->last);
     }
-}
-
-bool verify_advance(struct verify *verify,
-                    uint32_t node_number,
-                    uint64_t start_position,
-                    uint64_t end_index)
-{
-    ASSERT(node_number < verify->config.node_count);
-    struct verify_node *node = &verify->nodes[node_number];
-    ASSERT(!node->dropped);
-    if (start_position > node->scan.position) {
-        return false; /* Entries were trimmed before they were read. */
-    }
-    return read_entries(verify, node_number, start_position, UINT64_MAX, end_index);
 }
 
 void verify_drop(struct verify *verify, uint32_t node_number)
@@ -406,17 +387,6 @@ uint32_t verify_mean_pages(const struct verify *verify)
     return mean < 1 ? 1 : (uint32_t)mean;
 }
 
-uint64_t verify_position(const struct verify *verify)
-{
-    uint64_t position = UINT64_MAX;
-    for (uint32_t i = 0; i < verify->config.node_count; i++) {
-        const struct verify_node *node = &verify->nodes[i];
-        bool behind = !node->dropped && node->scan.position < position;
-        position = behind ? node->scan.position : position;
-    }
-    return position;
-}
-
 struct verify_result verify_finish(struct verify *verify)
 {
     for (uint32_t i = 0; i < verify->config.node_count; i++) {
@@ -424,8 +394,10 @@ struct verify_result verify_finish(struct verify *verify)
     }
     finish_runs(verify);
     struct verify_result *result = &verify->result;
+    uint64_t unread[VOTERS_MAX] = {0};
     for (uint32_t i = 0; i < verify->config.node_count; i++) {
         const struct verify_node *node = &verify->nodes[i];
+        unread[i] = node->dropped ? result->acked : node->unread;
         result->duplicated =
             node->duplicated > result->duplicated ? node->duplicated : result->duplicated;
         result->out_of_order =
@@ -438,15 +410,6 @@ struct verify_result verify_finish(struct verify *verify)
             result->why = node->why;
         }
     }
+    result->unread += of_quorum(verify, unread);
     return *result;
-}
-
-void verify_close(struct verify *verify)
-{
-    for (uint32_t i = 0; i < verify->config.node_count; i++) {
-        if (verify->nodes[i].owned) {
-            (void)disk_close_unless_busy(verify->nodes[i].disk);
-            verify->nodes[i].owned = false;
-        }
-    }
 }

@@ -8,9 +8,8 @@
  *     every record has the bytes that this run sent
  *     every acknowledged record is at its acknowledged offset in the files of a quorum
  *
- * It reads while the replicas are stopped, and they trim only what it has read, so the log may wrap
- * during a run of any length. Its memory depends on the number of *runs*, that is consecutive
- * acknowledgements, and not of records.
+ * It reads the logs piece by piece, so they may wrap during a run of any length. Its memory depends
+ * on the number of *runs*, that is consecutive acknowledgements, and not of records.
  *
  * In a log that other clients write too (`shared`), their records are only counted, unless one is
  * at an offset that was acknowledged to this run. Where no file can be read, the caller reads the
@@ -19,7 +18,6 @@
 #ifndef BENCH_VERIFY_H
 #define BENCH_VERIFY_H
 
-#include "engine/base/fault.h"
 #include "engine/base/limits.h"
 #include "engine/base/mem.h"
 #include "storage/disk.h"
@@ -41,8 +39,7 @@ struct verify_config {
 };
 
 struct verify_log {
-    const char *path;  /* Of a file to open, or */
-    struct disk *disk; /* the caller's open disk; NULL: `path` counts. */
+    struct disk *disk; /* The caller's. */
     uint64_t store;
     struct geometry geometry;
     struct log_start from; /* The first entry to read. */
@@ -58,12 +55,12 @@ struct verify_run {
 };
 
 struct verify_node {
-    struct disk *disk;
-    bool owned;   /* The disk was opened here. */
     bool dropped; /* Its file is not read any further. */
     struct scan scan;
     uint8_t *payload; /* Of one record. */
     uint64_t next_offset;
+    uint64_t skipped_offset; /* Records below it that were not read are unread, and not missing. */
+    uint64_t unread;
     uint64_t run;    /* The first run that the scan has not passed completely. */
     uint32_t in_run; /* Records of it that the scan has passed. */
     uint64_t *seen;  /* Bitmap over the newest VERIFY_WINDOW sequences. */
@@ -81,7 +78,8 @@ struct verify_node {
 
 struct verify_result {
     uint64_t acked;
-    uint64_t lost; /* Acknowledged, but not at their offset in the files of a quorum. */
+    uint64_t unread; /* Acknowledged, and gone before a quorum of the files was read there. */
+    uint64_t lost;   /* Acknowledged, but not at their offset in the files of a quorum. */
     uint64_t duplicated;
     uint64_t out_of_order;
     uint64_t damaged;
@@ -103,15 +101,14 @@ struct verify {
 
 uint64_t verify_memory_bytes(uint32_t node_count);
 
-/* Open the logs for reading, or with `logs` NULL and one node, prepare for verify_record(). Returns
- * 0, or -errno with `fault` set. */
-MUST_USE int verify_open(struct verify *verify,
-                         struct mem *mem,
-                         const struct verify_config *config,
-                         const struct verify_log *logs,
-                         struct fault *fault);
+/* Prepare to read the logs, or with `logs` NULL and one node, for verify_record(). */
+void verify_init(struct verify *verify,
+                 struct mem *mem,
+                 const struct verify_config *config,
+                 const struct verify_log *logs);
 
-/* `count` records from `first_sequence` on were acknowledged, at offsets from `first_offset` on. */
+/* `count` records from `first_sequence` on were acknowledged, at offsets from `first_offset` on.
+ * While the memory for runs is full, they count as unread. */
 void verify_acked(struct verify *verify,
                   uint64_t first_sequence,
                   uint64_t first_offset,
@@ -120,17 +117,12 @@ void verify_acked(struct verify *verify,
 /* Whether the runs take up half of their memory: the caller should read the logs now. */
 bool verify_is_filling(const struct verify *verify);
 
-/* Read one log up to `end_position`, which is durable and committed. `start_position` is where the
- * log starts now. */
-void verify_scan(struct verify *verify,
-                 uint32_t node,
-                 uint64_t start_position,
-                 uint64_t end_position);
-
 /* Read one log up to the entry `end_index`, which its node has reported as durable and committed.
- * Returns false if the entry cannot be read yet: the caller tries again, or drops the log. */
-MUST_USE bool
-verify_advance(struct verify *verify, uint32_t node, uint64_t start_position, uint64_t end_index);
+ * Returns false if an entry cannot be read: the caller tries again, skips, or drops the log. */
+MUST_USE bool verify_advance(struct verify *verify, uint32_t node, uint64_t end_index);
+
+/* The log no longer has the records before `start`: continue there. */
+void verify_skip(struct verify *verify, uint32_t node, const struct log_start *start);
 
 /* Read a log no further. It counts as one without the records that were not read. */
 void verify_drop(struct verify *verify, uint32_t node);
@@ -148,12 +140,7 @@ uint64_t verify_end_offset(const struct verify *verify);
 /* Return the mean pages of an entry with records, rounded, at least 1. */
 uint32_t verify_mean_pages(const struct verify *verify);
 
-/* Return up to where every log has been read. The nodes must keep what is above. */
-uint64_t verify_position(const struct verify *verify);
-
 /* Sum up, once everything is read. Acknowledged records that were not read are lost. */
 struct verify_result verify_finish(struct verify *verify);
-
-void verify_close(struct verify *verify);
 
 #endif

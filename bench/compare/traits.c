@@ -29,6 +29,7 @@ static const struct {
     [TRAIT_IDLE] = {"the idle policy", "config.idle"},
     [TRAIT_DURATION] = {"the duration"},
     [TRAIT_OUTSTANDING_MAX] = {"the limit of records under way"},
+    [TRAIT_VERIFIER] = {"the verifier's work during the load"},
     [TRAIT_CPU] = {"the machine's CPU", "env.cpu"},
     [TRAIT_CPU_COUNT] = {"the machine's number of CPUs"},
     [TRAIT_KERNEL] = {"the machine's kernel", "env.kernel"},
@@ -138,6 +139,8 @@ static void compose(json_t **texts, const json_t *result)
     /* In a closed loop this number is the load itself. */
     texts[TRAIT_OUTSTANDING_MAX] =
         optional_number_text(is_closed(result) ? NULL : input_at(result, "config.outstanding"), "");
+    texts[TRAIT_VERIFIER] =
+        json_string(json_is_true(input_at(result, "verify.beside_load")) ? "reading" : "");
     texts[TRAIT_CPU_COUNT] = optional_number_text(input_at(result, "env.cpus"), "");
 }
 

@@ -87,7 +87,7 @@ static void wait_for_work(const struct appender *appender, uint64_t until_ns)
 static int step(struct appender *appender, uint64_t until_ns, struct fault *fault)
 {
     wait_for_work(appender, until_ns);
-    (void)load_step(&appender->load, clock_now_ns(), append, appender);
+    (void)load_step(&appender->load, clock_now_ns(), UINT32_MAX, append, appender);
     (void)thole_poll(appender->client, 0);
     return check(appender, fault);
 }
@@ -97,7 +97,7 @@ void appender_begin(struct appender *appender)
     ledger_next_repetition(&appender->ledger);
     appender->unread_offset = appender->read_end;
     load_forget(&appender->load);
-    load_resume(&appender->load, clock_now_ns());
+    load_begin(&appender->load, clock_now_ns(), LOAD_ENDLESS);
 }
 
 int appender_run_for(struct appender *appender, uint64_t length_ns, struct fault *fault)

@@ -2,11 +2,9 @@
 #define _GNU_SOURCE /* pthread_setname_np */
 #include "bench/readers/reader.h"
 
-#include "engine/admin/create_log.h"
 #include "engine/base/assert.h"
 #include "engine/base/clock.h"
 
-#include <poll.h>
 #include <string.h>
 
 #define MS_NS       1000000u
@@ -29,75 +27,39 @@ static void receive_record(void *context, const struct fetch_record *record)
     tally_receive(&reader->tally, (struct tally_record){record->sequence, record->offset});
     if (!reader->catches_up && record->sequence >= atomic_load(&feed->measured_sequence)) {
         uint64_t due_ns = atomic_load(&feed->due_ns[record->sequence & (READER_DUE_SLOTS - 1)]);
+        if (atomic_load(&feed->due_end) - record->sequence > READER_DUE_SLOTS) {
+            reader->untimed++;
+            return;
+        }
         histogram_record(reader->latency, now_ns > due_ns ? now_ns - due_ns : 0);
     }
 }
 
 int reader_open(struct reader *reader, uint8_t leader, struct fault *fault)
 {
-    const struct config *cluster = reader->feed->cluster;
-    struct nic_address addresses[NODES_MAX];
-    struct ports_one port = {.peers = addresses,
-                             .peer_count = cluster->node_count,
-                             .frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN};
-    struct client_config config = {.cluster = cluster->cluster,
-                                   .id = random_id(),
-                                   .node_count = cluster->node_count,
-                                   .outstanding_max = 1,
-                                   .timeout_ns = CLIENT_READ_TIMEOUT_NS,
-                                   .seed = random_id(),
-                                   .watches_log = true};
-    for (uint32_t i = 0; i < cluster->node_count; i++) {
-        addresses[i] = cluster->nodes[i].address;
-        config.nodes[i] = (struct client_node){cluster->nodes[i].id, addresses[i]};
-    }
-    if (ports_open_one(&reader->ports, &port, fault) != 0) {
+    struct log_client_config config = {
+        .cluster = reader->feed->cluster,
+        .leader = leader,
+        .fetch = {.follows = true, .receive = receive_record, .context = reader},
+        .more_bytes = RECORD_BYTES_MAX + sizeof(struct histogram),
+    };
+    if (log_client_open(&reader->log, &config, fault) != 0) {
         return fault->code;
     }
-    if (mem_open(&reader->mem, client_memory_bytes(&config) + fetch_memory_bytes() +
-                                   RECORD_BYTES_MAX + sizeof(struct histogram) +
-                                   2ull * PAGE_BYTES) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "no memory for a reader: lower --readers");
-        return fault->code;
-    }
-    struct client *client = client_init(&reader->mem, &config, reader->ports.nics[0]);
-    struct fetch_config fetch = {.follows = true, .receive = receive_record, .context = reader};
-    client_set_leader(client, leader);
-    fetch_init(&reader->fetch, &reader->mem, client, &fetch, clock_now_ns());
-    reader->expected = mem_alloc(&reader->mem, "reader: payload", 1, RECORD_BYTES_MAX, 64);
-    reader->latency = mem_alloc(&reader->mem, "reader: latency", 1, sizeof(struct histogram), 64);
-    mem_seal(&reader->mem);
+    struct mem *mem = &reader->log.mem;
+    reader->expected = mem_alloc(mem, "reader: payload", 1, RECORD_BYTES_MAX, 64);
+    reader->latency = mem_alloc(mem, "reader: latency", 1, sizeof(struct histogram), 64);
+    mem_seal(mem);
     return 0;
 }
 
-/* Block until `fd` is readable, at most for `wait_ns`. An `fd` of -1 never is. */
-static void wait_for(int fd, uint64_t wait_ns)
-{
-    struct pollfd wanted = {.fd = fd, .events = POLLIN};
-    wait_ns = wait_ns < WAIT_MAX_NS ? wait_ns : WAIT_MAX_NS;
-    (void)poll(&wanted, 1, (int)((wait_ns + MS_NS - 1) / MS_NS));
-}
-
-void reader_poll(struct reader *reader)
-{
-    struct fetch *fetch = &reader->fetch;
-    uint64_t now_ns = clock_now_ns();
-    if (fetch_poll(fetch, now_ns) > 0 || fetch_is_done(fetch)) {
-        return;
-    }
-    uint64_t deadline_ns = fetch_deadline_ns(fetch);
-    if (deadline_ns > now_ns) {
-        wait_for(nic_wait_fd(reader->ports.nics[0]), deadline_ns - now_ns);
-    }
-}
-
 /* Continue at the start of the log. A catch-up reader need not receive what was trimmed: it is then
- * compared with the acknowledgements after the last slice. */
+ * compared with the acknowledgements after the last load. */
 static void go_to_start(struct reader *reader)
 {
     struct reader_feed *feed = reader->feed;
-    uint64_t start = reader->fetch.view.start_offset;
-    fetch_range(&reader->fetch, start, FETCH_NO_END);
+    uint64_t start = reader->log.fetch.view.start_offset;
+    fetch_range(&reader->log.fetch, start, FETCH_NO_END);
     if (!reader->catches_up || start <= reader->tally.before.end_offset) {
         return;
     }
@@ -111,8 +73,8 @@ static void go_to_start(struct reader *reader)
 /* Read once. Returns false if the reader cannot go on. */
 static bool step(struct reader *reader)
 {
-    struct fetch *fetch = &reader->fetch;
-    reader_poll(reader);
+    struct fetch *fetch = &reader->log.fetch;
+    log_client_poll(&reader->log);
     if (fetch->ended == FETCH_TRIMMED) {
         reader->trimmed += fetch->view.start_offset - fetch->offset;
         go_to_start(reader);
@@ -127,7 +89,6 @@ static bool step(struct reader *reader)
         reader->loaded_offset = fetch->offset;
     }
     if (!fetch->view_only) {
-        atomic_store(&reader->sequence, reader->tally.next_sequence);
         atomic_store(&reader->offset, fetch->offset);
     }
     return true;
@@ -145,11 +106,12 @@ static bool step_catching_up(struct reader *reader)
     uint64_t begin_ns = base_ns + feed->catch_up_ns;
     uint64_t now_ns = clock_now_ns();
     if (base_ns == 0 || now_ns < begin_ns) {
-        wait_for(-1, base_ns == 0 ? MS_NS : begin_ns - now_ns);
+        uint64_t wait_ns = base_ns == 0 ? MS_NS : begin_ns - now_ns;
+        clock_sleep_ns(wait_ns < WAIT_MAX_NS ? wait_ns : WAIT_MAX_NS);
         return true;
     }
     bool alive = step(reader);
-    const struct fetch *fetch = &reader->fetch;
+    const struct fetch *fetch = &reader->log.fetch;
     if (catch_up->ran) {
         catch_up->records = reader->delivered;
         catch_up->trimmed = reader->trimmed;
@@ -177,7 +139,7 @@ int reader_start(struct reader *reader, struct fault *fault)
     reader->is_comparable = true;
     reader->tally.before.end_offset = first_offset;
     if (!reader->catches_up) {
-        fetch_range(&reader->fetch, first_offset, FETCH_NO_END);
+        fetch_range(&reader->log.fetch, first_offset, FETCH_NO_END);
     }
     if (pthread_create(&reader->thread, NULL, thread_main, reader) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "cannot make a thread for a reader: lower --readers");
@@ -201,8 +163,5 @@ void reader_join(struct reader *reader)
 void reader_close(struct reader *reader)
 {
     reader_join(reader);
-    ports_close(&reader->ports);
-    if (reader->mem.base != NULL) {
-        mem_close(&reader->mem);
-    }
+    log_client_close(&reader->log);
 }

@@ -2,17 +2,15 @@
  *
  * It has a socket, a client and a fetch of its own, reads from the leader, and blocks while it
  * waits. A tail reader begins at the end of the log, and measures how late each record arrives. A
- * catch-up reader begins at the start of the log, and reads only while the load runs: otherwise it
- * would catch up between two slices, on idle nodes. It must not know the other readers.
+ * catch-up reader begins at the start of the log during the load, and measures how fast it reads
+ * until that ends. It must not know the other readers.
  */
 #ifndef BENCH_READERS_READER_H
 #define BENCH_READERS_READER_H
 
-#include "bench/ports.h"
+#include "bench/log_client.h"
 #include "bench/readers/tally.h"
 #include "bench/result.h"
-#include "engine/client/fetch.h"
-#include "engine/config/config.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -28,29 +26,26 @@ struct reader_feed {
     uint64_t first_offset; /* The end of the log before the run. */
     uint64_t catch_up_ns;  /* When the catch-up reader begins, in the time of the measured load. */
 
-    _Atomic uint64_t *due_ns;           /* Slot = sequence & (READER_DUE_SLOTS - 1). */
+    _Atomic uint64_t *due_ns; /* Slot = sequence & (READER_DUE_SLOTS - 1). */
+    _Atomic uint64_t due_end; /* The sequence after the newest in `due_ns`; stored before it. */
     _Atomic uint64_t measured_sequence; /* The first after the warm-up; UINT64_MAX: none yet. */
-    _Atomic uint64_t
-        base_ns; /* Monotonic clock = base + time of the measured load; 0: it stands. */
+    _Atomic uint64_t base_ns;           /* When the measured load began; 0: it has not. */
     _Atomic bool load_ended;
     _Atomic bool stop;
     pthread_mutex_t lock;
-    struct tally settled; /* Acknowledged until the end of the last slice. Under `lock`. */
+    struct tally settled; /* Acknowledged until the end of the last load. Under `lock`. */
 };
 
 struct reader {
     struct reader_feed *feed;
     bool catches_up;
-    struct ports ports; /* One. */
-    struct mem mem;
-    struct fetch fetch;
+    struct log_client log;
     uint8_t *expected; /* The payload of one record. */
     pthread_t thread;
     bool started;
 
     /* Any thread may read these: */
-    _Atomic uint64_t offset;   /* The next to receive. */
-    _Atomic uint64_t sequence; /* Above all that it has received. */
+    _Atomic uint64_t offset; /* The next to receive. */
     _Atomic bool has_failed;
 
     /* These belong to the thread until reader_join(): */
@@ -59,6 +54,7 @@ struct reader {
     bool is_comparable; /* False: a trim removed records that `tally` does not account for. */
     uint64_t delivered; /* Records, also those of other clients. */
     uint64_t trimmed;   /* Records that a trim removed before it could read them. */
+    uint64_t untimed;   /* Records whose due time had left `due_ns`. */
     struct histogram *latency;
     struct result_catch_up catch_up; /* Without `behind`. */
     uint64_t loaded_offset;          /* How far it read while the load ran. */
@@ -67,10 +63,6 @@ struct reader {
 /* Open the socket. The caller has set `feed` and `catches_up`, and zeroed the rest. Returns 0, or
  * an enum fault_code with `fault` set. The caller calls reader_close() in both cases. */
 MUST_USE int reader_open(struct reader *reader, uint8_t leader, struct fault *fault);
-
-/* Poll once, and block for a short time if there was nothing to do. Before reader_start() this
- * determines fetch.view. */
-void reader_poll(struct reader *reader);
 
 /* Start the thread, on the CPUs of the caller. Returns as reader_open(). */
 MUST_USE int reader_start(struct reader *reader, struct fault *fault);

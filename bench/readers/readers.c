@@ -20,7 +20,6 @@ struct readers {
     struct histogram *latency; /* Of all tail readers. */
     struct tally acked;        /* With the warm-up, as the next. */
     uint64_t unanswered;
-    uint64_t settled_sequence; /* The tail readers need no due time below it. */
     uint32_t count;
     struct reader all[]; /* The tail readers, then the one that catches up. */
 };
@@ -44,16 +43,16 @@ static int find_end(struct readers *readers, struct fault *fault)
     struct reader reader = {.feed = &readers->feed};
     int code = reader_open(&reader, readers->config.leader, fault);
     uint64_t give_up_ns = clock_now_ns() + PROGRESS_WAIT_NS;
-    reader.fetch.config.linearizable = true;
-    while (code == 0 && !reader.fetch.view.known && !is_interrupted(readers)) {
-        reader_poll(&reader);
-        if (!reader.fetch.view.known && clock_now_ns() > give_up_ns) {
+    reader.log.fetch.config.linearizable = true;
+    while (code == 0 && !reader.log.fetch.view.known && !is_interrupted(readers)) {
+        log_client_poll(&reader.log);
+        if (!reader.log.fetch.view.known && clock_now_ns() > give_up_ns) {
             fault_set(fault, FAULT_UNAVAILABLE,
                       "no leader answered a read within 10 s: `thole status` shows why");
             code = fault->code;
         }
     }
-    readers->feed.first_offset = reader.fetch.view.committed_offset;
+    readers->feed.first_offset = reader.log.fetch.view.committed_offset;
     readers->acked.end_offset = readers->feed.first_offset;
     readers->feed.settled = readers->acked;
     reader_close(&reader);
@@ -118,12 +117,7 @@ void readers_close(struct readers *readers)
 void readers_measure(struct readers *readers, const struct load *load)
 {
     atomic_store(&readers->feed.measured_sequence, load->next_sequence);
-}
-
-void readers_follow_clock(struct readers *readers, const struct load *load)
-{
-    bool runs = !load->stopped && atomic_load(&readers->feed.measured_sequence) != UINT64_MAX;
-    atomic_store(&readers->feed.base_ns, runs ? load->base_ns + load->intervals.begin_ns : 0);
+    atomic_store(&readers->feed.base_ns, clock_now_ns());
 }
 
 void readers_sending(struct readers *readers,
@@ -131,9 +125,10 @@ void readers_sending(struct readers *readers,
                      uint64_t first_sequence,
                      uint32_t count)
 {
+    atomic_store_explicit(&readers->feed.due_end, first_sequence + count, memory_order_relaxed);
     for (uint64_t sequence = first_sequence; sequence < first_sequence + count; sequence++) {
         atomic_store_explicit(&readers->feed.due_ns[sequence & (READER_DUE_SLOTS - 1)],
-                              load_due_ns(load, sequence), memory_order_release);
+                              load_find(load, sequence)->due_ns, memory_order_release);
     }
 }
 
@@ -147,19 +142,6 @@ void readers_completed(struct readers *readers, const struct client_completion *
         tally_add(&readers->acked, (struct tally_record){completion->first_sequence + i,
                                                          completion->first_offset + i});
     }
-}
-
-bool readers_are_behind(const struct readers *readers, const struct load *load)
-{
-    if (load->next_sequence - readers->settled_sequence < READER_DUE_SLOTS / 2) {
-        return false;
-    }
-    for (uint32_t i = 0; i < readers->config.tail_count; i++) {
-        if (atomic_load(&readers->all[i].sequence) + READER_DUE_SLOTS / 2 < load->next_sequence) {
-            return true;
-        }
-    }
-    return false;
 }
 
 /* Wait for at most `wait_ns` until the reader has passed every acknowledged record. */
@@ -198,12 +180,12 @@ settle_one(const struct readers *readers, const struct reader *reader, struct fa
     return 0;
 }
 
-int readers_settle(struct readers *readers, const struct load *load, struct fault *fault)
+int readers_settle(struct readers *readers, struct fault *fault)
 {
     (void)pthread_mutex_lock(&readers->feed.lock);
     readers->feed.settled = readers->acked;
     (void)pthread_mutex_unlock(&readers->feed.lock);
-    readers->settled_sequence = load->next_sequence;
+    atomic_store(&readers->feed.load_ended, atomic_load(&readers->feed.base_ns) != 0);
     for (uint32_t i = 0; i < readers->count; i++) {
         if (!readers->all[i].catches_up && settle_one(readers, &readers->all[i], fault) != 0) {
             return fault->code;
@@ -237,7 +219,6 @@ add_verdict(const struct readers *readers, const struct reader *reader, struct r
 
 void readers_finish(struct readers *readers, struct result *result)
 {
-    atomic_store(&readers->feed.load_ended, true);
     if (readers->count > readers->config.tail_count) {
         (void)wait_for_end(readers, &readers->all[readers->count - 1], REST_WAIT_NS);
     }
@@ -251,6 +232,7 @@ void readers_finish(struct readers *readers, struct result *result)
         histogram_add(readers->latency, reader->latency);
         if (!reader->catches_up) {
             result->readers.trimmed += reader->trimmed;
+            result->readers.untimed += reader->untimed;
             continue;
         }
         struct result_catch_up *catch_up = &result->readers.catch_up;

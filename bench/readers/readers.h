@@ -1,9 +1,10 @@
 /* readers.h: the readers of a run against running nodes (`--readers`, `--catch-up`).
  *
  * The sender's thread calls all functions here. It publishes when each record was due, and sums up
- * the acknowledgements; during a slice it takes no lock and makes no system call for the readers.
+ * the acknowledgements; during a load it takes no lock and makes no system call for the readers.
+ * The load never waits for a reader.
  *
- * Invariant: a slice begins with every tail reader at the end of the log.
+ * Invariant: a load begins with every tail reader at the end of the log.
  */
 #ifndef BENCH_READERS_READERS_H
 #define BENCH_READERS_READERS_H
@@ -34,11 +35,8 @@ struct readers;
 MUST_USE int
 readers_open(struct readers **out, const struct readers_config *config, struct fault *fault);
 
-/* The warm-up is over. */
+/* The measured load begins. */
 void readers_measure(struct readers *readers, const struct load *load);
-
-/* The load's clock has resumed, or stopped. */
-void readers_follow_clock(struct readers *readers, const struct load *load);
 
 /* The load is about to send these records. */
 void readers_sending(struct readers *readers,
@@ -48,12 +46,9 @@ void readers_sending(struct readers *readers,
 
 void readers_completed(struct readers *readers, const struct client_completion *completion);
 
-/* Whether a tail reader is so far behind that the load must wait. */
-bool readers_are_behind(const struct readers *readers, const struct load *load);
-
-/* After a slice: wait until the tail readers have every acknowledged record. Returns 0, or an enum
+/* After a load: wait until the tail readers have every acknowledged record. Returns 0, or an enum
  * fault_code with `fault` set if one has failed, or gets no record for 10 s. */
-MUST_USE int readers_settle(struct readers *readers, const struct load *load, struct fault *fault);
+MUST_USE int readers_settle(struct readers *readers, struct fault *fault);
 
 /* Stop the readers, and fill in result->readers, whose histogram lives until readers_close(). */
 void readers_finish(struct readers *readers, struct result *result);

@@ -39,6 +39,7 @@ bool measurement_read(struct measurement *measurement, json_t *result, bool stri
     figures[FIGURE_FLOOR] = number(json_object_get(result, "floors_ns"), "commit_p50");
     figures[FIGURE_ACHIEVED] = number(result, "achieved_per_s");
     measurement->is_overloaded =
+        json_is_true(json_object_get(result, "backlog_grows")) ||
         figures[FIGURE_ACHIEVED] < OVERLOADED_SHARE * number(result, "offered_per_s");
 
     json_t *refused = json_object_get(json_object_get(result, "counts"), "refused");

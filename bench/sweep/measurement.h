@@ -39,7 +39,7 @@ struct measurement {
     const char *invalid;          /* The first reason; NULL: the run is valid. */
     const char *untrusted;        /* Why its latencies are not trusted; NULL: they are. */
     uint64_t refused;             /* Records. */
-    bool is_overloaded;           /* An open loop was answered far below its rate. */
+    bool is_overloaded;           /* The system did not keep up with an open loop. */
     bool has_bad_records;         /* Lost, doubled, out of order or damaged. */
 };
 

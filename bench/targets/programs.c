@@ -89,6 +89,7 @@ open_libraft(struct target **target, const struct target_config *config, struct 
 
 const struct target_kind target_exec = {
     .name = "exec",
+    .may_lose = true,
     .open = open_exec,
     .send = line_client_send,
     .poll = line_client_poll,

@@ -48,17 +48,16 @@ static bool can_be_durable(struct proof *proof, const struct proof_config *confi
 }
 
 static int send_traced(struct proof *proof,
-                       struct sender *sender,
+                       struct target_sender *sender,
                        struct flush_trace *trace,
                        struct fault *fault)
 {
-    for (uint32_t i = 0; i < SENDS_MAX && proof->record_count < PROOF_RECORDS &&
-                         !slice_is_interrupted(sender->slice);
-         i++) {
+    for (uint32_t i = 0;
+         i < SENDS_MAX && proof->record_count < PROOF_RECORDS && *sender->interrupted == 0; i++) {
         bool acknowledged = false;
         clock_sleep_ns(i == 0 ? FIRST_QUIET_NS : QUIET_NS);
         flush_trace_open_window(trace);
-        if (sender_one(sender, &acknowledged, fault) != 0) {
+        if (target_sender_one(sender, &acknowledged, fault) != 0) {
             return fault->code;
         }
         bool flushed = flush_trace_close_window(trace) >= quorum_of(proof);
@@ -84,7 +83,7 @@ static void judge(struct proof *proof, const struct flush_trace *trace)
 }
 
 int proof_run(struct proof *proof,
-              struct sender *sender,
+              struct target_sender *sender,
               const struct proof_config *config,
               struct fault *fault)
 {
@@ -93,7 +92,7 @@ int proof_run(struct proof *proof,
     if (!can_be_durable(proof, config)) {
         return 0;
     }
-    if (slice_is_interrupted(sender->slice)) {
+    if (*sender->interrupted != 0) {
         deny(proof, "not proved, because the run was interrupted");
         return 0;
     }

@@ -8,7 +8,7 @@
 #define BENCH_TARGETS_PROOF_H
 
 #include "bench/result.h"
-#include "bench/targets/sender.h"
+#include "bench/targets/target_sender.h"
 
 #define PROOF_RECORDS 48u
 
@@ -26,9 +26,9 @@ struct proof_config {
     bool durable;                     /* False: the system was asked not to flush. */
 };
 
-/* Returns 0 whatever the proof shows, or fails as sender_one() does. */
+/* Returns 0 whatever the proof shows, or fails as target_sender_one() does. */
 MUST_USE int proof_run(struct proof *proof,
-                       struct sender *sender,
+                       struct target_sender *sender,
                        const struct proof_config *config,
                        struct fault *fault);
 

@@ -43,6 +43,7 @@ struct target {
 
 struct target_kind {
     const char *name;
+    bool may_lose; /* Its client keeps nothing for a record, so the run can give one up. */
     /* Start the servers, wait until they take records, and connect. Returns 0, or an enum
      * fault_code with `fault` set and nothing left running. */
     int (*open)(struct target **target, const struct target_config *config, struct fault *fault);

@@ -1,6 +1,6 @@
 /* target_run.c: see target_run.h.
  *
- *     start | warm-up | load <= 1 s | floor 0.5 s | ... | proof of durability | count | stop
+ *     start | the phases of bench/phases.h | proof of durability | count | stop
  *
  * The servers start before this thread becomes the client, so that they inherit neither its CPU nor
  * its short time slices.
@@ -8,16 +8,19 @@
 #define _GNU_SOURCE /* CPU sets. */
 #include "bench/targets/target_run.h"
 
+#include "bench/phases.h"
 #include "bench/processes/run_folder.h"
 #include "bench/targets/proof.h"
-#include "bench/targets/sender.h"
 #include "bench/targets/target_flags.h"
-#include "bench/targets/target_floor.h"
 #include "bench/targets/tcp_meter.h"
 #include "engine/admin/command.h"
+#include "engine/config/config.h"
 #include "engine/node/polling_thread.h"
 
 #include <sched.h>
+
+/* The port only completes the address: the kernel chooses those of the floor. */
+#define LOOPBACK "127.0.0.1:1"
 
 struct system_run {
     const struct options *options;
@@ -27,33 +30,38 @@ struct system_run {
     struct target *target; /* NULL: not open. */
     struct target facts;   /* A copy of it, which the result needs after the servers have ended. */
     struct servers servers;
-    struct target_floor floor;
-    struct slice slice;
-    struct sender sender;
+    struct ports ports; /* One, to the floor. */
+    struct phases phases;
+    struct target_sender sender;
     struct tcp_meter wire;
     struct result result;
 };
 
-/* ---- The owner of the slices. ---- */
+/* ---- Around each load. ---- */
 
-static int load_slice(void *context, uint64_t length_ns, struct fault *fault)
+static void before_load(void *context, uint64_t length_ns, bool measured)
 {
     struct system_run *run = context;
-    tcp_meter_resume(&run->wire, run->target);
-    int code = sender_load(&run->sender, length_ns, fault);
-    tcp_meter_stop(&run->wire, run->target);
-    return code;
+    (void)length_ns;
+    if (measured) {
+        tcp_meter_resume(&run->wire, run->target);
+    }
 }
 
-static void floor_slice(void *context)
+static int after_load(void *context, bool measured, struct fault *fault)
 {
     struct system_run *run = context;
-    target_floor_measure(&run->floor, &run->slice);
+    if (measured) {
+        tcp_meter_stop(&run->wire, run->target);
+    }
+    return servers_check(&run->servers, fault);
 }
 
-static bool begin_floor(void *context, enum floor_mode mode, uint32_t write_pages)
+static uint32_t write_pages(void *context)
 {
-    return slice_begin_floor(&((struct system_run *)context)->slice, mode, write_pages);
+    const struct system_run *run = context;
+    uint32_t pages = (run->options->size_bytes + PAGE_BYTES - 1) / PAGE_BYTES;
+    return pages > 0 ? pages : 1;
 }
 
 /* ---- Opening. ---- */
@@ -105,40 +113,68 @@ static int open_target(struct system_run *run, struct fault *fault)
     return 0;
 }
 
+/* The floor is that of a running cluster, with one process for each server and UDP over loopback.
+ * So it is the same for every system. */
+static int
+open_floor(struct system_run *run, const struct driver_config *driver, struct fault *fault)
+{
+    struct floor_run *floor = &run->phases.floor;
+    struct nic_address address;
+    bool parsed = config_parse_address(LOOPBACK, &address);
+    ASSERT(parsed);
+    struct floor_nodes_config nodes = {.node_count = run->target->server_count,
+                                       .durable = !run->options->memory,
+                                       .idle = driver->idle,
+                                       .common_cpu = driver->common_cpu};
+    for (uint32_t i = 0; i < nodes.node_count; i++) {
+        nodes.nodes[i].address = address;
+        nodes.nodes[i].folder = run->folder.path;
+        nodes.nodes[i].cpu = -1;
+    }
+    if (run->options->no_floor) {
+        floor_run_give_up(floor, "not asked for");
+    } else {
+        floor_run_fork(floor, &nodes);
+    }
+    address = floor_run_exists(floor) ? floor_nodes_leader(&floor->nodes) : address;
+    struct ports_one port = {.peers = &address,
+                             .peer_count = 1,
+                             .frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN};
+    return ports_open_one(&run->ports, &port, fault) != 0 ? (int)fault->code : 0;
+}
+
 static int open_client(struct system_run *run, struct fault *fault)
 {
     const struct options *options = run->options;
     int interrupt_cpu = run->result.machine.device.interrupt_cpu;
-    struct target_floor_config floor = {.wanted = !options->no_floor,
-                                        .durable = !options->memory,
-                                        .node_count = run->target->server_count,
-                                        .folder = run->folder.path};
-    struct slice_config slice = {
+    bool pins = options->cpu_count > 0;
+    struct phases_config phases = {
+        .driver = {.idle = options->idle,
+                   .cpu = pins ? options->cpus[options->cpu_count - 1] : -1,
+                   .common_cpu = pins ? -1 : polling_thread_common_cpu(interrupt_cpu),
+                   .beside_nodes = true,
+                   .interrupted = run->interrupted},
         .load = options_load(options),
+        .warmup_ns = options->warmup_ns,
         .record_bytes = options->size_bytes,
-        .idle = options->idle,
-        .cpu = options->cpu_count > 0 ? options->cpus[options->cpu_count - 1] : -1,
-        .common_cpu = options->cpu_count > 0 ? -1 : polling_thread_common_cpu(interrupt_cpu),
     };
-    run->slice.owner = (struct slice_owner){.context = run,
-                                            .interrupted = run->interrupted,
-                                            .load = load_slice,
-                                            .floor = floor_slice,
-                                            .begin_floor = begin_floor};
-    if (target_floor_open(&run->floor, &floor, &run->slice, slice, fault) != 0 ||
-        slice_start(&run->slice, 0, fault) != 0) {
+    if (open_floor(run, &phases.driver, fault) != 0) {
+        return fault->code;
+    }
+    phases.nic = run->ports.nics[0];
+    if (phases_open(&run->phases, &phases, fault) != 0) {
         return fault->code;
     }
     if (options->verbose) {
         fprintf(stderr, "client:\n");
-        mem_print(&run->slice.mem, stderr);
+        mem_print(&run->phases.mem, stderr);
     }
-    run->slice.pauses.beside_nodes = true;
     run->sender.kind = run->choice.kind;
     run->sender.target = run->target;
     run->sender.servers = &run->servers;
-    run->sender.slice = &run->slice;
-    sender_start(&run->sender);
+    run->sender.payload_seed = options->seed;
+    run->sender.record_bytes = options->size_bytes;
+    run->sender.interrupted = run->interrupted;
     return 0;
 }
 
@@ -146,18 +182,18 @@ static int open_client(struct system_run *run, struct fault *fault)
 
 static int measure(struct system_run *run, struct fault *fault)
 {
-    if (slice_run(&run->slice, run->options->warmup_ns, false, fault) != 0) {
-        return fault->code;
-    }
-    load_forget(&run->slice.load);
-    tcp_meter_forget(&run->wire);
-    cost_meter_init(&run->slice.meter, run->target->servers, run->target->server_count,
+    struct phases_system system = {.context = run,
+                                   .sender = target_sender_for_load(&run->sender),
+                                   .before_load = before_load,
+                                   .after_load = after_load,
+                                   .write_pages = write_pages};
+    cost_meter_init(&run->phases.meter, run->target->servers, run->target->server_count,
                     run->folder.path);
-    if (slice_run(&run->slice, run->options->duration_ns, true, fault) != 0) {
+    if (phases_run(&run->phases, &system, 0, fault) != 0) {
         return fault->code;
     }
-    target_floor_result(&run->floor, &run->slice, &run->result);
-    run->result.cost = cost_meter_result(&run->slice.meter, 0);
+    phases_result(&run->phases, &run->result);
+    run->result.cost = cost_meter_result(&run->phases.meter, 0);
     run->result.cost.wire_bytes = tcp_meter_result(&run->wire);
     return 0;
 }
@@ -203,7 +239,7 @@ static void fill_config(const struct system_run *run, struct result_config *conf
     config->idle_words = config->idle;
     config->client = run->choice.kind == &target_exec ? "own process, pipes" : "own process, tcp";
     config->replicas_cpu = -1;
-    config->client_cpu = run->slice.config.cpu;
+    config->client_cpu = run->phases.config.driver.cpu;
 }
 
 static int execute(struct system_run *run, struct fault *fault)
@@ -239,7 +275,8 @@ int target_run(const struct options *options)
     struct sigaction before;
     (void)sigaction(SIGPIPE, &survive, &before);
     int code = execute(&run, &fault);
-    target_floor_close(&run.floor); /* First: its processes keep the target's connections open. */
+    floor_run_close(
+        &run.phases.floor); /* First: its processes keep the target's connections open. */
     if (run.target != NULL) {
         run.choice.kind->close(run.target);
     }
@@ -247,6 +284,7 @@ int target_run(const struct options *options)
     (void)sigaction(SIGPIPE, &before, NULL);
     code = code == 0 ? options_print(options, "bench run", &run.result) : command_fail(&fault);
     json_decref(run.result.durability_proof);
-    slice_close(&run.slice);
+    phases_close(&run.phases);
+    ports_close(&run.ports);
     return code;
 }

@@ -113,12 +113,6 @@ void tcp_meter_stop(struct tcp_meter *meter, const struct target *target)
     meter->incomplete |= !before->complete || !after->complete || kept_count < before->count;
 }
 
-void tcp_meter_forget(struct tcp_meter *meter)
-{
-    meter->incomplete = false;
-    meter->sent_bytes = 0;
-}
-
 struct cost_count tcp_meter_result(const struct tcp_meter *meter)
 {
     return (struct cost_count){.known = !meter->incomplete && meter->sent_bytes > 0,

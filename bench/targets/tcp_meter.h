@@ -33,9 +33,6 @@ struct tcp_meter {
 void tcp_meter_resume(struct tcp_meter *meter, const struct target *target);
 void tcp_meter_stop(struct tcp_meter *meter, const struct target *target);
 
-/* End the warm-up: forget the spans so far. */
-void tcp_meter_forget(struct tcp_meter *meter);
-
 /* Unknown if nothing went over TCP, a server has a UDP socket, a connection was closed during a
  * span, or the kernel does not show the sockets. */
 struct cost_count tcp_meter_result(const struct tcp_meter *meter);

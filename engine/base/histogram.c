@@ -48,11 +48,12 @@ static uint64_t counter_lowest(uint32_t counter, uint64_t *highest)
     return lowest;
 }
 
-static uint64_t counter_highest(uint32_t counter)
+/* Return the highest value that this counter can have counted. */
+static uint64_t counter_value(const struct histogram *h, uint32_t counter)
 {
     uint64_t highest = 0;
     (void)counter_lowest(counter, &highest);
-    return highest;
+    return highest < h->max ? highest : h->max;
 }
 
 /* The position of the percentile among the sorted samples, from 1 (nearest rank). */
@@ -113,11 +114,11 @@ uint64_t histogram_percentile(const struct histogram *h, double percentile)
     for (uint32_t i = 0; i < HISTOGRAM_COUNTERS; i++) {
         below += h->counters[i];
         if (below >= rank) {
-            return counter_highest(i);
+            return counter_value(h, i);
         }
     }
     ASSERT(below == h->count);
-    return counter_highest(HISTOGRAM_COUNTERS - 1);
+    return counter_value(h, HISTOGRAM_COUNTERS - 1);
 }
 
 int histogram_supports(const struct histogram *h, double percentile)
@@ -175,7 +176,7 @@ void histogram_write_hgrm(const struct histogram *h, FILE *out, double unit_ns)
         if (h->counters[i] == 0) {
             continue;
         }
-        double value = (double)counter_highest(i) / unit_ns;
+        double value = (double)counter_value(h, i) / unit_ns;
         double percentile = 100.0 * (double)seen / (double)h->count;
         bool more = true;
         while (more && percentile >= level && level < HGRM_LEVEL_MAX) {

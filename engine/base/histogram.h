@@ -2,7 +2,7 @@
  *
  * Values are in ns, with three significant digits, up to 2^36 ns (about 68 s); larger ones count as
  * the highest. That makes 26 buckets of 2048 sub-buckets, and 27,648 counters. As in HdrHistogram,
- * a percentile is the highest value that its counter counts.
+ * a percentile is the highest value that its counter counts, but here it never exceeds the maximum.
  */
 #ifndef ENGINE_BASE_HISTOGRAM_H
 #define ENGINE_BASE_HISTOGRAM_H

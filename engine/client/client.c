@@ -228,6 +228,14 @@ static void skip_completed(struct client *client)
     }
 }
 
+uint32_t client_room(const struct client *client)
+{
+    uint64_t free_slots =
+        client->sent_mask + 1ull - (client->next_sequence - client->first_pending);
+    uint32_t allowed = client->config.outstanding_max - client->outstanding;
+    return allowed < free_slots ? allowed : (uint32_t)free_slots;
+}
+
 uint32_t client_send(struct client *client,
                      uint64_t now_ns,
                      const struct client_record *records,
@@ -237,8 +245,7 @@ uint32_t client_send(struct client *client,
     ASSERT(client->open.record_count == 0);
     skip_completed(client);
     uint32_t accepted = 0;
-    while (accepted < count && client->outstanding < client->config.outstanding_max &&
-           client->next_sequence - client->first_pending <= client->sent_mask) {
+    while (accepted < count && client_room(client) > 0) {
         const struct client_record *record = &records[accepted++];
         ASSERT(record->bytes <= RECORD_BYTES_MAX);
         if (record_body_bytes(record->bytes) > client->part_bytes) {
@@ -436,6 +443,34 @@ static uint64_t read_deadline_ns(const struct client *client)
     return client->read.sent_ns + (own_ns == 0 ? client->config.timeout_ns : own_ns);
 }
 
+/* Give up the first pending record, and those below `end` that were sent with it. */
+static struct client_completion give_up_first(struct client *client, uint64_t end)
+{
+    struct client_completion completion = {
+        .first_sequence = client->first_pending,
+        .outcome = CLIENT_UNANSWERED,
+    };
+    complete_records(client, end, &completion);
+    client->counters.records_unanswered += completion.count;
+    skip_completed(client);
+    return completion;
+}
+
+uint32_t client_give_up(struct client *client,
+                        uint64_t end_sequence,
+                        client_complete complete,
+                        void *context)
+{
+    ASSERT(end_sequence <= client->next_sequence);
+    uint32_t work = 0;
+    skip_completed(client);
+    for (; client->first_pending < end_sequence; work++) {
+        struct client_completion completion = give_up_first(client, end_sequence);
+        complete(context, &completion);
+    }
+    return work;
+}
+
 /* Complete records and the read whose timeout has passed. Try another leader if the presumed one
  * has answered nothing since such a record was sent. */
 static uint32_t
@@ -449,16 +484,10 @@ expire(struct client *client, uint64_t now_ns, client_complete complete, void *c
         if (now_ns - sent_ns < client->config.timeout_ns) {
             break;
         }
-        struct client_completion completion = {
-            .first_sequence = client->first_pending,
-            .outcome = CLIENT_UNANSWERED,
-        };
-        complete_records(client, end, &completion);
-        client->counters.records_unanswered += completion.count;
+        struct client_completion completion = give_up_first(client, end);
         if (sent_ns >= client->leader_since_ns && sent_ns >= client->answered_ns) {
             client_choose_random_leader(client, now_ns);
         }
-        skip_completed(client);
         complete(context, &completion);
         work++;
     }

@@ -116,6 +116,17 @@ MUST_USE uint32_t client_send(struct client *client,
                               const struct client_record *records,
                               uint32_t count);
 
+/* Return how many records client_send() accepts now. An old record without an answer lowers this,
+ * because the client remembers only so many records after it. */
+uint32_t client_room(const struct client *client);
+
+/* Complete the records below `end_sequence` as unanswered now. Returns the number of completions.
+ */
+uint32_t client_give_up(struct client *client,
+                        uint64_t end_sequence,
+                        client_complete complete,
+                        void *context);
+
 /* Receive replies, and call `complete` for records that are answered or whose timeout has passed.
  * `complete` may call client_send(). It may be NULL while no record is unanswered. Returns
  * the number of frames and completions. */

@@ -49,17 +49,11 @@ bool idle_thread_has_one_cpu(void)
     return sched_getaffinity(0, sizeof(set), &set) == 0 && CPU_COUNT(&set) == 1;
 }
 
-void idle_init(
-    struct idle *idle, enum idle_mode mode, const int *fds, uint32_t fd_count, bool exclusive_core)
+void idle_set_fds(struct idle *idle, const int *fds, uint32_t fd_count)
 {
-    ASSERT((uint32_t)mode < MODE_COUNT);
     ASSERT(fd_count <= IDLE_FDS_MAX);
-    *idle = (struct idle){.mode = mode,
-                          .exclusive_core = exclusive_core,
-                          .common_cpu = -1,
-                          .next_ns = UINT64_MAX,
-                          .nap_end_ns = UINT64_MAX,
-                          .wake_ns = IDLE_WAKE_MAX_NS};
+    idle->lacks_fd = false;
+    idle->fd_count = 0;
     for (uint32_t i = 0; i < fd_count; i++) {
         if (fds[i] < 0) {
             idle->lacks_fd = true;
@@ -67,6 +61,19 @@ void idle_init(
         }
         idle->fds[idle->fd_count++] = (struct pollfd){.fd = fds[i], .events = POLLIN};
     }
+}
+
+void idle_init(
+    struct idle *idle, enum idle_mode mode, const int *fds, uint32_t fd_count, bool exclusive_core)
+{
+    ASSERT((uint32_t)mode < MODE_COUNT);
+    *idle = (struct idle){.mode = mode,
+                          .exclusive_core = exclusive_core,
+                          .common_cpu = -1,
+                          .next_ns = UINT64_MAX,
+                          .nap_end_ns = UINT64_MAX,
+                          .wake_ns = IDLE_WAKE_MAX_NS};
+    idle_set_fds(idle, fds, fd_count);
     polling_thread_init();
     idle->knows_waits = polling_thread_waited(&idle->waited_ns);
     /* A write, so that the process gets the variable's page now and not at the first pause. */

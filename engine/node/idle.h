@@ -92,6 +92,9 @@ struct idle {
 void idle_init(
     struct idle *idle, enum idle_mode mode, const int *fds, uint32_t fd_count, bool exclusive_core);
 
+/* Replace the descriptors of idle_init(). */
+void idle_set_fds(struct idle *idle, const int *fds, uint32_t fd_count);
+
 /* Let `auto` move this thread to `cpu` and back, as engine/node/cpu_sharing.h decides. All loops of
  * a process get the same CPU, from polling_thread_common_cpu(). -1: the thread does not move. */
 void idle_share_cpu(struct idle *idle, int cpu);

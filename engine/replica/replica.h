@@ -191,8 +191,8 @@ struct replica_write_profile {
 };
 struct replica_write_profile replica_write_profile(const struct replica *replica);
 
-/* Propose no trim beyond this position, because the caller reads the log's file. UINT64_MAX: no
- * limit, the default. */
+/* For tests that need a full log: propose no trim beyond this position. UINT64_MAX: no limit, the
+ * default. */
 void replica_hold_trim(struct replica *replica, uint64_t position);
 
 /* The sessions as of the last applied entry, for checkers. Every replica derives the same ones from

@@ -1,8 +1,10 @@
 # The benchmark. Each folder has the tests of one of its commands.
 foreach name, parts : {
+  'bench_arithmetic': ['load/test_arithmetic.c', bench],
   'bench_child': [['failover/test_child.c', '../../bench/processes/child.c'], base],
   'bench_cost': ['results/test_cost.c', bench],
   'bench_intervals': ['results/test_intervals.c', bench],
+  'bench_load': ['load/test_load.c', bench],
   'bench_sweep_search': ['sweep/test_search.c', bench],
   'bench_tally': ['results/test_tally.c', bench],
   'failover_ledger': [
@@ -25,6 +27,7 @@ foreach name, parts : {
   'flags': ['sweep/test_flags.py', ['default', 'asan']],
   'folder': ['results/test_folder.py', ['default', 'asan']],
   'hlog_java': ['results/test_hlog_java.py', ['peers']],
+  'overload': ['load/test_overload.py', ['default', 'asan', 'tsan']],
   'page': ['report/test_page.py', ['peers']],
   'peers_script': ['peers/test_script.py', ['default']],
   'peers_servers': ['peers/test_servers.py', ['peers']],

@@ -32,7 +32,7 @@ QUICK = [*SMALL, "--no-floor"]  # The floor spins for more than half a second.
 PATIENCE_S = 120  # Of every wait: what has not come by then never will.
 # The reasons for an invalid run that a slow host explains.
 LATE = re.compile("of the scheduled sends|the sender's own delay|of a closed loop were not answered"
-                  "|no record was acknowledged")
+                  "|no record was acknowledged|the backlog grows|the log was full")
 PAGE = 4096
 
 

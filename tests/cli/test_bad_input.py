@@ -321,7 +321,7 @@ class Load(Case):
         return found
 
     def run_in_time(self, *arguments):
-        """The client gives up a record after a second, which only a quiet host can promise."""
+        """Only a quiet host can promise that no port drops a frame."""
         found = self.run_load(lambda found: True, *arguments, first_ms=1000)
         self.assertEqual(found["counts"]["unanswered"], 0)
         return found
@@ -344,8 +344,9 @@ class Load(Case):
         self.assertEqual(found["config"]["outstanding"], 512)
 
     def test_a_full_log_says_full(self):
-        self.run_load(lambda found: found["counts"]["refused"]["full"] > 0, *self.FULL,
-                      first_ms=400)
+        found = self.run_load(lambda found: found["counts"]["refused"]["full"] > 0, *self.FULL,
+                              first_ms=400)
+        self.assertIs(found["valid"], False)
 
     @support.part("measure")
     def test_a_busy_or_full_log_answers_every_request(self):

@@ -261,7 +261,8 @@ class Result(Case):
         self.assertGreater(found["verify"]["acked"], 1000)
         for wrong in ["lost", "duplicated", "out_of_order", "damaged"]:
             self.assertEqual(found["verify"][wrong], 0)
-        self.assertGreaterEqual(found["verify"]["records"], found["verify"]["acked"])
+        verify = found["verify"]
+        self.assertGreaterEqual(verify["records"] + verify["unread"], verify["acked"])
         # Fewer than 100,000 samples have too few beyond p99.99.
         self.assertIsNone(found["latency_ns"]["response"]["p99_99"])
         self.assertIsNotNone(found["latency_ns"]["response"]["p50"])
@@ -315,13 +316,13 @@ class Result(Case):
         self.assertIn(process.returncode, [0, 1])
         regions = [int(found) for found in
                    re.findall(r"used, with alignment .* of (\d+)$", process.stderr, re.M)]
-        self.assertEqual(len(regions), 3, "replica 1, each of the others, client and verifier")
+        self.assertEqual(len(regions), 4, "replica 1, each of the others, client, verifier")
         floors = re.findall(r"^floor: requests ", process.stderr, re.M)
         self.assertEqual(len(floors), 1, "all nodes share one table")
         ports = int(re.search(r"^ports: .* = +(\d+)$", process.stderr, re.M).group(1))
         self.assertGreater(ports, 4 * 2047 * 8192, "a port's buffers, each of a frame")
         total = int(re.search(r"^memory of the whole run +(\d+)$", process.stderr, re.M).group(1))
-        told = regions[0] + 2 * regions[1] + regions[2] + ports
+        told = regions[0] + 2 * regions[1] + regions[2] + regions[3] + ports
         self.assertGreaterEqual(total, told)
         self.assertLess(total, told + (1 << 20))
 

@@ -30,7 +30,6 @@ unit_tests = {
   'base_quota': [base],
   'base_ring': [base, threads],
   'base_units': [base],
-  'bench_load': [bench],
   'bench_pauses': [bench],
   'bench_result': [bench, declare_dependency(sources: files('../../engine/admin/payload.c'))],
   'bench_verify': [bench],

@@ -100,6 +100,8 @@ static void values_use_the_same_counters_as_in_hdrhistogram(void **state)
         histogram_reset(&histogram);
         histogram_record(&histogram, cases[i].value);
         assert_true(histogram.counters[cases[i].counter] == 1);
+        assert_true(histogram_percentile(&histogram, 50) == cases[i].value); /* The maximum. */
+        histogram_record(&histogram, HISTOGRAM_VALUE_MAX);
         assert_true(histogram_percentile(&histogram, 50) == cases[i].highest);
     }
 }

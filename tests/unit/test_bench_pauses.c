@@ -25,7 +25,7 @@ static void open_load(bool shared_cpu)
     pauses.shared_cpu = shared_cpu;
     load.pauses = &pauses;
     sampled_ns = 0;
-    load_resume(&load, 0);
+    load_begin(&load, 0, LOAD_ENDLESS);
     pauses_begin(&pauses, &load.effect, 0);
 }
 
@@ -249,9 +249,9 @@ static void overlapping_pauses_count_once_in_the_total(void **state)
  */
 static void stall_and_send(void)
 {
-    assert_int_equal(load_step(&load, 0, send_nothing, NULL), 1);
+    assert_int_equal(load_step(&load, 0, UINT32_MAX, send_nothing, NULL), 1);
     pauses_gap(&pauses, 500000, 20 * MS + 500000);
-    assert_int_equal(load_step(&load, 20 * MS + 500000, send_nothing, NULL), 20);
+    assert_int_equal(load_step(&load, 20 * MS + 500000, UINT32_MAX, send_nothing, NULL), 20);
     load_answered(&load, 0, 21, WIRE_OK, 21 * MS);
     assert_false(pauses_are_settled(&pauses));
 }
@@ -260,9 +260,8 @@ static void finish(void)
 {
     add_punctual_sample(sampled_ns + TICK_NS);
     assert_true(pauses_are_settled(&pauses));
-    load_stop(&load, sampled_ns);
     pauses_end(&pauses, sampled_ns);
-    load_finish(&load);
+    load_remove_pauses(&load);
 }
 
 static void delay_excludes_a_pause(void **state)
@@ -276,7 +275,8 @@ static void delay_excludes_a_pause(void **state)
     assert_int_equal(load.delay->max, 0);
     assert_int_equal(load.response->count, 21); /* Responses include the pause. */
     assert_true(load.response->max >= 20 * MS);
-    assert_int_equal(load.outside->count, 0); /* All records were under way during the pause. */
+    assert_int_equal(load.outside->count, 1); /* The last was due only 0.5 ms before its end. */
+    assert_int_equal(load.outside->max, 500000);
 }
 
 static void delay_includes_the_work_of_the_sender(void **state)
@@ -310,9 +310,9 @@ static void delay_excludes_only_the_paused_part(void **state)
 static void short_wait_is_excluded_from_the_delay_but_is_no_pause(void **state)
 {
     (void)state;
-    assert_int_equal(load_step(&load, 0, send_nothing, NULL), 1);
+    assert_int_equal(load_step(&load, 0, UINT32_MAX, send_nothing, NULL), 1);
     pauses_gap(&pauses, MS - 50000, MS + 100000);
-    assert_int_equal(load_step(&load, MS + 100000, send_nothing, NULL), 1);
+    assert_int_equal(load_step(&load, MS + 100000, UINT32_MAX, send_nothing, NULL), 1);
     load_answered(&load, 0, 2, WIRE_OK, 2 * MS);
     struct pauses_sample sample = sample_at(2 * MS);
     sample.threads[PAUSES_SENDER].waited_ns = 150000;
@@ -334,7 +334,24 @@ static void delay_includes_a_pause_of_the_replicas_alone(void **state)
     finish();
     assert_int_equal(load.effect.sum.count, 1);
     assert_int_equal(load.delay->max, 19 * MS + 500000);
-    assert_int_equal(load.outside->count, 0);
+    assert_int_equal(load.outside->max, 6 * MS); /* 15 of the 21 ms. */
+}
+
+static void pause_explains_only_its_own_length_of_a_longer_stall(void **state)
+{
+    (void)state;
+    assert_int_equal(load_step(&load, 0, UINT32_MAX, send_nothing, NULL), 1);
+    add_punctual_sample(400 * MS);
+    pauses_gap(&pauses, 400 * MS, 420 * MS);
+    struct pauses_sample sample = sample_at(420 * MS);
+    sample.threads[PAUSES_REPLICAS].waited_ns = 20 * MS; /* The same pause. */
+    pauses_sample(&pauses, &sample);
+    load_answered(&load, 0, 1, WIRE_OK, 8000 * MS);
+    add_punctual_sample(8000 * MS);
+    finish();
+    assert_int_equal(load.effect.sum.total_ns, 20 * MS);
+    assert_int_equal(load.outside->count, 1);
+    assert_int_equal(load.outside->max, 7980 * MS);
 }
 
 static void oldest_record_is_judged_early_when_too_many_wait(void **state)
@@ -346,7 +363,7 @@ static void oldest_record_is_judged_early_when_too_many_wait(void **state)
     assert_int_equal(pauses.record_tail - pauses.record_head, PAUSES_RECORDS_MAX);
     pauses_end(&pauses, 2 * MS);
     assert_true(pauses_are_settled(&pauses));
-    assert_int_equal(load.effect.response->count, 0);
+    assert_int_equal(load.effect.response_measured->count, 0);
 }
 
 int main(void)
@@ -379,6 +396,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(short_wait_is_excluded_from_the_delay_but_is_no_pause,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(delay_includes_a_pause_of_the_replicas_alone, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(pause_explains_only_its_own_length_of_a_longer_stall, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(oldest_record_is_judged_early_when_too_many_wait, setup,
                                         teardown),

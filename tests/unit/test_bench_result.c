@@ -44,7 +44,7 @@ static int reset_result(void **state)
                    .arrivals = "poisson",
                    .client = "test",
                    .rate_per_s = 1000},
-        .counts = {.scheduled = 10000, .sent = 10000, .acked = 10000},
+        .counts = {.scheduled = 10000, .sent = 10000, .acked = 10000, .acked_in_run = 10000},
         .load_s = 10,
         .response = &response,
         .outside = &outside,
@@ -265,7 +265,7 @@ static uint32_t reasons_with_an_absent_sender(bool machine)
     load_init(&load, &mem, &config);
     pauses_init(&pauses, &mem);
     load.pauses = &pauses;
-    load_resume(&load, 0);
+    load_begin(&load, 0, LOAD_ENDLESS);
     pauses_begin(&pauses, &load.effect, 0);
     uint64_t now_ns = 0;
     for (uint64_t ms = 0; ms < 1000; ms++) {
@@ -282,15 +282,14 @@ static uint32_t reasons_with_an_absent_sender(bool machine)
         add_sample(&pauses, machine ? before_ns + 1000 * US : now_ns, now_ns);
         for (uint64_t i = 0; i < 10; i++) { /* Outside the gaps every answer takes 90 us. */
             uint64_t first = load.next_sequence;
-            uint32_t sent = load_step(&load, now_ns + i * 100 * US, send_nothing, NULL);
+            uint32_t sent = load_step(&load, now_ns + i * 100 * US, UINT32_MAX, send_nothing, NULL);
             load_answered(&load, first, sent, WIRE_OK, now_ns + i * 100 * US + 90 * US);
         }
         now_ns += 990 * US;
     }
     add_sample(&pauses, now_ns, now_ns);
-    load_stop(&load, now_ns);
     pauses_end(&pauses, now_ns);
-    load_finish(&load);
+    load_remove_pauses(&load);
     result.counts = load.counts;
     result.response = load.response;
     result.outside = load.outside;

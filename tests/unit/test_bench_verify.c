@@ -50,8 +50,7 @@ static struct world *open_world(bool shared, uint32_t quorum)
                                    .record_bytes = RECORD_BYTES,
                                    .shared = shared,
                                    .quorum = quorum};
-    struct fault fault = {0};
-    assert_int_equal(verify_open(&w->verify, &w->mem, &config, w->logs, &fault), 0);
+    verify_init(&w->verify, &w->mem, &config, w->logs);
     return w;
 }
 
@@ -62,7 +61,6 @@ static struct world *open_plain_world(void)
 
 static void close_world(struct world *w)
 {
-    verify_close(&w->verify);
     for (uint32_t i = 0; i < NODES; i++) {
         disk_close(w->disks[i]);
     }
@@ -135,7 +133,7 @@ static void append_all(struct world *w, const uint64_t *sequences, uint32_t coun
 static struct verify_result finish(struct world *w)
 {
     for (uint32_t i = 0; i < NODES; i++) {
-        verify_scan(&w->verify, i, 0, w->position[i]);
+        assert_true(verify_advance(&w->verify, i, w->index[i]));
     }
     return verify_finish(&w->verify);
 }
@@ -155,7 +153,7 @@ static void log_with_all_acknowledged_records_is_clean(void **state)
     append_all(w, (uint64_t[]){1, 2, 3}, 3);
     verify_acked(&w->verify, 1, 0, 3);
     for (uint32_t i = 0; i < NODES; i++) {
-        verify_scan(&w->verify, i, 0, w->position[i]);
+        assert_true(verify_advance(&w->verify, i, w->index[i]));
     }
     append_all(w, (uint64_t[]){7, 8}, 2); /* 4 to 6 were refused, 8 was not answered. */
     verify_acked(&w->verify, 7, 3, 1);
@@ -242,9 +240,10 @@ static void record_in_a_damaged_page_is_lost(void **state)
                              .buffer = w->entry};
         assert_int_equal(disk_transfer(w->disks[i], &io), 0);
     }
-    struct verify_result result = finish(w);
-    assert_int_equal(result.lost, 1);
-    assert_non_null(result.why);
+    for (uint32_t i = 0; i < NODES; i++) {
+        assert_int_equal(verify_advance(&w->verify, i, 2), i == 2);
+    }
+    assert_int_equal(verify_finish(&w->verify).lost, 1);
     close_world(w);
 }
 
@@ -295,7 +294,7 @@ static void foreign_record_at_an_acknowledged_offset_is_a_loss(void **state)
 static void advance_all(struct world *w, uint32_t first)
 {
     for (uint32_t i = first; i < NODES; i++) {
-        assert_true(verify_advance(&w->verify, i, 0, w->index[i]));
+        assert_true(verify_advance(&w->verify, i, w->index[i]));
     }
 }
 
@@ -335,11 +334,33 @@ static void advance_fails_if_the_file_is_short_or_trimmed(void **state)
     (void)state;
     struct world *w = open_world(true, 0);
     append_all(w, (uint64_t[]){1}, 1);
-    assert_false(verify_advance(&w->verify, 0, 0, 2));
+    assert_false(verify_advance(&w->verify, 0, 2));
     append(w, 0, (uint64_t[]){2}, 1);
-    assert_true(verify_advance(&w->verify, 0, 0, 2)); /* The log has grown. */
-    assert_false(verify_advance(&w->verify, 1, SEGMENT_BYTES_MIN, 1));
+    assert_true(verify_advance(&w->verify, 0, 2)); /* The log has grown. */
     close_world(w);
+}
+
+/* The acknowledgement of the third record arrives after the skip. */
+static void skipped_records_are_unread_and_not_lost(void **state)
+{
+    (void)state;
+    for (uint32_t skipping = 1; skipping <= NODES; skipping++) {
+        struct world *w = open_plain_world();
+        append_all(w, (uint64_t[]){1, 2, 4}, 3);
+        verify_acked(&w->verify, 1, 0, 2);
+        struct log_start start = {
+            .position = w->position[0], .last = {.term = 1, .index = 1}, .offset = 3};
+        for (uint32_t i = 0; i < skipping; i++) {
+            verify_skip(&w->verify, i, &start);
+        }
+        append_all(w, (uint64_t[]){5, 7}, 2);
+        verify_acked(&w->verify, 4, 2, 3); /* The log has 7 instead of 6. */
+        struct verify_result result = finish(w);
+        assert_int_equal(result.acked, 5);
+        assert_int_equal(result.unread, skipping > 1 ? 3 : 0);
+        assert_int_equal(result.lost, 1);
+        close_world(w);
+    }
 }
 
 static void records_that_were_read_back_replace_a_file(void **state)
@@ -353,8 +374,7 @@ static void records_that_were_read_back_replace_a_file(void **state)
                                    .record_bytes = RECORD_BYTES,
                                    .shared = true};
     static struct verify verify;
-    struct fault fault = {0};
-    assert_int_equal(verify_open(&verify, &mem, &config, NULL, &fault), 0);
+    verify_init(&verify, &mem, &config, NULL);
     verify_acked(&verify, 5, 10, 3);
     assert_int_equal(verify_end_offset(&verify), 13);
     uint8_t payload[RECORD_BYTES];
@@ -368,7 +388,6 @@ static void records_that_were_read_back_replace_a_file(void **state)
     assert_int_equal(result.acked, 3);
     assert_int_equal(result.records, 3);
     assert_int_equal(result.lost, 1);
-    verify_close(&verify);
     mem_close(&mem);
 }
 
@@ -388,6 +407,7 @@ int main(void)
         cmocka_unit_test(dropped_file_loses_no_records_while_a_quorum_remains),
         cmocka_unit_test(dropped_file_loses_records_if_all_files_are_needed),
         cmocka_unit_test(advance_fails_if_the_file_is_short_or_trimmed),
+        cmocka_unit_test(skipped_records_are_unread_and_not_lost),
         cmocka_unit_test(records_that_were_read_back_replace_a_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -46,7 +46,7 @@ static void work_of_the_sender_is_no_pause(void **state)
     struct pauses_effect effect = {.intervals = &intervals,
                                    .delay_measured = &histograms[0],
                                    .delay_corrected = &histograms[1],
-                                   .response = &histograms[2]};
+                                   .response_measured = &histograms[2]};
     watcher_init(&watcher, &mem);
     pauses_init(&pauses, &mem);
     assert_int_equal(watcher_start(&watcher, 0, &fault), 0);

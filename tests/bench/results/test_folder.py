@@ -77,7 +77,10 @@ class Folder(Case):
         total = {key: sum(interval[key] for interval in intervals)
                  for key in ["acked", "length_s", "pauses", "pause_ns"]}
         self.assertEqual(total["acked"], found["counts"]["acked"])
-        self.assertAlmostEqual(total["acked"] / total["length_s"], found["achieved_per_s"], 2)
+        duration_s = found["config"]["duration_s"]
+        self.assertGreaterEqual(total["length_s"] + 1e-6, duration_s)
+        self.assertAlmostEqual(found["counts"]["acked_in_run"] / duration_s,
+                               found["achieved_per_s"], 2)
         self.assertEqual(total["pauses"], found["pauses"]["count"])
         self.assertEqual(total["pause_ns"], found["pauses"]["total_ns"])
         self.assertEqual(max(interval["max"] or 0 for interval in intervals),
@@ -91,14 +94,15 @@ class Folder(Case):
         for (start_s, length_s, max_ms, text), interval in zip(lines, intervals, strict=True):
             histogram = decode(text)
             whole += histogram
-            self.assertEqual(histogram.total(), interval["acked"])
+            self.assertEqual(histogram.total(), interval["acked"] + interval["unanswered"])
             self.assertAlmostEqual(float(start_s), interval["start_s"], 5)
             self.assertAlmostEqual(float(length_s), interval["length_s"], delta=1e-6)
             self.assertEqual(round(float(max_ms) * 1e6), interval["max"] or 0)
             for at in [50, 90, 99]:
                 expected = min(percentile(histogram, at), interval["max"]) if histogram else None
                 self.assertEqual(interval[f"p{at}"], expected)
-        self.assertEqual(percentile(whole, 50), found["latency_ns"]["response"]["p50"])
+        response = found["latency_ns"]["response"]
+        self.assertEqual(min(percentile(whole, 50), response["max"]), response["p50"])
 
     def check_headline_and_costs(self, report, found):
         headline = re.match(r"(\d+) records/s, (p99 ([\d.]+) us|too few for a p99), durable",

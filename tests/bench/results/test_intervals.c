@@ -35,12 +35,18 @@ static int close_load(void **state)
 
 static void send_at(uint64_t now_ns)
 {
-    assert_int_equal(load_step(&load, now_ns, send_nowhere, NULL), 1);
+    assert_int_equal(load_step(&load, now_ns, UINT32_MAX, send_nowhere, NULL), 1);
 }
 
 static void answer_at(uint64_t now_ns)
 {
     load_answered(&load, load.next_sequence - 1, 1, WIRE_OK, now_ns);
+}
+
+static void stop_at(uint64_t now_ns)
+{
+    load_stop(&load, now_ns);
+    load_finish(&load, now_ns);
 }
 
 static void every_duration_has_between_48_and_120_intervals(void **state)
@@ -57,69 +63,81 @@ static void every_duration_has_between_48_and_120_intervals(void **state)
 static void record_belongs_to_the_interval_of_its_answer(void **state)
 {
     (void)state;
-    load_resume(&load, SECOND);
+    load_begin(&load, SECOND, LOAD_ENDLESS);
     send_at(SECOND + 5 * MS);
     answer_at(SECOND + 32 * MS);
-    load_stop(&load, SECOND + 45 * MS);
-    assert_int_equal(intervals_count(&load.intervals), 5);
+    stop_at(SECOND + 45 * MS);
+    assert_int_equal(load.intervals.count, 5);
     for (uint32_t i = 0; i < 5; i++) {
-        assert_int_equal(load.intervals.slots[i].acked, i == 3);
+        assert_int_equal(load.intervals.slots[i].counts.acked, i == 3);
         assert_int_equal(intervals_lasted_ns(&load.intervals, i), i < 4 ? 10 * MS : 5 * MS);
     }
     assert_int_equal(load.intervals.slots[3].max_ns, 27 * MS);
 }
 
-static void time_between_slices_is_in_no_interval(void **state)
+static void intervals_go_on_until_the_last_answer(void **state)
 {
     (void)state;
-    load_resume(&load, 0);
+    load_begin(&load, 0, 20 * MS);
     send_at(19 * MS);
-    load_stop(&load, 20 * MS);
-    answer_at(70 * MS);
-    load_resume(&load, 5 * SECOND);
-    send_at(5 * SECOND);
-    answer_at(5 * SECOND + MS);
-    load_stop(&load, 5 * SECOND + 10 * MS);
-    assert_int_equal(intervals_count(&load.intervals), 3);
-    assert_int_equal(load.intervals.slots[1].max_ns, 51 * MS);
-    assert_int_equal(load.intervals.slots[2].max_ns, MS);
+    answer_at(77 * MS);
+    load_finish(&load, 77 * MS);
+    assert_int_equal(load.intervals.count, 8);
+    assert_int_equal(load.intervals.slots[7].max_ns, 58 * MS);
+    assert_int_equal(load.counts.acked_in_run, 0);
+}
+
+static void short_last_interval_joins_the_one_before(void **state)
+{
+    (void)state;
+    load_begin(&load, 0, 20 * MS);
+    send_at(11 * MS);
+    load_answered(&load, 0, 1, WIRE_FULL, 12 * MS);
+    send_at(19 * MS);
+    load_finish(&load, 21 * MS);
+    assert_int_equal(load.intervals.count, 2);
+    assert_int_equal(intervals_lasted_ns(&load.intervals, 1), 11 * MS);
+    assert_int_equal(load.intervals.slots[1].counts.refused, 1);
+    assert_int_equal(load.intervals.slots[1].counts.unanswered, 1);
+    assert_int_equal(load.intervals.slots[1].counters[histogram_counter(2 * MS)], 1);
 }
 
 static void intervals_begin_after_the_warm_up(void **state)
 {
     (void)state;
-    load_resume(&load, 0);
+    load_begin(&load, 0, LOAD_ENDLESS);
     send_at(0);
     answer_at(3 * MS);
-    load_stop(&load, 1505 * MS);
+    stop_at(1505 * MS);
     load_forget(&load);
-    assert_int_equal(intervals_count(&load.intervals), 0);
-    load_resume(&load, 2 * SECOND);
+    load_begin(&load, 2 * SECOND, LOAD_ENDLESS);
     send_at(2 * SECOND + 8 * MS);
     answer_at(2 * SECOND + 9 * MS);
-    load_stop(&load, 2 * SECOND + 10 * MS);
-    assert_int_equal(intervals_count(&load.intervals), 1);
-    assert_int_equal(load.intervals.slots[0].acked, 1);
+    stop_at(2 * SECOND + 10 * MS);
+    assert_int_equal(load.intervals.count, 1);
+    assert_int_equal(load.intervals.slots[0].counts.acked, 1);
     assert_int_equal(load.intervals.slots[0].max_ns, MS);
 }
 
 static void last_interval_holds_what_exceeds_the_duration(void **state)
 {
     (void)state;
-    load_resume(&load, 0);
+    load_begin(&load, 0, LOAD_ENDLESS);
     send_at(0);
     answer_at(100 * SECOND);
-    load_stop(&load, 100 * SECOND);
-    assert_int_equal(intervals_count(&load.intervals), 100);
-    assert_int_equal(intervals_lasted_ns(&load.intervals, 99), 99 * SECOND + 10 * MS);
-    assert_int_equal(load.intervals.slots[99].counters[HISTOGRAM_COUNTERS - 1], 1);
+    stop_at(100 * SECOND);
+    assert_int_equal(load.intervals.count, INTERVALS_SLOTS_MAX);
+    assert_int_equal(intervals_lasted_ns(&load.intervals, INTERVALS_SLOTS_MAX - 1),
+                     100 * SECOND - 10 * MS * (INTERVALS_SLOTS_MAX - 1));
+    assert_int_equal(load.intervals.slots[INTERVALS_SLOTS_MAX - 1].counters[HISTOGRAM_COUNTERS - 1],
+                     1);
 }
 
 static void pause_counts_once_and_its_time_is_divided(void **state)
 {
     (void)state;
     static const uint64_t expected_ns[] = {0, 3 * MS, 10 * MS, 4 * MS, 0};
-    load_resume(&load, 0);
+    load_begin(&load, 0, LOAD_ENDLESS);
     intervals_add_pause(&load.intervals, 17 * MS, 34 * MS, 1);
     for (uint32_t i = 0; i < 5; i++) {
         assert_int_equal(load.intervals.slots[i].pause_count, i == 1);
@@ -133,7 +151,9 @@ int main(void)
         cmocka_unit_test(every_duration_has_between_48_and_120_intervals),
         cmocka_unit_test_setup_teardown(record_belongs_to_the_interval_of_its_answer, open_load,
                                         close_load),
-        cmocka_unit_test_setup_teardown(time_between_slices_is_in_no_interval, open_load,
+        cmocka_unit_test_setup_teardown(short_last_interval_joins_the_one_before, open_load,
+                                        close_load),
+        cmocka_unit_test_setup_teardown(intervals_go_on_until_the_last_answer, open_load,
                                         close_load),
         cmocka_unit_test_setup_teardown(intervals_begin_after_the_warm_up, open_load, close_load),
         cmocka_unit_test_setup_teardown(last_interval_holds_what_exceeds_the_duration, open_load,

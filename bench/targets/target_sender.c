@@ -1,0 +1,136 @@
+/* target_sender.c: see target_sender.h. */
+#include "bench/targets/target_sender.h"
+
+#include "engine/base/clock.h"
+#include "engine/client/client.h"
+
+#include <inttypes.h>
+#include <poll.h>
+
+#define CHECK_NS 100000000u /* Of silence; then the sender checks that the servers run. */
+
+static void send_records(void *context, uint64_t first_sequence, uint32_t count, uint64_t now_ns)
+{
+    struct target_sender *sender = context;
+    ASSERT(first_sequence == sender->sent);
+    if (sender->outstanding == 0) {
+        sender->answered_ns = now_ns;
+    }
+    sender->outstanding += count;
+    for (uint32_t i = 0; i < count; i++) {
+        client_fill_payload(sender->payload_seed, sender->sent, sender->payload,
+                            sender->record_bytes);
+        sender->kind->send(sender->target, sender->sent++, sender->payload);
+    }
+}
+
+static void receive_answer(void *context, uint64_t sequence, bool acknowledged)
+{
+    struct target_sender *sender = context;
+    bool is_under_way = sender->load != NULL
+                            ? load_find(sender->load, sequence) != NULL
+                            : sender->outstanding == 1 && sequence == sender->sent - 1;
+    if (!is_under_way && sender->given_up > 0 && sequence < sender->given_up_end) {
+        sender->given_up--;
+        sender->acked += acknowledged;
+        if (sender->load != NULL) {
+            sender->load->counts.late++;
+        }
+        return;
+    }
+    if (!is_under_way) {
+        sender->stray_sequence = sender->has_stray ? sender->stray_sequence : sequence;
+        sender->has_stray = true;
+        return;
+    }
+    sender->answered_ns = clock_now_ns();
+    sender->answered_end = sequence < sender->answered_end ? sender->answered_end : sequence + 1;
+    sender->outstanding--;
+    sender->acked += acknowledged;
+    if (sender->load != NULL) {
+        load_answered(sender->load, sequence, 1, acknowledged ? WIRE_OK : WIRE_BUSY,
+                      sender->answered_ns);
+    }
+}
+
+/* A record is lost if the system has answered a later one. A system that loses records can also
+ * lose the last ones of a load. */
+static void give_up_lost(struct target_sender *sender, struct load *load, uint64_t now_ns)
+{
+    while (load->outstanding > 0 && now_ns - load_oldest(load)->sent_ns >= SENDER_PATIENCE_NS) {
+        uint64_t sequence = load_oldest(load)->sequence;
+        bool is_last = now_ns >= load->end_ns && !load_is_due(load, now_ns);
+        if (sequence >= sender->answered_end && !(is_last && sender->given_up_end > 0)) {
+            return;
+        }
+        load_unanswered(load, sequence, 1, now_ns);
+        sender->outstanding--;
+        sender->given_up++;
+        sender->given_up_end = sequence + 1;
+    }
+}
+
+static int check_silence(struct target_sender *sender, uint64_t now_ns, struct fault *fault)
+{
+    if (sender->outstanding == 0 || now_ns < sender->answered_ns + CHECK_NS ||
+        now_ns < sender->checked_ns + CHECK_NS) {
+        return 0;
+    }
+    sender->checked_ns = now_ns;
+    if (servers_check(sender->servers, fault) != 0) {
+        return fault->code;
+    }
+    if (now_ns < sender->answered_ns + SENDER_PATIENCE_NS) {
+        return 0;
+    }
+    char messages[CHILD_TEXT_BYTES];
+    fault_set(fault, FAULT_UNAVAILABLE,
+              "%.64s has not answered for %llu s; records under way: %u; its leader: %s",
+              sender->servers->system, SENDER_PATIENCE_NS / CLOCK_NS_PER_S, sender->outstanding,
+              child_last_messages(&sender->servers->processes[0], messages));
+    return fault->code;
+}
+
+static int poll_target(void *context, struct load *load, uint64_t now_ns, struct fault *fault)
+{
+    struct target_sender *sender = context;
+    sender->load = load;
+    int count = sender->kind->poll(sender->target, receive_answer, sender, fault);
+    if (sender->has_stray) {
+        fault_set(fault, FAULT_FAILED, "%.64s answered record %" PRIu64 "%s",
+                  sender->servers->system, sender->stray_sequence,
+                  sender->stray_sequence < sender->sent ? " twice" : ", which was not sent");
+        return -1;
+    }
+    if (count == 0 && load != NULL && sender->kind->may_lose) {
+        give_up_lost(sender, load, now_ns);
+    }
+    return count == 0 && check_silence(sender, now_ns, fault) != 0 ? -1 : count;
+}
+
+struct sender target_sender_for_load(struct target_sender *sender)
+{
+    ASSERT(sender->record_bytes <= sizeof(sender->payload));
+    return (struct sender){.context = sender,
+                           .descriptor = sender->target->descriptor,
+                           .send = send_records,
+                           .poll = poll_target};
+}
+
+int target_sender_one(struct target_sender *sender, bool *acknowledged, struct fault *fault)
+{
+    ASSERT(sender->outstanding == 0);
+    struct pollfd answer = {.fd = sender->target->descriptor, .events = POLLIN};
+    uint64_t acked = sender->acked;
+    send_records(sender, sender->sent, 1, clock_now_ns());
+    while (sender->outstanding > 0 && *sender->interrupted == 0) {
+        if (poll_target(sender, NULL, clock_now_ns(), fault) < 0) {
+            return fault->code;
+        }
+        if (sender->outstanding > 0) {
+            (void)poll(&answer, 1, CHECK_NS / 1000000u);
+        }
+    }
+    *acknowledged = sender->acked > acked;
+    return 0;
+}

@@ -1,0 +1,43 @@
+/* target_sender.h: the sender to another system (bench/sender.h), over the client of its target.
+ *
+ * It also notices a server that has ended, is silent, or answers wrongly. This module must not know
+ * which system it sends to. One thread.
+ */
+#ifndef BENCH_TARGETS_TARGET_SENDER_H
+#define BENCH_TARGETS_TARGET_SENDER_H
+
+#include "bench/sender.h"
+#include "bench/targets/servers.h"
+#include "bench/targets/target.h"
+
+struct target_sender {
+    /* The caller sets these, and zeroes the rest. */
+    const struct target_kind *kind;
+    struct target *target;
+    struct servers *servers;
+    uint64_t payload_seed;
+    uint32_t record_bytes;
+    const volatile sig_atomic_t *interrupted;
+
+    uint8_t payload[RECORD_BYTES_MAX];
+    struct load *load; /* That gets the answers; NULL: they are to target_sender_one(). */
+    uint64_t sent;     /* Since the start, as the next: also in the warm-up and one at a time. */
+    uint64_t acked;
+    uint32_t outstanding;
+    uint64_t given_up;     /* Records that may still get a late answer. */
+    uint64_t given_up_end; /* The sequence after the newest that was given up. */
+    uint64_t answered_end; /* The sequence after the newest that was answered. */
+    uint64_t answered_ns;  /* The last answer, or the last send while nothing was under way. */
+    uint64_t checked_ns;   /* The last check that the servers run. */
+    bool has_stray;        /* An answer was to a record that was not under way. */
+    uint64_t stray_sequence;
+};
+
+struct sender target_sender_for_load(struct target_sender *sender);
+
+/* Send one record that is not measured, and wait for its answer. Only after the last load. Returns
+ * 0, or an enum fault_code with `fault` set. */
+MUST_USE int
+target_sender_one(struct target_sender *sender, bool *acknowledged, struct fault *fault);
+
+#endif

@@ -1,0 +1,260 @@
+/* test_load.c: the schedule of the load, its records under way, and its counts. */
+#include "bench/load.h"
+#include "bench/log_size.h"
+#include "tests/support/cmocka.h"
+
+#include <math.h>
+
+#define MS 1000000ull
+
+struct sent {
+    uint64_t first;
+    uint64_t count;
+    uint64_t calls;
+};
+
+static void count_send(void *context, uint64_t first_sequence, uint32_t count, uint64_t now_ns)
+{
+    (void)now_ns;
+    struct sent *sent = context;
+    if (sent->calls == 0) {
+        sent->first = first_sequence;
+    }
+    assert_int_equal(first_sequence, sent->first + sent->count);
+    sent->count += count;
+    sent->calls++;
+}
+
+static struct mem mem;
+static struct load load;
+
+static void open_load(struct load_config config)
+{
+    assert_int_equal(mem_open(&mem, load_memory_bytes(&config)), 0);
+    load_init(&load, &mem, &config);
+}
+
+static int close_load(void **state)
+{
+    (void)state;
+    mem_close(&mem);
+    return 0;
+}
+
+static void open_loop_sends_records_when_they_are_due(void **state)
+{
+    (void)state;
+    open_load((struct load_config){.uniform = true, .rate_per_s = 1000, .outstanding_max = 64});
+    struct sent sent = {0};
+    load_begin(&load, 5 * MS, LOAD_ENDLESS);
+    assert_int_equal(load_step(&load, 5 * MS, UINT32_MAX, count_send, &sent),
+                     1); /* The first is due at once. */
+    assert_int_equal(load_step(&load, 5 * MS + MS - 1, UINT32_MAX, count_send, &sent), 0);
+    assert_int_equal(load_deadline_ns(&load), 6 * MS);
+    assert_int_equal(load_step(&load, 8 * MS, UINT32_MAX, count_send, &sent), 3);
+}
+
+static void response_counts_from_the_due_time_and_service_from_the_send(void **state)
+{
+    (void)state;
+    open_load((struct load_config){.uniform = true, .rate_per_s = 1000, .outstanding_max = 64});
+    struct sent sent = {0};
+    load_begin(&load, 0, LOAD_ENDLESS);
+    assert_int_equal(load_step(&load, 4 * MS, UINT32_MAX, count_send, &sent), 5);
+    load_answered(&load, 0, 5, WIRE_OK, 6 * MS);
+    assert_int_equal(load.response->max, 6 * MS);
+    assert_int_equal(load.service->max, 2 * MS);
+    assert_int_equal(load.delay->max, 4 * MS);
+    assert_int_equal(load.counts.acked, 5);
+    assert_int_equal(load.outstanding, 0);
+}
+
+static void delay_excludes_the_wait_for_room(void **state)
+{
+    (void)state;
+    open_load((struct load_config){.uniform = true, .rate_per_s = 1000, .outstanding_max = 2});
+    struct sent sent = {0};
+    load_begin(&load, 0, LOAD_ENDLESS);
+    assert_int_equal(load_step(&load, 1 * MS, UINT32_MAX, count_send, &sent), 2);
+    assert_int_equal(load_step(&load, 9 * MS, UINT32_MAX, count_send, &sent), 0);
+    assert_int_equal(load_deadline_ns(&load), UINT64_MAX);
+    load_answered(&load, 0, 2, WIRE_OK, 10 * MS);
+    assert_int_equal(load_step(&load, 10 * MS, UINT32_MAX, count_send, &sent), 2);
+    assert_int_equal(load.delay->max, 1 * MS);
+    load_answered(&load, 2, 2, WIRE_OK, 11 * MS);
+    assert_int_equal(load.response->max, 10 * MS); /* Due at 1 ms: the wait is in the response. */
+}
+
+static void record_without_an_answer_holds_up_no_other_one(void **state)
+{
+    (void)state;
+    open_load((struct load_config){.uniform = true, .rate_per_s = 1000, .outstanding_max = 8});
+    struct sent sent = {0};
+    load_begin(&load, 0, LOAD_ENDLESS);
+    for (uint64_t i = 0; i < 1000; i++) {
+        assert_int_equal(load_step(&load, i * MS, UINT32_MAX, count_send, &sent), 1);
+        load_answered(&load, i, i % 200 != 3, WIRE_OK, i * MS);
+    }
+    assert_int_equal(load_oldest(&load)->sequence, 3);
+    for (uint64_t i = 0; i < 1010; i++) {
+        assert_int_equal(load_find(&load, i) != NULL, i % 200 == 3 && i < 1000);
+    }
+    load_answered(&load, 403, 1, WIRE_OK, 1000 * MS);
+    assert_int_equal(load.response->max, 597 * MS);
+}
+
+static void sender_without_room_delays_records(void **state)
+{
+    (void)state;
+    open_load((struct load_config){.uniform = true, .rate_per_s = 1000, .outstanding_max = 64});
+    struct sent sent = {0};
+    load_begin(&load, 0, LOAD_ENDLESS);
+    assert_int_equal(load_step(&load, 0, 0, count_send, &sent), 0);
+    assert_int_equal(load_step(&load, 9 * MS, 3, count_send, &sent), 3);
+    load_answered(&load, 0, 3, WIRE_OK, 10 * MS);
+    assert_int_equal(load.delay->max, 0);
+    assert_int_equal(load.response->max, 10 * MS);
+}
+
+static void rate_far_above_the_capacity_is_counted_whole(void **state)
+{
+    (void)state;
+    open_load((struct load_config){.rate_per_s = LOAD_RATE_MAX, .outstanding_max = 1});
+    load_begin(&load, 0, 60000 * MS);
+    load_finish(&load, 60000 * MS);
+    assert_int_equal(load.counts.scheduled, 6000000000ull);
+    assert_int_equal(load.response->count, load.counts.unsent);
+    assert_in_range(histogram_percentile(load.response, 50), 29900 * MS, 30100 * MS);
+}
+
+static void poisson_gaps_are_exponential_in_a_schedule_with_an_end(void **state)
+{
+    (void)state;
+    open_load((struct load_config){.rate_per_s = 1000, .outstanding_max = 20000, .seed = 5});
+    struct sent sent = {0};
+    load_begin(&load, 0, 20000 * MS);
+    assert_in_range(load_step(&load, 10000 * MS, UINT32_MAX, count_send, &sent), 9650, 10350);
+    (void)load_step(&load, 20000 * MS, UINT32_MAX, count_send, &sent);
+    assert_int_equal(sent.count, 20000);
+    for (uint32_t means = 1; means <= 3; means++) {
+        double longer = 0;
+        for (uint64_t i = 1; i < sent.count; i++) {
+            longer += load_find(&load, i)->due_ns - load_find(&load, i - 1)->due_ns > means * MS;
+        }
+        assert_true(fabs(longer / 20000 - exp(-(double)means)) < 0.015);
+    }
+}
+
+static void step_in_the_delay_is_no_growing_backlog(void **state)
+{
+    (void)state;
+    struct backlog backlog;
+    backlog_begin(&backlog, 0, 10000 * MS);
+    for (uint64_t ms = 0; ms < 10000; ms++) {
+        backlog_record(&backlog, ms * MS, (ms + (ms < 6100 ? 10 : 900)) * MS, 1);
+    }
+    assert_false(backlog_grows(&backlog, 1000));
+}
+
+/* One of two queues is overloaded, and the other keeps its records fast. */
+static void backlog_grows_although_half_of_the_records_are_fast(void **state)
+{
+    (void)state;
+    struct backlog backlog;
+    backlog_begin(&backlog, 0, 3000 * MS);
+    for (uint64_t ms = 0; ms < 3000; ms++) {
+        backlog_record(&backlog, ms * MS, (ms % 2 == 0 ? ms + 1 : ms * 3 / 2) * MS, 1);
+    }
+    assert_true(backlog_grows(&backlog, 1000));
+}
+
+static void log_holds_the_load_if_limit_and_disk_allow_it(void **state)
+{
+    (void)state;
+    struct load_config config = {.rate_per_s = 1000, .duration_ns = 5000 * MS};
+    assert_int_equal(log_size_for(&config, 256, UINT64_MAX), LOG_SIZE_MIN_BYTES);
+    config.duration_ns = 100000 * MS;
+    uint64_t bytes = log_size_for(&config, 256, UINT64_MAX);
+    assert_in_range(bytes, 100000ull * PAGE_BYTES, 2 * 100000ull * PAGE_BYTES);
+    assert_int_equal(log_size_for(&config, 256, 2 * bytes - 1), LOG_SIZE_MIN_BYTES);
+    config.duration_ns = 1000000 * MS;
+    assert_int_equal(log_size_for(&config, 256, UINT64_MAX), LOG_SIZE_MIN_BYTES);
+}
+
+static void records_that_were_due_and_never_sent_count_as_scheduled(void **state)
+{
+    (void)state;
+    open_load((struct load_config){.uniform = true, .rate_per_s = 1000, .outstanding_max = 4});
+    struct sent sent = {0};
+    load_begin(&load, 0, LOAD_ENDLESS);
+    assert_int_equal(load_step(&load, 100 * MS, UINT32_MAX, count_send, &sent), 4);
+    load_stop(&load, 100 * MS);
+    load_finish(&load, 300 * MS);
+    assert_int_equal(load.counts.unsent, 96);
+    assert_int_equal(load.response->count, 100);
+    assert_int_equal(load.response->max, 300 * MS);
+    assert_in_range(histogram_percentile(load.response, 0), 201 * MS, 202 * MS);
+    assert_int_equal(load.counts.unanswered, 4);
+    assert_int_equal(load.counts.scheduled, 100);
+    assert_int_equal(load.counts.sent, 4);
+}
+
+static void refused_and_late_answers_have_counts_of_their_own(void **state)
+{
+    (void)state;
+    open_load((struct load_config){.closed = true, .outstanding_max = 4});
+    struct sent sent = {0};
+    load_begin(&load, 0, LOAD_ENDLESS);
+    assert_int_equal(load_step(&load, 1, UINT32_MAX, count_send, &sent), 4);
+    load_answered(&load, 0, 1, WIRE_BUSY, 2);
+    load_answered(&load, 1, 2, WIRE_OK, 2);
+    load_unanswered(&load, 3, 1, 3);
+    load_answered(&load, 3, 1, WIRE_OK, 3);
+    load_answered(&load, 70, 1, WIRE_OK, 3);
+    assert_int_equal(load.counts.refused[WIRE_BUSY], 1);
+    assert_int_equal(load.counts.acked, 2);
+    assert_int_equal(load.counts.unanswered, 1);
+    assert_int_equal(load.counts.late, 2);
+    assert_int_equal(load_step(&load, 4, UINT32_MAX, count_send, &sent),
+                     4); /* Each client sends again. */
+}
+
+static void poisson_arrivals_keep_the_rate_and_repeat_with_their_seed(void **state)
+{
+    (void)state;
+    uint64_t counts[2];
+    for (uint32_t i = 0; i < 2; i++) {
+        open_load((struct load_config){.rate_per_s = 100000, .outstanding_max = 65536, .seed = 42});
+        struct sent sent = {0};
+        load_begin(&load, 0, LOAD_ENDLESS);
+        counts[i] = load_step(&load, 500 * MS, UINT32_MAX, count_send, &sent);
+        mem_close(&mem);
+    }
+    assert_int_equal(counts[0], counts[1]);
+    assert_in_range(counts[0], 48000, 52000); /* 50,000 +- 9 standard deviations. */
+    open_load((struct load_config){.closed = true, .outstanding_max = 1});
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(open_loop_sends_records_when_they_are_due, close_load),
+        cmocka_unit_test_teardown(response_counts_from_the_due_time_and_service_from_the_send,
+                                  close_load),
+        cmocka_unit_test_teardown(delay_excludes_the_wait_for_room, close_load),
+        cmocka_unit_test_teardown(record_without_an_answer_holds_up_no_other_one, close_load),
+        cmocka_unit_test_teardown(sender_without_room_delays_records, close_load),
+        cmocka_unit_test_teardown(rate_far_above_the_capacity_is_counted_whole, close_load),
+        cmocka_unit_test_teardown(poisson_gaps_are_exponential_in_a_schedule_with_an_end,
+                                  close_load),
+        cmocka_unit_test(step_in_the_delay_is_no_growing_backlog),
+        cmocka_unit_test(backlog_grows_although_half_of_the_records_are_fast),
+        cmocka_unit_test(log_holds_the_load_if_limit_and_disk_allow_it),
+        cmocka_unit_test_teardown(records_that_were_due_and_never_sent_count_as_scheduled,
+                                  close_load),
+        cmocka_unit_test_teardown(refused_and_late_answers_have_counts_of_their_own, close_load),
+        cmocka_unit_test_teardown(poisson_arrivals_keep_the_rate_and_repeat_with_their_seed,
+                                  close_load),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,163 @@
+"""`bench run` against real processes that are overloaded, stall, or have small logs.
+
+test_arithmetic.c has the exact figures. These cases assert bounds that hold on any host.
+"""
+import datetime
+import json
+import os
+import pty
+import re
+import shlex
+import signal
+import subprocess
+import sys
+import time
+
+import cluster
+import support
+from cluster import Light, thole
+
+QUEUE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "queue_system.py")
+PLAIN = ["--warmup", "0s", "--no-floor", "--idle", "block"]
+
+
+def queue(*words):
+    return ["--target", "exec:" + shlex.join([sys.executable, "-S", QUEUE, *words]), "--size", "16",
+            "--durability", "memory", "--arrivals", "uniform", *PLAIN]
+
+
+def assert_all_counted(case, found):
+    counts = found["counts"]
+    waited = counts["acked"] + counts["unanswered"] + counts["unsent"]
+    case.assertEqual(found["latency_ns"]["response"]["count"], waited)
+    case.assertEqual(counts["scheduled"], waited + sum(counts["refused"].values()))
+
+
+class OtherSystem(support.Case):
+    def test_an_overload_is_invalid_and_its_rate_is_the_capacity(self):
+        before = time.time()
+        done = support.thole("bench", "run", *queue("capacity=100"), "--rate", "300", "--duration",
+                             "600ms", "--out", "out", "--json", cwd=self.folder)
+        self.assert_exit(done, 1)
+        found = self.object_of(done)
+        assert_all_counted(self, found)
+        self.assertIs(found["backlog_grows"], True)
+        self.assertEqual(found["counts"]["scheduled"], 180)
+        self.assertLessEqual(found["achieved_per_s"], 100)
+        self.assertGreaterEqual(found["latency_ns"]["response"]["max"], 1.2e9)
+        self.assertIsNone(found["cluster"])
+
+        date = datetime.datetime.strptime(found["date"], "%Y-%m-%dT%H:%M:%S%z").timestamp()
+        with open(self.path("out", "response.hlog"), encoding="ascii") as file:
+            text = file.read()
+        base = float(re.search(r"BaseTime: (\S+)", text)[1])
+        start, length = map(float, text.splitlines()[-1].split(",")[:2])
+        self.assertTrue(before - 1 <= date <= base + 0.001)
+        self.assertTrue(before + 1.8 <= base + start + length <= time.time())
+
+    def test_a_terminal_gets_a_line_each_second(self):
+        ours, theirs = pty.openpty()
+        self.addCleanup(os.close, ours)
+        self.addCleanup(os.close, theirs)
+        process = subprocess.Popen(
+            [support.THOLE, "bench", "run", *queue(), "--rate", "50", "--duration", "1h", "--json"],
+            cwd=self.folder, stdout=subprocess.PIPE, stderr=theirs)
+        self.addCleanup(process.kill)
+        seen = b""
+        while seen.count(b"\n") < 2:
+            seen += os.read(ours, 4096)
+        process.send_signal(signal.SIGINT)
+        self.assertIn("valid", json.loads(process.communicate(timeout=support.PATIENCE_S)[0]))
+        self.assertRegex(seen.decode(), r"\A( *\d+ s: +\d+ records/s, p99 \S.*\n){2}")
+
+    @support.part("commands")
+    def test_records_that_are_never_answered_count_with_their_wait(self):
+        done = support.thole("bench", "run", *queue("loses=100"), "--rate", "500",
+                             "--outstanding", "8", "--duration", "400ms", "--json", cwd=self.folder)
+        found = self.object_of(done)
+        assert_all_counted(self, found)
+        self.assertEqual((found["counts"]["acked"], found["counts"]["unanswered"]), (198, 2))
+        self.assertGreaterEqual(found["latency_ns"]["response"]["max"], 10e9)
+
+    @support.part("measure")
+    def test_a_sweep_settles_below_the_capacity_whatever_its_objective_allows(self):
+        done = support.thole("bench", "sweep", *queue("capacity=400"), "--duration", "2s",
+                             "--rate", "100", "--objective", "p50<1min", "--json",
+                             cwd=self.folder)
+        self.assert_exit(done, 0)
+        self.assertIn(self.object_of(done)["searches"][0]["highest_rate_per_s"], range(300, 401))
+
+
+class Cluster(Light):
+    def one_node(self, **more):
+        made = self.cluster(1, **more)
+        made.format()
+        made.start()
+        made.wait_healthy()
+        return made
+
+    def test_a_frozen_node_shows_with_the_whole_length_of_its_stall(self):
+        made = self.one_node(size="32MiB")
+        process = subprocess.Popen(
+            [cluster.THOLE, "bench", "run", "-c", made.path, *PLAIN, "--rate", "50", "--duration",
+             "1h", "--json"], stdout=subprocess.PIPE)
+        self.addCleanup(process.kill)
+
+        def end():
+            return made.status()["nodes"][0]["log_end_offset"] or 0
+        made.wait(lambda: end() > 0, "the load")
+        before = end()
+        made[1].pause()
+        time.sleep(2)  # The fault itself.
+        made[1].resume()
+        made.wait(lambda: end() > before + 150, "the records of the stall")
+        process.send_signal(signal.SIGINT)
+        found = json.loads(process.communicate(timeout=cluster.PATIENCE_S)[0])
+        assert_all_counted(self, found)
+        self.assertGreater(found["latency_ns"]["response"]["max"], 1.5e9)
+        self.assertEqual(found["cluster"]["file"], made.path)
+        with open(made.path, encoding="ascii") as file:
+            text = file.read()
+        written = re.search(r"id = (\w+)", text)[1]
+        self.assertEqual(int(found["cluster"]["id"], 16), int(written, 16))
+        self.assertIn(found["cluster"]["addresses"][0], text)
+
+    def test_a_full_log_gives_no_valid_rate(self):
+        made = self.one_node(size="8MiB")
+        for duration in cluster.longer_and_longer(200):
+            done = thole("bench", "run", "-c", made.path, *PLAIN, "--closed", "--clients", "2",
+                         "--size", "60000", *duration, "--out", os.path.join(made.folder, "out"))
+            with open(os.path.join(made.folder, "out", "result.json"), encoding="utf-8") as file:
+                found = json.load(file)
+            if found["counts"]["refused"]["full"] > 0:
+                break
+        self.assertEqual(done.returncode, 1)
+        assert_all_counted(self, found)
+        self.assertIn("full", found["invalid_reasons"][0])
+        self.assertAlmostEqual(found["refused_share"],
+                               sum(found["counts"]["refused"].values()) / found["counts"]["sent"])
+        self.assertIn("% refused", done.stdout.splitlines()[0])
+
+    def check_wrapping_run(self, path, by):
+        for duration in cluster.longer_and_longer(500):
+            found = json.loads(thole("bench", "run", "-c", path, *PLAIN, "--closed", "--size",
+                                     "30000", *duration, "--json").stdout)
+            verify = found["verify"]
+            self.assertEqual((verify["by"], verify["acked"]), (by, found["counts"]["acked"]))
+            for wrong in ["lost", "duplicated", "out_of_order", "damaged"]:
+                self.assertEqual(verify[wrong], 0, verify)
+            self.assertGreaterEqual(verify["records"] + verify["unread"], verify["acked"])
+            if verify["acked"] * 30000 > 16 << 20:
+                return self.assertIs(verify["beside_load"], True)
+
+    def test_a_log_that_is_too_small_is_read_beside_the_load(self):
+        made = self.one_node(size="8MiB", storage="retention = 2MiB\n")
+        self.check_wrapping_run(made.path, "log files")
+        path = os.path.join(made.folder, "client.ini")
+        with open(made.path, encoding="ascii") as config, open(path, "w", encoding="ascii") as out:
+            out.writelines(line for line in config if not line.startswith("data"))
+        self.check_wrapping_run(path, "reads")
+
+
+if __name__ == "__main__":
+    cluster.main()
