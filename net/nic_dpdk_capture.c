@@ -9,6 +9,7 @@
 
 #include "engine/base/mem.h"
 #include "engine/base/ring.h"
+#include "engine/base/tsan.h"
 #include "net/headers.h"
 #include "net/nic_dpdk_eal.h"
 #include "net/nic_dpdk_pcapng.h"
@@ -82,11 +83,14 @@ static struct rte_mbuf *buffer_alloc(struct nic_capture *capture, uint32_t packe
         capture->base.counters.dropped_full++;
         return NULL;
     }
+    TSAN_IGNORE_BEGIN();
     struct rte_mbuf *buffer = rte_pktmbuf_alloc(capture->buffers);
+    TSAN_IGNORE_END();
     if (UNLIKELY(buffer == NULL)) {
         capture->base.counters.dropped_behind++;
         return NULL;
     }
+    TSAN_ACQUIRE(buffer);
     uint32_t bytes = packet_bytes < capture->snap_bytes ? packet_bytes : capture->snap_bytes;
     ASSERT(buffer->data_off + bytes <= buffer->buf_len);
     /* rte_pcapng_copy() records pkt_len as the packet's size, and reads at most the snap length,
@@ -281,7 +285,10 @@ block_build(struct nic_capture *capture, const struct queued *packet, uint64_t f
             file_end(capture, 0);
         }
     }
+    TSAN_RELEASE(packet->buffer);
+    TSAN_IGNORE_BEGIN();
     rte_pktmbuf_free(packet->buffer);
+    TSAN_IGNORE_END();
     return block;
 }
 
