@@ -261,8 +261,8 @@ class Result(Case):
         self.assertGreater(found["verify"]["acked"], 1000)
         for wrong in ["lost", "duplicated", "out_of_order", "damaged"]:
             self.assertEqual(found["verify"][wrong], 0)
-        verify = found["verify"]
-        self.assertGreaterEqual(verify["records"] + verify["unread"], verify["acked"])
+        self.assertGreaterEqual(found["verify"]["records"], found["verify"]["acked"])
+        self.assertEqual(found["verify"]["unread"], 0)
         # Fewer than 100,000 samples have too few beyond p99.99.
         self.assertIsNone(found["latency_ns"]["response"]["p99_99"])
         self.assertIsNotNone(found["latency_ns"]["response"]["p50"])
