@@ -32,7 +32,7 @@ QUICK = [*SMALL, "--no-floor"]  # The floor spins for more than half a second.
 PATIENCE_S = 120  # Of every wait: what has not come by then never will.
 # The reasons for an invalid run that a slow host explains.
 LATE = re.compile("of the scheduled sends|the sender's own delay|of a closed loop were not answered"
-                  "|no record was acknowledged|the backlog grows|the log was full")
+                  "|no record was acknowledged|the backlog grows")
 PAGE = 4096
 
 
@@ -101,6 +101,8 @@ def crc32c(data):
 class Case(unittest.TestCase):
     """A test with a scratch folder beside the build, on a real filesystem."""
 
+    expected_reasons = LATE  # For an invalid run.
+
     def setUp(self):
         self.folder = tempfile.mkdtemp(prefix="thole-cli-", dir=os.getcwd())
         self.addCleanup(shutil.rmtree, self.folder, True)
@@ -127,7 +129,7 @@ class Case(unittest.TestCase):
         self.assert_exit(process, 0 if result["valid"] else 1)
         self.assertIs(result["valid"], not result["invalid_reasons"])
         for reason in result["invalid_reasons"]:
-            self.assertRegex(reason, LATE)
+            self.assertRegex(reason, self.expected_reasons)
 
     def run_json(self, *arguments, **more):
         """The result of one run of a load."""

@@ -312,6 +312,8 @@ class Load(Case):
     FULL = ["--size", "8000", "--outstanding", "16", "--retention", "0"]
 
     def run_load(self, enough, *arguments, first_ms=100):
+        if "--retention" in arguments:
+            self.expected_reasons = support.LATE.pattern + "|the log was full"
         found = self.run_until(enough, "demo", *QUICK, "--rate", "max", *arguments,
                                first_ms=first_ms)
         counts = found["counts"]

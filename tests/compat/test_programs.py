@@ -225,7 +225,8 @@ class Commands(Programs):
     def fell_behind(self, result):
         """Whether a benchmark is invalid for its load alone, as other tests use disk and CPUs."""
         for reason in result.get("invalid_reasons", []):
-            self.assertRegex(reason, "of the scheduled sends|the sender's own delay|the backlog")
+            self.assertRegex(reason,
+                             "of the scheduled sends|the sender's own delay|the backlog grows")
         return result.get("valid") is False
 
     def test_json_has_the_keys_that_it_had(self):

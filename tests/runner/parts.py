@@ -67,7 +67,7 @@ PARTS = {
     "compilers": Part(
         5, "unit tests with gcc and with plain clang, and the targets of libFuzzer",
         {GCC: ["unit"], CLANG: ["unit", "compilers"]}),
-    "analyzer": Part(8, "clang's static analyzer in its deep mode", {CLANG: ["analyzer"]}),
+    "analyzer": Part(11, "clang's static analyzer in its deep mode", {CLANG: ["analyzer"]}),
     "sim": Part(10, "5,000 seeds of the simulator, every corruption, and crash histories"),
     "modes": Part(7, "thousands of seeds with changes of members, old disks and snapshots"),
     "mutants": Part(7, "planted bugs that the simulator and the power cuts must find"),

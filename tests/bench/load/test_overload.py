@@ -158,6 +158,23 @@ class Cluster(Light):
             out.writelines(line for line in config if not line.startswith("data"))
         self.check_wrapping_run(path, "reads")
 
+    @support.part("commands")
+    def test_records_that_the_log_loses_before_they_are_read_count_as_unread(self):
+        made = self.one_node(size="8MiB", storage="retention = 2MiB\n")
+        process = subprocess.Popen(
+            [cluster.THOLE, "bench", "run", "-c", made.path, *PLAIN, "--rate", "5", "--duration",
+             "1h", "--json"], stdout=subprocess.PIPE)
+        self.addCleanup(process.kill)
+        made.wait(lambda: (made.status()["nodes"][0]["log_end_offset"] or 0) > 2, "the load")
+        process.send_signal(signal.SIGSTOP)
+        subprocess.run([cluster.THOLE, "append", "-c", made.path], check=True,
+                       input=(b"x" * 50000 + b"\n") * 300, stdout=subprocess.DEVNULL)
+        process.send_signal(signal.SIGINT)
+        process.send_signal(signal.SIGCONT)
+        verify = json.loads(process.communicate(timeout=cluster.PATIENCE_S)[0])["verify"]
+        self.assertGreater(verify["unread"], 0)
+        self.assertEqual((verify["by"], verify["lost"]), ("log files", 0))
+
 
 if __name__ == "__main__":
     cluster.main()
