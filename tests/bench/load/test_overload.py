@@ -140,8 +140,8 @@ class Cluster(Light):
 
     def check_wrapping_run(self, path, by):
         for duration in cluster.longer_and_longer(500):
-            found = json.loads(thole("bench", "run", "-c", path, *PLAIN, "--closed", "--size",
-                                     "30000", *duration, "--json").stdout)
+            found = json.loads(thole("bench", "run", "-c", path, *PLAIN, "--closed", "--clients",
+                                     "16", "--size", "30000", *duration, "--json").stdout)
             verify = found["verify"]
             self.assertEqual((verify["by"], verify["acked"]), (by, found["counts"]["acked"]))
             for wrong in ["lost", "duplicated", "out_of_order", "damaged"]:

@@ -58,8 +58,9 @@ class Readers(Case):
         self.assertIsNone(first["readers"]["catch_up"])
         report, found = self.bench(made, *SHORT, "--rate", "2k", "--readers", "2", "--catch-up")
         readers, catch_up = found["readers"], found["readers"]["catch_up"]
-        self.assertEqual(readers["compared"], 3)
-        self.assertGreaterEqual(readers["received"], 3 * found["verify"]["acked"])
+        # The run waits only a while for a catch-up reader that is still behind.
+        self.assertIn(readers["compared"], [3] if catch_up["reached_end"] else [2, 3])
+        self.assertGreaterEqual(readers["received"], readers["compared"] * found["verify"]["acked"])
         if found["counts"]["unanswered"] == 0:
             self.assertEqual(readers["tail_latency_ns"]["count"], 2 * found["counts"]["acked"])
         # A record arrives after it was due, and before the run gives up its reader.

@@ -50,7 +50,8 @@ class Run(TargetCase):
 
     def test_a_wrong_count_makes_the_run_invalid(self):
         for behaviour, key, count in [("loses", "lost", 3), ("doubles", "duplicated", 2)]:
-            result = self.result_of(mock(behaviour), "--durability", "memory", code=1)
+            result = self.result_of(mock(behaviour), "--clients", "4", "--durability", "memory",
+                                    code=1)  # However slow the host is, three can be lost.
             self.assertEqual((result["valid"], result["verify"][key]), (False, count))
         self.assertIsNone(self.result_of(mock("uncounted"), "--durability", "memory")["verify"])
 
