@@ -16,6 +16,7 @@ local FIRST_CLIENT_KIND = 32
 local NODE_HEADER_BYTES = 64
 local PAGE_BYTES = 4096
 local MARK_BYTES = 16
+local STREAM_PADDING_BYTES = 32
 
 local thole = Proto("thole", "thole replication")
 
@@ -99,6 +100,7 @@ local ENTRY = {
     {"commit_index", 8}, {"last_mark.position", 8}, {"last_mark.term_low", 4},
     {"last_mark.crc", 4, {hex = true}},
 }
+local END = {{"session", 8, {hex = true}}}
 
 -- Each kind has a name, the name of its struct, the members of its fixed part, and the type of its
 -- payload. The list of packets shows the members in `summary`.
@@ -139,7 +141,8 @@ local KINDS = {
     }, payload = "piece", summary = {"last_index", "piece"}},
     [32] = {"REQUEST", "request", {
         {"session", 8, {hex = true}}, {"first_sequence", 8}, {"expected_offset", 8, {any = true}},
-        {"epoch", 4}, {"record_count", 4}, {"request_bytes", 4}, {"offset", 4},
+        {"epoch", 4}, {"record_count", 4}, {"request_bytes", 4}, {"offset", 2},
+        {"flags", 1, {flags = {{"pipelined", 1}, {"asks", 2}}}}, zero(1),
     }, payload = "records", summary = {"first_sequence", "record_count"}},
     [33] = {"REPLY", "reply", {
         {"session", 8, {hex = true}}, {"first_sequence", 8}, {"first_offset", 8}, {"detail", 8},
@@ -152,7 +155,8 @@ local KINDS = {
     [35] = {"READ_REPLY", "read_reply", {
         {"offset", 8}, {"start_offset", 8}, {"committed_offset", 8}, {"skip", 4},
         {"record_count", 4}, {"status", 1, {names = STATUSES}}, {"leader", 1},
-        {"flags", 1, {flags = {{"partial", 1}}}}, zero(5), {"term", 8},
+        {"flags", 1, {flags = {{"partial", 1}, {"streamed", 2}}}}, zero(1), {"number", 4},
+        {"term", 8},
     }, payload = "records", summary = {"status", "offset", "record_count"}},
     [36] = {"STATUS", "status", {zero(8)}, summary = {}},
     [37] = {"STATUS_REPLY", "status_reply", {
@@ -191,7 +195,7 @@ local KINDS = {
     [47] = {"SESSIONS_REPLY", "sessions_reply", {
         {"named", 4}, {"max", 4}, {"level", 4}, {"leader", 1}, {"leads", 1}, {"count", 2},
     }, payload = "sessions", summary = {"named", "max", "count"}},
-    [48] = {"END", "end", {{"session", 8, {hex = true}}}, summary = {"session"}},
+    [48] = {"END", "end", END, summary = {"session"}},
     [49] = {"TRIM", "trim", {{"before", 8}}, summary = {"before"}},
     [50] = {"TRIM_REPLY", "trim_reply", {
         {"outcome", 1, {names = TRIMS}}, zero(7), {"start_offset", 8}, {"end_offset", 8},
@@ -218,6 +222,17 @@ local KINDS = {
         {"outcome", 1, {names = POSITION_OUTCOMES}}, {"leader", 1}, {"count", 1}, {"has_more", 1},
         zero(4), {"start_offset", 8}, {"threatened_offset", 8}, {"end_offset", 8},
     }, payload = "readers", summary = {"outcome", "count"}},
+    [57] = {"LEAVE", "end", END, summary = {"session"}},
+    [58] = {"RECEIPT", "receipt", {
+        {"session", 8, {hex = true}}, {"received_sequence", 8}, {"arrived", 8, {hex = true}},
+        {"has_last", 1}, zero(7),
+    }, summary = {"received_sequence"}},
+    [59] = {"READ_RANGE", "read_range", {
+        {"offset", 8}, {"end", 8}, {"proof", 8, {hex = true}}, {"skip", 4}, {"received", 4},
+        {"window", 2}, {"frame_bytes", 2}, {"flags", 1, {flags = {{"once", 1}, {"asks", 2}}}},
+        zero(3),
+    }, summary = {"offset", "received", "window"}},
+    [60] = {"READ_PROOF", "read_proof", {{"proof", 8, {hex = true}}}, summary = {}},
 }
 
 -- ---- Fields, from these tables ----
@@ -419,11 +434,11 @@ local function padded(bytes)
     return math.floor((bytes + 7) / 8) * 8
 end
 
--- Add the records that lie completely within [at, last). Returns their number and the offset of
--- their end.
-local function add_records(tree, tvb, at, last)
+-- Add up to `count_max` records that lie completely within [at, last). Returns their number and the
+-- offset of their end.
+local function add_records(tree, tvb, at, last, count_max)
     local count = 0
-    while at + 24 <= last do
+    while count < count_max and at + 24 <= last do
         local bytes = tvb(at, 4):le_uint()
         local whole = 24 + padded(bytes)
         if bytes > 60000 or at + whole > last then
@@ -445,21 +460,22 @@ local payloads = {}
 -- The payload of a request, which may have several frames, or of a reply.
 function payloads.records(tree, tvb, at, last, kind)
     local fixed = HEADER_BYTES
-    local count, whole
+    local count = tvb(fixed + 28, 4):le_uint()
+    local whole, padding_max = true, 0
     if kind == 32 then
-        count = tvb(fixed + 28, 4):le_uint()
-        whole = tvb(fixed + 36, 4):le_uint() == 0 and tvb(fixed + 32, 4):le_uint() == last - at
-    else
-        count = tvb(fixed + 28, 4):le_uint()
-        whole = true
+        whole = tvb(fixed + 36, 2):le_uint() == 0 and tvb(fixed + 32, 4):le_uint() == last - at
+    elseif count > 0 and bits.band(tvb(fixed + 34, 1):uint(), 2) ~= 0 then -- Streamed.
+        padding_max = STREAM_PADDING_BYTES - 1
     end
     if not whole then
         tree:add(fields["thole.payload"], tvb(at, last - at)):append_text(" (a fragment)")
         return
     end
-    local found, behind = add_records(tree, tvb, at, last)
-    if found ~= count or behind ~= last then
+    local found, behind = add_records(tree, tvb, at, last, count)
+    if found ~= count or last - behind > padding_max then
         report_error(tree, "the records do not fill the payload")
+    elseif behind < last then
+        payloads.padding(tree, tvb, behind, last)
     end
 end
 
@@ -498,7 +514,7 @@ function payloads.fragment(tree, tvb, at, last)
         local kind, body_bytes = tvb(at + 6, 1):le_uint(), tvb(at + 64, 4):le_uint()
         local page_end = at + PAGE_BYTES - MARK_BYTES - NODE_HEADER_BYTES
         if kind == 2 then
-            add_records(tree, tvb, body, math.min(last, page_end, body + body_bytes))
+            add_records(tree, tvb, body, math.min(last, page_end, body + body_bytes), math.huge)
         end
     end
     add_marks(tree, tvb, at, last, first)

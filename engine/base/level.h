@@ -24,4 +24,7 @@
 #define LEVEL_CLIENTS 4u
 #define LEVEL_NEWEST  4u
 
+/* The fact in STATS with the newest level that a node knows. Nodes without it know LEVEL_FIRST. */
+#define LEVEL_KNOWN_FACT "level.known"
+
 #endif

@@ -292,6 +292,15 @@
 #define CLIENT_WINDOW_FACTOR 8u
 #define CLIENT_WINDOW_MIN    65536u
 
+/* A client repeats a request after CLIENT_RETRY_FIRST_NS. When it has measured a round trip, it
+ * derives the time from that (engine/client/round_trip.h). */
+#define CLIENT_RETRY_FIRST_NS 50000000u
+#define CLIENT_RETRY_MAX_NS   200000000u
+
+/* The bytes that a writer or a reader keeps in flight (engine/client/window.h). */
+#define WINDOW_FIRST_BYTES (64u * 1024u)
+#define WINDOW_QUEUE_NS    8000000u /* A longer wait in queues shrinks the window. */
+
 /* Pause between two READs without a result. It doubles from the lower to the upper limit. */
 #define FETCH_PAUSE_MIN_NS 1000000u
 #define FETCH_PAUSE_MAX_NS 32000000u
@@ -316,11 +325,7 @@
 #define WRITER_TIMEOUTS_MAX     2u             /* In a row; then the writer tries the next node. */
 #define WRITER_FULL_REPLIES_MAX 4u /* Refusals to open a session; then the log counts as full. */
 #define WRITER_IDLE_NS          100000000u /* Then an unnamed session may have expired. */
-/* A writer repeats a request after WRITER_RETRY_FIRST_NS. When it has measured a round trip, it
- * derives the time from that, between the other two limits. */
-#define WRITER_RETRY_FIRST_NS 50000000u
-#define WRITER_RETRY_MIN_NS   10000000u
-#define WRITER_RETRY_MAX_NS   200000000u
+#define WRITER_RETRY_MIN_NS     10000000u  /* A commit may take so long, whatever was measured. */
 /* Pause after the answer `busy`. It doubles from the lower to the upper limit. */
 #define WRITER_PAUSE_MIN_NS 200000u
 #define WRITER_PAUSE_MAX_NS 32000000u

@@ -116,7 +116,7 @@ uint64_t client_new_token(struct client *client)
 static struct listener *listener_of(struct client *client, uint8_t kind)
 {
     ASSERT(kind >= WIRE_REPLY);
-    ASSERT(kind <= WIRE_POSITION_REPLY);
+    ASSERT(kind <= WIRE_READ_PROOF);
     return &client->listeners[kind - WIRE_REPLY];
 }
 
@@ -127,7 +127,7 @@ void client_listen(struct client *client,
 {
     ASSERT(kind == WIRE_REPLY || kind == WIRE_OPEN_REPLY || kind == WIRE_STATUS_REPLY ||
            kind == WIRE_TRANSFER_REPLY || kind == WIRE_SESSIONS_REPLY ||
-           kind == WIRE_POSITION_REPLY);
+           kind == WIRE_POSITION_REPLY || kind == WIRE_RECEIPT);
     *listener_of(client, (uint8_t)kind) = (struct listener){receive, context};
 }
 
@@ -401,6 +401,10 @@ static uint32_t receive_frame(struct client *client,
         return 0;
     }
     enum log_origin origin = client_identify_log(client, &frame, now_ns);
+    client_versions_receive(client, &frame);
+    if (UNLIKELY(frame.header.kind == WIRE_STATS_REPLY) && client->config.negotiates) {
+        return 1;
+    }
     if (UNLIKELY(frame.header.kind == WIRE_MEMBERS_REPLY)) {
         if (origin != LOG_ORIGIN_UNKNOWN) {
             client_members_receive(client, &frame, received->from);

@@ -42,6 +42,7 @@ struct client_config {
      * (log_identity.h). Otherwise all replies count as of the same log. */
     bool watches_log;
     bool follows_members; /* Learn the members and their addresses from the nodes. */
+    bool negotiates;      /* Use the frames of LEVEL_CLIENTS with nodes that know them. */
 };
 
 /* A record to send. */
@@ -185,6 +186,13 @@ void client_listen(struct client *client,
  * An OPEN may name another owner than this client in header.from_store. Returns the node. */
 uint8_t client_post(struct client *client, struct wire_frame *frame, uint8_t node);
 void client_flush(struct client *client);
+
+/* Whether the node is known to accept the frames of LEVEL_CLIENTS. */
+bool client_node_is_current(const struct client *client, uint8_t node);
+
+/* The same for a node, or for the presumed leader if `node` is 0. If that is not known yet, ask the
+ * node. */
+bool client_negotiate(struct client *client, uint8_t node, uint64_t now_ns);
 
 /* Change the address of a node. */
 void client_set_address(struct client *client, uint8_t node, struct nic_address address);

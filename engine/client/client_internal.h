@@ -36,7 +36,7 @@ struct open_read {
     void *context;
 };
 
-#define LISTENERS (WIRE_POSITION_REPLY - WIRE_REPLY + 1u) /* One for each kind of reply. */
+#define LISTENERS (WIRE_READ_PROOF - WIRE_REPLY + 1u) /* One for each kind of reply. */
 
 struct listener {
     client_listener receive;
@@ -59,6 +59,15 @@ struct known_members {
     struct nic_address own[NODE_ID_MAX];
 };
 
+/* What is known about the program that a node runs. */
+struct node_version {
+    uint64_t store;
+    uint64_t incarnation;
+    uint64_t request_ns; /* When the client may ask again. */
+    bool is_known;
+    bool is_current; /* It knows the frames of LEVEL_CLIENTS. */
+};
+
 struct client {
     struct client_config config;
     struct wire_self self;
@@ -77,6 +86,7 @@ struct client {
     struct log_identity log;
     uint64_t log_token; /* Of all STATUS requests of client_log.c; 0: none yet. */
     struct known_members members;
+    struct node_version versions[NODE_ID_MAX]; /* By place. */
     struct open_read read;
     struct open_request open;
     uint32_t send_count;
@@ -117,6 +127,13 @@ void client_members_refresh(struct client *client, uint64_t now_ns);
 void client_members_receive(struct client *client,
                             const struct wire_frame *reply,
                             struct nic_address from);
+
+/* ---- client_versions.c ---- */
+
+void client_versions_receive(struct client *client, const struct wire_frame *frame);
+
+/* The node is silent. It may have restarted as a version that drops what the client sends. */
+void client_versions_doubt(struct client *client, uint32_t place);
 
 /* ---- client_log.c ---- */
 

@@ -25,7 +25,7 @@ uint32_t epoch_swap_poll(struct epoch_swap *swap, struct client *client, uint64_
     (void)client_post(client, &frame, 0);
     client_flush(client);
     swap->silences++;
-    swap->due_ns = now_ns + WRITER_RETRY_FIRST_NS;
+    swap->due_ns = now_ns + CLIENT_RETRY_FIRST_NS;
     return 1;
 }
 

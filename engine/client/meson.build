@@ -3,11 +3,11 @@
 client_core_sources = files(
   'client.c', 'client_leader.c', 'client_log.c', 'client_members.c', 'fetch.c', 'log_identity.c',
   'survey.c', 'unavailable.c', 'wait_limit.c', 'writer.c', 'writer_answer.c', 'writer_queue.c',
-  'writer_send.c',
+  'writer_send.c', 'client_versions.c', 'round_trip.c', 'window.c',
   '../config/config.c', '../config/host_names.c', '../config/keys.c', '../config/log_size.c',
   '../config/text.c',
   '../wire/wire.c', '../wire/client_frames.c', '../wire/fixed_parts.c', '../wire/items.c',
-  '../wire/admin_frames.c', '../wire/member_frames.c', '../wire/sessions.c',
+  '../wire/admin_frames.c', '../wire/flow_frames.c', '../wire/member_frames.c', '../wire/sessions.c',
 )
 client_core_lib = static_library(
   'client_core', client_core_sources, c_args: commit_path_args,

@@ -9,8 +9,8 @@
 
 #define BACKOFF_MAX 8u
 
-_Static_assert(WRITER_RETRY_MIN_NS <= WRITER_RETRY_FIRST_NS, "retry times are in order");
-_Static_assert(WRITER_RETRY_FIRST_NS <= WRITER_RETRY_MAX_NS, "retry times are in order");
+_Static_assert(WRITER_RETRY_MIN_NS <= CLIENT_RETRY_FIRST_NS, "retry times are in order");
+_Static_assert(CLIENT_RETRY_FIRST_NS <= CLIENT_RETRY_MAX_NS, "retry times are in order");
 _Static_assert(WRITER_PAUSE_MIN_NS <= WRITER_PAUSE_MAX_NS, "pauses grow");
 
 /* ---- Times. ---- */
@@ -19,8 +19,8 @@ void writer_measure(struct writer *writer, uint64_t sent_ns)
 {
     ASSERT(writer->now_ns >= sent_ns);
     uint64_t took_ns = writer->now_ns - sent_ns;
-    if (took_ns > WRITER_RETRY_MAX_NS) {
-        took_ns = WRITER_RETRY_MAX_NS; /* The client may have been stopped meanwhile. */
+    if (took_ns > CLIENT_RETRY_MAX_NS) {
+        took_ns = CLIENT_RETRY_MAX_NS; /* The client may have been stopped meanwhile. */
     }
     if (writer->rtt_ns == 0) {
         writer->rtt_ns = took_ns;
@@ -36,14 +36,14 @@ void writer_measure(struct writer *writer, uint64_t sent_ns)
 uint64_t writer_retry_ns(const struct writer *writer)
 {
     uint64_t retry_ns =
-        writer->rtt_ns == 0 ? WRITER_RETRY_FIRST_NS : writer->rtt_ns + 4 * writer->rtt_spread_ns;
+        writer->rtt_ns == 0 ? CLIENT_RETRY_FIRST_NS : writer->rtt_ns + 4 * writer->rtt_spread_ns;
     if (retry_ns < WRITER_RETRY_MIN_NS) {
         retry_ns = WRITER_RETRY_MIN_NS;
     }
-    for (uint32_t i = 0; i < writer->backoff && retry_ns < WRITER_RETRY_MAX_NS; i++) {
+    for (uint32_t i = 0; i < writer->backoff && retry_ns < CLIENT_RETRY_MAX_NS; i++) {
         retry_ns *= 2;
     }
-    return retry_ns < WRITER_RETRY_MAX_NS ? retry_ns : WRITER_RETRY_MAX_NS;
+    return retry_ns < CLIENT_RETRY_MAX_NS ? retry_ns : CLIENT_RETRY_MAX_NS;
 }
 
 /* Make all unanswered requests from this place on due. */
@@ -117,7 +117,7 @@ static void handle_timeout(struct writer *writer, uint64_t sent_ns)
     writer->timeouts = 0;
     writer->backoff = 0; /* The next node gets the same times as this one. */
     writer->ignored_leader = client_leader(writer->client);
-    writer->ignored_until_ns = writer->now_ns + WRITER_RETRY_MAX_NS;
+    writer->ignored_until_ns = writer->now_ns + CLIENT_RETRY_MAX_NS;
     client_leader_timed_out(writer->client, writer->ignored_leader, writer->now_ns);
     repeat_from(writer, writer->request_head);
 }

@@ -73,7 +73,7 @@ void replica_level_receive(struct replica *r, const struct wire_frame *stats)
     ASSERT(stats->header.kind == WIRE_STATS_REPLY);
     struct wire_item item;
     uint32_t known = LEVEL_FIRST;
-    if (wire_item_find(stats->payload, stats->payload_bytes, REPLICA_LEVEL_FACT, &item) &&
+    if (wire_item_find(stats->payload, stats->payload_bytes, LEVEL_KNOWN_FACT, &item) &&
         item.value > known) {
         known = item.value < UINT32_MAX ? (uint32_t)item.value : UINT32_MAX;
     }

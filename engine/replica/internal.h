@@ -97,9 +97,6 @@ struct elsewhere {
  * them. The last ones are the addresses of the nodes. */
 #define REPLICA_FACTS_MAX (11u + NODES_MAX)
 
-/* The newest feature level that a node knows. Nodes that do not report it know LEVEL_FIRST. */
-#define REPLICA_LEVEL_FACT "level.known"
-
 #define REPLICA_RETENTION_FACT "log.retention_bytes"
 
 /* The index of the last entry that was trimmed, and the sizes of the ring on disk and of its

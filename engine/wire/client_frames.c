@@ -10,7 +10,8 @@
 
 _Static_assert(FRAGMENTS_MAX *FRAGMENT_BYTES_MIN >= RECORD_HEADER_BYTES + RECORD_BYTES_MAX + 8,
                "a fragmented request fits its bitmap");
-_Static_assert(READ_PARTIAL == 1, "the only flag of a read reply");
+_Static_assert(RECORD_HEADER_BYTES + RECORD_BYTES_MAX <= UINT16_MAX, "an offset has 16 bits");
+_Static_assert((READ_PARTIAL | READ_STREAMED) == 3, "the flags of a read reply");
 _Static_assert((READ_LINEARIZABLE | READ_WAITS) == 3, "the flags of a read");
 
 /* Read the record at `*at`, and advance `*at` behind it. Returns false if it does not fit or has an
@@ -39,12 +40,13 @@ static bool record_next(const uint8_t *records,
     return true;
 }
 
-/* Whether `count` valid records fill the bytes. Those of a request also have its session and
- * consecutive sequence numbers. */
+/* Whether `count` valid records fill the bytes, but for up to `padding_max` zeros. Those of a
+ * request also have its session and consecutive sequence numbers. */
 static bool records_fill(const uint8_t *records,
                          uint32_t records_bytes,
                          uint32_t count,
-                         const struct wire_request *request)
+                         const struct wire_request *request,
+                         uint32_t padding_max)
 {
     uint32_t at = 0;
     for (uint32_t i = 0; i < count; i++) {
@@ -56,7 +58,7 @@ static bool records_fill(const uint8_t *records,
         }
         ASSERT(at <= records_bytes);
     }
-    return at == records_bytes;
+    return records_bytes - at <= padding_max && wire_all_zero(records + at, records_bytes - at);
 }
 
 bool wire_records_check(const uint8_t *records,
@@ -65,15 +67,16 @@ bool wire_records_check(const uint8_t *records,
 {
     ASSERT(request->record_count >= 1);
     ASSERT(request->record_count <= REQUEST_RECORDS_MAX);
-    return records_fill(records, records_bytes, request->record_count, request);
+    return records_fill(records, records_bytes, request->record_count, request, 0);
 }
 
-/* A fragmented request is one record. All fragments but the last have the same size, which divides
- * each offset, and at least FRAGMENT_BYTES_MIN bytes, so that there are at most FRAGMENTS_MAX. */
+/* A fragmented request is one record, unless it is pipelined. All fragments but the last have the
+ * same size, which divides each offset, and at least FRAGMENT_BYTES_MIN bytes, so that there are at
+ * most FRAGMENTS_MAX. */
 static bool request_fragment_fits(const struct wire_request *request, uint32_t payload_bytes)
 {
-    if (request->record_count != 1 || request->offset % RECORD_ALIGN != 0 ||
-        request->request_bytes % RECORD_ALIGN != 0 ||
+    if ((request->record_count != 1 && !request->pipelined) ||
+        request->offset % RECORD_ALIGN != 0 || request->request_bytes % RECORD_ALIGN != 0 ||
         request->request_bytes > record_body_bytes(RECORD_BYTES_MAX)) {
         return false;
     }
@@ -103,6 +106,11 @@ static enum wire_reason request_decode(const struct head_layout *head, struct wi
     if (fixed->expected_offset >= NUMBER_LIMIT && fixed->expected_offset != ANY_OFFSET) {
         return WIRE_DROP_bad_field;
     }
+    bool pipelined = (fixed->flags & REQUEST_PIPELINED) != 0;
+    if (fixed->reserved != 0 || fixed->flags > (REQUEST_PIPELINED | REQUEST_ASKS) ||
+        (fixed->flags != 0 && !(pipelined && has_session))) {
+        return WIRE_DROP_bad_field;
+    }
     out->request = (struct wire_request){
         .session = fixed->session,
         .first_sequence = fixed->first_sequence,
@@ -112,6 +120,8 @@ static enum wire_reason request_decode(const struct head_layout *head, struct wi
         .record_count = fixed->record_count,
         .request_bytes = fixed->request_bytes,
         .offset = fixed->offset,
+        .pipelined = pipelined,
+        .asks = (fixed->flags & REQUEST_ASKS) != 0,
     };
     bool is_complete = fixed->offset == 0 && fixed->request_bytes == out->payload_bytes;
     bool fits = is_complete ? wire_records_check(out->payload, out->payload_bytes, &out->request)
@@ -170,7 +180,7 @@ static enum wire_reason read_reply_decode(const struct head_layout *head, struct
 {
     const struct read_reply_layout *fixed = &head->read_reply;
     if (fixed->status >= WIRE_STATUS_COUNT || fixed->leader > NODE_ID_MAX ||
-        fixed->flags > READ_PARTIAL || !wire_all_zero(fixed->reserved, sizeof fixed->reserved)) {
+        fixed->flags > (READ_PARTIAL | READ_STREAMED) || fixed->reserved != 0) {
         return WIRE_DROP_bad_field;
     }
     if ((fixed->offset | fixed->start_offset | fixed->committed_offset) >= NUMBER_LIMIT ||
@@ -180,8 +190,10 @@ static enum wire_reason read_reply_decode(const struct head_layout *head, struct
     if (fixed->term >= NUMBER_LIMIT || (fixed->term > 0) != (fixed->record_count > 0)) {
         return WIRE_DROP_bad_field;
     }
-    bool partial = fixed->flags == READ_PARTIAL;
-    if (partial && fixed->record_count != 1) {
+    bool partial = (fixed->flags & READ_PARTIAL) != 0;
+    bool streamed = (fixed->flags & READ_STREAMED) != 0;
+    if ((partial && fixed->record_count == 0) ||
+        (!streamed && (fixed->number != 0 || (partial && fixed->record_count > 1)))) {
         return WIRE_DROP_bad_field;
     }
     if (fixed->record_count > 0 &&
@@ -200,8 +212,11 @@ static enum wire_reason read_reply_decode(const struct head_layout *head, struct
         .leader = fixed->leader,
         .partial = partial,
         .term = fixed->term,
+        .streamed = streamed,
+        .number = fixed->number,
     };
-    return records_fill(out->payload, out->payload_bytes, fixed->record_count, NULL)
+    uint32_t padding_max = streamed && fixed->record_count > 0 ? WIRE_STREAM_PADDING_BYTES - 1 : 0;
+    return records_fill(out->payload, out->payload_bytes, fixed->record_count, NULL, padding_max)
                ? WIRE_DROP_ok
                : WIRE_DROP_bad_field;
 }
@@ -443,7 +458,12 @@ enum wire_reason wire_client_decode(const struct head_layout *head, struct wire_
     case WIRE_SESSIONS:
     case WIRE_SESSIONS_REPLY:
     case WIRE_END:
+    case WIRE_LEAVE:
         return wire_session_decode(head, out);
+    case WIRE_RECEIPT:
+    case WIRE_READ_RANGE:
+    case WIRE_READ_PROOF:
+        return wire_flow_decode(head, out);
     default:
         return WIRE_DROP_unknown_kind;
     }
@@ -460,7 +480,10 @@ static void request_encode(const struct wire_request *request, struct request_la
     fixed->epoch = request->epoch;
     fixed->record_count = request->record_count;
     fixed->request_bytes = request->request_bytes;
-    fixed->offset = request->offset;
+    ASSERT(request->offset <= UINT16_MAX);
+    fixed->offset = (uint16_t)request->offset;
+    fixed->flags = (uint8_t)((request->pipelined ? REQUEST_PIPELINED : 0u) |
+                             (request->asks ? REQUEST_ASKS : 0u));
 }
 
 static void reply_encode(const struct wire_reply *reply, struct reply_layout *fixed)
@@ -488,7 +511,7 @@ static void read_encode(const struct wire_read *read, struct read_layout *fixed)
 static void read_reply_encode(const struct wire_read_reply *reply, struct read_reply_layout *fixed)
 {
     ASSERT(reply->status < WIRE_STATUS_COUNT);
-    ASSERT(reply->record_count == 1 || !reply->partial);
+    ASSERT(reply->record_count == 1 || !reply->partial || reply->streamed);
     fixed->offset = reply->offset;
     fixed->start_offset = reply->start_offset;
     fixed->committed_offset = reply->committed_offset;
@@ -496,7 +519,9 @@ static void read_reply_encode(const struct wire_read_reply *reply, struct read_r
     fixed->record_count = reply->record_count;
     fixed->status = reply->status;
     fixed->leader = reply->leader;
-    fixed->flags = reply->partial ? READ_PARTIAL : 0;
+    fixed->flags =
+        (uint8_t)((reply->partial ? READ_PARTIAL : 0u) | (reply->streamed ? READ_STREAMED : 0u));
+    fixed->number = reply->number;
     fixed->term = reply->term;
 }
 
@@ -618,7 +643,13 @@ void wire_client_encode(const struct wire_frame *frame, struct head_layout *head
     case WIRE_SESSIONS:
     case WIRE_SESSIONS_REPLY:
     case WIRE_END:
+    case WIRE_LEAVE:
         wire_session_encode(frame, head);
+        return;
+    case WIRE_RECEIPT:
+    case WIRE_READ_RANGE:
+    case WIRE_READ_PROOF:
+        wire_flow_encode(frame, head);
         return;
     default:
         ASSERT(false);

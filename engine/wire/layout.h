@@ -19,6 +19,11 @@
 #define READ_LINEARIZABLE    1u
 #define READ_WAITS           2u
 #define READ_PARTIAL         1u
+#define READ_STREAMED        2u
+#define REQUEST_PIPELINED    1u
+#define REQUEST_ASKS         2u
+#define RANGE_ONCE           1u
+#define RANGE_ASKS           2u
 #define STATUS_DURABLE       1u
 #define STATUS_BOOTSTRAPPED  2u
 #define STATUS_ACCEPTS       4u
@@ -157,7 +162,9 @@ struct request_layout {
     uint32_t epoch;
     uint32_t record_count;
     uint32_t request_bytes;
-    uint32_t offset;
+    uint16_t offset;
+    uint8_t flags;
+    uint8_t reserved;
 };
 
 struct reply_layout {
@@ -188,7 +195,8 @@ struct read_reply_layout {
     uint8_t status;
     uint8_t leader;
     uint8_t flags;
-    uint8_t reserved[5];
+    uint8_t reserved;
+    uint32_t number;
     uint64_t term;
 };
 
@@ -352,6 +360,30 @@ struct position_reply_layout {
     uint64_t end_offset;
 };
 
+struct receipt_layout {
+    uint64_t session;
+    uint64_t received_sequence;
+    uint64_t arrived;
+    uint8_t has_last;
+    uint8_t reserved[7];
+};
+
+struct read_range_layout {
+    uint64_t offset;
+    uint64_t end;
+    uint64_t proof;
+    uint32_t skip;
+    uint32_t received;
+    uint16_t window;
+    uint16_t frame_bytes;
+    uint8_t flags;
+    uint8_t reserved[3];
+};
+
+struct read_proof_layout {
+    uint64_t proof;
+};
+
 /* An item in the payload of a STATS_REPLY. Name and text follow, padded with zeros to a multiple of
  * 8. */
 struct item_layout {
@@ -400,6 +432,9 @@ struct head_layout {
         struct change_reply_layout change_reply;
         struct position_layout position;
         struct position_reply_layout position_reply;
+        struct receipt_layout receipt;
+        struct read_range_layout read_range;
+        struct read_proof_layout read_proof;
     };
 };
 
@@ -415,7 +450,7 @@ MUST_USE enum wire_reason wire_client_decode(const struct head_layout *head,
                                              struct wire_frame *out);
 void wire_client_encode(const struct wire_frame *frame, struct head_layout *head);
 
-/* The same for SESSIONS, SESSIONS_REPLY and END. */
+/* The same for SESSIONS, SESSIONS_REPLY, END and LEAVE. */
 MUST_USE enum wire_reason wire_session_decode(const struct head_layout *head,
                                               struct wire_frame *out);
 void wire_session_encode(const struct wire_frame *frame, struct head_layout *head);
@@ -428,6 +463,10 @@ void wire_admin_encode(const struct wire_frame *frame, struct head_layout *head)
 MUST_USE enum wire_reason wire_member_decode(const struct head_layout *head,
                                              struct wire_frame *out);
 void wire_member_encode(const struct wire_frame *frame, struct head_layout *head);
+
+/* The same for the frames of flow_frames.h. */
+MUST_USE enum wire_reason wire_flow_decode(const struct head_layout *head, struct wire_frame *out);
+void wire_flow_encode(const struct wire_frame *frame, struct head_layout *head);
 
 bool wire_all_zero(const uint8_t *bytes, uint32_t count);
 

@@ -98,6 +98,7 @@ enum wire_reason wire_session_decode(const struct head_layout *head, struct wire
     case WIRE_SESSIONS_REPLY:
         return sessions_reply_decode(head, out);
     case WIRE_END:
+    case WIRE_LEAVE:
         out->end.session = head->end.session;
         return head->end.session >= 1 && head->end.session < NUMBER_LIMIT ? WIRE_DROP_ok
                                                                           : WIRE_DROP_bad_field;
@@ -124,6 +125,7 @@ void wire_session_encode(const struct wire_frame *frame, struct head_layout *hea
         ASSERT(reply_is_valid(head, frame->payload, frame->payload_bytes));
         return;
     case WIRE_END:
+    case WIRE_LEAVE:
         ASSERT(frame->end.session >= 1);
         ASSERT(frame->end.session < NUMBER_LIMIT);
         head->end.session = frame->end.session;

@@ -53,6 +53,8 @@ _Static_assert(sizeof(struct change_layout) == 32, "no padding");
 _Static_assert(sizeof(struct change_reply_layout) == 16, "no padding");
 _Static_assert(sizeof(struct position_layout) == 56, "no padding");
 _Static_assert(sizeof(struct position_reply_layout) == 32, "no padding");
+_Static_assert(sizeof(struct receipt_layout) == 32, "no padding");
+_Static_assert(sizeof(struct read_range_layout) == 40, "no padding");
 _Static_assert(sizeof(struct head_layout) <= WIRE_HEAD_BYTES_MAX, "a head fits its buffer");
 _Static_assert(WIRE_HEADER_BYTES + sizeof(struct probe_layout) == FRAME_BYTES_MIN,
                "the shortest frame is a header and the shortest fixed part");
@@ -99,6 +101,10 @@ static const uint8_t fixed_bytes[] = {
     [WIRE_CHANGE_REPLY] = sizeof(struct change_reply_layout),
     [WIRE_POSITION] = sizeof(struct position_layout),
     [WIRE_POSITION_REPLY] = sizeof(struct position_reply_layout),
+    [WIRE_LEAVE] = sizeof(struct end_layout),
+    [WIRE_RECEIPT] = sizeof(struct receipt_layout),
+    [WIRE_READ_RANGE] = sizeof(struct read_range_layout),
+    [WIRE_READ_PROOF] = sizeof(struct read_proof_layout),
 };
 
 COUNTERS_DEFINE(wire, WIRE_COUNTERS);
@@ -133,7 +139,8 @@ static bool kind_is_client_request(uint8_t kind)
     return kind == WIRE_REQUEST || kind == WIRE_READ || kind == WIRE_STATUS || kind == WIRE_OPEN ||
            kind == WIRE_TRANSFER || kind == WIRE_STATS || kind == WIRE_UPGRADE ||
            kind == WIRE_SESSIONS || kind == WIRE_END || kind == WIRE_TRIM || kind == WIRE_MEMBERS ||
-           kind == WIRE_CHANGE || kind == WIRE_POSITION;
+           kind == WIRE_CHANGE || kind == WIRE_POSITION || kind == WIRE_LEAVE ||
+           kind == WIRE_READ_RANGE;
 }
 
 static bool kind_has_payload(uint8_t kind)

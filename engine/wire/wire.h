@@ -19,6 +19,7 @@
 #include "engine/base/entry.h"
 #include "engine/raft/raft.h"
 #include "engine/wire/admin_frames.h"
+#include "engine/wire/flow_frames.h"
 
 #include <stdint.h>
 
@@ -71,6 +72,10 @@ enum wire_kind {
     WIRE_CHANGE_REPLY,
     WIRE_POSITION, /* Client: list, store or remove positions of readers. */
     WIRE_POSITION_REPLY,
+    WIRE_LEAVE,      /* Client: it no longer uses its unnamed session. There is no reply. */
+    WIRE_RECEIPT,    /* Which frames of a request have arrived. */
+    WIRE_READ_RANGE, /* Client: stream a range of records. */
+    WIRE_READ_PROOF, /* The number with which a client proves its address. */
 };
 
 /* The header of every frame. */
@@ -188,6 +193,10 @@ struct wire_request {
     uint32_t request_bytes; /* Of all fragments together. */
     uint32_t offset;        /* Of this fragment's payload. */
     bool conditional;
+    /* The client knows RECEIPT, so the leader may hold the request until it can accept it. Only
+     * such a request may have both several records and several fragments. It has a session. */
+    bool pipelined;
+    bool asks; /* With `pipelined`: the last frame that the client sends of the request for now. */
 };
 
 /* PROBE: padded with zeros to the size to try. The next ACK confirms its number. */
@@ -250,6 +259,10 @@ struct wire_read_reply {
     uint8_t leader;
     bool partial;
     uint64_t term; /* Of the records; 0 if there are none. */
+    /* The reply to a READ_RANGE. Then `partial` is about the last of any number of records, and
+     * zeros may follow the records. */
+    bool streamed;
+    uint32_t number; /* If `streamed`: how many frames with records the stream has sent. */
 };
 
 /* OPEN: open a session for the client header.from_store, which becomes its writer. `epoch` is the
@@ -390,7 +403,7 @@ _Static_assert(sizeof(struct wire_session) == 72, "no padding");
      (uint32_t)sizeof(struct wire_session))
 
 /* END: end a session. The OPEN_REPLY is OK with the last state of the session, or FENCED with epoch
- * 0 if it does not exist. */
+ * 0 if it does not exist. LEAVE has the same fields. */
 struct wire_end {
     uint64_t session; /* Its id, which is never reused. */
 };
@@ -431,6 +444,9 @@ struct wire_frame {
         struct wire_change_reply change_reply;
         struct wire_position position;
         struct wire_position_reply position_reply;
+        struct wire_receipt receipt;
+        struct wire_read_range read_range;
+        struct wire_read_proof read_proof;
     };
     const uint8_t *payload;
     uint32_t payload_bytes;

@@ -202,12 +202,12 @@ class Dissector(Case):
             self.assertEqual(fields - shown, set(), f"of {name}: no field in the dissector")
 
     def test_every_flag_has_a_field(self):
-        defined = re.findall(r"#define (ACK|READ|STATUS|MEMBERS)_(\w+) +\d+u",
+        defined = re.findall(r"#define (ACK|REQUEST|READ|RANGE|STATUS|MEMBERS)_(\w+) +\d+u",
                              read("engine/wire/layout.h"))
         fields = self.tshark("-G", "fields")
         self.assertGreater(len(defined), 9)
         for kind, flag in defined:
-            name = rf"thole\.{kind.lower()}(_reply)?\.(flags|more)\.{flag.lower()}"
+            name = rf"thole\.(read_)?{kind.lower()}(_reply)?\.(flags|more)\.{flag.lower()}"
             self.assertRegex(fields, name + "\t")
 
     def test_words_are_those_of_the_engine(self):

@@ -133,11 +133,11 @@ static void put_message(const struct wire_frame *frame)
     ASSERT(false);
 }
 
-/* Records, in the layout of an entry's body. */
-static void put_records(const uint8_t *records, uint32_t bytes)
+/* The first `count` records within `bytes`, in the layout of an entry's body. */
+static void put_records(const uint8_t *records, uint32_t bytes, uint32_t count)
 {
     uint32_t at = 0;
-    while (at < bytes) {
+    for (uint32_t i = 0; i < count && at < bytes; i++) {
         struct record_header record;
         memcpy(&record, records + at, sizeof record);
         put("record.bytes", record.bytes);
@@ -177,8 +177,11 @@ static void put_request(const struct wire_frame *frame)
     put("request.record_count", request->record_count);
     put("request.request_bytes", request->request_bytes);
     put("request.offset", request->offset);
+    put("request.flags", (request->pipelined ? 1u : 0) | (request->asks ? 2u : 0));
+    put("request.flags.pipelined", request->pipelined);
+    put("request.flags.asks", request->asks);
     if (request->offset == 0 && request->request_bytes == frame->payload_bytes) {
-        put_records(frame->payload, frame->payload_bytes);
+        put_records(frame->payload, frame->payload_bytes, request->record_count);
     }
 }
 
@@ -213,10 +216,38 @@ static void put_read_reply(const struct wire_frame *frame)
     put("read_reply.record_count", reply->record_count);
     put("read_reply.status", reply->status);
     put("read_reply.leader", reply->leader);
-    put("read_reply.flags", reply->partial);
+    put("read_reply.flags", (reply->partial ? 1u : 0) | (reply->streamed ? 2u : 0));
     put("read_reply.flags.partial", reply->partial);
+    put("read_reply.flags.streamed", reply->streamed);
+    put("read_reply.number", reply->number);
     put("read_reply.term", reply->term);
-    put_records(frame->payload, frame->payload_bytes);
+    put_records(frame->payload, frame->payload_bytes, reply->record_count);
+}
+
+static void put_flow(const struct wire_frame *frame)
+{
+    if (frame->header.kind == WIRE_READ_PROOF) {
+        put("read_proof.proof", frame->read_proof.proof);
+        return;
+    }
+    if (frame->header.kind == WIRE_RECEIPT) {
+        put("receipt.session", frame->receipt.session);
+        put("receipt.received_sequence", frame->receipt.received_sequence);
+        put("receipt.arrived", frame->receipt.arrived);
+        put("receipt.has_last", frame->receipt.has_last);
+        return;
+    }
+    const struct wire_read_range *range = &frame->read_range;
+    put("read_range.offset", range->offset);
+    put("read_range.end", range->end);
+    put("read_range.proof", range->proof);
+    put("read_range.skip", range->skip);
+    put("read_range.received", range->received);
+    put("read_range.window", range->window);
+    put("read_range.frame_bytes", range->frame_bytes);
+    put("read_range.flags", (range->once ? 1u : 0) | (range->asks ? 2u : 0));
+    put("read_range.flags.once", range->once);
+    put("read_range.flags.asks", range->asks);
 }
 
 static void put_status_reply(const struct wire_status_reply *reply)
@@ -335,7 +366,7 @@ static void put_sessions(const struct wire_frame *frame)
         put("sessions.after", frame->sessions.after);
         return;
     }
-    if (frame->header.kind == WIRE_END) {
+    if (frame->header.kind == WIRE_END || frame->header.kind == WIRE_LEAVE) {
         put("end.session", frame->end.session);
         return;
     }
@@ -410,7 +441,13 @@ static void put_client_fixed(const struct wire_frame *frame)
     case WIRE_SESSIONS:
     case WIRE_SESSIONS_REPLY:
     case WIRE_END:
+    case WIRE_LEAVE:
         put_sessions(frame);
+        return;
+    case WIRE_RECEIPT:
+    case WIRE_READ_RANGE:
+    case WIRE_READ_PROOF:
+        put_flow(frame);
         return;
     case WIRE_TRIM:
         put("trim.before", frame->trim.before);
@@ -553,7 +590,7 @@ static void put_fragment(const struct wire_frame *frame, const uint8_t *entry)
             }
             whole += record_body_bytes(record.bytes);
         }
-        put_records(entry + at, whole - at);
+        put_records(entry + at, whole - at, header->record_count);
     }
     for (uint32_t page = 0; page < frame->entry.pages; page++) {
         uint32_t at = page * PAGE_BYTES + PAGE_BYTES - PAGE_MARK_BYTES;

@@ -442,6 +442,7 @@ static void operation_request(void)
     request->first_sequence = tweak(world->next_sequence);
     request->conditional = (choice & 2) != 0;
     request->expected_offset = request->conditional ? tweak(world->status.log_end_offset) : 0;
+    request->pipelined = request->session != 0 && choice >= 0xc0;
     bool large = (choice & 0x1c) == 0x1c;
     request->record_count = large ? 1 : 1 + (uint32_t)next_number(1) % RECORDS_MAX;
     uint32_t bytes = large ? (uint32_t)next_number(2) % RECORD_BYTES_MAX : (uint32_t)(choice >> 3);
@@ -459,6 +460,7 @@ static void operation_request(void)
     for (uint32_t at = 0; at < request->request_bytes; at += part) {
         uint32_t rest = request->request_bytes - at;
         request->offset = at;
+        request->asks = request->pipelined && rest <= part;
         frame.payload = records + at;
         frame.payload_bytes = rest < part ? rest : part;
         client_frame_deliver(&frame);
@@ -492,6 +494,7 @@ static void operation_query(void)
     case 1:
         if ((choice & 128) != 0) {
             frame.header.kind = (choice & 64) != 0 ? WIRE_END : WIRE_SESSIONS;
+            frame.header.kind = choice >= 0xf0 ? WIRE_LEAVE : frame.header.kind;
             uint64_t session = tweak(program.world->session) & INT64_MAX;
             frame.end.session = session == 0 ? 1 : session; /* The same bytes as sessions.after. */
             break;

@@ -26,7 +26,7 @@ fuzz_targets = {
     files(
       '../../engine/base/ascii.c', '../../engine/base/crc.c', '../../engine/base/entry.c',
       '../../engine/wire/wire.c', '../../engine/wire/client_frames.c', '../../engine/wire/fixed_parts.c',
-      '../../engine/wire/admin_frames.c', '../../engine/wire/member_frames.c',
+      '../../engine/wire/admin_frames.c', '../../engine/wire/flow_frames.c', '../../engine/wire/member_frames.c',
       '../../engine/wire/items.c', '../../engine/wire/sessions.c', '../support/frames.c',
     ),
     [isal],

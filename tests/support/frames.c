@@ -8,16 +8,17 @@
 #include <string.h>
 
 const enum wire_kind frame_kinds[] = {
-    WIRE_PRE_VOTE, WIRE_PRE_VOTE_REPLY, WIRE_VOTE,         WIRE_VOTE_REPLY,
-    WIRE_APPEND,   WIRE_ENTRY,          WIRE_ACK,          WIRE_TIMEOUT_NOW,
-    WIRE_REQUEST,  WIRE_REPLY,          WIRE_READ,         WIRE_READ_REPLY,
-    WIRE_STATUS,   WIRE_STATUS_REPLY,   WIRE_OPEN,         WIRE_OPEN_REPLY,
-    WIRE_TRANSFER, WIRE_TRANSFER_REPLY, WIRE_STATS,        WIRE_STATS_REPLY,
-    WIRE_PROBE,    WIRE_REPAIR_REQUEST, WIRE_REPAIR_ENTRY, WIRE_REPAIR_REPLY,
-    WIRE_UPGRADE,  WIRE_UPGRADE_REPLY,  WIRE_SESSIONS,     WIRE_SESSIONS_REPLY,
-    WIRE_END,      WIRE_SNAPSHOT,       WIRE_TRIM,         WIRE_TRIM_REPLY,
-    WIRE_MEMBERS,  WIRE_MEMBERS_REPLY,  WIRE_CHANGE,       WIRE_CHANGE_REPLY,
-    WIRE_POSITION, WIRE_POSITION_REPLY,
+    WIRE_PRE_VOTE,   WIRE_PRE_VOTE_REPLY, WIRE_VOTE,         WIRE_VOTE_REPLY,
+    WIRE_APPEND,     WIRE_ENTRY,          WIRE_ACK,          WIRE_TIMEOUT_NOW,
+    WIRE_REQUEST,    WIRE_REPLY,          WIRE_READ,         WIRE_READ_REPLY,
+    WIRE_STATUS,     WIRE_STATUS_REPLY,   WIRE_OPEN,         WIRE_OPEN_REPLY,
+    WIRE_TRANSFER,   WIRE_TRANSFER_REPLY, WIRE_STATS,        WIRE_STATS_REPLY,
+    WIRE_PROBE,      WIRE_REPAIR_REQUEST, WIRE_REPAIR_ENTRY, WIRE_REPAIR_REPLY,
+    WIRE_UPGRADE,    WIRE_UPGRADE_REPLY,  WIRE_SESSIONS,     WIRE_SESSIONS_REPLY,
+    WIRE_END,        WIRE_SNAPSHOT,       WIRE_TRIM,         WIRE_TRIM_REPLY,
+    WIRE_MEMBERS,    WIRE_MEMBERS_REPLY,  WIRE_CHANGE,       WIRE_CHANGE_REPLY,
+    WIRE_POSITION,   WIRE_POSITION_REPLY, WIRE_LEAVE,        WIRE_RECEIPT,
+    WIRE_READ_RANGE, WIRE_READ_PROOF,
 };
 const uint32_t frame_kind_count = sizeof frame_kinds / sizeof frame_kinds[0];
 
@@ -53,7 +54,7 @@ static void header_random(struct prng *prng, enum wire_kind kind, struct wire_fr
                        kind == WIRE_OPEN || kind == WIRE_TRANSFER || kind == WIRE_STATS ||
                        kind == WIRE_UPGRADE || kind == WIRE_SESSIONS || kind == WIRE_END ||
                        kind == WIRE_TRIM || kind == WIRE_MEMBERS || kind == WIRE_CHANGE ||
-                       kind == WIRE_POSITION;
+                       kind == WIRE_POSITION || kind == WIRE_LEAVE || kind == WIRE_READ_RANGE;
     bool to_client = kind >= WIRE_REQUEST && !from_client;
     struct wire_header *header = &frame->header;
     header->kind = (uint8_t)kind;
@@ -225,6 +226,8 @@ static void request_random(struct prng *prng, struct wire_frame *frame, uint8_t 
     request->first_sequence = number(prng, 1, NUMBER_LIMIT / 2);
     request->conditional = prng_chance(prng, 300000);
     request->expected_offset = request->conditional ? number(prng, 0, NUMBER_LIMIT - 1) : 0;
+    request->pipelined = request->session != 0 && prng_chance(prng, 500000);
+    request->asks = request->pipelined && prng_chance(prng, 500000);
     uint32_t part_bytes = wire_request_bytes(FRAME_BYTES_MAX);
     if (prng_chance(prng, 700000)) {
         frame->payload_bytes = records_random(prng, payload, part_bytes, request);
@@ -232,7 +235,7 @@ static void request_random(struct prng *prng, struct wire_frame *frame, uint8_t 
         return;
     }
     part_bytes = (uint32_t)prng_between(prng, FRAGMENT_BYTES_MIN / 8, part_bytes / 8) * 8;
-    request->record_count = 1;
+    request->record_count = request->pipelined ? (uint32_t)number(prng, 1, REQUEST_RECORDS_MAX) : 1;
     request->request_bytes =
         (uint32_t)prng_between(prng, part_bytes / 8 + 1, record_body_bytes(RECORD_BYTES_MAX) / 8) *
         8;
@@ -346,7 +349,7 @@ sessions_random(struct prng *prng, enum wire_kind kind, struct wire_frame *frame
         frame->sessions.after = number(prng, 0, NUMBER_LIMIT - 1);
         return;
     }
-    if (kind == WIRE_END) {
+    if (kind == WIRE_END || kind == WIRE_LEAVE) {
         frame->end.session = number(prng, 1, NUMBER_LIMIT - 1);
         return;
     }
@@ -377,6 +380,8 @@ static void read_reply_random(struct prng *prng, struct wire_frame *frame, uint8
     reply->offset = reply->start_offset + number(prng, 0, NUMBER_LIMIT / 8);
     reply->committed_offset = reply->offset + 1000;
     reply->leader = (uint8_t)prng_below(prng, 64);
+    reply->streamed = prng_chance(prng, 500000);
+    reply->number = reply->streamed ? (uint32_t)number(prng, 0, UINT32_MAX) : 0;
     if (prng_chance(prng, 200000)) {
         reply->status = (uint8_t)prng_below(prng, WIRE_STATUS_COUNT);
         return;
@@ -387,6 +392,12 @@ static void read_reply_random(struct prng *prng, struct wire_frame *frame, uint8
     reply->partial = reply->record_count == 1;
     reply->term = number(prng, 1, NUMBER_LIMIT - 1);
     reply->skip = (uint32_t)prng_below(prng, RECORD_BYTES_MAX + 1);
+    if (reply->streamed) {
+        reply->partial = prng_chance(prng, 500000);
+        uint32_t padding_bytes = (uint32_t)prng_below(prng, WIRE_STREAM_PADDING_BYTES);
+        memset(payload + frame->payload_bytes, 0, padding_bytes);
+        frame->payload_bytes += padding_bytes;
+    }
 }
 
 static void
@@ -397,6 +408,31 @@ read_random(struct prng *prng, enum wire_kind kind, struct wire_frame *frame, ui
     } else {
         read_reply_random(prng, frame, payload);
     }
+}
+
+static void flow_random(struct prng *prng, enum wire_kind kind, struct wire_frame *frame)
+{
+    if (kind == WIRE_READ_PROOF) {
+        frame->read_proof.proof = prng_next(prng);
+        return;
+    }
+    if (kind == WIRE_RECEIPT) {
+        frame->receipt.session = prng_next(prng) | 1;
+        frame->receipt.received_sequence = number(prng, 1, NUMBER_LIMIT - 1);
+        frame->receipt.arrived = prng_next(prng);
+        frame->receipt.has_last = prng_chance(prng, 500000);
+        return;
+    }
+    struct wire_read_range *range = &frame->read_range;
+    range->offset = number(prng, 0, NUMBER_LIMIT - 1);
+    range->end = number(prng, range->offset, NUMBER_LIMIT - 1);
+    range->proof = prng_next(prng);
+    range->skip = (uint32_t)prng_below(prng, RECORD_BYTES_MAX + 1);
+    range->received = (uint32_t)number(prng, 0, UINT32_MAX);
+    range->window = (uint16_t)number(prng, 0, UINT16_MAX);
+    range->frame_bytes = (uint16_t)prng_between(prng, ENTRY_FRAME_BYTES_MIN, FRAME_BYTES_MAX);
+    range->once = prng_chance(prng, 500000);
+    range->asks = prng_chance(prng, 500000);
 }
 
 static void status_reply_random(struct prng *prng, struct wire_frame *frame)
@@ -552,7 +588,13 @@ client_random(struct prng *prng, enum wire_kind kind, struct wire_frame *frame, 
     case WIRE_SESSIONS:
     case WIRE_SESSIONS_REPLY:
     case WIRE_END:
+    case WIRE_LEAVE:
         sessions_random(prng, kind, frame, payload);
+        return;
+    case WIRE_RECEIPT:
+    case WIRE_READ_RANGE:
+    case WIRE_READ_PROOF:
+        flow_random(prng, kind, frame);
         return;
     case WIRE_TRIM:
         frame->trim.before = number(prng, 0, NUMBER_LIMIT - 1);

@@ -85,6 +85,7 @@ unit_tests = {
   'pending_reads': [engine],
   'wire': [engine],
   'wire_client': [engine],
+  'wire_flow': [engine],
   'wire_members': [engine],
   'wire_session': [engine],
   'wire_snapshot': [engine],

@@ -21,7 +21,7 @@ static void request_has_the_documented_layout(void **state)
                                            .epoch = 0x31323334,
                                            .record_count = 0x0141,
                                            .request_bytes = 0x51525354,
-                                           .offset = 0x61626364}};
+                                           .offset = 0x6162}};
     assert_int_equal(wire_encode(&frame, head), 88 + 40);
     assert_int_equal(head[6], 32);
     assert_int_equal(bytes_le(head + 88, 8), 0x0102030405060708);
@@ -30,7 +30,7 @@ static void request_has_the_documented_layout(void **state)
     assert_int_equal(bytes_le(head + 112, 4), 0x31323334);
     assert_int_equal(bytes_le(head + 116, 4), 0x0141);
     assert_int_equal(bytes_le(head + 120, 4), 0x51525354);
-    assert_int_equal(bytes_le(head + 124, 4), 0x61626364);
+    assert_int_equal(bytes_le(head + 124, 4), 0x6162);
     frame.request.conditional = false;
     wire_encode(&frame, head);
     assert_true(bytes_le(head + 104, 8) == UINT64_MAX);
@@ -109,7 +109,7 @@ static void read_and_its_reply_have_the_documented_layout(void **state)
     assert_int_equal(head[100], 0);
 
     struct wire_frame reply = {.header = {.kind = WIRE_READ_REPLY, .from = 1},
-                               .read_reply = {1, 2, 3, 4, 1, WIRE_OK, 6, true, 0xe}};
+                               .read_reply = {1, 2, 3, 4, 1, WIRE_OK, 6, true, 0xe, false, 0}};
     assert_int_equal(wire_encode(&reply, head), 88 + 48);
     assert_int_equal(head[6], 35);
     assert_int_equal(bytes_le(head + 88, 8), 1);
@@ -331,7 +331,7 @@ static void read_and_its_reply_with_a_bad_field_are_dropped(void **state)
     assert_int_equal(decode_changed_frame(WIRE_READ_REPLY, 120, WIRE_STATUS_COUNT, 1),
                      WIRE_DROP_bad_field);
     assert_int_equal(decode_changed_frame(WIRE_READ_REPLY, 121, 64, 1), WIRE_DROP_bad_field);
-    assert_int_equal(decode_changed_frame(WIRE_READ_REPLY, 122, 2, 1), WIRE_DROP_bad_field);
+    assert_int_equal(decode_changed_frame(WIRE_READ_REPLY, 122, 4, 1), WIRE_DROP_bad_field);
     assert_int_equal(decode_changed_frame(WIRE_READ_REPLY, 123, 1, 1), WIRE_DROP_bad_field);
 }
 

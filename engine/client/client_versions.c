@@ -1,0 +1,67 @@
+/* client_versions.c: finds out which nodes know the frames of LEVEL_CLIENTS.
+ *
+ * Every version answers STATS, so the question costs an older node no dropped frame. A node may
+ * restart as another version, so an answer holds for one incarnation.
+ */
+#include "engine/client/client_internal.h"
+
+#include "engine/base/level.h"
+
+static void request_version(struct client *client, uint32_t place, uint64_t now_ns)
+{
+    struct node_version *version = &client->versions[place];
+    if (now_ns < version->request_ns) {
+        return;
+    }
+    version->request_ns = now_ns + CLIENT_RETRY_FIRST_NS;
+    struct wire_frame frame = {.header = {.kind = WIRE_STATS, .token = client->next_token++}};
+    client_queue(client, &frame, place);
+    client_flush(client);
+}
+
+bool client_node_is_current(const struct client *client, uint8_t node)
+{
+    uint32_t place = client_place(client, node);
+    return place < client->config.node_count && client->versions[place].is_current;
+}
+
+bool client_negotiate(struct client *client, uint8_t node, uint64_t now_ns)
+{
+    uint32_t place = node == 0 ? client->leader_place : client_place(client, node);
+    ASSERT(place < client->config.node_count);
+    if (UNLIKELY(!client->versions[place].is_known) && client->config.negotiates) {
+        request_version(client, place, now_ns);
+    }
+    return client->versions[place].is_current;
+}
+
+void client_versions_receive(struct client *client, const struct wire_frame *frame)
+{
+    const struct wire_header *header = &frame->header;
+    uint32_t place = client_place(client, header->from);
+    if (place == client->config.node_count) {
+        return;
+    }
+    struct node_version *version = &client->versions[place];
+    bool is_same_store = header->from_store == version->store;
+    if (is_same_store && header->from_incarnation < version->incarnation) {
+        return; /* A late frame. */
+    }
+    if (!is_same_store || header->from_incarnation > version->incarnation) {
+        *version = (struct node_version){.store = header->from_store,
+                                         .incarnation = header->from_incarnation,
+                                         .request_ns = version->is_known ? 0 : version->request_ns};
+    }
+    if (header->kind == WIRE_STATS_REPLY && client->config.negotiates) {
+        struct wire_item level;
+        version->is_known = true;
+        version->is_current =
+            wire_item_find(frame->payload, frame->payload_bytes, LEVEL_KNOWN_FACT, &level) &&
+            level.value >= LEVEL_CLIENTS;
+    }
+}
+
+void client_versions_doubt(struct client *client, uint32_t place)
+{
+    client->versions[place] = (struct node_version){0};
+}

@@ -1,0 +1,35 @@
+/* round_trip.c: see round_trip.h. */
+#include "engine/client/round_trip.h"
+
+#include "engine/base/limits.h"
+
+#define BACKOFF_MAX 8u
+
+void round_trip_add(struct round_trip *trip, uint64_t took_ns)
+{
+    if (took_ns > CLIENT_RETRY_MAX_NS) {
+        took_ns = CLIENT_RETRY_MAX_NS; /* The client may have been stopped meanwhile. */
+    }
+    if (trip->smoothed_ns == 0) {
+        trip->smoothed_ns = took_ns;
+        trip->spread_ns = took_ns / 2;
+        return;
+    }
+    uint64_t off_ns =
+        took_ns > trip->smoothed_ns ? took_ns - trip->smoothed_ns : trip->smoothed_ns - took_ns;
+    trip->spread_ns = (trip->spread_ns * 3 + off_ns) / 4;
+    trip->smoothed_ns = (trip->smoothed_ns * 7 + took_ns) / 8;
+}
+
+uint64_t round_trip_timeout_ns(const struct round_trip *trip, uint64_t min_ns)
+{
+    uint64_t timeout_ns =
+        trip->smoothed_ns == 0 ? CLIENT_RETRY_FIRST_NS : trip->smoothed_ns + 4 * trip->spread_ns;
+    timeout_ns = (timeout_ns < min_ns ? min_ns : timeout_ns) << trip->backoff;
+    return timeout_ns < CLIENT_RETRY_MAX_NS ? timeout_ns : CLIENT_RETRY_MAX_NS;
+}
+
+void round_trip_back_off(struct round_trip *trip)
+{
+    trip->backoff += trip->backoff < BACKOFF_MAX;
+}

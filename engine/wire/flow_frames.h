@@ -1,0 +1,46 @@
+/* flow_frames.h: the frames with which a client and a node keep many frames in flight. wire.h
+ * includes this file.
+ *
+ * A client sends them only to a node that knows LEVEL_CLIENTS, whatever level is in force. A node
+ * sends them only in reply.
+ */
+#ifndef ENGINE_WIRE_FLOW_FRAMES_H
+#define ENGINE_WIRE_FLOW_FRAMES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* RECEIPT: which frames of the request header.token the leader has. It answers a REQUEST with
+ * `asks` if that request, or an earlier one of its session, lacks frames. */
+struct wire_receipt {
+    uint64_t session;
+    uint64_t received_sequence; /* The leader has all requests below this number, complete. */
+    uint64_t arrived;           /* Bit i: fragment i has arrived. The last fragment has no bit. */
+    bool has_last;
+};
+
+/* READ_RANGE: open or renew the stream header.token, which delivers the committed records from
+ * `offset` to before `end` in READ_REPLYs with `streamed`. The node counts the frames of a stream,
+ * and sends while its count is below received + window. */
+struct wire_read_range {
+    uint64_t offset; /* With `skip`: where the stream begins, if the node does not know it. */
+    uint64_t end;
+    uint64_t proof; /* From READ_PROOF. */
+    uint32_t skip;
+    uint32_t received; /* The highest frame number that the client has seen. It may wrap. */
+    uint16_t window;
+    uint16_t frame_bytes; /* The largest frame that the client accepts. */
+    bool once;            /* A further stream that repairs a hole, and is never renewed. */
+    bool asks;            /* Reply at once, without records, where the stream is. */
+};
+
+/* A node pads a frame of a stream to its full size if fewer bytes than these remain. */
+#define WIRE_STREAM_PADDING_BYTES 32u
+
+/* READ_PROOF: the reply to a READ_RANGE with a wrong proof. Only a client that receives frames at
+ * its address learns the right one. */
+struct wire_read_proof {
+    uint64_t proof;
+};
+
+#endif
