@@ -3,6 +3,7 @@
  * All outcomes go through a ring. Callbacks run after all parts were polled, so they find a
  * consistent client and may append.
  */
+#define _GNU_SOURCE /* ppoll() */
 #include "engine/client/thole_internal.h"
 
 #include "engine/base/clock.h"
@@ -12,6 +13,9 @@
 #include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
+
+#define NS_PER_S 1000000000u
 
 _Static_assert(THOLE_RECORD_BYTES_MAX == RECORD_BYTES_MAX, "the header says what the log takes");
 _Static_assert(THOLE_SESSION_NAME_MAX == SESSION_NAME_MAX, "the header says what a session takes");
@@ -134,7 +138,7 @@ uint32_t thole_step(struct thole *client, uint64_t now_ns)
     return work;
 }
 
-static uint64_t deadline_ns(const struct thole *client)
+uint64_t thole_deadline_ns(const struct thole *client)
 {
     uint64_t writer_ns = writer_deadline_ns(client->writer);
     uint64_t reader_ns = thole_reader_deadline_ns(client);
@@ -160,7 +164,14 @@ static int wait_ms(uint64_t now_ns, uint64_t until_ns)
 static int wait_for_frame(struct thole *client, uint64_t until_ns)
 {
     struct pollfd wanted = {.fd = nic_wait_fd(client->nic), .events = POLLIN};
-    if (poll(&wanted, 1, wait_ms(clock_now_ns(), until_ns)) < 0) {
+    uint64_t now_ns = clock_now_ns();
+    if (wanted.fd < 0 || until_ns <= now_ns) {
+        return 0;
+    }
+    uint64_t left_ns = until_ns - now_ns;
+    struct timespec left = {.tv_sec = (time_t)(left_ns / NS_PER_S),
+                            .tv_nsec = (long)(left_ns % NS_PER_S)};
+    if (ppoll(&wanted, 1, until_ns == UINT64_MAX ? NULL : &left, NULL) < 0) {
         return thole_fail(client, -EINTR, "a signal ended the wait");
     }
     return 0;
@@ -180,7 +191,7 @@ int thole_run(struct thole *client, thole_finished finished, int timeout_ms)
         if (now_ns >= end_ns) {
             return -ETIMEDOUT;
         }
-        uint64_t next_ns = deadline_ns(client);
+        uint64_t next_ns = thole_deadline_ns(client);
         if (work == 0 && wait_for_frame(client, next_ns < end_ns ? next_ns : end_ns) != 0) {
             return -EINTR;
         }
@@ -282,7 +293,17 @@ int thole_fd(const struct thole *client)
 
 int thole_timeout_ms(const struct thole *client)
 {
-    return wait_ms(clock_now_ns(), deadline_ns(client));
+    return wait_ms(clock_now_ns(), thole_deadline_ns(client));
+}
+
+struct client *thole_core(const struct thole *client)
+{
+    return client->core;
+}
+
+const struct writer *thole_writer(const struct thole *client)
+{
+    return client->writer;
 }
 
 /* ---- Appends ---- */
@@ -317,6 +338,44 @@ static int fail_stopped(struct thole *client)
                       thole_reason_name(session.stopped));
 }
 
+/* A fast caller gets this error all the time, so the text is not formatted. */
+static int fail_no_room(struct thole *client, const char *text)
+{
+    memcpy(client->fault.text, text, strlen(text) + 1);
+    client->fault.code = FAULT_FAILED;
+    return -EAGAIN;
+}
+
+int thole_append_burst(struct thole *client, uint64_t now_ns, const struct thole_burst *burst)
+{
+    ASSERT(burst->count > 0);
+    if (client->lock.state != LOCK_UNUSED && thole_lock_left_ms(client) < 0) {
+        return -ENOLCK;
+    }
+    if (writer_is_stopped(client->writer)) {
+        return fail_stopped(client);
+    }
+    uint64_t number = writer_accepted(client->writer);
+    ASSERT(number >= client->done_tail);
+    uint32_t room = client->records_max - (uint32_t)(number - client->done_head);
+    if (room == 0) {
+        return fail_no_room(client, "options.records_max records have no outcome, or one that was "
+                                    "not received yet");
+    }
+    uint32_t count = burst->count < room ? burst->count : room;
+    uint32_t accepted = burst->expected_offset == NULL
+                            ? writer_append(client->writer, now_ns, burst->records, count)
+                            : writer_append_expecting(client->writer, now_ns, burst->records, count,
+                                                      *burst->expected_offset);
+    if (accepted == 0) {
+        return fail_no_room(client, "the memory for records without an outcome is full");
+    }
+    for (uint32_t i = 0; i < accepted; i++) {
+        client->tags[(number + i) & client->mask] = burst->tags == NULL ? 0 : burst->tags[i];
+    }
+    return (int)accepted;
+}
+
 static int append(struct thole *client,
                   const void *data,
                   size_t bytes,
@@ -330,30 +389,11 @@ static int append(struct thole *client,
     if (data == NULL && bytes > 0) {
         return thole_fail(client, -EINVAL, "a record of %zu bytes, but `data` is NULL", bytes);
     }
-    if (client->lock.state != LOCK_UNUSED && thole_lock_left_ms(client) < 0) {
-        return -ENOLCK;
-    }
-    if (writer_is_stopped(client->writer)) {
-        return fail_stopped(client);
-    }
-    uint64_t number = writer_accepted(client->writer);
-    ASSERT(number >= client->done_tail);
-    if (number - client->done_head >= client->records_max) {
-        return thole_fail(client, -EAGAIN,
-                          "%u records have no outcome, or one that was not received yet",
-                          client->records_max);
-    }
     struct client_record record = {.payload = data, .bytes = (uint32_t)bytes};
-    uint64_t now_ns = clock_now_ns();
-    uint32_t taken =
-        expected_offset == NULL
-            ? writer_append(client->writer, now_ns, &record, 1)
-            : writer_append_expecting(client->writer, now_ns, &record, 1, *expected_offset);
-    if (taken == 0) {
-        return thole_fail(client, -EAGAIN, "the memory for records without an outcome is full");
-    }
-    client->tags[number & client->mask] = tag;
-    return 0;
+    struct thole_burst burst = {
+        .records = &record, .tags = &tag, .count = 1, .expected_offset = expected_offset};
+    int result = thole_append_burst(client, clock_now_ns(), &burst);
+    return result < 0 ? result : 0;
 }
 
 int thole_append(struct thole *client, const void *data, size_t bytes, uint64_t tag)
@@ -464,7 +504,7 @@ int thole_reopen(struct thole *client)
                           "some records have no outcome, or one that was not received yet: call "
                           "thole_flush() and thole_next() first");
     }
-    writer_reopen(client->writer, thole_random());
+    writer_reopen(client->writer, thole_random(client));
     return 0;
 }
 

@@ -12,7 +12,7 @@
 #include "engine/client/fetch.h"
 #include "engine/client/lock.h"
 #include "engine/client/survey.h"
-#include "engine/client/thole.h"
+#include "engine/client/thole_embed.h"
 #include "engine/client/unavailable.h"
 #include "engine/client/writer.h"
 #include "engine/config/config.h"
@@ -60,6 +60,8 @@ struct thole {
     thole_on_completion on_completion;
     void *context;
     struct nic *nic;
+    bool owns_nic;
+    struct prng prng;
     struct client *core;
     struct writer *writer;
     struct survey survey;
@@ -79,15 +81,11 @@ struct thole {
 };
 
 /* A random number that is not 0. */
-uint64_t thole_random(void);
+uint64_t thole_random(struct thole *client);
 
 /* Set the text of thole_error_text(), and return `code`, a negative errno. */
 int thole_fail(struct thole *client, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-
-/* Poll the writer, the read, the survey and the lock once, and call the callbacks. Returns the
- * amount of work. */
-uint32_t thole_step(struct thole *client, uint64_t now_ns);
 
 /* `events_before` is the event count at the beginning of thole_run(). */
 typedef bool (*thole_finished)(const struct thole *client, uint64_t events_before);

@@ -88,7 +88,7 @@ static int begin(struct thole *client, const char *name, uint64_t lease_ns)
         .writer = client->writer,
         .lease_ns = lease_ns,
         .timeout_ns = client->timeout_ns,
-        .seed = thole_random(),
+        .seed = thole_random(client),
     };
     lock_acquire(lock, &config, name, clock_now_ns());
     return 0;

@@ -14,20 +14,30 @@
 
 /* The configuration of all parts, from which the memory of the client is computed. */
 struct plan {
+    const struct thole_setup *setup;
+    struct prng prng;
     struct config config;
     struct client_config client;
     struct writer_config writer;
     uint32_t slots; /* Of the rings `tags` and `done`. */
 };
 
-uint64_t thole_random(void)
+static uint64_t random_seed(void)
 {
-    uint64_t id = 0;
-    while (id == 0) {
-        ssize_t got = getrandom(&id, sizeof id, 0);
-        ASSERT(got == (ssize_t)sizeof id);
-    }
-    return id;
+    uint64_t seed = 0;
+    ssize_t got = getrandom(&seed, sizeof seed, 0);
+    ASSERT(got == (ssize_t)sizeof seed);
+    return seed;
+}
+
+static uint64_t random_nonzero(struct prng *prng)
+{
+    return 1 + prng_below(prng, UINT64_MAX);
+}
+
+uint64_t thole_random(struct thole *client)
+{
+    return random_nonzero(&client->prng);
 }
 
 /* ---- Options ---- */
@@ -114,6 +124,18 @@ find_cluster(struct config *config, const struct thole_options *options, struct 
     return parse_addresses(config, options->addresses, fault);
 }
 
+static void copy_cluster(struct config *config, const struct thole_port *port)
+{
+    ASSERT(port->node_count > 0);
+    ASSERT(port->node_count <= NODES_MAX);
+    config->cluster = port->cluster;
+    config->node_count = port->node_count;
+    for (uint32_t i = 0; i < port->node_count; i++) {
+        config->nodes[i].id = port->nodes[i].id;
+        config->nodes[i].address = port->nodes[i].address;
+    }
+}
+
 static int check_bounds(const struct thole_options *options, struct fault *fault)
 {
     if (options->session != NULL &&
@@ -164,8 +186,13 @@ static int plan_fit(struct plan *plan, uint64_t memory_bytes, struct fault *faul
 
 static int plan_make(struct plan *plan, const struct thole_options *options, struct fault *fault)
 {
-    *plan = (struct plan){0};
-    int result = find_cluster(&plan->config, options, fault);
+    const struct thole_setup *setup = plan->setup;
+    int result = 0;
+    if (setup->port != NULL) {
+        copy_cluster(&plan->config, setup->port);
+    } else {
+        result = find_cluster(&plan->config, options, fault);
+    }
     if (result == 0) {
         result = check_bounds(options, fault);
     }
@@ -173,14 +200,17 @@ static int plan_make(struct plan *plan, const struct thole_options *options, str
         return result;
     }
     uint64_t timeout_ns = options->timeout_ns == 0 ? THOLE_TIMEOUT_DEFAULT : options->timeout_ns;
+    prng_init(&plan->prng, setup->seed == 0 ? random_seed() : setup->seed);
+    uint64_t id = random_nonzero(&plan->prng);
     plan->client = (struct client_config){
         .cluster = plan->config.cluster,
-        .id = thole_random(),
+        .id = id,
+        .group = setup->port == NULL ? 0 : setup->port->group,
         .node_count = plan->config.node_count,
         .outstanding_max = 1,
         .timeout_ns = timeout_ns,
         .read_timeout_ns = CLIENT_READ_TIMEOUT_NS,
-        .seed = thole_random(),
+        .seed = random_nonzero(&plan->prng),
         .watches_log = true,
         .follows_members = true,
     };
@@ -193,6 +223,7 @@ static int plan_make(struct plan *plan, const struct thole_options *options, str
         .name_bytes = options->session == NULL ? 0 : (uint32_t)strlen(options->session),
         .timeout_ns = timeout_ns,
         .records_max = options->records_max == 0 ? THOLE_RECORDS_DEFAULT : options->records_max,
+        .stops_at_refused = setup->stops_at_refused,
     };
     plan->slots = 1;
     while (plan->slots < plan->writer.records_max) {
@@ -247,6 +278,7 @@ static int open_plan(struct thole **out,
     }
     struct thole *client = mem_alloc(&mem, "client of the library", 1, sizeof *client, 64);
     client->config = plan->config;
+    client->prng = plan->prng;
     client->timeout_ns = plan->client.timeout_ns;
     client->on_completion = options->on_completion;
     client->has_session_name = options->session != NULL;
@@ -254,7 +286,12 @@ static int open_plan(struct thole **out,
     if (options->config_path != NULL) {
         (void)snprintf(client->path, sizeof client->path, "%s", options->config_path);
     }
-    result = open_socket(client, &mem, fault);
+    client->owns_nic = plan->setup->port == NULL;
+    if (client->owns_nic) {
+        result = open_socket(client, &mem, fault);
+    } else {
+        client->nic = plan->setup->port->nic;
+    }
     if (result != 0) {
         mem_close(&mem);
         return result;
@@ -266,20 +303,23 @@ static int open_plan(struct thole **out,
     return 0;
 }
 
+int thole_open_with(const struct thole_options *options,
+                    const struct thole_setup *setup,
+                    struct thole **client,
+                    struct fault *fault)
+{
+    struct plan plan = {.setup = setup};
+    int result = plan_make(&plan, options, fault);
+    return result != 0 ? result : open_plan(client, &plan, options, fault);
+}
+
 struct thole *thole_open(const struct thole_options *options, struct thole_error *error)
 {
-    struct plan plan;
     struct fault fault = {0};
     struct thole *client = NULL;
-    int result = -EINVAL;
-    if (options == NULL) {
-        fault_set(&fault, FAULT_USAGE, "`options` is NULL");
-    } else {
-        result = plan_make(&plan, options, &fault);
-    }
-    if (result == 0) {
-        result = open_plan(&client, &plan, options, &fault);
-    }
+    int result = options == NULL
+                     ? refuse(&fault, -EINVAL, "`options` is NULL")
+                     : thole_open_with(options, &(struct thole_setup){0}, &client, &fault);
     if (error != NULL) {
         _Static_assert(THOLE_ERROR_BYTES >= FAULT_TEXT_BYTES, "the text of a fault fits");
         error->code = -result;
@@ -292,7 +332,9 @@ void thole_close(struct thole *client)
 {
     if (client != NULL) {
         ASSERT(!client->in_callback);
-        nic_close(client->nic);
+        if (client->owns_nic) {
+            nic_close(client->nic);
+        }
         struct mem mem = client->mem; /* `client` is in this memory. */
         mem_close(&mem);
     }

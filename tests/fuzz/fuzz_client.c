@@ -625,8 +625,9 @@ static struct client_config client_config_of(uint32_t number)
 }
 
 /* Replaces the function of thole_open.c, which is not linked because it opens a socket. */
-uint64_t thole_random(void)
+uint64_t thole_random(struct thole *client)
 {
+    (void)client;
     return ++world->random_id;
 }
 

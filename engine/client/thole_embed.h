@@ -1,0 +1,60 @@
+/* thole_embed.h: what programs of this project need from the library beyond thole.h: their own
+ * port, their own clock and loop, and appends in bursts. It is neither installed nor exported.
+ */
+#ifndef ENGINE_CLIENT_THOLE_EMBED_H
+#define ENGINE_CLIENT_THOLE_EMBED_H
+
+#include "engine/base/fault.h"
+#include "engine/client/client.h"
+#include "engine/client/thole.h"
+#include "engine/client/writer.h"
+
+/* A port of the caller, and the cluster that it reaches. */
+struct thole_port {
+    struct nic *nic; /* It must outlive the client. thole_close() leaves it open. */
+    uint64_t cluster;
+    uint16_t group;
+    uint32_t node_count; /* 1 to NODES_MAX. */
+    struct client_node nodes[NODES_MAX];
+};
+
+struct thole_setup {
+    /* NULL: the library opens a socket. Otherwise the options that name a cluster are not used. If
+     * the port has no descriptor, the functions that wait poll it without sleeping. */
+    const struct thole_port *port;
+    /* For all random choices, including the client's id, so each client of a cluster needs another
+     * one. 0: a random seed. */
+    uint64_t seed;
+    bool stops_at_refused; /* Stop the session when a condition does not hold. */
+};
+
+/* Like thole_open(). Returns 0, or -errno with the fault set. */
+MUST_USE int thole_open_with(const struct thole_options *options,
+                             const struct thole_setup *setup,
+                             struct thole **client,
+                             struct fault *fault);
+
+/* Poll the writer, the read, the survey and the lock once, and call the callbacks. Never waits.
+ * Only a lock reads the clock. `now_ns` is not 0; if the caller also uses functions of thole.h that
+ * append or wait, it is that of clock_now_ns(). Returns the amount of work. */
+uint32_t thole_step(struct thole *client, uint64_t now_ns);
+
+/* When to call thole_step() at the latest if no frame arrives. UINT64_MAX: never. */
+uint64_t thole_deadline_ns(const struct thole *client);
+
+struct thole_burst {
+    const struct client_record *records; /* Payloads are copied. Only an empty one may be NULL. */
+    const uint64_t *tags;                /* One for each record; NULL: all are 0. */
+    uint32_t count;                      /* At least 1. */
+    const uint64_t *expected_offset;     /* As in writer_append_expecting(); NULL: no condition. */
+};
+
+/* Queue records of at most RECORD_BYTES_MAX each. Returns how many, at least 1, or an error like
+ * thole_append(). */
+int thole_append_burst(struct thole *client, uint64_t now_ns, const struct thole_burst *burst);
+
+/* The parts of the client, for their counters and state. */
+struct client *thole_core(const struct thole *client);
+const struct writer *thole_writer(const struct thole *client);
+
+#endif
