@@ -52,6 +52,7 @@ struct nic_send {
     uint32_t head_bytes;
     uint32_t body_bytes;
     struct nic_pin pin;
+    bool is_repeat; /* A retransmission after a suspected loss. */
 };
 
 /* What a frame must have to be wanted: a minimum size, and certain bytes at certain offsets. A port
@@ -94,7 +95,11 @@ struct nic {
     const struct nic_ops *ops;
     struct nic_address self;
     uint32_t frame_bytes_max; /* At most FRAME_BYTES_MAX. */
+    uint32_t rx_buffer_bytes; /* What the kernel granted for waiting frames. 0: unknown. */
     struct nic_counters counters;
+    /* The port holds received frames that its descriptor does not signal: receive again before
+     * waiting for it. */
+    bool has_more_frames;
     bool link_is_down;       /* At the latest check. Ports without a link never set it. */
     struct capture *capture; /* NULL: no capture. */
 };

@@ -536,6 +536,7 @@ int nic_socket_open(struct nic **out,
     udp->facts.mtu_bytes = mtu;
     udp->facts.rx_buffer_bytes = buffer_set(fd, SO_RCVBUFFORCE, SO_RCVBUF, config.rx_buffer_bytes);
     udp->facts.tx_buffer_bytes = buffer_set(fd, SO_SNDBUFFORCE, SO_SNDBUF, config.tx_buffer_bytes);
+    udp->nic.rx_buffer_bytes = udp->facts.rx_buffer_bytes;
     udp->fd = fd;
     udp->filtered = config.accept.word_count > 0;
     udp->open = true;

@@ -85,6 +85,7 @@ void client_queue_at(struct client *client, struct wire_frame *frame, struct cli
         .body = frame->payload_bytes == 0 ? NULL : frame->payload,
         .head_bytes = wire_encode(frame, head),
         .body_bytes = frame->payload_bytes,
+        .is_repeat = frame->is_repeat,
     };
     if (++client->send_count == TX_BURST_MAX) {
         client_flush(client);

@@ -33,6 +33,7 @@ void outbox_put_pinned(struct outbox *outbox,
         .body = frame->payload,
         .body_bytes = frame->payload_bytes,
         .pin = pin,
+        .is_repeat = frame->is_repeat,
     };
     if (outbox->count == TX_BURST_MAX) {
         (void)outbox_flush(outbox);

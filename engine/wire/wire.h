@@ -450,6 +450,7 @@ struct wire_frame {
     };
     const uint8_t *payload;
     uint32_t payload_bytes;
+    bool is_repeat; /* For the sender's port, see struct nic_send. It is not encoded. */
 };
 
 /* Why a frame was dropped. Each reason has a counter of the same name. */
