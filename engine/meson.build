@@ -18,6 +18,7 @@ engine_sources = files(
   'replication/stream_in.c',
   'replication/stream_out.c',
   'requests/batcher.c',
+  'requests/batcher_frames.c',
   'requests/batcher_session.c',
   'requests/pending_reads.c',
   'requests/reader.c',

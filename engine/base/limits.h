@@ -250,12 +250,17 @@
 
 #define REQUEST_RECORDS_MAX 1024u  /* Records of one REQUEST. */
 #define CLIENT_RUNS_MAX     16384u /* Replies that wait for a commit. */
-#define CLIENT_STAGING_MAX  16u    /* Requests that were received in part. */
+#define CLIENT_STAGING_MAX  128u   /* Requests that were received in part, or are held. */
 #define READER_BUFFERS      4u     /* READs that wait for the disk. */
 #define READER_BUFFER_BYTES (2u * ENTRY_BYTES_MAX)
 #define READ_ENTRIES_MAX    256u /* Entries that the records of one READ_REPLY come from. */
 #define PENDING_READS_MAX   64u  /* READs that wait for a proof of leadership or for a commit. */
 #define READ_HOLD_NS        100000000u /* Longest wait of a READ for a commit. */
+
+#define CLIENT_STAGING_AHEAD_MAX 96u        /* Places for requests that wait for earlier ones. */
+#define STAGING_IDLE_NS          100000000u /* A request that is silent for so long may lose its place. */
+#define STAGING_HOLD_NS          1000000000u /* Longest silence of a request that waits for earlier ones. \
+                                              */
 
 /* ---- Client sessions ---- */
 
@@ -321,11 +326,13 @@
 /* A writer appends through a session (engine/client/writer.h). */
 #define WRITER_RECORDS_MAX      65536u                /* Records without an outcome. */
 #define WRITER_BYTES_MAX        (64u * 1024u * 1024u) /* Of these records. */
-#define WRITER_FLIGHT_BYTES     (128u * 1024u) /* In flight, unless one request alone has more. */
-#define WRITER_TIMEOUTS_MAX     2u             /* In a row; then the writer tries the next node. */
+#define WRITER_WINDOW_BYTES_MIN 4096u /* In flight, unless one record alone has more. */
+#define WRITER_WINDOW_BYTES_MAX (SESSION_REQUESTS_MAX * ENTRY_BYTES_MAX)
+#define WRITER_TIMEOUTS_MAX     2u /* In a row; then the writer tries the next node. */
 #define WRITER_FULL_REPLIES_MAX 4u /* Refusals to open a session; then the log counts as full. */
 #define WRITER_IDLE_NS          100000000u /* Then an unnamed session may have expired. */
 #define WRITER_RETRY_MIN_NS     10000000u  /* A commit may take so long, whatever was measured. */
+#define WRITER_REPAIR_MIN_NS    1000000u   /* The same for the first repeat after a known loss. */
 /* Pause after the answer `busy`. It doubles from the lower to the upper limit. */
 #define WRITER_PAUSE_MIN_NS 200000u
 #define WRITER_PAUSE_MAX_NS 32000000u

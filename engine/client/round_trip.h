@@ -8,10 +8,11 @@
 struct round_trip {
     uint64_t smoothed_ns; /* 0: not measured yet. */
     uint64_t spread_ns;   /* The mean deviation. */
-    uint32_t backoff;     /* How often the timeout was doubled. The owner resets it. */
+    uint32_t backoff;     /* How often the timeout was doubled. */
 };
 
-/* Add the time of a request that was sent once. */
+/* Add the time of a request that was sent once. That ends the backoff: until then a longer timeout
+ * lets a round trip that has grown be measured. */
 void round_trip_add(struct round_trip *trip, uint64_t took_ns);
 
 /* When a reply is overdue: from `min_ns` to CLIENT_RETRY_MAX_NS. */

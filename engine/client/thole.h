@@ -9,11 +9,11 @@
  *     while (thole_next(client, &done, 1) == 1) { ... done.outcome, done.offset ... }
  *     thole_close(client);
  *
- * The client sends several records in one datagram, keeps several datagrams in flight, and repeats
- * them to the current leader until they are answered or the time limit has passed. Each append gets
- * an outcome (enum thole_outcome), in the order of the appends. A record is in the log once or not
- * at all, and never before one that was appended earlier, even if datagrams are lost, repeated or
- * late.
+ * The client packs records into requests, keeps as many in flight as network and cluster carry, and
+ * repeats them to the current leader until they are answered or the time limit has passed. Each
+ * append gets an outcome (enum thole_outcome), in the order of the appends. A record is in the log
+ * once or not at all, and never before one that was appended earlier, even if datagrams are lost,
+ * repeated or late.
  *
  * Time limits count only the time in which the client waits for the nodes. If the process is
  * stopped, or the program does other work between two calls, that counts as at most a sixteenth of

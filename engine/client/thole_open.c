@@ -213,6 +213,7 @@ static int plan_make(struct plan *plan, const struct thole_options *options, str
         .seed = random_nonzero(&plan->prng),
         .watches_log = true,
         .follows_members = true,
+        .negotiates = true,
     };
     for (uint32_t i = 0; i < plan->config.node_count; i++) {
         plan->client.nodes[i] =

@@ -29,6 +29,8 @@ struct writer *writer_init(struct mem *mem, const struct writer_config *config)
     }
     writer_queue_init(&writer->queue, mem, config->records_max, config->bytes_max);
     wait_limit_begin(&writer->limit, config->timeout_ns, 0);
+    window_init(&writer->window, WRITER_WINDOW_BYTES_MIN, WRITER_WINDOW_BYTES_MAX);
+    client_listen(writer->client, WIRE_RECEIPT, writer_receive_receipt, writer);
     client_listen(writer->client, WIRE_REPLY, writer_receive_reply, writer);
     client_listen(writer->client, WIRE_OPEN_REPLY, writer_receive_open_reply, writer);
     client_listen(writer->client, WIRE_SESSIONS_REPLY, writer_receive_sessions, writer);
@@ -65,7 +67,7 @@ void writer_reopen(struct writer *writer, uint64_t client_id)
     writer->request_head = writer->request_tail;
     writer->pause_ns = 0;
     writer->pause_until_ns = 0;
-    writer->backoff = 0;
+    writer->trip.backoff = 0;
     writer->any_reply = false;
     writer->names_max = 0;
 }
@@ -301,25 +303,7 @@ uint64_t writer_deadline_ns(const struct writer *writer)
         deadline_ns =
             wait_limit_deadline_ns(&writer->limit, writer_queue_slot(queue, queue->head)->mark);
     }
-    uint64_t next_ns = UINT64_MAX;
-    if (writer->state == WRITER_OPENING) {
-        next_ns = writer->opening.due ? 0 : writer->opening.sent_ns + writer_retry_ns(writer);
-    } else {
-        next_ns = writer_can_send_next(writer) ? 0 : UINT64_MAX;
-        for (uint64_t at = writer->request_head; at < writer->request_tail; at++) {
-            const struct writer_request *request = &writer->requests[at % WRITER_REQUESTS];
-            uint64_t again_ns = request->due ? 0 : request->sent_ns + writer_retry_ns(writer);
-            if (request->pending > 0 && again_ns < next_ns) {
-                next_ns = again_ns;
-            }
-        }
-    }
-    if (next_ns < writer->pause_until_ns) {
-        next_ns = writer->pause_until_ns;
-    }
-    if (writer->confirm_ns != 0 && next_ns < writer->confirm_ns + WRITER_RETRY_MIN_NS) {
-        next_ns = writer->confirm_ns + WRITER_RETRY_MIN_NS;
-    }
+    uint64_t next_ns = writer_send_deadline_ns(writer);
     return next_ns < deadline_ns ? next_ns : deadline_ns;
 }
 

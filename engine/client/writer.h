@@ -103,7 +103,7 @@ MUST_USE uint32_t writer_append(struct writer *writer,
                                 uint32_t count);
 
 /* The same, but append the records only if the first one gets `expected_offset`. Records that fit
- * one request (client_request_bytes(), REQUEST_RECORDS_MAX) are appended or refused together. If
+ * one frame (client_request_bytes(), REQUEST_RECORDS_MAX) are appended or refused together. If
  * there are more, each request expects the offset of its own first record. When one request is
  * refused, so are the remaining records of the call. The writer sends nothing behind a conditional
  * request before it is answered. */
@@ -166,7 +166,7 @@ bool writer_log_changed(const struct writer *writer);
 /* clang-format off */
 #define WRITER_COUNTERS(X) \
     X(opens_sent) X(requests_sent) X(requests_repeated) X(replies) X(replies_surplus) \
-    X(busy) X(gaps) X(not_leader) X(silences) X(sessions_opened)
+    X(busy) X(gaps) X(not_leader) X(silences) X(sessions_opened) X(frames_repeated) X(pieces)
 /* clang-format on */
 COUNTERS_DECLARE(writer, WRITER_COUNTERS);
 const struct writer_counters *writer_counters(const struct writer *writer);

@@ -113,7 +113,7 @@ void writer_receive_open_reply(void *context, const struct wire_frame *frame, ui
     switch ((enum wire_status)reply->status) {
     case WIRE_OK:
         if (writer->opening.sends == 1) {
-            writer_measure(writer, writer->opening.sent_ns);
+            round_trip_add(&writer->trip, now_ns - writer->opening.sent_ns);
         }
         writer_progress(writer);
         session_opened(writer, reply);
@@ -218,6 +218,26 @@ static void stop_when_answered(struct writer *writer,
     }
 }
 
+/* Records of the request at `place` were settled. */
+static void note_answer(struct writer *writer, uint64_t place)
+{
+    struct writer_request *request = writer_request_at(writer, place);
+    writer_progress(writer);
+    if (request->pending > 0) {
+        bool needs_next_piece = request->piece_end != 0 &&
+                                writer_slot_of(writer, request->piece_end - 1)->state != SLOT_SENT;
+        request->due = request->due || needs_next_piece;
+        return;
+    }
+    if (request->sends == 1) {
+        round_trip_add(&writer->trip, writer->now_ns - request->sent_ns);
+    }
+    window_answered(&writer->window, request->begun_ns, writer->now_ns);
+    if (writer->pipelines) {
+        writer_probe_before(writer, place, 0); /* Their replies were lost. */
+    }
+}
+
 /* Settle the records of the span by a final reply. */
 static void settle(struct writer *writer, const struct span *span, const struct wire_reply *reply)
 {
@@ -241,11 +261,8 @@ static void settle(struct writer *writer, const struct span *span, const struct 
                       : committed ? 0
                                   : reply->detail;
     }
-    if (was_pending && request->pending == 0 && request->sends == 1) {
-        writer_measure(writer, request->sent_ns);
-    }
     if (was_pending) {
-        writer_progress(writer);
+        note_answer(writer, span->place);
     }
     if (was_pending && status == WIRE_CONDITION) {
         if (request->conditional) {
@@ -312,10 +329,10 @@ static void receive_gap(struct writer *writer, const struct span *span, uint64_t
         struct writer_request *request = writer_request_at(writer, at);
         if (request->pending > 0 && request->first_sequence + request->count > expected &&
             request->send_number < found->send_number) {
-            request->due = true;
+            writer_repeat_whole(request);
         }
     }
-    found->due = true;
+    writer_repeat_whole(found);
 }
 
 /* The presumed leader has accepted no record of this request. */
@@ -323,12 +340,17 @@ static void
 receive_refusal(struct writer *writer, const struct span *span, const struct wire_reply *reply)
 {
     enum wire_status status = (enum wire_status)reply->status;
-    if (writer_request_at(writer, span->place)->pending == 0) {
+    struct writer_request *request = writer_request_at(writer, span->place);
+    if (request->pending == 0) {
         return;
     }
     if (status == WIRE_FULL || is_behind_full(writer, span->place)) {
         mark_full(writer, span->place);
         return;
+    }
+    if (status == WIRE_BUSY) {
+        window_congested(&writer->window, request->sent_ns, writer->now_ns);
+        writer_repeat_whole(request);
     }
     if (writer->now_ns < writer->pause_until_ns) {
         return; /* It is repeated after the pause. */
@@ -392,4 +414,37 @@ void writer_receive_reply(void *context, const struct wire_frame *frame, uint64_
         writer->leader_replied_ns = now_ns;
     }
     receive_status(writer, frame, span);
+}
+
+/* The place of the unanswered request with this token; request_tail: there is none. */
+static uint64_t find_token(struct writer *writer, uint64_t token)
+{
+    uint64_t at = writer->request_head;
+    while (at < writer->request_tail && (writer_request_at(writer, at)->token != token ||
+                                         writer_request_at(writer, at)->pending == 0)) {
+        at++;
+    }
+    return at;
+}
+
+/* A receipt says like WIRE_GAP that the leader has not accepted the request. */
+void writer_receive_receipt(void *context, const struct wire_frame *frame, uint64_t now_ns)
+{
+    struct writer *writer = context;
+    writer->now_ns = now_ns;
+    writer_check_log(writer);
+    uint64_t place = find_token(writer, frame->header.token);
+    if (writer->state != WRITER_OPEN || frame->receipt.session != writer->session ||
+        frame->header.from != client_leader(writer->client) || place == writer->request_tail) {
+        writer->counters.replies_surplus++;
+        return;
+    }
+    writer->counters.replies++;
+    writer->any_reply = true;
+    writer->leader_replied_ns = now_ns;
+    if (is_behind_full(writer, place)) {
+        mark_full(writer, place);
+    } else {
+        writer_note_receipt(writer, place, &frame->receipt);
+    }
 }

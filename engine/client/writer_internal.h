@@ -1,17 +1,21 @@
 /* writer_internal.h: the state of a writer. writer.c accepts records and reports outcomes,
- * writer_send.c sends requests, and writer_answer.c processes replies. No other file includes this
- * one. */
+ * writer_send.c decides when to send requests, writer_frames.c sends them, and writer_answer.c
+ * processes replies. No other file includes this one. */
 #ifndef ENGINE_CLIENT_WRITER_INTERNAL_H
 #define ENGINE_CLIENT_WRITER_INTERNAL_H
 
+#include "engine/client/round_trip.h"
 #include "engine/client/wait_limit.h"
+#include "engine/client/window.h"
 #include "engine/client/writer_queue.h"
 
 /* Requests in flight, and one more for the remaining records of a refused call. */
 #define WRITER_REQUESTS 16u
 _Static_assert(WRITER_REQUESTS > SESSION_REQUESTS_MAX, "refused records have a slot");
 
-/* Consecutive records that are always sent together. */
+#define WRITER_ALL_FRAMES UINT64_MAX
+
+/* Consecutive records that the leader accepts together. */
 struct writer_request {
     uint64_t first_number;
     uint64_t first_sequence; /* 0: the remaining records of a refused call, which are not sent. */
@@ -23,8 +27,15 @@ struct writer_request {
     uint64_t token;
     uint64_t sent_ns;     /* When it was last sent. */
     uint64_t send_number; /* Counts all sends of the writer. This is the last one of the request. */
+    uint64_t begun_ns;    /* When it was first sent. */
+    uint64_t missing;     /* Bit i: the leader lacks frame i. 0: if it is due, it is probed. */
+    uint64_t probe;       /* The bit of the frame that was sent last. */
+    uint64_t piece_end;   /* The number behind the piece in flight; 0: it was sent whole. */
+    uint64_t piece_token;
     uint32_t sends;
-    bool due; /* It must be sent, now or after the pause. */
+    bool due;      /* It must be sent, now or after the pause. */
+    bool has_loss; /* It is repeated, or was last, because a frame was lost. */
+    bool is_held;  /* The leader has all of its frames, and waits for an earlier request. */
     bool conditional;
     uint64_t expected_offset;
 };
@@ -71,9 +82,10 @@ struct writer {
     uint64_t now_ns;            /* The time of the current poll. */
     uint64_t progress_ns;       /* When a request or the session was last settled. */
     uint64_t leader_replied_ns; /* When the presumed leader last replied. */
-    uint64_t rtt_ns;            /* The smoothed round trip time; 0: not measured yet. */
-    uint64_t rtt_spread_ns;     /* Its mean deviation. */
-    uint32_t backoff;           /* How often the retry time was doubled. */
+    struct round_trip trip;
+    struct window window;
+    uint64_t begun_ns; /* Of the newest request. */
+    bool pipelines;    /* The presumed leader accepts pipelined requests. */
     uint64_t pause_ns;
     uint64_t pause_until_ns;
     uint32_t timeouts;      /* Of the presumed leader, in a row. */
@@ -123,14 +135,27 @@ void writer_progress(struct writer *writer);
 /* The node `from` replied that it does not lead, and named `hint`, or 0. */
 void writer_redirect(struct writer *writer, uint8_t from, uint8_t hint);
 
-/* Measure the round trip time of a frame that was sent once. */
-void writer_measure(struct writer *writer, uint64_t sent_ns);
+/* When writer_send() has work without a further reply. */
+uint64_t writer_send_deadline_ns(const struct writer *writer);
 
-/* The time after which a request without an answer is repeated. */
-uint64_t writer_retry_ns(const struct writer *writer);
+/* ---- writer_frames.c ---- */
 
-/* Whether the limits of requests in flight allow a new request, and there are records for it. */
-bool writer_can_send_next(const struct writer *writer);
+/* Requests from this place on must wait, because an older leader gets an earlier one in pieces.
+ * UINT64_MAX: none must. */
+uint64_t writer_sendable_end(const struct writer *writer);
+
+/* Send what the leader lacks of a request. */
+void writer_send_request(struct writer *writer, struct writer_request *request);
+
+/* Make a request due with all of its frames. */
+void writer_repeat_whole(struct writer_request *request);
+
+/* The leader has replied to the request at `place`. Probe the unanswered ones that were sent before
+ * it, except those that the leader has by a receipt's `received_sequence`; 0: except none. */
+void writer_probe_before(struct writer *writer, uint64_t place, uint64_t received_sequence);
+
+/* Make due what a receipt for the request at `place` shows to be lost. */
+void writer_note_receipt(struct writer *writer, uint64_t place, const struct wire_receipt *receipt);
 
 /* ---- writer_answer.c ---- */
 
@@ -140,6 +165,7 @@ bool writer_can_send_next(const struct writer *writer);
 void writer_check_log(struct writer *writer);
 void writer_receive_sessions(void *context, const struct wire_frame *frame, uint64_t now_ns);
 void writer_receive_open_reply(void *context, const struct wire_frame *frame, uint64_t now_ns);
+void writer_receive_receipt(void *context, const struct wire_frame *frame, uint64_t now_ns);
 void writer_receive_reply(void *context, const struct wire_frame *frame, uint64_t now_ns);
 
 #endif

@@ -1,4 +1,5 @@
-/* writer_send.c: sends and repeats the requests of a writer. See writer.h.
+/* writer_send.c: makes requests of the records of a writer, and decides when to send and repeat
+ * them. See writer.h.
  *
  * Nothing is sent during a pause. Requests that are due are sent in order and before new ones, so
  * the leader receives the numbers without gaps, unless the network loses or reorders frames.
@@ -7,7 +8,14 @@
 
 #include <string.h>
 
-#define BACKOFF_MAX 8u
+/* A window holds at least so many requests, so that one can travel while others commit. */
+#define WINDOW_REQUESTS_MIN 4u
+
+/* While so many requests are in flight, one that is not full follows the last after this part of a
+ * round trip. Otherwise single records would use up the requests, and later ones would wait for a
+ * commit. */
+#define PACED_REQUESTS (SESSION_REQUESTS_MAX / 2)
+#define PACED_PARTS    (SESSION_REQUESTS_MAX - 2)
 
 _Static_assert(WRITER_RETRY_MIN_NS <= CLIENT_RETRY_FIRST_NS, "retry times are in order");
 _Static_assert(CLIENT_RETRY_FIRST_NS <= CLIENT_RETRY_MAX_NS, "retry times are in order");
@@ -15,38 +23,21 @@ _Static_assert(WRITER_PAUSE_MIN_NS <= WRITER_PAUSE_MAX_NS, "pauses grow");
 
 /* ---- Times. ---- */
 
-void writer_measure(struct writer *writer, uint64_t sent_ns)
+static uint64_t retry_ns(const struct writer *writer)
 {
-    ASSERT(writer->now_ns >= sent_ns);
-    uint64_t took_ns = writer->now_ns - sent_ns;
-    if (took_ns > CLIENT_RETRY_MAX_NS) {
-        took_ns = CLIENT_RETRY_MAX_NS; /* The client may have been stopped meanwhile. */
-    }
-    if (writer->rtt_ns == 0) {
-        writer->rtt_ns = took_ns;
-        writer->rtt_spread_ns = took_ns / 2;
-        return;
-    }
-    uint64_t off_ns =
-        took_ns > writer->rtt_ns ? took_ns - writer->rtt_ns : writer->rtt_ns - took_ns;
-    writer->rtt_spread_ns = (writer->rtt_spread_ns * 3 + off_ns) / 4;
-    writer->rtt_ns = (writer->rtt_ns * 7 + took_ns) / 8;
+    return round_trip_timeout_ns(&writer->trip, WRITER_RETRY_MIN_NS);
 }
 
-uint64_t writer_retry_ns(const struct writer *writer)
+/* When a request that is not due becomes so. A path that has lost a frame may have lost its repeat,
+ * so that is probed early. */
+static uint64_t overdue_ns(const struct writer *writer, const struct writer_request *request)
 {
-    uint64_t retry_ns =
-        writer->rtt_ns == 0 ? CLIENT_RETRY_FIRST_NS : writer->rtt_ns + 4 * writer->rtt_spread_ns;
-    if (retry_ns < WRITER_RETRY_MIN_NS) {
-        retry_ns = WRITER_RETRY_MIN_NS;
-    }
-    for (uint32_t i = 0; i < writer->backoff && retry_ns < CLIENT_RETRY_MAX_NS; i++) {
-        retry_ns *= 2;
-    }
-    return retry_ns < CLIENT_RETRY_MAX_NS ? retry_ns : CLIENT_RETRY_MAX_NS;
+    uint64_t min_ns = request->has_loss ? WRITER_REPAIR_MIN_NS : WRITER_RETRY_MIN_NS;
+    return request->sent_ns + round_trip_timeout_ns(&writer->trip, min_ns);
 }
 
-/* Make all unanswered requests from this place on due. */
+/* Make all unanswered requests from this place on due. The leader may still hold those that it has
+ * not refused, so these are probed. */
 static void repeat_from(struct writer *writer, uint64_t place)
 {
     for (uint64_t at = place; at < writer->request_tail; at++) {
@@ -55,6 +46,15 @@ static void repeat_from(struct writer *writer, uint64_t place)
     }
     writer->opening.due = true;
     writer->confirm_ns = 0; /* Another node may be the presumed leader now. */
+}
+
+/* Another node is the presumed leader, and has none of the frames. */
+static void repeat_all(struct writer *writer)
+{
+    for (uint64_t at = writer->request_head; at < writer->request_tail; at++) {
+        writer_repeat_whole(writer_request_at(writer, at));
+    }
+    repeat_from(writer, writer->request_head);
 }
 
 void writer_pause(struct writer *writer, uint64_t place)
@@ -68,7 +68,7 @@ void writer_pause(struct writer *writer, uint64_t place)
 void writer_progress(struct writer *writer)
 {
     writer->progress_ns = writer->now_ns;
-    writer->backoff = 0;
+    writer->trip.backoff = 0;
     writer->pause_ns = 0;
     writer->timeouts = 0;
     writer->redirects = 0;
@@ -90,9 +90,8 @@ void writer_redirect(struct writer *writer, uint8_t from, uint8_t hint)
     }
     bool named = client_follow_hint(writer->client, from, hint, writer->now_ns);
     writer->timeouts = 0;
-    if (named && ++writer->redirects <= NODES_MAX) {
-        repeat_from(writer, writer->request_head);
-    } else {
+    repeat_all(writer);
+    if (!named || ++writer->redirects > NODES_MAX) {
         writer->redirects = 0;
         writer_pause(writer, writer->request_head);
     }
@@ -104,9 +103,7 @@ void writer_redirect(struct writer *writer, uint8_t from, uint8_t hint)
  * has just failed arrive then. */
 static void handle_timeout(struct writer *writer, uint64_t sent_ns)
 {
-    if (writer->backoff < BACKOFF_MAX) {
-        writer->backoff++;
-    }
+    round_trip_back_off(&writer->trip);
     if (writer->leader_replied_ns >= sent_ns + (writer->now_ns - sent_ns) / 2) {
         return;
     }
@@ -115,11 +112,11 @@ static void handle_timeout(struct writer *writer, uint64_t sent_ns)
         return;
     }
     writer->timeouts = 0;
-    writer->backoff = 0; /* The next node gets the same times as this one. */
+    writer->trip.backoff = 0; /* The next node gets the same times as this one. */
     writer->ignored_leader = client_leader(writer->client);
     writer->ignored_until_ns = writer->now_ns + CLIENT_RETRY_MAX_NS;
     client_leader_timed_out(writer->client, writer->ignored_leader, writer->now_ns);
-    repeat_from(writer, writer->request_head);
+    repeat_all(writer);
 }
 
 /* ---- The session. ---- */
@@ -134,13 +131,14 @@ void writer_begin_open(struct writer *writer, uint32_t epoch)
 static uint32_t send_open(struct writer *writer)
 {
     struct writer_opening *opening = &writer->opening;
-    if (!opening->due && writer->now_ns - opening->sent_ns >= writer_retry_ns(writer)) {
+    if (!opening->due && writer->now_ns - opening->sent_ns >= retry_ns(writer)) {
         handle_timeout(writer, opening->sent_ns);
         opening->due = true;
     }
     if (!opening->due) {
         return 0;
     }
+    (void)client_negotiate(writer->client, 0, writer->now_ns); /* For the first request. */
     /* Find out whether the log is full or the cluster remembers no further name. This comes first,
      * so that the reply arrives before another refusal. */
     if (opening->full_replies > 0) {
@@ -164,60 +162,84 @@ static uint32_t send_open(struct writer *writer)
 
 /* ---- Requests. ---- */
 
-static void send_request(struct writer *writer, struct writer_request *request)
+static uint32_t bytes_in_flight(const struct writer *writer)
 {
-    uint32_t part_bytes = client_request_bytes(writer->client);
-    struct wire_frame frame = {
-        .header = {.kind = WIRE_REQUEST, .token = request->token},
-        .request = {.session = writer->session,
-                    .first_sequence = request->first_sequence,
-                    .expected_offset = request->expected_offset,
-                    .epoch = writer->epoch,
-                    .record_count = request->count,
-                    .request_bytes = request->bytes,
-                    .conditional = request->conditional},
-    };
-    for (uint32_t offset = 0; offset < request->bytes; offset += part_bytes) {
-        uint32_t rest_bytes = request->bytes - offset;
-        frame.request.offset = offset;
-        frame.payload = writer->queue.bytes + request->at + offset;
-        frame.payload_bytes = rest_bytes < part_bytes ? rest_bytes : part_bytes;
-        (void)client_post(writer->client, &frame, 0);
+    uint32_t bytes = 0;
+    for (uint64_t at = writer->request_head; at < writer->request_tail; at++) {
+        const struct writer_request *request = &writer->requests[at % WRITER_REQUESTS];
+        bytes += request->pending > 0 ? request->bytes : 0;
     }
-    request->due = false;
-    request->sent_ns = writer->now_ns;
-    request->send_number = ++writer->send_number;
-    writer->counters.requests_repeated += request->sends > 0;
-    writer->counters.requests_sent++;
-    request->sends++;
+    return bytes;
 }
 
-bool writer_can_send_next(const struct writer *writer)
+/* Whether there are records for a new request, and the requests in flight allow one. */
+static bool has_next(const struct writer *writer)
 {
-    const struct writer_queue *queue = &writer->queue;
     if (writer->state != WRITER_OPEN || writer->stop_state != WRITER_IDLE ||
-        queue->sent == queue->tail ||
+        writer->queue.sent == writer->queue.tail ||
         writer->request_tail - writer->request_head >= SESSION_REQUESTS_MAX) {
         return false;
     }
-    uint32_t in_flight_bytes = 0;
     for (uint64_t at = writer->request_head; at < writer->request_tail; at++) {
         const struct writer_request *request = &writer->requests[at % WRITER_REQUESTS];
         if (request->conditional && request->pending > 0) {
             return false; /* If it is refused, no later request may be in flight. */
         }
-        in_flight_bytes += request->pending > 0 ? request->bytes : 0;
     }
-    uint32_t next_bytes = writer_queue_slot(queue, queue->sent)->bytes;
-    return in_flight_bytes == 0 || in_flight_bytes + next_bytes <= WRITER_FLIGHT_BYTES;
+    return writer_sendable_end(writer) == UINT64_MAX;
 }
 
-/* Whether the next record can be added to the request. */
+static bool window_is_full(const struct writer *writer)
+{
+    uint32_t bytes = bytes_in_flight(writer);
+    uint32_t next_bytes = writer_queue_slot(&writer->queue, writer->queue.sent)->bytes;
+    return bytes > 0 && bytes + next_bytes > writer->window.bytes;
+}
+
+/* How many bytes of records may share a request. A conditional one is never split into pieces, so
+ * it ends at one frame. */
+static uint32_t request_room(const struct writer *writer, bool conditional)
+{
+    uint32_t frame_bytes = client_request_bytes(writer->client);
+    uint32_t bytes = writer->window.bytes / WINDOW_REQUESTS_MIN;
+    if (!writer->pipelines || conditional || bytes < frame_bytes) {
+        return frame_bytes;
+    }
+    uint32_t bytes_max = record_body_bytes(RECORD_BYTES_MAX);
+    return bytes < bytes_max ? bytes : bytes_max;
+}
+
+static bool next_is_full(const struct writer *writer)
+{
+    const struct writer_queue *queue = &writer->queue;
+    const struct writer_slot *first = writer_queue_slot(queue, queue->sent);
+    return queue->tail - queue->sent >= REQUEST_RECORDS_MAX || queue->end_at <= first->at ||
+           queue->end_at - first->at >= request_room(writer, first->conditional);
+}
+
+/* When a new request may be sent; UINT64_MAX: not before a reply or an append. */
+static uint64_t next_ns(const struct writer *writer)
+{
+    if (!has_next(writer) || window_is_full(writer)) {
+        return UINT64_MAX;
+    }
+    bool is_paced = writer->pipelines &&
+                    writer->request_tail - writer->request_head >= PACED_REQUESTS &&
+                    !next_is_full(writer);
+    return is_paced ? writer->begun_ns + writer->trip.smoothed_ns / PACED_PARTS : 0;
+}
+
+static bool can_send_next(const struct writer *writer)
+{
+    return next_ns(writer) <= writer->now_ns;
+}
+
+/* Whether the next record can be added to a request of up to `room` bytes. */
 static bool may_join(const struct writer *writer,
                      const struct writer_request *request,
-                     const struct writer_slot *slot)
+                     const struct writer_slot *slot,
+                     uint32_t room)
 {
-    uint32_t room = client_request_bytes(writer->client);
     if (request->count == REQUEST_RECORDS_MAX || request->bytes + slot->bytes > room ||
         slot->at != request->at + request->bytes) {
         return false;
@@ -241,8 +263,11 @@ static struct writer_request *next_request(struct writer *writer)
         .token = client_new_token(writer->client),
         .conditional = first->conditional,
         .expected_offset = first->value,
+        .begun_ns = writer->now_ns,
+        .missing = WRITER_ALL_FRAMES,
         .due = true,
     };
+    uint32_t room = request_room(writer, request->conditional);
     do {
         struct writer_slot *slot = writer_queue_slot(queue, queue->sent++);
         ASSERT(slot->state == SLOT_WAITING);
@@ -252,18 +277,26 @@ static struct writer_request *next_request(struct writer *writer)
         request->bytes += slot->bytes;
         request->count++;
     } while (queue->sent < queue->tail &&
-             may_join(writer, request, writer_queue_slot(queue, queue->sent)));
+             may_join(writer, request, writer_queue_slot(queue, queue->sent), room));
+    writer->begun_ns = writer->now_ns;
     request->pending = request->count;
     return request;
+}
+
+/* The place behind the requests that may be sent now. */
+static uint64_t sendable_tail(const struct writer *writer)
+{
+    uint64_t end = writer_sendable_end(writer);
+    return end < writer->request_tail ? end : writer->request_tail;
 }
 
 static uint32_t send_due(struct writer *writer)
 {
     uint32_t work = 0;
-    for (uint64_t at = writer->request_head; at < writer->request_tail; at++) {
+    for (uint64_t at = writer->request_head, end = sendable_tail(writer); at < end; at++) {
         struct writer_request *request = writer_request_at(writer, at);
         if (request->due && request->pending > 0) {
-            send_request(writer, request);
+            writer_send_request(writer, request);
             work++;
         }
     }
@@ -272,18 +305,20 @@ static uint32_t send_due(struct writer *writer)
 
 static void check_timeouts(struct writer *writer)
 {
-    uint64_t retry_ns = writer_retry_ns(writer);
-    uint64_t oldest_ns = 0;
+    uint64_t oldest_ns = UINT64_MAX;
     for (uint64_t at = writer->request_head; at < writer->request_tail; at++) {
         struct writer_request *request = writer_request_at(writer, at);
-        if (request->pending > 0 && !request->due &&
-            writer->now_ns - request->sent_ns >= retry_ns) {
-            request->due = true;
-            oldest_ns =
-                oldest_ns == 0 || request->sent_ns < oldest_ns ? request->sent_ns : oldest_ns;
+        if (request->pending == 0 || request->due || writer->now_ns < overdue_ns(writer, request)) {
+            continue;
         }
+        if (!request->has_loss && request->sent_ns < oldest_ns) {
+            oldest_ns = request->sent_ns;
+        }
+        request->due = true;
+        request->has_loss = false;
     }
-    if (oldest_ns != 0) {
+    if (oldest_ns != UINT64_MAX) {
+        window_congested(&writer->window, oldest_ns, writer->now_ns);
         handle_timeout(writer, oldest_ns);
     }
 }
@@ -293,18 +328,18 @@ static void check_timeouts(struct writer *writer)
 static bool may_have_expired(const struct writer *writer)
 {
     return writer->config.name_bytes == 0 && writer->request_head == writer->request_tail &&
-           writer_can_send_next(writer) && writer->now_ns - writer->progress_ns > WRITER_IDLE_NS;
+           can_send_next(writer) && writer->now_ns - writer->progress_ns > WRITER_IDLE_NS;
 }
 
 static bool has_request_due(const struct writer *writer)
 {
-    for (uint64_t at = writer->request_head; at < writer->request_tail; at++) {
+    for (uint64_t at = writer->request_head, end = sendable_tail(writer); at < end; at++) {
         const struct writer_request *request = &writer->requests[at % WRITER_REQUESTS];
         if (request->due && request->pending > 0) {
             return true;
         }
     }
-    return writer_can_send_next(writer);
+    return can_send_next(writer);
 }
 
 /* A leader that has not replied for some time may serve another log by now, in which the session's
@@ -339,15 +374,51 @@ uint32_t writer_send(struct writer *writer)
     if (writer->state != WRITER_OPEN) {
         return send_open(writer);
     }
+    if (writer_pending(writer) == 0) {
+        writer->confirm_ns = 0;
+        return 0;
+    }
     check_timeouts(writer);
+    writer->pipelines = client_negotiate(writer->client, 0, writer->now_ns);
     if (must_confirm_log(writer)) {
         return 0;
     }
     uint32_t work = send_due(writer);
-    while (writer_can_send_next(writer)) {
-        send_request(writer, next_request(writer));
+    while (can_send_next(writer)) {
+        writer_send_request(writer, next_request(writer));
         work++;
+    }
+    if (has_next(writer) && window_is_full(writer)) {
+        writer->window.was_full = true;
     }
     client_flush(writer->client);
     return work;
+}
+
+static uint64_t requests_deadline_ns(const struct writer *writer)
+{
+    uint64_t deadline_ns = next_ns(writer);
+    for (uint64_t at = writer->request_head, end = sendable_tail(writer); at < end; at++) {
+        const struct writer_request *request = &writer->requests[at % WRITER_REQUESTS];
+        uint64_t again_ns = request->due ? 0 : overdue_ns(writer, request);
+        if (request->pending > 0 && again_ns < deadline_ns) {
+            deadline_ns = again_ns;
+        }
+    }
+    return deadline_ns;
+}
+
+uint64_t writer_send_deadline_ns(const struct writer *writer)
+{
+    const struct writer_opening *opening = &writer->opening;
+    uint64_t deadline_ns = writer->state != WRITER_OPENING ? requests_deadline_ns(writer)
+                           : opening->due                  ? 0
+                                                           : opening->sent_ns + retry_ns(writer);
+    if (deadline_ns < writer->pause_until_ns) {
+        deadline_ns = writer->pause_until_ns;
+    }
+    if (writer->confirm_ns != 0 && deadline_ns < writer->confirm_ns + WRITER_RETRY_MIN_NS) {
+        deadline_ns = writer->confirm_ns + WRITER_RETRY_MIN_NS;
+    }
+    return deadline_ns;
 }

@@ -415,6 +415,9 @@ void replica_watch_health(struct replica *r);
 
 /* Leader: create and propose the entries that are due. Returns their number. */
 uint32_t replica_propose(struct replica *r);
+/* Leader: accept the held requests that need not wait any longer. Returns the number of entries
+ * that it has proposed to make room. */
+uint32_t replica_release_requests(struct replica *r);
 /* Leader: propose the open entry if it is due. Returns the number of entries. */
 uint32_t replica_propose_records(struct replica *r);
 /* Seal the open entry and propose it. */

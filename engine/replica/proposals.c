@@ -64,13 +64,28 @@ void replica_seal_open(struct replica *r)
     propose(r, entry, NULL);
 }
 
+uint32_t replica_release_requests(struct replica *r)
+{
+    uint32_t count = 0;
+    while (UNLIKELY(batcher_holds_requests(&r->batcher))) {
+        replica_update_limits(r);
+        if (batcher_release(&r->batcher, &r->context)) {
+            break;
+        }
+        replica_seal_open(r);
+        count++;
+    }
+    return count;
+}
+
 uint32_t replica_propose_records(struct replica *r)
 {
+    uint32_t count = replica_release_requests(r);
     if (!batcher_is_ripe(&r->batcher, &r->context) || !raft_accepts_proposals(r->raft)) {
-        return 0;
+        return count;
     }
     replica_seal_open(r);
-    return 1;
+    return count + 1;
 }
 
 void replica_seal_accepted(struct replica *r)

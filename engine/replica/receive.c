@@ -87,6 +87,9 @@ receive_request(struct replica *r, const struct wire_frame *frame, struct nic_ad
         bool accepted = offer_request(r, frame, from);
         ASSERT(accepted);
     }
+    if (frame->header.kind == WIRE_REQUEST && frame->request.asks) {
+        (void)replica_release_requests(r);
+    }
 }
 
 bool replica_decode(struct replica *r, const struct nic_frame *received, struct wire_frame *frame)

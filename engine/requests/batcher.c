@@ -83,17 +83,17 @@ void batcher_answer_when_committed(struct batcher *batcher,
 
 /* ---- The open entry ---- */
 
-static bool gate_is_open(const struct batcher *batcher, const struct replica_context *context)
+static uint64_t uncommitted_count(const struct replica_context *context)
 {
-    uint64_t uncommitted = raft_last(context->raft).index - raft_commit_index(context->raft);
-    uint32_t half = entry_body_bytes_max(ENTRY_PAGES_MAX) / 2;
-    uint32_t uncommitted_max = batcher->body_bytes > half ? UNCOMMITTED_MAX : UNCOMMITTED_MIN;
-    return uncommitted < uncommitted_max;
+    return raft_last(context->raft).index - raft_commit_index(context->raft);
 }
 
 bool batcher_is_ripe(const struct batcher *batcher, const struct replica_context *context)
 {
-    return batcher->slot != NULL && gate_is_open(batcher, context);
+    bool is_half_full = batcher->body_bytes > entry_body_bytes_max(ENTRY_PAGES_MAX) / 2 ||
+                        batcher->session_record_count > ENTRY_SESSION_RECORDS_MAX / 2;
+    return batcher->slot != NULL &&
+           uncommitted_count(context) < (is_half_full ? UNCOMMITTED_MAX : UNCOMMITTED_MIN);
 }
 
 /* Whether the smallest log among the voters has no room for a client entry beside the reserve. */
@@ -129,8 +129,7 @@ enum wire_status batcher_open_entry(struct batcher *batcher, const struct replic
     if (end + LOG_RESERVE_BYTES > context->reusable_position + log->ring_bytes) {
         return WIRE_BUSY;
     }
-    uint64_t uncommitted = raft_last(context->raft).index - raft_commit_index(context->raft);
-    if (uncommitted + 1 > UNCOMMITTED_CLIENT_MAX) {
+    if (uncommitted_count(context) + 1 > UNCOMMITTED_CLIENT_MAX) {
         return WIRE_BUSY; /* A leadership transfer seals entries although the gate is closed. */
     }
     batcher->slot =
@@ -142,7 +141,7 @@ enum wire_status batcher_open_entry(struct batcher *batcher, const struct replic
     return WIRE_OK;
 }
 
-static bool entry_has_room(const struct batcher *batcher, struct batcher_need need)
+bool batcher_has_room(const struct batcher *batcher, struct batcher_need need)
 {
     return batcher->body_bytes + need.bytes <= entry_body_bytes_max(ENTRY_PAGES_MAX) &&
            batcher->session_record_count + need.session_records <= ENTRY_SESSION_RECORDS_MAX;
@@ -160,7 +159,7 @@ enum wire_status batcher_may_accept(struct batcher *batcher,
     uint64_t run_count = batcher->run_tail - batcher->run_head + REQUEST_ANSWERS_MAX;
     bool is_ready = !context->stopping && !context->claimed &&
                     raft_accepts_proposals(context->raft) && run_count <= CLIENT_RUNS_MAX &&
-                    entry_has_room(batcher, need);
+                    batcher_has_room(batcher, need);
     return is_ready ? WIRE_OK : WIRE_BUSY;
 }
 
@@ -196,7 +195,7 @@ struct request {
     uint32_t epoch;
     uint32_t count;
     bool conditional;
-    const uint8_t *records;
+    const uint8_t *records; /* NULL: none of them is new. */
     uint32_t bytes;
 };
 
@@ -224,7 +223,7 @@ static void answer_records(struct batcher *batcher,
         request->count = 0;
         return; /* The usual case: the request is finished. */
     }
-    for (uint32_t i = 0; i < count; i++) {
+    for (uint32_t i = 0; request->records != NULL && i < count; i++) {
         struct record_header record;
         memcpy(&record, request->records, sizeof record);
         request->records += record_body_bytes(record.bytes);
@@ -314,6 +313,7 @@ static void append_or_refuse(struct batcher *batcher,
                              const struct replica_context *context,
                              struct request *request)
 {
+    ASSERT(request->records != NULL);
     bool is_met =
         !request->conditional || request->expected_offset == tail_offset(batcher, context);
     if (batcher->slot == NULL) {
@@ -388,34 +388,16 @@ static void process_session_records(struct batcher *batcher,
     answer_records(batcher, context, request, decision.count, reply);
 }
 
-/* Decide about all records of a complete request. */
-static void process_request(struct batcher *batcher,
-                            const struct replica_context *context,
-                            struct request *request,
-                            struct batcher_need need)
-{
-    enum wire_status status = batcher_may_accept(batcher, context, need);
-    if (status != WIRE_OK) {
-        refuse_rest(context, request, status, 0);
-    } else if (request->session == 0) {
-        append_or_refuse(batcher, context, request);
-    }
-    while (request->count > 0) {
-        process_session_records(batcher, context, request);
-    }
-}
-
 bool batcher_must_seal_first(const struct batcher *batcher,
                              const struct replica_context *context,
                              struct batcher_need need)
 {
     /* A node that lost leadership in this burst refuses the request anyway. */
-    return !entry_has_room(batcher, need) && raft_accepts_proposals(context->raft) &&
-           batcher_is_ripe(batcher, context);
+    return !batcher_has_room(batcher, need) && raft_accepts_proposals(context->raft) &&
+           uncommitted_count(context) < UNCOMMITTED_MAX;
 }
 
-/* The room for the records, or for their refusal, which is larger than the smallest record. */
-static struct batcher_need request_need(const struct wire_request *request)
+struct batcher_need batcher_request_need(const struct wire_request *request)
 {
     struct batcher_need need = {.bytes = request->request_bytes,
                                 .session_records =
@@ -428,40 +410,50 @@ static struct batcher_need request_need(const struct wire_request *request)
     return need;
 }
 
-bool batcher_request(struct batcher *batcher,
-                     const struct replica_context *context,
-                     const struct wire_frame *frame,
-                     struct nic_address from)
+static struct request request_of(const struct client_request *received, const uint8_t *records)
 {
-    const struct wire_request *received = &frame->request;
-    struct batcher_need need = request_need(received);
-    if (batcher_must_seal_first(batcher, context, need)) {
-        return false;
-    }
-    struct request request = {
-        .run = {.client_incarnation = frame->header.from_incarnation,
-                .token = frame->header.token,
-                .address = from},
-        .session = received->session,
-        .owner = frame->header.from_store,
-        .sequence = received->first_sequence,
-        .expected_offset = received->expected_offset,
-        .epoch = received->epoch,
-        .count = received->record_count,
-        .conditional = received->conditional,
-        .records = frame->payload,
-        .bytes = received->request_bytes,
+    const struct wire_request *head = &received->head;
+    return (struct request){
+        .run = {.client_incarnation = received->client_incarnation,
+                .token = received->token,
+                .address = received->address},
+        .session = head->session,
+        .owner = received->client,
+        .sequence = head->first_sequence,
+        .expected_offset = head->expected_offset,
+        .epoch = head->epoch,
+        .count = head->record_count,
+        .conditional = head->conditional,
+        .records = records,
+        .bytes = head->request_bytes,
     };
-    context->counters->requests++;
-    if (frame->payload_bytes < received->request_bytes) {
-        request.records = staging_put(&batcher->staging, frame, context->now_ns);
-        if (request.records == NULL ||
-            !wire_records_check(request.records, received->request_bytes, received)) {
-            return true;
-        }
+}
+
+void batcher_refuse_request(const struct replica_context *context,
+                            const struct client_request *request,
+                            enum wire_status status)
+{
+    struct request rest = request_of(request, NULL);
+    refuse_rest(context, &rest, status, 0);
+}
+
+void batcher_decide(struct batcher *batcher,
+                    const struct replica_context *context,
+                    const struct client_request *request,
+                    const uint8_t *records)
+{
+    struct request rest = request_of(request, records);
+    struct batcher_need need =
+        records == NULL ? (struct batcher_need){0} : batcher_request_need(&request->head);
+    enum wire_status status = batcher_may_accept(batcher, context, need);
+    if (status != WIRE_OK) {
+        refuse_rest(context, &rest, status, 0);
+    } else if (rest.session == 0) {
+        append_or_refuse(batcher, context, &rest);
     }
-    process_request(batcher, context, &request, need);
-    return true;
+    while (rest.count > 0) {
+        process_session_records(batcher, context, &rest);
+    }
 }
 
 /* ---- Entries ---- */

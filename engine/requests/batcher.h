@@ -3,9 +3,9 @@
  *
  * Records are copied once, from the frame into the log slot of the open entry. At the end of a
  * burst the entry is sealed if fewer than UNCOMMITTED_MIN entries are uncommitted; otherwise it
- * grows. An entry that is more than half full is sealed while fewer than UNCOMMITTED_MAX are
- * uncommitted. So commits determine the size of entries, not a timer, and they do not need the
- * leader's own disk.
+ * grows. An entry that is more than half full, or lacks room for a request, is sealed while fewer
+ * than UNCOMMITTED_MAX are uncommitted. So commits determine the size of entries, not a timer, and
+ * they do not need the leader's own disk.
  *
  * Every complete request is answered: with the offsets of its records, or with the reason why they
  * were not appended (docs/PROTOCOL.md, section 8, also for fragments). The leader decides on
@@ -71,12 +71,22 @@ struct batcher {
 uint64_t batcher_memory_bytes(void);
 void batcher_init(struct batcher *batcher, struct mem *mem);
 
-/* Process a frame of kind REQUEST: append its records, or refuse them. Returns false if the open
- * entry must be sealed first: then seal it and pass the same frame again. */
+/* Process a frame of kind REQUEST: append its records, hold them, or refuse them. Returns false if
+ * the open entry must be sealed first: then seal it and pass the same frame again. */
 MUST_USE bool batcher_request(struct batcher *batcher,
                               const struct replica_context *context,
                               const struct wire_frame *frame,
                               struct nic_address from);
+
+/* Whether complete requests wait for earlier ones, or for room in the open entry. */
+static inline bool batcher_holds_requests(const struct batcher *batcher)
+{
+    return batcher->staging.complete_count > 0;
+}
+
+/* Decide about the held requests that need not wait any longer, the oldest first. Returns false if
+ * the open entry must be sealed for the next one: then seal it and call this again. */
+MUST_USE bool batcher_release(struct batcher *batcher, const struct replica_context *context);
 
 /* Process a frame of kind OPEN, which opens a session. Returns false as batcher_request() does. */
 MUST_USE bool batcher_open(struct batcher *batcher,

@@ -1,5 +1,5 @@
-/* batcher_internal.h: what batcher.c (requests and entries) shares with batcher_session.c
- * (sessions). No other file includes it. */
+/* batcher_internal.h: what batcher.c (requests and entries) shares with batcher_frames.c
+ * (frames of requests) and batcher_session.c (sessions). No other file includes it. */
 #ifndef ENGINE_REQUESTS_BATCHER_INTERNAL_H
 #define ENGINE_REQUESTS_BATCHER_INTERNAL_H
 
@@ -10,6 +10,22 @@ struct batcher_need {
     uint32_t bytes;
     uint32_t session_records;
 };
+
+/* The room for the records, or for their refusal, which is larger than the smallest record. */
+struct batcher_need batcher_request_need(const struct wire_request *request);
+bool batcher_has_room(const struct batcher *batcher, struct batcher_need need);
+
+/* Decide about all records of a complete, checked request. `records` may be NULL if none is new, or
+ * if this node accepts no requests now. */
+void batcher_decide(struct batcher *batcher,
+                    const struct replica_context *context,
+                    const struct client_request *request,
+                    const uint8_t *records);
+
+/* Refuse a whole request at once. */
+void batcher_refuse_request(const struct replica_context *context,
+                            const struct client_request *request,
+                            enum wire_status status);
 
 /* Returns WIRE_OK if this node leads, accepts requests now, and has the room in the open entry.
  * Otherwise returns the status of the refusal. */

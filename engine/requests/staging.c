@@ -9,88 +9,156 @@
 
 uint64_t staging_memory_bytes(void)
 {
-    return CLIENT_STAGING_MAX * ENTRY_BYTES_MAX + PAGE_BYTES;
+    return CLIENT_STAGING_MAX * (ENTRY_BYTES_MAX + sizeof(struct staging_request)) +
+           2ull * PAGE_BYTES;
 }
 
 void staging_init(struct staging *staging, struct mem *mem)
 {
     *staging = (struct staging){0};
+    staging->places =
+        mem_alloc(mem, "staged requests", CLIENT_STAGING_MAX, sizeof *staging->places, 64);
     uint8_t *bytes =
         mem_alloc(mem, "client staging", CLIENT_STAGING_MAX, ENTRY_BYTES_MAX, PAGE_BYTES);
     for (uint32_t i = 0; i < CLIENT_STAGING_MAX; i++) {
-        staging->requests[i].bytes = bytes + (uint64_t)i * ENTRY_BYTES_MAX;
+        staging->places[i].bytes = bytes + (uint64_t)i * ENTRY_BYTES_MAX;
+        staging->order[i] = &staging->places[i];
     }
 }
 
 void staging_reset(struct staging *staging)
 {
-    for (uint32_t i = 0; i < CLIENT_STAGING_MAX; i++) {
-        staging->requests[i].client = 0;
-    }
+    staging->count = 0;
+    staging->complete_count = 0;
 }
 
-static void begin(struct staging_request *request, const struct wire_frame *frame, uint64_t now_ns)
+static bool is_same_sender(const struct client_request *one, const struct client_request *other)
 {
-    request->client = frame->header.from_store;
-    request->client_incarnation = frame->header.from_incarnation;
-    request->token = frame->header.token;
-    request->request_bytes = frame->request.request_bytes;
-    request->received_bytes = 0;
-    request->fragment_count = 0;
-    request->fragment_bytes = 0;
-    request->last_bytes = 0;
-    request->updated_ns = now_ns;
+    return one->client == other->client && one->client_incarnation == other->client_incarnation;
 }
 
-/* Find the request of a fragment, or begin one, which may replace the one updated longest ago.
- * Returns NULL if the fragment contradicts the request. */
-static struct staging_request *
-find_or_begin(struct staging *staging, const struct wire_frame *frame, uint64_t now_ns)
+struct staging_request *staging_find(const struct staging *staging,
+                                     const struct client_request *request)
 {
-    struct staging_request *oldest = &staging->requests[0];
-    for (uint32_t i = 0; i < CLIENT_STAGING_MAX; i++) {
-        struct staging_request *request = &staging->requests[i];
-        if (request->client == frame->header.from_store && request->token == frame->header.token &&
-            request->client_incarnation == frame->header.from_incarnation) {
-            bool is_same = request->request_bytes == frame->request.request_bytes;
-            return is_same ? request : NULL;
-        }
-        if (request->client == 0 ||
-            (oldest->client != 0 && request->updated_ns < oldest->updated_ns)) {
-            oldest = request->client == 0 && oldest->client == 0 ? oldest : request;
+    for (uint32_t i = staging->count; i > 0; i--) {
+        struct staging_request *staged = staging->order[i - 1];
+        if (staged->request.token == request->token && is_same_sender(&staged->request, request)) {
+            return staged;
         }
     }
-    begin(oldest, frame, now_ns);
-    return oldest;
+    return NULL;
 }
 
-const uint8_t *staging_put(struct staging *staging, const struct wire_frame *frame, uint64_t now_ns)
+void staging_remove(struct staging *staging, struct staging_request *staged)
 {
-    struct staging_request *request = find_or_begin(staging, frame, now_ns);
-    if (request == NULL || request->fragment_count == FRAGMENTS_MAX) {
-        return NULL;
+    uint32_t at = 0;
+    while (staging->order[at] != staged) {
+        at++;
+        ASSERT(at < staging->count);
     }
-    for (uint32_t i = 0; i < request->fragment_count; i++) {
-        if (request->offsets[i] == frame->request.offset) {
+    for (staging->count--; at < staging->count; at++) {
+        staging->order[at] = staging->order[at + 1];
+    }
+    staging->order[staging->count] = staged;
+    staging->complete_count -= staged->is_complete;
+}
+
+/* Remove the oldest request that is silent. Returns false if there is none. */
+static bool remove_silent(struct staging *staging, uint64_t now_ns)
+{
+    for (uint32_t i = 0; i < staging->count; i++) {
+        if (now_ns - staging->order[i]->updated_ns >= STAGING_IDLE_NS) {
+            staging_remove(staging, staging->order[i]);
+            return true;
+        }
+    }
+    return false;
+}
+
+struct staging_request *staging_begin(struct staging *staging,
+                                      const struct client_request *request,
+                                      bool is_ahead,
+                                      uint64_t now_ns)
+{
+    uint32_t count_max = is_ahead ? CLIENT_STAGING_AHEAD_MAX : CLIENT_STAGING_MAX;
+    while (staging->count >= count_max) {
+        if (!remove_silent(staging, now_ns)) {
             return NULL;
         }
     }
-    uint32_t end = frame->request.offset + frame->payload_bytes;
-    ASSERT(end <= request->request_bytes);
-    bool is_last = end == request->request_bytes;
-    uint32_t *fragment_bytes = is_last ? &request->last_bytes : &request->fragment_bytes;
-    if (*fragment_bytes != 0 && *fragment_bytes != frame->payload_bytes) {
-        return NULL; /* The request was fragmented in another way. */
+    struct staging_request *staged = staging->order[staging->count++];
+    *staged =
+        (struct staging_request){.request = *request, .updated_ns = now_ns, .bytes = staged->bytes};
+    return staged;
+}
+
+static bool is_same_head(const struct wire_request *one, const struct wire_request *other)
+{
+    return one->request_bytes == other->request_bytes && one->session == other->session &&
+           one->first_sequence == other->first_sequence && one->record_count == other->record_count;
+}
+
+/* Note a fragment. Returns false if it is repeated, or if the request was fragmented in another
+ * way. */
+static bool note_fragment(struct staging_request *staged, uint32_t offset, uint32_t bytes)
+{
+    ASSERT(offset + bytes <= staged->request.head.request_bytes);
+    if (offset + bytes == staged->request.head.request_bytes) {
+        bool is_new = staged->last_bytes == 0;
+        staged->last_bytes = is_new ? bytes : staged->last_bytes;
+        return is_new;
     }
-    *fragment_bytes = frame->payload_bytes;
-    memcpy(request->bytes + frame->request.offset, frame->payload, frame->payload_bytes);
-    request->offsets[request->fragment_count++] = frame->request.offset;
-    request->received_bytes += frame->payload_bytes;
-    request->updated_ns = now_ns;
-    if (request->received_bytes < request->request_bytes ||
-        request->last_bytes > request->fragment_bytes) {
-        return NULL;
+    ASSERT(offset / bytes < FRAGMENTS_MAX);
+    uint64_t bit = 1ull << (offset / bytes);
+    if (staged->arrived != 0 && (staged->fragment_bytes != bytes || (staged->arrived & bit) != 0)) {
+        return false;
     }
-    request->client = 0;
-    return request->bytes;
+    staged->fragment_bytes = bytes;
+    staged->arrived |= bit;
+    return true;
+}
+
+bool staging_put(struct staging *staging,
+                 struct staging_request *staged,
+                 const struct wire_frame *frame,
+                 uint64_t now_ns)
+{
+    const struct wire_request *head = &frame->request;
+    if (!is_same_head(&staged->request.head, head)) {
+        return false;
+    }
+    staged->updated_ns = now_ns;
+    staged->request.head.pipelined = head->pipelined;
+    if (staged->is_complete || !note_fragment(staged, head->offset, frame->payload_bytes)) {
+        return false;
+    }
+    memcpy(staged->bytes + head->offset, frame->payload, frame->payload_bytes);
+    staged->received_bytes += frame->payload_bytes;
+    bool has_no_gap = (staged->arrived & (staged->arrived + 1)) == 0;
+    staged->is_complete =
+        staged->received_bytes == head->request_bytes && staged->last_bytes > 0 && has_no_gap;
+    staging->complete_count += staged->is_complete;
+    return staged->is_complete;
+}
+
+uint64_t staging_received_end(const struct staging *staging,
+                              const struct client_request *sender,
+                              uint64_t sequence)
+{
+    bool has_advanced = staging->complete_count > 0;
+    while (has_advanced) { /* Each pass but the last leaves one request behind for good. */
+        has_advanced = false;
+        for (uint32_t i = 0; i < staging->count; i++) {
+            const struct staging_request *staged = staging->order[i];
+            const struct wire_request *head = &staged->request.head;
+            uint64_t end = head->first_sequence + head->record_count;
+            if (staged->is_complete && head->session == sender->head.session &&
+                is_same_sender(&staged->request, sender) && head->first_sequence <= sequence &&
+                sequence < end) {
+                sequence = end;
+                has_advanced = true;
+            }
+        }
+    }
+    return sequence;
 }

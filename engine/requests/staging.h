@@ -1,8 +1,9 @@
-/* staging.h: reassembles client requests that need several frames.
+/* staging.h: reassembles client requests that need several frames, and holds complete requests
+ * until the leader can accept them.
  *
- * A record that is larger than a frame travels in fragments, which may arrive in any order. At most
- * CLIENT_STAGING_MAX requests are reassembled at a time; a further one replaces the one that was
- * updated longest ago.
+ * Fragments may arrive in any order. A request keeps its place while its client sends, so requests
+ * whose frames interleave do not displace each other. A further request gets a place only if one is
+ * free, or if another request was silent for STAGING_IDLE_NS.
  *
  * Must not know what the leader does with a request.
  */
@@ -11,25 +12,36 @@
 
 #include "engine/base/mem.h"
 #include "engine/wire/wire.h"
+#include "net/nic.h"
 
 #include <stdint.h>
 
-struct staging_request {
-    uint64_t client; /* 0: free. */
+/* The head of a request, and its sender. */
+struct client_request {
+    struct wire_request head;
+    uint64_t client;
     uint64_t client_incarnation;
     uint64_t token;
+    struct nic_address address;
+};
+
+struct staging_request {
+    struct client_request request;
     uint64_t updated_ns;
-    uint32_t request_bytes;
+    uint64_t arrived; /* Bit i: fragment i. The last fragment has no bit. */
     uint32_t received_bytes;
     uint32_t fragment_bytes; /* Of all fragments but the last; 0: none has arrived. */
     uint32_t last_bytes;     /* Of the last fragment; 0: it has not arrived. */
-    uint32_t fragment_count;
-    uint32_t offsets[FRAGMENTS_MAX]; /* Of the fragments that have arrived. */
-    uint8_t *bytes;                  /* ENTRY_BYTES_MAX. */
+    bool is_complete;
+    uint8_t *bytes; /* ENTRY_BYTES_MAX. */
 };
 
 struct staging {
-    struct staging_request requests[CLIENT_STAGING_MAX];
+    uint32_t count;
+    uint32_t complete_count;
+    /* The first `count` are in use, the oldest first. The others are free. */
+    struct staging_request *order[CLIENT_STAGING_MAX];
+    struct staging_request *places;
 };
 
 uint64_t staging_memory_bytes(void);
@@ -38,9 +50,30 @@ void staging_init(struct staging *staging, struct mem *mem);
 /* Discard all requests. */
 void staging_reset(struct staging *staging);
 
-/* Add a fragment. When the request is complete, returns its frame->request.request_bytes bytes,
- * which are valid until the next call. Otherwise returns NULL. */
-const uint8_t *
-staging_put(struct staging *staging, const struct wire_frame *frame, uint64_t now_ns);
+/* The place of the request with this sender and token, or NULL. */
+struct staging_request *staging_find(const struct staging *staging,
+                                     const struct client_request *request);
+
+/* Give a request a place. Returns NULL if there is none. Requests that must wait for earlier ones
+ * get only CLIENT_STAGING_AHEAD_MAX places, so that they cannot keep those earlier ones out. */
+struct staging_request *staging_begin(struct staging *staging,
+                                      const struct client_request *request,
+                                      bool is_ahead,
+                                      uint64_t now_ns);
+
+/* Add a fragment, unless it is repeated or contradicts the others. Returns whether it completes the
+ * request. */
+bool staging_put(struct staging *staging,
+                 struct staging_request *staged,
+                 const struct wire_frame *frame,
+                 uint64_t now_ns);
+
+/* Free the place. Its content is valid until the next staging_begin(). */
+void staging_remove(struct staging *staging, struct staging_request *staged);
+
+/* The first number from `sequence` on that no complete request of this sender and session has. */
+uint64_t staging_received_end(const struct staging *staging,
+                              const struct client_request *sender,
+                              uint64_t sequence);
 
 #endif

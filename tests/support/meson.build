@@ -19,7 +19,7 @@ models = declare_dependency(
 fixtures = declare_dependency(
   link_with: static_library(
     'fixtures',
-    'batcher_fixture.c', 'cluster_model.c', 'log_space.c', 'replica_world.c', 'root_folder.c',
+    'batcher_fixture.c', 'client_world.c', 'cluster_model.c', 'log_space.c', 'replica_world.c', 'root_folder.c',
     'session_log.c', 'session_model.c', 'stream_pair.c', 'writers.c',
     kwargs: support,
   ),

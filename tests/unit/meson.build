@@ -40,6 +40,7 @@ unit_tests = {
   'client_survey': [engine],
   'client_read': [engine],
   'client_wait_limit': [engine],
+  'client_pipeline': [engine],
   'client_writer': [engine],
   'client_writer_faults': [engine],
   'poll_loop': [engine],

@@ -1,0 +1,180 @@
+/* batcher_frames.c: makes complete requests of the frames of kind REQUEST. See batcher.h.
+ *
+ * A request of an older client is decided as soon as it is complete. A pipelined one is held while
+ * its session lacks earlier requests or the open entry has no room, so its client sends each frame
+ * once unless the network loses it. To the session a held request is like a late datagram.
+ */
+#include "engine/requests/batcher_internal.h"
+
+enum order {
+    ORDER_NEXT,    /* It has the next record of its session, or no session. */
+    ORDER_AHEAD,   /* Earlier records are missing. */
+    ORDER_DECIDED, /* No record is new, so the head of the request suffices for the reply. */
+};
+
+struct standing {
+    enum order order;
+    uint64_t next_sequence; /* Of the session. */
+};
+
+static struct standing standing_of(const struct replica_context *context,
+                                   const struct client_request *request)
+{
+    const struct wire_request *head = &request->head;
+    if (head->session == 0) {
+        return (struct standing){.order = ORDER_NEXT};
+    }
+    const struct session *session = sessions_find(context->sessions, head->session);
+    if (session == NULL || session->epoch != head->epoch || session->owner != request->client ||
+        head->first_sequence + head->record_count <= session->next_sequence) {
+        return (struct standing){.order = ORDER_DECIDED};
+    }
+    bool is_ahead = head->first_sequence > session->next_sequence;
+    return (struct standing){is_ahead ? ORDER_AHEAD : ORDER_NEXT, session->next_sequence};
+}
+
+/* Tell the client what has arrived, if its request or an earlier one lacks frames. */
+static void send_receipt(const struct batcher *batcher,
+                         const struct replica_context *context,
+                         const struct staging_request *staged,
+                         uint64_t next_sequence)
+{
+    const struct client_request *request = &staged->request;
+    uint64_t received = staging_received_end(&batcher->staging, request, next_sequence);
+    if (received >= request->head.first_sequence + request->head.record_count) {
+        return;
+    }
+    struct wire_frame frame = {.header = context->header,
+                               .receipt = {.session = request->head.session,
+                                           .received_sequence = received,
+                                           .arrived = staged->arrived,
+                                           .has_last = staged->last_bytes > 0}};
+    frame.header.kind = WIRE_RECEIPT;
+    frame.header.to_incarnation = request->client_incarnation;
+    frame.header.token = request->token;
+    outbox_put(context->outbox, request->address, &frame);
+    context->counters->receipts++;
+}
+
+/* Put a frame into the place of its request. Returns that place, or NULL if there is none or the
+ * complete request is invalid. */
+static struct staging_request *stage(struct batcher *batcher,
+                                     const struct replica_context *context,
+                                     const struct client_request *request,
+                                     const struct wire_frame *frame,
+                                     bool is_ahead)
+{
+    struct staging *staging = &batcher->staging;
+    const struct wire_request *head = &request->head;
+    struct staging_request *staged = staging_find(staging, request);
+    if (staged == NULL) {
+        staged = staging_begin(staging, request, is_ahead, context->now_ns);
+    }
+    if (staged == NULL) {
+        if (head->pipelined ? head->asks : head->offset == 0) { /* One reply for all frames. */
+            batcher_refuse_request(context, request, WIRE_BUSY);
+        }
+        return NULL;
+    }
+    if (staging_put(staging, staged, frame, context->now_ns) &&
+        !wire_records_check(staged->bytes, head->request_bytes, head)) {
+        staging_remove(staging, staged);
+        return NULL;
+    }
+    return staged;
+}
+
+static void receive_plain(struct batcher *batcher,
+                          const struct replica_context *context,
+                          const struct client_request *request,
+                          const struct wire_frame *frame)
+{
+    if (frame->payload_bytes == request->head.request_bytes) {
+        batcher_decide(batcher, context, request, frame->payload);
+        return;
+    }
+    struct staging_request *staged = stage(batcher, context, request, frame, false);
+    if (staged != NULL && staged->is_complete) {
+        staging_remove(&batcher->staging, staged);
+        batcher_decide(batcher, context, request, staged->bytes);
+    }
+}
+
+static void receive_pipelined(struct batcher *batcher,
+                              const struct replica_context *context,
+                              const struct client_request *request,
+                              const struct wire_frame *frame)
+{
+    const struct wire_request *head = &request->head;
+    struct standing standing = standing_of(context, request);
+    if (standing.order == ORDER_DECIDED ||
+        batcher_may_accept(batcher, context, (struct batcher_need){0}) != WIRE_OK) {
+        if (head->asks) {
+            batcher_decide(batcher, context, request, NULL);
+        }
+        return;
+    }
+    if (frame->payload_bytes == head->request_bytes && standing.order == ORDER_NEXT &&
+        batcher_has_room(batcher, batcher_request_need(head))) {
+        batcher_decide(batcher, context, request, frame->payload);
+        return;
+    }
+    const struct staging_request *staged =
+        stage(batcher, context, request, frame, standing.order == ORDER_AHEAD);
+    if (staged != NULL && head->asks) {
+        send_receipt(batcher, context, staged, standing.next_sequence);
+    }
+}
+
+bool batcher_request(struct batcher *batcher,
+                     const struct replica_context *context,
+                     const struct wire_frame *frame,
+                     struct nic_address from)
+{
+    const struct client_request request = {
+        .head = frame->request,
+        .client = frame->header.from_store,
+        .client_incarnation = frame->header.from_incarnation,
+        .token = frame->header.token,
+        .address = from,
+    };
+    if (request.head.pipelined) {
+        receive_pipelined(batcher, context, &request, frame);
+    } else if (batcher_must_seal_first(batcher, context, batcher_request_need(&request.head))) {
+        return false;
+    } else {
+        receive_plain(batcher, context, &request, frame);
+    }
+    context->counters->requests++;
+    return true;
+}
+
+bool batcher_release(struct batcher *batcher, const struct replica_context *context)
+{
+    struct staging *staging = &batcher->staging;
+    uint32_t at = 0;
+    while (staging->complete_count > 0 && at < staging->count) {
+        struct staging_request *staged = staging->order[at++];
+        if (!staged->is_complete) {
+            continue;
+        }
+        const struct client_request *request = &staged->request;
+        enum order order = standing_of(context, request).order;
+        if (order == ORDER_AHEAD) {
+            if (context->now_ns - staged->updated_ns >= STAGING_HOLD_NS) {
+                staging_remove(staging, staged); /* Its client is gone. */
+                at--;
+            }
+            continue;
+        }
+        struct batcher_need need = batcher_request_need(&request->head);
+        if (order == ORDER_NEXT && !batcher_has_room(batcher, need) &&
+            raft_accepts_proposals(context->raft)) {
+            return !batcher_must_seal_first(batcher, context, need);
+        }
+        staging_remove(staging, staged);
+        batcher_decide(batcher, context, request, order == ORDER_NEXT ? staged->bytes : NULL);
+        at = 0; /* An older request may have waited for this one. */
+    }
+    return true;
+}

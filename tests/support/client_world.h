@@ -1,0 +1,61 @@
+/* client_world.h: shipped clients and three replicas, joined by a link that interleaves the
+ * clients' frames and may lose frames in both directions. */
+#ifndef TESTS_SUPPORT_CLIENT_WORLD_H
+#define TESTS_SUPPORT_CLIENT_WORLD_H
+
+#include "engine/client/writer.h"
+#include "tests/support/replica_world.h"
+
+#define LINK_QUEUE_FRAMES 1024u
+
+struct link_queue {
+    uint32_t head;
+    uint32_t tail;
+    struct link_frame {
+        struct nic_address address;
+        uint32_t bytes;
+        uint8_t data[FRAME_BYTES_USUAL];
+    } frames[LINK_QUEUE_FRAMES];
+};
+
+struct linked_client {
+    struct nic nic; /* First, because the client gets a pointer to it. */
+    struct link_queue out;
+    struct link_queue in;
+    struct mem mem; /* With room for a fetch. */
+    struct client *client;
+    struct writer *writer;
+    uint64_t committed;
+    uint64_t next_offset; /* Behind its last committed record. */
+};
+
+struct client_world {
+    struct world *w;
+    struct prng prng;
+    uint32_t loss_ppm;
+    uint32_t frames_per_step; /* That the link carries to the nodes. */
+    uint64_t lost_frames;
+    uint32_t turn;
+    uint32_t client_count;
+    struct linked_client *clients;
+};
+
+/* Owns `w`, which has a leader afterwards. Frames of clients have up to FRAME_BYTES_USUAL. */
+struct client_world *client_world_open(struct world *w, uint32_t client_count, uint64_t seed);
+void client_world_close(struct client_world *c);
+
+/* Advance the time, and poll the writers, the link and the replicas once. Fails if a record is not
+ * committed in order, or if a node gets a frame that its version does not know. */
+void client_world_step(struct client_world *c);
+
+/* Each client appends up to `count` records in all, as far as its writer accepts them. A record has
+ * `bytes`, or for 0 a length that follows from its number. */
+void client_world_offer(struct client_world *c, uint64_t count, uint32_t bytes);
+
+/* The same, until all of them are committed. */
+void client_world_append(struct client_world *c, uint64_t count, uint32_t bytes);
+
+/* Write the payload of the record with this number, from 0. Returns its length. */
+uint32_t client_world_payload(uint64_t number, uint32_t bytes, uint8_t payload[RECORD_BYTES_MAX]);
+
+#endif

@@ -1,0 +1,167 @@
+/* test_client_pipeline.c: writers whose requests span frames, against real replicas. */
+#include "engine/base/level.h"
+#include "tests/support/client_world.h"
+#include "tests/support/cmocka.h"
+
+static struct client_world *open_writers(uint32_t count)
+{
+    return client_world_open(world_open(FRAME_BYTES_USUAL, 0), count, 1);
+}
+
+static struct writer_counters sum_of(const struct client_world *c)
+{
+    struct writer_counters sum = {0};
+    for (uint32_t i = 0; i < c->client_count; i++) {
+        const struct writer_counters *one = writer_counters(c->clients[i].writer);
+        sum.requests_sent += one->requests_sent;
+        sum.frames_repeated += one->frames_repeated;
+        sum.busy += one->busy;
+        sum.silences += one->silences;
+        sum.pieces += one->pieces;
+    }
+    return sum;
+}
+
+static void assert_log_has(struct client_world *c, uint64_t records)
+{
+    assert_int_equal(world_ask_status(c->w, world_wait_leader(c->w)).end_offset, records);
+}
+
+static void hold_disks(struct client_world *c, bool held)
+{
+    for (uint32_t i = 0; i < WORLD_NODES; i++) {
+        c->w->disk[i].held = held;
+    }
+}
+
+static void run(struct client_world *c, uint32_t steps)
+{
+    for (uint32_t i = 0; i < steps; i++) {
+        client_world_step(c);
+    }
+}
+
+static void writer_fills_its_requests_and_repeats_nothing(void **state)
+{
+    (void)state;
+    struct client_world *c = open_writers(1);
+    client_world_append(c, 4000, 1024);
+    assert_true(sum_of(c).requests_sent < 4000 / 25);
+    assert_int_equal(sum_of(c).frames_repeated, 0);
+    assert_log_has(c, 4000);
+    client_world_close(c);
+}
+
+static void writer_repeats_little_more_than_the_lost_frames(void **state)
+{
+    (void)state;
+    struct client_world *c = open_writers(1);
+    client_world_append(c, 1, 1024);
+    c->loss_ppm = 10000;
+    client_world_append(c, 8000, 1024);
+    c->loss_ppm = 0;
+    assert_true(c->lost_frames > 40);
+    assert_in_range(sum_of(c).frames_repeated, c->lost_frames, 2 * c->lost_frames);
+    assert_true(sum_of(c).requests_sent < 8000 / 20); /* The window stays open. */
+    assert_log_has(c, 8000);
+    client_world_close(c);
+}
+
+static void records_of_any_length_commit_once_under_heavy_loss(void **state)
+{
+    (void)state;
+    struct client_world *c = open_writers(3);
+    c->loss_ppm = 200000;
+    client_world_append(c, 500, 0);
+    c->loss_ppm = 0;
+    assert_log_has(c, 3 * 500);
+    client_world_close(c);
+}
+
+static void writers_whose_frames_interleave_do_not_displace_each_other(void **state)
+{
+    (void)state;
+    struct client_world *c = open_writers(64);
+    client_world_append(c, 1, 4096);
+    c->frames_per_step = 2;
+    client_world_append(c, 24, 4096);
+    assert_true(sum_of(c).frames_repeated < 64 * 24 * 4 / 10);
+    assert_log_has(c, 64 * 24);
+    client_world_close(c);
+}
+
+static void leader_holds_requests_while_the_gate_is_closed(void **state)
+{
+    (void)state;
+    struct client_world *c = open_writers(16);
+    client_world_append(c, 1, 4096);
+    hold_disks(c, true);
+    client_world_offer(c, 100, 4096);
+    run(c, 200);
+    uint64_t accepted = replica_counters(c->w->replica[world_leader(c->w)])->request_records;
+    assert_true(accepted * 4096 < 16 * WINDOW_FIRST_BYTES * 3 / 4);
+    hold_disks(c, false);
+    client_world_append(c, 100, 4096);
+    assert_int_equal(sum_of(c).busy, 0);
+    assert_int_equal(sum_of(c).frames_repeated, 0);
+    assert_log_has(c, 16 * 100);
+    client_world_close(c);
+}
+
+static void writers_beyond_the_leaders_places_are_told_busy_and_finish(void **state)
+{
+    (void)state;
+    struct client_world *c = open_writers(64);
+    client_world_append(c, 1, 4096);
+    hold_disks(c, true);
+    client_world_offer(c, 24, 4096);
+    run(c, 300);
+    assert_true(sum_of(c).busy > 0);
+    hold_disks(c, false);
+    client_world_append(c, 24, 4096);
+    assert_log_has(c, 64 * 24);
+    client_world_close(c);
+}
+
+static void transfer(struct client_world *c, uint32_t to)
+{
+    uint32_t from = world_wait_leader(c->w);
+    if (from != to) {
+        assert_int_equal(replica_transfer(c->w->replica[from], (uint8_t)(to + 1)),
+                         RAFT_TRANSFER_OK);
+    }
+    for (uint32_t steps = 0; world_leader(c->w) != to; steps++) {
+        assert_true(steps < 100000);
+        client_world_step(c);
+    }
+}
+
+static void older_leader_gets_large_requests_in_pieces(void **state)
+{
+    (void)state;
+    static const uint32_t levels[WORLD_NODES] = {0, LEVEL_MEMBERS, 0};
+    struct client_world *c = client_world_open(world_open_levels(levels), 2, 1);
+    transfer(c, 0);
+    client_world_append(c, 1000, 0);
+    client_world_offer(c, 1600, 0);
+    run(c, 1);
+    transfer(c, 1);
+    client_world_append(c, 1600, 0);
+    assert_true(sum_of(c).pieces > 10);
+    assert_log_has(c, 2 * 1600);
+    client_world_close(c);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(writer_fills_its_requests_and_repeats_nothing),
+        cmocka_unit_test(writer_repeats_little_more_than_the_lost_frames),
+        cmocka_unit_test(records_of_any_length_commit_once_under_heavy_loss),
+        cmocka_unit_test(writers_whose_frames_interleave_do_not_displace_each_other),
+        cmocka_unit_test(leader_holds_requests_while_the_gate_is_closed),
+        cmocka_unit_test(writers_beyond_the_leaders_places_are_told_busy_and_finish),
+        cmocka_unit_test(older_leader_gets_large_requests_in_pieces),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
