@@ -1,170 +1,246 @@
 /* client_sender.c: see client_sender.h. */
 #include "bench/client_sender.h"
 
-#include "engine/admin/create_log.h"
+#include "bench/record_payload.h"
 #include "engine/base/clock.h"
+#include "engine/base/entry.h"
 
-#define SEND_BURST       256u
-#define TICK_NS          250000000u
-#define SILENT_TICKS_MAX (SENDER_PATIENCE_NS / TICK_NS)
+#include <errno.h>
 
-static uint32_t room(void *context)
+#define BURST         256u /* Records that are appended, or outcomes that are received, at once. */
+#define CHECK_NS      250000000u
+#define LIBRARY_BYTES (16u * 1024u * 1024u) /* The library's default. */
+#define STATE_BYTES   256u                  /* Above what the library keeps for each record. */
+
+_Static_assert(LOAD_OUTSTANDING_MAX <= WRITER_RECORDS_MAX, "one writer accepts every load");
+
+/* ---- Appending. ---- */
+
+static bool has_waiting(const struct client_sender *sender)
 {
-    const struct client_sender *sender = context;
-    return client_room(sender->client);
+    return sender->next_number < sender->load->next_sequence && !sender->is_blocked;
 }
 
-static void send_records(void *context, uint64_t first_sequence, uint32_t count, uint64_t now_ns)
+/* Offer the writer the next waiting records. Returns how many it accepted. */
+static uint32_t append_burst(struct client_sender *sender, uint64_t now_ns)
+{
+    struct client_record records[BURST];
+    uint64_t tags[BURST];
+    uint32_t bytes = sender->config.record_bytes;
+    uint64_t waiting = sender->load->next_sequence - sender->next_number;
+    uint32_t count = 0;
+    for (; count < waiting && count < BURST && (count + 1) * bytes <= RECORD_BYTES_MAX; count++) {
+        uint8_t *payload = sender->payloads + (size_t)count * bytes;
+        tags[count] = sender->next_number + count;
+        record_payload_fill(sender->config.payload_seed, tags[count], payload, bytes);
+        records[count] = (struct client_record){.payload = payload, .bytes = bytes};
+    }
+    struct thole_burst burst = {.records = records, .tags = tags, .count = count};
+    int result = thole_append_burst(sender->client, now_ns, &burst);
+    ASSERT(result > 0 || result == -EAGAIN || result == -ESHUTDOWN);
+    uint32_t accepted = result > 0 ? (uint32_t)result : 0;
+    sender->next_number += accepted;
+    sender->is_blocked = accepted < count && thole_pending(sender->client) > 0;
+    return accepted;
+}
+
+static uint32_t append_waiting(struct client_sender *sender, uint64_t now_ns)
+{
+    bool is_fresh = has_waiting(sender) && thole_pending(sender->client) == 0;
+    sender->progress_ns = is_fresh ? now_ns : sender->progress_ns;
+    if (is_fresh && writer_is_stopped(thole_writer(sender->client))) {
+        int result = thole_reopen(sender->client);
+        ASSERT(result == 0);
+    }
+    uint32_t sum = 0;
+    for (uint32_t accepted = 1; accepted > 0 && has_waiting(sender); sum += accepted) {
+        accepted = append_burst(sender, now_ns);
+    }
+    return sum;
+}
+
+/* The poll that follows appends the records. */
+static void send_records(void *context, uint64_t first_number, uint32_t count, uint64_t now_ns)
 {
     struct client_sender *sender = context;
-    struct client_record records[SEND_BURST];
-    ASSERT(client_next_sequence(sender->client) == first_sequence);
+    (void)now_ns;
     if (sender->config.readers != NULL) {
-        readers_sending(sender->config.readers, sender->load, first_sequence, count);
-    }
-    for (uint32_t i = 0; i < count && i < SEND_BURST; i++) {
-        records[i] =
-            (struct client_record){.bytes = sender->config.record_bytes, .intended_ns = now_ns};
-    }
-    for (uint32_t sent = 0; sent < count;) {
-        uint32_t burst = count - sent < SEND_BURST ? count - sent : SEND_BURST;
-        uint32_t accepted = client_send(sender->client, now_ns, records, burst);
-        ASSERT(accepted == burst);
-        sent += accepted;
+        readers_sending(sender->config.readers, sender->load, first_number, count);
     }
 }
 
-static void receive_completion(void *context, const struct client_completion *completion)
+/* ---- Outcomes. ---- */
+
+static enum wire_status refusal_of(enum thole_reason reason)
 {
-    struct client_sender *sender = context;
-    uint64_t now_ns = clock_now_ns();
-    if (sender->config.readers != NULL) {
-        readers_completed(sender->config.readers, completion);
+    switch (reason) {
+    case THOLE_FULL:
+        return WIRE_FULL;
+    case THOLE_FENCED:
+        return WIRE_FENCED;
+    case THOLE_EXPIRED:
+        return WIRE_NO_SESSION;
+    case THOLE_NONE:
+    case THOLE_TIMED_OUT:
+    case THOLE_CONDITION:
+    case THOLE_GAP:
+        break;
     }
-    if (completion->outcome == CLIENT_UNANSWERED) {
-        load_unanswered(sender->load, completion->first_sequence, completion->count, now_ns);
-        return;
-    }
-    load_answered(sender->load, completion->first_sequence, completion->count, completion->status,
-                  now_ns);
-    sender->was_silent = false;
-    sender->silent_ticks = 0;
-    if (completion->status != WIRE_OK) {
-        return;
-    }
-    uint64_t end = completion->first_sequence + completion->count;
-    sender->acked_end = end > sender->acked_end ? end : sender->acked_end;
-    if (sender->config.verifier != NULL) {
-        verifier_acked(sender->config.verifier, completion);
-    }
+    ASSERT(false); /* The sender sets neither conditions nor sequence numbers. */
+    return WIRE_OK;
 }
 
-static uint32_t give_up_below(struct client_sender *sender, uint64_t end_sequence)
+static int report_committed(struct client_sender *sender,
+                            const struct thole_completion *first,
+                            uint32_t count,
+                            uint64_t now_ns,
+                            struct fault *fault)
 {
-    return client_give_up(sender->client, end_sequence, receive_completion, sender);
-}
-
-void client_sender_set_leader(struct client_sender *sender, uint8_t leader, uint64_t term)
-{
-    client_set_leader(sender->client, leader);
-    sender->term = term;
-    sender->leader_changes = client_counters(sender->client)->leader_changes;
-}
-
-/* Go to the leader that the last survey found. A new leader does not know the records under way. */
-static uint32_t follow_survey(struct client_sender *sender)
-{
-    const struct survey *survey = &sender->survey;
-    for (uint32_t i = 0; i < survey->node_count; i++) {
-        uint8_t id = survey->nodes[i].id;
-        const struct wire_status_reply *status = &survey->answers[id].status;
-        if (!survey->answers[id].reachable || !status->accepts_proposals ||
-            status->term < sender->term) {
-            continue;
-        }
-        sender->silent_ticks = 0;
-        bool knows_term = client_counters(sender->client)->leader_changes == sender->leader_changes;
-        bool is_new =
-            id != client_leader(sender->client) || (knows_term && status->term > sender->term);
-        client_sender_set_leader(sender, id, status->term);
-        if (is_new) {
-            return give_up_below(sender, client_next_sequence(sender->client));
-        }
+    const struct client_sender_config *config = &sender->config;
+    struct verify_acks acks = {first->tag, first->offset, count};
+    bool is_checked = config->verifier != NULL || config->readers != NULL;
+    if (is_checked && config->record_bytes < RECORD_PAYLOAD_NUMBERED_BYTES &&
+        first->sequence != first->tag + 1) {
+        fault_set(fault, FAULT_FAILED,
+                  "the load continues in a second session, for example after a full log, in which "
+                  "such short records cannot be verified: give a --size of %u or more",
+                  RECORD_PAYLOAD_NUMBERED_BYTES);
+        return fault->code;
+    }
+    load_answered(sender->load, first->tag, count, WIRE_OK, now_ns);
+    sender->progress_ns = now_ns;
+    if (first->offset == THOLE_NO_OFFSET) {
+        fault_set(fault, FAULT_FAILED, "the cluster acknowledged a record without its offset");
+        return fault->code;
+    }
+    if (config->readers != NULL) {
+        readers_acked(config->readers, &acks);
+    }
+    if (config->verifier != NULL) {
+        verifier_acked(config->verifier, &acks);
     }
     return 0;
 }
 
-/* Returns the work done, or -1 with `fault` set. */
-static int tick(struct client_sender *sender, uint64_t now_ns, struct fault *fault)
+/* Report `count` records with the outcome of `first`. Returns 0, or the code of `fault`. */
+static int report(struct client_sender *sender,
+                  const struct thole_completion *first,
+                  uint32_t count,
+                  uint64_t now_ns,
+                  struct fault *fault)
 {
-    const struct client_sender_config *config = &sender->config;
-    if (config->check != NULL && config->check(config->context, fault) != 0) {
-        return -1;
+    if (first->outcome == THOLE_COMMITTED) {
+        return report_committed(sender, first, count, now_ns, fault);
     }
-    uint32_t work = give_up_below(sender, sender->overtaken_end);
-    sender->overtaken_end = sender->acked_end;
-    sender->tick_ns = now_ns + TICK_NS;
-    if (sender->was_silent && client_outstanding(sender->client) > 0) {
-        if (++sender->silent_ticks > SILENT_TICKS_MAX) {
-            fault_set(fault, FAULT_UNAVAILABLE,
-                      "no node takes appends: no leader has answered for %llu s; `thole status` "
-                      "shows why",
-                      SENDER_PATIENCE_NS / CLOCK_NS_PER_S);
-            return -1;
-        }
-        survey_begin(&sender->survey, now_ns);
+    if (first->outcome == THOLE_REFUSED && first->reason != THOLE_TIMED_OUT) {
+        load_answered(sender->load, first->tag, count, refusal_of(first->reason), now_ns);
+        return 0;
     }
-    sender->was_silent = client_outstanding(sender->client) > 0;
-    return (int)work;
+    /* A record also times out behind a long queue, in a cluster that is only slow. */
+    if (first->reason == THOLE_TIMED_OUT && now_ns - sender->progress_ns > SENDER_PATIENCE_NS / 2) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "no node takes appends: no leader has committed a record within %llu s; `thole "
+                  "status` shows why",
+                  SENDER_PATIENCE_NS / CLOCK_NS_PER_S);
+        return fault->code;
+    }
+    load_unanswered(sender->load, first->tag, count, now_ns);
+    if (sender->config.readers != NULL) {
+        readers_unanswered(sender->config.readers, count);
+    }
+    return 0;
 }
 
-static int poll_client(void *context, struct load *load, uint64_t now_ns, struct fault *fault)
+static bool continues(const struct thole_completion *before, const struct thole_completion *next)
+{
+    return next->outcome == before->outcome && next->reason == before->reason &&
+           (next->outcome != THOLE_COMMITTED || next->offset == before->offset + 1);
+}
+
+/* Returns the number of outcomes, or -1 with `fault` set. */
+static int receive_outcomes(struct client_sender *sender, struct fault *fault)
+{
+    struct thole_completion done[BURST];
+    uint32_t sum = 0;
+    for (uint32_t count = 0; (count = thole_next(sender->client, done, BURST)) > 0; sum += count) {
+        uint64_t now_ns = clock_now_ns();
+        sender->is_blocked = false;
+        for (uint32_t first = 0, end = 1; first < count; first = end++) {
+            while (end < count && continues(&done[end - 1], &done[end])) {
+                end++;
+            }
+            if (report(sender, &done[first], end - first, now_ns, fault) != 0) {
+                return -1;
+            }
+        }
+    }
+    return (int)sum;
+}
+
+/* ---- The sender. ---- */
+
+static int poll_writer(void *context, struct load *load, uint64_t now_ns, struct fault *fault)
 {
     struct client_sender *sender = context;
-    uint32_t work = client_poll(sender->client, now_ns, receive_completion, sender);
-    if (sender->silent_ticks > 0) {
-        work += survey_poll(&sender->survey, now_ns) + follow_survey(sender);
+    const struct client_sender_config *config = &sender->config;
+    if (config->check != NULL && now_ns >= sender->check_ns) {
+        sender->check_ns = now_ns + CHECK_NS;
+        if (config->check(config->context, fault) != 0) {
+            return -1;
+        }
     }
-    /* A lost record must not hold up the client's window. */
-    if (client_room(sender->client) == 0 && load->outstanding < load->config.outstanding_max) {
-        work += give_up_below(sender, sender->acked_end);
+    uint32_t work = append_waiting(sender, now_ns);
+    work += thole_step(sender->client, now_ns);
+    int outcomes = receive_outcomes(sender, fault);
+    if (config->verifier != NULL) {
+        verifier_follow(config->verifier, load);
     }
-    if (sender->config.verifier != NULL) {
-        verifier_follow(sender->config.verifier, load);
-    }
-    int ticked = now_ns >= sender->tick_ns ? tick(sender, now_ns, fault) : 0;
-    return ticked < 0 ? -1 : (int)work + ticked;
+    return outcomes < 0 ? -1 : (int)work + outcomes;
 }
 
-static struct client_config client_config(const struct client_sender_config *config)
+static uint64_t deadline_ns(void *context)
 {
-    struct client_config client = config->client;
-    client.id = random_id();
-    client.outstanding_max = config->load->outstanding_max;
-    client.timeout_ns = SENDER_PATIENCE_NS;
-    client.seed = config->load->seed;
-    return client;
+    const struct client_sender *sender = context;
+    return has_waiting(sender) ? 0 : thole_deadline_ns(sender->client);
 }
 
-uint64_t client_sender_memory_bytes(const struct client_sender_config *config)
+int client_sender_open(struct client_sender *sender,
+                       const struct client_sender_config *config,
+                       struct load *load,
+                       struct sender *out,
+                       struct fault *fault)
 {
-    struct client_config client = client_config(config);
-    return client_memory_bytes(&client);
-}
-
-struct sender client_sender_init(struct client_sender *sender,
-                                 struct mem *mem,
-                                 const struct client_sender_config *config,
-                                 struct nic *nic,
-                                 struct load *load)
-{
-    struct client_config client = client_config(config);
-    *sender = (struct client_sender){
-        .config = *config, .client = client_init(mem, &client, nic), .load = load};
-    survey_init(&sender->survey, sender->client);
-    return (struct sender){.context = sender,
-                           .descriptor = nic_wait_fd(nic),
-                           .room = room,
+    sender->config = *config;
+    sender->load = load;
+    uint32_t records_max = load->config.outstanding_max;
+    uint64_t record_bytes = record_body_bytes(config->record_bytes) + STATE_BYTES;
+    struct thole_options options = {.memory_bytes = LIBRARY_BYTES + records_max * record_bytes,
+                                    .timeout_ns = SENDER_PATIENCE_NS,
+                                    .records_max = records_max};
+    struct thole_setup setup = {.port = &config->port};
+    if (thole_open_with(&options, &setup, &sender->client, fault) != 0) {
+        return fault->code;
+    }
+    *out = (struct sender){.context = sender,
+                           .descriptor = nic_wait_fd(config->port.nic),
                            .send = send_records,
-                           .poll = poll_client};
+                           .poll = poll_writer,
+                           .deadline_ns = deadline_ns};
+    return 0;
+}
+
+void client_sender_close(struct client_sender *sender)
+{
+    thole_close(sender->client);
+    sender->client = NULL;
+}
+
+void client_sender_set_leader(struct client_sender *sender, uint8_t leader)
+{
+    client_set_leader(thole_core(sender->client), leader);
+}
+
+const struct mem *client_sender_memory(const struct client_sender *sender)
+{
+    return thole_memory(sender->client);
 }

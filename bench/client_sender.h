@@ -1,8 +1,8 @@
-/* client_sender.h: the sender to thole, over the client of engine/client/client.h.
+/* client_sender.h: the sender to thole: one writer of the library, with a session without a name.
  *
- * That client sends each record once. The sender gives a record up when no answer can be expected:
- * the leader has acknowledged later ones, another leader has taken over, or SENDER_PATIENCE_NS have
- * passed. A leader that only stalls is waited for, so the stall shows with its true length.
+ * The writer repeats requests and finds the leader, so the load sees only the final outcome of each
+ * record. Records for which the writer has no room wait here, and the time in both places counts as
+ * response time. A writer that has stopped is reopened for the next record.
  */
 #ifndef BENCH_CLIENT_SENDER_H
 #define BENCH_CLIENT_SENDER_H
@@ -10,11 +10,11 @@
 #include "bench/readers/readers.h"
 #include "bench/sender.h"
 #include "bench/verifier.h"
-#include "engine/client/survey.h"
+#include "engine/client/thole_embed.h"
 
 struct client_sender_config {
-    struct client_config client; /* Cluster, nodes and payload_seed; the sender sets the rest. */
-    const struct load_config *load;
+    struct thole_port port;
+    uint64_t payload_seed;
     uint32_t record_bytes;
     struct verifier *verifier; /* Receives the acknowledgements, as the next; NULL: none. */
     struct readers *readers;
@@ -23,30 +23,31 @@ struct client_sender_config {
     void *context;
 };
 
+/* It begins with all members zero. */
 struct client_sender {
     struct client_sender_config config;
-    struct client *client;
+    struct thole *client;
     struct load *load;
-    struct survey survey;
-    uint64_t term;           /* Of the leader, when the sender last chose one, */
-    uint64_t leader_changes; /* and the client's count then. It also follows hints of nodes. */
-    uint64_t tick_ns;
-    bool was_silent;        /* Records have waited since the last tick, and none was answered. */
-    uint32_t silent_ticks;  /* In a row, without an answer and without a leader. */
-    uint64_t acked_end;     /* The sequence after the newest acknowledged one, */
-    uint64_t overtaken_end; /* and the same at the last tick. */
+    uint64_t next_number; /* The load's records from this one on wait for room in the writer. */
+    bool is_blocked;      /* The writer accepts no record before its next outcome. */
+    uint64_t progress_ns; /* Of the last commit, or of the first append after a time without any. */
+    uint64_t check_ns;
+    uint8_t payloads[RECORD_BYTES_MAX];
 };
 
-uint64_t client_sender_memory_bytes(const struct client_sender_config *config);
+/* Open the library's client for `load`, and fill in its sender. Returns 0, or an enum fault_code
+ * with `fault` set. The caller calls client_sender_close() in both cases. */
+MUST_USE int client_sender_open(struct client_sender *sender,
+                                const struct client_sender_config *config,
+                                struct load *load,
+                                struct sender *out,
+                                struct fault *fault);
+void client_sender_close(struct client_sender *sender);
 
-/* Returns the sender of `load`. `nic` must outlive it. */
-struct sender client_sender_init(struct client_sender *sender,
-                                 struct mem *mem,
-                                 const struct client_sender_config *config,
-                                 struct nic *nic,
-                                 struct load *load);
+/* Send to this node first. */
+void client_sender_set_leader(struct client_sender *sender, uint8_t leader);
 
-/* Send to this node, which leads in this term. */
-void client_sender_set_leader(struct client_sender *sender, uint8_t leader, uint64_t term);
+/* Return the memory of the library's client. */
+const struct mem *client_sender_memory(const struct client_sender *sender);
 
 #endif

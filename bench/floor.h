@@ -155,6 +155,11 @@ void floor_client_send(void *context, uint64_t first_sequence, uint32_t count, u
 /* Receive what has arrived. Returns the number of frames. */
 uint32_t floor_client_poll(struct floor_client *client, uint64_t now_ns);
 
+/* The floor has no window and repeats no frame. Return how many of a load's outstanding records it
+ * keeps under way, and their frames, which are at most CLUSTER_FRAMES_MAX. */
+uint32_t floor_outstanding_max(uint32_t outstanding_max, uint32_t record_bytes);
+uint32_t floor_frames_max(uint32_t outstanding_max, uint32_t record_bytes);
+
 /* Send one echo, unless one is under way. */
 void floor_client_echo(struct floor_client *client, uint64_t now_ns);
 

@@ -5,6 +5,23 @@
 #include "engine/base/entry.h"
 #include "engine/wire/wire.h"
 
+static uint32_t frames_of_record(uint32_t record_bytes)
+{
+    uint32_t frame_bytes = wire_request_bytes(FRAME_BYTES_MAX);
+    return (record_body_bytes(record_bytes) + frame_bytes - 1) / frame_bytes;
+}
+
+uint32_t floor_outstanding_max(uint32_t outstanding_max, uint32_t record_bytes)
+{
+    uint32_t records_max = CLUSTER_FRAMES_MAX / frames_of_record(record_bytes);
+    return outstanding_max < records_max ? outstanding_max : records_max;
+}
+
+uint32_t floor_frames_max(uint32_t outstanding_max, uint32_t record_bytes)
+{
+    return floor_outstanding_max(outstanding_max, record_bytes) * frames_of_record(record_bytes);
+}
+
 void floor_client_send(void *context, uint64_t first_sequence, uint32_t count, uint64_t now_ns)
 {
     (void)now_ns;

@@ -52,6 +52,7 @@ void floor_run_init(struct floor_run *floor,
                     struct nic *nic)
 {
     struct load_config config = without_intervals(load);
+    config.outstanding_max = floor_outstanding_max(config.outstanding_max, record_bytes);
     load_init(&floor->load, mem, &config);
     floor->client = (struct floor_client){
         .nic = nic,

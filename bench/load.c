@@ -206,11 +206,10 @@ static void count_sent(struct load *load, uint32_t count, uint64_t now_ns)
     load->counts.scheduled += count;
 }
 
-uint32_t load_step(struct load *load, uint64_t now_ns, uint32_t room, load_send send, void *context)
+uint32_t load_step(struct load *load, uint64_t now_ns, load_send send, void *context)
 {
     ASSERT(load->outstanding <= load->config.outstanding_max);
     uint32_t allowed = load->config.outstanding_max - load->outstanding;
-    allowed = room < allowed ? room : allowed;
     if (allowed > 0 && load->blocked) {
         load->blocked = false;
         load->unblocked_ns = now_ns;

@@ -96,10 +96,8 @@ void load_init(struct load *load, struct mem *mem, const struct load_config *con
  * rate. Its random arrivals are those of a Poisson process with that number of events. */
 void load_begin(struct load *load, uint64_t now_ns, uint64_t length_ns);
 
-/* Send the records that are due, as far as outstanding_max allows, and at most `room`. Returns
- * their number. */
-uint32_t
-load_step(struct load *load, uint64_t now_ns, uint32_t room, load_send send, void *context);
+/* Send the records that are due, as far as outstanding_max allows. Returns their number. */
+uint32_t load_step(struct load *load, uint64_t now_ns, load_send send, void *context);
 
 /* Report the answer to records of one request. Records that are not under way count as late. */
 void load_answered(struct load *load,

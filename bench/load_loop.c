@@ -6,11 +6,6 @@ static uint64_t earlier(uint64_t a_ns, uint64_t b_ns)
     return a_ns < b_ns ? a_ns : b_ns;
 }
 
-static uint32_t room_of(const struct sender *sender)
-{
-    return sender->room != NULL ? sender->room(sender->context) : UINT32_MAX;
-}
-
 static uint64_t deadline_ns(const struct load_plan *plan, bool sends, uint64_t now_ns)
 {
     const struct load *load = plan->load;
@@ -18,8 +13,11 @@ static uint64_t deadline_ns(const struct load_plan *plan, bool sends, uint64_t n
     if (now_ns < load->end_ns) {
         until_ns = earlier(until_ns, load->end_ns);
     }
-    return sends && room_of(&plan->sender) > 0 ? earlier(until_ns, load_deadline_ns(load))
-                                               : until_ns;
+    if (plan->sender.deadline_ns != NULL) {
+        uint64_t timer_ns = plan->sender.deadline_ns(plan->sender.context);
+        until_ns = earlier(until_ns, timer_ns > now_ns ? timer_ns : now_ns);
+    }
+    return sends ? earlier(until_ns, load_deadline_ns(load)) : until_ns;
 }
 
 int load_loop_run(const struct load_plan *plan,
@@ -42,8 +40,7 @@ int load_loop_run(const struct load_plan *plan,
         if (!sends && load->outstanding == 0) {
             break;
         }
-        uint32_t sent =
-            sends ? load_step(load, *now_ns, room_of(sender), sender->send, sender->context) : 0;
+        uint32_t sent = sends ? load_step(load, *now_ns, sender->send, sender->context) : 0;
         int polled = sender->poll(sender->context, load, *now_ns, fault);
         if (polled < 0) {
             return fault->code;

@@ -5,40 +5,48 @@
 #include "engine/base/clock.h"
 
 #include <poll.h>
+#include <string.h>
 
 #define MS_NS       1000000u
 #define WAIT_MAX_NS 50000000u /* Then the caller can look whether it should stop. */
 
 int log_client_open_port(struct ports *ports,
                          const struct config *cluster,
-                         struct client_config *client,
+                         struct thole_port *out,
                          struct fault *fault)
 {
     struct nic_address addresses[NODES_MAX];
     struct ports_one port = {.peers = addresses,
                              .peer_count = cluster->node_count,
                              .frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN};
-    client->cluster = cluster->cluster;
-    client->node_count = cluster->node_count;
+    *out = (struct thole_port){.cluster = cluster->cluster, .node_count = cluster->node_count};
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         addresses[i] = cluster->nodes[i].address;
-        client->nodes[i] = (struct client_node){cluster->nodes[i].id, addresses[i]};
+        out->nodes[i] = (struct client_node){cluster->nodes[i].id, addresses[i]};
     }
-    return ports_open_one(ports, &port, fault) != 0 ? (int)fault->code : 0;
+    if (ports_open_one(ports, &port, fault) != 0) {
+        return fault->code;
+    }
+    out->nic = ports->nics[0];
+    return 0;
 }
 
 int log_client_open(struct log_client *log,
                     const struct log_client_config *config,
                     struct fault *fault)
 {
-    struct client_config reads = {.id = random_id(),
+    struct thole_port port;
+    if (log_client_open_port(&log->ports, config->cluster, &port, fault) != 0) {
+        return fault->code;
+    }
+    struct client_config reads = {.cluster = port.cluster,
+                                  .id = random_id(),
+                                  .node_count = port.node_count,
                                   .outstanding_max = 1,
                                   .timeout_ns = CLIENT_READ_TIMEOUT_NS,
                                   .seed = random_id(),
                                   .watches_log = true};
-    if (log_client_open_port(&log->ports, config->cluster, &reads, fault) != 0) {
-        return fault->code;
-    }
+    memcpy(reads.nodes, port.nodes, sizeof(port.nodes));
     if (mem_open(&log->mem, client_memory_bytes(&reads) + fetch_memory_bytes() +
                                 config->more_bytes + 2ull * PAGE_BYTES) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "no memory for a client that reads the log");

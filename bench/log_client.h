@@ -4,6 +4,7 @@
 
 #include "bench/ports.h"
 #include "engine/client/fetch.h"
+#include "engine/client/thole_embed.h"
 #include "engine/config/config.h"
 
 struct log_client {
@@ -19,11 +20,11 @@ struct log_client_config {
     uint64_t more_bytes; /* Memory that the caller allocates from `mem`. */
 };
 
-/* Open a kernel socket that reaches the nodes, and name them in `client`. Returns 0, or an enum
+/* Open a kernel socket that reaches the nodes, and describe both in `out`. Returns 0, or an enum
  * fault_code with `fault` set. */
 MUST_USE int log_client_open_port(struct ports *ports,
                                   const struct config *cluster,
-                                  struct client_config *client,
+                                  struct thole_port *out,
                                   struct fault *fault);
 
 /* Returns as above. `log` is all zero. The caller calls log_client_close() in both cases. */

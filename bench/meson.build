@@ -12,7 +12,7 @@ bench_sources = files(
 )
 bench_sources += files(
   'backlog.c', 'client_sender.c', 'driver.c', 'floor_run.c', 'load_loop.c', 'log_client.c', 'log_size.c',
-  'options_bench.c', 'options_value.c', 'phases.c', 'ticker.c', 'verifier.c', 'verify_logs.c',
+  'options_bench.c', 'options_value.c', 'phases.c', 'record_payload.c', 'ticker.c', 'verifier.c', 'verify_logs.c',
 )
 bench_dependencies = [engine, storage, net, jansson, libcrypto, dependency('zlib'), cc.find_library('m')]
 
@@ -22,4 +22,4 @@ foreach folder : ['compare', 'failover', 'page', 'peer_clients', 'processes', 'r
 endforeach
 
 bench_lib = static_library('bench', bench_sources, include_directories: root, dependencies: bench_dependencies)
-bench = declare_dependency(link_with: [bench_lib, bench_uring_lib], dependencies: [bench_dependencies, uring])
+bench = declare_dependency(link_with: [bench_lib, bench_uring_lib, thole_objects], dependencies: [bench_dependencies, uring])

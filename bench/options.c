@@ -8,8 +8,6 @@
 #include "engine/admin/payload.h"
 #include "engine/base/assert.h"
 #include "engine/base/units.h"
-#include "engine/wire/wire.h"
-#include "net/nic.h"
 
 #include <libgen.h>
 #include <signal.h>
@@ -55,8 +53,7 @@ const struct argp_option options_table[] = {
     {"log-size", KEY_LOG_SIZE, "BYTES", 0,
      "Size of each replica's log (256MiB; up to 4GiB if the load then fits)", 0},
     {"retention", KEY_RETENTION, "BYTES", 0, "How much log to keep (half of --log-size)", 0},
-    {"outstanding", KEY_OUTSTANDING, "N", 0,
-     "Most records under way (1024, or what the ports hold)", 0},
+    {"outstanding", KEY_OUTSTANDING, "N", 0, "Most records under way (1024)", 0},
     {"arrivals", KEY_ARRIVALS, "KIND", 0, "Open loop: poisson or uniform (poisson)", 0},
     {"net", KEY_NET, "SPEC", 0, "Ports (ring): " PORTS_FORM, 0},
     {"dir", KEY_DIR, "DIR", 0, "Keep the logs in this folder (default: a temporary folder)", 0},
@@ -70,12 +67,6 @@ const struct argp_option options_table[] = {
     {"json", 'j', NULL, 0, "Print one JSON object", 0},
     {0},
 };
-
-uint32_t options_record_frames(uint32_t record_bytes)
-{
-    uint32_t frame_bytes = wire_request_bytes(FRAME_BYTES_MAX);
-    return (record_body_bytes(record_bytes) + frame_bytes - 1) / frame_bytes;
-}
 
 /* ---- Flags. ---- */
 
@@ -170,7 +161,7 @@ int options_set(struct options *options, const struct flag *flag, struct fault *
         return options_read_bytes(flag, &options->retention_bytes, fault);
     case KEY_OUTSTANDING:
         options->outstanding_given = true;
-        return options_read_count(flag, 1, CLUSTER_FRAMES_MAX, &options->outstanding, fault);
+        return options_read_count(flag, 1, LOAD_OUTSTANDING_MAX, &options->outstanding, fault);
     case KEY_SEED:
         return options_read_number(flag, 0, INT64_MAX, &options->seed, fault);
     default:
@@ -194,19 +185,6 @@ int options_finish(struct options *options, struct fault *fault)
     if (options->closed && (options->rate_given || options->outstanding_given)) {
         return options_refuse(fault, "--closed cannot be combined with --rate or --outstanding: "
                                      "give --clients instead");
-    }
-    uint32_t outstanding_max = CLUSTER_FRAMES_MAX / options_record_frames(options->size_bytes);
-    bool given = options->closed || options->outstanding_given;
-    uint32_t outstanding = options->closed ? options->clients : options->outstanding;
-    if (given && outstanding > outstanding_max) {
-        return options_refuse(fault,
-                              "--%s: the ports of a cluster in one process hold %u records of %u "
-                              "bytes at most: give fewer, or a smaller --size",
-                              options->closed ? "clients" : "outstanding", outstanding_max,
-                              options->size_bytes);
-    }
-    if (options->outstanding > outstanding_max) {
-        options->outstanding = outstanding_max;
     }
     if (options->duration_ns == 0) {
         return options_refuse(fault, "--duration: give more than 0");

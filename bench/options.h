@@ -88,9 +88,6 @@ uint64_t options_number(
 /* The same for a list of CPUs. Returns their number, at least 1. */
 uint32_t options_cpus(struct argp_state *state, const char *value, int cpus[OPTIONS_CPUS_MAX]);
 
-/* Return how many frames a record of this size needs. */
-uint32_t options_record_frames(uint32_t record_bytes);
-
 /* Catch SIGINT, SIGTERM and SIGHUP, so that a run can remove its files. The result becomes true
  * with the first signal. */
 const volatile sig_atomic_t *options_catch_interrupts(void);

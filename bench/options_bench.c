@@ -193,7 +193,7 @@ static int set_flag(struct options *options, const struct flag *flag, struct fau
         options->closed = true;
         return 0;
     case OPTIONS_KEY_CLIENTS:
-        return options_read_count(flag, 1, CLUSTER_FRAMES_MAX, &options->clients, fault);
+        return options_read_count(flag, 1, LOAD_OUTSTANDING_MAX, &options->clients, fault);
     case KEY_FLOOR_NS:
         return set_namespaces(options, flag->value, fault);
     case KEY_FLOOR_NET:
@@ -247,6 +247,15 @@ check_target(const struct options *options, const struct flags *flags, struct fa
     if (name != NULL) {
         return options_refuse(fault, "--%s is for thole, not for another --target: leave it out",
                               name);
+    }
+    uint32_t outstanding = options_load(options).outstanding_max;
+    uint32_t outstanding_max = floor_outstanding_max(outstanding, options->size_bytes);
+    if (outstanding > outstanding_max && (options->closed || options->outstanding_given)) {
+        return options_refuse(fault,
+                              "--%s: another --target gets at most %u records of %u bytes at once: "
+                              "give fewer, or a smaller --size",
+                              options->closed ? "clients" : "outstanding", outstanding_max,
+                              options->size_bytes);
     }
     if (options->eal_argc > 0) {
         return options_refuse(fault, "arguments after `--` are for DPDK, which another --target "

@@ -114,7 +114,7 @@ static struct run_config run_config(const struct options *options, const char *f
                     .retention_bytes = options->retention_bytes,
                     .log_memory_bytes = LOG_MEMORY_BYTES,
                     .net = &options->net,
-                    .frames_max = load.outstanding_max * options_record_frames(options->size_bytes),
+                    .frames_max = floor_frames_max(load.outstanding_max, options->size_bytes),
                     .idle = options->idle,
                     .seed = options->seed,
                     .eal_argc = options->eal_argc,

@@ -135,9 +135,7 @@ static int find_leader(struct run *run, struct fault *fault)
         }
         return fault->code;
     }
-    struct replica_status status;
-    replica_status(run->cluster.nodes[leader].replica, &status);
-    client_sender_set_leader(&run->sender, status.id, status.term);
+    client_sender_set_leader(&run->sender, run->cluster.addresses[leader].id);
     return 0;
 }
 
@@ -183,19 +181,19 @@ static int open_client(struct run *run,
     const struct run_config *config = &run->config;
     uint32_t node_count = config->cluster.node_count;
     struct client_sender_config client = {
-        .client = {.cluster = run->cluster.cluster,
-                   .group = CLUSTER_GROUP,
-                   .node_count = node_count,
-                   .payload_seed = config->load.seed},
-        .load = &config->load,
+        .port = {.nic = run->cluster.ports.nics[node_count],
+                 .cluster = run->cluster.cluster,
+                 .group = CLUSTER_GROUP,
+                 .node_count = node_count},
+        .payload_seed = config->load.seed,
         .record_bytes = config->record_bytes,
         .verifier = run->verifier,
         .check = check_replicas,
         .context = run,
     };
     for (uint32_t i = 0; i < node_count; i++) {
-        client.client.nodes[i].id = run->cluster.addresses[i].id;
-        client.client.nodes[i].address = run->cluster.addresses[i].address;
+        client.port.nodes[i].id = run->cluster.addresses[i].id;
+        client.port.nodes[i].address = run->cluster.addresses[i].address;
     }
     struct phases_config phases = {
         .driver = {.idle = config->cluster.idle,
@@ -208,15 +206,15 @@ static int open_client(struct run *run,
         .load = config->load,
         .warmup_ns = config->warmup_ns,
         .record_bytes = config->record_bytes,
-        .nic = run->cluster.ports.nics[node_count],
-        .more_bytes = client_sender_memory_bytes(&client) + STAGE_COUNT * sizeof(struct histogram),
+        .nic = client.port.nic,
+        .more_bytes = STAGE_COUNT * sizeof(struct histogram),
     };
     run->phases.floor.local = config->cluster.floors ? &run->cluster : NULL;
-    if (phases_open(&run->phases, &phases, fault) != 0) {
+    if (phases_open(&run->phases, &phases, fault) != 0 ||
+        client_sender_open(&run->sender, &client, &run->phases.load, sender, fault) != 0) {
         return fault->code;
     }
     struct mem *mem = &run->phases.mem;
-    *sender = client_sender_init(&run->sender, mem, &client, phases.nic, &run->phases.load);
     run->stages = mem_alloc(mem, "stages", STAGE_COUNT, sizeof(struct histogram), 64);
     pid_t process = getpid();
     cost_meter_init(&run->phases.meter, &process, 1,
@@ -230,6 +228,9 @@ static void print_memory(const struct run *run)
         cluster_local_memory_bytes(&run->cluster) + run->phases.mem.bytes + sizeof(struct run);
     fprintf(stderr, "client:\n");
     mem_print(&run->phases.mem, stderr);
+    fprintf(stderr, "library:\n");
+    mem_print(client_sender_memory(&run->sender), stderr);
+    total_bytes += client_sender_memory(&run->sender)->bytes;
     if (run->verifier != NULL) {
         fprintf(stderr, "verifier:\n");
         mem_print(verifier_memory(run->verifier), stderr);
@@ -330,6 +331,7 @@ int run_execute(struct run *run,
 void run_close(struct run *run)
 {
     verifier_close(run->verifier);
+    client_sender_close(&run->sender);
     phases_close(&run->phases);
     if (run->cluster.config.node_count > 0) {
         cluster_local_close(&run->cluster, !run->config.keep_files);

@@ -27,8 +27,7 @@ struct run_cluster {
     struct verifier *verifier; /* NULL: the logs are in memory. */
     struct readers *readers;   /* NULL: there are none. */
     struct cost_cluster cost;
-    uint8_t leader; /* At the start, as the next. */
-    uint64_t term;
+    uint8_t leader;          /* At the start. */
     uint64_t leader_changes; /* Of the client, before the last load. */
 
     /* Once the verifier is open, its thread uses the rest. */
@@ -72,7 +71,6 @@ static int find_leader(struct run_cluster *run, struct fault *fault)
         return fault->code;
     }
     run->leader = health.available ? health.leader : run->config.cluster->nodes[0].id;
-    run->term = health.term;
     return 0;
 }
 
@@ -153,7 +151,7 @@ static void before_load(void *context, uint64_t length_ns, bool measured)
     if (measured && run->readers != NULL) {
         readers_measure(run->readers, &run->phases.load);
     }
-    run->leader_changes = client_counters(run->sender.client)->leader_changes;
+    run->leader_changes = client_counters(thole_core(run->sender.client))->leader_changes;
 }
 
 static int after_load(void *context, bool measured, struct fault *fault)
@@ -236,13 +234,12 @@ static int open_client(struct run_cluster *run, struct sender *sender, struct fa
 {
     const struct run_cluster_config *config = &run->config;
     struct client_sender_config client = {
-        .client = {.payload_seed = run->payload_seed},
-        .load = &config->load,
+        .payload_seed = run->payload_seed,
         .record_bytes = config->record_bytes,
         .verifier = run->verifier,
         .readers = run->readers,
     };
-    if (log_client_open_port(&run->ports, config->cluster, &client.client, fault) != 0) {
+    if (log_client_open_port(&run->ports, config->cluster, &client.port, fault) != 0) {
         return fault->code;
     }
     struct phases_config phases = {
@@ -255,16 +252,14 @@ static int open_client(struct run_cluster *run, struct sender *sender, struct fa
         .warmup_ns = config->warmup_ns,
         .record_bytes = config->record_bytes,
         .nic = run->ports.nics[0],
-        .more_bytes = client_sender_memory_bytes(&client),
     };
     if (phases_open(&run->phases, &phases, fault) != 0 ||
         cost_cluster_open(&run->cost, config->cluster, phases.nic, config->floor_namespaces,
-                          fault) != 0) {
+                          fault) != 0 ||
+        client_sender_open(&run->sender, &client, &run->phases.load, sender, fault) != 0) {
         return fault->code;
     }
-    *sender =
-        client_sender_init(&run->sender, &run->phases.mem, &client, phases.nic, &run->phases.load);
-    client_sender_set_leader(&run->sender, run->leader, run->term);
+    client_sender_set_leader(&run->sender, run->leader);
     cost_meter_init(&run->phases.meter, run->cost.pids, run->cost.server_count, run->cost.folder);
     return 0;
 }
@@ -273,6 +268,8 @@ static void print_memory(const struct run_cluster *run)
 {
     fprintf(stderr, "client:\n");
     mem_print(&run->phases.mem, stderr);
+    fprintf(stderr, "library:\n");
+    mem_print(client_sender_memory(&run->sender), stderr);
     if (run->verifier != NULL) {
         fprintf(stderr, "verifier:\n");
         mem_print(verifier_memory(run->verifier), stderr);
@@ -282,7 +279,7 @@ static void print_memory(const struct run_cluster *run)
 static void fill_result(struct run_cluster *run, struct result *result)
 {
     const struct config *cluster = run->config.cluster;
-    const struct client *client = run->sender.client;
+    const struct client *client = thole_core(run->sender.client);
     phases_result(&run->phases, result);
     result->cluster =
         (struct result_cluster){.id = cluster->cluster, .node_count = cluster->node_count};
@@ -350,6 +347,7 @@ void run_cluster_close(struct run_cluster *run)
     readers_close(run->readers);
     verifier_close(run->verifier);
     cost_cluster_close(&run->cost);
+    client_sender_close(&run->sender);
     phases_close(&run->phases);
     ports_close(&run->ports);
     if (run->query_is_open) {

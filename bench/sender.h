@@ -1,7 +1,7 @@
 /* sender.h: what the load loop needs from the client of a system.
  *
  * Every load goes through this interface: to thole, to another system, and to the floor. All
- * systems get the payloads of client_fill_payload(). A sender must not know the schedule or the
+ * systems get the payloads of record_payload_fill(). A sender must not know the schedule or the
  * result. One thread.
  */
 #ifndef BENCH_SENDER_H
@@ -16,14 +16,14 @@
 struct sender {
     void *context;
     int descriptor; /* Readable whenever poll() has work; -1: there is none. */
-    /* Return how many more records send() accepts. NULL: as many as the load allows under way. */
-    uint32_t (*room)(void *context);
     load_send send;
     /* Report what has arrived with load_answered(), and what will not arrive with
      * load_unanswered(), without blocking. Every record gets one of both, unless the sender fails.
      * The loop calls this at least every LOAD_LOOP_WAIT_NS. Returns the work done, or -1 with
      * `fault` set. */
     int (*poll)(void *context, struct load *load, uint64_t now_ns, struct fault *fault);
+    /* Return when to call poll() at the latest. NULL: the sender has no timers. */
+    uint64_t (*deadline_ns)(void *context);
 };
 
 #endif

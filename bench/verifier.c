@@ -26,17 +26,10 @@
 
 enum order { ORDER_OPEN, ORDER_WATCH, ORDER_READ_ALL, ORDER_STOP };
 
-/* Consecutive sequences that were acknowledged at consecutive offsets. */
-struct acked {
-    uint64_t first_sequence;
-    uint64_t first_offset;
-    uint32_t count;
-};
-
 struct verifier {
     struct verify_logs_config config;
     struct mem mem;
-    struct ring ring; /* Of struct acked. */
+    struct ring ring; /* Of struct verify_acks. */
     pthread_t thread;
     bool started;
     sem_t ordered;
@@ -47,7 +40,7 @@ struct verifier {
     _Atomic uint64_t granted_ticket;
 
     /* The sender's: */
-    struct acked open;        /* Not in the ring yet. */
+    struct verify_acks open;  /* Not in the ring yet. */
     uint64_t overflowed;      /* Acknowledged records for which the ring had no room. */
     uint64_t ticket;          /* The last one that it has seen, */
     uint64_t ticket_sequence; /* and its next sequence at that time. */
@@ -68,7 +61,7 @@ static bool is_watching(struct verifier *verifier)
 
 static void collect_acks(struct verifier *verifier)
 {
-    struct acked acked;
+    struct verify_acks acked;
     while (ring_pop(&verifier->ring, &acked)) {
         verify_acked(&verifier->logs.verify, acked.first_sequence, acked.first_offset, acked.count);
     }
@@ -185,7 +178,7 @@ int verifier_open(struct verifier **out,
                   struct fault *fault)
 {
     uint64_t bytes = verify_logs_memory_bytes(config->verify.node_count) +
-                     VERIFY_RUNS_MAX * sizeof(struct acked) + PAGE_BYTES;
+                     VERIFY_RUNS_MAX * sizeof(struct verify_acks) + PAGE_BYTES;
     struct verifier *verifier = aligned_alloc(_Alignof(struct verifier), sizeof(*verifier));
     *out = verifier;
     if (verifier != NULL) {
@@ -195,7 +188,7 @@ int verifier_open(struct verifier **out,
         fault_set(fault, FAULT_ENVIRONMENT, "no memory for the verifier");
         return fault->code;
     }
-    ring_init(&verifier->ring, &verifier->mem, VERIFY_RUNS_MAX, sizeof(struct acked));
+    ring_init(&verifier->ring, &verifier->mem, VERIFY_RUNS_MAX, sizeof(struct verify_acks));
     verifier->started = sem_init(&verifier->ordered, 0, 0) == 0 &&
                         sem_init(&verifier->done, 0, 0) == 0 &&
                         pthread_create(&verifier->thread, NULL, thread_main, verifier) == 0;
@@ -226,17 +219,17 @@ static void flush_acks(struct verifier *verifier)
     verifier->open.count = 0;
 }
 
-void verifier_acked(struct verifier *verifier, const struct client_completion *completion)
+void verifier_acked(struct verifier *verifier, const struct verify_acks *acks)
 {
-    struct acked *open = &verifier->open;
-    if (open->count > 0 && open->count <= UINT32_MAX - completion->count &&
-        completion->first_sequence == open->first_sequence + open->count &&
-        completion->first_offset == open->first_offset + open->count) {
-        open->count += completion->count;
+    struct verify_acks *open = &verifier->open;
+    if (open->count > 0 && open->count <= UINT32_MAX - acks->count &&
+        acks->first_sequence == open->first_sequence + open->count &&
+        acks->first_offset == open->first_offset + open->count) {
+        open->count += acks->count;
         return;
     }
     flush_acks(verifier);
-    *open = (struct acked){completion->first_sequence, completion->first_offset, completion->count};
+    *open = *acks;
 }
 
 void verifier_follow(struct verifier *verifier, const struct load *load)

@@ -24,7 +24,7 @@ void verifier_watch(struct verifier *verifier, uint64_t length_ns);
 
 /* During the load: report records that were acknowledged, and call verifier_follow() in each
  * iteration. */
-void verifier_acked(struct verifier *verifier, const struct client_completion *completion);
+void verifier_acked(struct verifier *verifier, const struct verify_acks *acks);
 void verifier_follow(struct verifier *verifier, const struct load *load);
 
 /* The load has ended. Returns when the verifier has read all of it. The nodes must be running. */

@@ -5,8 +5,8 @@
  */
 #include "bench/verify.h"
 
+#include "bench/record_payload.h"
 #include "engine/base/assert.h"
-#include "engine/client/client.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -205,18 +205,19 @@ is_ours(struct verify *verify, uint64_t sequence, const uint8_t *payload, uint32
     if (bytes != verify->config.record_bytes) {
         return false;
     }
-    client_fill_payload(verify->config.payload_seed, sequence, verify->expected, bytes);
+    record_payload_fill(verify->config.payload_seed, sequence, verify->expected, bytes);
     return memcmp(payload, verify->expected, bytes) == 0;
 }
 
 /* Check the record at node->next_offset. */
 static void check_record(struct verify *verify,
                          uint32_t number,
-                         uint64_t sequence,
+                         uint64_t session_sequence,
                          const uint8_t *payload,
                          uint32_t bytes)
 {
     struct verify_node *node = &verify->nodes[number];
+    uint64_t sequence = record_payload_number(session_sequence, payload, bytes);
     bool ours = is_ours(verify, sequence, payload, bytes);
     if (!ours && !verify->config.shared) {
         node->damaged++;
@@ -351,14 +352,14 @@ void verify_drop(struct verify *verify, uint32_t node_number)
 
 void verify_record(struct verify *verify,
                    uint64_t offset,
-                   uint64_t sequence,
+                   uint64_t session_sequence,
                    const uint8_t *payload,
                    uint32_t bytes)
 {
     struct verify_node *node = &verify->nodes[0];
     ASSERT(offset >= node->next_offset);
     node->next_offset = offset;
-    check_record(verify, 0, sequence, payload, bytes);
+    check_record(verify, 0, session_sequence, payload, bytes);
     node->bytes_read += bytes;
     if (node->run > verify->first_run) {
         finish_runs(verify);

@@ -8,6 +8,9 @@
  *     every record has the bytes that this run sent
  *     every acknowledged record is at its acknowledged offset in the files of a quorum
  *
+ * A sequence is the number that the load gave a record (bench/record_payload.h), whatever session
+ * carried it.
+ *
  * It reads the logs piece by piece, so they may wrap during a run of any length. Its memory depends
  * on the number of *runs*, that is consecutive acknowledgements, and not of records.
  *
@@ -46,6 +49,13 @@ struct verify_log {
 };
 
 /* Consecutive sequences that were acknowledged at consecutive offsets. */
+struct verify_acks {
+    uint64_t first_sequence;
+    uint64_t first_offset;
+    uint32_t count;
+};
+
+/* The same, while the logs are compared with them. */
 struct verify_run {
     uint64_t first_sequence;
     uint64_t first_offset;
@@ -127,10 +137,11 @@ void verify_skip(struct verify *verify, uint32_t node, const struct log_start *s
 /* Read a log no further. It counts as one without the records that were not read. */
 void verify_drop(struct verify *verify, uint32_t node);
 
-/* Check a record that was read back through a client, in the order of the offsets. */
+/* Check a record that was read back through a client, in the order of the offsets.
+ * `session_sequence` is its number in its session. */
 void verify_record(struct verify *verify,
                    uint64_t offset,
-                   uint64_t sequence,
+                   uint64_t session_sequence,
                    const uint8_t *payload,
                    uint32_t bytes);
 

@@ -87,7 +87,7 @@ static void wait_for_work(const struct appender *appender, uint64_t until_ns)
 static int step(struct appender *appender, uint64_t until_ns, struct fault *fault)
 {
     wait_for_work(appender, until_ns);
-    (void)load_step(&appender->load, clock_now_ns(), UINT32_MAX, append, appender);
+    (void)load_step(&appender->load, clock_now_ns(), append, appender);
     (void)thole_poll(appender->client, 0);
     return check(appender, fault);
 }

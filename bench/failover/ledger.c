@@ -1,7 +1,7 @@
 /* ledger.c: see ledger.h. */
 #include "bench/failover/ledger.h"
 
-#include "engine/client/client.h"
+#include "bench/record_payload.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -23,7 +23,7 @@ void ledger_fini(struct ledger *ledger)
 
 const uint8_t *ledger_payload(struct ledger *ledger, uint64_t number)
 {
-    client_fill_payload(ledger->seed, number, ledger->payload, ledger->record_bytes);
+    record_payload_fill(ledger->seed, number, ledger->payload, ledger->record_bytes);
     memcpy(ledger->payload, &number, sizeof number);
     return ledger->payload;
 }

@@ -2,6 +2,7 @@
 #define _GNU_SOURCE /* pthread_setname_np */
 #include "bench/readers/reader.h"
 
+#include "bench/record_payload.h"
 #include "engine/base/assert.h"
 #include "engine/base/clock.h"
 
@@ -16,18 +17,18 @@ static void receive_record(void *context, const struct fetch_record *record)
     const struct reader_feed *feed = reader->feed;
     uint64_t now_ns = reader->catches_up ? 0 : clock_now_ns();
     reader->delivered++;
-    if (record->offset < feed->first_offset || record->session != 0 ||
-        record->bytes != feed->record_bytes) {
+    if (record->offset < feed->first_offset || record->bytes != feed->record_bytes) {
         return;
     }
-    client_fill_payload(feed->payload_seed, record->sequence, reader->expected, record->bytes);
+    uint64_t number = record_payload_number(record->sequence, record->payload, record->bytes);
+    record_payload_fill(feed->payload_seed, number, reader->expected, record->bytes);
     if (memcmp(reader->expected, record->payload, record->bytes) != 0) {
         return; /* Of another client. If it is a damaged record of this run, it counts as missed. */
     }
-    tally_receive(&reader->tally, (struct tally_record){record->sequence, record->offset});
-    if (!reader->catches_up && record->sequence >= atomic_load(&feed->measured_sequence)) {
-        uint64_t due_ns = atomic_load(&feed->due_ns[record->sequence & (READER_DUE_SLOTS - 1)]);
-        if (atomic_load(&feed->due_end) - record->sequence > READER_DUE_SLOTS) {
+    tally_receive(&reader->tally, (struct tally_record){number, record->offset});
+    if (!reader->catches_up && number >= atomic_load(&feed->measured_sequence)) {
+        uint64_t due_ns = atomic_load(&feed->due_ns[number & (READER_DUE_SLOTS - 1)]);
+        if (atomic_load(&feed->due_end) - number > READER_DUE_SLOTS) {
             reader->untimed++;
             return;
         }

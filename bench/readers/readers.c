@@ -132,16 +132,17 @@ void readers_sending(struct readers *readers,
     }
 }
 
-void readers_completed(struct readers *readers, const struct client_completion *completion)
+void readers_acked(struct readers *readers, const struct verify_acks *acks)
 {
-    if (completion->outcome == CLIENT_UNANSWERED) {
-        readers->unanswered += completion->count;
-        return;
+    for (uint32_t i = 0; i < acks->count; i++) {
+        tally_add(&readers->acked,
+                  (struct tally_record){acks->first_sequence + i, acks->first_offset + i});
     }
-    for (uint32_t i = 0; i < completion->count && completion->status == WIRE_OK; i++) {
-        tally_add(&readers->acked, (struct tally_record){completion->first_sequence + i,
-                                                         completion->first_offset + i});
-    }
+}
+
+void readers_unanswered(struct readers *readers, uint32_t count)
+{
+    readers->unanswered += count;
 }
 
 /* Wait for at most `wait_ns` until the reader has passed every acknowledged record. */

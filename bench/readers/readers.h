@@ -12,7 +12,6 @@
 #include "bench/load.h"
 #include "bench/result.h"
 #include "engine/base/fault.h"
-#include "engine/client/client.h"
 #include "engine/config/config.h"
 
 #include <signal.h>
@@ -44,7 +43,10 @@ void readers_sending(struct readers *readers,
                      uint64_t first_sequence,
                      uint32_t count);
 
-void readers_completed(struct readers *readers, const struct client_completion *completion);
+void readers_acked(struct readers *readers, const struct verify_acks *acks);
+
+/* So many records may be in the log or not. */
+void readers_unanswered(struct readers *readers, uint32_t count);
 
 /* After a load: wait until the tail readers have every acknowledged record. Returns 0, or an enum
  * fault_code with `fault` set if one has failed, or gets no record for 10 s. */

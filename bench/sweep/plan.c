@@ -146,7 +146,7 @@ static int read_item(enum axis axis, const struct flag *item, uint64_t *value, s
         return options_read_rate(item, value, fault);
     }
     uint32_t count = 0;
-    uint32_t max = axis == AXIS_REPLICAS ? VOTERS_MAX : CLUSTER_FRAMES_MAX;
+    uint32_t max = axis == AXIS_REPLICAS ? VOTERS_MAX : LOAD_OUTSTANDING_MAX;
     int code = axis == AXIS_SIZE ? options_read_record_size(item, &count, fault)
                                  : options_read_count(item, 1, max, &count, fault);
     *value = count;

@@ -1,8 +1,8 @@
 /* target_sender.c: see target_sender.h. */
 #include "bench/targets/target_sender.h"
 
+#include "bench/record_payload.h"
 #include "engine/base/clock.h"
-#include "engine/client/client.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -18,7 +18,7 @@ static void send_records(void *context, uint64_t first_sequence, uint32_t count,
     }
     sender->outstanding += count;
     for (uint32_t i = 0; i < count; i++) {
-        client_fill_payload(sender->payload_seed, sender->sent, sender->payload,
+        record_payload_fill(sender->payload_seed, sender->sent, sender->payload,
                             sender->record_bytes);
         sender->kind->send(sender->target, sender->sent++, sender->payload);
     }

@@ -306,6 +306,11 @@ const struct writer *thole_writer(const struct thole *client)
     return client->writer;
 }
 
+const struct mem *thole_memory(const struct thole *client)
+{
+    return &client->mem;
+}
+
 /* ---- Appends ---- */
 
 /* Fail because the session has stopped, and say why and how to continue. */

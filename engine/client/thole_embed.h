@@ -56,5 +56,6 @@ int thole_append_burst(struct thole *client, uint64_t now_ns, const struct thole
 /* The parts of the client, for their counters and state. */
 struct client *thole_core(const struct thole *client);
 const struct writer *thole_writer(const struct thole *client);
+const struct mem *thole_memory(const struct thole *client);
 
 #endif

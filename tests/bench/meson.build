@@ -7,10 +7,7 @@ foreach name, parts : {
   'bench_load': ['load/test_load.c', bench],
   'bench_sweep_search': ['sweep/test_search.c', bench],
   'bench_tally': ['results/test_tally.c', bench],
-  'failover_ledger': [
-    ['failover/test_ledger.c', '../../bench/failover/ledger.c', '../../bench/failover/outage.c'],
-    client_core,
-  ],
+  'failover_ledger': ['failover/test_ledger.c', bench],
 }
   test(
     name,

@@ -249,9 +249,9 @@ static void overlapping_pauses_count_once_in_the_total(void **state)
  */
 static void stall_and_send(void)
 {
-    assert_int_equal(load_step(&load, 0, UINT32_MAX, send_nothing, NULL), 1);
+    assert_int_equal(load_step(&load, 0, send_nothing, NULL), 1);
     pauses_gap(&pauses, 500000, 20 * MS + 500000);
-    assert_int_equal(load_step(&load, 20 * MS + 500000, UINT32_MAX, send_nothing, NULL), 20);
+    assert_int_equal(load_step(&load, 20 * MS + 500000, send_nothing, NULL), 20);
     load_answered(&load, 0, 21, WIRE_OK, 21 * MS);
     assert_false(pauses_are_settled(&pauses));
 }
@@ -310,9 +310,9 @@ static void delay_excludes_only_the_paused_part(void **state)
 static void short_wait_is_excluded_from_the_delay_but_is_no_pause(void **state)
 {
     (void)state;
-    assert_int_equal(load_step(&load, 0, UINT32_MAX, send_nothing, NULL), 1);
+    assert_int_equal(load_step(&load, 0, send_nothing, NULL), 1);
     pauses_gap(&pauses, MS - 50000, MS + 100000);
-    assert_int_equal(load_step(&load, MS + 100000, UINT32_MAX, send_nothing, NULL), 1);
+    assert_int_equal(load_step(&load, MS + 100000, send_nothing, NULL), 1);
     load_answered(&load, 0, 2, WIRE_OK, 2 * MS);
     struct pauses_sample sample = sample_at(2 * MS);
     sample.threads[PAUSES_SENDER].waited_ns = 150000;
@@ -340,7 +340,7 @@ static void delay_includes_a_pause_of_the_replicas_alone(void **state)
 static void pause_explains_only_its_own_length_of_a_longer_stall(void **state)
 {
     (void)state;
-    assert_int_equal(load_step(&load, 0, UINT32_MAX, send_nothing, NULL), 1);
+    assert_int_equal(load_step(&load, 0, send_nothing, NULL), 1);
     add_punctual_sample(400 * MS);
     pauses_gap(&pauses, 400 * MS, 420 * MS);
     struct pauses_sample sample = sample_at(420 * MS);

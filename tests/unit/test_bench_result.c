@@ -282,7 +282,7 @@ static uint32_t reasons_with_an_absent_sender(bool machine)
         add_sample(&pauses, machine ? before_ns + 1000 * US : now_ns, now_ns);
         for (uint64_t i = 0; i < 10; i++) { /* Outside the gaps every answer takes 90 us. */
             uint64_t first = load.next_sequence;
-            uint32_t sent = load_step(&load, now_ns + i * 100 * US, UINT32_MAX, send_nothing, NULL);
+            uint32_t sent = load_step(&load, now_ns + i * 100 * US, send_nothing, NULL);
             load_answered(&load, first, sent, WIRE_OK, now_ns + i * 100 * US + 90 * US);
         }
         now_ns += 990 * US;

@@ -1,6 +1,6 @@
 /* test_bench_verify.c: the verifier finds lost, repeated, reordered and damaged records. */
+#include "bench/record_payload.h"
 #include "bench/verify.h"
-#include "engine/client/client.h"
 #include "storage/disk_memory.h"
 #include "tests/support/cmocka.h"
 
@@ -76,7 +76,7 @@ static void append_from(
     for (uint32_t i = 0; i < count; i++) {
         struct record_header record = {.bytes = RECORD_BYTES, .sequence = sequences[i]};
         uint8_t payload[RECORD_BYTES + 8] = {0};
-        client_fill_payload(seed, sequences[i], payload, RECORD_BYTES);
+        record_payload_fill(seed, sequences[i], payload, RECORD_BYTES);
         entry_body_write(w->entry, body_bytes, &record, sizeof record);
         entry_body_write(w->entry, body_bytes + RECORD_HEADER_BYTES, payload,
                          record_body_bytes(RECORD_BYTES) - RECORD_HEADER_BYTES);
@@ -363,6 +363,47 @@ static void skipped_records_are_unread_and_not_lost(void **state)
     }
 }
 
+static void records_keep_their_numbers_in_a_second_session(void **state)
+{
+    (void)state;
+    struct mem mem;
+    assert_int_equal(mem_open(&mem, verify_memory_bytes(1)), 0);
+    struct verify_config config = {
+        .node_count = 1, .payload_seed = SEED, .record_bytes = RECORD_BYTES, .shared = true};
+    static struct verify verify;
+    verify_init(&verify, &mem, &config, NULL);
+    verify_acked(&verify, 0, 0, 2);
+    verify_acked(&verify, 7, 2, 2);
+    static const uint64_t numbers[] = {0, 1, 7, 8, 1}; /* The last one repeats the first session. */
+    static const uint64_t sequences[] = {1, 2, 1, 2, 3};
+    uint8_t payload[RECORD_BYTES];
+    for (uint64_t i = 0; i < 5; i++) {
+        record_payload_fill(SEED, numbers[i], payload, RECORD_BYTES);
+        verify_record(&verify, i, sequences[i], payload, RECORD_BYTES);
+    }
+    struct verify_result result = verify_finish(&verify);
+    assert_int_equal(result.lost + result.foreign + result.out_of_order, 0);
+    assert_int_equal(result.duplicated, 1);
+    mem_close(&mem);
+}
+
+static void payload_depends_on_seed_and_number(void **state)
+{
+    (void)state;
+    uint8_t a[64];
+    uint8_t b[64];
+    for (uint32_t bytes = 4; bytes <= 64; bytes++) {
+        record_payload_fill(1, 1, a, bytes);
+        record_payload_fill(1, 2, b, bytes);
+        assert_memory_not_equal(a, b, bytes);
+        assert_int_equal(record_payload_number(3, b, bytes), 2);
+        record_payload_fill(2, 1, b, bytes);
+        assert_memory_not_equal(a, b, bytes);
+        record_payload_fill(1, 1, b, bytes);
+        assert_memory_equal(a, b, bytes);
+    }
+}
+
 static void records_that_were_read_back_replace_a_file(void **state)
 {
     (void)state;
@@ -379,7 +420,7 @@ static void records_that_were_read_back_replace_a_file(void **state)
     assert_int_equal(verify_end_offset(&verify), 13);
     uint8_t payload[RECORD_BYTES];
     for (uint64_t i = 0; i < 2; i++) {
-        client_fill_payload(SEED, 5 + i, payload, RECORD_BYTES);
+        record_payload_fill(SEED, 5 + i, payload, RECORD_BYTES);
         verify_record(&verify, 10 + i, 5 + i, payload, RECORD_BYTES);
     }
     payload[0] ^= 1u;
@@ -408,6 +449,8 @@ int main(void)
         cmocka_unit_test(dropped_file_loses_records_if_all_files_are_needed),
         cmocka_unit_test(advance_fails_if_the_file_is_short_or_trimmed),
         cmocka_unit_test(skipped_records_are_unread_and_not_lost),
+        cmocka_unit_test(records_keep_their_numbers_in_a_second_session),
+        cmocka_unit_test(payload_depends_on_seed_and_number),
         cmocka_unit_test(records_that_were_read_back_replace_a_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -168,7 +168,7 @@ static uint32_t list_schedule(struct load_config config)
     config.outstanding_max = RECORDS_MAX;
     open_load(config);
     load_begin(&load, BEGIN_NS, config.duration_ns);
-    uint32_t count = load_step(&load, BEGIN_NS + config.duration_ns, UINT32_MAX, note_due, NULL);
+    uint32_t count = load_step(&load, BEGIN_NS + config.duration_ns, note_due, NULL);
     assert_int_equal(count, (uint64_t)ceil(config.rate_per_s * (double)config.duration_ns / 1e9));
     for (uint32_t i = 0; i < count && config.uniform; i++) {
         assert_true(fabs((double)(due_ns[i] - BEGIN_NS) - i * 1e9 / config.rate_per_s) < 2);

@@ -47,11 +47,11 @@ static void open_loop_sends_records_when_they_are_due(void **state)
     open_load((struct load_config){.uniform = true, .rate_per_s = 1000, .outstanding_max = 64});
     struct sent sent = {0};
     load_begin(&load, 5 * MS, LOAD_ENDLESS);
-    assert_int_equal(load_step(&load, 5 * MS, UINT32_MAX, count_send, &sent),
+    assert_int_equal(load_step(&load, 5 * MS, count_send, &sent),
                      1); /* The first is due at once. */
-    assert_int_equal(load_step(&load, 5 * MS + MS - 1, UINT32_MAX, count_send, &sent), 0);
+    assert_int_equal(load_step(&load, 5 * MS + MS - 1, count_send, &sent), 0);
     assert_int_equal(load_deadline_ns(&load), 6 * MS);
-    assert_int_equal(load_step(&load, 8 * MS, UINT32_MAX, count_send, &sent), 3);
+    assert_int_equal(load_step(&load, 8 * MS, count_send, &sent), 3);
 }
 
 static void response_counts_from_the_due_time_and_service_from_the_send(void **state)
@@ -60,7 +60,7 @@ static void response_counts_from_the_due_time_and_service_from_the_send(void **s
     open_load((struct load_config){.uniform = true, .rate_per_s = 1000, .outstanding_max = 64});
     struct sent sent = {0};
     load_begin(&load, 0, LOAD_ENDLESS);
-    assert_int_equal(load_step(&load, 4 * MS, UINT32_MAX, count_send, &sent), 5);
+    assert_int_equal(load_step(&load, 4 * MS, count_send, &sent), 5);
     load_answered(&load, 0, 5, WIRE_OK, 6 * MS);
     assert_int_equal(load.response->max, 6 * MS);
     assert_int_equal(load.service->max, 2 * MS);
@@ -75,11 +75,11 @@ static void delay_excludes_the_wait_for_room(void **state)
     open_load((struct load_config){.uniform = true, .rate_per_s = 1000, .outstanding_max = 2});
     struct sent sent = {0};
     load_begin(&load, 0, LOAD_ENDLESS);
-    assert_int_equal(load_step(&load, 1 * MS, UINT32_MAX, count_send, &sent), 2);
-    assert_int_equal(load_step(&load, 9 * MS, UINT32_MAX, count_send, &sent), 0);
+    assert_int_equal(load_step(&load, 1 * MS, count_send, &sent), 2);
+    assert_int_equal(load_step(&load, 9 * MS, count_send, &sent), 0);
     assert_int_equal(load_deadline_ns(&load), UINT64_MAX);
     load_answered(&load, 0, 2, WIRE_OK, 10 * MS);
-    assert_int_equal(load_step(&load, 10 * MS, UINT32_MAX, count_send, &sent), 2);
+    assert_int_equal(load_step(&load, 10 * MS, count_send, &sent), 2);
     assert_int_equal(load.delay->max, 1 * MS);
     load_answered(&load, 2, 2, WIRE_OK, 11 * MS);
     assert_int_equal(load.response->max, 10 * MS); /* Due at 1 ms: the wait is in the response. */
@@ -92,7 +92,7 @@ static void record_without_an_answer_holds_up_no_other_one(void **state)
     struct sent sent = {0};
     load_begin(&load, 0, LOAD_ENDLESS);
     for (uint64_t i = 0; i < 1000; i++) {
-        assert_int_equal(load_step(&load, i * MS, UINT32_MAX, count_send, &sent), 1);
+        assert_int_equal(load_step(&load, i * MS, count_send, &sent), 1);
         load_answered(&load, i, i % 200 != 3, WIRE_OK, i * MS);
     }
     assert_int_equal(load_oldest(&load)->sequence, 3);
@@ -101,19 +101,6 @@ static void record_without_an_answer_holds_up_no_other_one(void **state)
     }
     load_answered(&load, 403, 1, WIRE_OK, 1000 * MS);
     assert_int_equal(load.response->max, 597 * MS);
-}
-
-static void sender_without_room_delays_records(void **state)
-{
-    (void)state;
-    open_load((struct load_config){.uniform = true, .rate_per_s = 1000, .outstanding_max = 64});
-    struct sent sent = {0};
-    load_begin(&load, 0, LOAD_ENDLESS);
-    assert_int_equal(load_step(&load, 0, 0, count_send, &sent), 0);
-    assert_int_equal(load_step(&load, 9 * MS, 3, count_send, &sent), 3);
-    load_answered(&load, 0, 3, WIRE_OK, 10 * MS);
-    assert_int_equal(load.delay->max, 0);
-    assert_int_equal(load.response->max, 10 * MS);
 }
 
 static void rate_far_above_the_capacity_is_counted_whole(void **state)
@@ -133,8 +120,8 @@ static void poisson_gaps_are_exponential_in_a_schedule_with_an_end(void **state)
     open_load((struct load_config){.rate_per_s = 1000, .outstanding_max = 20000, .seed = 5});
     struct sent sent = {0};
     load_begin(&load, 0, 20000 * MS);
-    assert_in_range(load_step(&load, 10000 * MS, UINT32_MAX, count_send, &sent), 9650, 10350);
-    (void)load_step(&load, 20000 * MS, UINT32_MAX, count_send, &sent);
+    assert_in_range(load_step(&load, 10000 * MS, count_send, &sent), 9650, 10350);
+    (void)load_step(&load, 20000 * MS, count_send, &sent);
     assert_int_equal(sent.count, 20000);
     for (uint32_t means = 1; means <= 3; means++) {
         double longer = 0;
@@ -187,7 +174,7 @@ static void records_that_were_due_and_never_sent_count_as_scheduled(void **state
     open_load((struct load_config){.uniform = true, .rate_per_s = 1000, .outstanding_max = 4});
     struct sent sent = {0};
     load_begin(&load, 0, LOAD_ENDLESS);
-    assert_int_equal(load_step(&load, 100 * MS, UINT32_MAX, count_send, &sent), 4);
+    assert_int_equal(load_step(&load, 100 * MS, count_send, &sent), 4);
     load_stop(&load, 100 * MS);
     load_finish(&load, 300 * MS);
     assert_int_equal(load.counts.unsent, 96);
@@ -205,7 +192,7 @@ static void refused_and_late_answers_have_counts_of_their_own(void **state)
     open_load((struct load_config){.closed = true, .outstanding_max = 4});
     struct sent sent = {0};
     load_begin(&load, 0, LOAD_ENDLESS);
-    assert_int_equal(load_step(&load, 1, UINT32_MAX, count_send, &sent), 4);
+    assert_int_equal(load_step(&load, 1, count_send, &sent), 4);
     load_answered(&load, 0, 1, WIRE_BUSY, 2);
     load_answered(&load, 1, 2, WIRE_OK, 2);
     load_unanswered(&load, 3, 1, 3);
@@ -215,8 +202,7 @@ static void refused_and_late_answers_have_counts_of_their_own(void **state)
     assert_int_equal(load.counts.acked, 2);
     assert_int_equal(load.counts.unanswered, 1);
     assert_int_equal(load.counts.late, 2);
-    assert_int_equal(load_step(&load, 4, UINT32_MAX, count_send, &sent),
-                     4); /* Each client sends again. */
+    assert_int_equal(load_step(&load, 4, count_send, &sent), 4); /* Each client sends again. */
 }
 
 static void poisson_arrivals_keep_the_rate_and_repeat_with_their_seed(void **state)
@@ -227,7 +213,7 @@ static void poisson_arrivals_keep_the_rate_and_repeat_with_their_seed(void **sta
         open_load((struct load_config){.rate_per_s = 100000, .outstanding_max = 65536, .seed = 42});
         struct sent sent = {0};
         load_begin(&load, 0, LOAD_ENDLESS);
-        counts[i] = load_step(&load, 500 * MS, UINT32_MAX, count_send, &sent);
+        counts[i] = load_step(&load, 500 * MS, count_send, &sent);
         mem_close(&mem);
     }
     assert_int_equal(counts[0], counts[1]);
@@ -243,7 +229,6 @@ int main(void)
                                   close_load),
         cmocka_unit_test_teardown(delay_excludes_the_wait_for_room, close_load),
         cmocka_unit_test_teardown(record_without_an_answer_holds_up_no_other_one, close_load),
-        cmocka_unit_test_teardown(sender_without_room_delays_records, close_load),
         cmocka_unit_test_teardown(rate_far_above_the_capacity_is_counted_whole, close_load),
         cmocka_unit_test_teardown(poisson_gaps_are_exponential_in_a_schedule_with_an_end,
                                   close_load),

@@ -35,7 +35,7 @@ static int close_load(void **state)
 
 static void send_at(uint64_t now_ns)
 {
-    assert_int_equal(load_step(&load, now_ns, UINT32_MAX, send_nowhere, NULL), 1);
+    assert_int_equal(load_step(&load, now_ns, send_nowhere, NULL), 1);
 }
 
 static void answer_at(uint64_t now_ns)
