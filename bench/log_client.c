@@ -42,13 +42,12 @@ int log_client_open(struct log_client *log,
     struct client_config reads = {.cluster = port.cluster,
                                   .id = random_id(),
                                   .node_count = port.node_count,
-                                  .outstanding_max = 1,
-                                  .timeout_ns = CLIENT_READ_TIMEOUT_NS,
+                                  .read_timeout_ns = CLIENT_READ_TIMEOUT_NS,
                                   .seed = random_id(),
                                   .watches_log = true};
     memcpy(reads.nodes, port.nodes, sizeof(port.nodes));
-    if (mem_open(&log->mem, client_memory_bytes(&reads) + fetch_memory_bytes() +
-                                config->more_bytes + 2ull * PAGE_BYTES) != 0) {
+    if (mem_open(&log->mem, client_memory_bytes() + fetch_memory_bytes() + config->more_bytes +
+                                2ull * PAGE_BYTES) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "no memory for a client that reads the log");
         return fault->code;
     }

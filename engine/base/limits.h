@@ -288,14 +288,8 @@
 
 /* ---- The client (engine/client/) ---- */
 
-#define CLIENT_OUTSTANDING_MAX (1u << 20)            /* Records that wait for an answer. */
 #define CLIENT_READ_TIMEOUT_NS 200000000u            /* Then the client repeats the READ. */
 #define CLIENT_OFFSET_MAX      0x7fffffffffffffffull /* A READ from here finds no record. */
-
-/* A client keeps the send times of its newest records: so many for each one that may be
- * outstanding, and at least CLIENT_WINDOW_MIN. */
-#define CLIENT_WINDOW_FACTOR 8u
-#define CLIENT_WINDOW_MIN    65536u
 
 /* A client repeats a request after CLIENT_RETRY_FIRST_NS. When it has measured a round trip, it
  * derives the time from that (engine/client/round_trip.h). */
@@ -375,7 +369,6 @@ _Static_assert(WRITE_WINDOW_BYTES >= WRITE_BYTES_MAX, "one write fits the window
 _Static_assert(DISK_QUEUE_MAX >= WRITES_MAX, "every log write has a place in the queue");
 _Static_assert(1ull * DISK_LOCK_TRIES_EXITED * DISK_LOCK_WAIT_NS >= DISK_DEAD_NS,
                "the writes of a process that has exited end before the last attempt");
-_Static_assert((CLIENT_WINDOW_MIN & (CLIENT_WINDOW_MIN - 1)) == 0, "slot = sequence & (max - 1)");
 _Static_assert((LOAD_OUTSTANDING_MAX & (LOAD_OUTSTANDING_MAX - 1)) == 0,
                "slot = number & (max - 1)");
 _Static_assert((VERIFY_RUNS_MAX & (VERIFY_RUNS_MAX - 1)) == 0, "slot = number & (max - 1)");

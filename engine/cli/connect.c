@@ -13,14 +13,12 @@
 #define NS_PER_MS   1000000u
 #define WAIT_NS_MAX 1000000000u
 
-static struct client_config make_client_config(const struct config *config, uint64_t timeout_ns)
+static struct client_config make_client_config(const struct config *config)
 {
     struct client_config client = {
         .cluster = config->cluster,
         .id = random_id(),
         .node_count = config->node_count,
-        .outstanding_max = REQUEST_RECORDS_MAX,
-        .timeout_ns = timeout_ns,
         .read_timeout_ns = CLIENT_READ_TIMEOUT_NS,
         .seed = random_id(),
         .watches_log = true,
@@ -59,8 +57,8 @@ int connect_open(struct connect *connect,
     if (result != 0) {
         return result;
     }
-    struct client_config client = make_client_config(&connect->config, timeout_ns);
-    uint64_t bytes = client_memory_bytes(&client) + nic_socket_memory_bytes() + memory_bytes;
+    struct client_config client = make_client_config(&connect->config);
+    uint64_t bytes = client_memory_bytes() + nic_socket_memory_bytes() + memory_bytes;
     result = mem_open(&connect->mem, bytes + PAGE_BYTES);
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "no memory for a client, which needs %llu bytes",

@@ -169,7 +169,7 @@ static bool find_node(const struct connect *connect, uint8_t node)
     uint64_t end_ns = now_ns + PULL_MEMBERS_NS;
     while (!client_has_node(connect->client, node) && now_ns < end_ns) {
         now_ns = clock_now_ns();
-        if (client_poll(connect->client, now_ns, NULL, NULL) == 0) {
+        if (client_poll(connect->client, now_ns) == 0) {
             connect_wait(connect, now_ns, now_ns + MEMBERS_SEARCH_NS);
         }
     }

@@ -1,10 +1,7 @@
-/* client.h: sends records and reads to the nodes of a cluster, and finds the leader.
+/* client.h: exchanges frames with the nodes of a cluster, and presumes which of them leads.
  *
- * client_send() gives each record the next sequence number and sends it once, to the presumed
- * leader. Each record is completed exactly once: with the cluster's answer, or as unanswered after
- * the timeout. An unanswered record may be in the log or not; writer.h, which uses this client,
- * finds out by means of a session. Several records share a request as far as they fit one frame. A
- * larger record is sent alone, in fragments.
+ * The client validates replies and passes them to its listeners. It repeats nothing: writer.h
+ * appends records through it, and fetch.h reads them.
  *
  * The client uses only its port: no clock, no allocation after client_init(), and no random numbers
  * except those from its seed. One thread at a time may use it. It must not know replicas, disks or
@@ -33,11 +30,8 @@ struct client_config {
     uint16_t group;
     uint32_t node_count;                   /* 1 to NODES_MAX. */
     struct client_node nodes[NODE_ID_MAX]; /* The rest is room for members that are learned. */
-    uint32_t outstanding_max; /* Records that wait for an answer, 1 to CLIENT_OUTSTANDING_MAX. */
-    uint64_t timeout_ns;      /* Then a record is completed as unanswered. */
-    uint64_t read_timeout_ns; /* The same for client_read(); 0: timeout_ns. */
-    uint64_t payload_seed;    /* For records without a payload: see client_fill_payload(). */
-    uint64_t seed;            /* For the choice of a node when the leader is not known. */
+    uint64_t read_timeout_ns;              /* Then client_read() ends unanswered. Not 0. */
+    uint64_t seed; /* For the choice of a node to begin with, and of tokens. */
     /* Request the status of every node to notice when they serve another log than before
      * (log_identity.h). Otherwise all replies count as of the same log. */
     bool watches_log;
@@ -45,30 +39,16 @@ struct client_config {
     bool negotiates;      /* Use the frames of LEVEL_CLIENTS with nodes that know them. */
 };
 
-/* A record to send. */
+/* A record to append. */
 struct client_record {
-    const uint8_t *payload; /* NULL: client_fill_payload(payload_seed, its sequence number). */
-    uint32_t bytes;         /* 0 to RECORD_BYTES_MAX. */
-    uint64_t intended_ns;   /* When the caller wanted to send it. The completion has it too. */
+    const uint8_t *payload;
+    uint32_t bytes; /* 0 to RECORD_BYTES_MAX. */
 };
 
 enum client_outcome {
-    CLIENT_ANSWERED,   /* See `status`. */
+    CLIENT_ANSWERED,
     CLIENT_UNANSWERED, /* The timeout has passed. */
 };
-
-/* Consecutive records with the same outcome, sent_ns and intended_ns. */
-struct client_completion {
-    uint64_t first_sequence;
-    uint32_t count;
-    enum client_outcome outcome;
-    enum wire_status status;
-    uint64_t first_offset; /* With WIRE_OK: of the first record. The next ones follow it. */
-    uint64_t intended_ns;
-    uint64_t sent_ns;
-};
-
-typedef void (*client_complete)(void *context, const struct client_completion *completion);
 
 /* The result of client_read(). Everything behind `node` is set only with CLIENT_ANSWERED. */
 struct client_read_result {
@@ -94,8 +74,7 @@ struct client_read {
 
 /* clang-format off */
 #define CLIENT_COUNTERS(X) \
-    X(records_sent) X(records_answered) X(records_unanswered) X(requests_sent) X(frames_sent) \
-    X(frames_dropped) X(replies) X(replies_repeated) X(replies_late) X(replies_unknown) \
+    X(frames_sent) X(frames_dropped) \
     X(replies_unasked) X(leader_changes) X(reads_sent) X(reads_answered) X(reads_unanswered) \
     X(reads_late) X(replies_unproven) X(posts)
 /* clang-format on */
@@ -103,36 +82,13 @@ COUNTERS_DECLARE(client, CLIENT_COUNTERS);
 
 struct client;
 
-uint64_t client_memory_bytes(const struct client_config *config);
+uint64_t client_memory_bytes(void);
 
 /* Allocate a client. `nic` must outlive it. */
 struct client *client_init(struct mem *mem, const struct client_config *config, struct nic *nic);
 
-/* Send records in order. The first one gets the sequence number client_next_sequence(). Payloads
- * are copied. `now_ns` is not 0. Returns how many were sent: fewer than `count` when
- * outstanding_max is reached. A record of 64 bytes takes about 20 ns (tests/unit/test_client.c
- * prints the time). */
-MUST_USE uint32_t client_send(struct client *client,
-                              uint64_t now_ns,
-                              const struct client_record *records,
-                              uint32_t count);
-
-/* Return how many records client_send() accepts now. An old record without an answer lowers this,
- * because the client remembers only so many records after it. */
-uint32_t client_room(const struct client *client);
-
-/* Complete the records below `end_sequence` as unanswered now. Returns the number of completions.
- */
-uint32_t client_give_up(struct client *client,
-                        uint64_t end_sequence,
-                        client_complete complete,
-                        void *context);
-
-/* Receive replies, and call `complete` for records that are answered or whose timeout has passed.
- * `complete` may call client_send(). It may be NULL while no record is unanswered. Returns
- * the number of frames and completions. */
-uint32_t
-client_poll(struct client *client, uint64_t now_ns, client_complete complete, void *context);
+/* Receive replies, and end a read whose timeout has passed. Returns the amount of work. */
+uint32_t client_poll(struct client *client, uint64_t now_ns);
 
 /* Request committed records. A later client_poll() calls `read->done`, which may read again.
  * Returns false if another read has no result yet.
@@ -146,8 +102,6 @@ MUST_USE bool client_read(struct client *client, uint64_t now_ns, const struct c
 /* When to call client_poll() at the latest, for the next timeout. UINT64_MAX: there is none. */
 uint64_t client_deadline_ns(const struct client *client);
 
-uint64_t client_next_sequence(const struct client *client);
-uint32_t client_outstanding(const struct client *client);
 uint8_t client_leader(const struct client *client); /* The presumed leader. Never 0. */
 void client_set_leader(struct client *client, uint8_t node);
 bool client_has_node(const struct client *client, uint8_t node); /* Once true, it stays true. */
@@ -174,7 +128,7 @@ void client_request_leader_status(struct client *client);
 typedef void (*client_listener)(void *context, const struct wire_frame *frame, uint64_t now_ns);
 
 /* Let client_poll() call `receive` for every OPEN_REPLY, STATUS_REPLY, TRANSFER_REPLY,
- * SESSIONS_REPLY or POSITION_REPLY, or for every REPLY with a session. Each kind has one listener;
+ * SESSIONS_REPLY, POSITION_REPLY or REPLY. Each kind has one listener;
  * NULL removes it. */
 void client_listen(struct client *client,
                    enum wire_kind kind,
@@ -208,18 +162,13 @@ bool client_follow_hint(struct client *client, uint8_t from, uint8_t hint, uint6
 /* `node` did not answer. If it is still the presumed leader, presume the next node to lead. */
 void client_leader_timed_out(struct client *client, uint8_t node, uint64_t now_ns);
 
-/* Change the client's id to a new random one, so that replies to earlier frames are dropped. No
- * record of client_send() may be outstanding. A read that has no result yet will end unanswered. */
+/* Change the client's id to a new random one, so that replies to earlier frames are dropped. A
+ * read that has no result yet will end unanswered. */
 void client_set_id(struct client *client, uint64_t id);
 
-/* The length of the records, by record_body_bytes(), that one frame has room for. client_send()
- * puts records of this length, and up to REQUEST_RECORDS_MAX of them, into one request. */
+/* The length of the records, by record_body_bytes(), that one frame has room for. */
 uint32_t client_request_bytes(const struct client *client);
 const struct client_counters *client_counters(const struct client *client);
 const struct wire_counters *client_wire_counters(const struct client *client);
-
-/* Generate a payload from a seed and a sequence number, so that a benchmark can verify the records
- * that it finds in a log. */
-void client_fill_payload(uint64_t seed, uint64_t sequence, uint8_t *payload, uint32_t bytes);
 
 #endif

@@ -1,4 +1,4 @@
-/* client_internal.h: the state of a client, for client.c, which sends records and receives replies,
+/* client_internal.h: the state of a client, for client.c, which sends frames and receives replies,
  * for client_leader.c, which presumes a leader, for client_log.c, which knows which log the nodes
  * serve, and for client_members.c, which knows the members. No other file includes it. */
 #ifndef ENGINE_CLIENT_CLIENT_INTERNAL_H
@@ -6,25 +6,6 @@
 
 #include "engine/client/client.h"
 #include "engine/client/log_identity.h"
-
-/* sent_ns of a completed record is 0. Then intended_ns has one of these values. */
-#define COMPLETED_ANSWERED   0u
-#define COMPLETED_UNANSWERED 1u
-
-#define LARGE_BYTES (RECORD_HEADER_BYTES + RECORD_BYTES_MAX + 8u)
-
-struct sent_record {
-    uint64_t sent_ns;
-    uint64_t intended_ns;
-};
-
-/* The request to which client_send() adds records, in the body of the next frame. */
-struct open_request {
-    uint8_t *body;
-    uint32_t bytes;
-    uint32_t record_count;
-    uint64_t first_sequence;
-};
 
 struct open_read {
     bool active;
@@ -72,28 +53,17 @@ struct client {
     struct client_config config;
     struct wire_self self;
     struct nic *nic;
-    struct prng prng;
-    struct sent_record *sent_records;
-    uint32_t sent_mask;
     uint32_t part_bytes; /* See client_request_bytes(). */
-    uint32_t outstanding;
-    uint64_t next_sequence;
-    uint64_t first_pending; /* All records below it are completed. */
     uint64_t next_token;
     uint32_t leader_place; /* The presumed leader's place in config.nodes. */
-    uint64_t leader_since_ns;
-    uint64_t answered_ns; /* When the presumed leader last sent a REPLY. */
     struct log_identity log;
     uint64_t log_token; /* Of all STATUS requests of client_log.c; 0: none yet. */
     struct known_members members;
     struct node_version versions[NODE_ID_MAX]; /* By place. */
     struct open_read read;
-    struct open_request open;
     uint32_t send_count;
     struct nic_send sends[TX_BURST_MAX];
     uint8_t heads[TX_BURST_MAX][WIRE_HEAD_BYTES_MAX];
-    uint8_t *bodies; /* TX_BURST_MAX x FRAME_BYTES_MAX. */
-    uint8_t *large;  /* A record that is sent in fragments. */
     struct listener listeners[LISTENERS];
     struct client_counters counters;
     struct wire_counters wire_counters;
@@ -112,12 +82,8 @@ void client_queue_at(struct client *client, struct wire_frame *frame, struct cli
 /* The place of a node in config.nodes; node_count if it is not there. */
 uint32_t client_place(const struct client *client, uint8_t node);
 
-/* Presume another member to lead, and ask all nodes for the members. */
-void client_choose_random_leader(struct client *client, uint64_t now_ns);
+/* Presume the next member to lead, and ask all nodes for the members. */
 void client_choose_next_leader(struct client *client, uint64_t now_ns);
-
-/* Node `from` does not lead, and names `hint` as the leader. */
-void client_receive_not_leader(struct client *client, uint8_t from, uint8_t hint, uint64_t now_ns);
 
 /* ---- client_members.c ---- */
 

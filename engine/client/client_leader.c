@@ -6,12 +6,11 @@ uint8_t client_leader(const struct client *client)
     return client->config.nodes[client->leader_place].id;
 }
 
-static void set_leader(struct client *client, uint32_t place, uint64_t now_ns)
+static void set_leader(struct client *client, uint32_t place)
 {
     ASSERT(place < client->config.node_count);
     client->counters.leader_changes += place != client->leader_place;
     client->leader_place = place;
-    client->leader_since_ns = now_ns;
 }
 
 /* The first member from this place on; else the node there. */
@@ -28,20 +27,10 @@ static uint32_t find_member(const struct client *client, uint32_t first)
     return first % count;
 }
 
-void client_choose_random_leader(struct client *client, uint64_t now_ns)
-{
-    uint32_t count = client->config.node_count;
-    if (count > 1) {
-        uint32_t step = (uint32_t)prng_between(&client->prng, 1, count - 1);
-        set_leader(client, find_member(client, client->leader_place + step), now_ns);
-    }
-    client_members_search(client, now_ns);
-}
-
 /* The next member in turn, so that a client tries all of them. */
 void client_choose_next_leader(struct client *client, uint64_t now_ns)
 {
-    set_leader(client, find_member(client, client->leader_place + 1), now_ns);
+    set_leader(client, find_member(client, client->leader_place + 1));
     client_members_search(client, now_ns);
 }
 
@@ -69,21 +58,7 @@ void client_set_leader(struct client *client, uint8_t node)
 {
     uint32_t place = client_place(client, node);
     ASSERT(place < client->config.node_count);
-    set_leader(client, place, client->leader_since_ns);
-}
-
-/* Only the presumed leader counts, because late replies of others could name each other. */
-void client_receive_not_leader(struct client *client, uint8_t from, uint8_t hint, uint64_t now_ns)
-{
-    if (from != client_leader(client)) {
-        return;
-    }
-    uint32_t place = client_place(client, hint);
-    if (place < client->config.node_count && hint != from) {
-        set_leader(client, place, now_ns);
-    } else {
-        client_choose_random_leader(client, now_ns);
-    }
+    set_leader(client, place);
 }
 
 bool client_follow_hint(struct client *client, uint8_t from, uint8_t hint, uint64_t now_ns)
@@ -93,7 +68,7 @@ bool client_follow_hint(struct client *client, uint8_t from, uint8_t hint, uint6
     }
     uint32_t place = client_place(client, hint);
     if (place < client->config.node_count) {
-        set_leader(client, place, now_ns);
+        set_leader(client, place);
         return true;
     }
     client_choose_next_leader(client, now_ns);

@@ -302,7 +302,7 @@ uint32_t fetch_poll(struct fetch *fetch, uint64_t now_ns)
     ASSERT(now_ns > 0);
     fetch->now_ns = now_ns;
     wait_limit_poll(&fetch->limit, now_ns);
-    uint32_t work = client_poll(fetch->client, now_ns, NULL, NULL);
+    uint32_t work = client_poll(fetch->client, now_ns);
     if (fetch->log != 0 && fetch->log != client_log_number(fetch->client) &&
         !fetch_is_done(fetch)) {
         fetch->ended = FETCH_OTHER_LOG; /* The client knows it from other replies. */

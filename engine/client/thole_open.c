@@ -157,8 +157,8 @@ static uint64_t plan_bytes(const struct plan *plan)
 {
     return sizeof(struct thole) +
            plan->slots * (uint64_t)(sizeof(uint64_t) + sizeof(struct thole_completion)) +
-           client_memory_bytes(&plan->client) + writer_memory_bytes(&plan->writer) +
-           nic_socket_memory_bytes() + fetch_memory_bytes() + PAGE_BYTES + ALIGNMENT_BYTES;
+           client_memory_bytes() + writer_memory_bytes(&plan->writer) + nic_socket_memory_bytes() +
+           fetch_memory_bytes() + PAGE_BYTES + ALIGNMENT_BYTES;
 }
 
 /* Find the largest buffer of the writer with which the client fits the memory. */
@@ -207,8 +207,6 @@ static int plan_make(struct plan *plan, const struct thole_options *options, str
         .id = id,
         .group = setup->port == NULL ? 0 : setup->port->group,
         .node_count = plan->config.node_count,
-        .outstanding_max = 1,
-        .timeout_ns = timeout_ns,
         .read_timeout_ns = CLIENT_READ_TIMEOUT_NS,
         .seed = random_nonzero(&plan->prng),
         .watches_log = true,
@@ -280,7 +278,7 @@ static int open_plan(struct thole **out,
     struct thole *client = mem_alloc(&mem, "client of the library", 1, sizeof *client, 64);
     client->config = plan->config;
     client->prng = plan->prng;
-    client->timeout_ns = plan->client.timeout_ns;
+    client->timeout_ns = plan->writer.timeout_ns;
     client->on_completion = options->on_completion;
     client->has_session_name = options->session != NULL;
     client->context = options->context;

@@ -272,7 +272,7 @@ uint32_t writer_poll(struct writer *writer, uint64_t now_ns, writer_done done, v
     ASSERT(done != NULL);
     writer->now_ns = now_ns;
     wait_limit_poll(&writer->limit, now_ns);
-    uint32_t work = client_poll(writer->client, now_ns, NULL, NULL);
+    uint32_t work = client_poll(writer->client, now_ns);
     writer_check_log(writer);
     uint32_t outcomes = report_settled(writer, done, context);
     work += outcomes;

@@ -1,7 +1,7 @@
 /* fuzz_client.c: any datagrams to two clients with requests of every kind in flight.
  *
  * One client is that of the public library, with a writer and its session, a read and a survey. The
- * other one sends records without a session and requests a transfer of leadership. An input is a
+ * other one requests a transfer of leadership. An input is a
  * program of one-byte operations: appends, reads, time, raw frames, and replies to the clients'
  * requests with the expected tokens, sessions and sequences, some of them changed.
  *
@@ -24,7 +24,6 @@
 #define PLAIN          1u
 #define CLIENT_ID      77u /* Of client 0; client 1 has the next id. */
 #define RECORDS_MAX    64u
-#define PLAIN_MAX      64u
 #define OPERATIONS_MAX 256u
 #define FRAMES_KEPT    8u
 #define KINDS_MAX      64u /* Kinds of frames. */
@@ -89,9 +88,6 @@ struct client_world {
     struct thole_cursor cursor;
     struct thole_record cursor_records[CURSOR_RECORDS];
     uint8_t cursor_data[CURSOR_BYTES];
-    uint64_t plain_first;              /* First sequence of the plain client. */
-    uint64_t plain_completed;          /* Its completed records. */
-    bool completed[CLIENT_WINDOW_MIN]; /* By sequence. */
 };
 
 struct program {
@@ -207,18 +203,6 @@ static bool on_record(void *context, const struct thole_record *record)
     return sum % 16 != 15;
 }
 
-static void on_plain_completion(void *context, const struct client_completion *completion)
-{
-    (void)context;
-    ASSERT(completion->count > 0);
-    for (uint32_t i = 0; i < completion->count; i++) {
-        bool *completed = &world->completed[(completion->first_sequence + i) % CLIENT_WINDOW_MIN];
-        ASSERT(!*completed);
-        *completed = true;
-    }
-    world->plain_completed += completion->count;
-}
-
 static void ignore(void *context, const struct wire_frame *frame, uint64_t now_ns)
 {
     (void)context;
@@ -252,7 +236,7 @@ static void step(void)
     } else {
         (void)thole_step(library, world->now_ns);
     }
-    (void)client_poll(world->plain, world->now_ns, on_plain_completion, NULL);
+    (void)client_poll(world->plain, world->now_ns);
     client_flush(world->plain);
     ASSERT(world->ports[LIBRARY].sent <= SENT_MAX);
     ASSERT(world->ports[PLAIN].sent <= SENT_MAX);
@@ -260,8 +244,6 @@ static void step(void)
            writer_accepted(library->writer));
     ASSERT(writer_pending(library->writer) == 0 || writer_is_stopped(library->writer) ||
            writer_deadline_ns(library->writer) < UINT64_MAX);
-    ASSERT(world->plain_first + world->plain_completed + client_outstanding(world->plain) ==
-           client_next_sequence(world->plain));
 }
 
 /* ---- Operations. ---- */
@@ -391,29 +373,14 @@ static void operation_session(void)
     }
 }
 
-/* The plain client sends records, or requests a transfer of leadership. */
+/* The plain client requests a transfer of leadership. */
 static void operation_send(void)
 {
     uint64_t choice = next_number(1);
-    if (choice >= 0xe0) {
-        struct wire_frame frame = {
-            .header = {.kind = WIRE_TRANSFER, .token = client_new_token(world->plain)},
-            .transfer = {.to = (uint8_t)(choice % (NODES + 1))}};
-        (void)client_post(world->plain, &frame, (uint8_t)(next_number(1) % (NODES + 1)));
-        return;
-    }
-    struct client_record records[16];
-    uint32_t count = 1 + (uint32_t)(choice & 15);
-    for (uint32_t i = 0; i < count; i++) {
-        records[i] = (struct client_record){
-            .bytes = (uint32_t)(choice >= 0xd0 ? next_number(2) % 20000 : choice),
-            .intended_ns = world->now_ns};
-    }
-    uint64_t first = client_next_sequence(world->plain);
-    uint32_t accepted = client_send(world->plain, world->now_ns, records, count);
-    for (uint32_t i = 0; i < accepted; i++) {
-        world->completed[(first + i) % CLIENT_WINDOW_MIN] = false;
-    }
+    struct wire_frame frame = {
+        .header = {.kind = WIRE_TRANSFER, .token = client_new_token(world->plain)},
+        .transfer = {.to = (uint8_t)(choice % (NODES + 1))}};
+    (void)client_post(world->plain, &frame, (uint8_t)(next_number(1) % (NODES + 1)));
 }
 
 static void operation_frame(void)
@@ -610,8 +577,6 @@ static struct client_config client_config_of(uint32_t number)
         .cluster = CLUSTER,
         .id = CLIENT_ID + number,
         .node_count = NODES,
-        .outstanding_max = number == PLAIN ? PLAIN_MAX : 1,
-        .timeout_ns = TIMEOUT_NS,
         .read_timeout_ns = CLIENT_READ_TIMEOUT_NS,
         .seed = 3,
         .watches_log = number == LIBRARY,
@@ -678,7 +643,6 @@ int LLVMFuzzerInitialize(int *argc, char ***argv)
     library_create(&world->library, &world->mem);
     world->plain = client_init(&world->mem, &plain, &world->ports[PLAIN].nic);
     client_listen(world->plain, WIRE_TRANSFER_REPLY, ignore, NULL);
-    world->plain_first = client_next_sequence(world->plain);
     mem_seal(&world->mem);
     checkpoint_save(&checkpoint);
     return 0;
@@ -693,7 +657,6 @@ static void expire_requests(void)
         step();
     }
     ASSERT(writer_pending(world->library.writer) == 0);
-    ASSERT(client_outstanding(world->plain) == 0);
     ASSERT(world->library.reader.state == READING_NONE);
 }
 

@@ -64,8 +64,7 @@ static void open_client(struct client_world *c, uint32_t number)
     struct client_config client = {.cluster = WORLD_CLUSTER,
                                    .id = FIRST_ID + number,
                                    .node_count = WORLD_NODES,
-                                   .outstanding_max = 1,
-                                   .timeout_ns = CLIENT_READ_TIMEOUT_NS,
+                                   .read_timeout_ns = CLIENT_READ_TIMEOUT_NS,
                                    .seed = prng_next(&c->prng),
                                    .negotiates = true};
     struct writer_config writer = {
@@ -74,8 +73,7 @@ static void open_client(struct client_world *c, uint32_t number)
         client.nodes[i] = (struct client_node){(uint8_t)(i + 1), c->w->net.ports[i].nic.self};
     }
     linked->nic = (struct nic){.ops = &link_ops, .frame_bytes_max = FRAME_BYTES_USUAL};
-    assert_int_equal(mem_open(&linked->mem, client_memory_bytes(&client) +
-                                                writer_memory_bytes(&writer) +
+    assert_int_equal(mem_open(&linked->mem, client_memory_bytes() + writer_memory_bytes(&writer) +
                                                 (number == 0 ? fetch_memory_bytes() : 0)),
                      0);
     linked->client = client_init(&linked->mem, &client, &linked->nic);

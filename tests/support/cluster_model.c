@@ -237,8 +237,6 @@ struct client_config model_client_config(void)
         .cluster = MODEL_CLUSTER,
         .id = MODEL_CLIENT,
         .node_count = MODEL_NODES,
-        .outstanding_max = REQUEST_RECORDS_MAX,
-        .timeout_ns = 1000000000,
         .read_timeout_ns = 1000000,
         .seed = 1,
     };

@@ -56,8 +56,7 @@ struct client_config session_model_client(uint64_t id)
         .cluster = SESSION_MODEL_CLUSTER,
         .id = id,
         .node_count = SESSION_MODEL_NODES,
-        .outstanding_max = 1,
-        .timeout_ns = 1000000000,
+        .read_timeout_ns = 1000000000,
         .seed = id,
     };
     for (uint32_t i = 0; i < SESSION_MODEL_NODES; i++) {

@@ -69,7 +69,7 @@ static void reply(uint8_t node, uint8_t host)
                                   .body = frame.payload,
                                   .body_bytes = frame.payload_bytes};
     assert_int_equal(nic_tx_burst(nic_of(host), &send, 1), 1);
-    assert_int_not_equal(client_poll(client, now_ns, NULL, NULL), 0);
+    assert_int_not_equal(client_poll(client, now_ns), 0);
 }
 
 /* The presumed leader does not answer, so the client asks all nodes. */
@@ -101,8 +101,7 @@ static int open_client(void **state)
     struct client_config config = {.cluster = CLUSTER,
                                    .id = CLIENT,
                                    .node_count = 3,
-                                   .outstanding_max = 1,
-                                   .timeout_ns = 1000000000,
+                                   .read_timeout_ns = 1000000000,
                                    .seed = 1,
                                    .follows_members = true};
     loop_net_open(&net, HOSTS + 1, FRAME_BYTES_MAX);
@@ -113,9 +112,9 @@ static int open_client(void **state)
     list = (struct wire_members_reply){
         .index = 5, .log_id = 101, .voters = 0x0e, .level = LEVEL_MEMBERS, .bootstrapped = true};
     now_ns = 1000;
-    assert_int_equal(mem_open(&mem, client_memory_bytes(&config)), 0);
+    assert_int_equal(mem_open(&mem, client_memory_bytes()), 0);
     client = client_init(&mem, &config, nic_of(HOSTS + 1));
-    (void)client_poll(client, now_ns, NULL, NULL);
+    (void)client_poll(client, now_ns);
     for (uint8_t id = 1; id <= 3; id++) {
         assert_int_equal(receive_requests(id), 1u << id);
     }
@@ -226,14 +225,14 @@ static void requests_become_rare_while_no_node_answers(void **state)
     uint32_t requests = 0;
     for (uint32_t i = 0; i < 240; i++) { /* A minute. */
         now_ns += MEMBERS_REFRESH_NS;
-        (void)client_poll(client, now_ns, NULL, NULL);
+        (void)client_poll(client, now_ns);
         requests += receive_requests(client_leader(client)) != 0;
     }
     assert_in_range(requests, 4, 10);
     reply(1, 1);
     for (uint32_t i = 0; i < 3; i++) {
         now_ns += MEMBERS_REFRESH_NS;
-        (void)client_poll(client, now_ns, NULL, NULL);
+        (void)client_poll(client, now_ns);
         assert_int_not_equal(receive_requests(client_leader(client)), 0);
         reply(1, 1);
     }

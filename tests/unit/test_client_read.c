@@ -53,7 +53,7 @@ begin_as(uint32_t frame_bytes_max, uint8_t node, bool linearizable, uint64_t see
     struct client_config config = model_client_config();
     config.seed = seed;
     config.watches_log = true;
-    uint64_t bytes = client_memory_bytes(&config) + fetch_memory_bytes();
+    uint64_t bytes = client_memory_bytes() + fetch_memory_bytes();
     assert_int_equal(mem_open(&f->mem, bytes), 0);
     f->client = client_init(&f->mem, &config, &f->model->nic);
     f->now_ns = 1000;

@@ -28,14 +28,13 @@ static int open_fixture(void **state)
         .cluster = CLUSTER,
         .id = CLIENT,
         .node_count = NODES,
-        .outstanding_max = 1,
-        .timeout_ns = 1000000000,
+        .read_timeout_ns = 1000000000,
         .seed = 1,
     };
     for (uint32_t i = 0; i < NODES; i++) {
         config.nodes[i] = (struct client_node){nodes[i], f.net.ports[i].nic.self};
     }
-    assert_int_equal(mem_open(&f.mem, client_memory_bytes(&config)), 0);
+    assert_int_equal(mem_open(&f.mem, client_memory_bytes()), 0);
     f.client = client_init(&f.mem, &config, &f.net.ports[NODES].nic);
     survey_init(&f.survey, f.client);
     *state = &f;
@@ -86,7 +85,7 @@ static void reply(struct fixture *f, uint8_t id, uint64_t token)
     struct nic_send send = {
         .to = f->net.ports[NODES].nic.self, .head = head, .head_bytes = wire_encode(&frame, head)};
     assert_int_equal(nic_tx_burst(&f->net.ports[id - 1].nic, &send, 1), 1);
-    (void)client_poll(f->client, f->now_ns, NULL, NULL);
+    (void)client_poll(f->client, f->now_ns);
 }
 
 static void survey_repeats_requests_that_are_not_answered(void **state)
