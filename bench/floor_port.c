@@ -99,16 +99,15 @@ static void describe_port(struct floor_result *result)
 {
     const struct nic *nic = ports.nics[0];
     result->frame_bytes_max = nic->frame_bytes_max;
+    result->mtu = ports_mtu(&ports);
     result->copies_known = ports_copies(&ports.spec, &result->copies);
     if (ports.spec.kind == NIC_RING) {
         (void)snprintf(result->driver, sizeof(result->driver), "net_ring");
     } else if (ports.spec.kind == NIC_UDP) {
         (void)snprintf(result->driver, sizeof(result->driver), "kernel socket");
-        result->mtu = nic_socket_facts(nic).mtu_bytes;
     } else {
         struct nic_port_facts facts = nic_dpdk_port_facts(nic);
         memcpy(result->driver, facts.driver, sizeof(result->driver));
-        result->mtu = facts.mtu;
     }
 }
 

@@ -327,6 +327,33 @@ void ports_close(struct ports *ports)
     }
 }
 
+uint32_t ports_mtu(const struct ports *ports)
+{
+    ASSERT(ports->open_count > 0);
+    const struct nic *nic = ports->nics[ports->open_count - 1];
+    if (ports->spec.kind == NIC_RING) {
+        return 0;
+    }
+    return ports->spec.kind == NIC_UDP ? nic_socket_facts(nic).mtu_bytes
+                                       : nic_dpdk_port_facts(nic).mtu;
+}
+
+uint32_t ports_loopback_mtu(void)
+{
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return 0;
+    }
+    struct sockaddr_in to = {
+        .sin_family = AF_INET, .sin_port = htons(UDP_PORT), .sin_addr.s_addr = htonl(LOOPBACK)};
+    int mtu = 0;
+    socklen_t bytes = sizeof(mtu);
+    bool known = connect(fd, (const struct sockaddr *)&to, sizeof(to)) == 0 &&
+                 getsockopt(fd, IPPROTO_IP, IP_MTU, &mtu, &bytes) == 0;
+    (void)close(fd);
+    return known ? (uint32_t)mtu : 0;
+}
+
 bool ports_address_is_local(struct nic_address address)
 {
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);

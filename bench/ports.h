@@ -93,6 +93,12 @@ struct ports_copies {
 /* Returns false if that is not known for this port. */
 MUST_USE bool ports_copies(const struct nic_spec *spec, struct ports_copies *copies);
 
+/* Return the MTU by which the client's port sizes its frames. 0: a ring has none. */
+uint32_t ports_mtu(const struct ports *ports);
+
+/* Return the MTU of the route to 127.0.0.1, or 0 if there is none. */
+uint32_t ports_loopback_mtu(void);
+
 /* Whether this machine has the address. */
 bool ports_address_is_local(struct nic_address address);
 

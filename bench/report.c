@@ -116,6 +116,11 @@ static void print_load(const struct result *result, FILE *out)
     }
     fprintf(out, "%u replica%s", config->nodes, config->nodes == 1 ? "" : "s");
     print_text(out, " over ", config->net, "");
+    if (config->mtu != 0) {
+        fprintf(out, " (MTU %u)", config->mtu);
+    } else if (config->net != NULL) {
+        fputs(" (no MTU)", out);
+    }
     fprintf(out, ", %u bytes a record, ", config->size_bytes);
     if (config->closed) {
         fprintf(out, "closed loop, %u under way", config->outstanding);

@@ -52,6 +52,7 @@ struct result_config {
     uint32_t size_bytes;
     bool durable;
     const char *net;
+    uint32_t mtu;           /* Between client and servers; 0: there is none, or it is unknown. */
     const char *idle;       /* The mode, and what it chose: "auto (yield)". */
     const char *idle_words; /* The same for people, with what else `auto` may do. */
     bool closed;

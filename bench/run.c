@@ -270,6 +270,7 @@ static void fill_result(struct run *run, struct result *result)
     uint32_t node_count = run->config.cluster.node_count;
     phases_result(&run->phases, result);
     result->cluster = (struct result_cluster){.id = cluster->cluster, .node_count = node_count};
+    result->config.mtu = ports_mtu(&cluster->ports);
     result->config.durable = run->config.cluster.durable;
     for (uint32_t i = 0; i < node_count; i++) {
         struct replica *replica = cluster->nodes[i].replica;

@@ -297,6 +297,7 @@ static void fill_result(struct run_cluster *run, struct result *result)
     result->cost = cost_meter_result(&run->phases.meter, has_one_leader ? leader : COST_NO_LEADER);
     result->cost.wire_bytes = run->cost.wire_bytes;
     result->config.durable = cluster->durability == CONFIG_DSYNC && run->durable;
+    result->config.mtu = ports_mtu(&run->ports);
     result->config.leader = run->leader;
     result->config.slowed = run->slowed;
     result->config.posix = run->posix;

@@ -14,6 +14,7 @@ enum trait {
     TRAIT_NAME,
     TRAIT_TARGET,
     TRAIT_NET,
+    TRAIT_MTU,
     TRAIT_CLIENT,
     TRAIT_DURABILITY,
     TRAIT_SLOW_DISKS,

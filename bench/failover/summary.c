@@ -1,6 +1,7 @@
 /* summary.c: see summary.h. */
 #include "bench/failover/summary.h"
 
+#include "bench/ports.h"
 #include "engine/admin/command.h"
 #include "engine/base/units.h"
 
@@ -75,8 +76,9 @@ void summary_print_head(const struct summary *summary, FILE *out)
     static const char *const faults[FAILOVER_KIND_COUNT] = {"killed", "paused", "cut off"};
     const struct failover_config *config = summary->config;
     char text[3][UNITS_TEXT_BYTES];
-    fprintf(out, "%u durable nodes over udp, election %s-%s, heartbeat %s\n",
-            config->nodes.node_count, units_exact_duration(config->nodes.election_min_ns, text[0]),
+    fprintf(out, "%u durable nodes over udp (MTU %u), election %s-%s, heartbeat %s\n",
+            config->nodes.node_count, ports_loopback_mtu(),
+            units_exact_duration(config->nodes.election_min_ns, text[0]),
             units_exact_duration(config->nodes.election_max_ns, text[1]),
             units_exact_duration(config->nodes.heartbeat_ns, text[2]));
     fprintf(out, "%" PRIu64 " records/s of %u bytes; the leader is %s after %s\n\n",
@@ -146,6 +148,7 @@ static json_t *config_json(const struct failover_config *config)
     set_integer(object, "at_ns", config->at_ns);
     set_integer(object, "repeat", config->repetition_count);
     set_integer(object, "nodes", config->nodes.node_count);
+    set_integer(object, "mtu", ports_loopback_mtu());
     set_integer(object, "rate_per_s", config->rate_per_s);
     set_integer(object, "size_bytes", config->record_bytes);
     set_integer(object, "election_min_ns", config->nodes.election_min_ns);

@@ -229,7 +229,7 @@ function setupCard(groups) {
                 : config.target_version;
             const system = [`${config.target ?? "thole"} ${version ?? ""}`.trim(),
                 config.target_settings, config.net && `over ${config.net}`,
-                config.client && `client: ${config.client}`];
+                config.mtu && `MTU ${config.mtu}`, config.client && `client: ${config.client}`];
             return [
                 element("h3", dot(colorOf(group.system)), group.system),
                 element("p", system.filter(Boolean).join(" · ")),

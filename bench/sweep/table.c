@@ -38,6 +38,10 @@ static void print_shared(const struct plan *plan, const struct measurement *firs
         printf(" over ");
         payload_print_name(stdout, net);
     }
+    long long mtu = json_integer_value(measurement_config(first, "mtu"));
+    if (mtu > 0) {
+        printf(" (MTU %lld)", mtu);
+    }
     if (!plan_varies(plan, AXIS_REPLICAS)) {
         long long nodes = json_integer_value(measurement_config(first, "nodes"));
         printf(", %lld replica%s", nodes, nodes == 1 ? "" : "s");

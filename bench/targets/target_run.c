@@ -9,6 +9,7 @@
 #include "bench/targets/target_run.h"
 
 #include "bench/phases.h"
+#include "bench/ports.h"
 #include "bench/processes/run_folder.h"
 #include "bench/targets/proof.h"
 #include "bench/targets/target_flags.h"
@@ -235,6 +236,7 @@ static void fill_config(const struct system_run *run, struct result_config *conf
     config->target_settings = facts->settings[0] != '\0' ? facts->settings : NULL;
     config->nodes = facts->server_count;
     config->net = run->choice.kind == &target_exec ? NULL : "tcp";
+    config->mtu = config->net != NULL ? ports_loopback_mtu() : 0;
     config->idle = idle_mode_name(run->options->idle);
     config->idle_words = config->idle;
     config->client = run->choice.kind == &target_exec ? "own process, pipes" : "own process, tcp";
