@@ -305,7 +305,7 @@ class Machine(Case):
 
 
 class Load(Case):
-    """Full and busy are answers: no request of a load is left without one."""
+    """Every record of a load gets a final outcome, also from a busy or full log."""
 
     BUSY = ["--size", "8000", "--outstanding", "900"]
     LARGE = ["--size", "60000"]
@@ -323,27 +323,26 @@ class Load(Case):
         return found
 
     def run_in_time(self, *arguments):
-        """Only a quiet host can promise that no port drops a frame."""
+        """Only a quiet host can promise that no record waits for 10 s."""
         found = self.run_load(lambda found: True, *arguments, first_ms=1000)
         self.assertEqual(found["counts"]["unanswered"], 0)
         return found
 
-    def test_a_client_faster_than_the_log_is_told_busy(self):
-        self.run_load(lambda found: found["counts"]["refused"]["busy"] > 0, *self.BUSY)
+    def test_a_client_faster_than_the_log_waits_and_nothing_is_refused(self):
+        found = self.run_load(has_records, *self.BUSY)
+        self.assertEqual(found["counts"]["refused"]["busy"], 0)
 
     @support.part("measure")
-    def test_as_many_as_the_ports_hold_are_answered_or_told_busy(self):
-        for size, outstanding in [("8000", "4096"), ("60000", "512")]:
+    def test_more_records_than_the_ports_hold_are_all_acknowledged(self):
+        for size, outstanding in [("256", "65536"), ("8000", "8192"), ("60000", "2048")]:
             found = self.run_in_time("--size", size, "--outstanding", outstanding, "--log-size",
                                      "128MiB")  # So that it is never full.
-            refused = found["counts"]["refused"]
-            self.assertGreater(refused["busy"], 0)
-            self.assertEqual(sum(refused.values()), refused["busy"])
+            self.assertEqual(found["counts"]["acked"], found["counts"]["sent"])
 
     @support.part("commands")
-    def test_without_outstanding_large_records_get_as_many_as_the_ports_hold(self):
+    def test_without_outstanding_large_records_get_the_default(self):
         found = self.run_load(has_records, *self.LARGE)
-        self.assertEqual(found["config"]["outstanding"], 512)
+        self.assertEqual(found["config"]["outstanding"], 1024)
 
     def test_a_full_log_says_full(self):
         found = self.run_load(lambda found: found["counts"]["refused"]["full"] > 0, *self.FULL,

@@ -134,14 +134,14 @@ class Usage(Case):
             self.assert_exit(process, 2)
             self.assertIn("--closed", process.stderr)
 
-    def test_more_records_under_way_than_the_ports_hold_are_refused(self):
-        for arguments in [["demo", "--outstanding", "4097"], ["demo", "--outstanding", "65536"],
-                          ["demo", "--size", "60000", "--outstanding", "513"],
-                          ["bench", "run", "--closed", "--clients", "4097"],
-                          ["bench", "run", "--size", "60000", "--closed", "--clients", "513"]]:
+    def test_more_records_under_way_than_a_client_holds_are_refused(self):
+        for arguments, limit in [
+                (["demo", "--outstanding", "65537"], "65536"),
+                (["bench", "run", "--closed", "--clients", "65537"], "65536"),
+                (["bench", "run", "--target", "etcd", "--closed", "--clients", "4097"], "4096")]:
             process = thole(*arguments, cwd=self.folder)
             self.assert_exit(process, 2)
-            self.assertRegex(process.stderr, r"512|4096")
+            self.assertIn(limit, process.stderr)
 
     def test_the_ends_of_an_echo_are_told_apart(self):
         for flags, word in [(["--serve"], "--address"), (["--address", "127.0.0.1:7000"], "--to"),
@@ -316,13 +316,13 @@ class Result(Case):
         self.assertIn(process.returncode, [0, 1])
         regions = [int(found) for found in
                    re.findall(r"used, with alignment .* of (\d+)$", process.stderr, re.M)]
-        self.assertEqual(len(regions), 4, "replica 1, each of the others, client, verifier")
+        self.assertEqual(len(regions), 5, "replica 1, the others, client, library, verifier")
         floors = re.findall(r"^floor: requests ", process.stderr, re.M)
         self.assertEqual(len(floors), 1, "all nodes share one table")
         ports = int(re.search(r"^ports: .* = +(\d+)$", process.stderr, re.M).group(1))
         self.assertGreater(ports, 4 * 2047 * 8192, "a port's buffers, each of a frame")
         total = int(re.search(r"^memory of the whole run +(\d+)$", process.stderr, re.M).group(1))
-        told = regions[0] + 2 * regions[1] + regions[2] + regions[3] + ports
+        told = sum(regions) + regions[1] + ports
         self.assertGreaterEqual(total, told)
         self.assertLess(total, told + (1 << 20))
 
@@ -439,8 +439,8 @@ class Result(Case):
                                "--closed", "--clients", "1", *QUICK)
         self.assertEqual(found["config"]["load"], "closed")
         self.assertIsNone(found["offered_per_s"])
-        counts = found["counts"]  # A slow host may cause an election.
-        self.assertEqual(counts["sent"], counts["acked"] + counts["refused"]["not_leader"])
+        counts = found["counts"]
+        self.assertEqual(counts["sent"], counts["acked"])
 
     @support.part("measure")
     def test_a_closed_loop_gets_every_answer_in_its_first_run(self):
@@ -460,7 +460,7 @@ class Result(Case):
     def test_bench_run_alone_has_three_replicas_over_ring(self):
         found = self.run_json("bench", "run", "--net", "ring", "--rate", "1k", *QUICK)
         self.assertEqual(found["config"]["nodes"], 3)
-        self.assertEqual(found["config"]["net"], "ring")
+        self.assertEqual((found["config"]["net"], found["config"]["mtu"]), ("ring", None))
         self.assertEqual(found["verify"]["lost"], 0)
 
     @support.part("commands")

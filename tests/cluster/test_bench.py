@@ -54,6 +54,7 @@ class Bench(Roomy):
         found = self.bench(made.path, "--closed", "--clients", "1", "--warmup", "0s")
         self.assertIs(found["durable"], True)
         self.assertEqual(found["config"]["net"], "udp")
+        self.assertGreaterEqual(found["config"]["mtu"], 1500)
         self.assertEqual(found["config"]["nodes"], 3)
         self.assertEqual(found["config"]["idle"], "auto")
         self.assertEqual(found["config"]["client"], "own process, udp")
@@ -63,8 +64,7 @@ class Bench(Roomy):
         self.assertIsNone(found["offered_per_s"])
         counts = found["counts"]
         self.assertGreater(counts["acked"], 0)
-        self.assertEqual(counts["sent"],
-                         counts["acked"] + counts["unanswered"] + sum(counts["refused"].values()))
+        self.assertEqual(counts["sent"], counts["acked"] + counts["unanswered"])
         self.assertEqual(found["latency_ns"]["response"]["count"], counts["acked"])
         self.assertIsNone(found["floors_why"])
         self.assertIn("commit_count", found["floors_ns"])
@@ -144,6 +144,7 @@ class Bench(Roomy):
         found = self.interrupted(process)
         self.assert_nothing_lost(found)
         self.assertGreater(found["counts"]["acked"], 0)
+        self.assertEqual(sum(found["counts"]["refused"].values()), 0, "the writer repeats them")
 
     def test_without_the_files_records_are_read_back_and_there_is_no_floor(self):
         made, _ = self.healthy()

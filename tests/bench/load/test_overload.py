@@ -138,6 +138,41 @@ class Cluster(Light):
                                sum(found["counts"]["refused"].values()) / found["counts"]["sent"])
         self.assertIn("% refused", done.stdout.splitlines()[0])
 
+    @support.part("commands")
+    def test_records_beyond_the_memory_of_the_writer_wait_and_none_is_refused(self):
+        made = self.one_node(size="128MiB")
+        done = thole("bench", "run", "-c", made.path, *PLAIN, "--closed", "--clients", "1200",
+                     "--size", "60000", "--duration", "1ms", "--json")
+        found = json.loads(done.stdout)
+        assert_all_counted(self, found)
+        self.assertEqual(sum(found["counts"]["refused"].values()), 0)
+        self.assertEqual(found["verify"]["acked"], found["counts"]["acked"])
+        self.assertEqual(found["verify"]["lost"], 0)
+
+    @support.part("commands")
+    def test_the_load_continues_in_a_new_session_when_a_full_log_has_room_again(self):
+        made = self.one_node(size="8MiB")
+        process = subprocess.Popen(
+            [cluster.THOLE, "bench", "run", "-c", made.path, *PLAIN, "--rate", "200", "--size",
+             "60000", "--duration", "1h", "--readers", "1", "--json"], stdout=subprocess.PIPE)
+        self.addCleanup(process.kill)
+
+        def node():
+            return made.status()["nodes"][0]
+        made.wait(lambda: node()["full"], "a full log")
+        end = node()["log_end_offset"]
+        self.assert_exit(thole("trim", "-c", made.path, "--before", str(end - 1)), 0)
+        made.wait(lambda: node()["log_end_offset"] > end + 10, "records of the next session")
+        process.send_signal(signal.SIGINT)
+        found = json.loads(process.communicate(timeout=cluster.PATIENCE_S)[0])
+        assert_all_counted(self, found)
+        self.assertGreater(found["counts"]["refused"]["full"], 0)
+        self.assertGreater(found["verify"]["acked"], end + 10)
+        for wrong in ["lost", "duplicated", "out_of_order", "damaged", "foreign"]:
+            self.assertEqual(found["verify"][wrong], 0, found["verify"])
+        for wrong in ["missed", "duplicated", "out_of_order"]:
+            self.assertEqual(found["readers"][wrong], 0, found["readers"])
+
     def check_wrapping_run(self, path, by):
         for duration in cluster.longer_and_longer(500):
             found = json.loads(thole("bench", "run", "-c", path, *PLAIN, "--closed", "--clients",

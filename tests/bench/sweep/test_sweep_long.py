@@ -69,7 +69,8 @@ class Sweeps(Case):
         process = thole("bench", "run", cwd=self.folder)
         self.assertIn(process.returncode, [0, 1], process.stderr)
         self.assertRegex(process.stdout.splitlines()[0], r"records/s.*p99")
-        self.assertRegex(process.stdout, r"3 replicas over ring, 256 bytes a record, open loop")
+        self.assertRegex(process.stdout,
+                         r"3 replicas over ring \(no MTU\), 256 bytes a record, open loop")
         self.assertEqual(os.listdir(self.folder), [])
 
 
