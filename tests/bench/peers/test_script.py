@@ -62,6 +62,11 @@ class Script(PeersCase):
             self.assertEqual(row["records_per_s"],
                              {"median": sum(rates) / 2, "min": min(rates), "max": max(rates)})
             self.assertGreater(row["servers_cpu_ns"]["min"], 0)
+        mtu = results[0]["config"]["mtu"]
+        self.assertIn(f"MTU {mtu}, ", process.stdout)
+        self.assert_says(process, "network namespace")
+        if "with an MTU of 1500" in process.stderr:
+            self.assertEqual(mtu, 1500)
         self.assertRegex(process.stdout, r"4 clients +one file .* proved +2 of 2")
         page = os.path.realpath(self.path("out", "report.html"))
         self.assertEqual(process.stdout, self.read("out", "peers.txt") + f"page: {page}\n")
