@@ -1,6 +1,6 @@
 base_sources = files(
   'ascii.c', 'assert.c', 'cpu_times.c', 'crc.c', 'entry.c', 'fault.c', 'histogram.c', 'host.c',
-  'mem.c', 'prng.c', 'quota.c', 'ring.c', 'units.c',
+  'mem.c', 'prng.c', 'quota.c', 'ring.c', 'siphash.c', 'units.c',
 )
 base_lib = static_library(
   'base', base_sources, include_directories: root, dependencies: isal, c_args: commit_path_args,

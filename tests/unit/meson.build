@@ -29,6 +29,7 @@ unit_tests = {
   'base_prng': [base],
   'base_quota': [base],
   'base_ring': [base, threads],
+  'base_siphash': [base],
   'base_units': [base],
   'bench_pauses': [bench],
   'bench_result': [bench, declare_dependency(sources: files('../../engine/admin/payload.c'))],
