@@ -251,16 +251,38 @@
 #define REQUEST_RECORDS_MAX 1024u  /* Records of one REQUEST. */
 #define CLIENT_RUNS_MAX     16384u /* Replies that wait for a commit. */
 #define CLIENT_STAGING_MAX  128u   /* Requests that were received in part, or are held. */
-#define READER_BUFFERS      4u     /* READs that wait for the disk. */
-#define READER_BUFFER_BYTES (2u * ENTRY_BYTES_MAX)
-#define READ_ENTRIES_MAX    256u /* Entries that the records of one READ_REPLY come from. */
-#define PENDING_READS_MAX   64u  /* READs that wait for a proof of leadership or for a commit. */
-#define READ_HOLD_NS        100000000u /* Longest wait of a READ for a commit. */
 
 #define CLIENT_STAGING_AHEAD_MAX 96u        /* Places for requests that wait for earlier ones. */
 #define STAGING_IDLE_NS          100000000u /* A request that is silent for so long may lose its place. */
 #define STAGING_HOLD_NS          1000000000u /* Longest silence of a request that waits for earlier ones. \
                                               */
+
+/* ---- Reads at one replica (engine/requests/reader.h) ---- */
+
+#define ACTIVE_READS_MAX  4096u /* Streams, and READs that wait for the disk or for a commit. */
+#define SINGLE_READS_MAX  2048u /* The READs among them, whose senders have proved no address. */
+#define PENDING_READS_MAX 64u   /* READs that wait for a proof of leadership. */
+
+#define READ_HOLD_NS           100000000u  /* Longest wait of a READ for a commit or a block. */
+#define READ_STREAM_SILENCE_NS 1000000000u /* A stream ends so long after its last READ_RANGE. */
+
+/* One poll sends so many frames of streams. The turn of one read counts as at least
+ * READ_TURN_FRAMES_MIN, because a port joins only frames to one client. */
+#define READ_FRAMES_PER_POLL (2u * TX_BURST_MAX)
+#define READ_TURN_FRAMES_MIN 4u
+#define READ_PACE_NS         40000u /* Between two short frames to readers at the committed end. */
+
+/* The cache of old entries. A read begins with a smaller block. A stream keeps a block for
+ * READ_BLOCK_HOLD_NS even if other reads wait for one. */
+#define READ_BLOCKS         16u
+#define READ_BLOCK_BYTES    (4u * ENTRY_BYTES_MAX)
+#define READ_FIRST_BYTES    (2u * ENTRY_BYTES_MAX)
+#define READ_AHEAD_BLOCKS   2u
+#define READ_BLOCK_HOLD_NS  20000000u
+#define READS_IN_FLIGHT_MAX 4u /* Disk reads for clients. */
+
+#define READ_SEARCHES         8u /* Searches for an offset on the disk that are under way. */
+#define SEARCH_INTERPOLATIONS 3u /* Steps of a search before every other one bisects. */
 
 /* ---- Client sessions ---- */
 
@@ -378,6 +400,8 @@ _Static_assert(SESSION_REQUESTS_MAX < SESSION_RUNS_MAX, "a repeated request find
 _Static_assert(UNCOMMITTED_CLIENT_MAX >= 2 * UNCOMMITTED_MAX,
                "a leadership transfer may seal an entry although the commit gate is closed");
 _Static_assert(REQUEST_RECORDS_MAX <= ENTRY_SESSION_RECORDS_MAX, "a request fits an entry");
+_Static_assert(READ_BLOCK_BYTES / PAGE_BYTES <= 64, "a set of a block's pages is one word");
+_Static_assert(READ_FIRST_BYTES <= READ_BLOCK_BYTES, "the first read fits a block");
 _Static_assert(2 * READ_HOLD_NS <= CLIENT_READ_TIMEOUT_NS,
                "a READ that waits is answered before the client repeats it");
 _Static_assert(NODE_ID_MAX < 64, "a set of nodes is one 64-bit word");

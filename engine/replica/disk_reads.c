@@ -1,9 +1,9 @@
 /* disk_reads.c: reads of the own log while the replica runs: entries for peers that are far behind,
  * records for clients, and entries that peers need to repair their logs.
  *
- * The parts ask for a read by a state (FETCH_WANTED, READER_WANTED, REPAIR_WANTED). The wal returns
- * a cookie when a read has ended. Cookies number the streams first, then the reader's jobs, the
- * repair jobs, and the scrubber's read.
+ * The parts ask for a read by a state (FETCH_WANTED, READ_IO_WANTED, REPAIR_WANTED). The wal
+ * returns a cookie when a read has ended. Cookies number the streams first, then the reads of the
+ * reader's cache, the repair jobs, and the scrubber's read.
  */
 #include "engine/replica/internal.h"
 
@@ -29,10 +29,10 @@ static void report_read(struct replica *r, uint32_t cookie)
         return;
     }
     uint32_t number = cookie - PEERS_MAX;
-    if (number < READER_BUFFERS) {
-        r->reader.jobs[number].state = READER_READY;
-    } else if (number < READER_BUFFERS + REPAIR_READS) {
-        r->repair.jobs[number - READER_BUFFERS].state = REPAIR_READY;
+    if (number < READ_CACHE_IOS) {
+        read_cache_arrived(&r->reader.cache, number);
+    } else if (number < READ_CACHE_IOS + REPAIR_READS) {
+        r->repair.jobs[number - READ_CACHE_IOS].state = REPAIR_READY;
     } else {
         ASSERT(cookie == REPLICA_SCRUB_COOKIE);
         scrub_read(&r->scrub);
@@ -50,13 +50,11 @@ uint32_t replica_collect_reads(struct replica *r)
     return count;
 }
 
-/* How much to read at `position`: up to `end`, to the end of what is durable, and to the size of
- * the buffer. */
-static uint32_t
-read_bytes(const struct replica *r, uint64_t position, uint64_t end, uint32_t buffer_bytes)
+/* How much to read at `position`: up to the end of what is durable, and to the size of the buffer.
+ */
+static uint32_t read_bytes(const struct replica *r, uint64_t position, uint32_t buffer_bytes)
 {
-    uint64_t durable = wal_durable(r->wal).position;
-    end = end < durable ? end : durable;
+    uint64_t end = wal_durable(r->wal).position;
     uint64_t bytes = position < end ? end - position : 0;
     return bytes < buffer_bytes ? (uint32_t)bytes : buffer_bytes;
 }
@@ -81,7 +79,7 @@ static void start_catchup_reads(struct replica *r)
         if (fetch->state != FETCH_WANTED || !stream_out_may_fetch(&r->outs[i], &r->context)) {
             continue;
         }
-        fetch->bytes = read_bytes(r, fetch->position, UINT64_MAX, STREAM_FETCH_BYTES);
+        fetch->bytes = read_bytes(r, fetch->position, STREAM_FETCH_BYTES);
         if (fetch->bytes == 0) {
             fetch->state = FETCH_NONE;
         } else if (wal_read(r->wal, fetch->position, fetch->bytes, fetch->buffer,
@@ -93,17 +91,10 @@ static void start_catchup_reads(struct replica *r)
 
 static void start_client_reads(struct replica *r)
 {
-    for (uint32_t i = 0; i < READER_BUFFERS; i++) {
-        struct reader_job *job = &r->reader.jobs[i];
-        if (job->state != READER_WANTED) {
-            continue;
-        }
-        /* Uncommitted entries may be truncated and overwritten during the read. */
-        job->bytes = read_bytes(r, job->position, r->context.commit_position, READER_BUFFER_BYTES);
-        ASSERT(job->bytes > 0); /* Committed entries that left the memory are durable here. */
-        if (wal_read(r->wal, job->position, job->bytes, job->buffer, PEERS_MAX + i)) {
-            job->state = READER_READING;
-        }
+    struct read_io *io;
+    while ((io = read_cache_wanted(&r->reader.cache, &r->context)) != NULL &&
+           wal_read(r->wal, io->position, io->bytes, io->buffer, PEERS_MAX + io->number)) {
+        read_cache_started(&r->reader.cache, io);
     }
 }
 
@@ -118,7 +109,7 @@ static void start_repair_reads(struct replica *r)
             job->position + job->bytes > r->context.durable_position) {
             job->state = REPAIR_FREE; /* The entry was trimmed or truncated meanwhile. */
         } else if (wal_read(r->wal, job->position, job->bytes, job->buffer,
-                            PEERS_MAX + READER_BUFFERS + i)) {
+                            PEERS_MAX + READ_CACHE_IOS + i)) {
             repair_reading(&r->repair, &r->context, job);
         }
     }

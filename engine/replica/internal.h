@@ -446,7 +446,7 @@ void replica_apply(struct replica *r, uint64_t index);
 uint32_t replica_collect_reads(struct replica *r);
 void replica_start_reads(struct replica *r);
 /* The wal returns this number when the scrubber's read ends. */
-#define REPLICA_SCRUB_COOKIE (PEERS_MAX + READER_BUFFERS + REPAIR_READS)
+#define REPLICA_SCRUB_COOKIE (PEERS_MAX + READ_CACHE_IOS + REPAIR_READS)
 
 /* background_scrub.c */
 

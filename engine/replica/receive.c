@@ -178,11 +178,13 @@ receive_from_client(struct replica *r, const struct wire_frame *frame, struct ni
     case WIRE_END:
         receive_request(r, frame, from);
         break;
+    case WIRE_READ_RANGE:
+        reader_range(&r->reader, &r->context, frame, from, raft_bootstrapped(r->raft));
+        break;
     case WIRE_READ:
         pending_reads_request(&r->pending_reads, &r->reader, &r->context, frame, from);
         break;
     case WIRE_LEAVE:
-    case WIRE_READ_RANGE:
         break;
     default:
         replica_answer(r, frame, from);

@@ -54,7 +54,7 @@ struct replica *replica_create(struct mem *mem,
     log_init(&r->log, mem, config->log_memory_bytes);
     replicated_init(&r->replicated, mem);
     batcher_init(&r->batcher, mem);
-    reader_init(&r->reader, mem);
+    reader_init(&r->reader, mem, config->seed);
     stream_in_init(&r->in, mem);
     repair_init(&r->repair, mem);
     scrub_init(&r->scrub, mem);
@@ -174,7 +174,6 @@ static uint32_t collect(struct replica *r)
     replica_report_durable(r);
     follow_trim(r);
     work += replica_collect_reads(r);
-    work += reader_serve(&r->reader, &r->context);
     work += repair_serve(&r->repair, &r->context);
     return work;
 }
@@ -226,6 +225,8 @@ static uint32_t full_poll(struct replica *r, uint32_t work)
     work += replica_full_query(r);
     work += replica_sizes_query(r);
     work += replica_drain(r);
+    work += reader_serve(&r->reader, &r->context);
+    (void)outbox_flush(&r->outbox);
     stop_disk(r);
     watch_pins(r);
     replica_start_reads(r);
@@ -250,7 +251,7 @@ uint32_t replica_poll(struct replica *r, uint64_t now_ns)
     r->working = false;
     replica_stages_poll(r);
     uint32_t work = replica_receive(r);
-    if (!replica_short_poll(r, &work)) {
+    if (!replica_short_poll(r, &work) || reader_is_due(&r->reader, &r->context)) {
         work = full_poll(r, work);
     }
     uint64_t deadline_ns = replica_deadline_ns(r);
@@ -305,7 +306,7 @@ uint64_t replica_deadline_ns(const struct replica *r)
         replica_commit_deadline_ns(r),
         repair_read_deadline_ns(&r->repair),
         r->context.stopping ? UINT64_MAX : scrub_deadline_ns(&r->scrub),
-        pending_reads_deadline_ns(&r->pending_reads),
+        reader_deadline_ns(&r->reader, &r->context),
         replica_bootstrap_deadline_ns(r),
         replica_level_deadline_ns(r),
         replica_full_deadline_ns(r),

@@ -1,6 +1,6 @@
 /* short_poll.c: an iteration that does only what a commit waits for.
  *
- * A full iteration also watches health, trims, reads the disk and queries peers. These checks find
+ * A full iteration also watches health, trims, serves readers and queries peers. These checks find
  * nothing almost every time, but cost more than the commit itself. So a short iteration leaves them
  * out while only requests, entries and ACKs arrive, the disk only appends, and no deadline has
  * come.

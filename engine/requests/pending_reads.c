@@ -1,17 +1,17 @@
 /* pending_reads.c: see pending_reads.h. */
 #include "engine/requests/pending_reads.h"
 
-static bool is_same_request(const struct read_request *one, const struct read_request *other)
+static bool is_same_client(const struct read_client *one, const struct read_client *other)
 {
-    return one->token == other->token && one->client_incarnation == other->client_incarnation &&
-           one->address.ipv4 == other->address.ipv4 && one->address.port == other->address.port;
+    return one->token == other->token && one->incarnation == other->incarnation &&
+           nic_address_equal(one->address, other->address);
 }
 
 static bool is_pending(const struct pending_reads *pending_reads,
                        const struct read_request *request)
 {
     for (uint32_t i = 0; i < pending_reads->count; i++) {
-        if (is_same_request(&pending_reads->reads[i].request, request)) {
+        if (is_same_client(&pending_reads->reads[i].request.client, &request->client)) {
             return true;
         }
     }
@@ -48,13 +48,7 @@ void pending_reads_request(struct pending_reads *pending_reads,
                            const struct wire_frame *frame,
                            struct nic_address from)
 {
-    struct pending_read read = {
-        .request = {.read = frame->read,
-                    .client_incarnation = frame->header.from_incarnation,
-                    .token = frame->header.token,
-                    .address = from},
-        .due_ns = UINT64_MAX,
-    };
+    struct pending_read read = {.request = {frame->read, read_client_of(frame, from)}};
     if (is_pending(pending_reads, &read.request)) {
         return;
     }
@@ -64,11 +58,6 @@ void pending_reads_request(struct pending_reads *pending_reads,
         /* The log has not begun, and may never begin: the client must not see it as an empty
          * log. */
         reader_refuse(context, &read.request, WIRE_BUSY);
-    } else if (frame->read.waits && frame->read.offset >= context->committed_offset &&
-               pending_reads->count < PENDING_READS_MAX && !context->stopping) {
-        read.due_ns = context->now_ns + READ_HOLD_NS;
-        context->counters->reads_held++;
-        add_pending(pending_reads, &read);
     } else {
         reader_request(reader, context, &read.request);
     }
@@ -99,42 +88,17 @@ static bool serve_linearizable(struct reader *reader,
     return true;
 }
 
-static bool serve_following(struct reader *reader,
-                            const struct replica_context *context,
-                            const struct pending_read *read)
-{
-    bool committed = read->request.read.offset < context->committed_offset;
-    if (!committed && context->now_ns < read->due_ns && !context->stopping) {
-        return false;
-    }
-    reader_request(reader, context, &read->request);
-    return true;
-}
-
 uint32_t pending_reads_serve(struct pending_reads *pending_reads,
                              struct reader *reader,
                              const struct replica_context *context)
 {
     uint32_t before = pending_reads->count;
     for (uint32_t i = 0; i < pending_reads->count;) {
-        const struct pending_read *read = &pending_reads->reads[i];
-        if (read->ticket != 0 ? serve_linearizable(reader, context, read)
-                              : serve_following(reader, context, read)) {
+        if (serve_linearizable(reader, context, &pending_reads->reads[i])) {
             pending_reads->reads[i] = pending_reads->reads[--pending_reads->count];
         } else {
             i++;
         }
     }
     return before - pending_reads->count;
-}
-
-uint64_t pending_reads_deadline_ns(const struct pending_reads *pending_reads)
-{
-    uint64_t deadline_ns = UINT64_MAX;
-    for (uint32_t i = 0; i < pending_reads->count; i++) {
-        if (pending_reads->reads[i].due_ns < deadline_ns) {
-            deadline_ns = pending_reads->reads[i].due_ns;
-        }
-    }
-    return deadline_ns;
 }

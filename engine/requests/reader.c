@@ -1,49 +1,120 @@
-/* reader.c: see reader.h. Entries from this node's disk get the same checks as entries from the
- * network. */
-#include "engine/requests/reader.h"
-
-#include <string.h>
+/* reader.c: accepts READ and READ_RANGE, and builds the replies. See reader.h. */
+#include "engine/requests/reader_internal.h"
 
 uint64_t reader_memory_bytes(void)
 {
-    return READER_BUFFERS * READER_BUFFER_BYTES + TX_BURST_MAX * FRAME_BYTES_MAX +
-           2ull * PAGE_BYTES;
+    return read_table_memory_bytes() + read_cache_memory_bytes() + TX_BURST_MAX * FRAME_BYTES_MAX +
+           PAGE_BYTES;
 }
 
-void reader_init(struct reader *reader, struct mem *mem)
+void reader_init(struct reader *reader, struct mem *mem, uint64_t seed)
 {
-    *reader = (struct reader){0};
-    uint8_t *buffers =
-        mem_alloc(mem, "read buffers", READER_BUFFERS, READER_BUFFER_BYTES, PAGE_BYTES);
-    for (uint32_t i = 0; i < READER_BUFFERS; i++) {
-        reader->jobs[i].buffer = buffers + (uint64_t)i * READER_BUFFER_BYTES;
-    }
-    reader->reply = mem_alloc(mem, "read replies", TX_BURST_MAX, FRAME_BYTES_MAX, 64);
+    *reader = (struct reader){.key = {{seed, ~seed}}, .wake_offset = UINT64_MAX};
+    read_table_init(&reader->table, mem);
+    read_cache_init(&reader->cache, mem);
+    reader->payloads = mem_alloc(mem, "read replies", TX_BURST_MAX, FRAME_BYTES_MAX, 64);
 }
 
-static void send(const struct replica_context *context,
-                 const struct read_request *request,
-                 struct wire_frame *frame)
+/* ---- Replies ---- */
+
+static struct wire_frame
+frame_to(const struct replica_context *context, const struct read_client *client, uint8_t kind)
 {
-    frame->header = context->header;
-    frame->header.kind = WIRE_READ_REPLY;
-    frame->header.to_incarnation = request->client_incarnation;
-    frame->header.token = request->token;
-    frame->read_reply.offset = request->read.offset;
-    frame->read_reply.skip = request->read.skip;
-    frame->read_reply.start_offset = context->log->start.offset;
-    frame->read_reply.committed_offset = context->committed_offset;
-    frame->read_reply.leader = context->leader;
-    outbox_put(context->outbox, request->address, frame);
+    struct wire_frame frame = {.header = context->header};
+    frame.header.kind = kind;
+    frame.header.to_incarnation = client->incarnation;
+    frame.header.token = client->token;
+    return frame;
+}
+
+static struct wire_frame reply_of(const struct replica_context *context,
+                                  const struct active_read *read)
+{
+    struct wire_frame frame = frame_to(context, &read->client, WIRE_READ_REPLY);
+    frame.read_reply = (struct wire_read_reply){
+        .offset = read->cursor.offset,
+        .skip = read->cursor.skip,
+        .start_offset = context->log->start.offset,
+        .committed_offset = context->committed_offset,
+        .status = WIRE_OK,
+        .leader = context->leader,
+        .streamed = read->kind != READ_SINGLE,
+        .number = read->number,
+    };
+    frame.is_repeat = read->kind == READ_ONCE;
+    return frame;
+}
+
+void reader_send_status(const struct replica_context *context,
+                        const struct active_read *read,
+                        enum wire_status status)
+{
+    struct wire_frame frame = reply_of(context, read);
+    frame.read_reply.status = (uint8_t)status;
+    outbox_put(context->outbox, read->client.address, &frame);
     context->counters->replies++;
+    context->counters->busy += status == WIRE_BUSY;
+    context->counters->not_leader += status == WIRE_NOT_LEADER;
 }
 
-static void send_empty(const struct replica_context *context,
-                       const struct read_request *request,
-                       enum wire_status status)
+enum read_stop reader_send_records(struct reader *reader,
+                                   const struct replica_context *context,
+                                   struct active_read *read,
+                                   bool may_load)
 {
-    struct wire_frame frame = {.read_reply = {.status = (uint8_t)status}};
-    send(context, request, &frame);
+    struct wire_frame frame = reply_of(context, read);
+    struct read_packing packing = {
+        /* The payload of a queued frame must not change: each place in the outbox has a buffer. */
+        .payload = reader->payloads + (uint64_t)context->outbox->count * FRAME_BYTES_MAX,
+        .bytes_max = read->frame_bytes - wire_head_bytes(WIRE_READ_REPLY),
+        .is_streamed = frame.read_reply.streamed,
+        .may_load = may_load,
+    };
+    enum read_stop stop = read_cursor_pack(&read->cursor, &reader->cache, context, &packing);
+    if (packing.record_count == 0) {
+        return stop;
+    }
+    read->number++;
+    frame.read_reply.number = packing.is_streamed ? read->number : 0;
+    frame.read_reply.term = packing.term;
+    frame.read_reply.record_count = packing.record_count;
+    frame.read_reply.partial = packing.partial;
+    frame.payload = packing.payload;
+    frame.payload_bytes = packing.bytes;
+    outbox_put(context->outbox, read->client.address, &frame);
+    context->counters->replies++;
+    context->counters->read_frames += packing.is_streamed;
+    return stop;
+}
+
+/* ---- Requests ---- */
+
+/* With the token 0 this is the proof of the client's address. */
+static uint64_t
+hash_of(const struct reader *reader, const struct read_client *client, uint64_t token)
+{
+    const uint64_t words[] = {(uint64_t)client->address.ipv4 << 16 | client->address.port,
+                              client->incarnation, token};
+    return siphash(reader->key, words, sizeof words);
+}
+
+static uint32_t frame_bytes_for(const struct replica_context *context, uint32_t client_bytes)
+{
+    uint32_t port_bytes = context->outbox->nic->frame_bytes_max;
+    client_bytes = client_bytes == 0 ? FRAME_BYTES_USUAL : client_bytes;
+    return client_bytes < port_bytes ? client_bytes : port_bytes;
+}
+
+static struct active_read single_of(const struct replica_context *context,
+                                    const struct read_request *request)
+{
+    return (struct active_read){
+        .kind = READ_SINGLE,
+        .client = request->client,
+        .cursor = read_cursor_at(request->read.offset, request->read.skip, UINT64_MAX),
+        .frame_bytes = frame_bytes_for(context, request->read.frame_bytes),
+        .credit_end = 1,
+    };
 }
 
 void reader_refuse(const struct replica_context *context,
@@ -51,268 +122,111 @@ void reader_refuse(const struct replica_context *context,
                    enum wire_status status)
 {
     ASSERT(status != WIRE_OK);
+    struct active_read read = single_of(context, request);
     context->counters->reads++;
-    context->counters->busy += status == WIRE_BUSY;
-    context->counters->not_leader += status == WIRE_NOT_LEADER;
-    send_empty(context, request, status);
-}
-
-/* The payload of a queued frame must not change, so each place in the outbox has its own buffer. */
-static uint8_t *reply_buffer(struct reader *reader)
-{
-    uint8_t *buffer = reader->reply + (uint64_t)reader->reply_count * FRAME_BYTES_MAX;
-    reader->reply_count = (reader->reply_count + 1) % TX_BURST_MAX;
-    return buffer;
-}
-
-/* A reply that is being filled. */
-struct packing {
-    uint8_t *payload;
-    uint32_t bytes;
-    uint32_t room;
-    uint32_t record_count;
-    uint32_t entry_count;
-    uint64_t next_offset; /* Of the next record to pack. */
-    uint32_t skip;        /* The bytes of its payload to leave out. */
-    uint64_t term;        /* Of all records in the reply. */
-    bool partial;
-};
-
-static struct packing packing_begin(struct reader *reader,
-                                    const struct replica_context *context,
-                                    const struct read_request *request)
-{
-    uint32_t frame_bytes = context->outbox->nic->frame_bytes_max;
-    uint32_t client_bytes = request->read.frame_bytes;
-    client_bytes = client_bytes == 0 ? FRAME_BYTES_USUAL : client_bytes;
-    frame_bytes = client_bytes < frame_bytes ? client_bytes : frame_bytes;
-    return (struct packing){
-        .payload = reply_buffer(reader),
-        .room = frame_bytes - wire_head_bytes(WIRE_READ_REPLY),
-        .next_offset = request->read.offset,
-        .skip = request->read.skip,
-    };
-}
-
-static void pack_record(struct packing *packing,
-                        const uint8_t *entry,
-                        const struct record_header *record,
-                        uint32_t payload_offset,
-                        uint32_t bytes)
-{
-    uint8_t *to = packing->payload + packing->bytes;
-    struct record_header header = *record;
-    header.bytes = bytes;
-    memset(to, 0, record_body_bytes(bytes));
-    memcpy(to, &header, sizeof header);
-    entry_body_read(entry, payload_offset, to + sizeof header, bytes);
-    packing->bytes += record_body_bytes(bytes);
-    packing->record_count++;
-    packing->next_offset++;
-    packing->skip = 0;
-}
-
-/* Pack the records of an entry, from next_offset on. Returns false if the reply is complete. */
-static bool pack_entry(struct packing *packing, const uint8_t *entry)
-{
-    const struct entry_header *header = entry_header_of(entry);
-    bool more = ++packing->entry_count < READ_ENTRIES_MAX;
-    if (header->record_count == 0) {
-        return more;
-    }
-    if (packing->record_count > 0 && header->term != packing->term) {
-        return false;
-    }
-    ASSERT(header->first_offset <= packing->next_offset);
-    packing->term = header->term;
-    struct record_header record;
-    uint64_t offset = header->first_offset;
-    uint32_t cursor = 0;
-    uint32_t payload_offset;
-    while (entry_append_next(entry, &cursor, &record, &payload_offset)) {
-        if (offset++ < packing->next_offset) {
-            continue;
-        }
-        uint32_t skip = packing->skip > record.bytes ? record.bytes : packing->skip;
-        uint32_t bytes = record.bytes - skip;
-        uint32_t room = packing->room - packing->bytes;
-        if (record_body_bytes(bytes) > room) {
-            if (packing->record_count == 0) {
-                /* Only the first record may be packed in part. */
-                packing->partial = true;
-                bytes = (room - RECORD_HEADER_BYTES) & ~7u;
-                pack_record(packing, entry, &record, payload_offset + skip, bytes);
-            }
-            return false;
-        }
-        pack_record(packing, entry, &record, payload_offset + skip, bytes);
-    }
-    return more;
-}
-
-static void send_packing(const struct replica_context *context,
-                         const struct read_request *request,
-                         const struct packing *packing)
-{
-    struct wire_frame frame = {
-        .read_reply = {.status = WIRE_OK,
-                       .term = packing->term,
-                       .record_count = packing->record_count,
-                       .partial = packing->partial},
-        .payload = packing->payload,
-        .payload_bytes = packing->bytes,
-    };
-    ASSERT(packing->record_count > 0);
-    send(context, request, &frame);
-}
-
-/* Answer from memory, beginning with entry `index`, which has the requested offset. */
-static void send_from_memory(struct reader *reader,
-                             const struct replica_context *context,
-                             const struct read_request *request,
-                             uint64_t index)
-{
-    struct packing packing = packing_begin(reader, context, request);
-    const uint8_t *entry = log_bytes(context->log, index);
-    ASSERT(entry != NULL);
-    while (pack_entry(&packing, entry) && packing.next_offset < context->committed_offset) {
-        entry = log_bytes(context->log, ++index);
-        /* Memory holds the newest entries, so also the rest of the committed ones. */
-        ASSERT(entry != NULL);
-    }
-    send_packing(context, request, &packing);
+    reader_send_status(context, &read, status);
 }
 
 void reader_request(struct reader *reader,
                     const struct replica_context *context,
                     const struct read_request *request)
 {
-    const struct log *log = context->log;
-    uint64_t offset = request->read.offset;
+    struct active_read read = single_of(context, request);
+    read.hash = hash_of(reader, &read.client, read.client.token);
+    if (read_table_find(&reader->table, &read) != NULL) {
+        return; /* A copy of a READ that waits. */
+    }
     context->counters->reads++;
-    if (offset < log->start.offset) {
-        send_empty(context, request, WIRE_TRIMMED);
+    if (read.cursor.offset < context->log->start.offset) {
+        reader_send_status(context, &read, WIRE_TRIMMED);
         return;
     }
-    if (offset >= context->committed_offset) {
-        send_empty(context, request, WIRE_OK);
+    bool is_at_end = read.cursor.offset >= context->committed_offset;
+    enum read_stop stop = READ_STOP_FRAME;
+    bool waits;
+    if (is_at_end) {
+        waits = request->read.waits && !request->read.linearizable && !context->stopping;
+        read.due_ns = reader_pace_ns(reader, context->now_ns);
+    } else {
+        stop = reader_send_records(reader, context, &read, reader_may_load(reader));
+        waits = read_has_credit(&read) && stop != READ_STOP_DAMAGED;
+    }
+    struct active_read *added =
+        waits ? read_table_add(&reader->table, &read, context->now_ns) : NULL;
+    if (added != NULL) {
+        reader_schedule(reader, context, added, stop);
         return;
     }
-    uint64_t index = log_index_of_offset(log, offset);
-    if (index != 0 && log_bytes(log, index) != NULL) {
-        send_from_memory(reader, context, request, index);
+    read_cursor_release(&read.cursor);
+    if (read_has_credit(&read)) {
+        reader_send_status(context, &read, is_at_end ? WIRE_OK : WIRE_BUSY);
+    }
+}
+
+/* Returns NULL if the stream was refused. */
+static struct active_read *open_stream(struct reader *reader,
+                                       const struct replica_context *context,
+                                       const struct active_read *stream,
+                                       bool has_begun)
+{
+    context->counters->reads++;
+    bool is_open = has_begun && !context->stopping;
+    bool is_trimmed = is_open && stream->cursor.offset < context->log->start.offset;
+    struct active_read *added =
+        is_open && !is_trimmed ? read_table_add(&reader->table, stream, context->now_ns) : NULL;
+    if (added == NULL) {
+        reader_send_status(context, stream, is_trimmed ? WIRE_TRIMMED : WIRE_BUSY);
+        return NULL;
+    }
+    context->counters->read_streams += stream->kind == READ_STREAM;
+    context->counters->read_repairs += stream->kind == READ_ONCE;
+    return added;
+}
+
+void reader_range(struct reader *reader,
+                  const struct replica_context *context,
+                  const struct wire_frame *frame,
+                  struct nic_address from,
+                  bool has_begun)
+{
+    const struct wire_read_range *range = &frame->read_range;
+    const struct read_client client = read_client_of(frame, from);
+    uint64_t proof = hash_of(reader, &client, 0);
+    if (range->proof != proof) {
+        struct wire_frame reply = frame_to(context, &client, WIRE_READ_PROOF);
+        reply.read_proof.proof = proof;
+        outbox_put(context->outbox, from, &reply);
+        context->counters->read_proofs++;
         return;
     }
-    for (uint32_t i = 0; i < READER_BUFFERS; i++) {
-        struct reader_job *job = &reader->jobs[i];
-        if (job->state == READER_FREE) {
-            job->request = *request;
-            job->committed_offset = context->committed_offset;
-            job->position = log_find_offset(log, offset).position;
-            job->state = READER_WANTED;
+    const struct active_read wanted = {
+        .kind = range->once ? READ_ONCE : READ_STREAM,
+        .client = client,
+        .hash = range->once ? hash_of(reader, &client, client.token) : proof,
+        .cursor = read_cursor_at(range->offset, range->skip, range->end),
+        .frame_bytes = frame_bytes_for(context, range->frame_bytes),
+        .number = range->received,
+        .credit_end = range->received + range->window,
+    };
+    struct active_read *stream = read_table_find(&reader->table, &wanted);
+    if (stream != NULL && stream->client.token != client.token) {
+        if ((int64_t)(client.token - stream->client.token) < 0) {
             return;
         }
+        reader_end(reader, stream);
+        stream = NULL;
     }
-    context->counters->busy++;
-    send_empty(context, request, WIRE_BUSY);
-}
-
-/* The entry at `offset` of the buffer. Returns NULL if the buffer ends before the entry does, or if
- * the entry cannot be served: then `status` is the reason, otherwise WIRE_OK. */
-static const uint8_t *entry_at(const struct replica_context *context,
-                               const struct reader_job *job,
-                               uint32_t offset,
-                               enum wire_status *status)
-{
-    *status = WIRE_OK;
-    if (offset + PAGE_BYTES > job->bytes) {
-        return NULL;
+    if (stream == NULL) {
+        stream = open_stream(reader, context, &wanted, has_begun);
+    } else if (stream->kind == READ_STREAM) {
+        read_table_renew(&reader->table, stream, context->now_ns);
+        bool is_more = (int32_t)(wanted.credit_end - stream->credit_end) > 0;
+        stream->credit_end = is_more ? wanted.credit_end : stream->credit_end;
     }
-    const uint8_t *entry = job->buffer + offset;
-    const struct entry_header *header = entry_header_of(entry);
-    bool is_valid = entry_header_check(header, context->header.cluster) == NULL &&
-                    header->position == job->position + offset;
-    if (job->position + offset < context->log->start.position) {
-        *status = WIRE_TRIMMED; /* The entry was trimmed during the read. */
-        return NULL;
+    if (stream != NULL && range->asks) {
+        reader_send_status(context, stream, WIRE_OK);
     }
-    /* The entry is damaged: the client has to repeat the read, here or at another node. */
-    if (!is_valid) {
-        damaged_ranges_note(context->damaged_ranges, job->position + offset);
-        *status = WIRE_BUSY;
-        return NULL;
+    if (stream != NULL && stream->queue == READ_QUEUE_CLIENT) {
+        reader_schedule(reader, context, stream, READ_STOP_FRAME);
     }
-    return offset + (uint32_t)header->pages * PAGE_BYTES > job->bytes ? NULL : entry;
-}
-
-static bool is_intact(const struct replica_context *context,
-                      const struct reader_job *job,
-                      uint32_t offset,
-                      const uint8_t *entry)
-{
-    bool is_valid = entry_check(entry, context->header.cluster) == NULL;
-    if (!is_valid) {
-        damaged_ranges_note(context->damaged_ranges, job->position + offset);
-    }
-    return is_valid;
-}
-
-/* The entry at `offset` has the requested record: answer from it and the entries that follow. */
-static void send_from_buffer(struct reader *reader,
-                             const struct replica_context *context,
-                             const struct reader_job *job,
-                             uint32_t offset)
-{
-    enum wire_status status = WIRE_OK;
-    struct packing packing = packing_begin(reader, context, &job->request);
-    const uint8_t *entry = job->buffer + offset;
-    while (entry != NULL && is_intact(context, job, offset, entry) &&
-           entry_header_of(entry)->first_offset <= packing.next_offset &&
-           pack_entry(&packing, entry) && packing.next_offset < job->committed_offset) {
-        offset += (uint32_t)entry_header_of(entry)->pages * PAGE_BYTES;
-        entry = entry_at(context, job, offset, &status);
-    }
-    if (packing.record_count > 0) {
-        send_packing(context, &job->request, &packing);
-    } else {
-        send_empty(context, &job->request, WIRE_BUSY);
-    }
-}
-
-/* Find the requested record in the buffer. Returns true if the job is answered, and false if it
- * must read on. */
-static bool
-serve_job(struct reader *reader, const struct replica_context *context, struct reader_job *job)
-{
-    uint32_t offset = 0;
-    enum wire_status status;
-    const uint8_t *entry;
-    while ((entry = entry_at(context, job, offset, &status)) != NULL) {
-        const struct entry_header *header = entry_header_of(entry);
-        if (job->request.read.offset < header->first_offset + header->record_count) {
-            send_from_buffer(reader, context, job, offset);
-            return true;
-        }
-        offset += (uint32_t)header->pages * PAGE_BYTES;
-    }
-    if (status != WIRE_OK) {
-        send_empty(context, &job->request, status);
-        return true;
-    }
-    job->position += offset;
-    job->state = READER_WANTED;
-    return false;
-}
-
-uint32_t reader_serve(struct reader *reader, const struct replica_context *context)
-{
-    uint32_t answers = 0;
-    for (uint32_t i = 0; i < READER_BUFFERS; i++) {
-        struct reader_job *job = &reader->jobs[i];
-        if (job->state == READER_READY && serve_job(reader, context, job)) {
-            job->state = READER_FREE;
-            answers++;
-        }
-    }
-    return answers;
 }

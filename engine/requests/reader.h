@@ -1,64 +1,78 @@
 /* reader.h: answers reads of committed records, from memory or disk, on any replica.
  *
- * A read names an offset. The answer is one frame (rule N10) with the records from there on, from
- * as many entries as fit and are in memory, or were read from disk together. At most READER_BUFFERS
- * reads use the disk at a time; further ones are answered WIRE_BUSY. The records are committed, but
- * the node may not know the newest ones.
+ * A READ gets one frame (rule N10). A READ_RANGE opens a stream of frames, as many as the client
+ * gives credit for, once the client has proved its address (docs/PROTOCOL.md, "Reads"). The records
+ * are committed, but the node may not know the newest ones.
+ *
+ * Commits come first: streams send only in reader_serve(), in turns, and at most
+ * READ_FRAMES_PER_POLL frames in one call.
  *
  * Must not know the rules of Raft: the replica says how far the log is committed.
  */
 #ifndef ENGINE_REQUESTS_READER_H
 #define ENGINE_REQUESTS_READER_H
 
-#include "engine/wire/replica_context.h"
+#include "engine/base/siphash.h"
+#include "engine/requests/read_table.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
-enum reader_state { READER_FREE, READER_WANTED, READER_READING, READER_READY };
-
 /* A frame of kind READ and its sender. */
 struct read_request {
     struct wire_read read;
-    uint64_t client_incarnation;
-    uint64_t token;
-    struct nic_address address;
-};
-
-/* A read that needs the disk. */
-struct reader_job {
-    enum reader_state state;
-    struct read_request request;
-    /* The end of the committed records when the job began. Entries above may be truncated during
-     * the read. */
-    uint64_t committed_offset;
-    uint64_t position; /* Of the buffer's first byte. */
-    uint32_t bytes;
-    uint8_t *buffer; /* READER_BUFFER_BYTES. */
+    struct read_client client;
 };
 
 struct reader {
-    struct reader_job jobs[READER_BUFFERS];
+    struct read_table table;
+    struct read_cache cache; /* The replica carries out its disk reads. */
+    struct siphash_key key;
+    uint64_t wake_offset;  /* No read of READ_QUEUE_COMMIT waits for a lower one. */
+    uint64_t cache_due_ns; /* When the first read of READ_QUEUE_CACHE tries again. */
     /* TX_BURST_MAX buffers of FRAME_BYTES_MAX: payloads of replies until the outbox is flushed. */
-    uint8_t *reply;
-    uint32_t reply_count;
+    uint8_t *payloads;
 };
 
 uint64_t reader_memory_bytes(void);
-void reader_init(struct reader *reader, struct mem *mem);
 
-/* Answer from memory, begin a job that reads the disk, or refuse with WIRE_BUSY. */
+/* `seed` is the secret behind the proofs of addresses. */
+void reader_init(struct reader *reader, struct mem *mem, uint64_t seed);
+
+static inline struct read_client read_client_of(const struct wire_frame *frame,
+                                                struct nic_address from)
+{
+    return (struct read_client){frame->header.from_incarnation, frame->header.token, from};
+}
+
+/* Answer a READ now, or let it wait for the disk or, with `waits`, for a commit. */
 void reader_request(struct reader *reader,
                     const struct replica_context *context,
                     const struct read_request *request);
 
-/* Answer with a status other than WIRE_OK, and no record. */
+/* Answer a READ with a status other than WIRE_OK, and no record. */
 void reader_refuse(const struct replica_context *context,
                    const struct read_request *request,
                    enum wire_status status);
 
-/* Answer the jobs whose read has completed. A job that must read on is READER_WANTED again. Returns
- * the number of answers. */
+/* Process a frame of kind READ_RANGE. Without `has_begun` the log may never begin. */
+void reader_range(struct reader *reader,
+                  const struct replica_context *context,
+                  const struct wire_frame *frame,
+                  struct nic_address from,
+                  bool has_begun);
+
+/* Give turns to the reads that can go on. The caller then flushes the outbox, and starts the reads
+ * of the cache. Returns the work done. */
 uint32_t reader_serve(struct reader *reader, const struct replica_context *context);
+
+/* When reader_serve() has work, unless a frame, a commit or the disk brings some earlier;
+ * UINT64_MAX: never. */
+uint64_t reader_deadline_ns(const struct reader *reader, const struct replica_context *context);
+
+static inline bool reader_is_due(const struct reader *reader, const struct replica_context *context)
+{
+    return reader->table.count > 0 && reader_deadline_ns(reader, context) <= context->now_ns;
+}
 
 #endif

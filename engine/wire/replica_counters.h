@@ -16,6 +16,7 @@
     X(sessions_registered) X(sessions_unknown) X(repeated_records) X(conditions_failed) X(fenced) \
     X(sessions_ended) X(sessions_restated) \
     X(receipts) X(gaps) X(reads_confirmed) X(reads_lost) X(reads_refused) X(reads_held) \
+    X(read_streams) X(read_repairs) X(read_frames) X(read_proofs) X(read_blocks) X(read_probes) \
     X(slots_pinned) X(pins_paused) X(probes_sent) X(frames_grown) \
     X(frames_shrunk) X(entries_unfit) \
     X(mend_questions) X(mend_refusals) X(mend_answers) X(mend_answers_faulty) X(mend_denials) \

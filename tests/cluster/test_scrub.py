@@ -142,7 +142,7 @@ class Scrub(cluster.Light):
 
     def test_a_client_that_meets_damage_gets_its_record_once_it_is_mended(self):
         leader = self.begin(RARELY)
-        entry = self.entries[6]
+        entry = [entry for entry in self.entries if entry["record_count"] > 0][3]
         self.logs[leader].flip(entry["position"] + PAYLOAD_AT)
         self.assertEqual(self.counted(leader, "scrub_passes"), 0)
         read = subprocess.run([cluster.THOLE, "read", "-c", self.made.path, "--linearizable"],

@@ -482,6 +482,25 @@ static void operation_open(void)
     client_frame_deliver(&frame);
 }
 
+/* The proof is the last one that any client got, so it may be wrong. */
+static struct wire_read_range range_of(uint64_t choice)
+{
+    const struct fuzz_world *world = program.world;
+    uint64_t flags = next_number(1);
+    uint64_t offset = tweak((choice & 4) != 0 ? world->status.log_end_offset : 0);
+    return (struct wire_read_range){
+        .offset = offset,
+        .end = (flags & 1) != 0 ? tweak(offset + 2) : INT64_MAX,
+        .proof = (flags & 2) != 0 ? 0 : world->sent[0][WIRE_READ_PROOF].read_proof.proof,
+        .skip = (uint32_t)tweak(0),
+        .received = (uint32_t)tweak(world->sent[0][WIRE_READ_REPLY].read_reply.number),
+        .window = (uint16_t)(flags >> 2),
+        .frame_bytes = (uint16_t)tweak(FRAME_BYTES_USUAL),
+        .once = (choice & 8) != 0,
+        .asks = (choice & 16) != 0,
+    };
+}
+
 static void operation_query(void)
 {
     uint64_t choice = next_number(1);
@@ -503,6 +522,11 @@ static void operation_query(void)
         frame.transfer.to = (uint8_t)(next_number(1) % (FUZZ_NODES + 2));
         break;
     default:
+        if ((choice & 128) != 0) {
+            frame.header.kind = WIRE_READ_RANGE;
+            frame.read_range = range_of(choice);
+            break;
+        }
         frame.header.kind = WIRE_READ;
         frame.read.offset = tweak((choice & 4) != 0 ? program.world->status.log_end_offset : 0);
         frame.read.skip = (uint32_t)tweak(0);

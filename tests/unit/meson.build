@@ -14,6 +14,7 @@ health_sources = files(
   '../../engine/admin/health_members.c',
 )
 backup_sources = files('../../engine/cli/backup_file.c', '../../engine/cli/restore_id.c')
+reader_fixture = declare_dependency(sources: files('../support/reader_fixture.c'))
 # A test that says how long its thread waited for a CPU.
 waits_known = declare_dependency(link_args: ['-Wl,--wrap=polling_thread_waited'])
 # A test that says where its thread may run.
@@ -66,6 +67,7 @@ unit_tests = {
   'replica_hostile': [engine],
   'replica_leadership': [engine],
   'replica_pauses': [engine],
+  'replica_reads': [engine],
   'replica_recovery': [engine],
   'replica_short_polls': [engine],
   'replica_sizes': [engine],
@@ -80,7 +82,8 @@ unit_tests = {
   'session': [engine],
   'session_restate': [engine],
   'session_table': [engine],
-  'reader': [engine],
+  'reader': [engine, reader_fixture],
+  'reader_streams': [engine, reader_fixture],
   'stats': [engine],
   'stream': [engine],
   'stream_size': [engine],

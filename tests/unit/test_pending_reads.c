@@ -38,7 +38,7 @@ static int setup_nodes(void **state, uint8_t node_count)
     log_init(&f->log, &f->mem, LOG_MEMORY_MIN);
     struct log_start start = {.last = {.term = 2, .index = 3}, .offset = 100};
     log_begin(&f->log, &start, 16u << 20);
-    reader_init(&f->reader, &f->mem);
+    reader_init(&f->reader, &f->mem, 1);
     core_prepare(node_count);
     core_start();
     f->context = (struct replica_context){
@@ -99,6 +99,7 @@ static void commit_record(struct fixture *f)
     entry_seal(slot, &header);
     log_append(log, entry_header_of(slot), true);
     f->context.committed_offset = log->next_offset;
+    f->context.commit_position = log->end_position;
 }
 
 static void repeat_read(struct fixture *f, struct wire_read read)
@@ -118,11 +119,15 @@ static void send_read(struct fixture *f, struct wire_read read)
     repeat_read(f, read);
 }
 
+/* Returns the number of replies. */
 static uint32_t serve(struct fixture *f)
 {
     f->context.now_ns = core.now_ns;
     f->context.leader = raft_leader(core.raft);
-    return pending_reads_serve(&f->pending_reads, &f->reader, &f->context);
+    uint64_t replies = f->counters.replies;
+    (void)pending_reads_serve(&f->pending_reads, &f->reader, &f->context);
+    (void)reader_serve(&f->reader, &f->context);
+    return (uint32_t)(f->counters.replies - replies);
 }
 
 /* Receive one reply. Returns false if there is none. */
@@ -280,6 +285,10 @@ static void further_reads_do_not_wait_when_the_table_is_full(void **state)
     assert_false(receive_reply(f));
     send_read(f, linearizable);
     assert_reply(f, WIRE_BUSY);
+    for (uint32_t i = 0; i < SINGLE_READS_MAX; i++) {
+        send_read(f, following);
+    }
+    assert_false(receive_reply(f));
     send_read(f, following);
     assert_reply(f, WIRE_OK);
     assert_int_equal(f->reply.record_count, 0);
@@ -299,7 +308,8 @@ static void repeated_frame_is_answered_once(void **state)
     repeat_read(f, linearizable);
     send_read(f, following);
     repeat_read(f, following);
-    assert_int_equal(f->pending_reads.count, 2);
+    assert_int_equal(f->pending_reads.count, 1);
+    assert_int_equal(f->reader.table.count, 1);
     acknowledge_append(2);
     commit_record(f);
     assert_int_equal(serve(f), 2);
@@ -321,6 +331,8 @@ static void read_at_the_end_waits_for_its_record(void **state)
     assert_int_equal(f->reply.record_count, 1);
     assert_int_equal(f->reply_token, 1);
     commit_record(f);
+    assert_int_equal(serve(f), 0); /* It was the second one to wait. */
+    core.now_ns += READ_PACE_NS;
     assert_int_equal(serve(f), 1);
     assert_reply(f, WIRE_OK);
     assert_int_equal(f->reply.offset, 101);
@@ -333,14 +345,14 @@ static void read_at_the_end_gets_an_empty_reply_after_its_time_limit(void **stat
 {
     struct fixture *f = *state;
     send_read(f, following);
-    assert_int_equal(pending_reads_deadline_ns(&f->pending_reads), core.now_ns + READ_HOLD_NS);
+    assert_int_equal(reader_deadline_ns(&f->reader, &f->context), core.now_ns + READ_HOLD_NS);
     core.now_ns += READ_HOLD_NS - 1;
     assert_int_equal(serve(f), 0);
     core.now_ns++;
     assert_int_equal(serve(f), 1);
     assert_reply(f, WIRE_OK);
     assert_int_equal(f->reply.record_count, 0);
-    assert_int_equal(pending_reads_deadline_ns(&f->pending_reads), UINT64_MAX);
+    assert_int_equal(reader_deadline_ns(&f->reader, &f->context), UINT64_MAX);
     send_read(f, (struct wire_read){.offset = 100}); /* A read without `waits` never waits. */
     assert_reply(f, WIRE_OK);
 }

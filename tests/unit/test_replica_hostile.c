@@ -240,6 +240,32 @@ static void request_gets_one_frame_as_its_reply(void **state)
     world_close(w);
 }
 
+static void range_without_a_proof_gets_one_frame_that_is_shorter(void **state)
+{
+    (void)state;
+    uint32_t leader;
+    struct world *w = world_with_records(&leader);
+    struct prng prng;
+    prng_init(&prng, SEED);
+    poll(w, leader);
+    for (uint32_t k = 0; k < ROUNDS; k++) {
+        const struct wire_frame range = {.header = {.kind = WIRE_READ_RANGE},
+                                         .read_range = {.end = READ_RECORDS,
+                                                        .proof = prng_next(&prng),
+                                                        .window = UINT16_MAX,
+                                                        .frame_bytes = FRAME_BYTES,
+                                                        .once = k % 2 == 0,
+                                                        .asks = k % 3 == 0}};
+        request(w, leader, range, k);
+        assert_int_equal(sent.to_client, 1);
+        assert_in_range(sent.to_client_bytes, 1, wire_head_bytes(WIRE_READ_RANGE) - 1);
+        assert_int_equal(sent.to_nodes, 0);
+    }
+    assert_int_equal(replica_counters(w->replica[leader])->read_proofs, ROUNDS);
+    assert_int_equal(replica_counters(w->replica[leader])->reads, 0);
+    world_close(w);
+}
+
 static void append_gets_one_reply_and_its_entry_goes_to_the_followers(void **state)
 {
     (void)state;
@@ -393,6 +419,7 @@ int main(void)
         cmocka_unit_test(frame_with_a_nodes_id_from_another_address_is_dropped_without_a_reply),
         cmocka_unit_test(invalid_or_foreign_frame_gets_no_reply),
         cmocka_unit_test(request_gets_one_frame_as_its_reply),
+        cmocka_unit_test(range_without_a_proof_gets_one_frame_that_is_shorter),
         cmocka_unit_test(append_gets_one_reply_and_its_entry_goes_to_the_followers),
         cmocka_unit_test(vote_threshold_that_no_disk_can_store_is_not_adopted),
         cmocka_unit_test(member_without_an_address_gets_no_frames),

@@ -1,0 +1,377 @@
+/* read_cursor.c: see read_cursor.h. */
+#include "engine/requests/read_cursor.h"
+
+#include <string.h>
+
+/* A header and the shortest piece of a record. */
+#define PIECE_BYTES_MIN (RECORD_HEADER_BYTES + 8u)
+
+/* One call of read_cursor_pack(). */
+struct walk {
+    struct read_cursor *cursor;
+    struct read_cache *cache;
+    const struct replica_context *context;
+    bool may_load;
+    const uint8_t *entry;     /* The bytes of cursor->entry; NULL: its header is damaged. */
+    struct read_block *block; /* Where they are; NULL: in the log's memory. */
+    enum read_stop stop;      /* Why a function has returned false. */
+};
+
+struct read_cursor read_cursor_at(uint64_t offset, uint32_t skip, uint64_t end_offset)
+{
+    return (struct read_cursor){
+        .offset = offset, .end_offset = end_offset, .skip = skip, .damaged_position = UINT64_MAX};
+}
+
+void read_cursor_release(struct read_cursor *cursor)
+{
+    if (cursor->awaited != NULL) {
+        ASSERT(cursor->awaited->waiter_count > 0);
+        cursor->awaited->waiter_count--;
+        cursor->awaited = NULL;
+    }
+}
+
+/* ---- Finding the entry ---- */
+
+static bool stop(struct walk *walk, enum read_stop reason)
+{
+    walk->stop = reason;
+    return false;
+}
+
+static bool await(struct walk *walk, struct read_io *io)
+{
+    ASSERT(walk->cursor->awaited == NULL);
+    walk->cursor->awaited = io;
+    io->waiter_count++;
+    return stop(walk, READ_STOP_DISK);
+}
+
+static bool place_at(struct read_cursor *cursor, struct log_point entry)
+{
+    cursor->is_placed = true;
+    cursor->entry = entry;
+    cursor->body_offset = 0;
+    cursor->walked_bytes = 0;
+    return true;
+}
+
+/* A search between the closest entries that the log in memory and the cursor know. */
+static struct offset_search bounded_search(const struct read_cursor *cursor,
+                                           const struct replica_context *context)
+{
+    const struct log *log = context->log;
+    struct log_cursor indexed = log_find_offset(log, cursor->offset);
+    struct offset_search search = {
+        .offset = cursor->offset,
+        .low = {indexed.position, indexed.first_offset},
+        .high = {replica_context_settled_position(context), context->committed_offset},
+        .may_estimate = cursor->walked_bytes <= READ_BLOCK_BYTES,
+    };
+    search.low = cursor->entry.position > search.low.position ? cursor->entry : search.low;
+    if (log_next_cursor(log, search.low.position, &indexed) &&
+        indexed.first_offset > cursor->offset && indexed.position < search.high.position) {
+        search.high = (struct log_point){indexed.position, indexed.first_offset};
+    }
+    const struct log_entry *known = log_entry(log, log->known_index);
+    if (known != NULL && known->position < search.high.position) {
+        search.high = (struct log_point){known->position, known->first_offset};
+    }
+    return search;
+}
+
+/* Move the cursor near its record. */
+static bool place(struct walk *walk)
+{
+    struct read_cursor *cursor = walk->cursor;
+    const struct log *log = walk->context->log;
+    uint64_t index = log_index_of_offset(log, cursor->offset);
+    if (index != 0) {
+        const struct log_entry *entry = log_entry(log, index);
+        return place_at(cursor, (struct log_point){entry->position, entry->first_offset});
+    }
+    struct offset_search search = bounded_search(cursor, walk->context);
+    if (read_cache_narrow(walk->cache, log, &search)) {
+        return place_at(cursor, search.low);
+    }
+    if (search.low.position == cursor->damaged_position) {
+        offset_search_skip_low(&search);
+    }
+    if (!offset_search_next(&search)) {
+        return place_at(cursor, search.low);
+    }
+    struct read_search *started = walk->may_load ? read_cache_search(walk->cache, &search) : NULL;
+    return started == NULL ? stop(walk, READ_STOP_CACHE) : await(walk, &started->io);
+}
+
+/* Get the bytes of the cursor's entry. */
+static bool fetch(struct walk *walk)
+{
+    const struct read_cursor *cursor = walk->cursor;
+    const struct replica_context *context = walk->context;
+    uint64_t position = cursor->entry.position;
+    walk->block = NULL;
+    if (position >= context->log->resident_position) {
+        /* Only a wrong entry from the disk can lead beyond the committed ones. */
+        walk->entry = position < context->commit_position ? log_slot(context->log, position) : NULL;
+        return true;
+    }
+    if (position >= replica_context_settled_position(context)) {
+        walk->entry = NULL;
+        return true;
+    }
+    struct read_block *block = read_cache_find(walk->cache, position);
+    if (block == NULL && walk->may_load) {
+        const struct read_load load = {
+            .begin = cursor->entry,
+            .end_offset = cursor->end_offset,
+            .bytes_max = cursor->has_passed_block ? READ_BLOCK_BYTES : READ_FIRST_BYTES,
+        };
+        block = read_cache_load(walk->cache, context, &load);
+    }
+    if (block == NULL) {
+        return stop(walk, READ_STOP_CACHE);
+    }
+    if (read_io_is_pending(&block->io)) {
+        return await(walk, &block->io);
+    }
+    block->used_ns = context->now_ns;
+    walk->block = block;
+    walk->entry = read_block_entry(block, position);
+    return true;
+}
+
+/* Whether the entry is the one that the cursor expects. A disk that lost a write may have an intact
+ * entry of an older term in its place. */
+static bool is_expected(const struct read_cursor *cursor, const uint8_t *entry)
+{
+    if (entry == NULL) {
+        return false;
+    }
+    const struct entry_header *header = entry_header_of(entry);
+    return header->position == cursor->entry.position &&
+           header->first_offset == cursor->entry.offset &&
+           (cursor->body_offset == 0 || header->crc == cursor->entry_crc);
+}
+
+static void note_damage(struct walk *walk)
+{
+    damaged_ranges_note(walk->context->damaged_ranges, walk->cursor->entry.position);
+    if (walk->block != NULL) {
+        read_block_drop(walk->block);
+    }
+}
+
+static void pass_entry(struct walk *walk)
+{
+    struct read_cursor *cursor = walk->cursor;
+    const struct entry_header *header = entry_header_of(walk->entry);
+    cursor->entry.position += (uint64_t)header->pages * PAGE_BYTES;
+    cursor->entry.offset += header->record_count;
+    cursor->body_offset = 0;
+    if (walk->block != NULL && cursor->entry.position == walk->block->end.position) {
+        walk->block->is_needed = false;
+        cursor->has_passed_block = true;
+    }
+}
+
+/* Find the intact entry with the cursor's record. Each round passes an entry that is in memory or
+ * in the cache, or meets a damaged header for the first time. */
+static bool find_entry(struct walk *walk)
+{
+    struct read_cursor *cursor = walk->cursor;
+    while ((cursor->is_placed || place(walk)) && fetch(walk)) {
+        if (!is_expected(cursor, walk->entry)) {
+            note_damage(walk);
+            if (cursor->damaged_position == cursor->entry.position) {
+                return stop(walk, READ_STOP_DAMAGED);
+            }
+            cursor->damaged_position = cursor->entry.position;
+            cursor->is_placed = false; /* The record may be in a later entry. */
+            continue;
+        }
+        const struct entry_header *header = entry_header_of(walk->entry);
+        if (cursor->offset >= header->first_offset + header->record_count) {
+            cursor->walked_bytes += (uint32_t)header->pages * PAGE_BYTES;
+            cursor->is_placed = cursor->walked_bytes <= READ_BLOCK_BYTES;
+            pass_entry(walk);
+            continue;
+        }
+        if (walk->block != NULL &&
+            !read_block_check(walk->block, header->position, walk->context->header.cluster)) {
+            note_damage(walk);
+            return stop(walk, READ_STOP_DAMAGED);
+        }
+        cursor->walked_bytes = 0;
+        return true;
+    }
+    return false;
+}
+
+/* Take the result of a search, and follow a trim. */
+static void
+resume(struct read_cursor *cursor, const struct read_cache *cache, const struct log *log)
+{
+    const struct read_io *io = cursor->awaited;
+    if (io != NULL && io->number >= READ_BLOCKS && !read_io_is_pending(io)) {
+        (void)place_at(cursor, cache->searches[io->number - READ_BLOCKS].search.low);
+    }
+    read_cursor_release(cursor);
+    if (cursor->entry.position < log->start.position) {
+        cursor->is_placed = false;
+    }
+}
+
+/* ---- Packing ---- */
+
+/* Pass the records of a new entry that come before the cursor's. */
+static void enter_body(struct read_cursor *cursor, const uint8_t *entry)
+{
+    cursor->entry_crc = entry_header_of(entry)->crc;
+    for (uint64_t offset = cursor->entry.offset; offset < cursor->offset; offset++) {
+        struct record_header record;
+        uint32_t payload_offset;
+        bool found = entry_append_next(entry, &cursor->body_offset, &record, &payload_offset);
+        ASSERT(found);
+    }
+}
+
+/* Pack the rest of the cursor's record. Returns false if it does not fit: then a piece of it may
+ * have been packed. */
+static bool
+pack_record(struct read_cursor *cursor, const uint8_t *entry, struct read_packing *packing)
+{
+    struct record_header record;
+    uint32_t payload_offset;
+    uint32_t body_offset = cursor->body_offset;
+    bool found = entry_append_next(entry, &body_offset, &record, &payload_offset);
+    ASSERT(found);
+    uint32_t skip = cursor->skip < record.bytes ? cursor->skip : record.bytes;
+    uint32_t room = packing->bytes_max - packing->bytes;
+    record.bytes -= skip;
+    if (record_body_bytes(record.bytes) > room) {
+        if (packing->is_streamed ? room < PIECE_BYTES_MIN : packing->record_count > 0) {
+            return false;
+        }
+        record.bytes = room - RECORD_HEADER_BYTES;
+        packing->partial = true;
+    }
+    uint8_t *to = packing->payload + packing->bytes;
+    uint32_t bytes = record_body_bytes(record.bytes);
+    memset(to + bytes - sizeof(uint64_t), 0, sizeof(uint64_t)); /* The padding. */
+    memcpy(to, &record, sizeof record);
+    entry_body_read(entry, payload_offset + skip, to + sizeof record, record.bytes);
+    packing->bytes += bytes;
+    packing->record_count++;
+    if (packing->partial) {
+        cursor->skip = skip + record.bytes;
+        return false;
+    }
+    cursor->offset++;
+    cursor->skip = 0;
+    cursor->body_offset = body_offset;
+    return true;
+}
+
+/* Pack records of the entry that was found, below `end_offset`. Returns false if the frame is
+ * complete. */
+static bool pack_entry(struct walk *walk, uint64_t end_offset, struct read_packing *packing)
+{
+    struct read_cursor *cursor = walk->cursor;
+    const struct entry_header *header = entry_header_of(walk->entry);
+    if (packing->record_count > 0 && header->term != packing->term) {
+        return false;
+    }
+    packing->term = header->term;
+    if (cursor->body_offset == 0) {
+        enter_body(cursor, walk->entry);
+    }
+    while (pack_record(cursor, walk->entry, packing)) {
+        bool is_last = cursor->offset == header->first_offset + header->record_count;
+        if (is_last) {
+            pass_entry(walk);
+        }
+        if (is_last || cursor->offset == end_offset) {
+            return cursor->offset < end_offset;
+        }
+    }
+    return false;
+}
+
+enum read_stop read_cursor_pack(struct read_cursor *cursor,
+                                struct read_cache *cache,
+                                const struct replica_context *context,
+                                struct read_packing *packing)
+{
+    uint64_t end_offset = cursor->end_offset < context->committed_offset
+                              ? cursor->end_offset
+                              : context->committed_offset;
+    ASSERT(cursor->offset >= context->log->start.offset);
+    ASSERT(cursor->offset < end_offset);
+    packing->bytes_max &= ~7u;
+    ASSERT(packing->bytes_max >= PIECE_BYTES_MIN);
+    resume(cursor, cache, context->log);
+    struct walk walk = {.cursor = cursor,
+                        .cache = cache,
+                        .context = context,
+                        .may_load = packing->may_load,
+                        .stop = READ_STOP_FRAME};
+    while (find_entry(&walk) && pack_entry(&walk, end_offset, packing)) {
+        walk.may_load = false; /* The frame does not wait for more records. */
+    }
+    uint32_t room = packing->bytes_max - packing->bytes;
+    if (packing->is_streamed && room < PIECE_BYTES_MIN && cursor->offset < end_offset) {
+        /* A port can send frames of equal size as one. */
+        memset(packing->payload + packing->bytes, 0, room);
+        packing->bytes += room;
+    }
+    return walk.stop;
+}
+
+/* ---- Reading ahead ---- */
+
+void read_cursor_look_ahead(const struct read_cursor *cursor,
+                            struct read_cache *cache,
+                            const struct replica_context *context,
+                            bool may_load)
+{
+    struct read_load load = {.begin = cursor->entry,
+                             .end_offset = cursor->end_offset,
+                             .bytes_max = READ_BLOCK_BYTES,
+                             .is_ahead = true};
+    uint32_t ahead_count = cursor->has_passed_block ? READ_AHEAD_BLOCKS : 1;
+    for (uint32_t i = 0; cursor->is_placed && i <= ahead_count; i++) {
+        if (load.begin.position >= context->log->resident_position ||
+            load.begin.position >= replica_context_settled_position(context) ||
+            load.begin.offset >= cursor->end_offset) {
+            return;
+        }
+        struct read_block *block = read_cache_find(cache, load.begin.position);
+        if (block == NULL && may_load) {
+            block = read_cache_load(cache, context, &load);
+        }
+        if (block == NULL) {
+            return;
+        }
+        block->is_needed = true;
+        block->used_ns = context->now_ns;
+        if (block->end.position == block->begin.position) {
+            return; /* Where the next block begins is not known yet. */
+        }
+        load.begin = block->end;
+    }
+}
+
+void read_cursor_leave(const struct read_cursor *cursor, struct read_cache *cache)
+{
+    uint64_t position = cursor->entry.position;
+    for (uint32_t i = 0; cursor->is_placed && i <= READ_AHEAD_BLOCKS; i++) {
+        struct read_block *block = read_cache_find(cache, position);
+        if (block == NULL) {
+            return;
+        }
+        block->is_needed = false;
+        position = block->end.position;
+    }
+}
