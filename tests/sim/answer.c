@@ -16,7 +16,7 @@ void answer_note(struct sim *sim, uint32_t node, uint32_t to, const struct wire_
     struct sim_answer *answer = &sim->answers[sim->answer_count++];
     *answer = (struct sim_answer){
         .node = node,
-        .client = to - sim->swarm.node_count,
+        .endpoint = to,
         .incarnation = frame->header.to_incarnation,
         .is_open = frame->header.kind == WIRE_OPEN_REPLY,
     };
@@ -31,11 +31,13 @@ static const struct sim_incarnation *incarnation_of(struct sim *sim,
                                                     const struct sim_answer *answer)
 {
     const struct sim_ledger *ledger = &sim->ledger;
-    if (answer->incarnation == 0 || answer->incarnation >= ledger->incarnation_count ||
-        ledger->incarnations[answer->incarnation].client != answer->client) {
+    uint64_t number = answer->incarnation & UINT32_MAX;
+    if (number == 0 || number >= ledger->incarnation_count ||
+        ledger->incarnations[number].owner != answer->incarnation ||
+        ledger->incarnations[number].endpoint != answer->endpoint) {
         sim_violation(sim, "node %u replies to a client that does not exist", answer->node + 1);
     }
-    return &ledger->incarnations[answer->incarnation];
+    return &ledger->incarnations[number];
 }
 
 /* ---- Requests. ---- */
@@ -81,8 +83,8 @@ static void plain_condition_check(struct sim *sim,
                                   const struct sim_record *record,
                                   const struct wire_reply *reply)
 {
-    bool held = record->condition_count == 1 && record->conditions[0] == reply->detail;
-    if (record->condition_count == 0 || held || reply->detail > sim->offset_end) {
+    if (!record->conditional || record->expected_offset == reply->detail ||
+        reply->detail > sim->offset_end) {
         sim_violation(
             sim, "a condition failed at the tail %" PRIu64 ", which the client did not exclude",
             reply->detail);
@@ -107,7 +109,8 @@ static void plain_check(struct sim *sim, const struct sim_answer *answer)
         uint64_t sequence = reply->first_sequence + i;
         struct sim_stream *stream = ledger_stream(sim, 0, sequence);
         struct sim_record *record = stream == NULL ? NULL : ledger_record(sim, stream, sequence);
-        if (record == NULL || sequence >> SIM_NUMBER_SHIFT != answer->client + 1) {
+        if (record == NULL ||
+            sequence >> SIM_NUMBER_SHIFT != answer->endpoint - sim->swarm.node_count + 1) {
             sim_violation(sim, "a client gets a reply to a request that it never sent");
         }
         if (reply->status == WIRE_CONDITION && i == 0) {
@@ -136,14 +139,6 @@ forgotten_check(struct sim *sim, const struct sim_answer *answer, struct sim_str
                       "session %" PRIu64 " has forgotten record %" PRIu64
                       ", and the log keeps those from %" PRIu64 " on",
                       reply->session, reply->first_sequence + reply->record_count - 1, kept);
-    }
-    for (uint32_t i = 0; i < reply->record_count; i++) {
-        if (writer_waits_for(sim, (uint32_t)answer->incarnation, reply->first_sequence + i)) {
-            sim_violation(sim,
-                          "session %" PRIu64 " has forgotten record %" PRIu64
-                          ", which its writer waits for",
-                          reply->session, reply->first_sequence + i);
-        }
     }
     sim->totals->covers.forgotten++;
 }
@@ -189,12 +184,23 @@ static void fenced_check(struct sim *sim,
     sim->totals->covers.fenced++;
 }
 
+/* The last epoch in which this client has opened the session; 0: it never has. */
+static uint32_t epoch_of(const struct sim *sim, const struct sim_stream *stream, uint64_t owner)
+{
+    uint32_t at = stream == NULL ? 0 : stream->newest_register;
+    while (at != 0 && sim->ledger.registers[at].owner != owner) {
+        at = sim->ledger.registers[at].previous;
+    }
+    return at == 0 ? 0 : sim->ledger.registers[at].epoch;
+}
+
 static void session_check(struct sim *sim, const struct sim_answer *answer)
 {
     const struct wire_reply *reply = &answer->reply;
     const struct sim_incarnation *incarnation = incarnation_of(sim, answer);
     struct sim_stream *stream = ledger_session(sim, reply->session);
-    if (stream == NULL || incarnation->session != reply->session) {
+    uint32_t epoch = epoch_of(sim, stream, incarnation->owner);
+    if (epoch == 0) {
         sim_violation(sim, "a client gets a reply for session %" PRIu64 ", which it never had",
                       reply->session);
     }
@@ -207,7 +213,7 @@ static void session_check(struct sim *sim, const struct sim_answer *answer)
         forgotten_check(sim, answer, stream);
         return;
     case WIRE_FENCED:
-        fenced_check(sim, stream, incarnation->epoch, reply->detail);
+        fenced_check(sim, stream, epoch, reply->detail);
         return;
     case WIRE_NO_SESSION:
         if (!stream->ended) {

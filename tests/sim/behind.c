@@ -26,7 +26,7 @@ static void step(struct sim *sim)
     if (prng_below(&sim->random_mode, STEPS_PER_TRIM) == 0) {
         uint64_t before = prng_between(&sim->random_mode, sim->offset_end / 2, sim->offset_end + 1);
         struct wire_frame frame = {.header = {.kind = WIRE_TRIM}, .trim = {.before = before}};
-        client_send_frame(sim, 0, sim->clients[0].plain, &frame, sim->swarm.node_count);
+        scripted_send(sim, 0, sim->clients[0].plain, &frame, sim->swarm.node_count);
     }
 }
 

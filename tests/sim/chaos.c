@@ -83,6 +83,27 @@ static void inject_partition(struct sim *sim)
     }
 }
 
+/* A program loses one node, in one direction or both, or it freezes. */
+static void disturb_program(struct sim *sim, uint32_t node)
+{
+    uint32_t number = (uint32_t)prng_below(&sim->random_chaos, sim->swarm.client_count);
+    uint64_t duration_ns = election_ns(sim, 20, 800);
+    uint64_t kind = prng_below(&sim->random_chaos, 4);
+    SIM_TRACE(sim, "program %u: fault of kind %lu, with node %u", number, kind, node + 1);
+    if (kind == 0) {
+        sim->totals->faults.program_freeze++;
+        sim->programs[number].frozen_until_ns = sim->now_ns + duration_ns;
+        return;
+    }
+    sim->totals->faults.program_cut++;
+    if ((kind & 1) != 0) {
+        partition(sim, SIM_FIRST_PROGRAM + number, node, duration_ns);
+    }
+    if ((kind & 2) != 0) {
+        partition(sim, node, SIM_FIRST_PROGRAM + number, duration_ns);
+    }
+}
+
 /* The delay is below an election timeout, so that a leader can keep its leadership. */
 static void inject_echo(struct sim *sim)
 {
@@ -156,6 +177,9 @@ void chaos_inject(struct sim *sim)
         SIM_TRACE(sim, "node %u freezes", number + 1);
     } else if (kind == 5) {
         inject_rot(sim);
+    }
+    if (prng_below(&sim->random_chaos, 4) == 0) {
+        disturb_program(sim, victim(sim));
     }
     chaos_plan(sim);
 }

@@ -65,7 +65,6 @@ static void swarm_without_faults(struct sim_swarm *swarm, bool wraps)
         .large_ppm = wraps ? 500000 : 150000,
         .small_max = 256,
         .plain_ppm = wraps ? 1000000 : 300000,
-        .retry_ns = drawn.retry_ns,
     };
     for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
         swarm->frame_bytes[i] = FRAME_BYTES_USUAL;

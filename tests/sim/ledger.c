@@ -36,7 +36,7 @@ bool ledger_is_nearly_full(const struct sim *sim)
     return ledger->stream_count + 512 > SIM_STREAMS_MAX ||
            ledger->register_count + 512 > SIM_REGISTERS_MAX ||
            ledger->incarnation_count + 512 > SIM_INCARNATIONS_MAX ||
-           ledger->chunk_count + 512 > SIM_CHUNKS_MAX;
+           ledger->chunk_count + 1024 > SIM_CHUNKS_MAX;
 }
 
 /* ---- Streams and records. ---- */
@@ -95,23 +95,24 @@ void ledger_send(struct sim *sim, const struct sim_sending *sending)
     uint64_t number = sending->sequence & UINT32_MAX;
     struct sim_record *record = record_make(sim, stream, number);
     stream->sent_end = stream->sent_end > number ? stream->sent_end : number + 1;
-    record->sent = true;
-    record->epoch = record->epoch > sending->epoch ? record->epoch : sending->epoch;
-    bool known = false;
-    for (uint32_t i = 0; i < record->condition_count; i++) {
-        known = known || record->conditions[i] == sending->expected_offset;
+    if (record->sent && record->epoch == sending->epoch) {
+        sim_violation(sim,
+                      "two records of session %" PRIu64 " get the number %" PRIu64 " in epoch %u",
+                      sending->session, sending->sequence, sending->epoch);
     }
-    if (!sending->conditional) {
-        record->unconditional = true;
-    } else if (!known && record->condition_count == SIM_RECORD_CONDITIONS) {
-        record->has_more_conditions = true;
-    } else if (!known) {
-        record->conditions[record->condition_count++] = sending->expected_offset;
+    if (record->outcome == SIM_UNDECIDED && sending->epoch >= record->epoch) {
+        *record = (struct sim_record){
+            .payload = sending->payload,
+            .expected_offset = sending->expected_offset,
+            .epoch = sending->epoch,
+            .sent = true,
+            .conditional = sending->conditional,
+        };
     }
 }
 
 uint32_t
-ledger_add_incarnation(struct sim *sim, uint32_t client, const uint8_t *name, uint32_t name_bytes)
+ledger_add_incarnation(struct sim *sim, uint32_t endpoint, const uint8_t *name, uint32_t name_bytes)
 {
     struct sim_ledger *ledger = &sim->ledger;
     ASSERT(ledger->incarnation_count < SIM_INCARNATIONS_MAX);
@@ -119,7 +120,7 @@ ledger_add_incarnation(struct sim *sim, uint32_t client, const uint8_t *name, ui
     struct sim_incarnation *incarnation = &ledger->incarnations[number];
     *incarnation = (struct sim_incarnation){
         .owner = prng_next(&sim->random_client) << 32 | number,
-        .client = client,
+        .endpoint = endpoint,
         .name_bytes = (uint8_t)name_bytes,
     };
     if (name_bytes > 0) {
@@ -383,15 +384,11 @@ record_of(struct sim *sim, struct sim_stream *stream, uint64_t sequence, const c
 
 static void condition_check(struct sim *sim, const struct sim_record *record, bool holds)
 {
-    bool allowed = record->has_more_conditions || (holds && record->unconditional);
-    for (uint32_t i = 0; i < record->condition_count; i++) {
-        allowed = allowed || (record->conditions[i] == sim->offset_end) == holds;
-    }
-    if (!allowed) {
+    if (holds != (!record->conditional || record->expected_offset == sim->offset_end)) {
         sim_violation(sim, "a record on condition of offset %" PRIu64 " is %s at offset %" PRIu64,
-                      record->conditions[0], holds ? "appended" : "refused", sim->offset_end);
+                      record->expected_offset, holds ? "appended" : "refused", sim->offset_end);
     }
-    sim->totals->covers.conditions_held += holds && !record->unconditional;
+    sim->totals->covers.conditions_held += holds && record->conditional;
 }
 
 static void append_apply(struct sim *sim,
@@ -404,13 +401,14 @@ static void append_apply(struct sim *sim,
     struct sim_record *record = record_of(sim, stream, header->sequence, "appends");
     condition_check(sim, record, true);
     entry_body_read(entry, payload_offset, payload, header->bytes);
-    if (header->bytes != record_bytes(sim, header->session, header->sequence) ||
-        !record_is(sim->seed, header->session, header->sequence, payload, header->bytes)) {
+    if (header->bytes != record_bytes(sim, record->payload) ||
+        !record_is(sim, record->payload, payload, header->bytes)) {
         sim_violation(sim, "offset %" PRIu64 " does not hold the bytes that were sent",
                       sim->offset_end);
     }
     ASSERT(sim->offset_end < SIM_OFFSETS_MAX);
-    sim->offsets[sim->offset_end] = (struct sim_offset){header->session, header->sequence};
+    sim->offsets[sim->offset_end] = (struct sim_offset){
+        header->session, header->sequence, record->payload, entry_header_of(entry)->term};
     record->outcome = SIM_APPENDED;
     record->offset = sim->offset_end;
     if (header->session != 0) {

@@ -2,8 +2,8 @@
  * the engine. Nodes and replies to clients are checked against it.
  *
  * A stream is the records of one session, or those that one client appends without a session.
- * Session and number identify a record and determine its bytes. For each record the ledger knows
- * which writers sent it, on which conditions, and what the log decided.
+ * Session and number identify a record. For each record the ledger knows what the newest writer
+ * sent before the log decided, on which condition, and the decision.
  */
 #ifndef TESTS_SIM_LEDGER_H
 #define TESTS_SIM_LEDGER_H
@@ -13,34 +13,32 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define SIM_STREAMS_MAX       4096u
-#define SIM_INCARNATIONS_MAX  4096u
-#define SIM_REGISTERS_MAX     8192u
-#define SIM_CHUNK_RECORDS     64u
-#define SIM_CHUNKS_MAX        4096u
-#define SIM_STREAM_RECORDS    32768u
-#define SIM_STREAM_CHUNKS     (SIM_STREAM_RECORDS / SIM_CHUNK_RECORDS)
-#define SIM_RECORD_CONDITIONS 3u
+#define SIM_STREAMS_MAX      4096u
+#define SIM_INCARNATIONS_MAX 4096u
+#define SIM_REGISTERS_MAX    8192u
+#define SIM_CHUNK_RECORDS    64u
+#define SIM_CHUNKS_MAX       8192u
+#define SIM_STREAM_RECORDS   131072u
+#define SIM_STREAM_CHUNKS    (SIM_STREAM_RECORDS / SIM_CHUNK_RECORDS)
 /* Sequence of a record without a session: client + 1 above these bits, its number below. */
 #define SIM_NUMBER_SHIFT 32u
 
 /* What the log decided about a record. */
 enum sim_outcome { SIM_UNDECIDED, SIM_APPENDED, SIM_REFUSED_RECORD };
 
-/* The reply to a record without a session; it never changes. */
+/* The reply to a record without a session, or a writer's rejection; it never changes. */
 enum sim_reply { SIM_NO_REPLY, SIM_REPLY_OK, SIM_REPLY_REFUSED };
 
 struct sim_record {
-    uint64_t offset; /* Appended: its offset. Refused: the tail at that time. */
-    uint64_t conditions[SIM_RECORD_CONDITIONS]; /* Expected offsets of its conditional requests. */
-    uint32_t epoch;                             /* Highest epoch of the writers that sent it. */
-    uint8_t condition_count;
+    uint64_t offset;  /* Appended: its offset. Refused: the tail at that time. */
+    uint64_t payload; /* See record.c. */
+    uint64_t expected_offset;
+    uint32_t epoch; /* Of the writer that sent this payload. */
     uint8_t outcome;
     uint8_t reply;
     bool sent;
-    bool unconditional;       /* Also sent without a condition. */
-    bool has_more_conditions; /* Sent with more conditions than fit `conditions`. */
-    bool answered;            /* A client got the final reply. */
+    bool conditional;
+    bool answered; /* A client got the final reply. */
 };
 
 /* Consecutive records with one outcome, as the session table keeps them. */
@@ -75,11 +73,9 @@ struct sim_register {
 
 /* One incarnation of a client, known by its random id and its number. */
 struct sim_incarnation {
-    uint64_t owner; /* The low half is the number of the incarnation. */
-    uint64_t session;
+    uint64_t owner;       /* The client's id. Its low half is the number of the incarnation. */
     uint64_t open_epochs; /* Bit n: it requested its session with epoch n (63: or a later one). */
-    uint32_t client;
-    uint32_t epoch;
+    uint32_t endpoint;
     uint8_t name_bytes;
     uint8_t name[SESSION_NAME_MAX];
 };
@@ -87,6 +83,8 @@ struct sim_incarnation {
 struct sim_offset {
     uint64_t session;
     uint64_t sequence;
+    uint64_t payload;
+    uint64_t term;
 };
 
 struct sim_ledger {

@@ -1,6 +1,6 @@
-/* link.c: the ports of the simulated nodes, and the network. It loses, duplicates (also much later,
- * across restarts), delays, reorders, corrupts and truncates frames, and partitions each direction
- * of a link on its own.
+/* link.c: the ports of the simulated nodes and programs, and the network. It loses, duplicates
+ * (also much later, across restarts), delays, reorders, corrupts and truncates frames, and
+ * partitions each direction of a link on its own.
  *
  * A port may read a pinned body at once or much later. Its pages stay pinned until then and must
  * not change. The contents of a frame are checked when it is sent.
@@ -90,6 +90,9 @@ static uint32_t tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t
         uint32_t to = sends[i].to.ipv4 - ADDRESS_BASE;
         ASSERT(to < SIM_ENDPOINTS_MAX);
         ASSERT(sends[i].head_bytes + sends[i].body_bytes <= nic->frame_bytes_max);
+        if (port->endpoint >= SIM_FIRST_PROGRAM) {
+            program_sent(port->sim, port->endpoint - SIM_FIRST_PROGRAM, &sends[i]);
+        }
         if (sends[i].to.port == port_of(port->sim, to)) { /* Else the node has moved. */
             link_send(port->sim, port->endpoint, to, &sends[i], false);
         }
@@ -117,12 +120,12 @@ static const struct nic_ops link_ops = {
     .close = close_nothing,
 };
 
-void link_open(struct sim *sim, struct sim_nic *nic, uint32_t endpoint)
+void link_open(struct sim *sim, struct sim_nic *nic, uint32_t endpoint, uint32_t frame_bytes)
 {
     *nic = (struct sim_nic){
         .nic = {.ops = &link_ops,
                 .self = {link_address(endpoint).ipv4, port_of(sim, endpoint)},
-                .frame_bytes_max = sim->swarm.frame_bytes[endpoint]},
+                .frame_bytes_max = frame_bytes},
         .sim = sim,
         .endpoint = endpoint,
     };
@@ -220,6 +223,9 @@ static uint64_t echo_lag_ns(const struct sim *sim, uint32_t from, uint32_t to)
 static bool is_too_large(const struct sim *sim, const struct sim_frame *frame)
 {
     const struct sim_swarm *swarm = &sim->swarm;
+    if (frame->to >= SIM_FIRST_PROGRAM && frame->to < SIM_UNKNOWN_SENDER) {
+        return frame->bytes > sim->programs[frame->to - SIM_FIRST_PROGRAM].nic.nic.frame_bytes_max;
+    }
     if (frame->from >= swarm->node_count || frame->to >= swarm->node_count) {
         return false;
     }
@@ -366,6 +372,45 @@ static void overtaken_count(struct sim *sim, const struct sim_frame *frame)
     }
 }
 
+/* Returns false if the receive queue is full. */
+static bool rx_push(struct sim *sim, struct sim_nic *nic, uint32_t slot)
+{
+    if (nic->rx_count == SIM_RX_MAX) {
+        sim->totals->faults.rx_overflow++;
+        link_release(sim, slot);
+        return false;
+    }
+    nic->rx[(nic->rx_head + nic->rx_count++) % SIM_RX_MAX] = slot;
+    return true;
+}
+
+/* A node of an old version drops the frames that it does not know. */
+static bool node_deliver(struct sim *sim, uint32_t number, uint32_t slot)
+{
+    struct sim_node *node = &sim->nodes[number];
+    const struct sim_frame *frame = &sim->frames[slot];
+    if (node->state != SIM_UP && node->state != SIM_REPAIRING) {
+        link_release(sim, slot);
+        return false;
+    }
+    if (frame->from >= sim->swarm.node_count) {
+        const struct wire_self self = {
+            .cluster = SIM_CLUSTER, .group = SIM_GROUP, .node = (uint8_t)(number + 1)};
+        struct wire_counters counters = {0};
+        struct wire_frame decoded;
+        enum wire_reason reason =
+            wire_decode(&self, frame->data, frame->bytes, &decoded, &counters);
+        if (reason == WIRE_DROP_ok && upgrade_refuses(node, &decoded)) {
+            sim->totals->covers.frames_too_new++;
+            link_release(sim, slot);
+            return true;
+        }
+        answers_allowed_raise(sim, frame, reason, &decoded);
+    }
+    node_wake(sim, number);
+    return rx_push(sim, &node->nic, slot);
+}
+
 bool link_deliver(struct sim *sim, const struct sim_event *event)
 {
     struct sim_frame *frame = &sim->frames[event->slot];
@@ -380,20 +425,15 @@ bool link_deliver(struct sim *sim, const struct sim_event *event)
         link_release(sim, event->slot);
         return true;
     }
+    if (event->target >= SIM_FIRST_PROGRAM) {
+        struct sim_program *program = &sim->programs[event->target - SIM_FIRST_PROGRAM];
+        program_wake(sim, program);
+        return rx_push(sim, &program->nic, event->slot);
+    }
     if (event->target >= sim->swarm.node_count) {
-        client_receive(sim, event->target - sim->swarm.node_count, frame);
+        scripted_receive(sim, event->target - sim->swarm.node_count, frame);
         link_release(sim, event->slot);
         return true;
     }
-    struct sim_node *node = &sim->nodes[event->target];
-    bool listens = node->state == SIM_UP || node->state == SIM_REPAIRING;
-    if (!listens || node->nic.rx_count == SIM_RX_MAX) {
-        sim->totals->faults.rx_overflow += listens;
-        link_release(sim, event->slot);
-        return false;
-    }
-    answers_allowed_raise(sim, event->target, frame);
-    node->nic.rx[(node->nic.rx_head + node->nic.rx_count++) % SIM_RX_MAX] = event->slot;
-    node_wake(sim, event->target);
-    return true;
+    return node_deliver(sim, event->target, event->slot);
 }

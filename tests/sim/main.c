@@ -158,7 +158,13 @@ static const char *const wanted_states[] = {
     "tails_rebuilt", "crowded_entries", "slots_pinned", "frames_grown", "frames_shrunk",
     "stranger_answers", "frames_foreign", "mendings", "mended", "entries_mended",
     "crash_in_mending", "opened_bounded", "bounds_met", "levels_begun", "levels_raised",
-    "levels_refused", "restated", "tables_partial", "snapshots_installed", NULL,
+    "levels_refused", "restated", "tables_partial", "snapshots_installed",
+    "outcomes_committed", "outcomes_rejected", "outcomes_unsent", "outcomes_unknown",
+    "outcomes_repeated", "requests_repeated", "writers_filled", "writers_fenced",
+    "writers_expired", "writers_timed_out", "writers_full", "writers_reopened", "fetched",
+    "fetched_in_pieces", "fetched_at_tail", "fetched_from_chosen", "fetches_paused",
+    "fetches_completed", "fetches_trimmed", "requests_spanning", "request_pieces", "receipts",
+    "frames_too_new", NULL,
 };
 static const char *const wanted_rare_states[] = {
     "mend_denials", NULL,

@@ -155,7 +155,7 @@ static void request(struct sim *sim, uint32_t leader, struct raft_change change)
     }
     SIM_TRACE(sim, "node %u is asked for change %d of node %u", leader + 1, (int)change.kind,
               change.node);
-    client_send_frame(sim, 0, sim->clients[0].plain, &frame, leader);
+    scripted_send(sim, 0, sim->clients[0].plain, &frame, leader);
 }
 
 /* A node is added with a new or its old log, before or after it starts. */
@@ -237,7 +237,7 @@ static void trim_or_store_position(struct sim *sim, uint32_t leader)
             .position = {WIRE_POSITION_SET, {offset, {(uint8_t)('a' + draw(sim, 4))}}},
         };
     }
-    client_send_frame(sim, 0, sim->clients[0].plain, &frame, leader);
+    scripted_send(sim, 0, sim->clients[0].plain, &frame, leader);
 }
 
 /* Whether a configuration that may be in force has the node. */

@@ -15,13 +15,14 @@
 
 #include <string.h>
 
-#define KIND_OFFSET    6u
-#define FROM_OFFSET    8u
-#define TO_OFFSET      9u
-#define CLUSTER_OFFSET 24u
-#define TERM_OFFSET    56u
-#define SESSION_OFFSET WIRE_HEADER_BYTES /* Of a REQUEST. */
-#define GARBAGE_MAX    2000u
+#define KIND_OFFSET        6u
+#define FROM_OFFSET        8u
+#define TO_OFFSET          9u
+#define CLUSTER_OFFSET     24u
+#define TERM_OFFSET        56u
+#define SESSION_OFFSET     WIRE_HEADER_BYTES /* Of a REQUEST. */
+#define GARBAGE_MAX        2000u
+#define STREAM_NOTICES_MAX 2u /* Frames without records for one READ_RANGE. */
 
 void unknown_sender_begin(struct sim *sim)
 {
@@ -35,27 +36,23 @@ void unknown_sender_begin(struct sim *sim)
 
 /* ---- Limits on what nodes send. ---- */
 
-/* The most frames that one valid request allows in return. */
-static uint32_t answers_max(uint8_t kind)
+/* The most frames that one valid request allows in return. Only the program that received a proof
+ * gets a stream for it. */
+static uint32_t answers_max(const struct wire_frame *request, uint32_t from)
 {
-    return kind == WIRE_REQUEST ? REQUEST_ANSWERS_MAX : 1;
+    if (request->header.kind == WIRE_READ_RANGE && from != SIM_UNKNOWN_SENDER) {
+        return request->read_range.proof == 0 ? 1 : request->read_range.window + STREAM_NOTICES_MAX;
+    }
+    return request->header.kind == WIRE_REQUEST ? REQUEST_ANSWERS_MAX : 1;
 }
 
-void answers_allowed_raise(struct sim *sim, uint32_t node, const struct sim_frame *frame)
+void answers_allowed_raise(struct sim *sim,
+                           const struct sim_frame *frame,
+                           enum wire_reason reason,
+                           const struct wire_frame *decoded)
 {
-    struct wire_self self = {
-        .cluster = SIM_CLUSTER,
-        .group = SIM_GROUP,
-        .node = (uint8_t)(node + 1),
-    };
-    struct wire_counters counters = {0};
-    struct wire_frame decoded;
-    if (frame->from < sim->swarm.node_count) {
-        return;
-    }
-    uint32_t *allowed = &sim->unknown_sender.answers_allowed[node][frame->from];
-    enum wire_reason reason = wire_decode(&self, frame->data, frame->bytes, &decoded, &counters);
-    *allowed += reason == WIRE_DROP_ok ? answers_max(decoded.header.kind) : 0;
+    uint32_t *allowed = &sim->unknown_sender.answers_allowed[frame->to][frame->from];
+    *allowed += reason == WIRE_DROP_ok ? answers_max(decoded, frame->from) : 0;
     *allowed += reason == WIRE_DROP_unknown_sender; /* The node may ask it for the members. */
 }
 
@@ -91,6 +88,7 @@ static bool may_repeat(const struct sim_captured *captured)
 {
     static const uint8_t no_session[8];
     return captured->data[KIND_OFFSET] == WIRE_READ || captured->data[KIND_OFFSET] == WIRE_OPEN ||
+           captured->data[KIND_OFFSET] == WIRE_READ_RANGE ||
            (captured->data[KIND_OFFSET] == WIRE_REQUEST &&
             memcmp(captured->data + SESSION_OFFSET, no_session, sizeof no_session) != 0);
 }

@@ -1,7 +1,8 @@
 /* upgrade.c: feature levels (engine/base/level.h). In half of the seeds all nodes know the newest
  * level from the start, and the cluster begins with it, as a new cluster does. In a quarter the
  * nodes get a new version one by one, while an operator keeps requesting the new level. In the
- * others all nodes know only the first level.
+ * others the nodes keep their versions. The old version knows the first level, or that of release
+ * 0.2.0. Some nodes may try the new one early and return to the old one, so that clients meet both.
  *
  * It has its own random numbers, so the other seeds do not depend on it.
  */
@@ -31,6 +32,7 @@ bool upgrade_is_done(const struct sim *sim)
 void upgrade_begin(struct sim *sim)
 {
     uint64_t draw = prng_below(&sim->random_upgrade, 8);
+    sim->old_level = prng_below(&sim->random_upgrade, 4) == 0 ? LEVEL_MEMBERS : LEVEL_FIRST;
     if (draw < 4) {
         sim->upgrade_ns = 0;
     } else if (draw < 6) {
@@ -39,9 +41,18 @@ void upgrade_begin(struct sim *sim)
     }
 }
 
-uint32_t upgrade_level(const struct sim *sim)
+uint32_t upgrade_level(struct sim *sim, uint32_t number)
 {
-    return sim->now_ns >= sim->upgrade_ns ? LEVEL_NEWEST : LEVEL_FIRST;
+    bool is_early =
+        (sim->swarm.upgraded_set >> number & 1) != 0 && prng_below(&sim->random_upgrade, 4) > 0;
+    return is_early || sim->now_ns >= sim->upgrade_ns ? LEVEL_NEWEST : sim->old_level;
+}
+
+bool upgrade_refuses(const struct sim_node *node, const struct wire_frame *frame)
+{
+    uint8_t kind = frame->header.kind;
+    return node->level < LEVEL_CLIENTS && (kind == WIRE_LEAVE || kind == WIRE_READ_RANGE ||
+                                           (kind == WIRE_REQUEST && frame->request.pipelined));
 }
 
 /* Stop a node of the old version cleanly; it restarts with the new one. */
@@ -51,9 +62,9 @@ static bool restart_one(struct sim *sim)
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         uint32_t number = (first + i) % sim->swarm.node_count;
         struct sim_node *node = &sim->nodes[number];
-        if (node->state == SIM_UP && !node->stops && node->level == LEVEL_FIRST &&
+        if (node->state == SIM_UP && !node->stops && node->level < LEVEL_NEWEST &&
             sim->now_ns >= node->frozen_until_ns) {
-            client_stop_node(sim, number);
+            operator_stop_node(sim, number);
             return true;
         }
     }
@@ -73,7 +84,7 @@ void upgrade_act(struct sim *sim)
         if (sim->nodes[i].state == SIM_UP && sim->nodes[i].leads) {
             struct wire_frame frame = {.header = {.kind = WIRE_UPGRADE},
                                        .upgrade = {.level = LEVEL_NEWEST}};
-            client_send_frame(sim, 0, sim->clients[0].plain, &frame, i);
+            scripted_send(sim, 0, sim->clients[0].plain, &frame, i);
         }
     }
 }

@@ -1,0 +1,245 @@
+/* program.c: programs that use the shipped client, as libthole does: one client on one port, with a
+ * writer (program_writer.c) and a fetch (program_fetch.c).
+ *
+ * A program polls only when it has given the client work, when a frame has arrived, and at the
+ * deadline that the client names. So a deadline that is missing stops it, and one that is always
+ * over makes it spin: both are violations. A program may be killed, and then starts with new
+ * memory.
+ */
+#include "tests/sim/sim.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#define AGAIN_NS  1000u /* Until the next poll, if there is more to do. */
+#define SPINS_MAX 1000u /* Polls in a row that are due at once and do nothing. */
+
+void program_begin(struct sim *sim, uint32_t number)
+{
+    struct sim_program *program = &sim->programs[number];
+    program->number = number;
+    program->client = NULL;
+    program->wake_ns = SIM_NEVER;
+    program->frozen_until_ns = 0;
+    program->next_payload = (uint64_t)(SIM_CLIENTS_MAX + number + 1) << SIM_NUMBER_SHIFT;
+    program->next_sequence = 1;
+    program->herd_left = 0;
+    program->history.count = 0;
+    program->previous.count = 0;
+    program->nic = (struct sim_nic){.sim = sim};
+}
+
+uint64_t program_new_id(struct sim *sim, struct sim_program *program)
+{
+    const struct sim_writing *writing = &program->writing;
+    program->incarnation =
+        ledger_add_incarnation(sim, SIM_FIRST_PROGRAM + program->number,
+                               (const uint8_t *)writing->name, writing->name_bytes);
+    stray_retire(program);
+    sim->totals->covers.incarnations++;
+    SIM_TRACE(sim, "program %u: life %u begins as '%s'", program->number, program->incarnation,
+              writing->name);
+    return sim->ledger.incarnations[program->incarnation].owner;
+}
+
+/* Its configuration file lists the present members. */
+static void client_configure(struct sim *sim, struct client_config *config)
+{
+    struct prng *prng = &sim->random_client;
+    *config = (struct client_config){
+        .cluster = SIM_CLUSTER,
+        .group = SIM_GROUP,
+        .read_timeout_ns = CLIENT_READ_TIMEOUT_NS,
+        .watches_log = true,
+        .follows_members = true,
+    };
+    config->seed = prng_next(prng);
+    config->negotiates = prng_below(prng, 8) > 0;
+    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+        if (members_include(sim, i)) {
+            config->nodes[config->node_count++] =
+                (struct client_node){(uint8_t)(i + 1), node_address(sim, i)};
+        }
+    }
+}
+
+static void program_start(struct sim *sim, struct sim_program *program)
+{
+    static const uint32_t frames[] = {ENTRY_FRAME_BYTES_MIN, FRAME_BYTES_USUAL, FRAME_BYTES_USUAL,
+                                      FRAME_BYTES_MAX};
+    uint32_t frame_bytes = frames[prng_below(&sim->random_client, 4)];
+    frame_bytes =
+        frame_bytes < sim->swarm.frame_bytes_max ? frame_bytes : sim->swarm.frame_bytes_max;
+    link_drop(sim, &program->nic);
+    link_open(sim, &program->nic, SIM_FIRST_PROGRAM + program->number, frame_bytes);
+    sim_memory_clear(program->memory, program->mem.used_bytes);
+    mem_init(&program->mem, program->memory, SIM_MEMORY_BYTES);
+    program->spins = 0;
+    program->frozen_until_ns = 0;
+    writing_choose_name(sim, program);
+    struct client_config config;
+    client_configure(sim, &config);
+    config.id = program_new_id(sim, program);
+    program->client = client_init(&program->mem, &config, &program->nic.nic);
+    writing_start(sim, program);
+    fetching_start(program);
+    mem_seal(&program->mem);
+    program_wake(sim, program);
+}
+
+static void wake_at(struct sim_program *program, uint64_t at_ns)
+{
+    at_ns = at_ns > program->frozen_until_ns ? at_ns : program->frozen_until_ns;
+    program->wake_ns = at_ns < program->wake_ns ? at_ns : program->wake_ns;
+}
+
+void program_wake(struct sim *sim, struct sim_program *program)
+{
+    wake_at(program, sim->now_ns + prng_below(&sim->random_net, sim->swarm.poll_gap_ns + 1));
+}
+
+void program_poll(struct sim *sim, struct sim_program *program)
+{
+    program->wake_ns = SIM_NEVER;
+    if (sim->now_ns < program->frozen_until_ns) {
+        wake_at(program, sim->now_ns);
+        return;
+    }
+    uint32_t work = writing_poll(sim, program);
+    work += fetching_poll(sim, program);
+    const uint64_t deadlines_ns[] = {client_deadline_ns(program->client),
+                                     writer_deadline_ns(program->writing.writer),
+                                     fetching_deadline_ns(program)};
+    for (uint32_t i = 0; i < sizeof deadlines_ns / sizeof deadlines_ns[0]; i++) {
+        wake_at(program, deadlines_ns[i]);
+    }
+    bool is_due = program->wake_ns <= sim->now_ns;
+    program->spins = is_due && work == 0 ? program->spins + 1 : 0;
+    if (program->spins > SPINS_MAX) {
+        program_print(sim, program);
+        sim_violation(sim, "program %u spins: its deadline is over, and a poll does nothing",
+                      program->number);
+    }
+    if (is_due || work > 0) {
+        program->wake_ns = sim->now_ns + AGAIN_NS;
+    }
+}
+
+void program_sent(struct sim *sim, uint32_t number, const struct nic_send *send)
+{
+    static uint8_t bytes[FRAME_BYTES_MAX];
+    struct sim_program *program = &sim->programs[number];
+    memcpy(bytes, send->head, send->head_bytes);
+    if (send->body_bytes > 0) {
+        memcpy(bytes + send->head_bytes, send->body, send->body_bytes);
+    }
+    const struct wire_self self = {
+        .cluster = SIM_CLUSTER,
+        .group = SIM_GROUP,
+        .node = (uint8_t)(send->to.ipv4 - link_address(0).ipv4 + 1),
+    };
+    struct wire_counters counters = {0};
+    struct wire_frame frame;
+    enum wire_reason reason =
+        wire_decode(&self, bytes, send->head_bytes + send->body_bytes, &frame, &counters);
+    if (reason != WIRE_DROP_ok) {
+        sim_violation(sim, "program %u sends an invalid frame: %s", number,
+                      wire_counter_names[reason]);
+    }
+    SIM_TRACE(sim, "program %u -> %u: kind %u, %u bytes", number, self.node, frame.header.kind,
+              send->head_bytes + send->body_bytes);
+    if (frame.header.kind == WIRE_OPEN) {
+        ledger_open(sim, program->incarnation, frame.open.epoch);
+        stray_remember(sim, program, &frame, 0);
+    } else if (frame.header.kind == WIRE_REQUEST) {
+        writing_sent(sim, program, &frame);
+    }
+}
+
+/* A client that has not learned the log's id yet cannot tell a replaced member from a new cluster:
+ * engine/client/log_identity.h. */
+bool program_may_mistake_log(struct sim *sim)
+{
+    sim->totals->covers.logs_mistaken++;
+    return sim->swarm.founder_count != 0;
+}
+
+/* Whether no running member is at an address that the client knows. */
+static bool is_stranded(const struct sim *sim, const struct sim_program *program)
+{
+    bool moves = sim->swarm.founder_count != 0;
+    bool any_runs = false;
+    for (uint32_t i = 0; moves && i < sim->swarm.node_count; i++) {
+        uint8_t id = (uint8_t)(i + 1);
+        bool runs = sim->nodes[i].state == SIM_UP && members_include(sim, i);
+        any_runs = any_runs || runs;
+        if (runs && client_has_node(program->client, id) &&
+            nic_address_equal(client_address(program->client, id), node_address(sim, i))) {
+            return false;
+        }
+    }
+    return any_runs;
+}
+
+void program_act(struct sim *sim, uint32_t number)
+{
+    struct sim_program *program = &sim->programs[number];
+    struct prng *prng = &sim->random_client;
+    if (program->client == NULL || sim_happens(prng, sim->swarm.restart_ppm) ||
+        is_stranded(sim, program)) {
+        program_start(sim, program);
+    }
+    if (stray_act(sim, program) || sim->now_ns < program->frozen_until_ns) {
+        return;
+    }
+    if (sim_happens(prng, sim->swarm.fetch_ppm)) {
+        fetching_act(sim, program);
+    }
+    writing_act(sim, program);
+}
+
+void program_act_calmly(struct sim *sim, uint32_t number)
+{
+    struct sim_program *program = &sim->programs[number];
+    if (program->client == NULL) {
+        return;
+    }
+    if (is_stranded(sim, program)) {
+        program_start(sim, program);
+        program_set_goals(sim, program);
+    }
+    writing_pursue_goal(sim, program);
+}
+
+void program_set_goals(struct sim *sim, struct sim_program *program)
+{
+    if (program->client != NULL) {
+        program->writing.goal = program->writing.accepted;
+        fetching_set_goal(sim, program);
+    }
+}
+
+bool program_is_settled(const struct sim *sim, const struct sim_program *program)
+{
+    const struct sim_writing *writing = &program->writing;
+    return program->client == NULL ||
+           (writing->goal == SIM_NEVER && writing->reported == writing->accepted &&
+            fetching_is_settled(sim, program));
+}
+
+void program_print(const struct sim *sim, const struct sim_program *program)
+{
+    const struct sim_writing *writing = &program->writing;
+    const struct sim_fetching *fetching = &program->fetching;
+    if (program->client == NULL) {
+        return;
+    }
+    fprintf(stderr,
+            "  program %u: %s, life %u, leader %u, writer in state %d with %u records, fetch in "
+            "phase %d from node %u at offset %" PRIu64 " of %" PRIu64 "\n",
+            program->number, program_is_settled(sim, program) ? "settled" : "waits",
+            program->incarnation, client_leader(program->client),
+            (int)writer_state(writing->writer), writer_pending(writing->writer),
+            (int)fetching->phase, fetching->fetch.config.node, fetching->next, sim->offset_end);
+}

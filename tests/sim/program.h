@@ -1,0 +1,66 @@
+/* program.h: parts of struct sim_program (sim.h), a program that uses the shipped client. */
+#ifndef TESTS_SIM_PROGRAM_H
+#define TESTS_SIM_PROGRAM_H
+
+#include "engine/client/fetch.h"
+#include "engine/client/writer.h"
+
+#define SIM_PENDING_MAX    4096u /* Records of one writer without an outcome. */
+#define SIM_REMEMBERED_MAX 16u   /* Frames of one incarnation that stray.c may repeat. */
+
+/* A record that the writer has accepted. */
+struct sim_accepted {
+    uint64_t payload;
+    uint64_t expected_offset;
+    uint64_t accepted_ns;
+    uint64_t session; /* As in its request; 0: it was not sent. */
+    uint64_t sequence;
+    uint32_t epoch;
+    bool conditional;
+    bool starts_call;
+};
+
+/* program_writer.c. Records are counted as in writer_outcome.first_number. */
+struct sim_writing {
+    struct writer *writer;
+    uint64_t timeout_ns;
+    uint32_t records_max;
+    uint64_t accepted;
+    uint64_t reported;
+    uint64_t sent_session; /* The session of the newest request ... */
+    uint64_t sent_end;     /* ... and one above its last sequence number. */
+    uint64_t offset_end;   /* One above the last offset that an outcome named. */
+    uint64_t reopen_ns;    /* The writer has stopped, and stays so until then; 0: it has not. */
+    uint64_t goal;         /* Liveness: a record from this one on must commit; SIM_NEVER: none. */
+    bool call_is_refused;  /* A record of the last reported call failed its condition. */
+    uint32_t name_bytes;
+    char name[SESSION_NAME_MAX + 1];
+    struct sim_accepted records[SIM_PENDING_MAX];
+};
+
+enum sim_fetch_phase { SIM_NO_FETCH, SIM_VIEWING, SIM_FETCHING, SIM_PAUSED };
+
+/* program_fetch.c */
+struct sim_fetching {
+    enum sim_fetch_phase phase;
+    struct fetch fetch;
+    struct mem mem;
+    uint64_t floor; /* End of the committed records when the fetch began. */
+    uint64_t next;  /* The offset that it must deliver next. */
+    uint64_t end;
+    uint64_t pause_at; /* The callback pauses the fetch before this offset. */
+    uint64_t goal;     /* Liveness: it must get here; SIM_NEVER: not yet set. */
+};
+
+/* stray.c: an OPEN or a REQUEST, without its records. */
+struct sim_remembered {
+    struct wire_frame frame;
+    uint64_t payload; /* Of the first record. */
+};
+
+struct sim_history {
+    uint64_t count;
+    struct sim_remembered frames[SIM_REMEMBERED_MAX]; /* The newest ones. */
+};
+
+#endif

@@ -1,0 +1,390 @@
+/* program_writer.c: gives records to the shipped writer, and checks each of its outcomes against
+ * the ledger.
+ *
+ * The ledger learns of a record when its request leaves the port, with the payload and the
+ * condition that the program gave to the writer. So a record that was never sent cannot be in the
+ * log, and one that has an outcome cannot be sent for the first time.
+ */
+#include "tests/sim/sim.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define REWIND_MAX       64u  /* How far below the next number an incarnation may begin ... */
+#define REWIND_ALL_MAX   300u /* ... or, half of the time, this far. */
+#define CALL_BYTES_MAX   (512u * 1024u)
+#define PATIENT_NS       3600000000000ull /* A timeout that no seed reaches. */
+#define CALM_PAUSE_TIMES 8u /* Without faults a program reopens its writer so much later. */
+
+static struct sim_accepted *accepted_at(struct sim_writing *writing, uint64_t number)
+{
+    ASSERT(number >= writing->reported);
+    ASSERT(number < writing->accepted);
+    return &writing->records[number % SIM_PENDING_MAX];
+}
+
+/* ---- Opening. ---- */
+
+void writing_choose_name(struct sim *sim, struct sim_program *program)
+{
+    struct sim_writing *writing = &program->writing;
+    struct prng *prng = &sim->random_client;
+    writing->name[0] = '\0';
+    writing->name_bytes = 0;
+    if (!sim_happens(prng, sim->swarm.anonymous_ppm)) {
+        uint32_t which = sim->swarm.names == 0 ? 100 + program->number
+                                               : (uint32_t)prng_below(prng, sim->swarm.names);
+        writing->name_bytes =
+            (uint32_t)snprintf(writing->name, sizeof writing->name, "session %u", which);
+    }
+}
+
+/* The writer is idle. It may begin below the number at which the previous incarnation ended. */
+static void incarnation_begin(struct sim *sim, struct sim_program *program)
+{
+    struct sim_writing *writing = &program->writing;
+    struct prng *prng = &sim->random_client;
+    writing->sent_session = 0;
+    writing->reopen_ns = 0;
+    if (!sim->calm && writing->name_bytes > 0 && sim_happens(prng, sim->swarm.rewind_ppm)) {
+        uint64_t distance =
+            prng_below(prng, 2) == 0 ? REWIND_ALL_MAX : prng_below(prng, REWIND_MAX);
+        uint64_t next = program->next_sequence;
+        writer_set_first(writing->writer, next > distance ? next - distance : 1);
+    }
+    if (prng_below(prng, 2) == 0) {
+        writer_open(writing->writer, sim->now_ns);
+    }
+}
+
+void writing_start(struct sim *sim, struct sim_program *program)
+{
+    static const uint32_t records[] = {1, 16, 256, SIM_PENDING_MAX, SIM_PENDING_MAX};
+    static const uint32_t bytes[] = {WRITER_BYTES_MIN, 256u * 1024, 1024u * 1024};
+    struct sim_writing *writing = &program->writing;
+    struct prng *prng = &sim->random_client;
+    uint64_t unit_ns = sim->swarm.election_max_ns;
+    writing->timeout_ns =
+        prng_below(prng, 2) == 0 ? PATIENT_NS : prng_between(prng, 2 * unit_ns, 20 * unit_ns);
+    struct writer_config config = {
+        .client = program->client,
+        .name = (const uint8_t *)writing->name,
+        .name_bytes = writing->name_bytes,
+        .timeout_ns = writing->timeout_ns,
+    };
+    config.records_max = records[prng_below(prng, 5)];
+    config.bytes_max = bytes[prng_below(prng, 3)];
+    config.stops_at_refused = prng_below(prng, 8) == 0;
+    writing->writer = writer_init(&program->mem, &config);
+    writing->records_max = config.records_max;
+    writing->accepted = 0;
+    writing->reported = 0;
+    writing->offset_end = 0;
+    writing->goal = SIM_NEVER;
+    writing->call_is_refused = false;
+    incarnation_begin(sim, program);
+}
+
+/* Returns whether the writer accepts records. */
+static bool reopen_if_due(struct sim *sim, struct sim_program *program)
+{
+    struct sim_writing *writing = &program->writing;
+    if (!writer_is_stopped(writing->writer)) {
+        return true;
+    }
+    if (writing->reopen_ns == 0 || sim->now_ns < writing->reopen_ns) {
+        return false;
+    }
+    writer_reopen(writing->writer, program_new_id(sim, program));
+    sim->totals->covers.writers_reopened++;
+    incarnation_begin(sim, program);
+    program_wake(sim, program);
+    return true;
+}
+
+/* ---- Appending. ---- */
+
+/* One call of the writer, with at most `count` records. `expected_offset`: SIM_NEVER for none. */
+static void
+append(struct sim *sim, struct sim_program *program, uint32_t count, uint64_t expected_offset)
+{
+    static uint8_t bytes[CALL_BYTES_MAX];
+    static struct client_record records[SIM_PENDING_MAX];
+    struct sim_writing *writing = &program->writing;
+    bool conditional = expected_offset != SIM_NEVER;
+    uint32_t offered_max = writing->records_max - writer_pending(writing->writer) + 1;
+    count = count < offered_max ? count : offered_max;
+    uint32_t filled = 0;
+    for (uint32_t at = 0; filled < count && at + RECORD_BYTES_MAX <= sizeof bytes; filled++) {
+        uint64_t payload = program->next_payload + filled;
+        records[filled] =
+            (struct client_record){.payload = bytes + at, .bytes = record_bytes(sim, payload)};
+        record_fill(sim, payload, bytes + at, records[filled].bytes);
+        at += records[filled].bytes;
+    }
+    uint32_t accepted = conditional ? writer_append_expecting(writing->writer, sim->now_ns, records,
+                                                              filled, expected_offset)
+                                    : writer_append(writing->writer, sim->now_ns, records, filled);
+    sim->totals->covers.writers_filled += accepted < filled;
+    for (uint32_t i = 0; i < accepted; i++) {
+        *accepted_at(writing, writing->accepted++) = (struct sim_accepted){
+            .payload = program->next_payload++,
+            .expected_offset = conditional ? expected_offset + i : 0,
+            .accepted_ns = sim->now_ns,
+            .conditional = conditional,
+            .starts_call = i == 0,
+        };
+        sim->totals->covers.large_records += records[i].bytes > sim->swarm.small_max;
+    }
+    if (accepted > 0) {
+        program_wake(sim, program);
+    }
+}
+
+void writing_act(struct sim *sim, struct sim_program *program)
+{
+    const struct sim_swarm *swarm = &sim->swarm;
+    struct prng *prng = &sim->random_client;
+    /* The sequence numbers of a session are at most the records of all programs that share it. */
+    uint64_t used = (program->next_payload & UINT32_MAX) + SIM_PENDING_MAX;
+    if (!reopen_if_due(sim, program) || used > SIM_PROGRAM_RECORDS) {
+        return;
+    }
+    uint64_t count = sim_happens(prng, swarm->burst_ppm)
+                         ? prng_between(prng, 1, swarm->burst_max)
+                         : prng_between(prng, swarm->records_min, swarm->records_max);
+    uint64_t expected_offset = SIM_NEVER;
+    if (sim_happens(prng, swarm->condition_ppm)) {
+        /* Mostly the offset that the record gets if no other client writes. */
+        expected_offset = prng_below(prng, 3) > 0
+                              ? sim->offset_end + writer_pending(program->writing.writer)
+                              : prng_below(prng, sim->offset_end + 2);
+    }
+    append(sim, program, (uint32_t)count, expected_offset);
+}
+
+void writing_pursue_goal(struct sim *sim, struct sim_program *program)
+{
+    struct sim_writing *writing = &program->writing;
+    if (writing->goal != SIM_NEVER && writing->reported == writing->accepted &&
+        reopen_if_due(sim, program)) {
+        append(sim, program, 1, SIM_NEVER);
+    }
+}
+
+/* ---- Requests. ---- */
+
+void writing_sent(struct sim *sim, struct sim_program *program, const struct wire_frame *frame)
+{
+    struct sim_writing *writing = &program->writing;
+    const struct wire_request *request = &frame->request;
+    uint64_t end = request->first_sequence + request->record_count;
+    if (request->session == writing->sent_session && end <= writing->sent_end) {
+        return;
+    }
+    /* Every record behind the request's first one has the next number, or will get it. */
+    uint64_t distance = writer_next_sequence(writing->writer) - request->first_sequence;
+    if (distance < request->record_count || distance > writing->accepted - writing->reported) {
+        sim_violation(sim, "program %u sends record %" PRIu64 ", which its writer does not have",
+                      program->number, request->first_sequence);
+    }
+    uint64_t first = writing->accepted - distance;
+    for (uint32_t i = 0; i < request->record_count; i++) {
+        struct sim_accepted *record = accepted_at(writing, first + i);
+        if (record->session != 0) {
+            sim_violation(sim, "program %u sends record %" PRIu64 " again under another number",
+                          program->number, record->sequence);
+        }
+        record->session = request->session;
+        record->sequence = request->first_sequence + i;
+        record->epoch = request->epoch;
+        ledger_send(sim, &(struct sim_sending){
+                             .session = record->session,
+                             .sequence = record->sequence,
+                             .payload = record->payload,
+                             .expected_offset = record->expected_offset,
+                             .epoch = record->epoch,
+                             .conditional = record->conditional,
+                         });
+    }
+    SIM_TRACE(sim, "program %u: life %u sends %u records from %" PRIu64 ", %u bytes",
+              program->number, program->incarnation, request->record_count, request->first_sequence,
+              request->request_bytes);
+    writing->sent_session = request->session;
+    writing->sent_end = end;
+    sim->totals->covers.requests_spanning +=
+        request->record_count > 1 && frame->payload_bytes < request->request_bytes;
+    stray_remember(sim, program, frame, accepted_at(writing, first)->payload);
+}
+
+/* ---- Outcomes. ---- */
+
+/* `is_own`: the ledger's record is this one, and not an earlier writer's with the same number. */
+static const char *committed_fault(struct sim_writing *writing,
+                                   const struct sim_record *known,
+                                   bool is_own,
+                                   const struct writer_outcome *outcome)
+{
+    if (!outcome->offset_known) {
+        return is_own || known->outcome == SIM_UNDECIDED ? "has no offset" : NULL;
+    }
+    if (known->outcome != SIM_APPENDED || known->offset != outcome->first_offset) {
+        return "is not at the reported offset";
+    }
+    if (is_own && known->offset < writing->offset_end) {
+        return "is in the log before an earlier record";
+    }
+    writing->offset_end = is_own ? known->offset + 1 : writing->offset_end;
+    return NULL;
+}
+
+static const char *
+rejected_fault(struct sim_record *known, bool is_own, const struct writer_outcome *outcome)
+{
+    if (outcome->status == WIRE_CONDITION) {
+        bool agrees = known->outcome == SIM_REFUSED_RECORD && known->offset == outcome->detail;
+        return agrees ? NULL : "was not refused at the reported tail";
+    }
+    if (is_own && known->outcome == SIM_APPENDED) {
+        return "is in the log";
+    }
+    /* After `full` a late copy of the request may still be accepted: writer.h. */
+    if (is_own && outcome->status != WIRE_FULL) {
+        known->reply = SIM_REPLY_REFUSED;
+    }
+    return NULL;
+}
+
+/* What contradicts the outcome of one record; NULL: nothing. */
+static const char *outcome_fault(struct sim *sim,
+                                 struct sim_writing *writing,
+                                 const struct sim_accepted *record,
+                                 const struct writer_outcome *outcome)
+{
+    bool is_refusal = outcome->result == WRITER_REJECTED && outcome->status == WIRE_CONDITION;
+    if (record->session == 0) {
+        bool is_rest = record->conditional && !record->starts_call && writing->call_is_refused;
+        bool agrees = is_refusal ? is_rest : writer_is_stopped(writing->writer);
+        return agrees && outcome->result != WRITER_COMMITTED ? NULL : "was never sent";
+    }
+    if (outcome->first_sequence != record->sequence) {
+        return "was sent under another number";
+    }
+    struct sim_stream *stream = ledger_session(sim, record->session);
+    struct sim_record *known = ledger_record(sim, stream, record->sequence);
+    bool is_own = known->payload == record->payload;
+    bool is_repeat = record->sequence < ledger_register(sim, stream, record->epoch)->next_sequence;
+    if (!is_own && !is_repeat && (is_refusal || outcome->result == WRITER_COMMITTED)) {
+        return "has the outcome of a later writer's record";
+    }
+    switch (outcome->result) {
+    case WRITER_COMMITTED:
+        sim->totals->covers.outcomes_repeated += is_repeat;
+        return committed_fault(writing, known, is_own, outcome);
+    case WRITER_REJECTED:
+        return rejected_fault(known, is_own, outcome);
+    case WRITER_UNSENT:
+        return "was sent";
+    case WRITER_UNKNOWN:
+        break;
+    }
+    return writer_is_stopped(writing->writer) ? NULL : "is given up by a writer that continues";
+}
+
+static void outcome_check(void *context, const struct writer_outcome *outcome)
+{
+    static const char *const results[] = {"committed", "rejected", "unsent", "unknown"};
+    struct sim_program *program = context;
+    struct sim_writing *writing = &program->writing;
+    struct sim *sim = program->nic.sim;
+    struct sim_cover_counters *covers = &sim->totals->covers;
+    uint64_t *const counters[] = {&covers->outcomes_committed, &covers->outcomes_rejected,
+                                  &covers->outcomes_unsent, &covers->outcomes_unknown};
+    if (outcome->first_number != writing->reported || outcome->count == 0 ||
+        outcome->count > writing->accepted - writing->reported) {
+        sim_violation(sim, "program %u gets the outcome of record %" PRIu64 " instead of %" PRIu64,
+                      program->number, outcome->first_number, writing->reported);
+    }
+    SIM_TRACE(sim, "program %u: %u records from %" PRIu64 " are %s: %s", program->number,
+              outcome->count, outcome->first_sequence, results[outcome->result],
+              wire_status_name(outcome->status));
+    *counters[outcome->result] += outcome->count;
+    struct writer_outcome one = *outcome;
+    for (uint32_t i = 0; i < outcome->count; i++) {
+        const struct sim_accepted *record = accepted_at(writing, writing->reported);
+        const char *fault = outcome_fault(sim, writing, record, &one);
+        if (fault != NULL) {
+            sim_violation(sim, "program %u: record %" PRIu64 " is %s ('%s'), but it %s",
+                          program->number, one.first_sequence, results[one.result],
+                          wire_status_name(one.status), fault);
+        }
+        writing->reported++;
+        writing->call_is_refused = (writing->call_is_refused && !record->starts_call) ||
+                                   (one.result == WRITER_REJECTED && one.status == WIRE_CONDITION);
+        one.first_sequence += one.first_sequence != 0;
+        one.first_offset++;
+    }
+    if (outcome->result == WRITER_COMMITTED) {
+        program->next_sequence = one.first_sequence;
+        writing->goal = writing->reported > writing->goal ? SIM_NEVER : writing->goal;
+    }
+}
+
+/* The writer has just stopped. Its oldest record had waited for `waited_ns`. */
+static void stop_check(struct sim *sim, struct sim_program *program, uint64_t waited_ns)
+{
+    struct sim_writing *writing = &program->writing;
+    struct writer *writer = writing->writer;
+    struct sim_cover_counters *covers = &sim->totals->covers;
+    const struct sim_stream *stream = ledger_session(sim, writer_session(writer));
+    bool has_reason = true;
+    switch (writer_state(writer)) {
+    case WRITER_FENCED:
+        has_reason = stream != NULL && stream->epoch > writer_epoch(writer);
+        covers->writers_fenced++;
+        break;
+    case WRITER_EXPIRED:
+        has_reason = writer_log_changed(writer) ? program_may_mistake_log(sim)
+                                                : stream != NULL && stream->ended;
+        covers->writers_expired++;
+        break;
+    case WRITER_TIMED_OUT:
+        has_reason = waited_ns >= writing->timeout_ns;
+        covers->writers_timed_out++;
+        break;
+    case WRITER_FULL: /* Only an operator can make room for a name. */
+        writing->goal = writer_names_max(writer) != 0 ? SIM_NEVER : writing->goal;
+        covers->writers_full++;
+        break;
+    case WRITER_REFUSED:
+    case WRITER_GAP:
+    case WRITER_IDLE:
+    case WRITER_OPENING:
+    case WRITER_OPEN:
+        break;
+    }
+    SIM_TRACE(sim, "program %u: its writer stops in state %d", program->number,
+              (int)writer_state(writer));
+    if (!has_reason || writing->reported != writing->accepted) {
+        sim_violation(sim, "the writer of program %u stops in state %d without %s", program->number,
+                      (int)writer_state(writer), has_reason ? "all outcomes" : "a reason");
+    }
+    uint64_t most_ns = sim->swarm.election_min_ns * (sim->calm ? CALM_PAUSE_TIMES : 1);
+    writing->reopen_ns = sim->now_ns + prng_below(&sim->random_client, most_ns);
+}
+
+uint32_t writing_poll(struct sim *sim, struct sim_program *program)
+{
+    struct sim_writing *writing = &program->writing;
+    bool waits = writing->reported < writing->accepted;
+    uint64_t since_ns = waits ? accepted_at(writing, writing->reported)->accepted_ns : sim->now_ns;
+    const struct writer_counters *counters = writer_counters(writing->writer);
+    const struct writer_counters before = *counters;
+    uint32_t work = writer_poll(writing->writer, sim->now_ns, outcome_check, program);
+    sim->totals->covers.requests_repeated += counters->requests_repeated - before.requests_repeated;
+    sim->totals->covers.request_pieces += counters->pieces - before.pieces;
+    if (writer_is_stopped(writing->writer) && writing->reopen_ns == 0) {
+        stop_check(sim, program, sim->now_ns - since_ns);
+    }
+    return work;
+}
