@@ -1,13 +1,10 @@
 /* cmd_append.c: `thole append`: append the lines of stdin, one record a line.
  *
- * Lines are appended through a session, and their offsets are printed in the order of the lines. A
- * session keeps only the offsets of its newest records. While the offset of an older one is looked
- * up in the log, no further line is appended, and later outcomes are held back.
+ * The command reads stdin and prints offsets while records are under way. While it searches the log
+ * for the offset of a repeated line (append_outcomes.c), it appends no further line.
  */
 #include "engine/admin/command.h"
-#include "engine/cli/append_fault.h"
-#include "engine/cli/lines.h"
-#include "engine/cli/recall.h"
+#include "engine/cli/append.h"
 
 #include "engine/base/clock.h"
 #include "engine/base/units.h"
@@ -18,39 +15,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#define APPEND_TIMEOUT_NS 30000000000u
-#define APPEND_LINES_MAX  RECALL_RECORDS_MAX /* In the writer at once. */
-#define APPEND_BYTES_MAX  (512u * 1024u)
-#define APPEND_NUMBER_MAX (CLIENT_OFFSET_MAX / 2) /* Counting on from it cannot overflow. */
-
-struct append_arguments {
-    const char *path;
-    const char *session;
-    uint64_t first; /* Number of line 1 in the session; 0: the session's next. */
-    uint64_t expected;
-    uint64_t timeout_ns;
-    bool expects;
-    bool json;
-};
-
-struct append {
-    struct append_arguments arguments;
-    struct connect connect;
-    struct lines lines;
-    struct writer *writer;
-    struct client_record *records; /* APPEND_LINES_MAX: the lines read last. */
-    uint32_t record_count;
-    uint32_t record_next; /* The first of them that the writer has not accepted. */
-    uint64_t accepted;    /* Lines that the writer has accepted. */
-    uint64_t acked;       /* Lines whose offset is printed. */
-    uint64_t first;       /* Number of line 1 in the session; 0: not known yet. */
-    uint64_t doubted;     /* Lines up to this one may be in the log. */
-    bool failed;
-    struct writer_outcome failure; /* Of the first line that is not in the log. */
-    uint32_t held_count;
-    struct writer_outcome *held; /* APPEND_LINES_MAX; the offset of the first is to be looked up. */
-    struct recall recall;
-};
+#define APPEND_TIMEOUT_NS   30000000000u
+#define APPEND_MEMORY_BYTES (8u * 1024u * 1024u)
+#define APPEND_NUMBER_MAX   (CLIENT_OFFSET_MAX / 2) /* Counting on from it cannot overflow. */
 
 enum { KEY_TIMEOUT = 256, KEY_SESSION, KEY_FIRST, KEY_EXPECT };
 
@@ -82,37 +49,38 @@ parse_number(struct argp_state *state, const char *flag, const char *value, uint
 
 static error_t append_parse(int key, char *value, struct argp_state *state)
 {
-    struct append_arguments *arguments = state->input;
+    struct append *append = state->input;
     switch (key) {
     case KEY_SESSION:
-        arguments->session = value;
+        append->options.session = value;
         if (value[0] == '\0' || strlen(value) > SESSION_NAME_MAX) {
             argp_error(state, "--session: `%s` does not have 1 to %u bytes", value,
                        SESSION_NAME_MAX);
         }
         return 0;
     case KEY_FIRST:
-        arguments->first = parse_number(state, "--first", value, 1);
+        append->first = parse_number(state, "--first", value, 1);
         return 0;
     case KEY_EXPECT:
-        arguments->expected = parse_number(state, "--expect", value, 0);
-        arguments->expects = true;
+        append->expected = parse_number(state, "--expect", value, 0);
+        append->expects = true;
         return 0;
     case KEY_TIMEOUT:
-        if (!units_parse_duration(value, &arguments->timeout_ns) || arguments->timeout_ns == 0) {
+        if (!units_parse_duration(value, &append->options.timeout_ns) ||
+            append->options.timeout_ns == 0) {
             argp_error(state, "--timeout: `%s` is not " UNITS_DURATION_FORM, value);
         }
         return 0;
     case 'j':
-        arguments->json = true;
+        append->json = true;
         return 0;
     case ARGP_KEY_END:
-        if (arguments->first != 0 && arguments->session == NULL) {
+        if (append->first != 0 && append->options.session == NULL) {
             argp_error(state, "--first is a number in a session, and needs --session NAME");
         }
-        return command_parse_config(key, value, state, &arguments->path);
+        return command_parse_config(key, value, state, &append->options.config_path);
     default:
-        return command_parse_config(key, value, state, &arguments->path);
+        return command_parse_config(key, value, state, &append->options.config_path);
     }
 }
 
@@ -135,265 +103,123 @@ static const struct argp append_argp = {
         "Example:\n  thole append -c cluster.ini --session orders --first 1 < orders.txt",
 };
 
-/* ---- Outcomes. ---- */
-
-static void print_offset(struct append *append, uint64_t offset)
+static bool has_lines(const struct append *append)
 {
-    bool json = append->arguments.json;
-    printf("%s%" PRIu64 "%s\n", json ? "{\"offset\":" : "", offset, json ? "}" : "");
-    append->acked++;
+    return append->record_next < append->record_count;
 }
 
-static void record_failure(struct append *append, const struct writer_outcome *outcome)
+static bool input_is_over(const struct append *append)
 {
-    if (!append->failed) {
-        append->failed = true;
-        append->failure = *outcome;
-    }
-    if (outcome->result == WRITER_UNKNOWN || outcome->result == WRITER_COMMITTED) {
-        append->doubted = outcome->first_number + outcome->count;
-    }
+    return append->lines.ended || append->lines.too_long;
 }
 
-/* Whether the numbers of these lines were used so long ago that the session no longer keeps the
- * offsets. */
-static bool needs_lookup(const struct writer_outcome *outcome)
+/* Get further lines if none are left. Never blocks. Returns the code of the fault. */
+static int refill(struct append *append, struct fault *fault)
 {
-    return outcome->result == WRITER_COMMITTED && !outcome->offset_known;
-}
-
-static void handle_outcome(void *context, const struct writer_outcome *outcome)
-{
-    struct append *append = context;
-    if (append->first == 0 && outcome->first_sequence != 0) {
-        append->first = outcome->first_sequence - outcome->first_number;
-    }
-    if (append->held_count > 0 || (needs_lookup(outcome) && !append->failed)) {
-        ASSERT(append->held_count < APPEND_LINES_MAX);
-        append->held[append->held_count++] = *outcome;
-        return;
-    }
-    if (append->failed || outcome->result != WRITER_COMMITTED) {
-        record_failure(append, outcome);
-        return;
-    }
-    for (uint32_t i = 0; i < outcome->count; i++) {
-        print_offset(append, outcome->first_offset + i);
-    }
-    fflush(stdout);
-}
-
-static struct append_view make_view(const struct append *append)
-{
-    return (struct append_view){
-        .connect = &append->connect,
-        .writer = append->writer,
-        .session = append->arguments.session,
-        .first = append->first,
-        .timeout_ns = append->arguments.timeout_ns,
-        .expects = append->arguments.expects,
-        .expected = append->arguments.expected,
-        .acked = append->acked,
-        .doubted = append->doubted,
-    };
-}
-
-/* Look up the offsets of lines in the log, and print them. Returns the code of the fault. */
-static int
-print_lookup(struct append *append, const struct writer_outcome *outcome, struct fault *fault)
-{
-    struct recall *recall = &append->recall;
-    struct fault why = {0};
-    struct recall_range range = {
-        .session = writer_session(append->writer),
-        .first = outcome->first_sequence,
-        .count = outcome->count,
-    };
-    int result = recall_find(recall, &range, &why);
-    for (uint32_t i = 0; i < recall->found; i++) {
-        print_offset(append, recall->offsets[i]);
-    }
-    fflush(stdout);
-    uint64_t missing = outcome->first_number + recall->found + 1;
-    if (result != 0) {
-        fault_set(fault, why.code,
-                  "the number of line %" PRIu64
-                  " was used before, but the log could not be searched for that record: %s",
-                  missing, why.text);
-    } else if (recall->found < outcome->count) {
-        fault_set(fault, FAULT_FAILED,
-                  "line %" PRIu64 " cannot be appended: its number %" PRIu64
-                  " was used before, and that record was trimmed or refused by --expect. Continue "
-                  "with a later --first; the numbers of lines up to %" PRIu64 " are used",
-                  missing, outcome->first_sequence + recall->found,
-                  outcome->first_number + outcome->count);
+    while (!has_lines(append)) {
+        append->record_count = lines_next(&append->lines, append->records, APPEND_LINES_MAX);
+        append->record_next = 0;
+        if (has_lines(append) || input_is_over(append) || !lines_ready(&append->lines)) {
+            break;
+        }
+        int result = lines_read(&append->lines);
+        if (result != 0) {
+            fault_set(fault, FAULT_ENVIRONMENT, "cannot read line %" PRIu64 " from stdin: %s",
+                      append->accepted + 1, strerror(-result));
+            break;
+        }
     }
     return fault->code;
 }
 
-/* The writer has nothing under way: process the held outcomes. Returns the code of the fault. */
-static int release_held(struct append *append, struct fault *fault)
+/* Pass lines to the library until it is full or stdin has none. Returns how many. */
+static uint32_t pass_lines(struct append *append, struct fault *fault)
 {
-    uint32_t count = append->held_count;
-    append->held_count = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        const struct writer_outcome *outcome = &append->held[i];
-        if (!needs_lookup(outcome) || append->failed) {
-            handle_outcome(append, outcome);
-        } else if (print_lookup(append, outcome, fault) != 0) {
-            return fault->code;
+    uint64_t before = append->accepted;
+    while (refill(append, fault) == 0 && has_lines(append)) {
+        uint64_t expected = append->expected + append->accepted;
+        const struct thole_burst burst = {
+            .records = append->records + append->record_next,
+            .count = append->record_count - append->record_next,
+            .expected_offset = append->expects ? &expected : NULL,
+        };
+        int result = thole_append_burst(append->client, clock_now_ns(), &burst);
+        if (result == -ESHUTDOWN && append->settled == append->accepted) {
+            append->failed = true;
+            append->failure = thole_refusal(append->client);
         }
+        if (result < 0) {
+            break;
+        }
+        append->record_next += (uint32_t)result;
+        append->accepted += (uint32_t)result;
     }
-    return 0;
+    return (uint32_t)(append->accepted - before);
 }
 
-/* ---- Lines. ---- */
-
-/* Pass lines to the writer, as many as it accepts. Returns how many. */
-static uint32_t pass_lines(struct append *append, uint64_t now_ns)
+static bool is_done(const struct append *append)
 {
-    if (append->record_next == append->record_count) {
-        append->record_count = lines_next(&append->lines, append->records, APPEND_LINES_MAX);
-        append->record_next = 0;
-    }
-    const struct client_record *next = append->records + append->record_next;
-    uint32_t count = append->record_count - append->record_next;
-    uint64_t expected = append->arguments.expected + append->accepted;
-    uint32_t accepted = count == 0 ? 0
-                        : append->arguments.expects
-                            ? writer_append_expecting(append->writer, now_ns, next, count, expected)
-                            : writer_append(append->writer, now_ns, next, count);
-    append->record_next += accepted;
-    append->accepted += accepted;
-    return accepted;
+    return append->settled == append->accepted &&
+           (append->failed || (input_is_over(append) && !has_lines(append)));
 }
 
-/* The writer has nothing under way. If it has stopped, the line that waits for it has failed. */
-static void fail_waiting_line(struct append *append)
-{
-    if (writer_is_stopped(append->writer) && append->record_next < append->record_count) {
-        struct writer_outcome refusal = writer_refusal(append->writer);
-        record_failure(append, &refusal);
-    }
-}
-
-/* Whether more lines can be read: the previous ones are with the writer, and none has failed. */
-static bool needs_lines(const struct append *append)
-{
-    return append->record_next == append->record_count && !append->lines.ended &&
-           !append->lines.too_long && !append->failed && append->held_count == 0;
-}
-
-/* Read more lines. Never blocks, so that an idle client still learns the members. Returns 1 when it
- * has read, 0 when not, or -errno. */
-static int read_lines(struct append *append)
-{
-    if (!needs_lines(append) || !lines_ready(&append->lines)) {
-        return 0;
-    }
-    int result = lines_read(&append->lines);
-    return result == 0 ? 1 : result;
-}
-
-/* Append until stdin ends, or a line fails: then append->failure says why. Returns the code of the
- * fault, which covers every other reason. */
-static int append_lines(struct append *append, struct fault *fault)
+/* Append until stdin ends, a line fails, stdout fails, or the fault is set. */
+static void append_lines(struct append *append, struct fault *fault)
 {
     for (;;) {
-        bool blocked = append->failed || append->held_count > 0;
-        uint64_t now_ns = clock_now_ns();
-        uint32_t work = blocked ? 0 : pass_lines(append, now_ns);
-        work += writer_poll(append->writer, now_ns, handle_outcome, append);
-        if (ferror(stdout) != 0) {
-            fault_set(fault, FAULT_ENVIRONMENT,
-                      "cannot write to stdout: the offsets of lines up to %" PRIu64
-                      " are lost, but these lines are in the log; later ones may be",
-                      append->acked);
-            return fault->code;
+        uint32_t work = thole_step(append->client, clock_now_ns());
+        work += append_settle(append);
+        bool accepts = !append->failed && !append->needs_search;
+        if (accepts) {
+            work += pass_lines(append, fault);
+        } else if (append->needs_search && thole_pending(append->client) == 0) {
+            (void)append_search(append, fault);
+            work++;
         }
-        if (writer_pending(append->writer) == 0) {
-            if (append->held_count > 0 && release_held(append, fault) != 0) {
-                return fault->code;
-            }
-            fail_waiting_line(append);
-            bool over = append->lines.ended || append->lines.too_long;
-            if (append->failed || (over && append->record_next == append->record_count)) {
-                return 0;
-            }
+        bool ends = fault->code != 0 || is_done(append);
+        if (ends || work == 0) {
+            append_flush(append);
         }
-        int result = work == 0 ? read_lines(append) : 0;
-        if (result < 0) {
-            fault_set(fault, FAULT_ENVIRONMENT, "cannot read line %" PRIu64 " from stdin: %s",
-                      append->accepted + 1, strerror(-result));
-            return fault->code;
+        if (ends || ferror(stdout) != 0) {
+            return;
         }
-        if (work == 0 && result == 0) {
-            connect_wait_input(&append->connect, needs_lines(append) ? append->lines.fd : -1,
-                               now_ns, writer_deadline_ns(append->writer));
+        if (work == 0) {
+            bool reads = accepts && !has_lines(append) && !input_is_over(append);
+            connect_wait(append->client, reads ? append->lines.fd : -1);
         }
     }
-}
-
-/* ---- The command. ---- */
-
-static int prepare(struct append *append, struct fault *fault)
-{
-    const struct append_arguments *arguments = &append->arguments;
-    struct writer_config config = {
-        .name = (const uint8_t *)arguments->session,
-        .name_bytes = arguments->session == NULL ? 0 : (uint32_t)strlen(arguments->session),
-        .timeout_ns = arguments->timeout_ns,
-        .records_max = APPEND_LINES_MAX,
-        .bytes_max = APPEND_BYTES_MAX,
-        .stops_at_refused = true,
-    };
-    uint64_t bytes =
-        APPEND_LINES_MAX * (sizeof(struct client_record) + sizeof(struct writer_outcome)) +
-        2ull * PAGE_BYTES;
-    bytes += lines_memory_bytes() + writer_memory_bytes(&config) + recall_memory_bytes();
-    int result =
-        connect_open(&append->connect, arguments->path, arguments->timeout_ns, bytes, fault);
-    if (result != 0) {
-        return result;
-    }
-    struct mem *mem = &append->connect.mem;
-    lines_init(&append->lines, mem, STDIN_FILENO);
-    append->records =
-        mem_alloc(mem, "lines to send", APPEND_LINES_MAX, sizeof(struct client_record), 64);
-    append->held =
-        mem_alloc(mem, "outcomes held", APPEND_LINES_MAX, sizeof(struct writer_outcome), 64);
-    config.client = append->connect.client;
-    append->writer = writer_init(mem, &config);
-    recall_init(&append->recall, mem, &append->connect, arguments->timeout_ns);
-    mem_seal(mem);
-    if (arguments->first != 0) {
-        writer_set_first(append->writer, arguments->first);
-        append->first = arguments->first;
-    }
-    return 0;
 }
 
 static int append_run(int argc, char **argv)
 {
-    static struct append append = {.arguments.timeout_ns = APPEND_TIMEOUT_NS}; /* Large. */
+    static struct append append; /* Large. */
+    const struct thole_setup setup = {.stops_at_refused = true};
     struct fault fault = {0};
-    command_parse_arguments(&append_argp, argc, argv, &append.arguments);
-    if (prepare(&append, &fault) != 0) {
+    append.options = (struct thole_options){.memory_bytes = APPEND_MEMORY_BYTES,
+                                            .timeout_ns = APPEND_TIMEOUT_NS,
+                                            .records_max = APPEND_LINES_MAX};
+    append.search_offset = THOLE_START;
+    command_parse_arguments(&append_argp, argc, argv, &append);
+    if (connect_open(&append.options, &setup, &append.client, &fault) != 0) {
         return command_fail(&fault);
     }
-    if (append_lines(&append, &fault) == 0) {
-        struct append_view view = make_view(&append);
-        char where[APPEND_WHERE_BYTES];
-        if (append.failed) {
-            append_fault(&view, &append.failure, &fault);
-        } else if (append.lines.too_long) {
-            fault_set(&fault, FAULT_FAILED,
-                      "line %" PRIu64
-                      " was refused: it is longer than %u bytes, the limit of a record; %s",
-                      append.acked + 1, RECORD_BYTES_MAX, append_where(&view, where));
-        }
+    if (append.first != 0) {
+        int result = thole_set_first(append.client, append.first);
+        ASSERT(result == 0);
     }
-    connect_close(&append.connect);
+    append.lines.fd = STDIN_FILENO;
+    /* Each write then ends with a whole offset, also if the command is killed. */
+    (void)setvbuf(stdout, NULL, _IONBF, 0);
+    append_lines(&append, &fault);
+    if (fault.code == 0 && ferror(stdout) != 0) {
+        fault_set(&fault, FAULT_ENVIRONMENT,
+                  "cannot write to stdout: the offsets of lines up to %" PRIu64
+                  " are lost, but these lines are in the log; later ones may be",
+                  append.acked);
+    } else if (fault.code == 0 && (append.failed || append.lines.too_long)) {
+        append_fault(&append, &fault);
+    }
+    thole_close(append.client);
     return fault.code != 0 ? command_fail(&fault) : 0;
 }
 

@@ -21,10 +21,13 @@
 
 struct backup {
     struct pull pull;
+    const char *output_path;
+    bool replace;
+    const struct config *config;
+    const struct fetch *fetch;
     struct backup_output output;
     struct backup_writer writer;
     bool begun; /* The header is written. */
-    uint64_t end_offset;
     bool left_out_known;
     uint64_t left_out_count; /* Entries on the node's disk that are not known to be committed. */
 };
@@ -45,39 +48,33 @@ static const struct argp_option backup_options[] = {
     {0},
 };
 
-struct backup_arguments {
-    struct pull_options pull;
-    const char *output;
-    bool replace;
-};
-
 static error_t backup_parse(int key, char *value, struct argp_state *state)
 {
-    struct backup_arguments *arguments = state->input;
+    struct backup *backup = state->input;
     switch (key) {
     case KEY_NODE:
-        arguments->pull.node = command_parse_node(state, value);
+        backup->pull.read.node = command_parse_node(state, value);
         return 0;
     case 'o':
-        arguments->output = value;
+        backup->output_path = value;
         return 0;
     case KEY_LINEARIZABLE:
-        arguments->pull.linearizable = true;
+        backup->pull.read.linearizable = true;
         return 0;
     case KEY_REPLACE:
-        arguments->replace = true;
+        backup->replace = true;
         return 0;
     case 'j':
-        arguments->pull.json = true;
+        backup->pull.json = true;
         return 0;
     case ARGP_KEY_END:
-        if (arguments->pull.json && strcmp(arguments->output, "-") == 0) {
+        if (backup->pull.json && strcmp(backup->output_path, "-") == 0) {
             argp_error(state,
                        "--json: the backup goes to stdout; write it to a file with --output FILE");
         }
-        return command_parse_config(key, value, state, &arguments->pull.path);
+        return command_parse_config(key, value, state, &backup->pull.path);
     default:
-        return command_parse_config(key, value, state, &arguments->pull.path);
+        return command_parse_config(key, value, state, &backup->pull.path);
     }
 }
 
@@ -99,27 +96,26 @@ static const struct argp backup_argp = {
 
 static void begin(struct backup *backup, uint64_t first_offset)
 {
+    uint64_t end_offset = backup->pull.view.committed_offset;
     struct backup_header header = {
-        .node = backup->pull.fetch.view.node,
-        .cluster = backup->pull.connect.config.cluster,
+        .node = backup->fetch->view.node,
+        .cluster = backup->config->cluster,
         .first_offset = first_offset,
-        .end_offset = backup->end_offset > first_offset ? backup->end_offset : first_offset,
+        .end_offset = end_offset > first_offset ? end_offset : first_offset,
     };
     backup_begin(&backup->writer, backup->output.file, &header);
     backup->begun = true;
 }
 
-static void write_record(void *context, const struct fetch_record *record)
+static bool write_record(void *context, const struct thole_record *record)
 {
     struct backup *backup = context;
     if (!backup->begun) {
         begin(backup, record->offset);
     }
     ASSERT(record->offset == backup->writer.next_offset);
-    backup_put(&backup->writer, record->payload, record->bytes);
-    if (backup->writer.error != 0) {
-        fetch_stop(&backup->pull.fetch);
-    }
+    backup_put(&backup->writer, record->data, record->bytes);
+    return backup->writer.error == 0;
 }
 
 /* Count the entries on the node's disk that are not known to be committed, if the node has no
@@ -128,14 +124,13 @@ static void count_left_out(struct backup *backup)
 {
     static struct query_answer answers[NODES_MAX];
     static struct config config; /* Of this node alone: the file may lack it. */
-    const struct connect *connect = &backup->pull.connect;
     struct query query;
     struct fault none = {0};
-    uint8_t node = backup->pull.fetch.view.node;
-    config.cluster = connect->config.cluster;
+    uint8_t node = backup->fetch->view.node;
+    config.cluster = backup->config->cluster;
     config.node_count = 1;
     config.nodes[0].id = node;
-    config.nodes[0].address = client_address(connect->client, node);
+    config.nodes[0].address = client_address(thole_core(backup->pull.client), node);
     if (query_open(&query, &config, &none) != 0) {
         return; /* Reported like a node that does not answer. */
     }
@@ -151,11 +146,8 @@ static void count_left_out(struct backup *backup)
 
 static int copy(struct backup *backup, struct fault *fault)
 {
-    const struct fetch *fetch = &backup->pull.fetch;
-    struct pull_range range = {.from = fetch->view.start_offset,
-                               .end = fetch->view.committed_offset};
-    backup->end_offset = range.end;
-    if (pull_print(&backup->pull, &range, fault) != 0) {
+    const struct fetch *fetch = backup->fetch;
+    if (pull_records(&backup->pull, fault) != 0) {
         if (fetch->ended == FETCH_TRIMMED) {
             fault_set(fault, FAULT_FAILED,
                       "offset %" PRIu64
@@ -178,8 +170,8 @@ static int copy(struct backup *backup, struct fault *fault)
 
 static void report_left_out(const struct backup *backup)
 {
-    const struct config *config = &backup->pull.connect.config;
-    uint8_t node = backup->pull.fetch.view.node;
+    const struct config *config = backup->config;
+    uint8_t node = backup->fetch->view.node;
     const char *data = "";
     for (uint32_t i = 0; i < config->node_count; i++) {
         data = config->nodes[i].id == node ? config->nodes[i].data : data;
@@ -204,40 +196,42 @@ static int print_summary(const struct backup *backup)
     const struct backup_writer *writer = &backup->writer;
     uint64_t first_offset = writer->end_offset - writer->record_count;
     char size[UNITS_TEXT_BYTES];
-    if (!backup->pull.options.json) {
+    if (!backup->pull.json) {
         fprintf(stderr,
                 "backed up %" PRIu64 " records of node %u, offsets %" PRIu64 " to before %" PRIu64
                 ", %s\n",
-                writer->record_count, backup->pull.fetch.view.node, first_offset,
-                writer->end_offset, units_format_size(writer->file_bytes, size));
+                writer->record_count, backup->fetch->view.node, first_offset, writer->end_offset,
+                units_format_size(writer->file_bytes, size));
         return 0;
     }
     return payload_print_json(
         json_pack("{s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:I}", "cluster",
-                  payload_id(backup->pull.connect.config.cluster), "node",
-                  (json_int_t)backup->pull.fetch.view.node, "first_offset",
-                  (json_int_t)first_offset, "end_offset", (json_int_t)writer->end_offset, "records",
-                  (json_int_t)writer->record_count, "payload_bytes",
-                  (json_int_t)writer->payload_bytes, "file_bytes", (json_int_t)writer->file_bytes,
-                  "file", payload_path(backup->output.path), "entries_left_out",
-                  (json_int_t)backup->left_out_count),
+                  payload_id(backup->config->cluster), "node", (json_int_t)backup->fetch->view.node,
+                  "first_offset", (json_int_t)first_offset, "end_offset",
+                  (json_int_t)writer->end_offset, "records", (json_int_t)writer->record_count,
+                  "payload_bytes", (json_int_t)writer->payload_bytes, "file_bytes",
+                  (json_int_t)writer->file_bytes, "file", payload_path(backup->output.path),
+                  "entries_left_out", (json_int_t)backup->left_out_count),
         JSON_INDENT(2));
 }
 
 static int backup_run(int argc, char **argv)
 {
     static struct backup backup; /* Large. */
-    struct backup_arguments arguments = {.output = "-",
-                                         .pull = {.receive = write_record, .context = &backup}};
     struct fault fault = {0};
-    command_parse_arguments(&backup_argp, argc, argv, &arguments);
-    if (pull_open(&backup.pull, &arguments.pull, &fault) != 0) {
+    backup.output_path = "-";
+    backup.pull.read =
+        (struct thole_read){.from = THOLE_START, .on_record = write_record, .context = &backup};
+    command_parse_arguments(&backup_argp, argc, argv, &backup);
+    if (pull_open(&backup.pull, &fault) != 0) {
         return command_fail(&fault);
     }
-    const struct backup_extent extent = {.cluster = backup.pull.connect.config.cluster,
-                                         .end_offset = backup.pull.fetch.view.committed_offset};
+    backup.config = thole_config(backup.pull.client);
+    backup.fetch = thole_reader_fetch(backup.pull.client);
+    const struct backup_extent extent = {.cluster = backup.config->cluster,
+                                         .end_offset = backup.pull.view.committed_offset};
     int code = 0;
-    if (backup_output_open(&backup.output, arguments.output, arguments.replace ? NULL : &extent,
+    if (backup_output_open(&backup.output, backup.output_path, backup.replace ? NULL : &extent,
                            &fault) == 0) {
         count_left_out(&backup);
         (void)copy(&backup, &fault);
@@ -247,7 +241,7 @@ static int backup_run(int argc, char **argv)
             report_left_out(&backup);
         }
     }
-    pull_close(&backup.pull);
+    thole_close(backup.pull.client);
     return fault.code != 0 ? command_fail(&fault) : code;
 }
 

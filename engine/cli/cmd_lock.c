@@ -5,7 +5,7 @@
  */
 #include "engine/admin/command.h"
 #include "engine/cli/job_lines.h"
-#include "engine/config/config.h"
+#include "engine/client/thole_embed.h"
 
 #include "engine/base/clock.h"
 #include "engine/base/units.h"
@@ -108,22 +108,6 @@ static const struct argp lock_argp = {
         "Example:\n  thole lock -c cluster.ini --append nightly -- ./report.sh",
 };
 
-/* Returns the code of the fault. */
-static int open_client(struct lock_command *command, struct fault *fault)
-{
-    static struct config config; /* Large. */
-    struct thole_error error;
-    /* The library reports a bad file too, but without the exit code. */
-    if (config_load(&config, command->options.config_path, fault) != 0) {
-        return fault->code;
-    }
-    command->client = thole_open(&command->options, &error);
-    if (command->client == NULL) {
-        fault_set(fault, FAULT_ENVIRONMENT, "%s", error.text);
-    }
-    return fault->code;
-}
-
 /* --wait does not end the wait for a silent holder. Otherwise callers with a short --wait would
  * never break the lock of a dead one. Returns the code of the fault. */
 static int acquire(struct lock_command *command, struct fault *fault)
@@ -199,7 +183,6 @@ static void supervise(struct lock_command *command, struct fault *fault)
             limit_job(command, end_ns);
         }
         struct pollfd wanted[] = {
-            {.fd = thole_fd(command->client), .events = POLLIN},
             {.fd = job->signal_fd, .events = POLLIN},
             {.fd = -1},
             {.fd = -1},
@@ -207,7 +190,7 @@ static void supervise(struct lock_command *command, struct fault *fault)
         uint32_t work = 0;
         if (command->appends) {
             work = job_lines_poll(&command->relay, job, fault);
-            job_lines_wait_for(&command->relay, &wanted[2]);
+            job_lines_wait_for(&command->relay, &wanted[1]);
         }
         bool done = command->appends ? job_lines_are_done(&command->relay)
                                      : job->pid == 0 || job->succeeded;
@@ -215,7 +198,7 @@ static void supervise(struct lock_command *command, struct fault *fault)
             return;
         }
         if (work == 0) {
-            (void)poll(wanted, sizeof wanted / sizeof wanted[0], thole_timeout_ms(command->client));
+            (void)thole_wait(command->client, wanted, sizeof wanted / sizeof wanted[0], UINT64_MAX);
         }
     }
 }
@@ -263,12 +246,14 @@ static int release(struct lock_command *command)
 
 static int lock_run(int argc, char **argv)
 {
-    struct lock_command command = {.lease_ns = THOLE_LEASE_DEFAULT_NS, .wait_ns = UINT64_MAX};
+    static struct lock_command command; /* Large. */
     struct fault fault = {0};
     int word_count = 0;
+    command.lease_ns = THOLE_LEASE_DEFAULT_NS;
+    command.wait_ns = UINT64_MAX;
     argc = command_split_eal(argc, argv, &word_count, &command.argv);
     command_parse_arguments(&lock_argp, argc, argv, &command);
-    if (open_client(&command, &fault) != 0) {
+    if (thole_open_with(&command.options, &(struct thole_setup){0}, &command.client, &fault) != 0) {
         return command_fail(&fault);
     }
     if (acquire(&command, &fault) == 0) {

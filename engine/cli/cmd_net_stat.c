@@ -3,7 +3,6 @@
 #include "engine/admin/command.h"
 #include "engine/admin/payload.h"
 #include "engine/cli/cluster_query.h"
-#include "engine/cli/connect.h"
 #include "engine/client/unavailable.h"
 
 #include <inttypes.h>

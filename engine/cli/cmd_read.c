@@ -3,8 +3,7 @@
 #include "engine/cli/pull.h"
 
 struct read_arguments {
-    struct pull_options pull;
-    uint64_t count;
+    struct pull pull;
     bool has_count;
 };
 
@@ -23,7 +22,7 @@ static error_t read_parse(int key, char *value, struct argp_state *state)
         state->child_inputs[0] = &arguments->pull;
         return 0;
     case KEY_COUNT:
-        arguments->count = connect_parse_number(state, "--count", value);
+        arguments->pull.read.count = connect_parse_number(state, "--count", value);
         arguments->has_count = true;
         return 0;
     default:
@@ -51,23 +50,21 @@ static const struct argp read_argp = {
 
 static int read_run(int argc, char **argv)
 {
-    struct read_arguments arguments = {0};
-    static struct pull pull; /* Large. */
+    static struct read_arguments arguments; /* Large. */
+    struct pull *pull = &arguments.pull;
+    struct thole_read *read = &pull->read;
     struct fault fault = {0};
+    read->from = THOLE_START;
     command_parse_arguments(&read_argp, argc, argv, &arguments);
-    if (pull_open(&pull, &arguments.pull, &fault) != 0) {
+    if (pull_open(pull, &fault) != 0) {
         return command_fail(&fault);
     }
-    struct pull_range range = {
-        .from = arguments.pull.has_from ? arguments.pull.from : pull.fetch.view.start_offset,
-        .end = pull.fetch.view.committed_offset,
-        .from_is_given = arguments.pull.has_from,
-    };
-    if (arguments.has_count && range.from < range.end && arguments.count < range.end - range.from) {
-        range.end = range.from + arguments.count;
+    bool from_is_valid = read->from == THOLE_START || read->from <= pull->view.end_offset;
+    if (arguments.has_count && read->count == 0 && from_is_valid) {
+        read->from = THOLE_END; /* For the library a count of 0 means no limit. */
     }
-    int code = pull_print(&pull, &range, &fault);
-    pull_close(&pull);
+    int code = pull_records(pull, &fault);
+    thole_close(pull->client);
     return code != 0 ? command_fail(&fault) : 0;
 }
 

@@ -2,13 +2,14 @@
 #include "engine/admin/command.h"
 #include "engine/cli/pull.h"
 
+#include <inttypes.h>
+
 #define TAIL_RECORDS 10u
 
 struct tail_arguments {
-    struct pull_options pull;
+    struct pull pull;
     uint64_t count;
     bool has_count;
-    bool follow;
 };
 
 static const struct argp_option tail_options[] = {
@@ -32,7 +33,7 @@ static error_t tail_parse(int key, char *value, struct argp_state *state)
         arguments->has_count = true;
         return 0;
     case 'f':
-        arguments->follow = true;
+        arguments->pull.read.follow = true;
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -58,35 +59,38 @@ static const struct argp tail_argp = {
 };
 
 /* The records to print: from --from on, the last -n, or those that are both. */
-static struct pull_range choose_range(const struct tail_arguments *arguments,
-                                      const struct fetch_view *view)
+static void choose_range(struct tail_arguments *arguments)
 {
+    const struct fetch_view *view = &arguments->pull.view;
+    struct thole_read *read = &arguments->pull.read;
     uint64_t start = view->start_offset;
     uint64_t kept = view->committed_offset > start ? view->committed_offset - start : 0;
     uint64_t count = arguments->has_count ? arguments->count : TAIL_RECORDS;
-    struct pull_range range = {
-        .from = view->committed_offset - (count < kept ? count : kept),
-        .end = arguments->follow ? FETCH_NO_END : view->committed_offset,
-    };
-    if (arguments->pull.has_from && (!arguments->has_count || arguments->pull.from > range.from)) {
-        range.from = arguments->pull.from;
-        range.from_is_given = true;
+    count = count < kept ? count : kept;
+    if (read->from == THOLE_START ||
+        (arguments->has_count && read->from <= view->committed_offset - count)) {
+        read->from = THOLE_END;
+        read->last = count;
+    } else if (read->follow && read->from > view->end_offset) {
+        fprintf(stderr,
+                "thole: the log ends at offset %" PRIu64
+                ". Waiting for the record at offset %" PRIu64 "\n",
+                view->end_offset, read->from);
     }
-    return range;
 }
 
 static int tail_run(int argc, char **argv)
 {
-    struct tail_arguments arguments = {0};
-    static struct pull pull; /* Large. */
+    static struct tail_arguments arguments; /* Large. */
     struct fault fault = {0};
+    arguments.pull.read.from = THOLE_START;
     command_parse_arguments(&tail_argp, argc, argv, &arguments);
-    if (pull_open(&pull, &arguments.pull, &fault) != 0) {
+    if (pull_open(&arguments.pull, &fault) != 0) {
         return command_fail(&fault);
     }
-    struct pull_range range = choose_range(&arguments, &pull.fetch.view);
-    int code = pull_print(&pull, &range, &fault);
-    pull_close(&pull);
+    choose_range(&arguments);
+    int code = pull_records(&arguments.pull, &fault);
+    thole_close(arguments.pull.client);
     return code != 0 ? command_fail(&fault) : 0;
 }
 

@@ -15,18 +15,13 @@ int job_lines_open(struct job_lines *relay, struct thole *client, struct fault *
 {
     int ends[2];
     *relay = (struct job_lines){.client = client};
-    if (mem_open(&relay->mem, lines_memory_bytes()) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "no memory for the lines of the command");
-        return fault->code;
-    }
     if (pipe(ends) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "cannot create a pipe: %s", strerror(errno));
-        mem_close(&relay->mem);
         return fault->code;
     }
     (void)fcntl(ends[0], F_SETFD, FD_CLOEXEC);
     (void)fcntl(ends[1], F_SETFD, FD_CLOEXEC);
-    lines_init(&relay->lines, &relay->mem, ends[0]);
+    relay->lines.fd = ends[0];
     relay->job_fd = ends[1];
     return 0;
 }
@@ -151,5 +146,4 @@ void job_lines_close(struct job_lines *relay, struct fault *fault)
     }
     (void)close(relay->lines.fd);
     close_job_fd(relay);
-    mem_close(&relay->mem);
 }

@@ -14,7 +14,6 @@
 
 struct job_lines {
     struct thole *client;
-    struct mem mem;
     struct lines lines;
     /* The job's stdout. It stays open here until the command has succeeded, so that the end of the
      * pipe does not complete half a line of a failed command. */

@@ -9,17 +9,6 @@
 #include <string.h>
 #include <unistd.h>
 
-uint64_t lines_memory_bytes(void)
-{
-    return LINES_BYTES + PAGE_BYTES;
-}
-
-void lines_init(struct lines *lines, struct mem *mem, int fd)
-{
-    *lines = (struct lines){.fd = fd};
-    lines->bytes = mem_alloc(mem, "lines", 1, LINES_BYTES, 64);
-}
-
 uint32_t lines_next(struct lines *lines, struct client_record *records, uint32_t max)
 {
     ASSERT(max > 0);

@@ -6,22 +6,19 @@
 #ifndef ENGINE_CLI_LINES_H
 #define ENGINE_CLI_LINES_H
 
-#include "engine/base/mem.h"
 #include "engine/client/client.h"
 
 #define LINES_BYTES (4u * (RECORD_BYTES_MAX + 1u))
 
+/* Set `fd`, and everything else to zero. */
 struct lines {
     int fd;
     bool ended;     /* The descriptor has reached its end. */
     bool too_long;  /* The next line is longer than RECORD_BYTES_MAX. */
-    uint8_t *bytes; /* LINES_BYTES. */
     uint32_t begin; /* Of the bytes that no call has returned yet. */
     uint32_t end;
+    uint8_t bytes[LINES_BYTES];
 };
-
-uint64_t lines_memory_bytes(void);
-void lines_init(struct lines *lines, struct mem *mem, int fd);
 
 /* Point `records` to the complete lines in the buffer. Returns how many, at most `max`. */
 uint32_t lines_next(struct lines *lines, struct client_record *records, uint32_t max);

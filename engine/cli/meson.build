@@ -15,6 +15,7 @@ build_source = vcs_tag(
 )
 cli_sources = files(
   'append_fault.c',
+  'append_outcomes.c',
   'backup_file.c',
   'backup_log.c',
   'backup_output.c',
@@ -69,7 +70,6 @@ cli_sources = files(
   'notify.c',
   'offline.c',
   'pull.c',
-  'recall.c',
   'restore_id.c',
   'restore_log.c',
   'restore_nodes.c',

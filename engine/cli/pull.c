@@ -1,19 +1,19 @@
 /* pull.c: see pull.h. */
+#define _DEFAULT_SOURCE /* fwrite_unlocked() */
 #include "engine/cli/pull.h"
 
 #include "engine/admin/command.h"
-#include "engine/admin/payload.h"
 #include "engine/base/clock.h"
-#include "engine/base/units.h"
-#include "engine/client/unavailable.h"
 
+#include <errno.h>
 #include <inttypes.h>
-#include <jansson.h>
 #include <stdio.h>
+#include <unistd.h>
 
-#define PULL_TIMEOUT_NS 5000000000u /* Without progress. */
-#define PULL_CONFIG_NS  1000000000u /* Between two reads of the configuration. */
-#define PULL_MEMBERS_NS 1000000000u /* To learn of a node that the file lacks. */
+#define PULL_OUTPUT_BYTES 65536u      /* What a pipe holds. */
+#define PULL_TIMEOUT_NS   5000000000u /* Without progress. */
+#define PULL_CONFIG_NS    1000000000u /* Between two reads of the configuration. */
+#define PULL_MEMBERS_NS   1000000000u /* To learn of a node that the file lacks. */
 
 enum { KEY_NODE = 512, KEY_FROM, KEY_LINEARIZABLE };
 
@@ -31,52 +31,49 @@ static const struct argp_option flag_options[] = {
 
 static error_t flag_parse(int key, char *value, struct argp_state *state)
 {
-    struct pull_options *options = state->input;
+    struct pull *pull = state->input;
     switch (key) {
     case KEY_NODE:
-        options->node = command_parse_node(state, value);
+        pull->read.node = command_parse_node(state, value);
         return 0;
     case KEY_FROM:
-        options->from = connect_parse_number(state, "--from", value);
-        options->has_from = true;
+        pull->read.from = connect_parse_number(state, "--from", value);
         return 0;
     case KEY_LINEARIZABLE:
-        options->linearizable = true;
+        pull->read.linearizable = true;
         return 0;
     case 'j':
-        options->json = true;
+        pull->json = true;
         return 0;
     default:
-        return command_parse_config(key, value, state, &options->path);
+        return command_parse_config(key, value, state, &pull->path);
     }
 }
 
 static const struct argp flag_argp = {.options = flag_options, .parser = flag_parse};
 const struct argp_child pull_flags[] = {{.argp = &flag_argp}, {0}};
 
-static void print_json(struct pull *pull, const struct fetch_record *record)
+static bool print_json(void *context, const struct thole_record *record)
 {
+    struct pull *pull = context;
     json_t *object = json_object();
     json_object_set_new(object, "offset", json_integer((json_int_t)record->offset));
     json_object_set_new(object, "term", json_integer((json_int_t)record->term));
-    payload_json(object, record->payload, record->bytes, pull->base64);
+    payload_json(object, record->data, record->bytes, pull->base64);
     (void)payload_print_json(object, JSON_COMPACT);
+    return true;
 }
 
-static void receive_record(void *context, const struct fetch_record *record)
+static bool print_line(void *context, const struct thole_record *record)
 {
-    struct pull *pull = context;
-    pull->received++;
-    if (pull->options.receive != NULL) {
-        pull->options.receive(pull->options.context, record);
-        return;
-    }
-    if (pull->options.json) {
-        print_json(pull, record);
+    const struct pull *pull = context;
+    if (pull->is_terminal) {
+        payload_print(record->data, record->bytes);
     } else {
-        payload_print(record->payload, record->bytes);
-        putchar('\n');
+        (void)fwrite_unlocked(record->data, 1, record->bytes, stdout);
     }
+    (void)putchar_unlocked('\n');
+    return true;
 }
 
 static int output_flush(struct fault *fault)
@@ -89,174 +86,103 @@ static int output_flush(struct fault *fault)
 
 /* Whether the configuration file names another cluster by now. Its nodes do not answer requests to
  * the old one. */
-static bool is_other_cluster(struct pull *pull)
+static bool is_other_cluster(struct pull *pull, uint64_t now_ns)
 {
     static struct config now; /* Large. */
     struct fault ignored = {0};
-    if (pull->fetch.now_ns - pull->config_read_ns < PULL_CONFIG_NS) {
+    if (now_ns - pull->config_read_ns < PULL_CONFIG_NS) {
         return false;
     }
-    pull->config_read_ns = pull->fetch.now_ns;
-    return config_load(&now, pull->connect.path, &ignored) == 0 &&
-           now.cluster != pull->connect.config.cluster;
+    pull->config_read_ns = now_ns;
+    return config_load(&now, pull->path, &ignored) == 0 &&
+           now.cluster != thole_config(pull->client)->cluster;
 }
 
-/* Fail after PULL_TIMEOUT_NS without progress; when following the log, only report it, once. */
-static int check_timeout(struct pull *pull, struct fault *fault)
-{
-    const struct fetch *fetch = &pull->fetch;
-    if (!fetch_has_timed_out(fetch)) {
-        pull->timeout_reported = false;
-        return 0;
-    }
-    if (is_other_cluster(pull)) {
-        fault_set(fault, FAULT_FAILED,
-                  "this is another log: %.200s names another [cluster] id than when this command "
-                  "began",
-                  pull->connect.path);
-        return fault->code;
-    }
-    struct unavailable unavailable = {
-        .waited_ns = PULL_TIMEOUT_NS,
-        .node = fetch_reads_leader(fetch) ? 0 : pull->options.node,
-        .unknown_leader = fetch->unknown_leader,
-        .any_reply = fetch->any_reply,
-    };
-    if (unavailable.node != 0) {
-        unavailable.address = client_address(pull->connect.client, unavailable.node);
-        unavailable.is_outsider = !client_is_member(pull->connect.client, unavailable.node);
-    }
-    struct fault timeout = {0};
-    unavailable_explain(&pull->connect.config, pull->connect.path, &unavailable, &timeout);
-    if (!fetch->config.follows) {
-        *fault = timeout;
-    } else if (!pull->timeout_reported) {
-        fprintf(stderr, "thole: %s. Trying on\n", timeout.text);
-        pull->timeout_reported = true;
-    }
-    return fault->code;
-}
-
-/* Poll until the fetch is done. */
+/* Run the read until it ends. Returns the code of the fault. */
 static int run(struct pull *pull, struct fault *fault)
 {
-    struct fetch *fetch = &pull->fetch;
-    while (!fetch_is_done(fetch)) {
+    struct thole *client = pull->client;
+    while (thole_reading(client) == -EINPROGRESS) {
         uint64_t now_ns = clock_now_ns();
-        uint64_t received = pull->received;
-        uint32_t work = fetch_poll(fetch, now_ns);
-        if (fetch->config.follows && pull->received > received && output_flush(fault) != 0) {
+        bool was_overdue = thole_read_is_overdue(client);
+        uint32_t work = thole_step(client, now_ns);
+        if (thole_read_is_overdue(client) && is_other_cluster(pull, now_ns)) {
+            fault_set(fault, FAULT_FAILED,
+                      "this is another log: %.200s names another [cluster] id than when this "
+                      "command began",
+                      pull->path);
             return fault->code;
         }
-        if (!fetch_is_done(fetch) && check_timeout(pull, fault) != 0) {
+        if (thole_read_is_overdue(client) && !was_overdue &&
+            thole_reading(client) == -EINPROGRESS) {
+            fprintf(stderr, "thole: %s. Trying on\n", thole_error_text(client));
+        }
+        if ((work == 0 || ferror(stdout) != 0) && output_flush(fault) != 0) {
             return fault->code;
         }
-        if (work == 0 && !fetch_is_done(fetch)) {
-            connect_wait(&pull->connect, now_ns, fetch_deadline_ns(fetch));
+        if (work == 0) {
+            connect_wait(client, -1);
         }
     }
-    if (fetch->ended == FETCH_OTHER_LOG || fetch->ended == FETCH_ROLLED_BACK) {
-        (void)output_flush(fault);
-        fetch_report_end(fetch, fault);
+    if (output_flush(fault) == 0 && thole_reading(client) != 0) {
+        *fault = *thole_fault(client);
     }
     return fault->code;
 }
 
-/* Whether the file lists the node, or the cluster reports it as a member in time. */
-static bool find_node(const struct connect *connect, uint8_t node)
+/* Wait until the client knows the node: the file lists it, or the cluster reports it as a member.
+ */
+static void await_node(struct thole *client, uint8_t node)
 {
     uint64_t now_ns = clock_now_ns();
     uint64_t end_ns = now_ns + PULL_MEMBERS_NS;
-    while (!client_has_node(connect->client, node) && now_ns < end_ns) {
+    while (!client_has_node(thole_core(client), node) && now_ns < end_ns) {
         now_ns = clock_now_ns();
-        if (client_poll(connect->client, now_ns) == 0) {
-            connect_wait(connect, now_ns, now_ns + MEMBERS_SEARCH_NS);
+        if (thole_step(client, now_ns) == 0) {
+            (void)thole_wait(client, NULL, 0, now_ns + MEMBERS_SEARCH_NS);
         }
     }
-    return client_has_node(connect->client, node);
 }
 
-int pull_open(struct pull *pull, const struct pull_options *options, struct fault *fault)
+int pull_open(struct pull *pull, struct fault *fault)
 {
-    *pull = (struct pull){.options = *options};
-    int result = connect_open(&pull->connect, options->path, CLIENT_READ_TIMEOUT_NS,
-                              fetch_memory_bytes() + PAYLOAD_BASE64_BYTES + PAGE_BYTES, fault);
-    if (result != 0) {
-        return result;
-    }
-    struct fetch_config config = {.node = options->node,
-                                  .linearizable = options->linearizable,
-                                  .expected_end = options->has_from ? options->from : 0,
-                                  .timeout_ns = PULL_TIMEOUT_NS,
-                                  .receive = receive_record,
-                                  .context = pull};
-    struct mem *mem = &pull->connect.mem;
-    fetch_init(&pull->fetch, mem, pull->connect.client, &config, clock_now_ns());
-    pull->base64 = mem_alloc(mem, "base64", 1, PAYLOAD_BASE64_BYTES, 64);
-    mem_seal(mem);
-    if (options->node != 0 && !find_node(&pull->connect, options->node)) {
-        fault_set(fault, FAULT_USAGE, "--node: there is no [node %u] in %.200s", options->node,
-                  options->path);
-    } else {
-        (void)run(pull, fault);
-    }
-    if (fault->code != 0) {
-        pull_close(pull);
-    }
-    return fault->code;
-}
-
-/* Refuse an offset beyond the log's end, unless the log is followed: then wait for it. */
-static int check_from(const struct pull *pull, uint64_t from, struct fault *fault)
-{
-    uint64_t end = pull->fetch.view.end_offset;
-    if (from <= end) {
-        return 0;
-    }
-    if (pull->fetch.config.follows) {
-        fprintf(stderr,
-                "thole: the log ends at offset %" PRIu64
-                ". Waiting for the record at offset %" PRIu64 "\n",
-                end, from);
-        return 0;
-    }
-    fault_set(fault, FAULT_FAILED,
-              "there is no offset %" PRIu64 ": the log ends at offset %" PRIu64
-              ". If it was longer before, this is another log",
-              from, end);
-    return fault->code;
-}
-
-int pull_print(struct pull *pull, const struct pull_range *range, struct fault *fault)
-{
-    struct fetch *fetch = &pull->fetch;
-    uint64_t from = range->from;
-    fetch->config.follows = range->end == FETCH_NO_END;
-    if (range->from_is_given && check_from(pull, from, fault) != 0) {
+    static char output[PULL_OUTPUT_BYTES];
+    const struct thole_options options = {
+        .config_path = pull->path, .timeout_ns = PULL_TIMEOUT_NS, .records_max = 1};
+    const struct thole_setup setup = {.only_reads = true};
+    if (connect_open(&options, &setup, &pull->client, fault) != 0) {
         return fault->code;
     }
-    for (;;) {
-        fetch_range(fetch, from, range->end);
-        if (run(pull, fault) != 0 || output_flush(fault) != 0) {
-            return fault->code;
-        }
-        if (fetch->ended != FETCH_TRIMMED) {
-            return 0;
-        }
-        ASSERT(fetch->view.start_offset > fetch->offset);
-        if (range->from_is_given || pull->received > 0) {
-            break;
-        }
-        from = fetch->view.start_offset; /* Trimmed since pull_open(). */
+    if (pull->read.on_record == NULL) {
+        pull->read.on_record = pull->json ? print_json : print_line;
+        pull->read.context = pull;
+        pull->is_terminal = isatty(STDOUT_FILENO) == 1;
+        (void)setvbuf(stdout, output, _IOFBF, sizeof output);
     }
-    fault_set(fault, FAULT_FAILED,
-              "offset %" PRIu64 " is trimmed: the log of node %u starts at %" PRIu64
-              ". Continue there with --from %" PRIu64,
-              fetch->offset, fetch->view.node, fetch->view.start_offset, fetch->view.start_offset);
+    if (pull->read.node != 0) {
+        await_node(pull->client, pull->read.node);
+    }
+    if (thole_view_begin(pull->client, &pull->read) != 0) {
+        fault_set(fault, FAULT_USAGE, "--node: there is no [node %u] in %.200s", pull->read.node,
+                  pull->path);
+    } else if (run(pull, fault) == 0) {
+        pull->view = thole_reader_fetch(pull->client)->view;
+        return 0;
+    }
+    thole_close(pull->client);
     return fault->code;
 }
 
-void pull_close(struct pull *pull)
+int pull_records(struct pull *pull, struct fault *fault)
 {
-    connect_close(&pull->connect);
+    const struct fetch *fetch = thole_reader_fetch(pull->client);
+    thole_view_continue(pull->client, &pull->read);
+    if (run(pull, fault) == FAULT_FAILED && fetch->ended == FETCH_TRIMMED) {
+        fault_set(fault, FAULT_FAILED,
+                  "offset %" PRIu64 " is trimmed: the log of node %u starts at %" PRIu64
+                  ". Continue there with --from %" PRIu64,
+                  fetch->offset, fetch->view.node, fetch->view.start_offset,
+                  fetch->view.start_offset);
+    }
+    return fault->code;
 }

@@ -160,18 +160,24 @@ static int wait_ms(uint64_t now_ns, uint64_t until_ns)
     return left_ms > INT_MAX ? INT_MAX : (int)left_ms;
 }
 
-/* Wait for a frame, or until about `until_ns`. Returns 0 or -EINTR. */
-static int wait_for_frame(struct thole *client, uint64_t until_ns)
+int thole_wait(struct thole *client, const struct pollfd *others, uint32_t count, uint64_t until_ns)
 {
-    struct pollfd wanted = {.fd = nic_wait_fd(client->nic), .events = POLLIN};
+    ASSERT(count <= THOLE_WAIT_OTHERS_MAX);
+    struct pollfd wanted[1 + THOLE_WAIT_OTHERS_MAX] = {
+        {.fd = nic_wait_fd(client->nic), .events = POLLIN}};
+    uint64_t due_ns = thole_deadline_ns(client);
     uint64_t now_ns = clock_now_ns();
-    if (wanted.fd < 0 || until_ns <= now_ns) {
+    until_ns = due_ns < until_ns ? due_ns : until_ns;
+    if (wanted[0].fd < 0 || until_ns <= now_ns) {
         return 0;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        wanted[1 + i] = others[i];
     }
     uint64_t left_ns = until_ns - now_ns;
     struct timespec left = {.tv_sec = (time_t)(left_ns / NS_PER_S),
                             .tv_nsec = (long)(left_ns % NS_PER_S)};
-    if (ppoll(&wanted, 1, until_ns == UINT64_MAX ? NULL : &left, NULL) < 0) {
+    if (ppoll(wanted, 1 + count, until_ns == UINT64_MAX ? NULL : &left, NULL) < 0) {
         return thole_fail(client, -EINTR, "a signal ended the wait");
     }
     return 0;
@@ -191,8 +197,7 @@ int thole_run(struct thole *client, thole_finished finished, int timeout_ms)
         if (now_ns >= end_ns) {
             return -ETIMEDOUT;
         }
-        uint64_t next_ns = thole_deadline_ns(client);
-        if (work == 0 && wait_for_frame(client, next_ns < end_ns ? next_ns : end_ns) != 0) {
+        if (work == 0 && thole_wait(client, NULL, 0, end_ns) != 0) {
             return -EINTR;
         }
         now_ns = clock_now_ns();
@@ -311,6 +316,11 @@ const struct mem *thole_memory(const struct thole *client)
     return &client->mem;
 }
 
+const struct config *thole_config(const struct thole *client)
+{
+    return &client->config;
+}
+
 /* ---- Appends ---- */
 
 /* Fail because the session has stopped, and say why and how to continue. */
@@ -341,6 +351,15 @@ static int fail_stopped(struct thole *client)
                       "the session has stopped: %s. Receive the remaining outcomes, and continue "
                       "with thole_reopen()",
                       thole_reason_name(session.stopped));
+}
+
+struct thole_completion thole_refusal(struct thole *client)
+{
+    struct writer_outcome refusal = writer_refusal(client->writer);
+    (void)fail_stopped(client);
+    return (struct thole_completion){.detail = refusal.detail,
+                                     .outcome = outcome_of(refusal.result),
+                                     .reason = failure_reason(refusal.status)};
 }
 
 /* A fast caller gets this error all the time, so the text is not formatted. */
@@ -518,6 +537,11 @@ int thole_reopen(struct thole *client)
 const char *thole_error_text(const struct thole *client)
 {
     return client->fault.text;
+}
+
+const struct fault *thole_fault(const struct thole *client)
+{
+    return &client->fault;
 }
 
 const char *thole_outcome_name(enum thole_outcome outcome)

@@ -1,13 +1,18 @@
 /* thole_embed.h: what programs of this project need from the library beyond thole.h: their own
- * port, their own clock and loop, and appends in bursts. It is neither installed nor exported.
+ * port, clock and loop, appends in bursts, and reads in two steps. It is neither installed nor
+ * exported.
  */
 #ifndef ENGINE_CLIENT_THOLE_EMBED_H
 #define ENGINE_CLIENT_THOLE_EMBED_H
 
 #include "engine/base/fault.h"
 #include "engine/client/client.h"
+#include "engine/client/fetch.h"
 #include "engine/client/thole.h"
 #include "engine/client/writer.h"
+#include "engine/config/config.h"
+
+#include <poll.h>
 
 /* A port of the caller, and the cluster that it reaches. */
 struct thole_port {
@@ -26,6 +31,7 @@ struct thole_setup {
      * one. 0: a random seed. */
     uint64_t seed;
     bool stops_at_refused; /* Stop the session when a condition does not hold. */
+    bool only_reads;       /* The writer gets the least memory that is possible. */
 };
 
 /* Like thole_open(). Returns 0, or -errno with the fault set. */
@@ -42,6 +48,14 @@ uint32_t thole_step(struct thole *client, uint64_t now_ns);
 /* When to call thole_step() at the latest if no frame arrives. UINT64_MAX: never. */
 uint64_t thole_deadline_ns(const struct thole *client);
 
+/* Wait until thole_step() is due or one of the `others` is ready, at most until about `until_ns`.
+ * Does not set their revents. Returns 0 or -EINTR. */
+#define THOLE_WAIT_OTHERS_MAX 3u
+int thole_wait(struct thole *client,
+               const struct pollfd *others,
+               uint32_t count,
+               uint64_t until_ns);
+
 struct thole_burst {
     const struct client_record *records; /* Payloads are copied. Only an empty one may be NULL. */
     const uint64_t *tags;                /* One for each record; NULL: all are 0. */
@@ -53,9 +67,28 @@ struct thole_burst {
  * thole_append(). */
 int thole_append_burst(struct thole *client, uint64_t now_ns, const struct thole_burst *burst);
 
+/* The outcome that a further record would have, after the session has stopped. Sets the error like
+ * an append. */
+struct thole_completion thole_refusal(struct thole *client);
+
+/* Like thole_read_begin(), but the read ends as soon as the `view` of thole_reader_fetch() is
+ * known. */
+int thole_view_begin(struct thole *client, const struct thole_read *read);
+
+/* After such a read has ended with 0, continue it with the range that `read` has in that view. It
+ * may differ in `from`, `last`, `count` and `follow`. With `follow` it outlasts the time limit:
+ * thole_read_is_overdue() is then true until the next progress, and the error says why. */
+void thole_view_continue(struct thole *client, const struct thole_read *read);
+bool thole_read_is_overdue(const struct thole *client);
+
+/* The error of thole_error_text(), with an exit code. */
+const struct fault *thole_fault(const struct thole *client);
+
 /* The parts of the client, for their counters and state. */
 struct client *thole_core(const struct thole *client);
 const struct writer *thole_writer(const struct thole *client);
 const struct mem *thole_memory(const struct thole *client);
+const struct fetch *thole_reader_fetch(const struct thole *client);
+const struct config *thole_config(const struct thole *client);
 
 #endif

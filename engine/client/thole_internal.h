@@ -31,8 +31,11 @@ enum thole_reading_state {
 
 struct thole_reader {
     enum thole_reading_state state;
-    int result;      /* Of the last read, in READING_NONE. */
-    bool from_start; /* The read starts wherever the log does, even after a trim. */
+    int result;        /* Of the last read, in READING_NONE. */
+    bool from_start;   /* The read starts wherever the log does, even after a trim. */
+    bool ends_at_view; /* A read by thole_view_begin(). */
+    bool persists;     /* The time limit does not end the read. */
+    bool overdue;      /* The time limit has passed since the last progress. */
     uint64_t delivered_count;
     uint64_t end; /* Of the range. While the read pauses, fetch.end is lower. */
     struct thole_read what;

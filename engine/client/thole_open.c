@@ -174,6 +174,9 @@ static int plan_fit(struct plan *plan, uint64_t memory_bytes, struct fault *faul
                   (unsigned long long)least);
         return -ENOMEM;
     }
+    if (plan->setup->only_reads) {
+        return 0;
+    }
     for (uint32_t step = WRITER_BYTES_MAX / 2; step >= PAGE_BYTES; step /= 2) {
         uint32_t before = plan->writer.bytes_max;
         plan->writer.bytes_max = before + step;

@@ -116,6 +116,10 @@ static void begin_range(struct thole *client)
         finish_stale(client);
         return;
     }
+    if (reader->ends_at_view) {
+        finish(client, 0);
+        return;
+    }
     if (!reader->from_start && !what->follow && what->from > view.end_offset) {
         finish(client,
                thole_fail(client, -ERANGE,
@@ -158,6 +162,25 @@ static uint32_t end_range(struct thole *client)
     return 1;
 }
 
+static void fail_overdue(struct thole *client)
+{
+    const struct fetch *fetch = &client->reader.fetch;
+    struct unavailable unavailable = {
+        .waited_ns = client->timeout_ns,
+        .node = fetch_reads_leader(fetch) ? 0 : fetch->config.node,
+        .unknown_leader = fetch->unknown_leader,
+        .any_reply = fetch->any_reply,
+    };
+    if (unavailable.node != 0) {
+        unavailable.address = client_address(client->core, unavailable.node);
+        unavailable.is_outsider = !client_is_member(client->core, unavailable.node);
+    }
+    thole_fail_unavailable(client, &unavailable);
+    if (!client->reader.persists) {
+        finish(client, -ETIMEDOUT);
+    }
+}
+
 bool thole_reader_is_active(const struct thole *client)
 {
     const struct thole_reader *reader = &client->reader;
@@ -194,19 +217,10 @@ uint32_t thole_reader_step(struct thole *client, uint64_t now_ns)
         bool pauses = fetch->ended == FETCH_ACTIVE && fetch->offset < reader->end;
         return pauses ? work : work + end_range(client);
     }
-    if (fetch_has_timed_out(fetch)) {
-        struct unavailable unavailable = {
-            .waited_ns = client->timeout_ns,
-            .node = fetch_reads_leader(fetch) ? 0 : fetch->config.node,
-            .unknown_leader = fetch->unknown_leader,
-            .any_reply = fetch->any_reply,
-        };
-        if (unavailable.node != 0) {
-            unavailable.address = client_address(client->core, unavailable.node);
-            unavailable.is_outsider = !client_is_member(client->core, unavailable.node);
-        }
-        thole_fail_unavailable(client, &unavailable);
-        finish(client, -ETIMEDOUT);
+    bool was_overdue = reader->overdue;
+    reader->overdue = fetch_has_timed_out(fetch);
+    if (reader->overdue && !was_overdue) {
+        fail_overdue(client);
         work++;
     }
     return work;
@@ -230,6 +244,15 @@ uint64_t thole_reader_deadline_ns(const struct thole *client)
     return fetch_deadline_ns(fetch);
 }
 
+static void set_read(struct thole_reader *reader, const struct thole_read *read)
+{
+    reader->what = *read;
+    reader->from_start = read->from == THOLE_START || read->from == THOLE_END;
+    reader->ends_at_view = false;
+    reader->persists = false;
+    reader->overdue = false;
+}
+
 /* Start a read. It replaces a paused read of thole_fetch(), whose cursor knows where to
  * continue. */
 static int begin(struct thole *client, const struct thole_read *read)
@@ -246,9 +269,8 @@ static int begin(struct thole *client, const struct thole_read *read)
         return thole_fail(client, -EINVAL, "there is no node %u in %.200s", read->node,
                           client->path[0] == '\0' ? "options.addresses" : client->path);
     }
-    reader->what = *read;
+    set_read(reader, read);
     reader->delivered_count = 0;
-    reader->from_start = read->from == THOLE_START || read->from == THOLE_END;
     reader->result = -EINPROGRESS;
     reader->state = READING_WAITING;
     reader->number++;
@@ -262,6 +284,36 @@ int thole_read_begin(struct thole *client, const struct thole_read *read)
         return thole_fail(client, -EINVAL, "on_record is NULL");
     }
     return begin(client, read);
+}
+
+int thole_view_begin(struct thole *client, const struct thole_read *read)
+{
+    int result = thole_read_begin(client, read);
+    if (result == 0) {
+        client->reader.ends_at_view = true;
+    }
+    return result;
+}
+
+void thole_view_continue(struct thole *client, const struct thole_read *read)
+{
+    struct thole_reader *reader = &client->reader;
+    ASSERT(reader->ends_at_view);
+    ASSERT(thole_reading(client) == 0);
+    set_read(reader, read);
+    reader->persists = read->follow;
+    reader->fetch.config.follows = read->follow;
+    begin_range(client);
+}
+
+bool thole_read_is_overdue(const struct thole *client)
+{
+    return client->reader.overdue;
+}
+
+const struct fetch *thole_reader_fetch(const struct thole *client)
+{
+    return &client->reader.fetch;
 }
 
 int thole_reader_resume(struct thole *client, struct thole_cursor *cursor)

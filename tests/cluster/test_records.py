@@ -50,6 +50,8 @@ class Content(Records):
         self.assertEqual(self.read(made, "--from", "10", "--count", "5"), records[10:15])
         self.assertEqual(self.read(made, "--count", "3"), records[:3])
         self.assertEqual(self.read(made, "--count", "0"), [])
+        self.assertEqual(self.read(made, "--from", "10", "--count", "0"), [])
+        self.assert_ran(run("read", "-c", made.path, "--from", "51", "--count", "0"), 1, "51")
         self.assertEqual(self.read(made, "--from", "45", "--count", "100"), records[45:])
         self.assertEqual(self.read(made, "--from", "50"), [])
         for more, expected in [([], lines[40:]), (["--from", "48"], lines[48:]),

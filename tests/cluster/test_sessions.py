@@ -44,6 +44,18 @@ class Sessions(Records):
         self.assertEqual(again, b"".join(b'{"offset":%d}\n' % offset for offset in offsets))
         self.assertEqual(len(self.read(made)), 120)
 
+    @cluster.part("commands")
+    def test_more_forgotten_offsets_than_are_under_way_at_once_are_read_from_the_log(self):
+        made, _ = self.healthy(count=1)
+        lines, offsets = b"", b""
+        for i in range(30):
+            more = b"".join(b"%d.%d\n" % (i, j) for j in range(1000))
+            lines += more
+            offsets += self.append(made, more, "--session", "s")
+            self.append(made, b"between\n")
+        again = self.append(made, lines + b"new\n", "--session", "s", "--first", "1")
+        self.assertEqual(again, offsets + b"30030\n")
+
     def test_a_forgotten_number_that_was_refused_is_named_at_once(self):
         made, _ = self.healthy(count=1)
         self.append(made, b"0\n", "--session", "s")
