@@ -45,8 +45,8 @@ OUTCOMES = ("committed", "refused", "unknown")
 REASONS = ("none", "timed_out", "condition", "fenced", "expired", "full", "gap")
 ROLES = ("follower", "candidate", "leader", "learner")
 COMPLETIONS_AT_ONCE = 256
-RECORDS_HELD_MAX = 512  # Records that a read fetches at once: about as many as a frame has.
-DATA_HELD_MAX = 72 << 10  # Bytes of these records: a frame, and the longest record.
+RECORDS_HELD_MAX = 512  # Records that a read fetches at once.
+DATA_HELD_MAX = 320 << 10  # Bytes of these records. The last 60,000 are room for a long one.
 SESSION_WAIT_S = 30
 _forks = 0  # How many fork() calls are between the first process and this one.
 # The longest wait in a C function. A signal that arrives just before the function waits does not
@@ -95,6 +95,9 @@ class _Completion(ctypes.Structure):
     _fields_ = [("tag", ctypes.c_uint64), ("sequence", ctypes.c_uint64),
                 ("offset", ctypes.c_uint64), ("detail", ctypes.c_uint64),
                 ("outcome", ctypes.c_int), ("reason", ctypes.c_int)]
+
+
+_COMPLETION = struct.Struct("@QQQQii")  # The layout of _Completion, to unpack many at once.
 
 
 class _Options(ctypes.Structure):
@@ -262,14 +265,15 @@ class Unknown(NotCommitted):
 class Append:
     """An append whose outcome result() waits for."""
 
+    outcome: Optional[str] = None  # One of OUTCOMES; None: not known yet.
+    reason = "none"
+    # None: the record is not committed, or the cluster no longer knows its offset.
+    offset: Optional[int] = None
+    sequence = 0
+    detail = 0
+
     def __init__(self, client: Client) -> None:
         self._client = client
-        self.outcome: Optional[str] = None  # One of OUTCOMES; None: not known yet.
-        self.reason = "none"
-        # None: the record is not committed, or the cluster no longer knows its offset.
-        self.offset: Optional[int] = None
-        self.sequence = 0
-        self.detail = 0
 
     def done(self) -> bool:
         return self.outcome is not None
@@ -284,15 +288,6 @@ class Append:
         if self.reason == "full" and self.detail > 0:
             kind = TooManyNames
         raise kind(self.outcome, self.reason, self.detail)
-
-    def _settle(self, completion: _Completion) -> None:
-        outcome = OUTCOMES[completion.outcome]
-        self.reason = REASONS[completion.reason]
-        self.sequence = completion.sequence
-        self.detail = completion.detail
-        if outcome == "committed" and completion.offset != NO_OFFSET:
-            self.offset = completion.offset
-        self.outcome = outcome  # Last, because done() then returns true.
 
 
 class _Batch(NamedTuple):
@@ -355,8 +350,9 @@ class _Batches:
         records = list(_RECORD.iter_unpack(memoryview(self._records)[:count * _RECORD.size]))
         start: int = self._cursor.data
         data = bytes(memoryview(self._data)[:records[-1][4] - start + records[-1][5]])
+        new = tuple.__new__  # Record() is a Python function around it.
         return collections.deque([
-            Record(offset, term, session, sequence, data[at - start:at - start + size])
+            new(Record, (offset, term, session, sequence, data[at - start:at - start + size]))
             for offset, term, session, sequence, at, size in records])
 
     def has_records(self) -> bool:
@@ -482,11 +478,19 @@ class Client:
             count = self._call(_library.thole_peek, found, COMPLETIONS_AT_ONCE, ctypes.byref(end))
             if count == 0:
                 return settled
-            for completion in found[:count]:
-                append = self._appends.get(completion.tag)
-                if append is not None:  # It is None if an exception ended submit() or _settle().
-                    append._settle(completion)
-                    self._appends.pop(completion.tag, None)
+            for tag, sequence, offset, detail, outcome, reason in _COMPLETION.iter_unpack(
+                    ctypes.string_at(found, count * _COMPLETION.size)):
+                append = self._appends.get(tag)
+                if append is None:  # An exception has ended submit() or _settle().
+                    continue
+                append.sequence = sequence
+                if outcome != 0:
+                    append.reason = REASONS[reason]
+                    append.detail = detail
+                elif offset != NO_OFFSET:
+                    append.offset = offset
+                append.outcome = OUTCOMES[outcome]  # Last, because done() then returns true.
+                self._appends.pop(tag, None)
             self._call(_library.thole_release, end)
             settled += count
 
@@ -537,14 +541,14 @@ class Client:
                     result = self._call(_library.thole_append, data, len(data), tag)
                 else:
                     result = self._call(_library.thole_append_at, data, len(data), expect, tag)
+                if result == 0:
+                    return append
                 if result != -errno.EAGAIN:
-                    break
+                    self._check(result)
                 self._round()
-            self._check(result)
         except BaseException:
             self._appends.pop(tag, None)
             raise
-        return append
 
     def append(self, data: Union[bytes, bytearray, memoryview],
                expect: Optional[int] = None) -> Optional[int]:
