@@ -17,7 +17,7 @@ bench_sources += files(
 bench_dependencies = [engine, storage, net, jansson, libcrypto, dependency('zlib'), cc.find_library('m')]
 
 # Each folder adds its sources and its libraries.
-foreach folder : ['compare', 'failover', 'page', 'peer_clients', 'processes', 'readers', 'sweep', 'targets', 'workloads']
+foreach folder : ['compare', 'failover', 'page', 'peer_clients', 'processes', 'readers', 'speed', 'sweep', 'targets', 'workloads']
   subdir(folder)
 endforeach
 

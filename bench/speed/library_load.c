@@ -1,0 +1,225 @@
+/* library_load.c: loads of bench/library_speed.py that `thole bench run` cannot make.
+ *
+ * Its clients use thole.h alone, with the default options, in one event loop. It prints one JSON
+ * object.
+ */
+#include "engine/base/clock.h"
+#include "engine/client/thole.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define CLIENTS_MAX 1024u
+#define NS_PER_MS   1000000u
+#define CONNECT_MS  10000
+#define TAIL_BYTES  256u
+#define GRACE_NS    100000000u /* A reader keeps up if it has all records so soon after the load. */
+
+static const char usage[] =
+    "usage: library-load CLUSTER.INI MILLISECONDS write WRITERS BYTES RECORDS\n"
+    "       library-load CLUSTER.INI MILLISECONDS read LAST RECORDS\n"
+    "       library-load CLUSTER.INI MILLISECONDS tail READERS RATE\n";
+
+struct member {
+    struct thole *client;
+    uint64_t records; /* Committed or read. */
+    uint64_t bytes;   /* Read. */
+};
+
+static struct member members[CLIENTS_MAX];
+static struct pollfd sockets[CLIENTS_MAX];
+static uint32_t member_count;
+static uint8_t payload[THOLE_RECORD_BYTES_MAX];
+
+static _Noreturn void fail(const char *text)
+{
+    fprintf(stderr, "library-load: %s\n", text);
+    exit(1);
+}
+
+static void check(const struct member *member, int result)
+{
+    if (result < 0 && result != -EAGAIN && result != -EINPROGRESS) {
+        fail(thole_error_text(member->client));
+    }
+}
+
+static void count_completion(void *context, const struct thole_completion *completion)
+{
+    if (completion->outcome != THOLE_COMMITTED) {
+        fail(thole_reason_name(completion->reason));
+    }
+    ((struct member *)context)->records++;
+}
+
+static bool count_record(void *context, const struct thole_record *record)
+{
+    struct member *member = context;
+    member->records++;
+    member->bytes += record->bytes;
+    return true;
+}
+
+static struct member *add_member(const char *path)
+{
+    if (member_count == CLIENTS_MAX) {
+        fail("too many clients");
+    }
+    struct member *member = &members[member_count];
+    struct thole_options options = {
+        .config_path = path, .on_completion = count_completion, .context = member};
+    struct thole_error error;
+    member->client = thole_open(&options, &error);
+    if (member->client == NULL) {
+        fail(error.text);
+    }
+    sockets[member_count++] = (struct pollfd){.fd = thole_fd(member->client), .events = POLLIN};
+    return member;
+}
+
+static struct member *add_writer(const char *path)
+{
+    struct member *member = add_member(path);
+    check(member, thole_connect(member->client, CONNECT_MS));
+    return member;
+}
+
+static void begin_read(struct member *member, struct thole_read read)
+{
+    read.on_record = count_record;
+    read.context = member;
+    check(member, thole_read_begin(member->client, &read));
+}
+
+/* Wait for at most a millisecond, and poll the clients that have work. */
+static void poll_members(void)
+{
+    int wait_ms = 1;
+    for (uint32_t i = 0; i < member_count; i++) {
+        wait_ms = thole_timeout_ms(members[i].client) == 0 ? 0 : wait_ms;
+    }
+    (void)poll(sockets, member_count, wait_ms);
+    for (uint32_t i = 0; i < member_count; i++) {
+        if (sockets[i].revents != 0 || thole_timeout_ms(members[i].client) == 0) {
+            check(&members[i], thole_poll(members[i].client, 0));
+        }
+    }
+}
+
+/* Append until the member has so many records, or its client is full. */
+static void append_until(struct member *member, uint64_t count, size_t bytes)
+{
+    int result = 0;
+    while (result == 0 && member->records + thole_pending(member->client) < count) {
+        result = thole_append(member->client, payload, bytes, 0);
+        check(member, result);
+    }
+}
+
+static void print_rate(uint64_t bytes, uint64_t begin_ns)
+{
+    printf("{\"bytes\": %" PRIu64 ", \"ns\": %" PRIu64 "}\n", bytes, clock_now_ns() - begin_ns);
+}
+
+/* Each writer keeps its client full, until it has `count` records committed or the time is over. */
+static void
+run_writers(const char *path, uint64_t length_ns, uint64_t writers, size_t bytes, uint64_t count)
+{
+    for (uint64_t i = 0; i < writers; i++) {
+        (void)add_writer(path);
+    }
+    for (uint32_t i = 0; i < member_count; i++) {
+        append_until(&members[i], count, bytes);
+    }
+    uint64_t begin_ns = clock_now_ns();
+    uint64_t committed = 0;
+    while (committed < writers * count && clock_now_ns() - begin_ns < length_ns) {
+        poll_members();
+        committed = 0;
+        for (uint32_t i = 0; i < member_count; i++) {
+            committed += members[i].records;
+            if (sockets[i].revents != 0) {
+                append_until(&members[i], count, bytes);
+            }
+        }
+    }
+    print_rate(committed * bytes, begin_ns);
+}
+
+/* Read `count` of the `last` records of the log. */
+static void run_reader(const char *path, uint64_t length_ns, uint64_t last, uint64_t count)
+{
+    struct member *reader = add_member(path);
+    uint64_t begin_ns = clock_now_ns();
+    begin_read(reader, (struct thole_read){.from = THOLE_END, .last = last, .count = count});
+    while (thole_reading(reader->client) == -EINPROGRESS && clock_now_ns() - begin_ns < length_ns) {
+        check(reader, thole_poll(reader->client, 1));
+    }
+    check(reader, thole_reading(reader->client));
+    print_rate(reader->bytes, begin_ns);
+}
+
+static uint64_t readers_with(uint64_t records)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 1; i < member_count; i++) {
+        check(&members[i], thole_reading(members[i].client));
+        count += members[i].records == records;
+    }
+    return count;
+}
+
+/* Every reader first receives one record, so that all follow the log when the load begins. */
+static void run_tails(const char *path, uint64_t length_ns, uint64_t readers, uint64_t rate_per_s)
+{
+    struct member *writer = add_writer(path);
+    append_until(writer, 1, TAIL_BYTES);
+    check(writer, thole_flush(writer->client));
+    for (uint64_t i = 0; i < readers; i++) {
+        struct member *reader = add_member(path);
+        begin_read(reader, (struct thole_read){
+                               .from = THOLE_END, .last = 1, .follow = true, .linearizable = true});
+        while (reader->records == 0) {
+            poll_members();
+            check(reader, thole_reading(reader->client));
+        }
+    }
+    uint64_t total = 1 + rate_per_s * length_ns / CLOCK_NS_PER_S;
+    uint64_t begin_ns = clock_now_ns();
+    uint64_t late_ns = 0;
+    while (late_ns < GRACE_NS && readers_with(total) < readers) {
+        uint64_t elapsed_ns = clock_now_ns() - begin_ns;
+        uint64_t due = 1 + rate_per_s * elapsed_ns / CLOCK_NS_PER_S;
+        append_until(writer, due < total ? due : total, TAIL_BYTES);
+        poll_members();
+        late_ns = elapsed_ns > length_ns ? elapsed_ns - length_ns : 0;
+    }
+    printf("{\"kept_up\": %" PRIu64 ", \"late_ns\": %" PRIu64 "}\n", readers_with(total), late_ns);
+}
+
+int main(int argc, char **argv)
+{
+    uint64_t numbers[7] = {0};
+    for (int i = 2; i < argc && i < 7; i++) {
+        numbers[i] = strtoull(argv[i], NULL, 10);
+    }
+    uint64_t length_ns = numbers[2] * NS_PER_MS;
+    if (argc == 7 && strcmp(argv[3], "write") == 0) {
+        run_writers(argv[1], length_ns, numbers[4], numbers[5], numbers[6]);
+    } else if (argc == 6 && strcmp(argv[3], "read") == 0) {
+        run_reader(argv[1], length_ns, numbers[4], numbers[5]);
+    } else if (argc == 6 && strcmp(argv[3], "tail") == 0) {
+        run_tails(argv[1], length_ns, numbers[4], numbers[5]);
+    } else {
+        fputs(usage, stderr);
+        return 2;
+    }
+    for (uint32_t i = 0; i < member_count; i++) {
+        thole_close(members[i].client);
+    }
+    return 0;
+}
