@@ -44,7 +44,8 @@ int log_client_open(struct log_client *log,
                                   .node_count = port.node_count,
                                   .read_timeout_ns = CLIENT_READ_TIMEOUT_NS,
                                   .seed = random_id(),
-                                  .watches_log = true};
+                                  .watches_log = true,
+                                  .negotiates = true};
     memcpy(reads.nodes, port.nodes, sizeof(port.nodes));
     if (mem_open(&log->mem, client_memory_bytes() + fetch_memory_bytes() + config->more_bytes +
                                 2ull * PAGE_BYTES) != 0) {

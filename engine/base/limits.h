@@ -254,8 +254,9 @@
 
 #define CLIENT_STAGING_AHEAD_MAX 96u        /* Places for requests that wait for earlier ones. */
 #define STAGING_IDLE_NS          100000000u /* A request that is silent for so long may lose its place. */
-#define STAGING_HOLD_NS          1000000000u /* Longest silence of a request that waits for earlier ones. \
-                                              */
+#define STAGING_HOLD_NS                                                                            \
+    1000000000u /* Longest silence of a request that waits for earlier ones.                       \
+                 */
 
 /* ---- Reads at one replica (engine/requests/reader.h) ---- */
 
@@ -321,6 +322,11 @@
 /* The bytes that a writer or a reader keeps in flight (engine/client/window.h). */
 #define WINDOW_FIRST_BYTES (64u * 1024u)
 #define WINDOW_QUEUE_NS    8000000u /* A longer wait in queues shrinks the window. */
+
+/* A reader that gets a stream (engine/client/read_stream.h). */
+#define READ_BUFFER_BYTES  (1024u * 1024u) /* For frames that are not delivered yet. */
+#define FETCH_RETRY_MIN_NS 2000000u
+#define FETCH_REPAIRS_MAX  16u /* Holes that one poll requests again. */
 
 /* Pause between two READs without a result. It doubles from the lower to the upper limit. */
 #define FETCH_PAUSE_MIN_NS 1000000u

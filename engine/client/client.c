@@ -110,6 +110,23 @@ void client_listen(struct client *client,
     *listener_of(client, (uint8_t)kind) = (struct listener){receive, context};
 }
 
+void client_listen_to_streams(struct client *client, client_read_done receive, void *context)
+{
+    client->receive_stream = receive;
+    client->stream_context = context;
+}
+
+uint64_t client_proof(const struct client *client, uint8_t node)
+{
+    ASSERT(node <= NODE_ID_MAX);
+    return client->proofs[node];
+}
+
+const struct nic *client_nic(const struct client *client)
+{
+    return client->nic;
+}
+
 void client_set_id(struct client *client, uint64_t id)
 {
     ASSERT(id != 0);
@@ -147,11 +164,55 @@ bool client_read(struct client *client, uint64_t now_ns, const struct client_rea
 
 /* ---- Receiving. ---- */
 
+static struct client_read_result result_of(const struct client *client,
+                                           const struct wire_frame *frame,
+                                           enum log_origin origin,
+                                           uint64_t now_ns)
+{
+    return (struct client_read_result){
+        .outcome = CLIENT_ANSWERED,
+        .node = frame->header.from,
+        .token = frame->header.token,
+        .now_ns = now_ns,
+        .log = origin == LOG_ORIGIN_KNOWN ? client_log_number(client) : 0,
+        .store_is_known = client_knows_store(client, frame),
+        .reply = frame->read_reply,
+        .records = frame->payload,
+        .records_bytes = frame->payload_bytes,
+    };
+}
+
+static void pass_to_stream(struct client *client, const struct client_read_result *result)
+{
+    if (client->receive_stream != NULL) {
+        client->receive_stream(client->stream_context, result);
+    } else {
+        client->counters.replies_unasked++;
+    }
+}
+
+static void receive_proof(struct client *client, const struct wire_frame *frame, uint64_t now_ns)
+{
+    uint64_t *proof = &client->proofs[frame->header.from];
+    if (*proof != frame->read_proof.proof) {
+        *proof = frame->read_proof.proof;
+        pass_to_stream(client, &(struct client_read_result){.outcome = CLIENT_NEW_PROOF,
+                                                            .node = frame->header.from,
+                                                            .token = frame->header.token,
+                                                            .now_ns = now_ns});
+    }
+}
+
 static void receive_read_reply(struct client *client,
                                const struct wire_frame *frame,
                                enum log_origin origin,
                                uint64_t now_ns)
 {
+    struct client_read_result result = result_of(client, frame, origin, now_ns);
+    if (frame->read_reply.streamed) {
+        pass_to_stream(client, &result);
+        return;
+    }
     const struct open_read *read = &client->read;
     if (!read->active || read->token != frame->header.token || read->node != frame->header.from) {
         client->counters.reads_late++;
@@ -160,15 +221,6 @@ static void receive_read_reply(struct client *client,
     if (read->to_leader) {
         (void)client_follow_hint(client, read->node, frame->read_reply.leader, now_ns);
     }
-    struct client_read_result result = {
-        .outcome = CLIENT_ANSWERED,
-        .node = read->node,
-        .log = origin == LOG_ORIGIN_KNOWN ? client_log_number(client) : 0,
-        .store_is_known = client_knows_store(client, frame),
-        .reply = frame->read_reply,
-        .records = frame->payload,
-        .records_bytes = frame->payload_bytes,
-    };
     client->read.active = false;
     client->counters.reads_answered++;
     client->read.done(client->read.context, &result);
@@ -196,6 +248,10 @@ receive_frame(struct client *client, const struct nic_frame *received, uint64_t 
     client->members.heard |= 1ull << frame.header.from;
     if (frame.header.kind == WIRE_READ_REPLY) {
         receive_read_reply(client, &frame, origin, now_ns);
+        return 1;
+    }
+    if (frame.header.kind == WIRE_READ_PROOF) {
+        receive_proof(client, &frame, now_ns);
         return 1;
     }
     if (frame.header.kind == WIRE_STATUS_REPLY && client->log_token != 0 &&

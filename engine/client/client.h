@@ -48,12 +48,15 @@ struct client_record {
 enum client_outcome {
     CLIENT_ANSWERED,
     CLIENT_UNANSWERED, /* The timeout has passed. */
+    CLIENT_NEW_PROOF,  /* Only of a stream: the node has dropped the request. */
 };
 
 /* The result of client_read(). Everything behind `node` is set only with CLIENT_ANSWERED. */
 struct client_read_result {
     enum client_outcome outcome;
     uint8_t node; /* The node that was read. */
+    uint64_t token;
+    uint64_t now_ns;
     /* client_log_number() of the log that the reply is from. 0: it is not known yet, so a reply
      * with committed records does not count; read again. */
     uint32_t log;
@@ -134,6 +137,18 @@ void client_listen(struct client *client,
                    enum wire_kind kind,
                    client_listener receive,
                    void *context);
+
+/* Let client_poll() call `receive` for every frame of a stream. A READ_PROOF counts as an empty one
+ * with CLIENT_NEW_PROOF, if it has changed client_proof(). */
+void client_listen_to_streams(struct client *client, client_read_done receive, void *context);
+
+/* What a READ_RANGE to this node must contain. */
+uint64_t client_proof(const struct client *client, uint8_t node);
+
+/* The node is silent. It may have restarted as a version that drops what the client sends. */
+void client_doubt_version(struct client *client, uint8_t node);
+
+const struct nic *client_nic(const struct client *client);
 
 /* Queue a frame for a node, or for the presumed leader if `node` is 0. The caller sets header.kind,
  * header.token and the fields of the kind. The payload must stay valid until client_flush().

@@ -61,6 +61,9 @@ struct client {
     struct known_members members;
     struct node_version versions[NODE_ID_MAX]; /* By place. */
     struct open_read read;
+    uint64_t proofs[NODE_ID_MAX + 1]; /* By node. */
+    client_read_done receive_stream;
+    void *stream_context;
     uint32_t send_count;
     struct nic_send sends[TX_BURST_MAX];
     uint8_t heads[TX_BURST_MAX][WIRE_HEAD_BYTES_MAX];
@@ -97,9 +100,6 @@ void client_members_receive(struct client *client,
 /* ---- client_versions.c ---- */
 
 void client_versions_receive(struct client *client, const struct wire_frame *frame);
-
-/* The node is silent. It may have restarted as a version that drops what the client sends. */
-void client_versions_doubt(struct client *client, uint32_t place);
 
 /* ---- client_log.c ---- */
 

@@ -61,7 +61,8 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
     }
 }
 
-void client_versions_doubt(struct client *client, uint32_t place)
+void client_doubt_version(struct client *client, uint8_t node)
 {
-    client->versions[place] = (struct node_version){0};
+    ASSERT(client_has_node(client, node));
+    client->versions[client_place(client, node)] = (struct node_version){0};
 }

@@ -12,8 +12,10 @@ _Static_assert(FETCH_PAUSE_MIN_NS <= FETCH_PAUSE_MAX_NS, "pauses grow");
 
 uint64_t fetch_memory_bytes(void)
 {
-    return RECORD_BYTES_MAX + PAGE_BYTES;
+    return RECORD_BYTES_MAX + READ_BUFFER_BYTES + PAGE_BYTES;
 }
+
+static void receive_streamed(void *context, const struct client_read_result *result);
 
 void fetch_init(struct fetch *fetch,
                 struct mem *mem,
@@ -33,20 +35,26 @@ void fetch_init(struct fetch *fetch,
     wait_limit_begin(&fetch->limit, config->timeout_ns == 0 ? UINT64_MAX : config->timeout_ns,
                      now_ns);
     fetch->pieces = mem_alloc(mem, "fetched record", 1, RECORD_BYTES_MAX, 64);
+    read_stream_init(&fetch->stream, mem, client);
+    client_listen_to_streams(client, receive_streamed, fetch);
 }
 
 void fetch_range(struct fetch *fetch, uint64_t from, uint64_t end)
 {
     ASSERT(from <= CLIENT_OFFSET_MAX);
     ASSERT(!fetch->read_pending);
+    if (from != fetch->offset || end > fetch->range_end || fetch->ended != FETCH_ACTIVE) {
+        read_stream_close(&fetch->stream);
+        fetch->pieces_bytes = 0;
+    }
     fetch->offset = from;
+    fetch->range_end = end;
     fetch->end = end;
     fetch->view_only = false;
     fetch->ended = FETCH_ACTIVE;
     fetch->needs_proof = false;
     fetch->next_read_ns = 0;
     fetch->pause_ns = 0;
-    fetch->pieces_bytes = 0;
 }
 
 void fetch_stop(struct fetch *fetch)
@@ -105,52 +113,51 @@ static void deliver(struct fetch *fetch,
     fetch->config.receive(fetch->config.context, &record);
 }
 
-/* Deliver the first record of a reply, or store the piece of it. Returns false if it brings
- * nothing. */
-static bool deliver_first(struct fetch *fetch,
-                          const struct wire_read_reply *reply,
-                          const struct record_header *header,
-                          const uint8_t *payload)
+static struct read_place place_of(const struct fetch *fetch)
 {
-    uint32_t bytes = header->bytes;
-    if (fetch->pieces_bytes == 0 && !reply->partial) {
-        deliver(fetch, reply->term, header, payload, bytes);
-        return true;
-    }
-    if (bytes > RECORD_BYTES_MAX - fetch->pieces_bytes) {
-        return false;
-    }
-    memcpy(fetch->pieces + fetch->pieces_bytes, payload, bytes);
-    fetch->pieces_bytes += bytes;
-    if (!reply->partial) {
-        deliver(fetch, reply->term, header, fetch->pieces, fetch->pieces_bytes);
-        return true;
-    }
-    return bytes > 0;
+    return (struct read_place){fetch->offset, fetch->pieces_bytes};
 }
 
-/* Deliver the records of a reply. Returns false if it has none that continue the range. */
-static bool deliver_records(struct fetch *fetch, const struct client_read_result *result)
+/* Deliver the record at `offset`, or store a piece of it. The piece begins at byte `skip`, which
+ * has been reached. */
+static void deliver_piece(struct fetch *fetch,
+                          const struct read_frame *frame,
+                          const struct record_header *header,
+                          const uint8_t *payload,
+                          uint32_t skip)
 {
-    const struct wire_read_reply *reply = &result->reply;
-    if (reply->offset != fetch->offset || reply->skip != fetch->pieces_bytes ||
-        reply->record_count == 0) {
+    bool is_last = fetch->offset < frame->end.offset;
+    uint32_t end = skip + header->bytes;
+    if (skip == 0 && is_last) {
+        deliver(fetch, frame->term, header, payload, end);
+    } else if (end >= fetch->pieces_bytes && end <= RECORD_BYTES_MAX) {
+        memcpy(fetch->pieces + skip, payload, header->bytes);
+        fetch->pieces_bytes = end;
+        if (is_last) {
+            deliver(fetch, frame->term, header, fetch->pieces, end);
+        }
+    }
+}
+
+/* Deliver what a frame adds to the range. Returns false if that is nothing. */
+static bool deliver_frame(struct fetch *fetch, const struct read_frame *frame)
+{
+    struct read_place before = place_of(fetch);
+    if (read_place_is_before(before, frame->begin)) {
         return false;
     }
     uint32_t at = 0;
-    for (uint32_t i = 0; i < reply->record_count && fetch->offset < fetch->end; i++) {
+    for (uint32_t i = 0; i < frame->record_count && fetch->offset < fetch->end; i++) {
         struct record_header record;
-        memcpy(&record, result->records + at, sizeof record);
-        const uint8_t *payload = result->records + at + sizeof record;
+        memcpy(&record, frame->records + at, sizeof record);
+        const uint8_t *payload = frame->records + at + sizeof record;
         at += record_body_bytes(record.bytes);
-        ASSERT(at <= result->records_bytes); /* The codec has validated them. */
-        if (i > 0) {
-            deliver(fetch, reply->term, &record, payload, record.bytes);
-        } else if (!deliver_first(fetch, reply, &record, payload)) {
-            return false;
+        ASSERT(at <= frame->records_bytes); /* The codec has validated them. */
+        if (frame->begin.offset + i == fetch->offset) {
+            deliver_piece(fetch, frame, &record, payload, i == 0 ? frame->begin.skip : 0);
         }
     }
-    return true;
+    return read_place_is_before(before, place_of(fetch));
 }
 
 static void note_progress(struct fetch *fetch)
@@ -250,6 +257,47 @@ void fetch_report_end(const struct fetch *fetch, struct fault *fault)
               fetch->view.end_offset, fetch->committed_max - 1);
 }
 
+/* Whether a reply is from the right node and log, and has records or says that they are trimmed. */
+static bool is_usable(struct fetch *fetch, const struct client_read_result *result)
+{
+    fetch->any_reply = true;
+    uint8_t leader = result->reply.leader;
+    fetch->unknown_leader = client_has_node(fetch->client, leader) ? 0 : leader;
+    enum wire_status status = (enum wire_status)result->reply.status;
+    if ((fetch_reads_leader(fetch) && leader != result->node) ||
+        (status != WIRE_OK && status != WIRE_TRIMMED)) {
+        retry_later(fetch);
+        return false;
+    }
+    return is_from_log(fetch, result);
+}
+
+/* Process what a usable reply says about the log. Returns whether its records count. */
+static bool follow_view(struct fetch *fetch, const struct client_read_result *result)
+{
+    if (!has_known_end(fetch, result)) {
+        retry_later(fetch);
+        return false;
+    }
+    if (!fetch->view.known || fetch->config.follows) {
+        note_progress(fetch);
+    }
+    set_view(fetch, result);
+    if (result->reply.status == WIRE_TRIMMED && result->reply.offset == fetch->offset) {
+        fetch->ended = FETCH_TRIMMED;
+    }
+    return result->reply.status == WIRE_OK;
+}
+
+static void note_records(struct fetch *fetch)
+{
+    note_progress(fetch);
+    fetch->pause_ns = 0;
+    fetch->next_read_ns = fetch->now_ns;
+}
+
+/* ---- One frame for each READ. ---- */
+
 static void receive_read(void *context, const struct client_read_result *result)
 {
     struct fetch *fetch = context;
@@ -259,42 +307,93 @@ static void receive_read(void *context, const struct client_read_result *result)
         fetch->next_read_ns = fetch->now_ns; /* The timeout was a pause already. */
         return;
     }
-    fetch->any_reply = true;
-    uint8_t leader = result->reply.leader;
-    fetch->unknown_leader = client_has_node(fetch->client, leader) ? 0 : leader;
-    if (fetch_reads_leader(fetch) && leader != result->node) {
-        retry_later(fetch);
-        return;
-    }
-    enum wire_status status = (enum wire_status)result->reply.status;
-    if (status != WIRE_OK && status != WIRE_TRIMMED) {
-        retry_later(fetch);
-        return;
-    }
-    if (!is_from_log(fetch, result)) {
+    if (!is_usable(fetch, result)) {
         return;
     }
     if (fetch->view_only) {
         receive_view(fetch, result);
+    } else if (follow_view(fetch, result)) {
+        struct read_frame frame =
+            read_frame_of(&result->reply, result->records, result->records_bytes);
+        if (deliver_frame(fetch, &frame)) {
+            note_records(fetch);
+        } else {
+            retry_later(fetch);
+        }
+    }
+}
+
+static void send_read(struct fetch *fetch)
+{
+    struct client_read read = {
+        .node = requires_proof(fetch) ? 0 : fetch->config.node,
+        .what = {.offset = fetch->offset,
+                 .skip = fetch->pieces_bytes,
+                 .linearizable = requires_proof(fetch),
+                 .waits = !fetch->view_only},
+        .done = receive_read,
+        .context = fetch,
+    };
+    fetch->read_pending = client_read(fetch->client, fetch->now_ns, &read);
+    ASSERT(fetch->read_pending);
+}
+
+/* ---- A stream. ---- */
+
+static void receive_streamed(void *context, const struct client_read_result *result)
+{
+    struct fetch *fetch = context;
+    struct read_stream *stream = &fetch->stream;
+    if (!read_stream_has(stream, result) || fetch->stream_has_failed ||
+        fetch->ended != FETCH_ACTIVE) {
         return;
     }
-    if (!has_known_end(fetch, result)) {
-        retry_later(fetch);
+    if (result->outcome == CLIENT_NEW_PROOF) {
+        fetch->stream_has_failed = true;
         return;
     }
-    if (!fetch->view.known || fetch->config.follows) {
-        note_progress(fetch);
+    if (fetch->config.node == 0) {
+        (void)client_follow_hint(fetch->client, result->node, result->reply.leader, result->now_ns);
     }
-    set_view(fetch, result);
-    if (status == WIRE_TRIMMED) {
-        fetch->ended = FETCH_TRIMMED;
-    } else if (deliver_records(fetch, result)) {
-        note_progress(fetch);
-        fetch->pause_ns = 0;
-        fetch->next_read_ns = fetch->now_ns;
+    if (is_usable(fetch, result) && follow_view(fetch, result)) {
+        read_stream_put(stream, result, place_of(fetch));
     } else {
-        retry_later(fetch);
+        fetch->stream_has_failed = true;
     }
+}
+
+static bool can_deliver(const struct fetch *fetch)
+{
+    const struct read_buffer *buffer = &fetch->stream.buffer;
+    return buffer->count > 0 && !fetch_is_done(fetch) &&
+           !read_place_is_before(place_of(fetch), read_buffer_at(buffer, 0)->begin);
+}
+
+static uint32_t poll_stream(struct fetch *fetch)
+{
+    struct read_stream *stream = &fetch->stream;
+    uint32_t work = 0;
+    for (; can_deliver(fetch); work++) {
+        if (deliver_frame(fetch, read_buffer_at(&stream->buffer, 0))) {
+            note_records(fetch);
+        }
+        if (!fetch_is_done(fetch)) { /* Otherwise the caller may continue within this frame. */
+            read_buffer_pop(&stream->buffer);
+        }
+    }
+    if (fetch_is_done(fetch)) {
+        return work;
+    }
+    if (read_stream_is_silent(stream, fetch->now_ns)) {
+        client_doubt_version(fetch->client, stream->node);
+        if (fetch->config.node == 0) {
+            client_leader_timed_out(fetch->client, stream->node, fetch->now_ns);
+        }
+    } else if (!fetch->stream_has_failed) {
+        return work + read_stream_poll(stream, place_of(fetch), fetch->now_ns);
+    }
+    read_stream_close(stream);
+    return work;
 }
 
 uint32_t fetch_poll(struct fetch *fetch, uint64_t now_ns)
@@ -307,28 +406,35 @@ uint32_t fetch_poll(struct fetch *fetch, uint64_t now_ns)
         !fetch_is_done(fetch)) {
         fetch->ended = FETCH_OTHER_LOG; /* The client knows it from other replies. */
     }
-    if (fetch->read_pending || fetch_is_done(fetch) || now_ns < fetch->next_read_ns) {
+    work += fetch->stream.node != 0 ? poll_stream(fetch) : 0;
+    if (fetch->stream.node != 0 || fetch->read_pending || fetch_is_done(fetch) ||
+        now_ns < fetch->next_read_ns) {
         return work;
     }
-    struct client_read read = {
-        .node = requires_proof(fetch) ? 0 : fetch->config.node,
-        .what = {.offset = fetch->offset,
-                 .skip = fetch->pieces_bytes,
-                 .linearizable = requires_proof(fetch),
-                 .waits = !fetch->view_only},
-        .done = receive_read,
-        .context = fetch,
-    };
+    uint8_t node = fetch->config.node != 0 ? fetch->config.node : client_leader(fetch->client);
     fetch->read_sent_ns = now_ns;
-    fetch->read_pending = client_read(fetch->client, now_ns, &read);
-    ASSERT(fetch->read_pending);
+    if (client_negotiate(fetch->client, node, now_ns) && !fetch->view_only &&
+        !requires_proof(fetch) && fetch->offset < CLIENT_OFFSET_MAX) {
+        fetch->stream_has_failed = false;
+        read_stream_open(&fetch->stream, node, place_of(fetch), fetch->range_end, now_ns);
+    } else {
+        send_read(fetch);
+    }
     return work + 1;
+}
+
+static uint64_t next_poll_ns(const struct fetch *fetch)
+{
+    if (fetch->stream.node == 0) {
+        return fetch->read_pending ? client_deadline_ns(fetch->client) : fetch->next_read_ns;
+    }
+    bool has_work = fetch->stream_has_failed || can_deliver(fetch);
+    return has_work ? 0 : read_stream_deadline_ns(&fetch->stream);
 }
 
 uint64_t fetch_deadline_ns(const struct fetch *fetch)
 {
-    uint64_t next_ns =
-        fetch->read_pending ? client_deadline_ns(fetch->client) : fetch->next_read_ns;
+    uint64_t next_ns = next_poll_ns(fetch);
     if (fetch_is_done(fetch)) {
         return fetch->read_pending ? next_ns : UINT64_MAX;
     }

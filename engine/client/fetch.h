@@ -3,8 +3,8 @@
  * A fetch has two steps. First it finds where the log starts and ends: `view`. Then fetch_range()
  * chooses the records. They come from the leader or from a chosen node, and the fetch repeats a
  * read until it is answered. Committed records are the same on every node, so a restart or a change
- * of leader causes neither gaps nor repeats. A record that is larger than a frame arrives in
- * pieces.
+ * of leader causes neither gaps nor repeats. They arrive as a stream (read_stream.h), or
+ * from an older node as one frame for each READ. A record may arrive in pieces.
  *
  * A linearizable fetch gets the end of the log by a linearizable read, which only the leader
  * answers. Any node can then provide the records; a chosen node may have to receive them first.
@@ -20,6 +20,7 @@
 
 #include "engine/base/fault.h"
 #include "engine/client/client.h"
+#include "engine/client/read_stream.h"
 #include "engine/client/wait_limit.h"
 
 #define FETCH_NO_END UINT64_MAX
@@ -68,9 +69,10 @@ struct fetch {
     struct client *client;
     struct fetch_config config;
     struct fetch_view view;
-    uint64_t offset; /* The next record to deliver. */
-    uint64_t end;    /* The end of the range. */
-    bool view_only;  /* fetch_range() was not called yet. */
+    uint64_t offset;    /* The next record to deliver. */
+    uint64_t end;       /* The end of the range. */
+    uint64_t range_end; /* The same, but fetch_stop() does not lower it. */
+    bool view_only;     /* fetch_range() was not called yet. */
     enum fetch_end ended;
     bool needs_proof; /* The next read must be linearizable, to confirm the end of the log. */
     bool read_pending;
@@ -87,6 +89,8 @@ struct fetch {
     uint64_t pause_ns;     /* Behind the last read; 0: it brought records. */
     uint32_t pieces_bytes; /* Received of the record at `offset`. */
     uint8_t *pieces;       /* RECORD_BYTES_MAX. */
+    struct read_stream stream;
+    bool stream_has_failed; /* It is closed when the frames before the failure are delivered. */
 };
 
 uint64_t fetch_memory_bytes(void);

@@ -234,6 +234,11 @@ class FromPython(Light):
         with self.assertRaisesRegex(thole.Error, f"give at least {least}"):
             self.client(made, memory_bytes=least - 1, records_max=1)
 
+    def test_the_least_memory_of_earlier_versions_still_opens_a_client(self):
+        made = self.cluster()
+        for records_max, least in [(1, 1864080), (8192, 2650416), (65536, 8155440)]:
+            self.client(made, memory_bytes=least - (1 << 16), records_max=records_max)
+
     def test_wrong_options_are_named(self):
         made = self.cluster()
         for options, words in [

@@ -43,6 +43,7 @@ unit_tests = {
   'client_read': [engine],
   'client_wait_limit': [engine],
   'client_pipeline': [engine],
+  'client_stream': [engine],
   'client_writer': [engine],
   'client_writer_faults': [engine],
   'poll_loop': [engine],
