@@ -1,0 +1,302 @@
+/* test_client_window.c: the window against a model of a path, and the estimate of the round trip.
+ *
+ * The path is one link with an unbounded queue, and then a fixed delay. All times are the model's.
+ */
+#include "engine/client/window.h"
+
+#include "engine/base/limits.h"
+#include "engine/base/prng.h"
+#include "engine/client/round_trip.h"
+#include "tests/support/cmocka.h"
+
+#include <stdio.h>
+
+#define SEED        31u
+#define US          1000ull
+#define MS          1000000ull
+#define KIB         1024u
+#define MIB         (1024u * KIB)
+#define FRAME_BYTES KIB
+#define FRAME_NS    (40 * US) /* The link carries 25 frames in a millisecond. */
+#define BYTES_MIN   (4 * KIB)
+#define BYTES_MAX   (16 * MIB)
+#define FRAMES_MAX  (BYTES_MAX / FRAME_BYTES)
+
+struct flight {
+    uint64_t sent_ns;
+    uint64_t due_ns; /* When the sender learns of its arrival or loss. */
+};
+
+static struct path {
+    struct window window;
+    struct prng prng;
+    uint64_t delay_ns;
+    uint32_t loss_ppm;
+    uint32_t offered_frames; /* The sender never has more to keep in flight. */
+    uint64_t now_ns;
+    uint64_t link_free_ns;
+    uint32_t head;
+    uint32_t tail;
+    struct flight flights[FRAMES_MAX];
+} path;
+
+/* What happened during one run(). */
+struct outcome {
+    uint64_t used_percent; /* Of the link's rate. */
+    uint64_t longest_ns;   /* Of the round trips. */
+    uint32_t largest_bytes;
+    uint32_t shrink_count;
+};
+
+static void path_init(uint64_t delay_ns, uint32_t bytes_max)
+{
+    path = (struct path){.delay_ns = delay_ns, .offered_frames = FRAMES_MAX, .now_ns = MS};
+    prng_init(&path.prng, SEED);
+    window_init(&path.window, BYTES_MIN, bytes_max);
+}
+
+static void send_frames(void)
+{
+    while (path.tail - path.head < path.offered_frames) {
+        if ((path.tail - path.head + 1) * FRAME_BYTES > path.window.bytes) {
+            path.window.was_full = true;
+            return;
+        }
+        uint64_t begin_ns = path.link_free_ns > path.now_ns ? path.link_free_ns : path.now_ns;
+        path.link_free_ns = begin_ns + FRAME_NS;
+        path.flights[path.tail++ % FRAMES_MAX] =
+            (struct flight){path.now_ns, path.link_free_ns + path.delay_ns};
+        path.window.sent_frames++;
+    }
+}
+
+static struct outcome run(uint64_t duration_ns)
+{
+    struct outcome outcome = {0};
+    uint64_t begin_ns = path.now_ns;
+    uint64_t answered = 0;
+    while (path.now_ns < begin_ns + duration_ns) {
+        send_frames();
+        const struct flight flight = path.flights[path.head++ % FRAMES_MAX];
+        path.now_ns = flight.due_ns > path.now_ns ? flight.due_ns : path.now_ns;
+        if (prng_chance(&path.prng, path.loss_ppm)) {
+            path.window.lost_frames++;
+            continue;
+        }
+        uint32_t before = path.window.bytes;
+        window_answered(&path.window, flight.sent_ns, path.now_ns);
+        uint32_t bytes = path.window.bytes;
+        assert_in_range(bytes, BYTES_MIN, path.window.bytes_max);
+        uint64_t took_ns = path.now_ns - flight.sent_ns;
+        outcome.longest_ns = took_ns > outcome.longest_ns ? took_ns : outcome.longest_ns;
+        outcome.largest_bytes = bytes > outcome.largest_bytes ? bytes : outcome.largest_bytes;
+        outcome.shrink_count += bytes < before;
+        answered++;
+    }
+    uint64_t elapsed_ns = path.now_ns - begin_ns;
+    outcome.used_percent = elapsed_ns == 0 ? 0 : 100 * answered * FRAME_NS / elapsed_ns;
+    return outcome;
+}
+
+/* The link is busy, and round trips stay within twice the time at which the window shrinks. */
+static void assert_full_with_a_short_queue(void)
+{
+    const struct outcome outcome = run(10000 * MS);
+    assert_in_range(outcome.used_percent, 99, 100);
+    assert_in_range(outcome.longest_ns, path.delay_ns, 2 * (4 * path.delay_ns + WINDOW_QUEUE_NS));
+}
+
+static void first_window_lies_within_its_bounds(void **state)
+{
+    (void)state;
+    struct window window;
+    window_init(&window, BYTES_MIN, BYTES_MAX);
+    assert_int_equal(window.bytes, WINDOW_FIRST_BYTES);
+    window_init(&window, BYTES_MIN, BYTES_MIN);
+    assert_int_equal(window.bytes, BYTES_MIN);
+    window_init(&window, MIB, BYTES_MAX);
+    assert_int_equal(window.bytes, MIB);
+    expect_assert_failure(window_init(&window, 0, BYTES_MAX));
+    expect_assert_failure(window_init(&window, BYTES_MAX, BYTES_MIN));
+}
+
+static void window_fills_a_long_pipe_within_a_few_round_trips(void **state)
+{
+    (void)state;
+    path_init(100 * MS, BYTES_MAX); /* The pipe holds 40 first windows. */
+    assert_in_range(run(2 * path.delay_ns).used_percent, 0, 10);
+    (void)run(8 * path.delay_ns);
+    assert_full_with_a_short_queue();
+}
+
+static void window_keeps_the_queue_of_a_short_pipe_short(void **state)
+{
+    (void)state;
+    path_init(MS, BYTES_MAX); /* The largest window would queue for 650 ms. */
+    (void)run(1000 * MS);
+    assert_full_with_a_short_queue();
+}
+
+static void window_does_not_grow_while_it_holds_nothing_back(void **state)
+{
+    (void)state;
+    path_init(20 * MS, BYTES_MAX);
+    path.offered_frames = WINDOW_FIRST_BYTES / FRAME_BYTES + 1;
+    const struct outcome outcome = run(1000 * MS);
+    assert_int_equal(outcome.largest_bytes, 2 * WINDOW_FIRST_BYTES);
+    assert_int_equal(outcome.shrink_count, 0);
+}
+
+static void loss_of_one_percent_does_not_shrink_the_window(void **state)
+{
+    (void)state;
+    path_init(20 * MS, MIB); /* Too small for a queue that would shrink it. */
+    path.loss_ppm = 10000;
+    assert_int_equal(run(10000 * MS).shrink_count, 0);
+    assert_int_equal(path.window.bytes, MIB);
+}
+
+static void loss_of_ten_percent_shrinks_the_window_while_it_lasts(void **state)
+{
+    (void)state;
+    path_init(20 * MS, MIB);
+    (void)run(1000 * MS);
+    assert_int_equal(path.window.bytes, MIB);
+    path.loss_ppm = 100000;
+    (void)run(1000 * MS);
+    assert_in_range(run(10000 * MS).largest_bytes, BYTES_MIN, MIB / 8);
+    path.loss_ppm = 0;
+    (void)run(2000 * MS);
+    assert_int_equal(path.window.bytes, MIB);
+}
+
+static void window_follows_a_lasting_change_of_the_delay(void **state)
+{
+    (void)state;
+    path_init(MS, BYTES_MAX);
+    (void)run(1000 * MS);
+    path.delay_ns = 40 * MS; /* At first it looks like a queue. */
+    assert_int_not_equal(run(100 * path.delay_ns).shrink_count, 0);
+    assert_full_with_a_short_queue();
+
+    /* A queue hides that the delay has fallen, until the sender pauses. */
+    path.delay_ns = MS;
+    path.offered_frames = 1;
+    (void)run(1000 * MS);
+    path.offered_frames = FRAMES_MAX;
+    (void)run(3000 * MS);
+    assert_full_with_a_short_queue();
+}
+
+static void congestion_halves_the_window_once_for_all_that_was_in_flight(void **state)
+{
+    (void)state;
+    struct window window;
+    window_init(&window, BYTES_MIN, BYTES_MAX);
+    window_congested(&window, 1 * MS, 3 * MS);
+    window_congested(&window, 2 * MS, 4 * MS);
+    assert_int_equal(window.bytes, WINDOW_FIRST_BYTES / 2);
+    for (uint64_t i = 0; i < 10; i++) {
+        window_congested(&window, (5 + 2 * i) * MS, (6 + 2 * i) * MS);
+        uint32_t bytes = WINDOW_FIRST_BYTES / 4 >> i;
+        assert_int_equal(window.bytes, bytes > BYTES_MIN ? bytes : BYTES_MIN);
+    }
+}
+
+static void window_grows_by_an_eighth_after_it_has_shrunk(void **state)
+{
+    (void)state;
+    struct window window;
+    window_init(&window, KIB, BYTES_MAX);
+    window_congested(&window, 1 * MS, 3 * MS);
+    window.was_full = true;
+    window_answered(&window, 2 * MS, 4 * MS); /* It was sent before this round. */
+    assert_int_equal(window.bytes, WINDOW_FIRST_BYTES / 2);
+    window_answered(&window, 3 * MS, 5 * MS);
+    assert_int_equal(window.bytes, WINDOW_FIRST_BYTES / 2 + WINDOW_FIRST_BYTES / 16);
+}
+
+/* ---- The round trip. ---- */
+
+static void add_round_trips(struct round_trip *trip, uint64_t took_ns, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        round_trip_add(trip, took_ns);
+    }
+}
+
+static void timeout_follows_the_formula_of_tcp(void **state)
+{
+    (void)state;
+    struct round_trip trip = {0};
+    assert_int_equal(round_trip_timeout_ns(&trip, MS), CLIENT_RETRY_FIRST_NS);
+    round_trip_add(&trip, 8 * MS);
+    assert_int_equal(round_trip_timeout_ns(&trip, MS), 8 * MS + 4 * (4 * MS));
+    round_trip_add(&trip, 16 * MS);
+    assert_int_equal(round_trip_timeout_ns(&trip, MS), 9 * MS + 4 * (5 * MS));
+    assert_int_equal(round_trip_timeout_ns(&trip, 30 * MS), 30 * MS);
+}
+
+static void timeout_lies_above_jitter_and_follows_a_change(void **state)
+{
+    (void)state;
+    static const uint64_t delays_ns[] = {MS, 40 * MS, 200 * US};
+    struct prng prng;
+    prng_init(&prng, SEED);
+    struct round_trip trip = {0};
+    for (uint32_t i = 0; i < sizeof delays_ns / sizeof delays_ns[0]; i++) {
+        uint32_t overdue = 0;
+        for (uint32_t k = 0; k < 1000; k++) {
+            uint64_t took_ns = prng_between(&prng, delays_ns[i], 2 * delays_ns[i]);
+            overdue += took_ns > round_trip_timeout_ns(&trip, US);
+            round_trip_add(&trip, took_ns);
+        }
+        assert_in_range(overdue, 0, 10);
+        assert_in_range(round_trip_timeout_ns(&trip, US), delays_ns[i], 4 * delays_ns[i]);
+    }
+}
+
+static void pause_of_the_client_is_soon_forgotten(void **state)
+{
+    (void)state;
+    struct round_trip trip = {0};
+    add_round_trips(&trip, MS, 10);
+    round_trip_add(&trip, 3600000 * MS);
+    assert_int_equal(round_trip_timeout_ns(&trip, MS), CLIENT_RETRY_MAX_NS);
+    add_round_trips(&trip, MS, 50);
+    assert_in_range(round_trip_timeout_ns(&trip, MS), MS, 2 * MS);
+}
+
+static void backoff_doubles_the_timeout_up_to_its_limit(void **state)
+{
+    (void)state;
+    struct round_trip trip = {0};
+    round_trip_add(&trip, 100 * US);
+    uint64_t timeout_ns = MS;
+    for (uint32_t i = 0; i < 100; i++) {
+        assert_int_equal(round_trip_timeout_ns(&trip, MS), timeout_ns);
+        round_trip_back_off(&trip);
+        timeout_ns = 2 * timeout_ns < CLIENT_RETRY_MAX_NS ? 2 * timeout_ns : CLIENT_RETRY_MAX_NS;
+    }
+}
+
+int main(void)
+{
+    printf("seed %u\n", SEED);
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(first_window_lies_within_its_bounds),
+        cmocka_unit_test(window_fills_a_long_pipe_within_a_few_round_trips),
+        cmocka_unit_test(window_keeps_the_queue_of_a_short_pipe_short),
+        cmocka_unit_test(window_does_not_grow_while_it_holds_nothing_back),
+        cmocka_unit_test(loss_of_one_percent_does_not_shrink_the_window),
+        cmocka_unit_test(loss_of_ten_percent_shrinks_the_window_while_it_lasts),
+        cmocka_unit_test(window_follows_a_lasting_change_of_the_delay),
+        cmocka_unit_test(congestion_halves_the_window_once_for_all_that_was_in_flight),
+        cmocka_unit_test(window_grows_by_an_eighth_after_it_has_shrunk),
+        cmocka_unit_test(timeout_follows_the_formula_of_tcp),
+        cmocka_unit_test(timeout_lies_above_jitter_and_follows_a_change),
+        cmocka_unit_test(pause_of_the_client_is_soon_forgotten),
+        cmocka_unit_test(backoff_doubles_the_timeout_up_to_its_limit),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
