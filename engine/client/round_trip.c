@@ -23,8 +23,11 @@ void round_trip_add(struct round_trip *trip, uint64_t took_ns)
 
 uint64_t round_trip_timeout_ns(const struct round_trip *trip, uint64_t min_ns)
 {
+    /* A steady round trip has no spread, but a little jitter must not cause a timeout. */
+    uint64_t margin_ns =
+        trip->spread_ns > trip->smoothed_ns / 16 ? 4 * trip->spread_ns : trip->smoothed_ns / 4;
     uint64_t timeout_ns =
-        trip->smoothed_ns == 0 ? CLIENT_RETRY_FIRST_NS : trip->smoothed_ns + 4 * trip->spread_ns;
+        trip->smoothed_ns == 0 ? CLIENT_RETRY_FIRST_NS : trip->smoothed_ns + margin_ns;
     timeout_ns = (timeout_ns < min_ns ? min_ns : timeout_ns) << trip->backoff;
     return timeout_ns < CLIENT_RETRY_MAX_NS ? timeout_ns : CLIENT_RETRY_MAX_NS;
 }

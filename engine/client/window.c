@@ -13,6 +13,13 @@
  * needs several writes in flight for its rate, and these wait for each other. */
 #define BASE_FACTOR 4u
 
+/* Senders that share a link take each other's queue for the base. So a round trip this long always
+ * shows a queue, which stays below the timeouts. */
+#define TRIP_MAX_NS (CLIENT_RETRY_MAX_NS / 2)
+
+/* A long round trip may be a slow disk, so it alone leaves a sender so many bytes. */
+#define DELAYED_BYTES_MIN (16u * 1024u)
+
 static void resize(struct window *window, uint64_t bytes)
 {
     bytes = bytes < window->bytes_min ? window->bytes_min : bytes;
@@ -56,16 +63,23 @@ static bool judge_loss(struct window *window)
     return is_high;
 }
 
+static bool shows_queue(const struct window *window)
+{
+    return window->shortest_ns > BASE_FACTOR * window->base_ns + WINDOW_QUEUE_NS ||
+           window->shortest_ns > TRIP_MAX_NS;
+}
+
 static void end_round(struct window *window, uint64_t now_ns)
 {
-    /* With the smallest window the delay is not this sender's: the disk or the path is slower. */
-    if (window->shortest_ns < window->base_ns || window->bytes == window->bytes_min) {
+    /* With a small window the delay is not this sender's: the disk or the path is slower. */
+    bool is_small = window->bytes <= DELAYED_BYTES_MIN || window->bytes == window->bytes_min;
+    if (window->shortest_ns < window->base_ns || is_small) {
         window->base_ns = window->shortest_ns;
     }
     uint32_t bytes = window->bytes;
     if (judge_loss(window)) {
         shrink(window, bytes / 2, now_ns);
-    } else if (window->shortest_ns > BASE_FACTOR * window->base_ns + WINDOW_QUEUE_NS) {
+    } else if (!is_small && shows_queue(window)) {
         shrink(window, bytes - bytes / 4, now_ns);
     } else if (window->was_full) {
         uint32_t step = window->doubles ? bytes : bytes / 8;

@@ -123,10 +123,18 @@ static void first_window_lies_within_its_bounds(void **state)
 static void window_fills_a_long_pipe_within_a_few_round_trips(void **state)
 {
     (void)state;
-    path_init(100 * MS, BYTES_MAX); /* The pipe holds 40 first windows. */
+    path_init(50 * MS, 4 * MIB); /* The pipe holds 20 first windows. */
     assert_in_range(run(2 * path.delay_ns).used_percent, 0, 10);
     (void)run(8 * path.delay_ns);
     assert_full_with_a_short_queue();
+}
+
+static void queue_stays_below_the_timeouts_whatever_the_base(void **state)
+{
+    (void)state;
+    path_init(80 * MS, BYTES_MAX); /* A sender may take the queue of others for its base. */
+    (void)run(5000 * MS);
+    assert_in_range(run(10000 * MS).longest_ns, path.delay_ns, CLIENT_RETRY_MAX_NS);
 }
 
 static void window_keeps_the_queue_of_a_short_pipe_short(void **state)
@@ -286,6 +294,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(first_window_lies_within_its_bounds),
         cmocka_unit_test(window_fills_a_long_pipe_within_a_few_round_trips),
+        cmocka_unit_test(queue_stays_below_the_timeouts_whatever_the_base),
         cmocka_unit_test(window_keeps_the_queue_of_a_short_pipe_short),
         cmocka_unit_test(window_does_not_grow_while_it_holds_nothing_back),
         cmocka_unit_test(loss_of_one_percent_does_not_shrink_the_window),
