@@ -40,6 +40,7 @@ static uint32_t server_poll(void *context, uint64_t now_ns)
             .head_bytes = sizeof(*head),
             .body = frames[i].data + sizeof(*head),
             .body_bytes = frames[i].bytes - (uint32_t)sizeof(*head),
+            .goes_alone = true,
         };
     }
     if (answers > 0) {
@@ -94,6 +95,7 @@ static uint32_t send_echoes(struct echo_client *client, uint32_t frame_bytes, ui
             .head_bytes = sizeof(heads[count]),
             .body = payload,
             .body_bytes = frame_bytes - FLOOR_FRAME_BYTES_MIN,
+            .goes_alone = true, /* Lost echoes are counted, not repeated. */
         };
         count++;
     }

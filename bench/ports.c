@@ -148,6 +148,7 @@ static int open_next(struct ports *ports,
         .peers = config->peers,
         .peer_count = config->peer_count,
         .frame_bytes_min = config->frame_bytes_min,
+        .run_buffers = NIC_RUN_BUFFERS,
     };
     struct nic_port_config port = {
         .spec = config->spec,
@@ -169,7 +170,7 @@ static int open_next(struct ports *ports,
 
 static int open_socket_memory(struct ports *ports, uint32_t count, struct fault *fault)
 {
-    ports->bytes = count * nic_socket_memory_bytes();
+    ports->bytes = count * nic_socket_memory_bytes(NIC_RUN_BUFFERS);
     int result = mem_open(&ports->mem, ports->bytes);
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "no memory for %u sockets", count);

@@ -1,6 +1,6 @@
 # The nic seam and its ports. DPDK's headers need GNU extensions; the pure code stays strict.
 net_pure_sources = files(
-  'arp.c', 'capture.c', 'endpoint.c', 'headers.c', 'icmp.c', 'neighbours.c', 'spec.c',
+  'arp.c', 'capture.c', 'endpoint.c', 'headers.c', 'icmp.c', 'joining.c', 'neighbours.c', 'spec.c',
 )
 net_pure_lib = static_library(
   'net_pure', net_pure_sources, include_directories: root, dependencies: base, c_args: commit_path_args,
@@ -10,7 +10,7 @@ net_pure = declare_dependency(link_with: net_pure_lib, include_directories: root
 # Without DPDK, for a client that needs a kernel socket alone.
 net_socket_lib = static_library(
   'net_socket',
-  'filter.c', 'nic_socket.c',
+  'filter.c', 'nic_socket.c', 'nic_socket_receive.c', 'nic_socket_send.c',
   include_directories: root, dependencies: base, override_options: gnu11,
 )
 net_socket = declare_dependency(

@@ -52,7 +52,9 @@ struct nic_send {
     uint32_t head_bytes;
     uint32_t body_bytes;
     struct nic_pin pin;
-    bool is_repeat; /* A retransmission after a suspected loss. */
+    bool is_repeat; /* A retransmission after a suspected loss. It goes alone. */
+    /* Never join it with other frames: it tests the path, or no repeat would reveal its loss. */
+    bool goes_alone;
 };
 
 /* What a frame must have to be wanted: a minimum size, and certain bytes at certain offsets. A port
@@ -75,7 +77,7 @@ struct nic_accept {
     X(tx_no_buffer) X(tx_unknown) \
     X(rx_arp) X(rx_arp_bad) X(rx_arp_conflicts) X(rx_echoes) X(rx_echoes_bad) X(tx_arp) \
     X(tx_unresolved) X(neighbours_moved) X(neighbours_evicted) X(link_losses) X(tx_external) \
-    X(tx_copied)
+    X(tx_copied) X(rx_joined) X(tx_joined) X(tx_join_refusals) X(tx_join_pauses)
 /* clang-format on */
 COUNTERS_DECLARE(nic, NIC_COUNTERS);
 
@@ -98,7 +100,7 @@ struct nic {
     uint32_t rx_buffer_bytes; /* What the kernel granted for waiting frames. 0: unknown. */
     struct nic_counters counters;
     /* The port holds received frames that its descriptor does not signal: receive again before
-     * waiting for it. */
+     * waiting for it. Only a full burst leaves it set. */
     bool has_more_frames;
     bool link_is_down;       /* At the latest check. Ports without a link never set it. */
     struct capture *capture; /* NULL: no capture. */

@@ -1,14 +1,7 @@
-/* nic_socket.c: see nic_socket.h.
- *
- * The socket is not connected and does not ask for ICMP errors (IP_RECVERR), so an unreachable peer
- * does not stop a burst to the others. If the kernel reports such an error anyway, it counts as
- * tx_unknown and costs at most one frame.
- */
-#define _GNU_SOURCE /* recvmmsg, sendmmsg, SO_RCVBUFFORCE */
-#include "net/nic_socket.h"
-
-#include "net/capture.h"
+/* nic_socket.c: opens and closes the UDP port. See nic_socket.h. */
+#define _GNU_SOURCE /* struct mmsghdr, SO_RCVBUFFORCE */
 #include "net/filter.h"
+#include "net/nic_socket_internal.h"
 
 #include <errno.h>
 #include <net/if.h>
@@ -19,234 +12,13 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define CACHE_LINE        64u
-#define PACKET_HEAD_BYTES 28u /* IPv4 without options, and UDP. */
 #define MTU_UNKNOWN_BYTES 1500u
 #define MULTICAST_FIRST   0xe0000000u
 #define INTERFACES_MAX    64u
-#define RECEIVE_TRIES     3u /* One receive may fail with the error of an earlier send. */
-
-_Static_assert(PACKET_HEAD_BYTES + FRAME_BYTES_MAX <= 65535, "one IPv4 datagram holds a frame");
-_Static_assert(FRAME_BYTES_MAX % CACHE_LINE == 0, "every receive buffer starts on a cache line");
-
-/* For the kernel's count of dropped datagrams (SO_RXQ_OVFL). */
-struct control {
-    _Alignas(size_t) uint8_t bytes[CMSG_SPACE(sizeof(uint32_t))]; /* Aligned like struct cmsghdr. */
-};
-
-struct nic_socket {
-    struct nic nic; /* First, for to_nic_socket(). */
-    struct nic_socket_facts facts;
-    int fd;
-    bool open;
-    bool filtered;
-    uint32_t held_count;   /* Frames that the caller has not released. */
-    uint32_t kernel_drops; /* The kernel's latest count, which may wrap. */
-    uint8_t *buffers;      /* RX_BURST_MAX x FRAME_BYTES_MAX. */
-    struct mmsghdr rx[RX_BURST_MAX];
-    struct iovec rx_parts[RX_BURST_MAX];
-    struct sockaddr_in rx_from[RX_BURST_MAX];
-    struct control rx_control[RX_BURST_MAX];
-    struct mmsghdr tx[TX_BURST_MAX];
-    struct iovec tx_parts[TX_BURST_MAX][2];
-    struct sockaddr_in tx_to[TX_BURST_MAX];
-};
-
-static struct nic_socket *to_nic_socket(struct nic *nic)
-{
-    return (struct nic_socket *)(void *)nic;
-}
 
 static const struct nic_socket *to_const_nic_socket(const struct nic *nic)
 {
     return (const struct nic_socket *)(const void *)nic;
-}
-
-static struct sockaddr_in to_kernel(struct nic_address address)
-{
-    return (struct sockaddr_in){
-        .sin_family = AF_INET,
-        .sin_port = htons(address.port),
-        .sin_addr.s_addr = htonl(address.ipv4),
-    };
-}
-
-static struct nic_address from_kernel(const struct sockaddr_in *address)
-{
-    return (struct nic_address){ntohl(address->sin_addr.s_addr), ntohs(address->sin_port)};
-}
-
-/* ---- Receive ---- */
-
-/* Prepare slots for the next recvmmsg(), which overwrites lengths and flags. */
-static void slots_reset(struct nic_socket *udp, uint32_t count)
-{
-    ASSERT(count <= RX_BURST_MAX);
-    for (uint32_t i = 0; i < count; i++) {
-        udp->rx[i].msg_hdr.msg_namelen = sizeof(udp->rx_from[i]);
-        udp->rx[i].msg_hdr.msg_controllen = sizeof(udp->rx_control[i]);
-        udp->rx[i].msg_hdr.msg_flags = 0;
-    }
-}
-
-/* Read the kernel's count of dropped datagrams. It comes with a datagram once it is not zero. */
-static void drops_count(struct nic_socket *udp, struct msghdr *message)
-{
-    struct cmsghdr *control = CMSG_FIRSTHDR(message);
-    if (control == NULL || control->cmsg_level != SOL_SOCKET || control->cmsg_type != SO_RXQ_OVFL) {
-        return;
-    }
-    uint32_t drops;
-    memcpy(&drops, CMSG_DATA(control), sizeof(drops));
-    uint32_t more = drops - udp->kernel_drops;
-    udp->nic.counters.rx_no_buffer += udp->filtered ? 0 : more;
-    udp->nic.counters.rx_kernel_drops += udp->filtered ? more : 0;
-    udp->kernel_drops = drops;
-}
-
-/* Validate one datagram and describe its frame. Returns false if it is invalid, and counts it. */
-static bool frame_accept(struct nic_socket *udp, uint32_t slot, struct nic_frame *frame)
-{
-    struct msghdr *message = &udp->rx[slot].msg_hdr;
-    uint32_t bytes = udp->rx[slot].msg_len;
-    if (UNLIKELY(message->msg_controllen > 0)) {
-        drops_count(udp, message);
-    }
-    if (UNLIKELY((message->msg_flags & MSG_TRUNC) != 0)) {
-        udp->nic.counters.rx_long++;
-        return false;
-    }
-    if (UNLIKELY(bytes == 0)) {
-        udp->nic.counters.rx_short++;
-        return false;
-    }
-    ASSERT(bytes <= FRAME_BYTES_MAX);
-    *frame = (struct nic_frame){
-        .data = udp->rx_parts[slot].iov_base,
-        .bytes = bytes,
-        .from = from_kernel(&udp->rx_from[slot]),
-        .owner = &udp->rx[slot],
-    };
-    udp->nic.counters.rx_frames++;
-    udp->nic.counters.rx_bytes += bytes;
-    return true;
-}
-
-/* Receive up to `count` datagrams into the first slots. */
-static uint32_t slots_fill(struct nic_socket *udp, uint32_t count)
-{
-    for (uint32_t try = 0; try < RECEIVE_TRIES; try++) {
-        int received = recvmmsg(udp->fd, udp->rx, count, MSG_DONTWAIT, NULL);
-        if (LIKELY(received >= 0)) {
-            return (uint32_t)received;
-        }
-        if (LIKELY(errno == EAGAIN || errno == EWOULDBLOCK)) {
-            return 0;
-        }
-        ASSERT(errno != EBADF);
-        ASSERT(errno != EFAULT);
-        if (errno != EINTR) {
-            udp->nic.counters.tx_unknown++;
-        }
-    }
-    return 0;
-}
-
-static uint32_t socket_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t frames_max)
-{
-    struct nic_socket *udp = to_nic_socket(nic);
-    ASSERT(udp->open);
-    ASSERT(udp->held_count == 0);
-    ASSERT(frames_max <= RX_BURST_MAX);
-
-    uint32_t received = slots_fill(udp, frames_max);
-    ASSERT(received <= frames_max);
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < received; i++) {
-        count += frame_accept(udp, i, &frames[count]);
-    }
-    slots_reset(udp, received);
-    udp->held_count = count;
-    if (UNLIKELY(nic->capture != NULL) && count > 0) {
-        nic->capture->received(nic->capture, nic, frames, count);
-    }
-    return count;
-}
-
-static void socket_rx_release(struct nic *nic, const struct nic_frame *frames, uint32_t count)
-{
-    struct nic_socket *udp = to_nic_socket(nic);
-    ASSERT(count <= udp->held_count);
-    for (uint32_t i = 0; i < count; i++) {
-        ASSERT(frames[i].owner != NULL);
-    }
-    udp->held_count -= count;
-}
-
-/* ---- Transmit ---- */
-
-static void slot_write(struct nic_socket *udp, uint32_t slot, const struct nic_send *send)
-{
-    ASSERT(send->head_bytes > 0);
-    ASSERT(send->head_bytes + send->body_bytes <= udp->nic.frame_bytes_max);
-    ASSERT(send->body != NULL || send->body_bytes == 0);
-    struct iovec *parts = udp->tx_parts[slot];
-    /* The kernel only reads these; struct iovec has no const. */
-    parts[0] = (struct iovec){(void *)(uintptr_t)send->head, send->head_bytes};
-    parts[1] = (struct iovec){(void *)(uintptr_t)send->body, send->body_bytes};
-    udp->tx_to[slot] = to_kernel(send->to);
-    udp->tx[slot].msg_hdr.msg_iovlen = send->body_bytes > 0 ? 2 : 1;
-}
-
-/* Count a frame that the kernel rejected. Returns true if it would reject the following ones
- * too. */
-static bool error_count(struct nic_socket *udp, int error, uint32_t left)
-{
-    ASSERT(left > 0);
-    ASSERT(error != EBADF);
-    ASSERT(error != EFAULT);
-    if (error == EAGAIN || error == EWOULDBLOCK || error == ENOBUFS || error == ENOMEM) {
-        udp->nic.counters.tx_no_buffer += left;
-        return true;
-    }
-    if (error != EMSGSIZE && error != EINTR) {
-        udp->nic.counters.tx_unknown++;
-    }
-    return false;
-}
-
-static uint32_t socket_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count)
-{
-    struct nic_socket *udp = to_nic_socket(nic);
-    ASSERT(udp->open);
-    ASSERT(count <= TX_BURST_MAX);
-    for (uint32_t i = 0; i < count; i++) {
-        slot_write(udp, i, &sends[i]);
-    }
-    uint32_t sent = 0;
-    uint32_t at = 0;
-    while (at < count) { /* Each round sends or drops at least one frame. */
-        int accepted = sendmmsg(udp->fd, udp->tx + at, count - at, MSG_DONTWAIT | MSG_NOSIGNAL);
-        if (UNLIKELY(accepted <= 0)) {
-            if (error_count(udp, errno, count - at)) {
-                break;
-            }
-            at++;
-            continue;
-        }
-        ASSERT((uint32_t)accepted <= count - at);
-        if (UNLIKELY(nic->capture != NULL)) {
-            nic->capture->sent(nic->capture, nic, sends + at, (uint32_t)accepted);
-        }
-        for (uint32_t i = at; i < at + (uint32_t)accepted; i++) {
-            nic->counters.tx_bytes += sends[i].head_bytes + sends[i].body_bytes;
-        }
-        sent += (uint32_t)accepted;
-        at += (uint32_t)accepted;
-    }
-    nic->counters.tx_frames += sent;
-    nic->counters.tx_dropped += count - sent;
-    return sent;
 }
 
 static int socket_wait_fd(const struct nic *nic)
@@ -261,15 +33,15 @@ static void socket_close(struct nic *nic)
 {
     struct nic_socket *udp = to_nic_socket(nic);
     ASSERT(udp->open);
-    ASSERT(udp->held_count == 0);
+    ASSERT(udp->rx.held_count == 0);
     udp->open = false;
     (void)close(udp->fd);
 }
 
 static const struct nic_ops socket_ops = {
-    .rx_burst = socket_rx_burst,
-    .rx_release = socket_rx_release,
-    .tx_burst = socket_tx_burst,
+    .rx_burst = nic_socket_rx_burst,
+    .rx_release = nic_socket_rx_release,
+    .tx_burst = nic_socket_tx_burst,
     .wait_fd = socket_wait_fd,
     .close = socket_close,
 };
@@ -434,28 +206,6 @@ static int socket_bind(int fd, const struct nic_socket_config *config, struct fa
     return 0;
 }
 
-/* Connect each slot with its address, control data and buffer. */
-static void slots_init(struct nic_socket *udp)
-{
-    for (uint32_t i = 0; i < RX_BURST_MAX; i++) {
-        udp->rx_parts[i] = (struct iovec){udp->buffers + i * FRAME_BYTES_MAX, FRAME_BYTES_MAX};
-        udp->rx[i].msg_hdr = (struct msghdr){
-            .msg_name = &udp->rx_from[i],
-            .msg_iov = &udp->rx_parts[i],
-            .msg_iovlen = 1,
-            .msg_control = &udp->rx_control[i],
-        };
-    }
-    slots_reset(udp, RX_BURST_MAX);
-    for (uint32_t i = 0; i < TX_BURST_MAX; i++) {
-        udp->tx[i].msg_hdr = (struct msghdr){
-            .msg_name = &udp->tx_to[i],
-            .msg_namelen = sizeof(udp->tx_to[i]),
-            .msg_iov = udp->tx_parts[i],
-        };
-    }
-}
-
 static struct nic_socket_config config_with_defaults(const struct nic_socket_config *given)
 {
     struct nic_socket_config config = *given;
@@ -528,8 +278,6 @@ int nic_socket_open(struct nic **out,
     ASSERT(named == 0);
 
     struct nic_socket *udp = mem_alloc(mem, "socket nic", 1, sizeof(*udp), CACHE_LINE);
-    udp->buffers =
-        mem_alloc(mem, "socket receive buffers", RX_BURST_MAX, FRAME_BYTES_MAX, CACHE_LINE);
     udp->nic.ops = &socket_ops;
     udp->nic.self = from_kernel(&bound);
     udp->nic.frame_bytes_max = frame_bytes_max;
@@ -538,17 +286,16 @@ int nic_socket_open(struct nic **out,
     udp->facts.tx_buffer_bytes = buffer_set(fd, SO_SNDBUFFORCE, SO_SNDBUF, config.tx_buffer_bytes);
     udp->nic.rx_buffer_bytes = udp->facts.rx_buffer_bytes;
     udp->fd = fd;
-    udp->filtered = config.accept.word_count > 0;
     udp->open = true;
-    slots_init(udp);
+    nic_socket_rx_init(udp, mem, &config);
+    nic_socket_tx_init(udp);
     *out = &udp->nic;
     return 0;
 }
 
-uint64_t nic_socket_memory_bytes(void)
+uint64_t nic_socket_memory_bytes(uint32_t run_buffers)
 {
-    uint64_t buffers_bytes = (uint64_t)RX_BURST_MAX * FRAME_BYTES_MAX;
-    return sizeof(struct nic_socket) + buffers_bytes + 2 * CACHE_LINE; /* For alignment. */
+    return sizeof(struct nic_socket) + CACHE_LINE + nic_socket_rx_memory_bytes(run_buffers);
 }
 
 struct nic_socket_facts nic_socket_facts(const struct nic *nic)

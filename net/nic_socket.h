@@ -4,9 +4,15 @@
  * follows the MTU. It receives frames of up to FRAME_BYTES_MAX, because the route of a peer may
  * have a larger MTU.
  *
+ * Adjacent frames of a burst that have a body, one destination and one size form a run, whose last
+ * frame may be shorter. A run passes through the kernel as one packet (UDP_SEGMENT), and is still
+ * one datagram for each frame on the wire. Where the kernel refuses runs or the path loses them,
+ * the frames go singly: see joining.h. With `run_buffers` the port also receives runs (UDP_GRO).
+ *
  * Counters: rx_long and rx_short count datagrams of an invalid size. rx_no_buffer counts datagrams
  * that the kernel dropped because the buffer was full; the kernel reports them with the next frame.
  * With `accept` it reports one sum of these and the unwanted ones, which counts as rx_kernel_drops.
+ * The kernel may count a dropped run as one datagram.
  * tx_no_buffer counts frames for which the kernel had no buffer, and tx_unknown frames without a
  * route or that were refused. tx_dropped counts all frames that were not sent, also those that
  * exceed the MTU of their route.
@@ -31,6 +37,10 @@ struct nic_socket_config {
     struct nic_accept accept; /* The kernel drops other datagrams. */
     uint32_t rx_buffer_bytes; /* Requested from the kernel. 0: NIC_SOCKET_BYTES. */
     uint32_t tx_buffer_bytes;
+    /* Receive runs into so many buffers of 64 KiB, at most RX_BURST_MAX. One burst takes at most so
+     * many runs or single datagrams from the kernel, and the caller must heed has_more_frames.
+     * 0: the kernel splits runs. */
+    uint32_t run_buffers;
 };
 
 /* What the kernel granted. */
@@ -51,7 +61,7 @@ MUST_USE int nic_socket_open(struct nic **out,
                              const struct nic_socket_config *config,
                              struct fault *fault);
 
-uint64_t nic_socket_memory_bytes(void);
+uint64_t nic_socket_memory_bytes(uint32_t run_buffers);
 
 /* The facts of a port that nic_socket_open() opened. */
 struct nic_socket_facts nic_socket_facts(const struct nic *nic);

@@ -32,7 +32,7 @@ int query_open(struct query *query, const struct config *config, struct fault *f
     for (uint32_t i = 0; i < config->node_count; i++) {
         peers[i] = config->nodes[i].address;
     }
-    if (mem_open(&query->mem, nic_socket_memory_bytes() + PAGE_BYTES) != 0) {
+    if (mem_open(&query->mem, nic_socket_memory_bytes(0) + PAGE_BYTES) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "no memory to ask the nodes");
         return -ENOMEM;
     }

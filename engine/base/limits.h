@@ -185,6 +185,18 @@
 #define NIC_BUFFERS        3071u /* Of one endpoint: a third is left when two rings are full. */
 #define NIC_SOCKET_BYTES   (4u * 1024u * 1024u) /* Requested for each buffer of a kernel socket. */
 
+/* Buffers for received runs (net/nic_socket.h). The library's count towards its memory_bytes. */
+#define NIC_RUN_BUFFERS         32u
+#define NIC_RUN_BUFFERS_LIBRARY 4u
+
+/* When a kernel socket joins frames (net/joining.h). */
+#define JOINING_DESTINATIONS  64u
+#define JOINING_RECENT_FRAMES 256u  /* The joined frames with which repeats are compared. */
+#define JOINING_PAUSE_FRAMES  4096u /* The first pause. */
+#define JOINING_DOUBLINGS_MAX 12u
+/* After about so many joined frames, more than any sender has in flight, pauses are short again. */
+#define JOINING_TRUSTED_FRAMES 65536u
+
 #define PORT_BUFFERS     8191u /* Of one Ethernet port: AF_XDP's fill ring alone holds 2048. */
 #define PORT_DESCRIPTORS 2048u /* Of the receive queue, and of the send queue. */
 #define PORT_MTU_DEFAULT 1500u

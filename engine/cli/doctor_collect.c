@@ -19,7 +19,7 @@
 static void collect_socket(struct doctor_facts *facts)
 {
     struct mem mem;
-    if (mem_open(&mem, nic_socket_memory_bytes() + PAGE_BYTES) != 0) {
+    if (mem_open(&mem, nic_socket_memory_bytes(0) + PAGE_BYTES) != 0) {
         fault_set(&facts->socket, FAULT_ENVIRONMENT, "no memory for a socket's buffers");
         return;
     }

@@ -65,6 +65,7 @@ void client_queue_at(struct client *client, struct wire_frame *frame, struct cli
         .head_bytes = wire_encode(frame, head),
         .body_bytes = frame->payload_bytes,
         .is_repeat = frame->is_repeat,
+        .goes_alone = frame->goes_alone,
     };
     if (++client->send_count == TX_BURST_MAX) {
         client_flush(client);
@@ -291,13 +292,19 @@ uint32_t client_poll(struct client *client, uint64_t now_ns)
 {
     ASSERT(now_ns > 0);
     struct nic_frame frames[RX_BURST_MAX];
-    uint32_t count = nic_rx_burst(client->nic, frames, RX_BURST_MAX);
-    uint32_t work = count;
-    for (uint32_t i = 0; i < count; i++) {
-        work += receive_frame(client, &frames[i], now_ns);
-    }
-    if (count > 0) {
+    uint32_t work = 0;
+    /* A port with few buffers returns short bursts although more frames wait. Frames that it holds
+     * must not stay there, because the caller may wait for the descriptor next. */
+    for (uint32_t received = 0; received < RX_BURST_MAX || client->nic->has_more_frames;) {
+        uint32_t count = nic_rx_burst(client->nic, frames, RX_BURST_MAX);
+        if (count == 0) {
+            break;
+        }
+        for (uint32_t i = 0; i < count; i++) {
+            work += 1 + receive_frame(client, &frames[i], now_ns);
+        }
         nic_rx_release(client->nic, frames, count);
+        received += count;
     }
     work += expire_read(client, now_ns);
     client_request_log_status(client, now_ns);

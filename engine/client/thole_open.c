@@ -157,8 +157,9 @@ static uint64_t plan_bytes(const struct plan *plan)
 {
     return sizeof(struct thole) +
            plan->slots * (uint64_t)(sizeof(uint64_t) + sizeof(struct thole_completion)) +
-           client_memory_bytes() + writer_memory_bytes(&plan->writer) + nic_socket_memory_bytes() +
-           fetch_memory_bytes() + PAGE_BYTES + ALIGNMENT_BYTES;
+           client_memory_bytes() + writer_memory_bytes(&plan->writer) +
+           nic_socket_memory_bytes(NIC_RUN_BUFFERS_LIBRARY) + fetch_memory_bytes() + PAGE_BYTES +
+           ALIGNMENT_BYTES;
 }
 
 /* Find the largest buffer of the writer with which the client fits the memory. */
@@ -247,6 +248,7 @@ static int open_socket(struct thole *client, struct mem *mem, struct fault *faul
         .peers = peers,
         .peer_count = client->config.node_count,
         .frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN,
+        .run_buffers = NIC_RUN_BUFFERS_LIBRARY,
     };
     return nic_socket_open(&client->nic, mem, &config, fault);
 }

@@ -122,7 +122,7 @@ static void add_address_texts(struct node *node, struct replica_config *replica)
 
 static uint64_t memory_bytes(const struct node_config *config, const struct replica_config *replica)
 {
-    return replica_memory_bytes(replica) + nic_socket_memory_bytes() +
+    return replica_memory_bytes(replica) + nic_socket_memory_bytes(NIC_RUN_BUFFERS) +
            node_disk_memory_bytes(config) + 4ull * PAGE_BYTES;
 }
 

@@ -43,6 +43,7 @@ static int open_socket(struct node *node, struct fault *fault)
         .peers = peers,
         .peer_count = peer_count,
         .frame_bytes_min = node_frame_bytes_min(),
+        .run_buffers = NIC_RUN_BUFFERS,
     };
     return nic_socket_open(&node->nic, &node->mem, &config, fault);
 }

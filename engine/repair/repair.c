@@ -161,6 +161,7 @@ static void send_entry(const struct replica_context *context,
                        const uint8_t *entry)
 {
     struct wire_frame frame = answer_frame(context, WIRE_REPAIR_ENTRY, request);
+    frame.goes_alone = true; /* A request does not say whether an earlier answer was lost. */
     /* Every node and path accepts the smallest frames. Only a stream finds out whether larger ones
      * arrive. */
     frame.entry = reassembly_describe(entry, wire_fragment_bytes(ENTRY_FRAME_BYTES_MIN));

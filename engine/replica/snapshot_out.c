@@ -21,6 +21,7 @@ static uint32_t send_pieces(struct replica *r, uint32_t place)
                      .crc = crc32c(0, snapshot->bytes, snapshot->byte_count),
                      .bytes = (uint16_t)snapshot->byte_count,
                      .incomplete = snapshot->incomplete},
+        .goes_alone = true, /* The leader does not learn which pieces were lost. */
     };
     frame.header.to_incarnation = raft_replication(r->raft, peer->id).incarnation;
     uint32_t pieces = wire_snapshot_pieces(&frame.snapshot);

@@ -24,11 +24,10 @@ struct section {
 };
 
 static const char *const port_traffic[] = {
-    "rx_frames",   "rx_bytes",         "tx_frames",
-    "tx_bytes",    "rx_arp",           "rx_echoes",
-    "tx_arp",      "neighbours_moved", "neighbours_evicted",
-    "link_losses", "tx_external",      "tx_copied",
-    NULL,
+    "rx_frames",      "rx_bytes",  "tx_frames",        "tx_bytes",           "rx_arp",
+    "rx_echoes",      "tx_arp",    "neighbours_moved", "neighbours_evicted", "link_losses",
+    "tx_external",    "tx_copied", "rx_joined",        "tx_joined",          "tx_join_refusals",
+    "tx_join_pauses", NULL,
 };
 static const char *const frames_traffic[] = {"ok", NULL};
 static const char *const capture_traffic[] = {"packets", NULL};

@@ -110,6 +110,7 @@ uint32_t frame_size_probe(struct stream_out *out, const struct replica_context *
         .probe = {.session = out->session, .number = size->probe_number},
         .payload = padding,
         .payload_bytes = size->target_bytes - wire_head_bytes(WIRE_PROBE),
+        .goes_alone = true, /* A bridge forwards a run whatever its MTU is. */
     };
     frame.header.to_incarnation = out->incarnation;
     outbox_put(context->outbox, out->address, &frame);

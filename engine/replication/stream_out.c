@@ -139,6 +139,7 @@ static uint32_t retransmit(struct stream_out *out, const struct replica_context 
     }
     frame_size_check_loss(out, context); /* May change fragment_bytes and missing_bitmap. */
     struct wire_frame frame = entry_frame(out, context, entry);
+    frame.is_repeat = true;
     uint32_t fragmented_bytes = frame.entry.used_bytes - NODE_HEADER_BYTES;
     uint32_t sent = 0;
     for (uint32_t offset = 0, bit = 0; offset < fragmented_bytes; bit++) {

@@ -34,6 +34,7 @@ void outbox_put_pinned(struct outbox *outbox,
         .body_bytes = frame->payload_bytes,
         .pin = pin,
         .is_repeat = frame->is_repeat,
+        .goes_alone = frame->goes_alone,
     };
     if (outbox->count == TX_BURST_MAX) {
         (void)outbox_flush(outbox);

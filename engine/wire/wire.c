@@ -352,6 +352,7 @@ enum wire_reason wire_decode(const struct wire_self *self,
         out->payload = data + head_bytes;
         out->payload_bytes = bytes - head_bytes;
         out->is_repeat = false;
+        out->goes_alone = false;
         reason = out->payload_bytes > 0 && !kind_has_payload(head.header.kind)
                      ? WIRE_DROP_wrong_length
                      : wire_fixed_decode(&head, out);

@@ -450,7 +450,9 @@ struct wire_frame {
     };
     const uint8_t *payload;
     uint32_t payload_bytes;
-    bool is_repeat; /* For the sender's port, see struct nic_send. It is not encoded. */
+    /* For the sender's port, see struct nic_send. They are not encoded. */
+    bool is_repeat;
+    bool goes_alone;
 };
 
 /* Why a frame was dropped. Each reason has a counter of the same name. */

@@ -128,6 +128,27 @@ class Serve(EthernetCase):
             self.assert_exit(done, 0)
 
     @cluster.part("network")
+    def test_joined_frames_that_a_veth_does_not_split_are_repeated_singly(self):
+        made = self.rigged(kernel=["n3"], size="32MiB", raft=cluster.STEADY)
+        for node, spec in zip(made.nodes, ["af_packet:eth0", "af_xdp:eth0", "udp"]):
+            node.start("--net", spec)
+        made.wait_healthy()
+        lines = [letter * 50000 for letter in "abcdefghijklmnopqrst"]
+        for leader in (3, 1, 2):  # First the leader's runs are lost, then those of the client.
+            thole("leader", "transfer", str(leader), "-c", made.path, place=made.place)
+            made.wait_status(lambda found, wanted=leader: found["leader"] == wanted,
+                             f"node {leader} leads")
+            self.append(made, lines)
+            made.wait_healthy()
+        self.assertEqual(self.read(made), lines * 3)
+        self.assertEqual([node.stop() for node in made.nodes], [0, 0, 0])
+        words = made[3].said().split("port counted:")[1]
+        counted = {name: int(value) for name, value in re.findall(r"(\w+) (\d+)", words)}
+        self.assertGreater(counted["rx_joined"], 0)
+        self.assertGreater(counted["tx_join_pauses"], 0)
+        self.assertLess(counted["tx_joined"], counted["tx_frames"] / 2)
+
+    @cluster.part("network")
     def test_a_tap_is_a_link_to_the_kernel_beside_it(self):
         for spec in ["tap:thole0", "vdev:net_tap7,iface=thole0"]:
             made = self.rigged(["n1", "home"])

@@ -3,6 +3,8 @@
 
 # So that a test can have the kernel refuse a burst.
 refusing_kernel = declare_dependency(link_args: ['-Wl,--wrap=sendmmsg', '-Wl,--wrap=recvmmsg'])
+# So that a test can have the kernel refuse runs, or the options for them.
+refusing_runs = declare_dependency(link_args: ['-Wl,--wrap=sendmmsg', '-Wl,--wrap=setsockopt'])
 # So that a test can have the kernel not carry out a request.
 failing_ring = declare_dependency(link_args: ['-Wl,--wrap=io_uring_peek_batch_cqe'])
 
@@ -11,6 +13,7 @@ device_tests = {
   'nic_socket': [
     [net_socket, engine, threads, refusing_kernel], ['nic_cases.c', 'nic_entries.c'],
   ],
+  'nic_socket_runs': [[net_socket, refusing_runs], []],
   'nic_eal': [[net], []],
   'nic_capture': [[net, threads], []],
   'disk': [[storage, uring, threads, failing_ring, assert_mock], []],

@@ -101,7 +101,7 @@ static void ports_open(struct nic_cases *cases, const struct nic_socket_config *
     *cases = (struct nic_cases){.storm_rounds = STORM_ROUNDS};
     for (uint32_t i = 0; i < NIC_CASES_PORTS; i++) {
         struct fault fault = {0};
-        assert_int_equal(mem_open(&memories[i], nic_socket_memory_bytes()), 0);
+        assert_int_equal(mem_open(&memories[i], nic_socket_memory_bytes(0)), 0);
         if (nic_socket_open(&cases->nics[i], &memories[i], config, &fault) != 0) {
             fail_msg("%s", fault.text);
         }
@@ -461,7 +461,7 @@ static void closed_port_can_be_bound_again(void **state)
         struct mem mem;
         struct nic *nic;
         struct fault fault = {0};
-        assert_int_equal(mem_open(&mem, nic_socket_memory_bytes()), 0);
+        assert_int_equal(mem_open(&mem, nic_socket_memory_bytes(0)), 0);
         if (nic_socket_open(&nic, &mem, &config, &fault) != 0) {
             fail_msg("%s", fault.text);
         }
@@ -603,7 +603,7 @@ static uint32_t frame_limit_find(const struct nic_socket_config *config)
     struct mem mem;
     struct nic *nic;
     struct fault fault;
-    if (mem_open(&mem, nic_socket_memory_bytes()) != 0 ||
+    if (mem_open(&mem, nic_socket_memory_bytes(0)) != 0 ||
         nic_socket_open(&nic, &mem, config, &fault) != 0) {
         return 0;
     }
@@ -620,7 +620,7 @@ static int small_mtu_send(void)
     struct mem mem;
     struct nic *nic;
     struct fault fault;
-    if (mem_open(&mem, nic_socket_memory_bytes()) != 0 ||
+    if (mem_open(&mem, nic_socket_memory_bytes(0)) != 0 ||
         nic_socket_open(&nic, &mem, &plain, &fault) != 0) {
         return __LINE__ % 256;
     }
