@@ -65,6 +65,7 @@ static struct writer_request next_piece(struct writer *writer, struct writer_req
         request->piece_token = client_new_token(writer->client);
     }
     piece.token = request->piece_token;
+    piece.timed_out = request->timed_out;
     return piece;
 }
 
@@ -82,7 +83,7 @@ send_frames(struct writer *writer, const struct writer_request *request, uint64_
                     .request_bytes = request->bytes,
                     .conditional = request->conditional,
                     .pipelined = writer->pipelines},
-        .is_repeat = request->has_loss,
+        .is_repeat = request->has_loss || request->timed_out,
     };
     while (frames != 0) {
         uint32_t offset = (uint32_t)__builtin_ctzll(frames) * part_bytes;
@@ -114,6 +115,7 @@ void writer_send_request(struct writer *writer, struct writer_request *request)
         request->piece_end = 0;
     }
     request->due = false;
+    request->timed_out = false;
     request->sent_ns = writer->now_ns;
     request->send_number = ++writer->send_number;
     writer->counters.requests_repeated += request->sends > 0;

@@ -33,9 +33,10 @@ struct writer_request {
     uint64_t piece_end;   /* The number behind the piece in flight; 0: it was sent whole. */
     uint64_t piece_token;
     uint32_t sends;
-    bool due;      /* It must be sent, now or after the pause. */
-    bool has_loss; /* It is repeated, or was last, because a frame was lost. */
-    bool is_held;  /* The leader has all of its frames, and waits for an earlier request. */
+    bool due;       /* It must be sent, now or after the pause. */
+    bool has_loss;  /* It is repeated, or was last, because a frame was lost. */
+    bool timed_out; /* Since it was last sent. */
+    bool is_held;   /* The leader has all of its frames, and waits for an earlier request. */
     bool conditional;
     uint64_t expected_offset;
 };

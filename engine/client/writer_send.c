@@ -316,6 +316,7 @@ static void check_timeouts(struct writer *writer)
         }
         request->due = true;
         request->has_loss = false;
+        request->timed_out = true;
     }
     if (oldest_ns != UINT64_MAX) {
         window_congested(&writer->window, oldest_ns, writer->now_ns);
