@@ -24,6 +24,7 @@ foreach name, parts : {
   'flags': ['sweep/test_flags.py', ['default', 'asan']],
   'folder': ['results/test_folder.py', ['default', 'asan']],
   'hlog_java': ['results/test_hlog_java.py', ['peers']],
+  'library_speed': ['load/test_library_speed.py', ['measure']],
   'overload': ['load/test_overload.py', ['default', 'asan', 'tsan']],
   'page': ['report/test_page.py', ['peers']],
   'peers_script': ['peers/test_script.py', ['default']],
@@ -40,9 +41,11 @@ foreach name, parts : {
   'target_silence': ['targets/test_silence.py', ['commands']],
   'workloads': ['sweep/test_workloads.py', ['default', 'asan']],
 }
+  drivers = 'peers' in parts[1] ? [libraft_driver] : []
   python_tests += {
     'bench_' + name: {
-      'file': files(parts[0]), 'suite': parts[1], 'depends': 'peers' in parts[1] ? [libraft_driver] : [],
+      'file': files(parts[0]), 'suite': parts[1],
+      'depends': name == 'library_speed' ? speed_programs : drivers,
       'env': {'PYTHONPATH': ':'.join(tests_folder / 'cli', tests_folder / 'cluster')},
     },
   }
