@@ -48,7 +48,8 @@ class Refused(Case):
             (["--rates", ""], "--rates"), (["--sizes", "64,1MiB"], "60000"),
             (["--sizes", "1,024"], "1024"), (["--replicas", "3,8"], "1 to 7"),
             (["--clients", "1,0"], "--clients"),
-            (["--clients", "1,600", "--sizes", "64,60000"], "512"),
+            (["--clients", "1,65537"], "65536"),
+            (["--target", "etcd", "--clients", "1,600", "--sizes", "64,60000"], "512"),
             (["--rates", "1k", "--duration", "soon"], "--duration")])
 
     def test_a_sweep_past_its_limits_is_refused(self):
