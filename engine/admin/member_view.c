@@ -18,12 +18,12 @@ const struct wire_member *member_view_find(const struct query_members *view, uin
     return NULL;
 }
 
-bool member_view_is_supported(struct query *query, uint32_t place)
+uint64_t member_view_level_known(struct query *query, uint32_t place)
 {
     static struct query_stats stats[NODES_MAX]; /* Large. */
     query_stats_first(query, 1ull << query->config->nodes[place].id, VIEW_TIMEOUT_NS, stats);
     const struct query_item *known = query_find_item(&stats[place], "level.known");
-    return known != NULL && known->value >= LEVEL_MEMBERS;
+    return known != NULL ? known->value : 0;
 }
 
 static bool leads(const struct query_answer *answer)
@@ -154,7 +154,7 @@ void member_view_learn(struct query *query,
     *view = (struct query_members){0};
     for (uint32_t round = 0; round < VIEW_ROUNDS_MAX; round++) {
         uint32_t best = find_best(config, answers);
-        if (best == config->node_count || !member_view_is_supported(query, best) ||
+        if (best == config->node_count || member_view_level_known(query, best) < LEVEL_MEMBERS ||
             !query_members(query, config->nodes[best].id, 0, VIEW_TIMEOUT_NS, view) ||
             !is_decisive(view, config, answers) ||
             query_status_again(query, adopt_members(config, answers, view), timeout_ns, answers) ==

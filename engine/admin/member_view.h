@@ -26,8 +26,9 @@ void member_view_try_spares(struct config *config, const struct query_answer ans
 /* The member with this id, or NULL. */
 const struct wire_member *member_view_find(const struct query_members *view, uint8_t id);
 
-/* Whether the node at this place of the query's configuration answers, and knows LEVEL_MEMBERS. */
-bool member_view_is_supported(struct query *query, uint32_t place);
+/* The newest feature level that the node at this place of the query's configuration knows; 0: it
+ * does not answer, or reports none. */
+uint64_t member_view_level_known(struct query *query, uint32_t place);
 
 /* Make the nodes of `config` the voters of the running cluster, if a node reports them. Returns 0,
  * or -errno with the fault set. */

@@ -9,6 +9,7 @@
 #include "engine/admin/command.h"
 #include "engine/admin/payload.h"
 #include "engine/base/clock.h"
+#include "engine/base/level.h"
 #include "engine/base/units.h"
 #include "engine/cli/cluster_query.h"
 
@@ -107,7 +108,7 @@ static const char *removal_refusal(const struct upgrade *upgrade)
     case WIRE_UPGRADE_NO_FOLLOWER:
         return upgrade->remove == upgrade->reply.leader
                    ? "it leads. Run `thole leader transfer` first"
-                   : "it is not a member. `thole status` lists the members";
+                   : "it is not a member, or only a learner. `thole status` lists the members";
     case WIRE_UPGRADE_TOO_FEW:
         return "at least two voters must remain";
     case WIRE_UPGRADE_TOO_LATE:
@@ -139,6 +140,11 @@ static void fault_refused(struct upgrade *upgrade)
             "run a version that does not know level %u. Start it, then repeat this command. "
             "If one member is lost for good, add --remove ID",
             reply->level, health_name_nodes(reply->nodes, names), reply->wanted);
+    } else if (reply->outcome == WIRE_UPGRADE_FULL && reply->level >= LEVEL_SNAPSHOTS) {
+        fault_set(fault, FAULT_FAILED,
+                  "the cluster stays at feature level %u: its log is full. Make room with `thole "
+                  "trim`, then repeat this command",
+                  reply->level);
     } else if (reply->outcome == WIRE_UPGRADE_FULL) {
         fault_set(fault, FAULT_FAILED,
                   "the cluster stays at feature level %u: its log is full, and level %u reserves "

@@ -69,13 +69,15 @@ bool member_examine_node(struct member_steps *steps)
         answers[0].reachable && query_members(&query, steps->node, 0, QUERY_TIMEOUT_NS, &view);
     bool is_old = answers[0].reachable && !replied &&
                   query_status_again(&query, 1ull << steps->node, STEP_QUERY_NS, answers) != 0;
+    uint64_t known = replied ? member_view_level_known(&query, 0) : 0;
+    uint32_t level = steps->cluster.members.reply.level;
     query_close(&query);
     steps->store = replied ? answers[0].store : 0;
-    if (is_old) {
+    if (is_old || (known != 0 && known < level)) {
         fault_set(fault, FAULT_FAILED,
                   "nothing was changed: node %u at %s runs a version that does not know feature "
                   "level %u: install a newer one there",
-                  steps->node, steps->text, LEVEL_MEMBERS);
+                  steps->node, steps->text, level);
     } else if (view.reply.count > 0 && !view.reply.empty &&
                view.reply.log_id != steps->cluster.members.reply.log_id) {
         fault_set(fault, FAULT_FAILED,

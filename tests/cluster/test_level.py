@@ -14,7 +14,7 @@ import cluster
 from cluster import thole
 from records import Level
 
-NEWEST = 3
+NEWEST = 4
 
 
 class Upgrade(Level):

@@ -10,7 +10,7 @@ from released import append, cluster
 import changing  # In the folder of cluster.py.
 
 thole = cluster.thole
-NEWEST = 3
+NEWEST = 4
 
 
 class Level(cluster.Case):
@@ -60,7 +60,7 @@ class Level(cluster.Case):
         self.assertEqual(made.wait_healthy()["level"], NEWEST)
         made.stop()
         for node in made.nodes:
-            words = ["format version 4", "reads version 2", "start it with the newer program"]
+            words = ["format version 5", "reads version 2", "start it with the newer program"]
             self.assert_exit(thole("log", "ls", node.data, program=self.old), 3, *words)
             self.assert_exit(thole("start", "-c", made.path, "--node", str(node.number),
                                    program=self.old), 3, *words)
@@ -156,6 +156,36 @@ class ThirdLevel(changing.Case):
 
     def test_a_node_of_0_2_0_joins_a_trimmed_cluster_under_a_leader_of_today(self):
         self.use_the_level(cluster.THOLE, self.old)
+
+    def test_a_cluster_stays_at_level_3_until_no_node_runs_0_2_0_which_then_refuses_it(self):
+        made = self.made
+        self.begin([cluster.THOLE, cluster.THOLE, self.old])
+        made.lead(made[1])
+        upgrade = ["upgrade", "-c", made.path, "--yes"]
+        self.assert_exit(thole(*upgrade), 1, "stays at feature level 3", "the version on node 3")
+        self.assertEqual(made[3].stop(), 0, made[3].said())
+        made[3].program = cluster.THOLE
+        made[3].start()
+        self.assertEqual(made.wait_healthy()["level"], 3)
+        self.assertEqual(self.ask(self.old, "upgrade", "--yes")["level"], NEWEST)
+        self.assertEqual(append(made, ["line"], program=self.old), [0])
+        self.ask(self.old, "position", "reader", 1)
+        self.assertEqual(self.ask(self.old, "sessions")["level"], NEWEST)
+        made.wait_healthy()
+        self.assertEqual(self.ask(self.old, "status")["level"], NEWEST)
+        late = made.create(4)
+        late.program = self.old
+        made.prepare(late).start()
+        made.wait(lambda: "does not know feature level 4" in thole(
+            "member", "replace", "3", late.argument, "-c", made.path).stderr, "it cannot join")
+        self.assertEqual(late.stop(), 0, late.said())
+        self.assert_voters(made)
+        made.stop()
+        words = ["format version 5", "start it with the newer program"]
+        for node in made.nodes:
+            self.assert_exit(thole("log", "ls", node.data, program=self.old), 3, *words)
+            self.assert_exit(thole("start", "-c", made.path, "--node", str(node.number),
+                                   program=self.old), 3, *words)
 
 
 if __name__ == "__main__":

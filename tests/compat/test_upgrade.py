@@ -190,6 +190,9 @@ class AllVersions(Versions):
                                     program=release.thole).returncode == 0, "the level is raised")
             self.assertEqual(made.wait_healthy()["level"], release.level)
         self.change_all(self.new)
+        self.assert_exit(thole("upgrade", "-c", made.path, "--yes"), 0)
+        self.assertGreater(made.wait_healthy()["level"], released.RELEASES[-1].level)
+        self.load.wait_progress()
         self.finish()
 
     def change_all(self, program):
