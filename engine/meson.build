@@ -9,6 +9,7 @@ engine_sources = files(
   'log/retention.c',
   'log/session.c',
   'log/session_bytes.c',
+  'log/session_idle.c',
   'log/session_restate.c',
   'log/session_table.c',
   'wire/outbox.c',

@@ -19,7 +19,7 @@
 #define LEVEL_SNAPSHOTS 3u /* SNAPSHOT frames, and trims by command. */
 /* Configurations that contain addresses and change the members; positions of readers. */
 #define LEVEL_MEMBERS 3u
-/* More than 256 unnamed sessions. A node that knows this level also knows the
+/* More than SESSIONS_UNNAMED_MIN unnamed sessions. A node that knows this level also knows the
  * client frames that came with it, at any level in force. */
 #define LEVEL_CLIENTS 4u
 #define LEVEL_NEWEST  4u

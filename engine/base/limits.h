@@ -302,11 +302,15 @@
 #define SESSION_NAME_MAX 40u
 /* A session remembers the offsets of its newest records, as runs of adjacent ones. A client has
  * fewer requests in flight, so a repeated request always finds its answer. */
-#define SESSION_RUNS_MAX     12u
-#define SESSION_REQUESTS_MAX 8u
-#define SESSIONS_FIRST_MAX   256u   /* At feature level 1: named and unnamed ones together. */
-#define SESSIONS_MAX         10000u /* From level 2 on: named ones; fewer in a small log. */
-#define SESSIONS_UNNAMED_MAX 256u   /* From level 2 on: unnamed ones. */
+#define SESSION_RUNS_MAX      12u
+#define SESSION_REQUESTS_MAX  8u
+#define SESSIONS_FIRST_MAX    256u   /* At feature level 1: named and unnamed ones together. */
+#define SESSIONS_MAX          10000u /* From level 2 on: named ones; fewer in a small log. */
+#define SESSIONS_UNNAMED_MIN  256u   /* From level 2 on: unnamed ones, in every log. */
+#define SESSIONS_UNNAMED_MAX  8192u  /* From level 4 on: unnamed ones; fewer in a small log. */
+#define SESSIONS_REPLACED_MAX 32u    /* Idle sessions that one OPEN ends. */
+/* A leader may replace an unnamed session that was unused for this long. */
+#define SESSION_IDLE_NS 10000000000ull
 
 /* Session records of one entry, and the distance of such an entry from the commit index. Together
  * they limit how many session records a replica must be able to undo. */

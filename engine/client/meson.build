@@ -4,7 +4,7 @@ client_core_sources = files(
   'client.c', 'client_leader.c', 'client_log.c', 'client_members.c', 'fetch.c', 'log_identity.c',
   'survey.c', 'unavailable.c', 'wait_limit.c', 'writer.c', 'writer_answer.c', 'writer_queue.c',
   'writer_frames.c', 'writer_send.c', 'client_versions.c', 'read_buffer.c', 'read_stream.c',
-  'round_trip.c', 'window.c',
+  'round_trip.c', 'window.c', 'writer_leave.c',
   '../config/config.c', '../config/host_names.c', '../config/keys.c', '../config/log_size.c',
   '../config/text.c',
   '../wire/wire.c', '../wire/client_frames.c', '../wire/fixed_parts.c', '../wire/items.c',

@@ -44,6 +44,7 @@ static void fail_writer_unavailable(struct thole *client, uint64_t waited_ns)
         .waited_ns = waited_ns,
         .unknown_leader = writer_unknown_leader(client->writer),
         .any_reply = writer_got_reply(client->writer),
+        .is_open_busy = writer_open_is_busy(client->writer),
     };
     thole_fail_unavailable(client, &unavailable);
 }

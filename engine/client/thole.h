@@ -73,8 +73,10 @@ enum thole_reason {
     /* Another client has opened the session. */
     THOLE_FENCED,
 
-    /* The session does not exist any more: too many others were opened, an operator ended it, or
-     * the nodes serve another log. thole_error_text() says if it is another log. */
+    /* The session does not exist any more: an operator ended it, the nodes serve another log, or a
+     * new session replaced it. That happens to one without a name after the leader has not heard
+     * from its client for 10 s, and to a named one only at feature level 1. thole_error_text() says
+     * if it is another log. */
     THOLE_EXPIRED,
 
     /* If `detail` is 0, the log of some node is full. An extremely late copy of the request could

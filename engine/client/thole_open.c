@@ -336,6 +336,7 @@ void thole_close(struct thole *client)
 {
     if (client != NULL) {
         ASSERT(!client->in_callback);
+        writer_leave(client->writer);
         if (client->owns_nic) {
             nic_close(client->nic);
         }

@@ -41,6 +41,14 @@ void unavailable_explain(const struct config *config,
                   "node %u at %s is not a member of the cluster, so it gets no records. Choose "
                   "another node from `thole member list -c %.100s`, or none",
                   unavailable->node, addresses, file);
+    } else if (unavailable->is_open_busy) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "the leader has opened no session within %s: it is overloaded, or all of its "
+                  "sessions without a name were used in the last %llu s. Wait longer, or name the "
+                  "session. Feature level 4 (`thole upgrade -c %.100s`) and logs of 32 MiB have "
+                  "room for %u of them instead of %u",
+                  waited, SESSION_IDLE_NS / 1000000000, file, SESSIONS_UNNAMED_MAX,
+                  SESSIONS_UNNAMED_MIN);
     } else if (unavailable->any_reply && unavailable->node != 0) {
         fault_set(
             fault, FAULT_UNAVAILABLE,

@@ -16,6 +16,7 @@ struct unavailable {
     bool any_reply;     /* Some node replied. */
     struct nic_address address; /* Where `node` was asked, if the file may lack it; or port 0. */
     bool is_outsider;           /* `node` is not a member. */
+    bool is_open_busy;          /* The leader refused to open a session as busy. */
 };
 
 /* Write the address of the node, or with 0 the addresses of all nodes: "127.0.0.1:7001, db2:7001".

@@ -345,6 +345,11 @@ uint32_t writer_epoch(const struct writer *writer)
     return writer->epoch;
 }
 
+bool writer_open_is_busy(const struct writer *writer)
+{
+    return writer->opening.is_busy;
+}
+
 bool writer_got_reply(const struct writer *writer)
 {
     return writer->any_reply;

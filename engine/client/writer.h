@@ -132,6 +132,10 @@ void writer_adopt(struct writer *writer,
                   uint64_t owner,
                   const struct wire_open_reply *reply);
 
+/* Call this when the writer is no longer needed. If its session has no name and no request is in
+ * flight, the leader may give the session's place to another client at once. It does not wait. */
+void writer_leave(struct writer *writer);
+
 enum writer_state writer_state(const struct writer *writer);
 bool writer_is_stopped(const struct writer *writer);
 
@@ -154,6 +158,9 @@ uint32_t writer_epoch(const struct writer *writer);
 /* For messages: whether some node has replied since the last progress, and which leader the last
  * reply named, if the client does not know that node, or 0. */
 bool writer_got_reply(const struct writer *writer);
+
+/* Whether the latest reply to the attempt to open the session was WIRE_BUSY. */
+bool writer_open_is_busy(const struct writer *writer);
 uint8_t writer_unknown_leader(const struct writer *writer);
 
 /* With WRITER_FULL: 0 if the log is full. Otherwise the session's name is new, and the cluster

@@ -110,6 +110,7 @@ void writer_receive_open_reply(void *context, const struct wire_frame *frame, ui
     writer->counters.replies++;
     writer->any_reply = true;
     writer->leader_replied_ns = from_leader ? now_ns : writer->leader_replied_ns;
+    writer->opening.is_busy = reply->status == WIRE_BUSY;
     switch ((enum wire_status)reply->status) {
     case WIRE_OK:
         if (writer->opening.sends == 1) {

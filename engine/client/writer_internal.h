@@ -48,6 +48,7 @@ struct writer_opening {
     uint64_t sent_ns;
     uint32_t sends;
     uint32_t full_replies; /* How often the leader replied WIRE_FULL to a new name. */
+    bool is_busy;          /* The latest reply was WIRE_BUSY. */
     bool due;
 };
 

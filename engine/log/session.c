@@ -15,7 +15,7 @@
 _Static_assert((NOTES_MAX & (NOTES_MAX - 1)) == 0, "note = number & (max - 1)");
 _Static_assert(SESSIONS_FIRST_BYTES_MAX <= SNAPSHOT_SLOT_BYTES - PAGE_BYTES - 1024,
                "a snapshot has room for them");
-_Static_assert(SESSIONS_FIRST_MAX <= SESSIONS_UNNAMED_MAX, "a table of level 1 always fits");
+_Static_assert(SESSIONS_FIRST_MAX <= SESSIONS_UNNAMED_MIN, "a table of level 1 always fits");
 
 uint64_t sessions_memory_bytes(void)
 {
@@ -24,7 +24,7 @@ uint64_t sessions_memory_bytes(void)
 
 void sessions_init(struct sessions *sessions, struct mem *mem)
 {
-    *sessions = (struct sessions){0};
+    *sessions = (struct sessions){.idle_ns = SESSION_IDLE_NS};
     struct session_table *tables = mem_alloc(mem, "sessions", 2, sizeof(struct session_table), 64);
     sessions->committed = &tables[0];
     sessions->tail = &tables[1];
@@ -42,11 +42,10 @@ static bool is_evicted_before(const struct session *a, const struct session *b)
     return a->used_index != b->used_index ? a->used_index < b->used_index : a->id < b->id;
 }
 
-/* The first to evict, of the sessions from number `from` on. */
-static struct session *next_evicted(struct session_table *table, uint32_t from)
+static struct session *next_evicted(struct session_table *table)
 {
     struct session *first = NULL;
-    for (uint32_t i = from; i < session_table_count(table); i++) {
+    for (uint32_t i = 0; i < session_table_count(table); i++) {
         struct session *other = &table->slots[session_table_slot(table, i)];
         first = first == NULL || is_evicted_before(other, first) ? other : first;
     }
@@ -70,7 +69,7 @@ static bool apply_registered(const struct sessions *sessions,
             memcmp(session->name, note->name, SESSION_NAME_MAX) != 0) {
             return false;
         }
-        session->owner = note->owner;
+        session_table_set_owner(table, session, note->owner);
         session->epoch = note->epoch;
         session->used_index = note->index;
         return true;
@@ -80,13 +79,13 @@ static bool apply_registered(const struct sessions *sessions,
     }
     if (note->index <= sessions->last_evicting_index &&
         session_table_count(table) == SESSIONS_FIRST_MAX) {
-        session_table_remove(table, next_evicted(table, 0));
+        session_table_remove(table, next_evicted(table));
     }
     if (!session_table_has_room(table, note->name_bytes > 0)) {
         return false;
     }
     session = session_table_add(table, note->session, note->name, note->name_bytes);
-    session->owner = note->owner;
+    session_table_set_owner(table, session, note->owner);
     session->next_sequence = 1;
     session->used_index = note->index;
     session->epoch = 1;
@@ -103,7 +102,7 @@ static bool apply_restated(struct session_table *table, const struct session_not
         }
         session = session_table_add(table, note->session, note->name, note->name_bytes);
     }
-    session->owner = note->owner;
+    session_table_set_owner(table, session, note->owner);
     session->next_sequence = note->sequence;
     session->used_index = note->used_index;
     session->epoch = note->epoch;
@@ -431,7 +430,8 @@ bool sessions_owned(const struct sessions *sessions,
 const struct session *sessions_to_evict(const struct sessions *sessions)
 {
     struct session_table *table = sessions->tail;
-    return session_table_has_room(table, false) ? NULL : next_evicted(table, table->named);
+    ASSERT(sessions->last_evicting_index == SESSIONS_ALWAYS_EVICT);
+    return session_table_count(table) == SESSIONS_FIRST_MAX ? next_evicted(table) : NULL;
 }
 
 const struct session *sessions_find(const struct sessions *sessions, uint64_t id)
@@ -521,8 +521,10 @@ bool sessions_begin(struct sessions *sessions, const uint8_t *bytes, uint32_t co
     for (uint32_t used = sizeof(uint64_t); used < count;) { /* Behind the number of sessions. */
         struct session session;
         used += session_decode(&session, bytes + used, count - used);
-        *session_table_add(sessions->committed, session.id, session.name, session.name_bytes) =
-            session;
+        struct session *added =
+            session_table_add(sessions->committed, session.id, session.name, session.name_bytes);
+        session_table_set_owner(sessions->committed, added, session.owner);
+        *added = session;
     }
     session_table_copy(sessions->tail, sessions->committed);
     return true;

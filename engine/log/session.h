@@ -65,6 +65,8 @@ struct sessions {
     uint64_t lost_position;
     uint64_t invalid_notes; /* Notes that no correct leader creates. Every replica ignores them. */
     uint64_t tails_rebuilt;
+    uint64_t idle_ns;       /* How long an unnamed session must be unused to be idle. */
+    uint64_t first_idle_ns; /* Belongs to session_idle.c. */
 };
 
 /* The largest encoded table, and the largest at feature level 1. */
@@ -142,8 +144,7 @@ bool sessions_owned(const struct sessions *sessions,
                     const struct session_claim *claim,
                     uint64_t owner);
 
-/* From LEVEL_SESSIONS on: the unnamed session that must end before another can be registered, or
- * NULL if there is room. */
+/* At feature level 1: the session that the next registration evicts, or NULL if there is room. */
 const struct session *sessions_to_evict(const struct sessions *sessions);
 
 /* The session with this id, or NULL. Includes uncommitted registrations. */

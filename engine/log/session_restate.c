@@ -1,6 +1,8 @@
 /* session_restate.c: see session_restate.h. */
 #include "engine/log/session_restate.h"
 
+#include "engine/base/level.h"
+
 #include <string.h>
 
 /* The size of an entry that restates SESSIONS_RESTATED_MAX sessions. */
@@ -14,7 +16,7 @@ _Static_assert(ENTRY_BODY_OFFSET + SESSIONS_RESTATED_BYTES + 5 * PAGE_MARK_BYTES
                "so many pages hold them");
 _Static_assert(SEGMENT_BYTES_MIN *SEGMENTS_MIN / RING_SHARE / RESTATED_ENTRY_BYTES *
                        SESSIONS_RESTATED_MAX >=
-                   SESSIONS_FIRST_MAX + SESSIONS_UNNAMED_MAX,
+                   SESSIONS_FIRST_MAX + SESSIONS_UNNAMED_MIN,
                "the smallest log holds what one of feature level 1 brings");
 
 static uint64_t restore_index(const struct session_table *table)
@@ -87,13 +89,19 @@ bool sessions_fit(const struct sessions *sessions, uint64_t ring_bytes, uint64_t
            ring_bytes >= 2 * sessions_bytes + segment_bytes + LOG_RESERVE_BYTES + ENTRY_BYTES_MAX;
 }
 
+/* How many sessions a log of this size can restate. */
+static uint64_t restated_max(uint64_t ring_bytes)
+{
+    return ring_bytes / RING_SHARE / RESTATED_ENTRY_BYTES * SESSIONS_RESTATED_MAX;
+}
+
 uint32_t sessions_names_max(const struct sessions *sessions, uint64_t ring_bytes)
 {
     if (sessions->last_evicting_index == SESSIONS_ALWAYS_EVICT) {
         return SESSIONS_FIRST_MAX;
     }
-    uint64_t count = ring_bytes / RING_SHARE / RESTATED_ENTRY_BYTES * SESSIONS_RESTATED_MAX;
-    uint64_t names = count < SESSIONS_UNNAMED_MAX ? 0 : count - SESSIONS_UNNAMED_MAX;
+    uint64_t count = restated_max(ring_bytes);
+    uint64_t names = count < SESSIONS_UNNAMED_MIN ? 0 : count - SESSIONS_UNNAMED_MIN;
     return names < SESSIONS_MAX ? (uint32_t)names : SESSIONS_MAX;
 }
 
@@ -101,4 +109,14 @@ bool sessions_accept_name(const struct sessions *sessions, uint64_t ring_bytes)
 {
     return sessions->last_evicting_index == SESSIONS_ALWAYS_EVICT ||
            sessions->tail->named < sessions_names_max(sessions, ring_bytes);
+}
+
+uint32_t sessions_unnamed_max(uint32_t level, uint64_t ring_bytes)
+{
+    uint64_t count = restated_max(ring_bytes);
+    if (level < LEVEL_CLIENTS || count < SESSIONS_MAX + SESSIONS_UNNAMED_MIN) {
+        return SESSIONS_UNNAMED_MIN;
+    }
+    count -= SESSIONS_MAX;
+    return count < SESSIONS_UNNAMED_MAX ? (uint32_t)count : SESSIONS_UNNAMED_MAX;
 }

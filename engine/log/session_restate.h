@@ -5,7 +5,7 @@
  * entries cannot restore. A replica whose log begins at the new start may lack sessions until it
  * has the entry of that trim. That entry is committed, so a replica without it cannot become
  * leader. One that discarded entries without a trim must not: replicated_is_complete(). The log
- * reserves room for restating, and this limits the number of names.
+ * reserves room for restating, and this limits the number of sessions.
  */
 #ifndef ENGINE_LOG_SESSION_RESTATE_H
 #define ENGINE_LOG_SESSION_RESTATE_H
@@ -41,11 +41,15 @@ uint64_t sessions_reserve_bytes(const struct sessions *sessions);
 
 /* Whether a log of this size can begin to trim a segment with all sessions restated, and then still
  * has room. Otherwise its leader would trim and restate without end. This holds for every log that
- * limited the number of names. */
+ * limited the number of sessions. */
 bool sessions_fit(const struct sessions *sessions, uint64_t ring_bytes, uint64_t segment_bytes);
 
 /* How many names fit a log of this size. At feature level 1 further ones evict others. */
 uint32_t sessions_names_max(const struct sessions *sessions, uint64_t ring_bytes);
 MUST_USE bool sessions_accept_name(const struct sessions *sessions, uint64_t ring_bytes);
+
+/* How many unnamed sessions a leader allows at this feature level, in a log of this size. They get
+ * only the room that no name can use. */
+uint32_t sessions_unnamed_max(uint32_t level, uint64_t ring_bytes);
 
 #endif

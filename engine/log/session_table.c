@@ -1,7 +1,7 @@
 /* session_table.c: see session_table.h.
  *
  * Invariant: the used slots for named and for unnamed sessions have no gaps. Each session is in one
- * chain by id and, if it has a name, in one by name.
+ * chain by id and in one by name.
  */
 #include "engine/log/session_table.h"
 
@@ -17,9 +17,10 @@ static uint32_t chain_of_id(uint64_t id)
     return crc32c(0, &id, sizeof id) & (SESSION_CHAINS - 1);
 }
 
-static uint32_t chain_of_name(const uint8_t *name, uint32_t name_bytes)
+static uint32_t chain_of_name(const uint8_t *name, uint32_t name_bytes, uint64_t owner)
 {
-    return crc32c(0, name, name_bytes) & (SESSION_CHAINS - 1);
+    return name_bytes == 0 ? chain_of_id(owner)
+                           : crc32c(0, name, name_bytes) & (SESSION_CHAINS - 1);
 }
 
 static void chain_add(struct session_chains *chains, uint32_t chain, uint32_t slot)
@@ -42,18 +43,16 @@ static void link_slot(struct session_table *table, uint32_t slot)
 {
     const struct session *session = &table->slots[slot];
     chain_add(&table->by_id, chain_of_id(session->id), slot);
-    if (session->name_bytes > 0) {
-        chain_add(&table->by_name, chain_of_name(session->name, session->name_bytes), slot);
-    }
+    chain_add(&table->by_name, chain_of_name(session->name, session->name_bytes, session->owner),
+              slot);
 }
 
 static void unlink_slot(struct session_table *table, uint32_t slot)
 {
     const struct session *session = &table->slots[slot];
     chain_remove(&table->by_id, chain_of_id(session->id), slot);
-    if (session->name_bytes > 0) {
-        chain_remove(&table->by_name, chain_of_name(session->name, session->name_bytes), slot);
-    }
+    chain_remove(&table->by_name, chain_of_name(session->name, session->name_bytes, session->owner),
+                 slot);
 }
 
 void session_table_clear(struct session_table *table)
@@ -85,28 +84,17 @@ struct session *session_table_find(struct session_table *table, uint64_t id)
     return link == 0 ? NULL : &table->slots[link - 1];
 }
 
-static struct session *find_owned(struct session_table *table, uint64_t owner)
-{
-    for (uint32_t i = 0; i < table->unnamed; i++) {
-        if (table->slots[SESSIONS_MAX + i].owner == owner) {
-            return &table->slots[SESSIONS_MAX + i];
-        }
-    }
-    return NULL;
-}
-
 struct session *session_table_named(struct session_table *table,
                                     const uint8_t *name,
                                     uint32_t name_bytes,
                                     uint64_t owner)
 {
-    if (name_bytes == 0) {
-        return find_owned(table, owner);
-    }
-    uint16_t link = table->by_name.first[chain_of_name(name, name_bytes)];
+    uint16_t link = table->by_name.first[chain_of_name(name, name_bytes, owner)];
     while (link != 0) {
         struct session *session = &table->slots[link - 1];
-        if (session->name_bytes == name_bytes && memcmp(session->name, name, name_bytes) == 0) {
+        if (session->name_bytes == name_bytes &&
+            (name_bytes == 0 ? session->owner == owner
+                             : memcmp(session->name, name, name_bytes) == 0)) {
             return session;
         }
         link = table->by_name.next[link - 1];
@@ -136,6 +124,14 @@ struct session *session_table_add(struct session_table *table,
     return session;
 }
 
+void session_table_set_owner(struct session_table *table, struct session *session, uint64_t owner)
+{
+    uint32_t slot = (uint32_t)(session - table->slots);
+    unlink_slot(table, slot);
+    session->owner = owner;
+    link_slot(table, slot);
+}
+
 void session_table_remove(struct session_table *table, struct session *session)
 {
     uint32_t slot = (uint32_t)(session - table->slots);
@@ -145,6 +141,9 @@ void session_table_remove(struct session_table *table, struct session *session)
         unlink_slot(table, last);
         table->slots[slot] = table->slots[last];
         table->restore_index[slot] = table->restore_index[last];
+        if (slot >= SESSIONS_MAX) {
+            table->idle_from_ns[slot - SESSIONS_MAX] = table->idle_from_ns[last - SESSIONS_MAX];
+        }
         link_slot(table, slot);
     }
 }

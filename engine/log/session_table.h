@@ -47,9 +47,11 @@ struct session_table {
     uint32_t named;   /* They use the slots from 0 on. */
     uint32_t unnamed; /* They use the slots from SESSIONS_MAX on. */
     struct session_chains by_id;
-    struct session_chains by_name;
+    struct session_chains by_name; /* An unnamed session has its owner in place of a name. */
     /* By slot: the entries from this index on are enough to restore the session. */
     uint64_t restore_index[SESSION_SLOTS];
+    /* By slot, from SESSIONS_MAX on: see session_idle.h. session_table_copy() leaves it out. */
+    uint64_t idle_from_ns[SESSIONS_UNNAMED_MAX];
     struct session slots[SESSION_SLOTS];
 };
 
@@ -85,6 +87,9 @@ struct session *session_table_add(struct session_table *table,
                                   uint64_t id,
                                   const uint8_t name[SESSION_NAME_MAX],
                                   uint32_t name_bytes);
+
+/* Nothing else may change the owner, by which the table finds an unnamed session. */
+void session_table_set_owner(struct session_table *table, struct session *session, uint64_t owner);
 
 /* Remove a session. Another one may move to its slot. */
 void session_table_remove(struct session_table *table, struct session *session);

@@ -28,7 +28,7 @@ bool replica_restates_sessions(const struct replica *r, uint64_t ring_bytes)
     return sessions_fit(&r->replicated.sessions, ring_bytes, r->replicated.segment_bytes);
 }
 
-/* A voter's log may be too small for all named sessions, if many were opened while it was down. A
+/* A voter's log may be too small for all sessions, if many were opened while it was down. A
  * voter of version 0.1.0 does not report the size, but its log begins no later than this one. */
 static bool is_too_small(const struct replica *r, uint32_t place, uint64_t space)
 {
@@ -67,6 +67,7 @@ void replica_update_limits(struct replica *r)
     uint64_t own_space = replica_own_space(r);
     uint64_t space = own_space;
     uint64_t ring_bytes = wal_ring_bytes(r->wal);
+    uint64_t member_ring_bytes = ring_bytes;
     bool is_known = true;
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         uint64_t peer_space = replica_peer_space(r, i);
@@ -78,6 +79,9 @@ void replica_update_limits(struct replica *r)
         if (peer_space != UINT64_MAX && peer_bytes != 0 && peer_bytes < ring_bytes) {
             ring_bytes = peer_bytes;
         }
+        if (peer_bytes != 0 && peer_bytes < member_ring_bytes) {
+            member_ring_bytes = peer_bytes;
+        }
     }
     /* If a voter of version 0.1.0 has the least space, the size must be estimated. */
     ring_bytes = is_known ? ring_bytes : 0;
@@ -88,6 +92,7 @@ void replica_update_limits(struct replica *r)
         .space_position = space,
         .ring_bytes = ring_bytes != 0 ? ring_bytes : estimated_ring(r, space),
         .reserve_bytes = LOG_RESERVE_BYTES + sessions_bytes,
+        .member_ring_bytes = member_ring_bytes,
         .create_position = own_space - (trims ? 0 : LOG_TRIM_RESERVE_BYTES + sessions_bytes),
         .level = replicated_level(&r->replicated),
         .trims = trims,

@@ -257,11 +257,13 @@ static bool propose_level(struct replica *r)
            replica_propose_members(r, &configuration);
 }
 
-/* Drop the records in the open entry: they belong to an earlier term of leadership. */
+/* Drop the records in the open entry: they belong to an earlier term of leadership. So does what
+ * this node knows about idle sessions. */
 static void drop_open(struct replica *r)
 {
     batcher_reset(&r->batcher);
     sessions_truncate(&r->replicated.sessions, r->log.last.index);
+    sessions_use_all(&r->replicated.sessions, r->context.now_ns);
 }
 
 /* The no-op of a term. Without a retention only an operator makes room, and any number of

@@ -185,6 +185,8 @@ receive_from_client(struct replica *r, const struct wire_frame *frame, struct ni
         pending_reads_request(&r->pending_reads, &r->reader, &r->context, frame, from);
         break;
     case WIRE_LEAVE:
+        sessions_leave(r->context.sessions,
+                       (struct session_user){frame->end.session, frame->header.from_store});
         break;
     default:
         replica_answer(r, frame, from);

@@ -53,6 +53,9 @@ struct replica *replica_create(struct mem *mem,
     r->wal = wal_create(mem, &wal);
     log_init(&r->log, mem, config->log_memory_bytes);
     replicated_init(&r->replicated, mem);
+    if (config->session_idle_ns != 0) {
+        r->replicated.sessions.idle_ns = config->session_idle_ns;
+    }
     batcher_init(&r->batcher, mem);
     reader_init(&r->reader, mem, config->seed);
     stream_in_init(&r->in, mem);

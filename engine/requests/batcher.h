@@ -21,6 +21,7 @@
 
 #include "engine/base/level.h"
 #include "engine/log/log.h"
+#include "engine/log/session_idle.h"
 #include "engine/log/session_restate.h"
 #include "engine/raft/raft.h"
 #include "engine/requests/staging.h"
@@ -49,6 +50,8 @@ struct batcher_limits {
     uint64_t space_position; /* Where the smallest log among the voters is full. */
     uint64_t ring_bytes;     /* The size of that log. */
     uint64_t reserve_bytes;  /* The part of it that client entries must leave free. */
+    /* The size of the smallest log that a member has reported, also one that does not count. */
+    uint64_t member_ring_bytes;
     /* Where entries that batcher_create() makes must end, at the latest, in this node's log. */
     uint64_t create_position;
     uint32_t level; /* The feature level in force. */

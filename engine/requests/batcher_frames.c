@@ -146,6 +146,9 @@ bool batcher_request(struct batcher *batcher,
         receive_plain(batcher, context, &request, frame);
     }
     context->counters->requests++;
+    sessions_use(context->sessions,
+                 (struct session_user){frame->request.session, frame->header.from_store},
+                 context->now_ns);
     return true;
 }
 

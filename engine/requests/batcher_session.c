@@ -50,6 +50,8 @@ static struct wire_open_reply register_session(struct batcher *batcher,
         .status = WIRE_OK,
     };
     sessions_accept(context->sessions, &note);
+    sessions_use(context->sessions, (struct session_user){body.session, body.owner},
+                 context->now_ns);
     context->counters->sessions_registered++;
     return reply;
 }
@@ -67,6 +69,40 @@ static enum wire_status check_name_limit(const struct batcher *batcher,
     return sessions_accept_name(context->sessions, reported_bytes) ? WIRE_OK : WIRE_BUSY;
 }
 
+static uint32_t unnamed_max(const struct batcher_limits *limits)
+{
+    uint64_t ring_bytes = limits->member_ring_bytes < limits->ring_bytes ? limits->member_ring_bytes
+                                                                         : limits->ring_bytes;
+    return sessions_unnamed_max(limits->level, ring_bytes);
+}
+
+/* The idle session that a new unnamed one replaces, or NULL.
+ *
+ * A new leader knows of no idle session, so new clients could not join a full table at first. Hence
+ * replacing begins while a quarter of the table is free. Sessions whose owners have left do not
+ * even fill the smallest table further, because each one enlarges the reserve. */
+static const struct session *next_replaced(const struct batcher *batcher,
+                                           const struct replica_context *context)
+{
+    uint32_t count = context->sessions->tail->unnamed;
+    if (batcher->limits.level < LEVEL_SESSIONS || count < SESSIONS_UNNAMED_MIN / 4 * 3) {
+        return NULL;
+    }
+    bool is_crowded = count >= unnamed_max(&batcher->limits) / 4 * 3;
+    return sessions_longest_idle(context->sessions, is_crowded ? context->now_ns : 0);
+}
+
+static void end_idle_sessions(struct batcher *batcher, const struct replica_context *context)
+{
+    for (uint32_t i = 0; i < SESSIONS_REPLACED_MAX; i++) {
+        const struct session *idle = next_replaced(batcher, context);
+        if (idle == NULL) {
+            break;
+        }
+        end_session(batcher, context, idle);
+    }
+}
+
 /* Returns WIRE_OK if a client may open a new session, or else the status of the refusal. */
 static enum wire_status check_registration(const struct batcher *batcher,
                                            const struct replica_context *context,
@@ -77,16 +113,20 @@ static enum wire_status check_registration(const struct batcher *batcher,
     if (status != WIRE_OK) {
         return status;
     }
+    const struct sessions *sessions = context->sessions;
+    if (sessions->last_evicting_index == SESSIONS_ALWAYS_EVICT) {
+        const struct session *evicted = sessions_to_evict(sessions);
+        bool must_wait = evicted != NULL && evicted->name_bytes == 0 &&
+                         !sessions_is_idle(sessions, evicted, context->now_ns);
+        return must_wait ? WIRE_BUSY : WIRE_OK;
+    }
     if (has_name) {
         return check_name_limit(batcher, context);
     }
-    /* The table is full, so another session has to end first. The entry that raises the feature
-     * level is in the log, but until it commits the leader must not append a record that ends a
-     * session. */
-    bool must_wait = context->sessions->last_evicting_index != SESSIONS_ALWAYS_EVICT &&
-                     batcher->limits.level < LEVEL_SESSIONS &&
-                     sessions_to_evict(context->sessions) != NULL;
-    return must_wait ? WIRE_BUSY : WIRE_OK;
+    /* Until the entry that raises the level to LEVEL_SESSIONS commits, none can be replaced. */
+    bool has_room = sessions->tail->unnamed < unnamed_max(&batcher->limits) ||
+                    next_replaced(batcher, context) != NULL;
+    return has_room ? WIRE_OK : WIRE_BUSY;
 }
 
 /* Register a new session, or a new epoch of an existing one. */
@@ -105,11 +145,8 @@ static enum wire_status open_session(struct batcher *batcher,
     if (status != WIRE_OK) {
         return status;
     }
-    if (session == NULL && !has_name && batcher->limits.level >= LEVEL_SESSIONS) {
-        const struct session *other = sessions_to_evict(context->sessions);
-        if (other != NULL) {
-            end_session(batcher, context, other);
-        }
+    if (session == NULL && !has_name) {
+        end_idle_sessions(batcher, context);
     }
     *reply = register_session(batcher, context, frame, session);
     return WIRE_OK;
@@ -120,10 +157,10 @@ bool batcher_open(struct batcher *batcher,
                   const struct wire_frame *frame,
                   struct nic_address from)
 {
-    /* Room for two records: one may end an unnamed session, the other registers the new one. */
-    struct batcher_need need = {.bytes = record_body_bytes(0) +
+    /* Room for the records that end idle sessions, and for the registration. */
+    struct batcher_need need = {.bytes = SESSIONS_REPLACED_MAX * record_body_bytes(0) +
                                          record_body_bytes(sizeof(struct session_register)),
-                                .session_records = 2};
+                                .session_records = SESSIONS_REPLACED_MAX + 1};
     if (batcher_must_seal_first(batcher, context, need)) {
         return false;
     }
@@ -133,13 +170,17 @@ bool batcher_open(struct batcher *batcher,
         .address = from,
         .is_open = true,
     };
+    const struct session *session = sessions_named(
+        context->sessions, frame->open.name, frame->open.name_bytes, frame->header.from_store);
+    if (session != NULL) {
+        sessions_use(context->sessions,
+                     (struct session_user){session->id, frame->header.from_store}, context->now_ns);
+    }
     enum wire_status status = batcher_may_accept(batcher, context, need);
     if (status != WIRE_OK) {
         batcher_refuse(context, run, status);
         return true;
     }
-    const struct session *session = sessions_named(
-        context->sessions, frame->open.name, frame->open.name_bytes, frame->header.from_store);
     uint32_t epoch = session != NULL ? session->epoch : 0;
     if (session != NULL && session->owner == frame->header.from_store) {
         run.open = (struct wire_open_reply){.session = session->id,

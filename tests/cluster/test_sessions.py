@@ -4,6 +4,7 @@ import concurrent.futures
 import errno
 import json
 import re
+import threading
 
 import cluster
 from cluster import thole
@@ -11,6 +12,7 @@ from library import thole as library
 from records import Level, Records, Stream, run
 
 FIRST_NAMES_MAX = 256  # At feature level 1.
+UNNAMED_MIN = 256
 
 
 class Sessions(Records):
@@ -307,6 +309,51 @@ class Names(Records, Level):
         self.assertEqual(self.append(made, self.LINES, *self.NUMBERED), b"3\n4\n5\n")
         self.assertEqual(self.sessions(made)["names"], 2 * FIRST_NAMES_MAX)
         self.assertNotIn("names", self.check(made))
+
+
+class Unnamed(Records):
+    def connect(self, made):
+        client = library.Client(made.path, memory_bytes=2 << 20, records_max=16)
+        self.addCleanup(client.close)
+        client.connect()
+        return client
+
+    def connect_many(self, made, count):
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            return list(pool.map(self.connect, [made] * count))
+
+    @cluster.part("commands")
+    def test_no_session_expires_for_more_clients_than_a_small_log_has_room_for(self):
+        made, _ = self.healthy(count=1, size="32MiB")
+        clients = self.connect_many(made, UNNAMED_MIN + 50)
+        self.assertEqual([client.append(b"x") for client in clients], list(range(len(clients))))
+        made.stop()
+        self.assertEqual(json.loads(thole("log", "ls", made[1].data, "--json").stdout)["sessions"],
+                         len(clients))
+
+    @cluster.part("commands")
+    def test_a_client_that_closes_makes_room_at_once(self):
+        made, _ = self.healthy(count=1, size="8MiB")
+        clients = self.connect_many(made, UNNAMED_MIN - 1)
+        stop = threading.Event()
+
+        def stay_in_use():
+            while not stop.wait(0.5):
+                for client in clients:
+                    client.append(b"x")
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            in_use = pool.submit(stay_in_use)
+            try:
+                for _ in range(3):  # The timeout is shorter than a session needs to become idle.
+                    self.append(made, b"line\n", "--timeout", "5s")
+                with self.connect(made) as last:
+                    last.append(b"x")
+                    done = run("append", "-c", made.path, "--timeout", "1s", stdin=b"line\n")
+                self.assert_ran(done, 4, "no session", "`thole upgrade")
+                self.append(made, b"line\n", "--timeout", "5s")
+            finally:
+                stop.set()
+            in_use.result()
 
 
 if __name__ == "__main__":

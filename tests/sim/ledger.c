@@ -236,6 +236,15 @@ static uint32_t slot_of_oldest(const struct sim *sim, bool named)
     return best;
 }
 
+static uint32_t unnamed_count(const struct sim *sim)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < sim->ledger.slot_count; i++) {
+        count += sim->ledger.streams[sim->ledger.slots[i]].name_bytes == 0;
+    }
+    return count;
+}
+
 /* At feature level 1 a new session evicts another one from a full table. */
 static void make_room(struct sim *sim, uint64_t index)
 {
@@ -260,6 +269,11 @@ stream_begin(struct sim *sim, const struct session_register *body, uint64_t inde
         }
     }
     make_room(sim, index);
+    if (body->name_bytes == 0 && sim->committed[index].level < LEVEL_CLIENTS &&
+        unnamed_count(sim) >= SESSIONS_UNNAMED_MIN) {
+        sim_violation(sim, "session %" PRIu64 " is one too many for its feature level",
+                      body->session);
+    }
     ASSERT(ledger->stream_count < SIM_STREAMS_MAX);
     ledger->slots[ledger->slot_count++] = (uint16_t)ledger->stream_count;
     struct sim_stream *stream = &ledger->streams[ledger->stream_count++];
@@ -475,20 +489,18 @@ static void restated_apply(struct sim *sim,
     sim->totals->covers.restated++;
 }
 
-/* No operator ends sessions here, so this must be the eviction of the oldest session without a
- * name. */
+/* No operator ends sessions here, so this must be the replacement of a session without a name. Only
+ * the leader knows which ones are idle. */
 static void ended_apply(struct sim *sim, const uint8_t *entry, const struct record_header *header)
 {
-    uint32_t unnamed = 0;
+    uint32_t slot = UINT32_MAX;
     for (uint32_t i = 0; i < sim->ledger.slot_count; i++) {
-        unnamed += sim->ledger.streams[sim->ledger.slots[i]].name_bytes == 0;
+        const struct sim_stream *stream = &sim->ledger.streams[sim->ledger.slots[i]];
+        slot = stream->session == header->session && stream->name_bytes == 0 ? i : slot;
     }
-    uint32_t slot = slot_of_oldest(sim, false);
-    if (unnamed != SESSIONS_UNNAMED_MAX ||
-        sim->ledger.streams[sim->ledger.slots[slot]].session != header->session ||
+    if (slot == UINT32_MAX || unnamed_count(sim) < SESSIONS_UNNAMED_MIN / 4 * 3 ||
         sim->committed[entry_header_of(entry)->index].level < LEVEL_SESSIONS) {
-        sim_violation(sim,
-                      "the log ends session %" PRIu64 ", which is not the oldest without a name",
+        sim_violation(sim, "the log ends session %" PRIu64 ", which the leader may not replace",
                       header->session);
     }
     slot_end(sim, slot);

@@ -111,6 +111,7 @@ int batcher_setup(void **state)
         .space_position = 64u << 20,
         .reserve_bytes = LOG_RESERVE_BYTES,
         .ring_bytes = 64u << 20,
+        .member_ring_bytes = 64u << 20,
         .level = LEVEL_FIRST,
         .create_position = 64u << 20,
     };

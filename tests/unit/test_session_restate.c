@@ -1,5 +1,6 @@
 /* test_session_restate.c: from LEVEL_SESSIONS on the log contains the sessions. None is evicted,
  * and a log that begins later has all of them after they were restated. */
+#include "engine/base/level.h"
 #include "engine/log/session_restate.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/session_log.h"
@@ -80,7 +81,7 @@ static void small_log_holds_fewer_names(void **state)
     }
     assert_false(sessions_accept_name(&log->sessions, smallest));
     assert_true(sessions_reserve_bytes(&log->sessions) <= smallest / 4);
-    for (uint32_t i = 0; i < SESSIONS_UNNAMED_MAX; i++) {
+    for (uint32_t i = 0; i < SESSIONS_UNNAMED_MIN; i++) {
         (void)append_registration(log, "", 1 + i);
         sessions_commit(&log->sessions, log->builder.index);
     }
@@ -94,16 +95,32 @@ static void only_a_record_ends_an_unnamed_session(void **state)
     uint64_t first = append_registration(log, "", 1);
     uint64_t second = append_registration(log, "", 2);
     for (uint32_t i = 2; i < SESSIONS_UNNAMED_MAX; i++) {
-        assert_null(sessions_to_evict(&log->sessions));
         (void)append_registration(log, "", 1 + i);
         sessions_commit(&log->sessions, log->builder.index);
     }
-    append_records(log, first, 1, 1);
-    assert_int_equal(sessions_to_evict(&log->sessions)->id, second);
-    (void)append_registration(log, "", 1000); /* No correct leader does that at this level. */
+    (void)append_registration(log, "", 100000); /* No correct leader does that at this level. */
     assert_int_equal(log->sessions.invalid_notes, 1);
+    assert_int_equal(decide(log, first, 1, 1).verdict, SESSION_NEW);
     append_end(log, second);
-    assert_null(sessions_to_evict(&log->sessions));
+    uint64_t last = append_registration(log, "", 100000);
+    assert_int_equal(log->sessions.invalid_notes, 1);
+    assert_int_equal(sessions_named(&log->sessions, (const uint8_t *)"", 0, 100000)->id, last);
+    assert_null(sessions_named(&log->sessions, (const uint8_t *)"", 0, 2));
+}
+
+static void unnamed_sessions_get_only_the_room_that_no_name_can_use(void **state)
+{
+    struct session_log *log = *state;
+    struct session_table *table = log->sessions.tail;
+    for (uint64_t ring = 1u << 20; ring <= 32u << 20; ring += SEGMENT_BYTES_MIN) {
+        uint64_t share = ring / 4 / (5 * PAGE_BYTES) * SESSIONS_RESTATED_MAX;
+        table->named = sessions_names_max(&log->sessions, ring);
+        table->unnamed = sessions_unnamed_max(LEVEL_CLIENTS, ring);
+        assert_int_equal(table->named, share < 10256 ? share - 256 : 10000);
+        assert_int_equal(session_table_count(table), share < 18192 ? share : 18192);
+        assert_true(sessions_fit(&log->sessions, ring, ring / SEGMENTS_MIN));
+        assert_int_equal(sessions_unnamed_max(LEVEL_CLIENTS - 1, ring), 256);
+    }
 }
 
 static void assert_same_session(struct session_log *a, struct session_log *b, uint64_t id)
@@ -216,6 +233,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(small_log_holds_fewer_names, setup, session_log_teardown),
         cmocka_unit_test_setup_teardown(only_a_record_ends_an_unnamed_session, setup,
                                         session_log_teardown),
+        cmocka_unit_test_setup_teardown(unnamed_sessions_get_only_the_room_that_no_name_can_use,
+                                        setup, session_log_teardown),
         cmocka_unit_test_setup_teardown(
             replica_with_a_later_log_start_has_all_sessions_after_they_are_restated, setup,
             session_log_teardown),

@@ -10,8 +10,8 @@
 #include <string.h>
 
 #define SEED  20261222u
-#define IDS   25000u
-#define STEPS 200000u
+#define IDS   50000u
+#define STEPS 300000u
 
 static int setup(void **state)
 {
@@ -44,7 +44,7 @@ static void add(struct session_table *table, uint64_t id)
     uint8_t name[SESSION_NAME_MAX];
     uint32_t name_bytes = name_of(id, name);
     struct session *session = session_table_add(table, id, name, name_bytes);
-    session->owner = id;
+    session_table_set_owner(table, session, id);
     session_table_restore_from(table, session, 7 * id);
 }
 
