@@ -3,6 +3,11 @@
 
 #include <string.h>
 
+/* The number is stored scrambled, so that a system that compresses gains nothing from it. */
+#define SCRAMBLE   0x9e3779b97f4a7c15ull
+#define UNSCRAMBLE 0xf1de83e19937733dull
+_Static_assert(1 == SCRAMBLE * UNSCRAMBLE, "the factors are inverse modulo 2^64");
+
 void record_payload_fill(uint64_t seed, uint64_t number, uint8_t *payload, uint32_t bytes)
 {
     /* Begins like splitmix64, and then needs one multiplication a word. The payloads of two records
@@ -12,8 +17,9 @@ void record_payload_fill(uint64_t seed, uint64_t number, uint8_t *payload, uint3
     state = (state ^ state >> 27) * 0x94d049bb133111ebull;
     uint32_t at = 0;
     if (bytes >= RECORD_PAYLOAD_NUMBERED_BYTES) {
-        memcpy(payload, &number, sizeof(number));
-        at = sizeof(number);
+        uint64_t word = (number + 1) * SCRAMBLE;
+        memcpy(payload, &word, sizeof(word));
+        at = sizeof(word);
     }
     for (; at + 8 <= bytes; at += 8) {
         state += 0x9e3779b97f4a7c15ull;
@@ -28,9 +34,10 @@ void record_payload_fill(uint64_t seed, uint64_t number, uint8_t *payload, uint3
 
 uint64_t record_payload_number(uint64_t sequence, const uint8_t *payload, uint32_t bytes)
 {
-    uint64_t number = sequence - 1;
-    if (bytes >= RECORD_PAYLOAD_NUMBERED_BYTES) {
-        memcpy(&number, payload, sizeof(number));
+    if (bytes < RECORD_PAYLOAD_NUMBERED_BYTES) {
+        return sequence - 1;
     }
-    return number;
+    uint64_t word = 0;
+    memcpy(&word, payload, sizeof(word));
+    return word * UNSCRAMBLE - 1;
 }
