@@ -4,7 +4,6 @@ import concurrent.futures
 import errno
 import json
 import re
-import threading
 
 import cluster
 from cluster import thole
@@ -322,6 +321,14 @@ class Unnamed(Records):
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             return list(pool.map(self.connect, [made] * count))
 
+    def use(self, clients):
+        """Append a record through each client."""
+        appends = [client.submit(b"x") for client in clients]
+        while not all(append.done() for append in appends):
+            for client in clients:
+                client.poll(0)
+        self.assertEqual({append.outcome for append in appends}, {"committed"})
+
     @cluster.part("commands")
     def test_no_session_expires_for_more_clients_than_a_small_log_has_room_for(self):
         made, _ = self.healthy(count=1, size="32MiB")
@@ -335,25 +342,15 @@ class Unnamed(Records):
     def test_a_client_that_closes_makes_room_at_once(self):
         made, _ = self.healthy(count=1, size="8MiB")
         clients = self.connect_many(made, UNNAMED_MIN - 1)
-        stop = threading.Event()
-
-        def stay_in_use():
-            while not stop.wait(0.5):
-                for client in clients:
-                    client.append(b"x")
-        with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            in_use = pool.submit(stay_in_use)
-            try:
-                for _ in range(3):  # The timeout is shorter than a session needs to become idle.
-                    self.append(made, b"line\n", "--timeout", "5s")
-                with self.connect(made) as last:
-                    last.append(b"x")
-                    done = run("append", "-c", made.path, "--timeout", "1s", stdin=b"line\n")
-                self.assert_ran(done, 4, "no session", "`thole upgrade")
-                self.append(made, b"line\n", "--timeout", "5s")
-            finally:
-                stop.set()
-            in_use.result()
+        for _ in range(2):  # The timeout is shorter than a session needs to become idle.
+            self.use(clients)
+            self.append(made, b"line\n", "--timeout", "5s")
+        last = self.connect(made)
+        self.use([last, *clients])
+        done = run("append", "-c", made.path, "--timeout", "500ms", stdin=b"line\n")
+        self.assert_ran(done, 4, "no session", "`thole upgrade")
+        last.close()
+        self.append(made, b"line\n", "--timeout", "5s")
 
 
 if __name__ == "__main__":
