@@ -11,8 +11,7 @@
 #define ENGINE_REQUESTS_STAGING_H
 
 #include "engine/base/mem.h"
-#include "engine/wire/wire.h"
-#include "net/nic.h"
+#include "engine/wire/outbox.h"
 
 #include <stdint.h>
 
