@@ -71,6 +71,12 @@ class EthernetCase(Case):
         self.assert_exit(done, code, *words)
 
 
+def port_counters(node):
+    """Those that are not 0, as the stopped node has printed them."""
+    words = node.said().split("port counted:")[1]
+    return {name: int(value) for name, value in re.findall(r"(\w+) (\d+)", words)}
+
+
 class Serve(EthernetCase):
     def serve(self, spec, *more):
         """Three nodes, a kernel's client: append, kill, restart, stop."""
@@ -95,8 +101,8 @@ class Serve(EthernetCase):
             self.ping(made, node)
         self.assertEqual([node.stop() for node in made.nodes], [0, 0, 0])
         for node in made.nodes:
-            counted = dict(re.findall(r"(\w+) (\d+)", node.said().split("port counted:")[1]))
-            self.assertEqual(int(counted["rx_echoes"]) % 2, 0)
+            counted = port_counters(node)
+            self.assertEqual(counted["rx_echoes"] % 2, 0)
             self.assertNotIn("rx_checksum", counted)
             self.assertNotIn("rx_arp_conflicts", counted)
         self.assertEqual({name: self.link(name) for name in NODES}, before)
@@ -142,11 +148,11 @@ class Serve(EthernetCase):
             made.wait_healthy()
         self.assertEqual(self.read(made), lines * 3)
         self.assertEqual([node.stop() for node in made.nodes], [0, 0, 0])
-        words = made[3].said().split("port counted:")[1]
-        counted = {name: int(value) for name, value in re.findall(r"(\w+) (\d+)", words)}
-        self.assertGreater(counted["rx_joined"], 0)
-        self.assertGreater(counted["tx_join_pauses"], 0)
-        self.assertLess(counted["tx_joined"], counted["tx_frames"] / 2)
+        af_packet, _, udp = (port_counters(node) for node in made.nodes)
+        self.assertGreater(udp["rx_joined"], 0)
+        self.assertGreater(udp["tx_join_pauses"], 0)
+        # Each record is two runs from the leader and two from the client, unless they pause.
+        self.assertIn(af_packet["rx_short"], range(1, 3 * len(lines)))
 
     @cluster.part("network")
     def test_a_tap_is_a_link_to_the_kernel_beside_it(self):
