@@ -374,6 +374,13 @@ uint64_t nic_dpdk_ring_memory_bytes(const struct nic_ring_config *given)
     return config.count * (pool_bytes + ring_bytes + cache_bytes + sizeof(struct ring_port));
 }
 
+/* Write to every page of a buffer, so that the first frame in it causes no page fault. */
+static void buffer_init(struct rte_mempool *pool, void *context, void *buffer, unsigned number)
+{
+    memset(buffer, 0, pool->elt_size);
+    rte_pktmbuf_init(pool, context, buffer, number);
+}
+
 /* Create a pool of single-segment buffers. No device reads them, so they need not be contiguous in
  * IO address space (NO_IOVA_CONTIG); otherwise small pages would waste most of the memory. */
 static struct rte_mempool *pool_open(const char *name, const struct nic_ring_config *config)
@@ -395,7 +402,7 @@ static struct rte_mempool *pool_open(const char *name, const struct nic_ring_con
         rte_mempool_free(pool);
         return NULL;
     }
-    rte_mempool_obj_iter(pool, rte_pktmbuf_init, NULL);
+    rte_mempool_obj_iter(pool, buffer_init, NULL);
     return pool;
 }
 
