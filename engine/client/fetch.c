@@ -382,7 +382,10 @@ static uint32_t poll_stream(struct fetch *fetch)
         }
     }
     if (fetch_is_done(fetch)) {
-        return work;
+        /* A caller that pauses after each poll must not leave the node without credit. */
+        bool may_continue = work > 0 && fetch->ended == FETCH_ACTIVE && !fetch->stream_has_failed &&
+                            fetch->offset < fetch->range_end;
+        return work + (may_continue ? read_stream_poll(stream, place_of(fetch), fetch->now_ns) : 0);
     }
     if (read_stream_is_silent(stream, fetch->now_ns)) {
         client_doubt_version(fetch->client, stream->node);

@@ -10,6 +10,7 @@ void round_trip_add(struct round_trip *trip, uint64_t took_ns)
     if (took_ns > CLIENT_RETRY_MAX_NS) {
         took_ns = CLIENT_RETRY_MAX_NS; /* The client may have been stopped meanwhile. */
     }
+    trip->backoff = 0;
     if (trip->smoothed_ns == 0) {
         trip->smoothed_ns = took_ns;
         trip->spread_ns = took_ns / 2;

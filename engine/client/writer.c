@@ -292,10 +292,22 @@ uint32_t writer_poll(struct writer *writer, uint64_t now_ns, writer_done done, v
     return work + report_settled(writer, done, context);
 }
 
+static bool has_outcome(const struct writer *writer)
+{
+    if (writer_is_stopped(writer)) {
+        return writer_pending(writer) > 0;
+    }
+    const struct writer_request *oldest = &writer->requests[writer->request_head % WRITER_REQUESTS];
+    return writer->request_head < writer->request_tail && oldest->pending == 0 && oldest->full == 0;
+}
+
 uint64_t writer_deadline_ns(const struct writer *writer)
 {
     const struct writer_queue *queue = &writer->queue;
     uint64_t deadline_ns = UINT64_MAX;
+    if (has_outcome(writer)) {
+        return 0; /* Another user of the client has received the reply. */
+    }
     if (writer_is_stopped(writer) || writer->state == WRITER_IDLE) {
         return deadline_ns;
     }

@@ -8,6 +8,9 @@
 
 #include <string.h>
 
+/* Of one request. Its entry then has room for the records that open a session. */
+#define JOINED_RECORDS_MAX (REQUEST_RECORDS_MAX - 2u * SESSIONS_REPLACED_MAX)
+
 /* A window holds at least so many requests, so that one can travel while others commit. */
 #define WINDOW_REQUESTS_MIN 4u
 
@@ -68,7 +71,6 @@ void writer_pause(struct writer *writer, uint64_t place)
 void writer_progress(struct writer *writer)
 {
     writer->progress_ns = writer->now_ns;
-    writer->trip.backoff = 0;
     writer->pause_ns = 0;
     writer->timeouts = 0;
     writer->redirects = 0;
@@ -213,7 +215,7 @@ static bool next_is_full(const struct writer *writer)
 {
     const struct writer_queue *queue = &writer->queue;
     const struct writer_slot *first = writer_queue_slot(queue, queue->sent);
-    return queue->tail - queue->sent >= REQUEST_RECORDS_MAX || queue->end_at <= first->at ||
+    return queue->tail - queue->sent >= JOINED_RECORDS_MAX || queue->end_at <= first->at ||
            queue->end_at - first->at >= request_room(writer, first->conditional);
 }
 
@@ -240,7 +242,7 @@ static bool may_join(const struct writer *writer,
                      const struct writer_slot *slot,
                      uint32_t room)
 {
-    if (request->count == REQUEST_RECORDS_MAX || request->bytes + slot->bytes > room ||
+    if (request->count == JOINED_RECORDS_MAX || request->bytes + slot->bytes > room ||
         slot->at != request->at + request->bytes) {
         return false;
     }

@@ -64,6 +64,8 @@ void replica_seal_open(struct replica *r)
     propose(r, entry, NULL);
 }
 
+static bool propose_trim(struct replica *r);
+
 uint32_t replica_release_requests(struct replica *r)
 {
     uint32_t count = 0;
@@ -73,7 +75,8 @@ uint32_t replica_release_requests(struct replica *r)
             break;
         }
         replica_seal_open(r);
-        count++;
+        /* While requests are held, this is the only time at which no entry is open. */
+        count += !r->context.stopping && propose_trim(r) ? 2 : 1;
     }
     return count;
 }

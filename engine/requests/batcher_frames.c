@@ -1,10 +1,15 @@
 /* batcher_frames.c: makes complete requests of the frames of kind REQUEST. See batcher.h.
  *
- * A request of an older client is decided as soon as it is complete. A pipelined one is held while
- * its session lacks earlier requests or the open entry has no room, so its client sends each frame
- * once unless the network loses it. To the session a held request is like a late datagram.
+ * A pipelined request is held while its session lacks earlier requests or the open entry has no
+ * room, so its client sends each frame once unless the network loses it. A request of an older
+ * client is held only behind others, which would otherwise take all the room. To the session a held
+ * request is like a late datagram.
  */
 #include "engine/requests/batcher_internal.h"
+
+/* Held requests fill every entry as soon as it is open. They leave this room for OPEN and END. */
+#define SPARE_BYTES           4096u
+#define SPARE_SESSION_RECORDS (2u * SESSIONS_REPLACED_MAX)
 
 enum order {
     ORDER_NEXT,    /* It has the next record of its session, or no session. */
@@ -33,6 +38,17 @@ static struct standing standing_of(const struct replica_context *context,
     return (struct standing){is_ahead ? ORDER_AHEAD : ORDER_NEXT, session->next_sequence};
 }
 
+/* The room that a request needs so that it is not held. The first one of an entry needs none. */
+static struct batcher_need need_of(const struct batcher *batcher, const struct wire_request *head)
+{
+    struct batcher_need need = batcher_request_need(head);
+    if (batcher_is_open(batcher)) {
+        need.bytes += SPARE_BYTES;
+        need.session_records += SPARE_SESSION_RECORDS;
+    }
+    return need;
+}
+
 /* Tell the client what has arrived, if its request or an earlier one lacks frames. */
 static void send_receipt(const struct batcher *batcher,
                          const struct replica_context *context,
@@ -56,8 +72,8 @@ static void send_receipt(const struct batcher *batcher,
     context->counters->receipts++;
 }
 
-/* Put a frame into the place of its request. Returns that place, or NULL if there is none or the
- * complete request is invalid. */
+/* Put a frame into the place of its request. Returns that place, or NULL if there is none, if the
+ * frame contradicts earlier ones, or if the complete request is invalid. */
 static struct staging_request *stage(struct batcher *batcher,
                                      const struct replica_context *context,
                                      const struct client_request *request,
@@ -76,6 +92,9 @@ static struct staging_request *stage(struct batcher *batcher,
         }
         return NULL;
     }
+    if (!staging_has_head(staged, head)) {
+        return NULL;
+    }
     if (staging_put(staging, staged, frame, context->now_ns) &&
         !wire_records_check(staged->bytes, head->request_bytes, head)) {
         staging_remove(staging, staged);
@@ -89,12 +108,14 @@ static void receive_plain(struct batcher *batcher,
                           const struct client_request *request,
                           const struct wire_frame *frame)
 {
-    if (frame->payload_bytes == request->head.request_bytes) {
+    bool must_wait = batcher_holds_requests(batcher) &&
+                     !batcher_has_room(batcher, batcher_request_need(&request->head));
+    if (frame->payload_bytes == request->head.request_bytes && !must_wait) {
         batcher_decide(batcher, context, request, frame->payload);
         return;
     }
     struct staging_request *staged = stage(batcher, context, request, frame, false);
-    if (staged != NULL && staged->is_complete) {
+    if (staged != NULL && staged->is_complete && !must_wait) {
         staging_remove(&batcher->staging, staged);
         batcher_decide(batcher, context, request, staged->bytes);
     }
@@ -115,7 +136,7 @@ static void receive_pipelined(struct batcher *batcher,
         return;
     }
     if (frame->payload_bytes == head->request_bytes && standing.order == ORDER_NEXT &&
-        batcher_has_room(batcher, batcher_request_need(head))) {
+        batcher_has_room(batcher, need_of(batcher, head))) {
         batcher_decide(batcher, context, request, frame->payload);
         return;
     }
@@ -170,7 +191,7 @@ bool batcher_release(struct batcher *batcher, const struct replica_context *cont
             }
             continue;
         }
-        struct batcher_need need = batcher_request_need(&request->head);
+        struct batcher_need need = need_of(batcher, &request->head);
         if (order == ORDER_NEXT && !batcher_has_room(batcher, need) &&
             raft_accepts_proposals(context->raft)) {
             return !batcher_must_seal_first(batcher, context, need);

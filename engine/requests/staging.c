@@ -92,10 +92,11 @@ struct staging_request *staging_begin(struct staging *staging,
     return staged;
 }
 
-static bool is_same_head(const struct wire_request *one, const struct wire_request *other)
+bool staging_has_head(const struct staging_request *staged, const struct wire_request *head)
 {
-    return one->request_bytes == other->request_bytes && one->session == other->session &&
-           one->first_sequence == other->first_sequence && one->record_count == other->record_count;
+    const struct wire_request *one = &staged->request.head;
+    return one->request_bytes == head->request_bytes && one->session == head->session &&
+           one->first_sequence == head->first_sequence && one->record_count == head->record_count;
 }
 
 /* Note a fragment. Returns false if it is repeated, or if the request was fragmented in another
@@ -124,9 +125,7 @@ bool staging_put(struct staging *staging,
                  uint64_t now_ns)
 {
     const struct wire_request *head = &frame->request;
-    if (!is_same_head(&staged->request.head, head)) {
-        return false;
-    }
+    ASSERT(staging_has_head(staged, head));
     staged->updated_ns = now_ns;
     staged->request.head.pipelined = head->pipelined;
     if (staged->is_complete || !note_fragment(staged, head->offset, frame->payload_bytes)) {

@@ -116,6 +116,28 @@ static void request_in_fragments_is_accepted_once_in_any_order(void **state)
     assert_int_equal(f->counters.replies, 1);
 }
 
+static void fragment_with_another_head_does_not_get_the_bytes_of_a_held_request(void **state)
+{
+    struct batcher_fixture *f = *state;
+    static uint8_t records[ENTRY_BYTES_MAX];
+    struct wire_frame open = {.header = {.kind = WIRE_OPEN, .from_store = 9}};
+    batcher_fixture_receive(f, &open);
+    struct wire_frame frame = request(f, records, 8);
+    uint64_t session = sessions_named(&f->sessions, NULL, 0, 9)->id;
+    memcpy(records, &(struct record_header){.bytes = 8, .session = session, .sequence = 2},
+           RECORD_HEADER_BYTES);
+    frame.request.session = session;
+    frame.request.epoch = 1;
+    frame.request.first_sequence = 2;
+    frame.request.pipelined = true;
+    batcher_fixture_receive(f, &frame);
+    assert_true(batcher_holds_requests(&f->batcher));
+    frame.request = (struct wire_request){.record_count = 1, .request_bytes = 2048};
+    frame.payload_bytes = 1024;
+    batcher_fixture_receive(f, &frame);
+    assert_int_equal(f->counters.request_records, 0);
+}
+
 static void entry_has_the_commit_index_of_its_creation(void **state)
 {
     struct batcher_fixture *f = *state;
@@ -155,6 +177,9 @@ int main(void)
                                         batcher_setup, batcher_teardown),
         cmocka_unit_test_setup_teardown(request_in_fragments_is_accepted_once_in_any_order,
                                         batcher_setup, batcher_teardown),
+        cmocka_unit_test_setup_teardown(
+            fragment_with_another_head_does_not_get_the_bytes_of_a_held_request, batcher_setup,
+            batcher_teardown),
         cmocka_unit_test_setup_teardown(entry_has_the_commit_index_of_its_creation, batcher_setup,
                                         batcher_teardown),
         cmocka_unit_test_setup_teardown(lost_leadership_discards_the_open_entry_and_pending_replies,

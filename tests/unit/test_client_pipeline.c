@@ -123,6 +123,22 @@ static void writers_beyond_the_leaders_places_are_told_busy_and_finish(void **st
     client_world_close(c);
 }
 
+static void leader_trims_in_time_while_it_holds_requests(void **state)
+{
+    (void)state;
+    struct client_world *c = client_world_open(world_open(FRAME_BYTES_USUAL, 1u << 20), 4, 1);
+    const struct replica_counters *leader = replica_counters(c->w->replica[world_leader(c->w)]);
+    c->frames_per_step = 4 * RX_BURST_MAX;
+    for (uint32_t steps = 0; leader->request_records < 1500; steps++) {
+        assert_true(steps < 100000);
+        hold_disks(c, steps % 40 != 0); /* Slower than the link. */
+        client_world_offer(c, 1000, 4096);
+        client_world_step(c);
+    }
+    assert_true(leader->trims > 0);
+    client_world_close(c);
+}
+
 static void transfer(struct client_world *c, uint32_t to)
 {
     uint32_t from = world_wait_leader(c->w);
@@ -161,6 +177,7 @@ int main(void)
         cmocka_unit_test(writers_whose_frames_interleave_do_not_displace_each_other),
         cmocka_unit_test(leader_holds_requests_while_the_gate_is_closed),
         cmocka_unit_test(writers_beyond_the_leaders_places_are_told_busy_and_finish),
+        cmocka_unit_test(leader_trims_in_time_while_it_holds_requests),
         cmocka_unit_test(older_leader_gets_large_requests_in_pieces),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
