@@ -164,7 +164,8 @@ static const char *const wanted_states[] = {
     "writers_expired", "writers_timed_out", "writers_full", "writers_reopened", "fetched",
     "fetched_in_pieces", "fetched_at_tail", "fetched_from_chosen", "fetches_paused",
     "fetches_completed", "fetches_trimmed", "requests_spanning", "request_pieces", "receipts",
-    "frames_too_new", NULL,
+    "frames_too_new", "read_streams", "read_repairs", "read_frames", "read_proofs",
+    "read_blocks", NULL,
 };
 static const char *const wanted_rare_states[] = {
     "mend_denials", NULL,

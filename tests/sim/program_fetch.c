@@ -3,7 +3,7 @@
  *
  * A range begins anywhere between the log's start and its end, or a little outside, and may have no
  * end. The program pauses a fetch as libthole does, in the callback or between polls, and later
- * resumes or abandons it.
+ * resumes it, gives it another range, or abandons it.
  */
 #include "tests/sim/sim.h"
 
@@ -35,7 +35,11 @@ static void fetch_pause(struct sim *sim, struct sim_fetching *fetching)
 static void fetch_resume(struct sim *sim, struct sim_program *program)
 {
     struct sim_fetching *fetching = &program->fetching;
-    fetching->fetch.end = fetching->end;
+    if (!fetching->fetch.read_pending && prng_below(&sim->random_client, 2) == 0) {
+        fetch_range(&fetching->fetch, fetching->next, fetching->end);
+    } else {
+        fetching->fetch.end = fetching->end;
+    }
     fetching->phase = SIM_FETCHING;
     fetching->pause_at = fetching->next + 1 + distance_draw(&sim->random_client);
     program_wake(sim, program);
@@ -82,7 +86,6 @@ static void fetch_begin(struct sim *sim, struct sim_program *program)
     config.follows = prng_below(prng, 2) == 0;
     config.expected_end = prng_below(prng, 4) == 0 ? sim->offset_end : 0;
     config.timeout_ns = prng_below(prng, 2) == 0 ? 0 : program->writing.timeout_ns;
-    sim_memory_clear(fetching->mem.base, fetching->mem.used_bytes);
     mem_init(&fetching->mem, fetching->mem.base, fetch_memory_bytes());
     fetch_init(&fetching->fetch, &fetching->mem, program->client, &config, sim->now_ns);
     fetching->phase = SIM_VIEWING;
@@ -90,33 +93,6 @@ static void fetch_begin(struct sim *sim, struct sim_program *program)
     fetching->goal = SIM_NEVER;
     SIM_TRACE(sim, "program %u begins to fetch from node %u", program->number, config.node);
     program_wake(sim, program);
-}
-
-void fetching_act(struct sim *sim, struct sim_program *program)
-{
-    struct sim_fetching *fetching = &program->fetching;
-    uint64_t draw = prng_below(&sim->random_client, 8);
-    switch (fetching->phase) {
-    case SIM_NO_FETCH:
-        if (!fetching->fetch.read_pending) {
-            fetch_begin(sim, program);
-        }
-        return;
-    case SIM_VIEWING:
-        return;
-    case SIM_FETCHING:
-        if (draw < 2) {
-            fetch_pause(sim, fetching);
-        }
-        return;
-    case SIM_PAUSED:
-        if (draw < 3) {
-            fetching->phase = SIM_NO_FETCH;
-        } else {
-            fetch_resume(sim, program);
-        }
-        return;
-    }
 }
 
 static void view_check(struct sim *sim, const struct sim_program *program)
@@ -156,6 +132,36 @@ static void range_begin(struct sim *sim, struct sim_program *program)
     fetch_range(&fetching->fetch, from, fetching->end);
     if (fetching->goal != SIM_NEVER) {
         fetching_set_goal(sim, program);
+    }
+}
+
+void fetching_act(struct sim *sim, struct sim_program *program)
+{
+    struct sim_fetching *fetching = &program->fetching;
+    uint64_t draw = prng_below(&sim->random_client, 8);
+    switch (fetching->phase) {
+    case SIM_NO_FETCH:
+        if (!fetching->fetch.read_pending) {
+            fetch_begin(sim, program);
+        }
+        return;
+    case SIM_VIEWING:
+        return;
+    case SIM_FETCHING:
+        if (draw < 2) {
+            fetch_pause(sim, fetching);
+        }
+        return;
+    case SIM_PAUSED:
+        if (draw < 3) {
+            fetching->phase = SIM_NO_FETCH;
+        } else if (draw == 3 && !fetching->fetch.read_pending) {
+            range_begin(sim, program);
+            program_wake(sim, program);
+        } else {
+            fetch_resume(sim, program);
+        }
+        return;
     }
 }
 
