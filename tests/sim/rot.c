@@ -232,8 +232,13 @@ static void scrub_await(struct sim *sim)
         }
     }
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
-        if (sim->nodes[i].state == SIM_UP) {
-            trimmed_clear(&sim->nodes[i]);
+        struct sim_node *node = &sim->nodes[i];
+        if (node->state == SIM_UP) {
+            trimmed_clear(node);
+            /* Only a node that needs a snapshot still waits, at a level without snapshots. */
+            node->damaged = replica_counters(node->replica)->scrub_waiting > 0 &&
+                            sim_is_behind(sim, node) &&
+                            sim->committed[sim->applied_index].level < LEVEL_SNAPSHOTS;
         }
     }
 }

@@ -33,7 +33,9 @@ void upgrade_begin(struct sim *sim)
 {
     uint64_t draw = prng_below(&sim->random_upgrade, 8);
     sim->old_level = prng_below(&sim->random_upgrade, 4) == 0 ? LEVEL_MEMBERS : LEVEL_FIRST;
-    if (draw < 4) {
+    if (sim->swarm.herd_named && draw % 2 == 1) {
+        sim->old_level = LEVEL_FIRST; /* Only at this level does a name evict another. */
+    } else if (draw < 4) {
         sim->upgrade_ns = 0;
     } else if (draw < 6) {
         uint64_t most_ns = ELECTIONS_MAX * sim->swarm.election_max_ns;
