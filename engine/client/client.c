@@ -281,6 +281,8 @@ static uint32_t expire_read(struct client *client, uint64_t now_ns)
     struct client_read_result result = {.outcome = CLIENT_UNANSWERED, .node = client->read.node};
     if (client->read.to_leader && result.node == client_leader(client)) {
         client_choose_next_leader(client, now_ns);
+    } else if (!client->read.to_leader) {
+        client_members_search(client, now_ns); /* The chosen node may have moved. */
     }
     client->read.active = false;
     client->counters.reads_unanswered++;
