@@ -103,6 +103,17 @@ static void end_idle_sessions(struct batcher *batcher, const struct replica_cont
     }
 }
 
+/* At the first level a registration removes an unnamed session if the table is full. Names never
+ * leave room for unnamed sessions there, so a client waits only if these have half of the table.
+ * Otherwise a single writer beside old names would keep all others out. */
+static bool must_wait_for_eviction(const struct replica_context *context)
+{
+    const struct sessions *sessions = context->sessions;
+    const struct session *evicted = sessions_to_evict(sessions);
+    return evicted != NULL && sessions->tail->unnamed >= SESSIONS_FIRST_MAX / 2 &&
+           !sessions_is_idle(sessions, evicted, context->now_ns);
+}
+
 /* Returns WIRE_OK if a client may open a new session, or else the status of the refusal. */
 static enum wire_status check_registration(const struct batcher *batcher,
                                            const struct replica_context *context,
@@ -115,10 +126,7 @@ static enum wire_status check_registration(const struct batcher *batcher,
     }
     const struct sessions *sessions = context->sessions;
     if (sessions->last_evicting_index == SESSIONS_ALWAYS_EVICT) {
-        const struct session *evicted = sessions_to_evict(sessions);
-        bool must_wait = evicted != NULL && evicted->name_bytes == 0 &&
-                         !sessions_is_idle(sessions, evicted, context->now_ns);
-        return must_wait ? WIRE_BUSY : WIRE_OK;
+        return !has_name && must_wait_for_eviction(context) ? WIRE_BUSY : WIRE_OK;
     }
     if (has_name) {
         return check_name_limit(batcher, context);

@@ -613,12 +613,25 @@ static void first_level_evicts_an_unnamed_session_only_if_it_is_idle(void **stat
     struct batcher_fixture *f = *state;
     open_unnamed(f, SESSIONS_FIRST_MAX);
     assert_open_is_busy(f, "");
-    assert_open_is_busy(f, "a");
     f->context.now_ns += SESSION_IDLE_NS;
-    (void)open_session(f, "a", 50);
+    (void)open_session(f, "", 50);
     assert_int_equal(session_of(f, FIRST_OWNER), 0);
     assert_int_equal(session_table_count(f->sessions.tail), SESSIONS_FIRST_MAX);
     assert_int_equal(f->counters.sessions_ended, 0);
+}
+
+static void first_level_lets_no_single_writer_keep_others_out(void **state)
+{
+    struct batcher_fixture *f = *state;
+    open_unnamed(f, SESSIONS_FIRST_MAX);
+    for (uint32_t i = 0; i < SESSIONS_FIRST_MAX - 1; i++) {
+        char name[16];
+        (void)snprintf(name, sizeof name, "name %u", i);
+        (void)open_session(f, name, 50);
+    }
+    assert_int_equal(f->sessions.tail->unnamed, 1);
+    (void)open_session(f, "", 51);
+    assert_int_not_equal(session_of(f, 51), 0);
 }
 
 static void large_table_keeps_idle_sessions_until_it_is_crowded(void **state)
@@ -689,6 +702,8 @@ int main(void)
             session_is_idle_when_its_owner_leaves_but_not_for_a_new_leader, batcher_setup,
             batcher_teardown),
         cmocka_unit_test_setup_teardown(first_level_evicts_an_unnamed_session_only_if_it_is_idle,
+                                        batcher_setup, batcher_teardown),
+        cmocka_unit_test_setup_teardown(first_level_lets_no_single_writer_keep_others_out,
                                         batcher_setup, batcher_teardown),
         cmocka_unit_test_setup_teardown(large_table_keeps_idle_sessions_until_it_is_crowded,
                                         batcher_setup, batcher_teardown),
