@@ -117,6 +117,7 @@ void writer_send_request(struct writer *writer, struct writer_request *request)
     request->due = false;
     request->timed_out = false;
     request->sent_ns = writer->now_ns;
+    writer->used_ns = writer->now_ns;
     request->send_number = ++writer->send_number;
     writer->counters.requests_repeated += request->sends > 0;
     writer->counters.requests_sent++;

@@ -83,6 +83,7 @@ struct writer {
     struct wait_limit limit;    /* For all records. Each has a mark. */
     uint64_t now_ns;            /* The time of the current poll. */
     uint64_t progress_ns;       /* When a request or the session was last settled. */
+    uint64_t used_ns;           /* When a request was last sent; 0: none since the last OPEN. */
     uint64_t leader_replied_ns; /* When the presumed leader last replied. */
     struct round_trip trip;
     struct window window;

@@ -126,6 +126,7 @@ static void handle_timeout(struct writer *writer, uint64_t sent_ns)
 void writer_begin_open(struct writer *writer, uint32_t epoch)
 {
     writer->state = WRITER_OPENING;
+    writer->used_ns = 0;
     writer->opening = (struct writer_opening){
         .epoch = epoch, .token = client_new_token(writer->client), .due = true};
 }
@@ -326,12 +327,19 @@ static void check_timeouts(struct writer *writer)
     }
 }
 
+/* The leader counts from the last request, whose reply may have waited long for a poll. */
+static bool was_idle(const struct writer *writer)
+{
+    return writer->now_ns - writer->progress_ns > WRITER_IDLE_NS ||
+           (writer->used_ns != 0 && writer->now_ns - writer->used_ns > SESSION_IDLE_NS / 2);
+}
+
 /* A cluster may remove a session without a name if it has many. While no request is in flight, the
  * writer can open the session again, or another one, without any effect on the caller. */
 static bool may_have_expired(const struct writer *writer)
 {
     return writer->config.name_bytes == 0 && writer->request_head == writer->request_tail &&
-           can_send_next(writer) && writer->now_ns - writer->progress_ns > WRITER_IDLE_NS;
+           can_send_next(writer) && was_idle(writer);
 }
 
 static bool has_request_due(const struct writer *writer)

@@ -361,6 +361,25 @@ static void idle_unnamed_session_is_opened_again_after_it_expired(void **state)
 }
 
 /* The first session of the new log has the same id, and belongs to another writer. */
+static void session_is_opened_again_if_its_last_reply_waited_for_a_poll(void **state)
+{
+    (void)state;
+    struct writers *f = writers_begin_with(1, (struct writer_config){0});
+    struct author *author = &f->authors[0];
+    (void)writers_append(f, 0, 1);
+    writers_finish(f);
+    (void)writers_append(f, 0, 1);
+    writers_step(f);
+    assert_int_equal(author->reported, 1);
+    f->now_ns += SESSION_IDLE_NS;
+    session_model_expire(f->model, writer_session(author->writer));
+    (void)writers_append(f, 0, 1);
+    writers_finish(f);
+    writers_assert_results(author, 3, 0, 0, 0);
+    writers_check_outcomes(f, 0);
+    writers_end(f);
+}
+
 static void session_expires_in_another_log_without_appending_to_it(void **state)
 {
     (void)state;
@@ -654,6 +673,7 @@ int main(void)
         cmocka_unit_test(records_in_flight_are_unknown_when_the_session_expires),
         cmocka_unit_test(idle_unnamed_session_is_opened_again_after_it_expired),
         cmocka_unit_test(session_expires_in_another_log_without_appending_to_it),
+        cmocka_unit_test(session_is_opened_again_if_its_last_reply_waited_for_a_poll),
         cmocka_unit_test(idle_unnamed_session_is_opened_in_another_log),
         cmocka_unit_test(full_log_rejects_records_until_the_session_is_reopened),
         cmocka_unit_test(full_log_leaves_records_of_a_new_session_unsent),
