@@ -373,13 +373,16 @@ static uint32_t poll_stream(struct fetch *fetch)
 {
     struct read_stream *stream = &fetch->stream;
     uint32_t work = 0;
-    for (; can_deliver(fetch); work++) {
+    bool is_turn_over = false;
+    for (; !is_turn_over && can_deliver(fetch); work++) {
         if (deliver_frame(fetch, read_buffer_at(&stream->buffer, 0))) {
             note_records(fetch);
         }
         if (!fetch_is_done(fetch)) { /* Otherwise the caller may continue within this frame. */
             read_buffer_pop(&stream->buffer);
         }
+        is_turn_over =
+            fetch->config.is_turn_over != NULL && fetch->config.is_turn_over(fetch->config.context);
     }
     if (fetch_is_done(fetch)) {
         /* A caller that pauses after each poll must not leave the node without credit. */
@@ -394,6 +397,8 @@ static uint32_t poll_stream(struct fetch *fetch)
         }
     } else if (!fetch->stream_has_failed) {
         return work + read_stream_poll(stream, place_of(fetch), fetch->now_ns);
+    } else if (can_deliver(fetch)) {
+        return work; /* The node may have trimmed these records since. */
     }
     read_stream_close(stream);
     return work;

@@ -44,6 +44,9 @@ struct fetch_config {
     uint64_t timeout_ns; /* For fetch_has_timed_out(): waiting time (wait_limit.h); 0: no limit. */
     bool follows;        /* For the same: a reply without records counts as progress too. */
     fetch_receive receive;
+    /* Asked after each frame of a stream. True ends the poll, and the next one continues. May be
+     * NULL. */
+    bool (*is_turn_over)(void *context);
     void *context;
 };
 

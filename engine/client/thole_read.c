@@ -17,6 +17,10 @@ _Static_assert(THOLE_NODES_MAX >= NODES_MAX, "a status holds every node");
 _Static_assert((int)THOLE_LEADER == (int)WIRE_LEADER, "roles are those of the wire");
 _Static_assert((int)THOLE_LEARNER == (int)WIRE_LEARNER, "roles are those of the wire");
 
+/* After this time in callbacks a step leaves further records to the next one, so that appends and
+ * the lease of a lock do not wait for a slow reader. */
+#define TURN_NS 1000000u
+
 /* ---- Reading ---- */
 
 /* Store a record in the cursor. The read pauses if there is no room for another one. */
@@ -62,6 +66,12 @@ static void receive_record(void *context, const struct fetch_record *record)
     client->event_count++;
 }
 
+static bool is_turn_over(void *context)
+{
+    const struct thole *client = context;
+    return clock_now_ns() - client->reader.fetch.now_ns >= TURN_NS;
+}
+
 static void finish(struct thole *client, int result)
 {
     ASSERT(result != -EINPROGRESS);
@@ -84,6 +94,7 @@ static void begin_view(struct thole *client, uint64_t now_ns)
         .follows = reader->what.follow,
         .timeout_ns = client->timeout_ns,
         .receive = receive_record,
+        .is_turn_over = is_turn_over,
         .context = client,
     };
     uint32_t log_before = reader->fetch.log;

@@ -75,12 +75,20 @@ static void record_check(void *context, const struct fetch_record *record)
     }
 }
 
+/* Like a program with slow callbacks, which gets one frame in each poll. */
+static bool is_slow(void *context)
+{
+    const struct sim_program *program = context;
+    return program->number == 1;
+}
+
 static void fetch_begin(struct sim *sim, struct sim_program *program)
 {
     struct sim_fetching *fetching = &program->fetching;
     struct prng *prng = &sim->random_client;
     uint8_t node = (uint8_t)prng_between(prng, 1, sim->swarm.node_count);
-    struct fetch_config config = {.receive = record_check, .context = program};
+    struct fetch_config config = {
+        .receive = record_check, .is_turn_over = is_slow, .context = program};
     config.node = prng_below(prng, 2) == 0 && client_has_node(program->client, node) ? node : 0;
     config.linearizable = prng_below(prng, 2) == 0;
     config.follows = prng_below(prng, 2) == 0;
