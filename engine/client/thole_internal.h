@@ -17,6 +17,8 @@
 #include "engine/client/writer.h"
 #include "engine/config/config.h"
 
+#include <sys/types.h>
+
 #define THOLE_MEMORY_DEFAULT  (16u * 1024u * 1024u)
 #define THOLE_TIMEOUT_DEFAULT 30000000000ull
 #define THOLE_RECORDS_DEFAULT 8192u
@@ -64,6 +66,7 @@ struct thole {
     void *context;
     struct nic *nic;
     bool owns_nic;
+    pid_t process; /* That opened the client. */
     struct prng prng;
     struct client *core;
     struct writer *writer;

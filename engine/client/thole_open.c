@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
+#include <unistd.h>
 
 #define NODE_TEXT_BYTES 288u              /* A host name has up to 253 characters. */
 #define ALIGNMENT_BYTES (4u * PAGE_BYTES) /* Lost to the alignment of all parts. */
@@ -290,6 +291,7 @@ static int open_plan(struct thole **out,
     if (options->config_path != NULL) {
         (void)snprintf(client->path, sizeof client->path, "%s", options->config_path);
     }
+    client->process = getpid();
     client->owns_nic = plan->setup->port == NULL;
     if (client->owns_nic) {
         result = open_socket(client, &mem, fault);
@@ -336,7 +338,9 @@ void thole_close(struct thole *client)
 {
     if (client != NULL) {
         ASSERT(!client->in_callback);
-        writer_leave(client->writer);
+        if (getpid() == client->process) { /* A child of fork() leaves the session to its parent. */
+            writer_leave(client->writer);
+        }
         if (client->owns_nic) {
             nic_close(client->nic);
         }

@@ -3,6 +3,7 @@ many names a cluster remembers."""
 import concurrent.futures
 import errno
 import json
+import os
 import re
 
 import cluster
@@ -347,6 +348,11 @@ class Unnamed(Records):
             self.append(made, b"line\n", "--timeout", "5s")
         last = self.connect(made)
         self.use([last, *clients])
+        child = os.fork()
+        if child == 0:  # Its copy of the client has no session to give up.
+            last.close()
+            os._exit(0)
+        os.waitpid(child, 0)
         done = run("append", "-c", made.path, "--timeout", "500ms", stdin=b"line\n")
         self.assert_ran(done, 4, "no session", "`thole upgrade")
         last.close()
