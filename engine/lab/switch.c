@@ -54,6 +54,10 @@ static int create_bridge(const struct lab *lab, struct fault *fault)
                      "link set dev %s addrgenmode none\n"
                      "link set dev %s master br0\nlink set dev %s up\n",
                      name, path, name, name, name);
+        if (strcmp(lab->spec, "udp") != 0) {
+            /* A DPDK port would get the frames of UDP_SEGMENT as one packet, and drop it. */
+            lab_text_add(&text, "link set dev %s gso_max_segs 1\n", name);
+        }
     }
     return ip(lab, LAB_SWITCH, &text, fault);
 }
