@@ -14,6 +14,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* A host that is only busy takes a CPU for a few milliseconds, and sharing one does not prevent
+ * that. It would only cost latency: logs on one disk then no longer share flushes. */
+#define CPU_SHARING_PAUSE_MIN_NS 8000000u
+
 /* So many pauses within this time make the loops move together. */
 #define CPU_SHARING_PAUSES    3u
 #define CPU_SHARING_PAUSES_NS 1000000000u
@@ -33,7 +37,7 @@ struct cpu_sharing {
 /* `limited`: a quota leaves the process less than all of its CPUs. */
 void cpu_sharing_init(struct cpu_sharing *sharing, bool limited);
 
-/* A pause of the machine was detected. */
+/* A pause of the machine of at least CPU_SHARING_PAUSE_MIN_NS was detected. */
 void cpu_sharing_pause(struct cpu_sharing *sharing, uint64_t now_ns);
 
 /* Separate the loops when it is time. Call this regularly. */

@@ -16,7 +16,8 @@
 
 #define LOOPS_MAX 2u /* Poll loops of one process: that of the replicas, and a client's. */
 
-/* The last pause that any loop of this process has detected. A loop that sleeps detects few. */
+/* The last long pause that any loop of this process has detected. A loop that sleeps detects few.
+ */
 static _Atomic uint64_t last_pause_ns;
 
 static const char *const mode_names[] = {
@@ -202,7 +203,8 @@ static void idle_late(struct idle *idle, uint64_t now_ns, uint64_t late_ns)
         idle->pause_count++;
         uint64_t before_ns = atomic_load_explicit(&last_pause_ns, memory_order_relaxed);
         /* Otherwise another loop has detected the same pause. */
-        if (now_ns > before_ns && now_ns - before_ns >= IDLE_LATE_NS) {
+        bool is_new = now_ns > before_ns && now_ns - before_ns >= IDLE_LATE_NS;
+        if (is_new && late_ns >= CPU_SHARING_PAUSE_MIN_NS) {
             atomic_store_explicit(&last_pause_ns, now_ns, memory_order_relaxed);
         }
         return;

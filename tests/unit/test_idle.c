@@ -207,7 +207,7 @@ static uint64_t pause_machine(struct idle *idle, uint64_t now_ns, uint32_t count
     idle_step(idle, now_ns, 1, true, UINT64_MAX);
     idle_step(idle, now_ns, 0, false, UINT64_MAX);
     for (uint32_t i = 0; i < count; i++) {
-        now_ns += LATE_NS;
+        now_ns += CPU_SHARING_PAUSE_MIN_NS;
         idle_step(idle, now_ns, 0, false, UINT64_MAX);
     }
     return now_ns;
@@ -246,6 +246,21 @@ static void auto_moves_to_the_common_cpu_where_the_machine_pauses(void **state)
     idle_step(&idle, now_ns, 0, false, UINT64_MAX);
     assert_false(idle_is_sharing(&idle));
     assert_int_equal(cpu_count(), before);
+}
+
+static void short_pauses_of_a_busy_host_move_no_loop(void **state)
+{
+    (void)state;
+    struct idle idle;
+    begin_waiting(&idle);
+    /* After the pauses of other tests. */
+    uint64_t now_ns = pause_machine(&idle, START_NS + 900000000000u, 0);
+    for (uint32_t i = 0; i < 2 * CPU_SHARING_PAUSES; i++) {
+        now_ns += CPU_SHARING_PAUSE_MIN_NS - 1;
+        idle_step(&idle, now_ns, 0, false, UINT64_MAX);
+    }
+    assert_int_equal(idle.pause_count, 2 * CPU_SHARING_PAUSES);
+    assert_false(idle.sharing.together);
 }
 
 static void a_loop_without_a_common_cpu_stays(void **state)
@@ -488,6 +503,7 @@ int main(void)
         cmocka_unit_test(a_loop_on_a_crowded_cpu_naps_only_if_a_device_has_no_descriptor),
         cmocka_unit_test(a_loop_on_a_crowded_cpu_yields_if_it_has_no_time_to_sleep),
         cmocka_unit_test(auto_moves_to_the_common_cpu_where_the_machine_pauses),
+        cmocka_unit_test(short_pauses_of_a_busy_host_move_no_loop),
         cmocka_unit_test(a_loop_without_a_common_cpu_stays),
         cmocka_unit_test(a_sleep_that_ends_late_shows_a_pause),
         cmocka_unit_test(a_loop_counts_the_pauses_that_another_loop_detects),
