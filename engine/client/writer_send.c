@@ -199,12 +199,23 @@ static bool window_is_full(const struct writer *writer)
     return bytes > 0 && bytes + next_bytes > writer->window.bytes;
 }
 
+/* Of the records that the next request could take; UINT32_MAX if they wrap around in the queue. */
+static uint32_t waiting_bytes(const struct writer *writer)
+{
+    const struct writer_queue *queue = &writer->queue;
+    uint32_t at = writer_queue_slot(queue, queue->sent)->at;
+    return queue->end_at <= at ? UINT32_MAX : queue->end_at - at;
+}
+
 /* How many bytes of records may share a request. A conditional one is never split into pieces, so
- * it ends at one frame. */
+ * it ends at one frame. Records that fit the window stay together, because each further entry
+ * costs a flush. */
 static uint32_t request_room(const struct writer *writer, bool conditional)
 {
     uint32_t frame_bytes = client_request_bytes(writer->client);
-    uint32_t bytes = writer->window.bytes / WINDOW_REQUESTS_MIN;
+    uint32_t window_bytes = writer->window.bytes;
+    bool all_fit = (uint64_t)bytes_in_flight(writer) + waiting_bytes(writer) <= window_bytes;
+    uint32_t bytes = all_fit ? window_bytes : window_bytes / WINDOW_REQUESTS_MIN;
     if (!writer->pipelines || conditional || bytes < frame_bytes) {
         return frame_bytes;
     }
@@ -216,8 +227,8 @@ static bool next_is_full(const struct writer *writer)
 {
     const struct writer_queue *queue = &writer->queue;
     const struct writer_slot *first = writer_queue_slot(queue, queue->sent);
-    return queue->tail - queue->sent >= JOINED_RECORDS_MAX || queue->end_at <= first->at ||
-           queue->end_at - first->at >= request_room(writer, first->conditional);
+    return queue->tail - queue->sent >= JOINED_RECORDS_MAX ||
+           waiting_bytes(writer) >= request_room(writer, first->conditional);
 }
 
 /* When a new request may be sent; UINT64_MAX: not before a reply or an append. */
