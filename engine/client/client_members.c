@@ -142,7 +142,9 @@ void client_members_receive(struct client *client,
     for (uint32_t i = 0; i < list->count; i++) {
         const struct wire_member member = wire_member_at(reply, i);
         accept_member(client, &member);
-        if (member.id == reply->header.from && member.store == reply->header.from_store) {
+        /* The log names the store of a learner only when it is promoted. */
+        bool has_store = member.store == 0 || member.store == reply->header.from_store;
+        if (member.id == reply->header.from && has_store) {
             accept_sender(client, &member, from);
         }
     }
