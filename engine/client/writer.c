@@ -266,6 +266,16 @@ static bool has_timed_out(const struct writer *writer)
            wait_limit_is_over(&writer->limit, writer_queue_slot(queue, queue->head)->mark);
 }
 
+/* The caller's timeout may be too short for the silences after which the writer tries another node.
+ * So the next attempt begins at another one, unless this one has replied meanwhile. */
+static void time_out(struct writer *writer)
+{
+    writer_stop(writer, WRITER_TIMED_OUT, WIRE_OK, 0);
+    if (writer->now_ns - writer->leader_replied_ns >= writer->config.timeout_ns) {
+        client_leader_timed_out(writer->client, client_leader(writer->client), writer->now_ns);
+    }
+}
+
 uint32_t writer_poll(struct writer *writer, uint64_t now_ns, writer_done done, void *context)
 {
     ASSERT(now_ns > 0);
@@ -285,7 +295,7 @@ uint32_t writer_poll(struct writer *writer, uint64_t now_ns, writer_done done, v
     if (writer->stop_state != WRITER_IDLE && is_all_answered(writer)) {
         writer_stop(writer, writer->stop_state, writer->stop_status, writer->stop_detail);
     } else if (has_timed_out(writer)) {
-        writer_stop(writer, WRITER_TIMED_OUT, WIRE_OK, 0);
+        time_out(writer);
     } else {
         work += writer_send(writer);
     }

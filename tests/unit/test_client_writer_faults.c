@@ -118,6 +118,23 @@ static void writer_leaves_a_silent_leader_that_others_still_name(void **state)
     writers_end(f);
 }
 
+static void writer_with_a_short_timeout_leaves_a_dead_node(void **state)
+{
+    (void)state;
+    struct writers *f =
+        writers_begin_with(1, (struct writer_config){.timeout_ns = CLIENT_RETRY_FIRST_NS / 2});
+    f->model->dead[1] = true;
+    session_model_elect(f->model, 2, f->model->committed);
+    (void)writers_append(f, 0, 1);
+    writers_finish(f);
+    assert_int_equal(writer_state(f->authors[0].writer), WRITER_TIMED_OUT);
+    writer_reopen(f->authors[0].writer, WRITERS_CLIENT_ID + 9);
+    (void)writers_append(f, 0, 1);
+    writers_finish(f);
+    assert_int_equal(f->authors[0].result_count[WRITER_COMMITTED], 1);
+    writers_end(f);
+}
+
 /* The leader's last reply arrives after the requests in flight were sent. */
 static void last_reply_of_a_dead_leader_does_not_delay_the_search(void **state)
 {
@@ -329,6 +346,7 @@ int main(void)
         cmocka_unit_test(writer_follows_the_hint_of_a_follower),
         cmocka_unit_test(nodes_that_name_each_other_get_requests_with_pauses),
         cmocka_unit_test(writer_leaves_a_silent_leader_that_others_still_name),
+        cmocka_unit_test(writer_with_a_short_timeout_leaves_a_dead_node),
         cmocka_unit_test(last_reply_of_a_dead_leader_does_not_delay_the_search),
         cmocka_unit_test(new_leader_without_the_newest_entries_gets_them_again),
         cmocka_unit_test(reply_in_several_parts_settles_a_request),
