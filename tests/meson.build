@@ -74,6 +74,8 @@ sim_runs = {
   'sim_members_9092': '9092:1 --members',
   # The only voter stepped down with a full log, discarded as its learner had, and could never lead again.
   'sim_members_1562': '1562:1 --members',
+  # A client knew a configuration that was truncated, and the new leader had moved.
+  'sim_members_1155': '1155:1 --members',
 }
 foreach name, words : sim_runs
   test(name, sim, args: ['--seeds', words.split()], suite: ['default', 'computes'], timeout: 600, priority: 20)

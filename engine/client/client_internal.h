@@ -38,6 +38,9 @@ struct known_members {
      * reaches it. These differ from the client's behind a forwarded port. */
     struct nic_address reported[NODE_ID_MAX];
     struct nic_address own[NODE_ID_MAX];
+    /* Since the last search a node has sent this list, or one with a leader an older list. */
+    bool is_confirmed;
+    bool is_contradicted;
 };
 
 /* What is known about the program that a node runs. */

@@ -49,6 +49,11 @@ void client_members_search(struct client *client, uint64_t now_ns)
         return;
     }
     members->search_ns = now_ns + MEMBERS_SEARCH_NS;
+    if (members->is_contradicted && !members->is_confirmed) {
+        members->index = 0; /* The list was truncated, and the leader may have moved since. */
+    }
+    members->is_contradicted = false;
+    members->is_confirmed = false;
     for (uint32_t place = 0; place < client->config.node_count; place++) {
         const struct client_node node = client->config.nodes[place];
         request_members(client, node);
@@ -132,9 +137,14 @@ void client_members_receive(struct client *client,
     }
     members->refresh_ns -= members->pause_ns > MEMBERS_REFRESH_NS ? members->pause_ns : 0;
     members->pause_ns = 0;
-    if (list->count == 0 || !list->bootstrapped || !is_newest(members, reply)) {
+    if (list->count == 0 || !list->bootstrapped) {
         return;
     }
+    if (!is_newest(members, reply)) {
+        members->is_contradicted = members->is_contradicted || list->leader != 0;
+        return;
+    }
+    members->is_confirmed = true;
     members->log_id = list->log_id;
     members->index = list->index;
     members->retired =
