@@ -76,6 +76,8 @@ sim_runs = {
   'sim_members_1562': '1562:1 --members',
   # A client knew a configuration that was truncated, and the new leader had moved.
   'sim_members_1155': '1155:1 --members',
+  # A new leader reported its vote threshold, which made its status invalid.
+  'sim_back_1955': '1955:1 --back',
 }
 foreach name, words : sim_runs
   test(name, sim, args: ['--seeds', words.split()], suite: ['default', 'computes'], timeout: 600, priority: 20)

@@ -110,7 +110,8 @@ answer_status(struct replica *r, const struct wire_frame *frame, struct nic_addr
         .bootstrapped = raft_bootstrapped(r->raft),
         .accepts_proposals = accepts,
         .degraded = r->stalled,
-        .has_threshold = raft_vote_threshold(r->raft).index != 0,
+        /* A leader has reached its threshold, though it keeps it until its first commit. */
+        .has_threshold = raft_vote_threshold(r->raft).index != 0 && wire_role(r) != WIRE_LEADER,
         .slowed = disk_is_slowed(r->disk),
         .posix = r->disk->posix,
         .unrepaired = damaged_ranges_waiting(&r->scrub.damaged_ranges) > 0,
