@@ -1,4 +1,4 @@
-/* writer_leave.c: tells the leader that it may replace an unnamed session at once. See writer.h.
+/* writer_leave.c: notifies the leader that it may replace an unnamed session. See writer.h.
  *
  * The frame is only a hint. If it is lost, the session becomes idle by time.
  */

@@ -116,7 +116,7 @@ bool offset_search_step(struct offset_search *search, const uint8_t *page, uint6
     const struct entry_header *header = entry_header_of(page);
     struct page_mark mark = page_mark_of(page);
     uint64_t number = mark.position - position;
-    /* Only the mark tells a header from a record that imitates one. */
+    /* Only the mark distinguishes a header from a record that imitates one. */
     if (number >= ENTRY_PAGES_MAX || !page_mark_valid(page, cluster, number == 0)) {
         widen_gap(search, position);
         return false;

@@ -322,9 +322,9 @@ class Result(Case):
         ports = int(re.search(r"^ports: .* = +(\d+)$", process.stderr, re.M).group(1))
         self.assertGreater(ports, 4 * 2047 * 8192, "a port's buffers, each of a frame")
         total = int(re.search(r"^memory of the whole run +(\d+)$", process.stderr, re.M).group(1))
-        told = sum(regions) + regions[1] + ports
-        self.assertGreaterEqual(total, told)
-        self.assertLess(total, told + (1 << 20))
+        reported = sum(regions) + regions[1] + ports
+        self.assertGreaterEqual(total, reported)
+        self.assertLess(total, reported + (1 << 20))
 
     def test_the_report_fits_one_screen_and_stderr_stays_empty(self):
         process = thole("demo", *SMALL, "--rate", "2k", cwd=self.folder)
