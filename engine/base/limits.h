@@ -348,18 +348,18 @@
 #define FETCH_PAUSE_MIN_NS 1000000u
 #define FETCH_PAUSE_MAX_NS 32000000u
 
-/* How a client notices that the nodes serve another log (engine/client/log_identity.h). */
-#define IDENTITY_WINDOW_NS      100000000u  /* Nodes heard within this time serve one log. */
-#define IDENTITY_ALONE_MIN_NS   1000000000u /* Then a new node counts without another one. */
-#define IDENTITY_REQUEST_MIN_NS 20000000u   /* Between two rounds of STATUS requests; it doubles. */
-#define IDENTITY_REQUEST_MAX_NS 1000000000u
+/* How a client chooses a log (engine/identity/log_identity.h). */
+#define IDENTITY_PATIENCE_NS 1000000000u /* For nodes that do not answer. */
+#define IDENTITY_WAIT_MAX_NS 250000000u  /* The most that one round of requests adds to it. */
+#define IDENTITY_WINDOW_NS   100000000u  /* A node cannot begin another log in this time. */
 
-/* How often a client requests the members (engine/client/client_members.c): from all nodes while it
- * looks for the leader, and else from the leader. The last limit applies to nodes that never reply,
- * as those of version 0.1.0. */
-#define MEMBERS_SEARCH_NS      50000000u
-#define MEMBERS_REFRESH_NS     250000000u
-#define MEMBERS_REFRESH_MAX_NS 64000000000ull
+/* How often a client requests the members (engine/client/client_log.c): from all nodes while it
+ * looks for the leader, and else from the leader. After some rounds without a reply the library
+ * looks up its host names again, with a pause between two lookups. */
+#define MEMBERS_SEARCH_NS     50000000u
+#define MEMBERS_REFRESH_NS    250000000u
+#define MEMBERS_SILENT_ROUNDS 1u
+#define MEMBERS_LOOKUP_NS     1000000000u
 
 /* A writer appends through a session (engine/client/writer.h). */
 #define WRITER_RECORDS_MAX      65536u                /* Records without an outcome. */

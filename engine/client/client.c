@@ -16,6 +16,7 @@ struct client *client_init(struct mem *mem, const struct client_config *config, 
     ASSERT(config->node_count >= 1);
     ASSERT(config->node_count <= NODES_MAX);
     ASSERT(config->read_timeout_ns > 0);
+    ASSERT(config->watches_log || !config->follows_members);
     struct client *client = mem_alloc(mem, "client", 1, sizeof *client, 64);
     client->config = *config;
     client->self = (struct wire_self){
@@ -26,7 +27,12 @@ struct client *client_init(struct mem *mem, const struct client_config *config, 
     prng_init(&prng, config->seed);
     client->next_token = prng_next(&prng);
     client->leader_place = (uint32_t)prng_below(&prng, config->node_count);
-    log_identity_init(&client->log, config->node_count);
+    client->claims.token = client->next_token - CLAIM_TOKENS;
+    raft_set listed = 0;
+    for (uint32_t place = 0; place < config->node_count; place++) {
+        listed |= set_of(config->nodes[place].id);
+    }
+    log_identity_init(&client->log, listed);
     return client;
 }
 
@@ -167,16 +173,18 @@ bool client_read(struct client *client, uint64_t now_ns, const struct client_rea
 
 static struct client_read_result result_of(const struct client *client,
                                            const struct wire_frame *frame,
-                                           enum log_origin origin,
+                                           enum log_standing standing,
                                            uint64_t now_ns)
 {
+    /* A follower that is outdated only lags. A leader has begun a history of its own. */
+    bool is_of_log = standing == LOG_CURRENT ||
+                     (standing == LOG_OUTDATED && frame->read_reply.leader != frame->header.from);
     return (struct client_read_result){
         .outcome = CLIENT_ANSWERED,
         .node = frame->header.from,
         .token = frame->header.token,
         .now_ns = now_ns,
-        .log = origin == LOG_ORIGIN_KNOWN ? client_log_number(client) : 0,
-        .store_is_known = client_knows_store(client, frame),
+        .log = is_of_log ? client_log_number(client) : 0,
         .reply = frame->read_reply,
         .records = frame->payload,
         .records_bytes = frame->payload_bytes,
@@ -206,10 +214,10 @@ static void receive_proof(struct client *client, const struct wire_frame *frame,
 
 static void receive_read_reply(struct client *client,
                                const struct wire_frame *frame,
-                               enum log_origin origin,
+                               enum log_standing standing,
                                uint64_t now_ns)
 {
-    struct client_read_result result = result_of(client, frame, origin, now_ns);
+    struct client_read_result result = result_of(client, frame, standing, now_ns);
     if (frame->read_reply.streamed) {
         pass_to_stream(client, &result);
         return;
@@ -227,6 +235,15 @@ static void receive_read_reply(struct client *client,
     client->read.done(client->read.context, &result);
 }
 
+/* Whether a reply says nothing about a log, so that it counts from any node. */
+static bool is_harmless(const struct wire_frame *frame)
+{
+    uint8_t kind = frame->header.kind;
+    return kind == WIRE_STATUS_REPLY ||
+           (kind == WIRE_REPLY && frame->reply.status == WIRE_NOT_LEADER) ||
+           (kind == WIRE_OPEN_REPLY && frame->open_reply.status == WIRE_NOT_LEADER);
+}
+
 static uint32_t
 receive_frame(struct client *client, const struct nic_frame *received, uint64_t now_ns)
 {
@@ -235,31 +252,29 @@ receive_frame(struct client *client, const struct nic_frame *received, uint64_t 
                     &client->wire_counters) != WIRE_DROP_ok) {
         return 0;
     }
-    enum log_origin origin = client_identify_log(client, &frame, now_ns);
     client_versions_receive(client, &frame);
-    if (UNLIKELY(frame.header.kind == WIRE_STATS_REPLY) && client->config.negotiates) {
+    if (UNLIKELY(frame.header.kind == WIRE_MEMBERS_REPLY)) {
+        client_members_receive(client, &frame, received->from, now_ns);
         return 1;
     }
-    if (UNLIKELY(frame.header.kind == WIRE_MEMBERS_REPLY)) {
-        if (origin != LOG_ORIGIN_UNKNOWN) {
-            client_members_receive(client, &frame, received->from);
-        }
+    enum log_standing standing = client_identify_log(client, &frame, now_ns);
+    if (UNLIKELY(frame.header.kind == WIRE_STATS_REPLY) &&
+        (client->config.negotiates || client->config.watches_log)) {
         return 1;
     }
     client->members.heard |= 1ull << frame.header.from;
     if (frame.header.kind == WIRE_READ_REPLY) {
-        receive_read_reply(client, &frame, origin, now_ns);
+        receive_read_reply(client, &frame, standing, now_ns);
         return 1;
     }
     if (frame.header.kind == WIRE_READ_PROOF) {
         receive_proof(client, &frame, now_ns);
         return 1;
     }
-    if (frame.header.kind == WIRE_STATUS_REPLY && client->log_token != 0 &&
-        frame.header.token == client->log_token) {
-        return 1; /* The reply to request_status(). */
+    if (frame.header.kind == WIRE_STATUS_REPLY && frame.header.token == client->claims.token) {
+        return 1;
     }
-    if (frame.header.kind != WIRE_STATUS_REPLY && origin == LOG_ORIGIN_UNKNOWN) {
+    if (UNLIKELY(standing != LOG_CURRENT) && !is_harmless(&frame)) {
         client->counters.replies_unproven++;
         return 0; /* The client repeats its request, and by then the log is known. */
     }
@@ -282,7 +297,7 @@ static uint32_t expire_read(struct client *client, uint64_t now_ns)
     if (client->read.to_leader && result.node == client_leader(client)) {
         client_choose_next_leader(client, now_ns);
     } else if (!client->read.to_leader) {
-        client_members_search(client, now_ns); /* The chosen node may have moved. */
+        client_search(client, now_ns); /* The chosen node may have moved. */
     }
     client->read.active = false;
     client->counters.reads_unanswered++;
@@ -309,8 +324,7 @@ uint32_t client_poll(struct client *client, uint64_t now_ns)
         received += count;
     }
     work += expire_read(client, now_ns);
-    client_request_log_status(client, now_ns);
-    client_members_refresh(client, now_ns);
+    client_refresh(client, now_ns);
     return work;
 }
 

@@ -13,6 +13,7 @@
 #include "engine/base/counter.h"
 #include "engine/base/mem.h"
 #include "engine/base/prng.h"
+#include "engine/identity/log_identity.h"
 #include "engine/wire/wire.h"
 #include "net/nic.h"
 
@@ -32,10 +33,9 @@ struct client_config {
     struct client_node nodes[NODE_ID_MAX]; /* The rest is room for members that are learned. */
     uint64_t read_timeout_ns;              /* Then client_read() ends unanswered. Not 0. */
     uint64_t seed; /* For the choice of a node to begin with, and of tokens. */
-    /* Request the status of every node to notice when they serve another log than before
-     * (log_identity.h). Otherwise all replies count as of the same log. */
+    /* Use only the log and the nodes that log_identity.h allows. Otherwise all replies count. */
     bool watches_log;
-    bool follows_members; /* Learn the members and their addresses from the nodes. */
+    bool follows_members; /* With watches_log: learn further members, and their addresses. */
     bool negotiates;      /* Use the frames of LEVEL_CLIENTS with nodes that know them. */
 };
 
@@ -57,10 +57,8 @@ struct client_read_result {
     uint8_t node; /* The node that was read. */
     uint64_t token;
     uint64_t now_ns;
-    /* client_log_number() of the log that the reply is from. 0: it is not known yet, so a reply
-     * with committed records does not count; read again. */
+    /* client_log_number() if the reply is from that log. 0: it is not, or that is not known yet. */
     uint32_t log;
-    bool store_is_known; /* The node belongs to the current log, even if it has no records. */
     struct wire_read_reply reply;
     const uint8_t *records; /* As in the body of an entry. Valid only during the callback. */
     uint32_t records_bytes;
@@ -119,6 +117,20 @@ uint32_t client_members(const struct client *client, struct client_node members[
 /* A number for the log that the nodes serve. It grows when they serve another log. 0: not known
  * yet. */
 uint32_t client_log_number(const struct client *client);
+
+const struct log_identity *client_log(const struct client *client);
+
+/* Whether the client uses no log, because the nodes of its file serve different ones. */
+bool client_has_conflict(const struct client *client);
+
+/* Whether all nodes were asked repeatedly, and none has answered except with another log. */
+bool client_is_unanswered(const struct client *client);
+
+/* Whether requests may go to the presumed leader: it has confirmed the log in use. If not, this
+ * asks the nodes, and the caller tries again after a frame has arrived, or at client_ready_ns().
+ * That is 0 while requests may be sent. */
+MUST_USE bool client_await_leader(struct client *client, uint64_t now_ns);
+uint64_t client_ready_ns(const struct client *client);
 
 /* Whether the presumed leader was heard within IDENTITY_WINDOW_NS, so that it still serves this
  * log. If not, client_request_leader_status() requests a reply. */

@@ -5,7 +5,7 @@
 #define ENGINE_CLIENT_CLIENT_INTERNAL_H
 
 #include "engine/client/client.h"
-#include "engine/client/log_identity.h"
+#include "engine/raft/quorum.h"
 
 struct open_read {
     bool active;
@@ -26,21 +26,28 @@ struct listener {
 
 /* What nodes have reported about the members. */
 struct known_members {
-    uint64_t log_id; /* Of the accepted list, like `index`; 0: none. */
-    uint64_t index;
-    raft_set retired;    /* Nodes of the client that the list lacks. */
-    raft_set heard;      /* Nodes that have sent a frame since the last search. */
-    uint64_t token;      /* Of all requests; 0: none was sent yet. */
-    uint64_t search_ns;  /* When the next search is allowed. */
-    uint64_t refresh_ns; /* When the leader is asked next. */
-    uint64_t pause_ns;   /* Between these requests; it doubles while there is no reply. */
+    raft_set retired; /* Nodes of the client that the list lacks. */
+    raft_set heard;   /* Nodes that have sent a frame since the last search. */
     /* By place. Where other nodes expect a node, and what it calls the address at which the client
      * reaches it. These differ from the client's behind a forwarded port. */
     struct nic_address reported[NODE_ID_MAX];
     struct nic_address own[NODE_ID_MAX];
-    /* Since the last search a node has sent this list, or one with a leader an older list. */
-    bool is_confirmed;
-    bool is_contradicted;
+};
+
+/* Added to claim_requests.token. A probe goes to another address than the node's. */
+enum claim_token { CLAIM_TOKEN, PROBE_TOKEN, CLAIM_TOKENS };
+
+/* When the nodes were asked for their claims. A round of requests to all nodes is a search. */
+struct claim_requests {
+    uint64_t token;
+    uint64_t round_ns;              /* When the last round began. */
+    uint64_t search_ns;             /* When the next one is allowed; 0: there was none. */
+    uint64_t refresh_ns;            /* When the leader is asked next. */
+    raft_set pending;               /* Nodes that have not answered their last request. */
+    raft_set inquired;              /* Nodes that were asked again in this round. */
+    raft_set leaderless;            /* Nodes that know no leader. */
+    uint32_t silent_rounds;         /* Since a node answered, except with another log. */
+    uint64_t heard_ns[NODE_ID_MAX]; /* By place: when the node last confirmed its claim. */
 };
 
 /* What is known about the program that a node runs. */
@@ -49,7 +56,8 @@ struct node_version {
     uint64_t incarnation;
     uint64_t request_ns; /* When the client may ask again. */
     bool is_known;
-    bool is_current; /* It knows the frames of LEVEL_CLIENTS. */
+    bool is_current;    /* It knows the frames of LEVEL_CLIENTS. */
+    bool lacks_members; /* It does not answer MEMBERS. */
 };
 
 struct client {
@@ -60,7 +68,7 @@ struct client {
     uint64_t next_token;
     uint32_t leader_place; /* The presumed leader's place in config.nodes. */
     struct log_identity log;
-    uint64_t log_token; /* Of all STATUS requests of client_log.c; 0: none yet. */
+    struct claim_requests claims;
     struct known_members members;
     struct node_version versions[NODE_ID_MAX]; /* By place. */
     struct open_read read;
@@ -93,27 +101,36 @@ void client_choose_next_leader(struct client *client, uint64_t now_ns);
 
 /* ---- client_members.c ---- */
 
-/* The leader is not known: ask all nodes for the members, unless that was just done. */
-void client_members_search(struct client *client, uint64_t now_ns);
-void client_members_refresh(struct client *client, uint64_t now_ns);
+void client_request_members(struct client *client, struct client_node node, enum claim_token token);
+
+/* Ask the members that are not at their addresses at the reported ones. */
+void client_members_probe(struct client *client);
 void client_members_receive(struct client *client,
                             const struct wire_frame *reply,
-                            struct nic_address from);
+                            struct nic_address from,
+                            uint64_t now_ns);
 
 /* ---- client_versions.c ---- */
 
+void client_request_version(struct client *client, uint32_t place, uint64_t now_ns);
 void client_versions_receive(struct client *client, const struct wire_frame *frame);
 
 /* ---- client_log.c ---- */
 
-/* Update what is known about the log, and return which log a received frame is from. */
-enum log_origin
+void client_request_claim(struct client *client, uint32_t place, uint64_t now_ns);
+
+/* The leader is not known: ask all nodes, unless that was just done. */
+void client_search(struct client *client, uint64_t now_ns);
+
+/* Ask the leader from time to time, so that the client still knows a member when all nodes of its
+ * file are gone. */
+void client_refresh(struct client *client, uint64_t now_ns);
+
+/* log_identity.h has got the claim of the node at this place. */
+void client_note_claim(struct client *client, uint32_t place, uint64_t now_ns);
+
+/* The standing of the sender of any frame but a MEMBERS_REPLY. */
+enum log_standing
 client_identify_log(struct client *client, const struct wire_frame *frame, uint64_t now_ns);
-
-/* Whether the sender's store is known to belong to the current log. */
-bool client_knows_store(const struct client *client, const struct wire_frame *frame);
-
-/* Request the status of every node if that is due to identify the log. */
-void client_request_log_status(struct client *client, uint64_t now_ns);
 
 #endif

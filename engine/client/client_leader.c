@@ -13,14 +13,15 @@ static void set_leader(struct client *client, uint32_t place)
     client->leader_place = place;
 }
 
-/* The first member from this place on; else the node there. */
+/* The first member from this place on that may lead; else the node there. */
 static uint32_t find_member(const struct client *client, uint32_t first)
 {
     uint32_t count = client->config.node_count;
+    raft_set current = client->config.watches_log ? client->log.current : UINT64_MAX;
     ASSERT(count > 0);
     for (uint32_t i = 0; i < count; i++) {
         uint32_t place = (first + i) % count;
-        if (client_is_member(client, client->config.nodes[place].id)) {
+        if (set_has(current & ~client->members.retired, client->config.nodes[place].id)) {
             return place;
         }
     }
@@ -31,7 +32,7 @@ static uint32_t find_member(const struct client *client, uint32_t first)
 void client_choose_next_leader(struct client *client, uint64_t now_ns)
 {
     set_leader(client, find_member(client, client->leader_place + 1));
-    client_members_search(client, now_ns);
+    client_search(client, now_ns);
 }
 
 uint32_t client_place(const struct client *client, uint8_t node)

@@ -1,12 +1,12 @@
 /* client_members.c: a client learns the members and their addresses (MEMBERS).
  *
- * It asks all nodes at first, and whenever it looks for the leader. In between it asks the leader,
- * so that it still knows a member when all nodes of its file are gone. It changes the address of a
- * node only when that is silent at the old one and answers at the reported one.
+ * It changes the address of a node only when the member is not at the old one, and answers at the
+ * reported one. client_log.c decides when to ask.
  */
 #include "engine/client/client_internal.h"
 
 #include "engine/base/level.h"
+#include "engine/config/config.h"
 
 bool client_is_member(const struct client *client, uint8_t node)
 {
@@ -24,11 +24,11 @@ uint32_t client_members(const struct client *client, struct client_node members[
     return count;
 }
 
-static void request_members(struct client *client, struct client_node node)
+void client_request_members(struct client *client, struct client_node node, enum claim_token token)
 {
-    struct known_members *members = &client->members;
-    members->token = members->token == 0 ? client->next_token++ : members->token;
-    struct wire_frame frame = {.header = {.kind = WIRE_MEMBERS, .token = members->token}};
+    struct wire_frame frame = {
+        .header = {.kind = WIRE_MEMBERS, .token = client->claims.token + token},
+        .members = {.address_of = node.id}};
     client_queue_at(client, &frame, node);
 }
 
@@ -42,48 +42,25 @@ static bool may_have_moved(const struct client *client, uint32_t place)
            !nic_address_equal(members->reported[place], members->own[place]);
 }
 
-void client_members_search(struct client *client, uint64_t now_ns)
+/* Whether a node with this id answers at its address, and is the member. */
+static bool is_present(const struct client *client, uint8_t node)
+{
+    const struct log_identity *log = &client->log;
+    return set_has(client->members.heard, node) &&
+           log_identity_names(log, node, log->claims[node].store);
+}
+
+void client_members_probe(struct client *client)
 {
     struct known_members *members = &client->members;
-    if (!client->config.follows_members || now_ns < members->search_ns) {
-        return;
-    }
-    members->search_ns = now_ns + MEMBERS_SEARCH_NS;
-    if (members->is_contradicted && !members->is_confirmed) {
-        members->index = 0; /* The list was truncated, and the leader may have moved since. */
-    }
-    members->is_contradicted = false;
-    members->is_confirmed = false;
     for (uint32_t place = 0; place < client->config.node_count; place++) {
-        const struct client_node node = client->config.nodes[place];
-        request_members(client, node);
-        if (may_have_moved(client, place) && (members->heard >> node.id & 1) == 0) {
-            request_members(client, (struct client_node){node.id, members->reported[place]});
+        uint8_t node = client->config.nodes[place].id;
+        if (may_have_moved(client, place) && !is_present(client, node)) {
+            client_request_members(client, (struct client_node){node, members->reported[place]},
+                                   PROBE_TOKEN);
         }
     }
     members->heard = 0;
-    client_flush(client);
-}
-
-void client_members_refresh(struct client *client, uint64_t now_ns)
-{
-    struct known_members *members = &client->members;
-    if (!client->config.follows_members || LIKELY(now_ns < members->refresh_ns)) {
-        return;
-    }
-    /* A client that sends no request would never replace a leader that is silent or removed. */
-    uint8_t leader = client_leader(client);
-    bool asks_all =
-        members->token == 0 || members->pause_ns != 0 || !client_is_member(client, leader);
-    uint64_t pause_ns = members->pause_ns == 0 ? MEMBERS_REFRESH_NS : 2 * members->pause_ns;
-    members->pause_ns = pause_ns < MEMBERS_REFRESH_MAX_NS ? pause_ns : MEMBERS_REFRESH_MAX_NS;
-    members->refresh_ns = now_ns + members->pause_ns;
-    if (asks_all) {
-        client_members_search(client, now_ns);
-    } else {
-        request_members(client, client->config.nodes[client->leader_place]);
-        client_flush(client);
-    }
 }
 
 static void accept_member(struct client *client, const struct wire_member *member)
@@ -95,67 +72,100 @@ static void accept_member(struct client *client, const struct wire_member *membe
     }
     if (place == config->node_count) {
         config->nodes[place] = (struct client_node){member->id, wire_member_address(member)};
-        client->log.node_count = ++config->node_count;
+        config->node_count++;
     }
     client->members.reported[place] = wire_member_address(member);
+    client->log.elsewhere &= ~set_of(member->id);
+    client->log.elsewhere |= may_have_moved(client, place) ? set_of(member->id) : 0;
 }
 
-/* An uncommitted configuration may be truncated, so the list of a leader may have a lower index. */
-static bool is_newest(const struct known_members *members, const struct wire_frame *reply)
+static void accept_list(struct client *client, const struct log_report *report)
 {
-    const struct wire_members_reply *list = &reply->members_reply;
-    return list->log_id != members->log_id || list->index >= members->index ||
-           list->leader == reply->header.from;
-}
-
-/* The sender is the member with its id, and has answered from this address. */
-static void
-accept_sender(struct client *client, const struct wire_member *member, struct nic_address from)
-{
-    uint32_t place = client_place(client, member->id);
-    struct client_node *node = &client->config.nodes[place];
-    if (nic_address_equal(from, node->address)) {
-        client->members.own[place] = wire_member_address(member);
-        client->members.heard |= 1ull << member->id;
-    } else if (may_have_moved(client, place) && (client->members.heard >> member->id & 1) == 0 &&
-               nic_address_equal(from, client->members.reported[place])) {
-        node->address = from;
-        client->members.own[place] = from;
+    const struct wire_members_reply *list = report->reply;
+    if (!client->config.follows_members) {
+        return;
     }
+    client->members.retired =
+        list->level >= LEVEL_MEMBERS ? ~(list->voters | list->outgoing | list->learners) : 0;
+    for (uint32_t i = 0; i < list->count && log_report_is_from_home(report); i++) {
+        accept_member(client, &report->members[i]);
+    }
+}
+
+/* Whether the reply to a probe shows that the member runs at its reported address. */
+static bool has_moved(const struct client *client, const struct log_report *report, uint32_t place)
+{
+    const struct log_identity *log = &client->log;
+    const struct log_sender *sender = &report->sender;
+    return may_have_moved(client, place) && !is_present(client, sender->node) &&
+           log_identity_names(log, sender->node, sender->store) &&
+           (report->reply->count == 0 || report->reply->index >= log->log.index);
+}
+
+/* Note what the member calls the address at which the client reaches it. */
+static void note_own_address(struct client *client, const struct log_report *report, uint32_t place)
+{
+    for (uint32_t i = 0; i < report->reply->count; i++) {
+        const struct wire_member *member = &report->members[i];
+        if (member->id == report->sender.node && member->store == report->sender.store) {
+            client->members.own[place] = wire_member_address(member);
+        }
+    }
+}
+
+static void accept_report(struct client *client, const struct log_report *report, uint64_t now_ns)
+{
+    uint8_t node = report->sender.node;
+    uint8_t leader = report->reply->leader;
+    uint32_t place = client_place(client, node);
+    uint32_t number = client->log.number;
+    bool was_ready = client_ready_ns(client) == 0;
+    bool is_newest = log_identity_report(&client->log, report);
+    client->members.heard |= set_of(node);
+    client->claims.leaderless &= ~set_of(node);
+    client->claims.leaderless |= leader == 0 ? set_of(node) : 0;
+    if (log_identity_standing(&client->log, node) != LOG_OTHER) {
+        note_own_address(client, report, place);
+    }
+    if (is_newest) {
+        accept_list(client, report);
+    }
+    if (is_newest && (!was_ready || number != client->log.number)) {
+        client_set_leader(client, client_has_node(client, leader) ? leader : node);
+    }
+    client_note_claim(client, place, now_ns);
 }
 
 void client_members_receive(struct client *client,
                             const struct wire_frame *reply,
-                            struct nic_address from)
+                            struct nic_address from,
+                            uint64_t now_ns)
 {
-    struct known_members *members = &client->members;
-    const struct wire_members_reply *list = &reply->members_reply;
-    if (members->token == 0 || reply->header.token != members->token ||
-        !client_has_node(client, reply->header.from)) {
+    uint64_t token = reply->header.token - client->claims.token;
+    uint32_t place = client_place(client, reply->header.from);
+    if (!client->config.watches_log || token >= CLAIM_TOKENS ||
+        place == client->config.node_count) {
         client->counters.replies_unasked++;
         return;
     }
-    members->refresh_ns -= members->pause_ns > MEMBERS_REFRESH_NS ? members->pause_ns : 0;
-    members->pause_ns = 0;
-    if (list->count == 0 || !list->bootstrapped) {
-        return;
+    struct wire_member members[NODES_MAX];
+    char logged[MEMBER_ADDRESS_BYTES];
+    struct log_report report = {.sender = log_sender_of(&reply->header),
+                                .reply = &reply->members_reply,
+                                .members = members};
+    for (uint32_t i = 0; i < reply->members_reply.count; i++) {
+        members[i] = wire_member_at(reply, i);
     }
-    if (!is_newest(members, reply)) {
-        members->is_contradicted = members->is_contradicted || list->leader != 0;
-        return;
+    wire_address_text(reply, logged);
+    if (!config_parse_address(logged, &report.logged)) {
+        report.logged = (struct nic_address){0};
     }
-    members->is_confirmed = true;
-    members->log_id = list->log_id;
-    members->index = list->index;
-    members->retired =
-        list->level >= LEVEL_MEMBERS ? ~(list->voters | list->outgoing | list->learners) : 0;
-    for (uint32_t i = 0; i < list->count; i++) {
-        const struct wire_member member = wire_member_at(reply, i);
-        accept_member(client, &member);
-        /* The log names the store of a learner only when it is promoted. */
-        bool has_store = member.store == 0 || member.store == reply->header.from_store;
-        if (member.id == reply->header.from && has_store) {
-            accept_sender(client, &member, from);
+    if (token == PROBE_TOKEN) {
+        if (!nic_address_equal(from, client->members.reported[place]) ||
+            !has_moved(client, &report, place)) {
+            return;
         }
+        client->config.nodes[place].address = from;
     }
+    accept_report(client, &report, now_ns);
 }

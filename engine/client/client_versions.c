@@ -1,4 +1,4 @@
-/* client_versions.c: finds out which nodes know the frames of LEVEL_CLIENTS.
+/* client_versions.c: finds out which nodes know MEMBERS, and the frames of LEVEL_CLIENTS.
  *
  * Every version answers STATS, so the question costs an older node no dropped frame. A node may
  * restart as another version, so an answer holds for one incarnation.
@@ -7,7 +7,7 @@
 
 #include "engine/base/level.h"
 
-static void request_version(struct client *client, uint32_t place, uint64_t now_ns)
+void client_request_version(struct client *client, uint32_t place, uint64_t now_ns)
 {
     struct node_version *version = &client->versions[place];
     if (now_ns < version->request_ns) {
@@ -30,7 +30,7 @@ bool client_negotiate(struct client *client, uint8_t node, uint64_t now_ns)
     uint32_t place = node == 0 ? client->leader_place : client_place(client, node);
     ASSERT(place < client->config.node_count);
     if (UNLIKELY(!client->versions[place].is_known) && client->config.negotiates) {
-        request_version(client, place, now_ns);
+        client_request_version(client, place, now_ns);
     }
     return client->versions[place].is_current;
 }
@@ -52,12 +52,14 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
                                          .incarnation = header->from_incarnation,
                                          .request_ns = version->is_known ? 0 : version->request_ns};
     }
-    if (header->kind == WIRE_STATS_REPLY && client->config.negotiates) {
-        struct wire_item level;
+    if (header->kind == WIRE_STATS_REPLY) {
+        struct wire_item item;
+        bool has_level =
+            wire_item_find(frame->payload, frame->payload_bytes, LEVEL_KNOWN_FACT, &item);
+        uint64_t level = has_level ? item.value : LEVEL_FIRST;
         version->is_known = true;
-        version->is_current =
-            wire_item_find(frame->payload, frame->payload_bytes, LEVEL_KNOWN_FACT, &level) &&
-            level.value >= LEVEL_CLIENTS;
+        version->is_current = level >= LEVEL_CLIENTS && client->config.negotiates;
+        version->lacks_members = level < LEVEL_MEMBERS;
     }
 }
 

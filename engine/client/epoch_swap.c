@@ -16,6 +16,9 @@ uint32_t epoch_swap_poll(struct epoch_swap *swap, struct client *client, uint64_
         swap->silences = 0;
         client_leader_timed_out(client, client_leader(client), now_ns);
     }
+    if (!client_await_leader(client, now_ns)) {
+        return 0;
+    }
     struct wire_frame frame = {
         .header = {.kind = WIRE_OPEN, .token = swap->token, .from_store = swap->owner},
         .open = {.epoch = swap->expected, .name_bytes = (uint8_t)strlen(swap->name)},

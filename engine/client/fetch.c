@@ -181,10 +181,10 @@ static void set_view(struct fetch *fetch, const struct client_read_result *resul
 
 /* ---- The log, and its end. ---- */
 
-/* Whether a reply is from the log that is read. A reply without committed records always counts. */
+/* Whether a reply is from the log that is read. A chosen node may report that it has no records. */
 static bool is_from_log(struct fetch *fetch, const struct client_read_result *result)
 {
-    if (result->reply.committed_offset == 0) {
+    if (result->reply.committed_offset == 0 && (result->log != 0 || !fetch_reads_leader(fetch))) {
         return true;
     }
     if (result->log == 0) {
@@ -230,7 +230,7 @@ static void receive_view(struct fetch *fetch, const struct client_read_result *r
 static bool has_known_end(struct fetch *fetch, const struct client_read_result *result)
 {
     uint64_t end = result->reply.committed_offset;
-    bool is_same_log = result->store_is_known && fetch->log == client_log_number(fetch->client);
+    bool is_same_log = result->log != 0 && result->log == fetch->log;
     bool proven = fetch->needs_proof && is_same_log;
     bool less = fetch->config.node == 0 && end < fetch->committed_max && end <= fetch->offset;
     fetch->needs_proof = less && !proven;
@@ -416,7 +416,8 @@ uint32_t fetch_poll(struct fetch *fetch, uint64_t now_ns)
     }
     work += fetch->stream.node != 0 ? poll_stream(fetch) : 0;
     if (fetch->stream.node != 0 || fetch->read_pending || fetch_is_done(fetch) ||
-        now_ns < fetch->next_read_ns) {
+        now_ns < fetch->next_read_ns ||
+        (fetch_reads_leader(fetch) && !client_await_leader(fetch->client, now_ns))) {
         return work;
     }
     uint8_t node = fetch->config.node != 0 ? fetch->config.node : client_leader(fetch->client);
@@ -434,7 +435,10 @@ uint32_t fetch_poll(struct fetch *fetch, uint64_t now_ns)
 static uint64_t next_poll_ns(const struct fetch *fetch)
 {
     if (fetch->stream.node == 0) {
-        return fetch->read_pending ? client_deadline_ns(fetch->client) : fetch->next_read_ns;
+        uint64_t ready_ns = fetch_reads_leader(fetch) ? client_ready_ns(fetch->client) : 0;
+        return fetch->read_pending              ? client_deadline_ns(fetch->client)
+               : ready_ns > fetch->next_read_ns ? ready_ns
+                                                : fetch->next_read_ns;
     }
     bool has_work = fetch->stream_has_failed || can_deliver(fetch);
     return has_work ? 0 : read_stream_deadline_ns(&fetch->stream);
@@ -452,5 +456,6 @@ uint64_t fetch_deadline_ns(const struct fetch *fetch)
 
 bool fetch_has_timed_out(const struct fetch *fetch)
 {
-    return wait_limit_is_over(&fetch->limit, fetch->progress_mark);
+    return wait_limit_is_over(&fetch->limit, fetch->progress_mark) ||
+           client_has_conflict(fetch->client);
 }

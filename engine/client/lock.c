@@ -264,7 +264,8 @@ uint32_t lock_poll(struct lock *lock, uint64_t now_ns)
     }
     wait_limit_poll(&lock->limit, now_ns);
     /* Only the lease limits how long a holder waits. */
-    if (lock->state != LOCK_HELD && wait_limit_is_over(&lock->limit, 0)) {
+    if (lock->state != LOCK_HELD &&
+        (wait_limit_is_over(&lock->limit, 0) || client_has_conflict(lock->config.client))) {
         finish(lock, LOCK_END_UNANSWERED);
         return 1;
     }
@@ -278,5 +279,7 @@ uint64_t lock_deadline_ns(const struct lock *lock)
     }
     uint64_t end_ns = lock->state == LOCK_HELD ? lock->renewed_ns + lock->config.lease_ns
                                                : wait_limit_deadline_ns(&lock->limit, 0);
-    return lock->swap.due_ns < end_ns ? lock->swap.due_ns : end_ns;
+    uint64_t ready_ns = client_ready_ns(lock->config.client);
+    uint64_t due_ns = lock->swap.due_ns > ready_ns ? lock->swap.due_ns : ready_ns;
+    return due_ns < end_ns ? due_ns : end_ns;
 }

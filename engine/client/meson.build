@@ -1,12 +1,13 @@
 # The client, its configuration and the frame codec, for the engine and for the public library. They
 # need neither DPDK nor liburing.
 client_core_sources = files(
-  'client.c', 'client_leader.c', 'client_log.c', 'client_members.c', 'fetch.c', 'log_identity.c',
+  'client.c', 'client_leader.c', 'client_log.c', 'client_members.c', 'fetch.c',
   'survey.c', 'unavailable.c', 'wait_limit.c', 'writer.c', 'writer_answer.c', 'writer_queue.c',
   'writer_frames.c', 'writer_send.c', 'client_versions.c', 'read_buffer.c', 'read_stream.c',
   'round_trip.c', 'window.c', 'writer_leave.c',
   '../config/config.c', '../config/host_names.c', '../config/keys.c', '../config/log_size.c',
   '../config/text.c',
+  '../identity/log_identity.c',
   '../wire/wire.c', '../wire/client_frames.c', '../wire/fixed_parts.c', '../wire/items.c',
   '../wire/admin_frames.c', '../wire/flow_frames.c', '../wire/member_frames.c', '../wire/sessions.c',
 )
@@ -25,8 +26,8 @@ thole_soversion = '0'
 thole_objects = static_library(
   'thole_objects',
   'epoch_swap.c', 'lock.c',
-  'thole.c', 'thole_fetch.c', 'thole_lock.c', 'thole_open.c', 'thole_position.c', 'thole_read.c',
-  'thole_version.c',
+  'thole.c', 'thole_fetch.c', 'thole_lock.c', 'thole_open.c', 'thole_position.c',
+  'thole_read.c', 'thole_version.c',
   c_args: '-DTHOLE_VERSION="@0@"'.format(meson.project_version()),
   include_directories: root, dependencies: [client_core, net_socket],
 )

@@ -33,7 +33,11 @@ int thole_fail(struct thole *client, int code, const char *format, ...)
 
 void thole_fail_unavailable(struct thole *client, const struct unavailable *unavailable)
 {
-    unavailable_explain(&client->config, client->path[0] == '\0' ? NULL : client->path, unavailable,
+    struct unavailable all = *unavailable;
+    all.log = client_log(client->core);
+    all.any_reply |=
+        all.node == 0 && client_ready_ns(client->core) != 0 && log_identity_answering(all.log) != 0;
+    unavailable_explain(&client->config, client->path[0] == '\0' ? NULL : client->path, &all,
                         &client->fault);
 }
 

@@ -37,11 +37,20 @@ static bool never(const struct thole *client, uint64_t events_before)
     return false;
 }
 
+static bool is_ready(const struct thole *client, uint64_t events_before)
+{
+    (void)events_before;
+    return client_ready_ns(client->core) == 0;
+}
+
 /* Ask the presumed leader once. Returns 0 with a final reply; -ETIMEDOUT: ask again; or -EINTR. */
 static int ask(struct thole *client, const struct wire_position *request)
 {
     struct thole_position *position = &client->position;
     *position = (struct thole_position){.token = client_new_token(client->core)};
+    if (!client_await_leader(client->core, clock_now_ns())) {
+        return thole_run(client, is_ready, ELECTION_MS) == -EINTR ? -EINTR : -ETIMEDOUT;
+    }
     struct wire_frame frame = {.header = {.kind = WIRE_POSITION, .token = position->token},
                                .position = *request};
     uint8_t node = client_post(client->core, &frame, 0);
@@ -97,6 +106,9 @@ static int carry_out(struct thole *client, const char *name, struct wire_positio
         result = ask(client, request);
         unavailable.any_reply |= client->position.replied;
         wait_limit_poll(&limit, clock_now_ns());
+        if (client_has_conflict(client->core)) {
+            break;
+        }
     }
     if (result == -ETIMEDOUT) {
         thole_fail_unavailable(client, &unavailable);

@@ -433,11 +433,13 @@ int thole_status(struct thole *client, struct thole_status *status, int timeout_
     survey_end(survey);
     *status = (struct thole_status){.node_count = survey->node_count};
     uint64_t leader_term = 0;
+    raft_set strays = log_identity_strays(client_log(client->core));
     for (uint32_t i = 0; i < survey->node_count; i++) {
         const struct survey_answer *answer = &survey->answers[survey->nodes[i].id];
         status->nodes[i] = make_node(&survey->nodes[i], answer);
         /* A replaced leader may not know that yet, so the highest term counts. */
-        bool leads = answer->reachable && answer->status.role == WIRE_LEADER;
+        bool leads = answer->reachable && answer->status.role == WIRE_LEADER &&
+                     (strays >> survey->nodes[i].id & 1) == 0;
         if (leads && answer->status.term > leader_term) {
             leader_term = answer->status.term;
             status->leader = survey->nodes[i].id;

@@ -23,6 +23,34 @@ const char *unavailable_addresses(const struct config *config,
     return text;
 }
 
+/* Returns false if the choice of the log is not the reason. */
+static bool
+explain_log(const struct unavailable *unavailable, const char *file, struct fault *fault)
+{
+    const struct log_identity *log = unavailable->log;
+    char logs[LOG_IDENTITY_TEXT_BYTES];
+    log_identity_describe(log, logs);
+    if (log_identity_has_conflict(log)) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "the nodes serve different logs, and none has a majority: %s. Start the nodes "
+                  "that are missing, and see `thole check -c %.100s`",
+                  logs, file);
+    } else if (log_identity_is_deciding(log)) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "no log is confirmed yet: %s, and a client waits a second for the other nodes. "
+                  "Allow more time, or see `thole check -c %.100s`",
+                  logs, file);
+    } else if (log_identity_standing(log, unavailable->node) == LOG_OTHER) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "node %u does not serve the log of the cluster: %s. To read its own log, use a "
+                  "file that lists only this node",
+                  unavailable->node, logs);
+    } else {
+        return false;
+    }
+    return true;
+}
+
 void unavailable_explain(const struct config *config,
                          const char *path,
                          const struct unavailable *unavailable,
@@ -31,6 +59,9 @@ void unavailable_explain(const struct config *config,
     char addresses[UNAVAILABLE_ADDRESSES_BYTES];
     char waited[UNITS_TEXT_BYTES];
     const char *file = path == NULL ? "FILE" : path;
+    if (unavailable->log != NULL && explain_log(unavailable, file, fault)) {
+        return;
+    }
     unavailable_addresses(config, unavailable->node, addresses);
     if (addresses[0] == '\0') {
         (void)nic_address_text(unavailable->address, addresses);

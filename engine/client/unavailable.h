@@ -4,6 +4,7 @@
 
 #include "engine/base/fault.h"
 #include "engine/config/config.h"
+#include "engine/identity/log_identity.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -17,6 +18,7 @@ struct unavailable {
     struct nic_address address; /* Where `node` was asked, if the file may lack it; or port 0. */
     bool is_outsider;           /* `node` is not a member. */
     bool is_open_busy;          /* The leader refused to open a session as busy. */
+    const struct log_identity *log; /* What the nodes claim; or NULL. */
 };
 
 /* Write the address of the node, or with 0 the addresses of all nodes: "127.0.0.1:7001, db2:7001".

@@ -262,6 +262,9 @@ static bool is_all_answered(struct writer *writer)
 static bool has_timed_out(const struct writer *writer)
 {
     const struct writer_queue *queue = &writer->queue;
+    if (writer->state == WRITER_OPENING && client_has_conflict(writer->client)) {
+        return true;
+    }
     return queue->head < queue->tail &&
            wait_limit_is_over(&writer->limit, writer_queue_slot(queue, queue->head)->mark);
 }

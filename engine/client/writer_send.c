@@ -134,11 +134,14 @@ void writer_begin_open(struct writer *writer, uint32_t epoch)
 static uint32_t send_open(struct writer *writer)
 {
     struct writer_opening *opening = &writer->opening;
+    if (writer->state != WRITER_OPENING || !client_await_leader(writer->client, writer->now_ns)) {
+        return 0;
+    }
     if (!opening->due && writer->now_ns - opening->sent_ns >= retry_ns(writer)) {
         handle_timeout(writer, opening->sent_ns);
         opening->due = true;
     }
-    if (!opening->due) {
+    if (!opening->due || client_ready_ns(writer->client) != 0) {
         return 0;
     }
     (void)client_negotiate(writer->client, 0, writer->now_ns); /* For the first request. */
@@ -396,13 +399,13 @@ uint32_t writer_send(struct writer *writer)
     if (writer->state != WRITER_OPEN) {
         return send_open(writer);
     }
-    if (writer_pending(writer) == 0) {
+    if (writer_pending(writer) == 0 || !client_await_leader(writer->client, writer->now_ns)) {
         writer->confirm_ns = 0;
         return 0;
     }
     check_timeouts(writer);
     writer->pipelines = client_negotiate(writer->client, 0, writer->now_ns);
-    if (must_confirm_log(writer)) {
+    if (client_ready_ns(writer->client) != 0 || must_confirm_log(writer)) {
         return 0;
     }
     uint32_t work = send_due(writer);
@@ -442,5 +445,6 @@ uint64_t writer_send_deadline_ns(const struct writer *writer)
     if (writer->confirm_ns != 0 && deadline_ns < writer->confirm_ns + WRITER_RETRY_MIN_NS) {
         deadline_ns = writer->confirm_ns + WRITER_RETRY_MIN_NS;
     }
-    return deadline_ns;
+    uint64_t ready_ns = client_ready_ns(writer->client);
+    return deadline_ns > ready_ns ? deadline_ns : ready_ns;
 }

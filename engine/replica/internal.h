@@ -73,6 +73,7 @@ struct node_addresses {
     uint32_t text_crc;           /* Of the replicated address as typed. */
     bool is_newer_than_file;     /* That text has changed since this node started. */
     bool awaits_lookup;          /* That text names a host, and no lookup has had a result yet. */
+    bool is_own_host;            /* That text names this machine, by a loopback address. */
     uint64_t heard_ns;           /* When a frame last came from `current`; 0: never. */
 };
 
@@ -314,6 +315,10 @@ void replica_listed_text(const struct replica *r, uint8_t node, char text[MEMBER
 /* Whether the file is known to have another address for the node than the log. A host name that is
  * not found counts as another address. */
 bool replica_file_differs(const struct replica *r, uint8_t node);
+/* Whether a recent configuration had the address of the file for the node. */
+bool replica_had_listed_address(const struct replica *r, uint8_t node);
+/* Whether this node runs at the address that its log has, or last had, for it. */
+bool replica_is_at_home(const struct replica *r);
 /* Whether frames of this node may come from there. */
 bool replica_is_address_of(const struct replica *r, uint8_t node, struct nic_address address);
 /* A frame of this node, with the right store id, has come from such an address. */

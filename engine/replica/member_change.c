@@ -103,19 +103,6 @@ void replica_answer_change(struct replica *r,
     outbox_put(&r->outbox, from, &reply);
 }
 
-/* Whether a recent configuration had the address of the file: a RAFT_MOVE has replaced that. */
-static bool had_listed_address(const struct replica *r, uint8_t node)
-{
-    char listed[MEMBER_ADDRESS_BYTES];
-    bool had = false;
-    replica_listed_text(r, node, listed);
-    for (uint32_t i = 0; i < r->replicated.configuration_count; i++) {
-        had = had ||
-              strcmp(configuration_address(&r->replicated.configurations[i], node), listed) == 0;
-    }
-    return had;
-}
-
 /* Whether a member runs at the address of the file and not at the replicated one, and the file is
  * the newer of the two. It is not while a node is still to move after a RAFT_MOVE, even if this
  * node has restarted since. It is if this node itself has started at another address. */
@@ -125,7 +112,7 @@ static bool has_moved_by_file(const struct replica *r, uint8_t node)
     return !addresses->is_newer_than_file && replica_file_differs(r, node) &&
            nic_address_equal(addresses->current, addresses->listed) &&
            (node == r->config.self || replica_peer_is_heard(r, node)) &&
-           (r->started_elsewhere || !had_listed_address(r, node));
+           (r->started_elsewhere || !replica_had_listed_address(r, node));
 }
 
 bool replica_propose_addresses(struct replica *r)

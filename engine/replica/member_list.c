@@ -1,4 +1,8 @@
-/* member_list.c: reply to MEMBERS with the newest configuration that this node knows. */
+/* member_list.c: reply to MEMBERS with the newest configuration that this node knows.
+ *
+ * A node that is not at home may run on a copy of a disk. It reports no address but its own,
+ * because the others would lead its clients to the original cluster.
+ */
 #include "engine/replica/internal.h"
 
 #include <string.h>
@@ -54,7 +58,9 @@ static struct wire_member
 describe(const struct replica *r, const struct member_list *list, uint32_t place)
 {
     uint8_t node = list->members->members[place].id;
-    struct nic_address address = expected_address(r, list, node);
+    struct nic_address address = node == r->config.self || replica_is_at_home(r)
+                                     ? expected_address(r, list, node)
+                                     : (struct nic_address){0};
     struct wire_member member = {
         .store = list->members->members[place].store,
         .ipv4 = address.port == 0 ? 0 : address.ipv4,

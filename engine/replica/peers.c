@@ -137,6 +137,7 @@ static void update_member_address(struct replica *r, uint8_t node, const char *t
         addresses->text_crc = text_crc;
         addresses->is_newer_than_file = r->opened;
         addresses->awaits_lookup = false;
+        addresses->is_own_host = false;
         if (!config_parse_address(text, &addresses->member)) {
             bool is_listed = is_listed_text(r, node, text);
             addresses->member = is_listed ? addresses->listed : (struct nic_address){0};
@@ -154,6 +155,26 @@ bool replica_file_differs(const struct replica *r, uint8_t node)
     const struct node_addresses *addresses = &r->addresses[node];
     return !addresses->awaits_lookup && addresses->listed.port != 0 &&
            !nic_address_equal(addresses->member, addresses->listed);
+}
+
+bool replica_had_listed_address(const struct replica *r, uint8_t node)
+{
+    char listed[MEMBER_ADDRESS_BYTES];
+    bool had = false;
+    replica_listed_text(r, node, listed);
+    for (uint32_t i = 0; i < r->replicated.configuration_count; i++) {
+        had = had ||
+              strcmp(configuration_address(&r->replicated.configurations[i], node), listed) == 0;
+    }
+    return had;
+}
+
+bool replica_is_at_home(const struct replica *r)
+{
+    uint8_t self = r->config.self;
+    const struct node_addresses *own = &r->addresses[self];
+    return member_text(r, self)[0] == '\0' || nic_address_equal(own->member, own->listed) ||
+           own->is_own_host || replica_had_listed_address(r, self);
 }
 
 static void update_addresses(struct replica *r)
@@ -306,6 +327,7 @@ void replica_resolve_member(struct replica *replica, uint8_t node, struct nic_ad
     struct node_addresses *addresses = &replica->addresses[node];
     bool is_self = node == replica->config.self;
     if (is_self && nic_is_loopback(address.ipv4) && !nic_is_loopback(addresses->listed.ipv4)) {
+        addresses->is_own_host = true;
         return; /* Installers give a machine's own name this address. Its peers find another. */
     }
     addresses->member = address;

@@ -9,6 +9,7 @@
  * return each offset once; a step must send a bounded number of frames; and after the timeout no
  * request may be pending.
  */
+#include "engine/base/level.h"
 #include "engine/client/thole_internal.h"
 #include "tests/fuzz/checkpoint.h"
 #include "tests/fuzz/program.h"
@@ -17,24 +18,26 @@
 #include <stddef.h>
 #include <string.h>
 
-#define CLUSTER        0x9f3c0a4e5b6d7788ull
-#define NODES          3u
-#define CLIENTS        2u
-#define LIBRARY        0u
-#define PLAIN          1u
-#define CLIENT_ID      77u /* Of client 0; client 1 has the next id. */
-#define RECORDS_MAX    64u
-#define OPERATIONS_MAX 256u
-#define FRAMES_KEPT    8u
-#define KINDS_MAX      64u /* Kinds of frames. */
-#define FRAME_MAX      1472u
-#define MS             1000000ull
-#define TIMEOUT_NS     (2000 * MS)
-#define CURSOR_RECORDS 5u
-#define CURSOR_BYTES   (THOLE_RECORD_BYTES_MAX + 1000u)
-#define STEP_BIT       0x80u
-#define RAW_BIT        0x01u
-#define SESSION_NAME   "fuzz"
+#define NODE_STORE       1000u
+#define NODE_INCARNATION 5u
+#define CLUSTER          0x9f3c0a4e5b6d7788ull
+#define NODES            3u
+#define CLIENTS          2u
+#define LIBRARY          0u
+#define PLAIN            1u
+#define CLIENT_ID        77u /* Of client 0; client 1 has the next id. */
+#define RECORDS_MAX      64u
+#define OPERATIONS_MAX   256u
+#define FRAMES_KEPT      8u
+#define KINDS_MAX        64u /* Kinds of frames. */
+#define FRAME_MAX        1472u
+#define MS               1000000ull
+#define TIMEOUT_NS       (2000 * MS)
+#define CURSOR_RECORDS   5u
+#define CURSOR_BYTES     (THOLE_RECORD_BYTES_MAX + 1000u)
+#define STEP_BIT         0x80u
+#define RAW_BIT          0x01u
+#define SESSION_NAME     "fuzz"
 /* Limit of frames in one step: all requests, each with as many fragments as a record may have, a
  * request of each kind to every node, and two for each received frame. */
 #define SENT_MAX (SESSION_REQUESTS_MAX * 48u + 4u * NODES + 2u * RX_BURST_MAX)
@@ -268,8 +271,8 @@ static void reply_deliver(struct wire_frame *frame, const struct wire_frame *req
     frame->header.from =
         (uint8_t)(tweak(request->header.to == 0 ? 1 : request->header.to) & NODE_ID_MAX);
     frame->header.cluster = CLUSTER;
-    frame->header.from_store = 1000;
-    frame->header.from_incarnation = 5;
+    frame->header.from_store = NODE_STORE;
+    frame->header.from_incarnation = NODE_INCARNATION;
     frame->header.to_incarnation = tweak(port->id);
     frame->header.token = tweak(request->header.token);
     if (frame->header.kind == WIRE_SESSIONS_REPLY) {
@@ -596,6 +599,39 @@ uint64_t thole_random(struct thole *client)
     return ++world->random_id;
 }
 
+/* The nodes confirm their log, so that the client sends requests. */
+static void library_confirm_log(struct thole *library)
+{
+    struct port *port = &world->ports[LIBRARY];
+    struct wire_member members[NODES];
+    (void)client_poll(library->core, world->now_ns);
+    for (uint8_t i = 0; i < NODES; i++) {
+        members[i] = (struct wire_member){.store = NODE_STORE, .id = (uint8_t)(i + 1)};
+    }
+    for (uint8_t node = 1; node <= NODES; node++) {
+        struct wire_frame reply = {
+            .header = {.kind = WIRE_MEMBERS_REPLY,
+                       .from = node,
+                       .cluster = CLUSTER,
+                       .from_store = NODE_STORE,
+                       .from_incarnation = NODE_INCARNATION,
+                       .to_incarnation = port->id,
+                       .token = port->requests[WIRE_MEMBERS][0].header.token},
+            .members_reply = {.index = 1,
+                              .log_id = NODE_STORE,
+                              .voters = (2u << NODES) - 2,
+                              .level = LEVEL_MEMBERS,
+                              .count = NODES,
+                              .bootstrapped = true},
+            .payload = (const uint8_t *)members,
+            .payload_bytes = sizeof members};
+        uint8_t bytes[FRAME_BYTES_MAX];
+        frame_deliver(bytes, frame_write(&reply, bytes));
+    }
+    (void)client_poll(library->core, world->now_ns);
+    ASSERT(client_ready_ns(library->core) == 0);
+}
+
 /* Like thole_open(). */
 static void library_create(struct thole *library, struct mem *mem)
 {
@@ -641,6 +677,7 @@ int LLVMFuzzerInitialize(int *argc, char ***argv)
     }
     mem_init(&world->mem, checkpoint.base + head_bytes, mem_bytes);
     library_create(&world->library, &world->mem);
+    library_confirm_log(&world->library);
     world->plain = client_init(&world->mem, &plain, &world->ports[PLAIN].nic);
     client_listen(world->plain, WIRE_TRANSFER_REPLY, ignore, NULL);
     mem_seal(&world->mem);

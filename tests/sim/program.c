@@ -157,14 +157,6 @@ void program_sent(struct sim *sim, uint32_t number, const struct nic_send *send)
     }
 }
 
-/* A client that has not learned the log's id yet cannot tell a replaced member from a new cluster:
- * engine/client/log_identity.h. */
-bool program_may_mistake_log(struct sim *sim)
-{
-    sim->totals->covers.logs_mistaken++;
-    return sim->swarm.founder_count != 0;
-}
-
 /* Whether no running member is at an address that the client knows. */
 static bool is_stranded(const struct sim *sim, const struct sim_program *program)
 {

@@ -180,8 +180,7 @@ static void ending_check(struct sim *sim, struct sim_program *program)
     const struct fetch *fetch = &fetching->fetch;
     bool is_complete = fetch->ended == FETCH_ACTIVE && fetching->next == fetching->end;
     bool is_trimmed = fetch->ended == FETCH_TRIMMED && fetch->view.start_offset > fetching->next;
-    bool is_mistaken = fetch->ended == FETCH_OTHER_LOG && program_may_mistake_log(sim);
-    if (!is_complete && !is_trimmed && !is_mistaken) {
+    if (!is_complete && !is_trimmed) {
         sim_violation(sim, "the fetch of program %u ends with %d at offset %" PRIu64,
                       program->number, (int)fetch->ended, fetching->next);
     }

@@ -344,8 +344,7 @@ static void stop_check(struct sim *sim, struct sim_program *program, uint64_t wa
         covers->writers_fenced++;
         break;
     case WRITER_EXPIRED:
-        has_reason = writer_log_changed(writer) ? program_may_mistake_log(sim)
-                                                : stream != NULL && stream->ended;
+        has_reason = !writer_log_changed(writer) && stream != NULL && stream->ended;
         covers->writers_expired++;
         break;
     case WRITER_TIMED_OUT:

@@ -134,9 +134,25 @@ static void receive_status(struct cluster_model *model, uint8_t node, const stru
     answer(model, node, &frame);
 }
 
+/* Like version 0.1.0, the nodes report no feature level, and do not answer MEMBERS. */
+static void receive_stats(struct cluster_model *model, uint8_t node, const struct wire_frame *ask)
+{
+    uint8_t items[64];
+    const struct wire_item item = {.name = "polls", .name_bytes = 5, .kind = WIRE_ITEM_COUNTER};
+    struct wire_frame frame = {.header = {.kind = WIRE_STATS_REPLY, .token = ask->header.token},
+                               .stats_reply = {.total = 1, .count = 1},
+                               .payload = items,
+                               .payload_bytes = wire_item_write(&item, items, sizeof items)};
+    answer(model, node, &frame);
+}
+
 static void receive(struct cluster_model *model, uint8_t node, const struct wire_frame *frame)
 {
-    if (model->dead[node] || is_lost(model)) {
+    if (model->dead[node] || is_lost(model) || frame->header.kind == WIRE_MEMBERS) {
+        return;
+    }
+    if (frame->header.kind == WIRE_STATS) {
+        receive_stats(model, node, frame);
         return;
     }
     if (frame->header.kind == WIRE_STATUS) {

@@ -196,7 +196,10 @@ static void send_answer(struct session_model *model, struct model_answer *answer
         .to_incarnation = answer->to_incarnation,
         .token = header->token,
     };
-    struct nic_send send = {.to = answer->to, .head = head};
+    struct nic_send send = {.to = answer->to,
+                            .head = head,
+                            .body = answer->frame.payload,
+                            .body_bytes = answer->frame.payload_bytes};
     send.head_bytes = wire_encode(&answer->frame, head);
     (void)nic_tx_burst(&model->net.ports[answer->node - 1].nic, &send, 1);
 }
@@ -497,6 +500,18 @@ static const uint8_t *reassemble(struct session_model *model, const struct wire_
                                                                                : NULL;
 }
 
+/* Like version 0.1.0, the nodes report no feature level, and do not answer MEMBERS. */
+static void receive_stats(struct session_model *model, struct model_answer *answer)
+{
+    uint8_t items[64];
+    const struct wire_item item = {.name = "polls", .name_bytes = 5, .kind = WIRE_ITEM_COUNTER};
+    answer->frame.header.kind = WIRE_STATS_REPLY;
+    answer->frame.stats_reply = (struct wire_stats_reply){.total = 1, .count = 1};
+    answer->frame.payload = items;
+    answer->frame.payload_bytes = wire_item_write(&item, items, sizeof items);
+    send_answer(model, answer);
+}
+
 static void
 receive_frame(struct session_model *model, uint8_t node, const struct nic_frame *received)
 {
@@ -520,7 +535,9 @@ receive_frame(struct session_model *model, uint8_t node, const struct nic_frame 
         if (model->names_max > 0) {
             receive_sessions(model, &answer, &frame);
         }
-    } else {
+    } else if (frame.header.kind == WIRE_STATS) {
+        receive_stats(model, &answer);
+    } else if (frame.header.kind != WIRE_MEMBERS) {
         ASSERT(frame.header.kind == WIRE_REQUEST);
         const uint8_t *records = reassemble(model, &frame);
         if (records != NULL) {

@@ -5,6 +5,8 @@
 #include "tests/support/cmocka.h"
 #include "tests/support/loop_nic.h"
 
+#include <string.h>
+
 #define HOSTS   5u /* Hosts 1 to 5 have the first ports, and the client has the next one. */
 #define CLUSTER 0x9f3cu
 #define CLIENT  0x77u
@@ -13,7 +15,9 @@ static struct loop_net net;
 static struct mem mem;
 static struct client *client;
 static uint64_t now_ns;
-static uint64_t token;                 /* Of the last MEMBERS request. */
+static uint64_t tokens[HOSTS + 1];     /* Of the last MEMBERS request to each host. */
+static uint64_t stores[HOSTS + 1];     /* Of the members. */
+static const char *logged;             /* The address that a node's log has for it. */
 static struct wire_members_reply list; /* What nodes report, ... */
 static uint8_t hosts[HOSTS + 1];       /* ... with the host of each node. */
 
@@ -34,9 +38,11 @@ static raft_set receive_requests(uint8_t host)
         struct wire_counters counters = {0};
         struct wire_frame frame;
         assert_int_equal(wire_decode(&self, frames[i].data, frames[i].bytes, &frame, &counters), 0);
-        assert_int_equal(frame.header.kind, WIRE_MEMBERS);
-        token = frame.header.token;
-        asked |= 1ull << frame.header.to;
+        if (frame.header.kind != WIRE_STATS) {
+            assert_int_equal(frame.header.kind, WIRE_MEMBERS);
+            tokens[host] = frame.header.token;
+            asked |= 1ull << frame.header.to;
+        }
     }
     nic_rx_release(nic_of(host), frames, count);
     return asked;
@@ -44,24 +50,26 @@ static raft_set receive_requests(uint8_t host)
 
 static void reply(uint8_t node, uint8_t host)
 {
-    struct wire_member members[HOSTS];
+    struct wire_member members[HOSTS + 1]; /* The address follows them. */
     struct wire_frame frame = {.header = {.kind = WIRE_MEMBERS_REPLY,
                                           .from = node,
                                           .cluster = CLUSTER,
-                                          .from_store = 100u + node,
+                                          .from_store = stores[node],
                                           .from_incarnation = 1,
                                           .to_incarnation = CLIENT,
-                                          .token = token},
+                                          .token = tokens[host]},
                                .payload = (const uint8_t *)members,
                                .members_reply = list};
     for (uint8_t id = 1; id <= HOSTS; id++) {
         const struct nic_address at = nic_of(hosts[id])->self;
         if ((list.voters >> id & 1) != 0) {
             members[frame.members_reply.count++] = (struct wire_member){
-                .store = 100u + id, .ipv4 = at.ipv4, .port = at.port, .id = id};
+                .store = stores[id], .ipv4 = at.ipv4, .port = at.port, .id = id};
             frame.payload_bytes += (uint32_t)sizeof members[0];
         }
     }
+    memcpy(&members[frame.members_reply.count], logged, strlen(logged));
+    frame.payload_bytes += (uint32_t)strlen(logged);
     uint8_t head[WIRE_HEAD_BYTES_MAX];
     const struct nic_send send = {.to = nic_of(HOSTS + 1)->self,
                                   .head = head,
@@ -103,14 +111,22 @@ static int open_client(void **state)
                                    .node_count = 3,
                                    .read_timeout_ns = 1000000000,
                                    .seed = 1,
+                                   .watches_log = true,
                                    .follows_members = true};
     loop_net_open(&net, HOSTS + 1, FRAME_BYTES_MAX);
     for (uint8_t id = 1; id <= HOSTS; id++) {
         config.nodes[id - 1] = (struct client_node){id, nic_of(id)->self};
         hosts[id] = id;
+        stores[id] = 100u + id;
+        tokens[id] = 0;
     }
-    list = (struct wire_members_reply){
-        .index = 5, .log_id = 101, .voters = 0x0e, .level = LEVEL_MEMBERS, .bootstrapped = true};
+    logged = "";
+    list = (struct wire_members_reply){.index = 5,
+                                       .log_id = 101,
+                                       .voters = 0x0e,
+                                       .level = LEVEL_MEMBERS,
+                                       .bootstrapped = true,
+                                       .committed = true};
     now_ns = 1000;
     assert_int_equal(mem_open(&mem, client_memory_bytes()), 0);
     client = client_init(&mem, &config, nic_of(HOSTS + 1));
@@ -118,6 +134,18 @@ static int open_client(void **state)
     for (uint8_t id = 1; id <= 3; id++) {
         assert_int_equal(receive_requests(id), 1u << id);
     }
+    return 0;
+}
+
+/* Nodes 1 and 2 have confirmed the log. */
+static int open_confirmed(void **state)
+{
+    (void)open_client(state);
+    reply(1, 1);
+    assert_int_equal(client_log_number(client), 0);
+    assert_false(client_await_leader(client, now_ns));
+    reply(2, 2);
+    assert_true(client_await_leader(client, now_ns));
     return 0;
 }
 
@@ -155,6 +183,7 @@ static void client_follows_a_node_that_is_silent_and_answers_at_the_reported_add
     search();
     assert_int_equal(receive_requests(5), 1u << 3);
     assert_true(is_at(3, 3));
+    tokens[4] = tokens[5];
     reply(3, 4); /* No node has reported this address. */
     assert_true(is_at(3, 3));
     reply(3, 5);
@@ -172,7 +201,6 @@ static void client_keeps_a_forwarded_port_also_while_the_node_is_silent(void **s
         assert_int_equal(receive_requests(3), 1u << 3);
         assert_int_equal(receive_requests(5), 0);
     }
-    reply(3, 5);
     assert_true(is_at(3, 3));
 }
 
@@ -197,6 +225,8 @@ static void older_list_counts_only_from_a_leader(void **state)
 {
     (void)state;
     list.voters = 0x0a;
+    list.index++;
+    list.committed = false;
     reply(1, 1);
     list.voters = 0x0e;
     list.index--;
@@ -211,52 +241,97 @@ static void list_that_is_not_requested_or_of_no_running_cluster_changes_nothing(
 {
     (void)state;
     list.voters = 0x12;
-    token++;
+    tokens[1]--;
     reply(1, 1);
-    token--;
+    tokens[1]++;
     list.bootstrapped = false;
     reply(1, 1);
     assert_int_equal(known_members(), 0x0e);
 }
 
-static void requests_become_rare_while_no_node_answers(void **state)
+static void client_leaves_an_earlier_node_with_the_id_of_a_member(void **state)
 {
     (void)state;
-    uint32_t requests = 0;
+    hosts[3] = 5;
+    stores[3] = 203;
+    list.index++;
+    reply(1, 1);
+    for (uint32_t i = 0; i < 2; i++) { /* The earlier node answers all the time. */
+        hosts[3] = 3;
+        stores[3] = 103;
+        list.index--;
+        reply(3, 3);
+        client_set_leader(client, 3);
+        assert_int_not_equal(client_ready_ns(client), 0);
+        list.index++;
+        search();
+    }
+    assert_int_equal(receive_requests(5), 1u << 3);
+    hosts[3] = 5;
+    stores[3] = 203;
+    reply(3, 5);
+    assert_true(is_at(3, 5));
+    client_set_leader(client, 3);
+    assert_int_equal(client_ready_ns(client), 0);
+}
+
+/* Nodes of version 0.2.0 report the addresses of their log wherever they run. */
+static void addresses_count_only_from_a_node_that_runs_where_its_log_expects_it(void **state)
+{
+    (void)state;
+    char own[NIC_ADDRESS_BYTES];
+    list.voters = 0x1e;
+    logged = "10.9.9.9:7001";
+    reply(1, 1);
+    assert_false(client_has_node(client, 4));
+    logged = nic_address_text(nic_of(1)->self, own);
+    reply(1, 1);
+    assert_true(is_at(4, 4));
+}
+
+static void idle_client_asks_the_leader_and_all_nodes_when_that_is_silent(void **state)
+{
+    (void)state;
+    list.leader = 1;
+    reply(1, 1);
+    client_set_leader(client, 1);
     for (uint32_t i = 0; i < 240; i++) { /* A minute. */
         now_ns += MEMBERS_REFRESH_NS;
         (void)client_poll(client, now_ns);
-        requests += receive_requests(client_leader(client)) != 0;
+        assert_int_not_equal(receive_requests(1), 0);
+        assert_int_equal(receive_requests(2) != 0, i > 0);
+        (void)receive_requests(3);
     }
-    assert_in_range(requests, 4, 10);
-    reply(1, 1);
-    for (uint32_t i = 0; i < 3; i++) {
-        now_ns += MEMBERS_REFRESH_NS;
-        (void)client_poll(client, now_ns);
-        assert_int_not_equal(receive_requests(client_leader(client)), 0);
-        reply(1, 1);
-    }
+    assert_true(client_is_unanswered(client));
+    reply(2, 2);
+    assert_false(client_is_unanswered(client));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(client_learns_a_leader_that_its_file_lacks, open_client,
+        cmocka_unit_test_setup_teardown(client_learns_a_leader_that_its_file_lacks, open_confirmed,
                                         close_client),
         cmocka_unit_test_setup_teardown(
-            client_follows_a_node_that_is_silent_and_answers_at_the_reported_address, open_client,
-            close_client),
+            client_follows_a_node_that_is_silent_and_answers_at_the_reported_address,
+            open_confirmed, close_client),
         cmocka_unit_test_setup_teardown(client_keeps_a_forwarded_port_also_while_the_node_is_silent,
-                                        open_client, close_client),
-        cmocka_unit_test_setup_teardown(client_does_not_presume_a_removed_node_to_lead, open_client,
-                                        close_client),
-        cmocka_unit_test_setup_teardown(older_list_counts_only_from_a_leader, open_client,
+                                        open_confirmed, close_client),
+        cmocka_unit_test_setup_teardown(client_does_not_presume_a_removed_node_to_lead,
+                                        open_confirmed, close_client),
+        cmocka_unit_test_setup_teardown(older_list_counts_only_from_a_leader, open_confirmed,
                                         close_client),
         cmocka_unit_test_setup_teardown(
-            list_that_is_not_requested_or_of_no_running_cluster_changes_nothing, open_client,
+            list_that_is_not_requested_or_of_no_running_cluster_changes_nothing, open_confirmed,
             close_client),
-        cmocka_unit_test_setup_teardown(requests_become_rare_while_no_node_answers, open_client,
-                                        close_client),
+        cmocka_unit_test_setup_teardown(client_leaves_an_earlier_node_with_the_id_of_a_member,
+                                        open_confirmed, close_client),
+        cmocka_unit_test_setup_teardown(
+            addresses_count_only_from_a_node_that_runs_where_its_log_expects_it, open_confirmed,
+            close_client),
+        cmocka_unit_test_setup_teardown(
+            idle_client_asks_the_leader_and_all_nodes_when_that_is_silent, open_confirmed,
+            close_client),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

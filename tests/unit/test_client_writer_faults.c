@@ -201,9 +201,10 @@ static void writer_that_stops_without_records_says_why_it_refuses_the_next_one(v
     (void)writers_append(f, 1, 10);
     writers_finish(f);
     session_model_format(f->model);
-    client_request_leader_status(author->client);
-    writers_step(f);
-    writers_step(f);
+    for (uint32_t i = 0; i < 10; i++) { /* An idle client asks the nodes, too. */
+        f->now_ns += MEMBERS_REFRESH_NS;
+        writers_step(f);
+    }
     assert_int_equal(writer_state(author->writer), WRITER_EXPIRED);
     assert_int_equal(writers_append(f, 1, 1), 0);
     writers_assert_results(author, 10, 0, 0, 0);

@@ -1,0 +1,369 @@
+/* log_identity.c: see log_identity.h. */
+#include "engine/identity/log_identity.h"
+
+#include "engine/base/level.h"
+#include "engine/raft/quorum.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+_Static_assert(4ull * IDENTITY_WAIT_MAX_NS <= IDENTITY_PATIENCE_NS,
+               "one lost frame decides nothing");
+
+void log_identity_init(struct log_identity *identity, raft_set listed)
+{
+    ASSERT(listed != 0);
+    *identity = (struct log_identity){.listed = listed};
+}
+
+/* ---- Claims. ---- */
+
+static bool is_answering(const struct log_claim *claim)
+{
+    return claim->store != 0 && claim->silent_ns < IDENTITY_PATIENCE_NS;
+}
+
+static bool both_name_their_log(const struct log_claim *one, const struct log_claim *other)
+{
+    return one->log_id != 0 && other->log_id != 0;
+}
+
+static bool may_be_same_log(const struct log_claim *one, const struct log_claim *other)
+{
+    if (!one->has_log || !other->has_log) {
+        return false;
+    }
+    return both_name_their_log(one, other) ? one->log_id == other->log_id
+                                           : one->voters == other->voters;
+}
+
+/* LOG_CURRENT stands for the log in use, whatever the configuration. */
+static enum log_standing find_log(const struct log_identity *identity, uint8_t node)
+{
+    const struct log_claim *claim = &identity->claims[node];
+    if (claim->store == 0 || (claim->has_log && identity->number == 0)) {
+        return LOG_UNKNOWN;
+    }
+    if (!claim->has_log) {
+        return LOG_EMPTY;
+    }
+    if (both_name_their_log(claim, &identity->log)) {
+        return claim->log_id == identity->log.log_id ? LOG_CURRENT : LOG_OTHER;
+    }
+    if (identity->stores[node] != 0) {
+        return identity->stores[node] == claim->store ? LOG_CURRENT : LOG_OTHER;
+    }
+    return may_be_same_log(claim, &identity->log) ? LOG_UNKNOWN : LOG_OTHER;
+}
+
+raft_set log_identity_answering(const struct log_identity *identity)
+{
+    raft_set nodes = 0;
+    for (uint8_t node = 1; node <= NODE_ID_MAX; node++) {
+        nodes |= is_answering(&identity->claims[node]) ? set_of(node) : 0;
+    }
+    return nodes;
+}
+
+/* Nodes that answer with a log, but not with the one in use. */
+static raft_set find_candidates(const struct log_identity *identity)
+{
+    raft_set nodes = 0;
+    for (raft_set rest = log_identity_answering(identity) & ~identity->own; rest != 0;
+         rest &= rest - 1) {
+        nodes |= identity->claims[set_first(rest)].has_log ? set_of(set_first(rest)) : 0;
+    }
+    return nodes;
+}
+
+raft_set log_identity_group(const struct log_identity *identity, uint8_t node)
+{
+    if (set_has(identity->own, node)) {
+        return identity->own & log_identity_answering(identity);
+    }
+    raft_set group = 0;
+    for (raft_set rest = find_candidates(identity); rest != 0; rest &= rest - 1) {
+        uint8_t other = set_first(rest);
+        group |=
+            may_be_same_log(&identity->claims[node], &identity->claims[other]) ? set_of(other) : 0;
+    }
+    return group;
+}
+
+/* ---- The choice of a log. ---- */
+
+/* The candidates with a log that a majority of the listed nodes claim; 0: there is no such log. */
+static raft_set find_majority(const struct log_identity *identity)
+{
+    for (raft_set rest = find_candidates(identity); rest != 0; rest &= rest - 1) {
+        raft_set group = log_identity_group(identity, set_first(rest));
+        if (2 * set_count(group & identity->listed) > set_count(identity->listed)) {
+            return group;
+        }
+    }
+    return 0;
+}
+
+static raft_set choose_first(const struct log_identity *identity)
+{
+    raft_set candidates = find_candidates(identity);
+    raft_set majority = find_majority(identity);
+    if (candidates == 0 || majority != 0) {
+        return majority;
+    }
+    bool is_over = identity->waited_ns >= IDENTITY_PATIENCE_NS ||
+                   (identity->listed & ~log_identity_answering(identity)) == 0;
+    bool agree = log_identity_group(identity, set_first(candidates)) == candidates;
+    return is_over && agree ? candidates : 0;
+}
+
+/* Whether the nodes only were not heard before, and nothing shows that their log is another one. */
+static bool are_undecided(const struct log_identity *identity, raft_set nodes)
+{
+    for (; nodes != 0; nodes &= nodes - 1) {
+        if (find_log(identity, set_first(nodes)) != LOG_UNKNOWN) {
+            return false;
+        }
+    }
+    return identity->number != 0;
+}
+
+static raft_set choose_next(const struct log_identity *identity)
+{
+    raft_set majority = find_majority(identity);
+    raft_set replaced = log_identity_answering(identity) & ~identity->own & ~identity->elsewhere;
+    bool all_replaced = identity->members != 0 && (identity->members & ~replaced) == 0;
+    bool is_over = identity->waited_ns >= IDENTITY_PATIENCE_NS ||
+                   (all_replaced && !are_undecided(identity, majority));
+    return is_over ? majority : 0;
+}
+
+/* Until a node lists the members, they are those that are heard. */
+static void admit(struct log_identity *identity, raft_set nodes)
+{
+    identity->members |= nodes;
+    for (; nodes != 0; nodes &= nodes - 1) {
+        identity->stores[set_first(nodes)] = identity->claims[set_first(nodes)].store;
+    }
+}
+
+static void use_log(struct log_identity *identity, raft_set group)
+{
+    if (!are_undecided(identity, group)) {
+        const struct log_claim *claim = &identity->claims[set_first(group)];
+        identity->number++;
+        identity->log =
+            (struct log_claim){.log_id = claim->log_id, .voters = claim->voters, .has_log = true};
+        identity->list_index = 0;
+        identity->members = 0;
+        identity->elsewhere = 0;
+        memset(identity->stores, 0, sizeof identity->stores);
+    }
+    identity->waited_ns = 0;
+    admit(identity, group);
+}
+
+static void update_standings(struct log_identity *identity)
+{
+    struct log_claim *log = &identity->log;
+    identity->own = 0;
+    identity->current = 0;
+    for (uint8_t node = 1; node <= NODE_ID_MAX; node++) {
+        const struct log_claim *claim = &identity->claims[node];
+        if (find_log(identity, node) == LOG_CURRENT) {
+            identity->own |= set_of(node);
+            log->log_id = log->log_id != 0 ? log->log_id : claim->log_id;
+            log->index = claim->committed && claim->index > log->index ? claim->index : log->index;
+        }
+    }
+    for (raft_set rest = identity->own; rest != 0; rest &= rest - 1) {
+        uint8_t node = set_first(rest);
+        identity->current |= identity->claims[node].index >= log->index ? set_of(node) : 0;
+    }
+}
+
+static void decide(struct log_identity *identity)
+{
+    update_standings(identity);
+    raft_set group = identity->number == 0 ? choose_first(identity) : choose_next(identity);
+    if (group != 0) {
+        use_log(identity, group);
+        update_standings(identity);
+    }
+}
+
+bool log_identity_is_deciding(const struct log_identity *identity)
+{
+    raft_set nodes = identity->number == 0 ? find_candidates(identity) : find_majority(identity);
+    return nodes != 0 && identity->waited_ns < IDENTITY_PATIENCE_NS;
+}
+
+bool log_identity_has_conflict(const struct log_identity *identity)
+{
+    return identity->number == 0 && identity->waited_ns >= IDENTITY_PATIENCE_NS;
+}
+
+void log_identity_waited(struct log_identity *identity, uint64_t waited_ns)
+{
+    uint32_t counted_ns =
+        waited_ns < IDENTITY_WAIT_MAX_NS ? (uint32_t)waited_ns : IDENTITY_WAIT_MAX_NS;
+    for (uint8_t node = 1; node <= NODE_ID_MAX; node++) {
+        struct log_claim *claim = &identity->claims[node];
+        claim->silent_ns += is_answering(claim) ? counted_ns : 0;
+    }
+    raft_set nodes = identity->number == 0 ? find_candidates(identity) : find_majority(identity);
+    identity->waited_ns = nodes != 0 ? identity->waited_ns + counted_ns : 0;
+    decide(identity);
+}
+
+/* ---- Replies. ---- */
+
+bool log_identity_names(const struct log_identity *identity, uint8_t node, uint64_t store)
+{
+    return set_has(identity->members, node) &&
+           (identity->stores[node] == 0 || identity->stores[node] == store);
+}
+
+static void note_claim(struct log_identity *identity, uint8_t node, const struct log_claim *claim)
+{
+    ASSERT(node >= 1 && node <= NODE_ID_MAX);
+    identity->claims[node] = *claim;
+    if (find_log(identity, node) == LOG_CURRENT &&
+        log_identity_names(identity, node, claim->store)) {
+        identity->waited_ns = 0;
+        /* A cluster cannot have been formatted anew between their replies and this one. */
+        for (raft_set rest = find_candidates(identity); rest != 0; rest &= rest - 1) {
+            raft_set other = set_of(set_first(rest));
+            admit(identity, are_undecided(identity, other) ? other : 0);
+        }
+    }
+    decide(identity);
+}
+
+void log_identity_status(struct log_identity *identity,
+                         struct log_sender sender,
+                         const struct wire_status_reply *status)
+{
+    const struct log_claim claim = {.store = sender.store,
+                                    .incarnation = sender.incarnation,
+                                    .voters = status->voters,
+                                    .has_log = status->bootstrapped,
+                                    .leads = status->role == WIRE_LEADER};
+    note_claim(identity, sender.node, &claim);
+}
+
+static void accept_list(struct log_identity *identity, const struct log_report *report)
+{
+    identity->list_index = identity->claims[report->sender.node].index;
+    identity->members = 0;
+    memset(identity->stores, 0, sizeof identity->stores);
+    for (uint32_t i = 0; i < report->reply->count; i++) {
+        identity->members |= set_of(report->members[i].id);
+        identity->stores[report->members[i].id] = report->members[i].store;
+    }
+    update_standings(identity);
+}
+
+bool log_identity_report(struct log_identity *identity, const struct log_report *report)
+{
+    const struct wire_members_reply *reply = report->reply;
+    uint8_t node = report->sender.node;
+    bool has_list = reply->count > 0 && reply->bootstrapped;
+    const struct log_claim claim = {
+        .store = report->sender.store,
+        .incarnation = report->sender.incarnation,
+        .log_id = reply->log_id,
+        .index = reply->level >= LEVEL_MEMBERS ? reply->index : 0,
+        .voters = reply->voters,
+        .has_log = has_list && !reply->empty,
+        .committed = reply->committed,
+        .leads = reply->leader == node,
+    };
+    note_claim(identity, node, &claim);
+    if (identity->number == 0) {
+        return has_list && find_candidates(identity) == 0;
+    }
+    /* An uncommitted configuration may be truncated. A lower index shows that if it comes from the
+     * leader, or from a follower of a leader that the list lacks. */
+    bool corrects =
+        claim.leads || (reply->leader != 0 && !set_has(identity->members, reply->leader));
+    if (!set_has(identity->current, node) || (claim.index < identity->list_index && !corrects)) {
+        return false;
+    }
+    accept_list(identity, report);
+    return true;
+}
+
+/* A node of this version also reports no addresses if it is not at home, which covers host names.
+ * A node that has a leader is part of a working cluster, and has not moved yet. */
+bool log_report_is_from_home(const struct log_report *report)
+{
+    for (uint32_t i = 0; i < report->reply->count; i++) {
+        const struct wire_member *member = &report->members[i];
+        if (member->id == report->sender.node && report->logged.port != 0) {
+            return nic_address_equal(wire_member_address(member), report->logged) ||
+                   report->reply->leader != 0;
+        }
+    }
+    return true;
+}
+
+/* ---- Standings. ---- */
+
+enum log_standing log_identity_standing(const struct log_identity *identity, uint8_t node)
+{
+    if (LIKELY(set_has(identity->current, node))) {
+        return LOG_CURRENT;
+    }
+    return set_has(identity->own, node) ? LOG_OUTDATED : find_log(identity, node);
+}
+
+enum log_standing log_identity_check(struct log_identity *identity, struct log_sender sender)
+{
+    struct log_claim *claim = &identity->claims[sender.node];
+    if (UNLIKELY(claim->store != sender.store || claim->incarnation != sender.incarnation)) {
+        *claim = (struct log_claim){0};
+        identity->own &= ~set_of(sender.node);
+        identity->current &= ~set_of(sender.node);
+    }
+    return log_identity_standing(identity, sender.node);
+}
+
+raft_set log_identity_strays(const struct log_identity *identity)
+{
+    if (identity->number == 0) {
+        return log_identity_has_conflict(identity) ? find_candidates(identity) : 0;
+    }
+    raft_set strays = 0;
+    for (raft_set rest = log_identity_answering(identity); rest != 0; rest &= rest - 1) {
+        uint8_t node = set_first(rest);
+        enum log_standing standing = log_identity_standing(identity, node);
+        bool leads_in_vain = standing == LOG_OUTDATED && identity->claims[node].leads;
+        strays |= standing == LOG_OTHER || leads_in_vain ? set_of(node) : 0;
+    }
+    return strays;
+}
+
+const char *log_identity_describe(const struct log_identity *identity,
+                                  char text[LOG_IDENTITY_TEXT_BYTES])
+{
+    char all[NODE_ID_MAX * 48u] = "";
+    size_t at = 0;
+    raft_set rest = find_candidates(identity) | (identity->own & log_identity_answering(identity));
+    while (rest != 0) {
+        uint64_t log_id = identity->claims[set_first(rest)].log_id;
+        raft_set group = log_identity_group(identity, set_first(rest)) & rest;
+        bool is_one = set_count(group) == 1;
+        const char *before = is_one ? "node " : "nodes ";
+        at += (size_t)snprintf(all + at, sizeof all - at, at == 0 ? "" : "; ");
+        for (rest &= ~group; group != 0; group &= group - 1, before = ", ") {
+            at += (size_t)snprintf(all + at, sizeof all - at, "%s%u", before, set_first(group));
+        }
+        at += (size_t)snprintf(all + at, sizeof all - at, is_one ? " serves" : " serve");
+        at += (size_t)(log_id != 0 ? snprintf(all + at, sizeof all - at, " log %016" PRIx64, log_id)
+                                   : snprintf(all + at, sizeof all - at, " a log without an id"));
+    }
+    (void)snprintf(text, LOG_IDENTITY_TEXT_BYTES, "%.*s", (int)LOG_IDENTITY_TEXT_BYTES - 1, all);
+    return text;
+}

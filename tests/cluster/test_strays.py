@@ -1,0 +1,94 @@
+"""Old disks, copies and reused ids: nodes that must not be used, although they have the cluster's
+id and answer at an address of a file."""
+import shutil
+
+import cluster
+from changing import WAIT, Light
+from library import thole as library
+from records import run
+
+
+class Strays(Light):
+    def client(self, made, **options):
+        client = library.Client(made.path, **options)
+        self.addCleanup(client.close)
+        return client
+
+    def begin_anew(self, made, node):
+        """Format a node with a file that lists only itself, and give its own log a record."""
+        node.kill()
+        made.write(node.path, [node])
+        node.format("--force")
+        node.start()
+        self.assertEqual(self.append(made, [b"stray"], path=node.path), [0])
+
+    def removed_stray(self):
+        """Three voters with one record, and node 4 of the file with a log of its own."""
+        made = self.serving()
+        self.append(made, [b"first"])
+        stray = made.create(4)
+        made.write(stray.path, [stray])
+        stray.format()
+        stray.start()
+        self.append(made, [b"stray"], path=stray.path)
+        made.enlist(stray)
+        return made, stray
+
+
+class Clients(Strays):
+    @cluster.part("faults")
+    def test_a_node_with_a_log_of_its_own_gets_nothing_from_new_and_running_clients(self):
+        made = self.serving()
+        running = self.client(made, session="orders")
+        self.assertEqual(running.append(b"0"), 0)
+        stray = made.leader()
+        self.assert_exit(made.member("remove", stray.number), 0)
+        self.begin_anew(made, stray)
+        for offset in range(1, 13, 2):
+            self.assertEqual(self.append(made, [b"new"]), [offset])
+            self.assertEqual(running.append(b"running"), offset + 1)
+        self.assertEqual(self.read(made, path=stray.path), [b"stray"])
+
+    @cluster.part("faults")
+    def test_a_client_refuses_two_logs_without_a_majority_and_names_their_nodes(self):
+        made, stray = self.removed_stray()
+        path = made.write("two.ini", [made[1], stray])
+        for command in ["append"], ["read"], ["lock", "job", "--", "true"]:
+            done = run(command[0], "-c", path, *command[1:], stdin=b"lost\n")
+            self.assertEqual((done.returncode, done.stdout), (4, b""), done.stderr)
+            self.assertRegex(done.stderr.decode(), "node 1 .* node 4 ")
+        self.assertEqual(self.read(made), [b"first"])
+        self.assertEqual(self.read(made, path=stray.path), [b"stray"])
+
+    @cluster.part("faults")
+    def test_a_client_passes_an_earlier_node_with_the_id_of_the_leader(self):
+        made = self.serving()
+        old = made[3]
+        path = made.write("old.ini", made.nodes)
+        old.kill()
+        new = made.create(3)
+        new.data += "-new"
+        made.prepare(new).start()
+        self.assert_exit(made.member("replace", 3, new.argument, "--wait", WAIT), 0)
+        made.enlist(new)
+        made.lead(new)
+        made.write(old.path, [old, made[1], made[2]])
+        old.start()
+        self.assertEqual(self.append(made, [b"record"], path=path), [0])
+
+    @cluster.part("faults")
+    def test_a_copied_disk_at_another_address_does_not_lead_to_the_original(self):
+        made = self.serving()
+        self.append(made, [b"first"])
+        bed = self.cluster()
+        made[1].stop()
+        shutil.copytree(made[1].data, bed[1].data, dirs_exist_ok=True)
+        bed[1].start()
+        done = run("append", "-c", bed.path, "--timeout", "2s", stdin=b"test\n")
+        self.assertEqual(done.returncode, 4, done.stderr)
+        self.assert_exit(bed.command("leader", "show"), 4)
+        self.assertEqual(self.read(made), [b"first"])
+
+
+if __name__ == "__main__":
+    cluster.main()

@@ -1,0 +1,273 @@
+/* test_log_identity.c: the rule by which a log is chosen, and which of its nodes may lead. */
+#include "engine/identity/log_identity.h"
+
+#include "engine/base/level.h"
+#include "tests/support/cmocka.h"
+
+#include <string.h>
+
+#define OURS   100u /* Log ids. The store of a node is the id of its log plus its own. */
+#define THEIRS 200u
+#define ROUNDS (IDENTITY_PATIENCE_NS / MEMBERS_SEARCH_NS)
+
+static struct log_identity identity;
+static struct wire_members_reply list; /* What the next node reports, apart from the log id. */
+
+static bool report_store(uint8_t node, uint64_t log_id, uint64_t store)
+{
+    struct wire_member members[NODES_MAX];
+    struct wire_members_reply reply = list;
+    reply.log_id = log_id;
+    for (uint8_t id = 1; id <= NODES_MAX; id++) {
+        if ((list.voters >> id & 1) != 0) {
+            members[reply.count++] =
+                (struct wire_member){.id = id, .store = id == node ? store : log_id + id};
+        }
+    }
+    const struct log_report report = {{node, store, 1}, &reply, members};
+    return log_identity_report(&identity, &report);
+}
+
+static bool report(uint8_t node, uint64_t log_id)
+{
+    return report_store(node, log_id, log_id + node);
+}
+
+/* A node of version 0.1.0. */
+static void report_status(uint8_t node, uint64_t log_id)
+{
+    const struct wire_status_reply status = {.bootstrapped = log_id != 0, .voters = 0x0e};
+    log_identity_status(&identity, (struct log_sender){node, log_id + node, 1}, &status);
+}
+
+/* Nodes 1 to 3 answer in each round with these logs; 0: not at all. */
+static void answer(uint32_t rounds, uint64_t first, uint64_t second, uint64_t third)
+{
+    const uint64_t logs[] = {first, second, third};
+    for (uint32_t i = 0; i < rounds; i++) {
+        for (uint8_t node = 1; node <= 3; node++) {
+            if (logs[node - 1] != 0) {
+                (void)report(node, logs[node - 1]);
+            }
+        }
+        log_identity_waited(&identity, MEMBERS_SEARCH_NS);
+    }
+}
+
+static void assert_uses(uint32_t number, uint64_t log_id, raft_set current)
+{
+    assert_int_equal(identity.number, number);
+    assert_int_equal(identity.log.log_id, log_id);
+    assert_int_equal(identity.current, current);
+}
+
+static int begin(void **state)
+{
+    (void)state;
+    log_identity_init(&identity, 0x0e);
+    list = (struct wire_members_reply){.index = 5,
+                                       .voters = 0x0e,
+                                       .level = LEVEL_MEMBERS,
+                                       .bootstrapped = true,
+                                       .committed = true};
+    return 0;
+}
+
+static void majority_decides_at_once_and_the_first_reply_does_not(void **state)
+{
+    (void)state;
+    assert_false(report(1, THEIRS));
+    assert_false(report(2, OURS));
+    assert_uses(0, 0, 0);
+    assert_true(report(3, OURS));
+    assert_uses(1, OURS, 0x0c);
+    assert_int_equal(log_identity_strays(&identity), 0x02);
+}
+
+static void one_node_is_enough_a_second_after_its_first_reply(void **state)
+{
+    (void)state;
+    answer(10 * ROUNDS, 0, 0, 0);
+    answer(ROUNDS - 1, 0, OURS, 0);
+    assert_true(log_identity_is_deciding(&identity));
+    answer(1, 0, OURS, 0);
+    assert_uses(1, OURS, 0x04);
+}
+
+static void nodes_without_a_log_are_not_waited_for_and_do_not_vote(void **state)
+{
+    (void)state;
+    list.empty = true;
+    assert_true(report(2, THEIRS)); /* It knows where a node with a log is. */
+    assert_true(report(3, THEIRS));
+    assert_uses(0, 0, 0);
+    list.empty = false;
+    (void)report(1, OURS);
+    assert_uses(1, OURS, 0x02);
+    assert_int_equal(log_identity_standing(&identity, 2), LOG_EMPTY);
+}
+
+static void nodes_that_disagree_are_named_until_a_majority_decides(void **state)
+{
+    (void)state;
+    char text[LOG_IDENTITY_TEXT_BYTES];
+    answer(3 * ROUNDS, THEIRS, OURS, 0);
+    assert_true(log_identity_has_conflict(&identity));
+    assert_int_equal(log_identity_strays(&identity), 0x06);
+    assert_non_null(strstr(log_identity_describe(&identity, text), "node 1"));
+    assert_non_null(strstr(text, "node 2"));
+    (void)report(3, OURS);
+    assert_false(log_identity_has_conflict(&identity));
+    assert_uses(1, OURS, 0x0c);
+}
+
+static void minority_never_replaces_the_log(void **state)
+{
+    (void)state;
+    answer(1, OURS, OURS, OURS);
+    answer(10 * ROUNDS, THEIRS, 0, 0);
+    assert_uses(1, OURS, 0x0c);
+}
+
+static void majority_replaces_the_log_only_when_no_member_answers(void **state)
+{
+    (void)state;
+    answer(1, OURS, OURS, OURS);
+    answer(10 * ROUNDS, THEIRS, THEIRS, OURS);
+    answer(ROUNDS - 2, THEIRS, THEIRS, 0);
+    assert_uses(1, OURS, 0x08);
+    answer(1, THEIRS, THEIRS, 0);
+    assert_uses(2, THEIRS, 0x06);
+}
+
+static void member_that_the_file_lacks_keeps_the_log(void **state)
+{
+    (void)state;
+    list.voters = 0x1e;
+    answer(1, OURS, OURS, OURS);
+    for (uint32_t i = 0; i < 10 * ROUNDS; i++) {
+        answer(1, THEIRS, THEIRS, THEIRS);
+        (void)report(4, OURS);
+    }
+    assert_uses(1, OURS, 0x10);
+}
+
+static void log_is_replaced_at_once_unless_a_member_may_have_moved(void **state)
+{
+    (void)state;
+    answer(1, OURS, OURS, OURS);
+    identity.elsewhere = 0x08;
+    answer(1, THEIRS, THEIRS, THEIRS);
+    assert_uses(1, OURS, 0);
+    identity.elsewhere = 0;
+    (void)report(3, THEIRS);
+    assert_uses(2, THEIRS, 0x0e);
+}
+
+static void pause_is_no_silence_of_the_nodes(void **state)
+{
+    (void)state;
+    (void)report(1, THEIRS);
+    log_identity_waited(&identity, 3600ull * IDENTITY_PATIENCE_NS);
+    assert_uses(0, 0, 0);
+    answer(1, OURS, OURS, OURS);
+    answer(1, THEIRS, THEIRS, 0);
+    log_identity_waited(&identity, 3600ull * IDENTITY_PATIENCE_NS);
+    assert_uses(1, OURS, 0x08);
+}
+
+static void replaced_or_restarted_node_counts_after_it_has_named_its_log(void **state)
+{
+    (void)state;
+    answer(1, OURS, OURS, OURS);
+    assert_int_equal(log_identity_check(&identity, (struct log_sender){1, OURS + 1, 1}),
+                     LOG_CURRENT);
+    assert_int_equal(log_identity_check(&identity, (struct log_sender){1, OURS + 1, 2}),
+                     LOG_UNKNOWN);
+    assert_int_equal(log_identity_check(&identity, (struct log_sender){2, 77, 1}), LOG_UNKNOWN);
+    answer(10 * ROUNDS, 0, 0, 0);
+    assert_true(report_store(2, OURS, 77));
+    assert_uses(1, OURS, 0x0c);
+}
+
+static void node_with_an_older_configuration_than_a_committed_one_may_not_lead(void **state)
+{
+    (void)state;
+    list.leader = 1;
+    answer(1, OURS, OURS, OURS);
+    list.index++;
+    list.committed = false;
+    assert_true(report(2, OURS));
+    assert_uses(1, OURS, 0x0e);
+    list.committed = true;
+    assert_true(report(2, OURS));
+    assert_uses(1, OURS, 0x04);
+    assert_int_equal(log_identity_strays(&identity), 0x02); /* Node 3 only lags. */
+    list.index--;
+    assert_false(report(1, OURS));
+}
+
+static void list_that_was_truncated_gives_way_to_one_with_the_leader(void **state)
+{
+    (void)state;
+    answer(1, OURS, OURS, OURS);
+    struct wire_members_reply before = list;
+    list.index++;
+    list.voters = 0x06;
+    list.committed = false;
+    assert_true(report(1, OURS));
+    list = before;
+    list.leader = 1;
+    assert_false(report(2, OURS));
+    list.leader = 3;
+    assert_true(report(2, OURS));
+}
+
+static void nodes_that_name_no_log_are_known_by_their_stores(void **state)
+{
+    (void)state;
+    for (uint8_t node = 1; node <= 3; node++) {
+        report_status(node, OURS);
+    }
+    assert_uses(1, 0, 0x06);
+    report_status(1, OURS); /* So node 3 has answered while the log existed. */
+    assert_uses(1, 0, 0x0e);
+    report_status(1, 0); /* A new disk. */
+    report_status(2, THEIRS);
+    assert_uses(1, 0, 0x08);
+    report_status(3, THEIRS);
+    assert_uses(2, 0, 0x0c);
+}
+
+static void upgrade_of_the_nodes_keeps_the_log(void **state)
+{
+    (void)state;
+    report_status(1, OURS);
+    report_status(2, OURS);
+    list.level = LEVEL_FIRST;
+    assert_true(report(1, OURS));
+    report_status(3, OURS);
+    assert_uses(1, OURS, 0x0e);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(majority_decides_at_once_and_the_first_reply_does_not, begin),
+        cmocka_unit_test_setup(one_node_is_enough_a_second_after_its_first_reply, begin),
+        cmocka_unit_test_setup(nodes_without_a_log_are_not_waited_for_and_do_not_vote, begin),
+        cmocka_unit_test_setup(nodes_that_disagree_are_named_until_a_majority_decides, begin),
+        cmocka_unit_test_setup(minority_never_replaces_the_log, begin),
+        cmocka_unit_test_setup(majority_replaces_the_log_only_when_no_member_answers, begin),
+        cmocka_unit_test_setup(member_that_the_file_lacks_keeps_the_log, begin),
+        cmocka_unit_test_setup(log_is_replaced_at_once_unless_a_member_may_have_moved, begin),
+        cmocka_unit_test_setup(pause_is_no_silence_of_the_nodes, begin),
+        cmocka_unit_test_setup(replaced_or_restarted_node_counts_after_it_has_named_its_log, begin),
+        cmocka_unit_test_setup(node_with_an_older_configuration_than_a_committed_one_may_not_lead,
+                               begin),
+        cmocka_unit_test_setup(list_that_was_truncated_gives_way_to_one_with_the_leader, begin),
+        cmocka_unit_test_setup(nodes_that_name_no_log_are_known_by_their_stores, begin),
+        cmocka_unit_test_setup(upgrade_of_the_nodes_keeps_the_log, begin),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
