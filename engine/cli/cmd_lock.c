@@ -4,6 +4,7 @@
  * than the end of the lease.
  */
 #include "engine/admin/command.h"
+#include "engine/cli/connect.h"
 #include "engine/cli/job_lines.h"
 #include "engine/client/thole_embed.h"
 
@@ -198,7 +199,8 @@ static void supervise(struct lock_command *command, struct fault *fault)
             return;
         }
         if (work == 0) {
-            (void)thole_wait(command->client, wanted, sizeof wanted / sizeof wanted[0], UINT64_MAX);
+            (void)thole_wait(command->client, wanted, sizeof wanted / sizeof wanted[0],
+                             clock_now_ns() + CONNECT_WAIT_MAX_NS);
         }
     }
 }

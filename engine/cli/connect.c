@@ -5,8 +5,6 @@
 #include "engine/base/units.h"
 #include "engine/config/host_watch.h"
 
-#define WAIT_NS_MAX 1000000000u /* So that an idle client learns new addresses and members. */
-
 int connect_open(const struct thole_options *options,
                  const struct thole_setup *setup,
                  struct thole **client,
@@ -33,7 +31,7 @@ void connect_wait(struct thole *client, int input_fd)
         }
     }
     struct pollfd input = {.fd = input_fd, .events = POLLIN};
-    (void)thole_wait(client, &input, 1, clock_now_ns() + WAIT_NS_MAX);
+    (void)thole_wait(client, &input, 1, clock_now_ns() + CONNECT_WAIT_MAX_NS);
 }
 
 uint64_t connect_parse_number(struct argp_state *state, const char *flag, const char *value)

@@ -7,6 +7,9 @@
 
 #include <argp.h>
 
+/* A command polls its client at least this often, so that it learns new addresses and members. */
+#define CONNECT_WAIT_MAX_NS MEMBERS_REFRESH_NS
+
 /* Like thole_open_with(). */
 MUST_USE int connect_open(const struct thole_options *options,
                           const struct thole_setup *setup,

@@ -26,7 +26,7 @@ thole_soversion = '0'
 thole_objects = static_library(
   'thole_objects',
   'epoch_swap.c', 'lock.c',
-  'thole.c', 'thole_fetch.c', 'thole_lock.c', 'thole_open.c', 'thole_position.c',
+  'thole.c', 'thole_fetch.c', 'thole_hosts.c', 'thole_lock.c', 'thole_open.c', 'thole_position.c',
   'thole_read.c', 'thole_version.c',
   c_args: '-DTHOLE_VERSION="@0@"'.format(meson.project_version()),
   include_directories: root, dependencies: [client_core, net_socket],

@@ -202,7 +202,7 @@ int thole_run(struct thole *client, thole_finished finished, int timeout_ms)
         if (now_ns >= end_ns) {
             return -ETIMEDOUT;
         }
-        if (work == 0 && thole_wait(client, NULL, 0, end_ns) != 0) {
+        if (work == 0 && !thole_look_up_hosts(client) && thole_wait(client, NULL, 0, end_ns) != 0) {
             return -EINTR;
         }
         now_ns = clock_now_ns();
@@ -532,6 +532,10 @@ int thole_reopen(struct thole *client)
         return thole_fail(client, -EBUSY,
                           "some records have no outcome, or one that was not received yet: call "
                           "thole_flush() and thole_next() first");
+    }
+    if (!client->in_callback) { /* It may run within thole_poll(client, 0). */
+        client->lookup_ns = 0;
+        (void)thole_look_up_hosts(client);
     }
     writer_reopen(client->writer, thole_random(client));
     return 0;

@@ -20,6 +20,9 @@
  * a limit, however long it takes, and the client continues with the next call. The timeout of
  * thole_poll() is real time.
  *
+ * While no node answers, thole_reopen() and the calls that wait look up host names again, and a
+ * slow name server can delay them beyond their limit. thole_poll(client, 0) never blocks.
+ *
  * Only one thread at a time may use a client. The library starts no threads, does not change how
  * signals are handled, has no state besides its clients, and allocates all memory in thole_open().
  * A child of fork() must not use its parent's client. A failed assertion is a bug of the library

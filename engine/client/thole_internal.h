@@ -62,6 +62,7 @@ struct thole {
     struct config config;         /* Only ids and addresses are used. */
     char path[CONFIG_PATH_BYTES]; /* Of the configuration file; "": there is none. */
     uint64_t timeout_ns;
+    uint64_t lookup_ns; /* When the host names may be looked up again. */
     thole_on_completion on_completion;
     void *context;
     struct nic *nic;
@@ -102,6 +103,10 @@ int thole_run(struct thole *client, thole_finished finished, int timeout_ms);
 
 /* The same, but only time spent waiting for replies counts towards the timeout (wait_limit.h). */
 int thole_run_waiting(struct thole *client, thole_finished finished, int timeout_ms);
+
+/* If no node answers, look up the host names again, which blocks. Returns false if that is not due.
+ */
+bool thole_look_up_hosts(struct thole *client);
 
 /* Poll the lock, after everything that receives frames. */
 uint32_t thole_lock_step(struct thole *client);

@@ -2,6 +2,8 @@
 #define _DEFAULT_SOURCE /* getrandom() */
 #include "engine/client/thole_internal.h"
 
+#include "engine/base/ascii.h"
+#include "engine/config/host_names.h"
 #include "net/nic_socket.h"
 
 #include <errno.h>
@@ -78,6 +80,11 @@ static int add_node(struct config *config, const char *text, struct fault *fault
             "name that can be resolved, e.g. 127.0.0.1:7001,db2.example:7001",
             text);
         return -EINVAL;
+    }
+    char plain[NODE_TEXT_BYTES];
+    if (!ascii_text(address, plain, sizeof plain) ||
+        !config_host_parse(plain, node->host, &node->port)) {
+        node->host[0] = '\0'; /* Only a name is kept, for later lookups. */
     }
     for (uint32_t i = 0; i < config->node_count; i++) {
         if (config->nodes[i].id == id ||

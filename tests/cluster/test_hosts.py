@@ -7,9 +7,20 @@ import json
 import os
 import re
 import subprocess
+import sys
 
 import cluster
+import library
 from network import Place
+
+# Appends each line of its input through a client with a file, and through one with addresses.
+APPENDER = """
+import sys, thole
+clients = [thole.Client(sys.argv[1]),
+           thole.Client(addresses=sys.argv[2], cluster=int(sys.argv[3], 16))]
+for line in sys.stdin.buffer:
+    print(*[client.append(line) for client in clients], flush=True)
+"""
 
 
 class Hosts(cluster.Light):
@@ -196,6 +207,25 @@ class Hosts(cluster.Light):
         self.move_all()
         made.place.run(*append, input=b"after\n", stdout=subprocess.DEVNULL)
         self.assertEqual(reader.stdout.readline(), b"after\n")
+
+    @cluster.part("faults")
+    def test_the_library_finds_nodes_that_have_all_moved(self):
+        made = self.made
+        self.tell_all()
+        self.format()
+        made.start()
+        made.wait_healthy()
+        names = ",".join(f"db{node.number}.test:{node.address.split(':')[1]}"
+                         for node in made.nodes)
+        program = made.place.popen("env", f"PYTHONPATH={library.CLIENT}", sys.executable, "-c",
+                                   APPENDER, made.path, names, cluster.CLUSTER_ID, bufsize=0,
+                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        with program:
+            program.stdin.write(b"before\n")
+            self.assertEqual(program.stdout.readline(), b"0 1\n")
+            self.move_all()
+            program.stdin.write(b"after\n")
+            self.assertEqual(program.stdout.readline(), b"2 3\n")
 
     def test_a_node_whose_own_name_is_not_known_says_which_and_ends(self):
         self.tell_all()

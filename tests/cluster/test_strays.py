@@ -1,11 +1,12 @@
 """Old disks, copies and reused ids: nodes that must not be used, although they have the cluster's
 id and answer at an address of a file."""
 import shutil
+import time
 
 import cluster
 from changing import WAIT, Light
 from library import thole as library
-from records import run
+from records import Stream, run
 
 
 class Strays(Light):
@@ -88,6 +89,18 @@ class Clients(Strays):
         self.assertEqual(done.returncode, 4, done.stderr)
         self.assert_exit(bed.command("leader", "show"), 4)
         self.assertEqual(self.read(made), [b"first"])
+
+    @cluster.part("faults")
+    def test_a_lock_whose_command_runs_outlives_all_nodes_of_its_file(self):
+        made = self.serving(1)
+        stream = Stream(self, "lock", "-c", made.write("first.ini", made.nodes), "--lease", "600s",
+                        "job", "--", "sh", "-c", "echo mine; cat")
+        made.wait(lambda: stream.lines, "the command runs")
+        self.join(made, made.launch(2))
+        time.sleep(1)  # The command asks for the members several times a second.
+        self.assert_exit(made.member("remove", 1), 0)
+        made.forget(made[1])
+        self.assertEqual(stream.end(), (0, ""))
 
 
 if __name__ == "__main__":
