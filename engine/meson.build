@@ -87,6 +87,7 @@ program_sources = files(
   'admin/member_view.c',
   'admin/payload.c',
   'admin/query.c',
+  'admin/query_log.c',
   'admin/slow_disk.c',
   'admin/tool_disk.c',
   'config/host_watch.c',

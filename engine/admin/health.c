@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-_Static_assert(HEALTH_NOTES_MAX >= 10 * NODES_MAX + 12, "up to ten notes for each node");
+_Static_assert(HEALTH_NOTES_MAX >= 10 * NODES_MAX + 15, "up to ten notes for each node");
 
 void health_note(struct health *health, const char *format, ...)
 {
@@ -71,6 +71,11 @@ static bool is_slowed(const struct query_answer *answer)
 static bool is_posix(const struct query_answer *answer)
 {
     return answer->reachable && answer->status.posix;
+}
+
+static bool is_stray(const struct query_answer *answer)
+{
+    return answer->stray != QUERY_NO_STRAY;
 }
 
 static bool is_process_found(const struct query_answer *answer)
@@ -245,7 +250,7 @@ static void note_nodes(struct health *health,
         uint32_t id = config->nodes[i].id;
         const struct wire_status_reply *status = &answers[i].status;
         if (!answers[i].reachable) {
-            if ((voters >> id & 1) != 0) {
+            if ((voters >> id & 1) != 0 && answers[i].stray == QUERY_NO_STRAY) {
                 note_unreachable(health, id, &answers[i]);
             }
             continue;
@@ -433,7 +438,7 @@ judge_voters(struct health *health, const struct config *config, const struct qu
     health_note_mismatch(health, config, answers);
     bool explained = leader == NULL && note_lost_entries(health, config, answers);
     health_note_lost_majority(health, config, answers);
-    if (health->reachable_count == 0) {
+    if (health->reachable_count == 0 && query_select(config, answers, is_stray) == 0) {
         note_all_unreachable(health, config, answers);
     } else {
         note_nodes(health, config, answers, leader);
@@ -466,10 +471,15 @@ void health_judge(struct health *health,
         health->has_members |= answers[i].member != QUERY_UNDECIDED;
         if (answers[i].member == QUERY_UNDECIDED || answers[i].member == QUERY_VOTER) {
             voters.nodes[voters.node_count] = config->nodes[i];
-            voter_answers[voters.node_count++] = answers[i];
+            voter_answers[voters.node_count] = answers[i];
+            /* What a stray reports is not about this cluster. */
+            voter_answers[voters.node_count++].reachable &= !is_stray(&answers[i]);
         }
     }
+    health_note_strays(health, config, answers);
     judge_voters(health, &voters, voter_answers);
+    health->reachable_count +=
+        (uint32_t)__builtin_popcountll(query_select(&voters, voter_answers, is_stray));
     health_note_others(health, config, answers);
     health->healthy = health->available && health->note_count == 0;
 }

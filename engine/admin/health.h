@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define HEALTH_NOTES_MAX    172u
+#define HEALTH_NOTES_MAX    175u
 #define HEALTH_NOTE_BYTES   320u
 #define HEALTH_WARNINGS_MAX 8u
 

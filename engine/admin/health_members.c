@@ -8,6 +8,61 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+/* ---- Two logs, or two leaders. ---- */
+
+static bool has_other_log(const struct query_answer *answer)
+{
+    return (answer->reachable && answer->stray == QUERY_OTHER_LOG) || answer->is_displaced;
+}
+
+static bool has_conflict(const struct query_answer *answer)
+{
+    return answer->reachable && answer->stray == QUERY_CONFLICT;
+}
+
+static bool is_outdated_leader(const struct query_answer *answer)
+{
+    return answer->reachable && answer->stray == QUERY_OUTDATED_LEADER;
+}
+
+void health_note_strays(struct health *health,
+                        const struct config *config,
+                        const struct query_answer *answers)
+{
+    char names[HEALTH_NAMES_BYTES];
+    char others[HEALTH_NAMES_BYTES];
+    raft_set conflict = query_select(config, answers, has_conflict);
+    raft_set other_logs = query_select(config, answers, has_other_log);
+    raft_set leaders = query_select(config, answers, is_outdated_leader);
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        if (has_conflict(&answers[i])) {
+            health_note(
+                health,
+                "two logs: that of %s is not that of %s, and neither has a majority of this "
+                "file's nodes, so clients use none. Start the nodes that are missing. Format "
+                "nothing before you have compared the logs with `thole log diff`",
+                health_name_nodes(answers[i].same_log, names),
+                health_name_nodes(conflict & ~answers[i].same_log, others));
+            break;
+        }
+    }
+    if (other_logs != 0) {
+        health_note(health,
+                    "two logs: another log than the cluster's is served at this file's address of "
+                    "%s. Stop what runs there. Clients may have appended to it, so save it with "
+                    "`thole log backup` before you format it with a file that lists a member",
+                    health_name_nodes(other_logs, names));
+    }
+    if (leaders != 0) {
+        health_note(
+            health,
+            "a second leader: %s leads with members that the cluster has changed since (its "
+            "disk is an old copy, or it is cut off). Stop it, and compare its log with that "
+            "of a member with `thole log diff`",
+            health_name_nodes(leaders, names));
+    }
+}
+
 /* ---- Members that differ. ---- */
 
 /* The members that most nodes report; on a tie those of the larger cluster. 0: no node answers. */
@@ -79,10 +134,15 @@ void health_note_mismatch(struct health *health,
                     health_name_nodes(members & ~listed, names));
     }
     if (members != 0 && (listed & ~members) != 0) {
+        bool is_silent =
+            (listed & ~members & ~query_select(config, answers, query_is_reachable)) != 0;
+        const char *remedy = is_silent
+                                 ? ". Start it before you change anything: it may have another log"
+                             : health->level >= LEVEL_MEMBERS ? ". `thole member add` adds a node"
+                                                              : "";
         health->mismatch = true;
         health_note(health, "in this file, but not a member of the cluster: %s%s",
-                    health_name_nodes(listed & ~members, names),
-                    health->level >= LEVEL_MEMBERS ? ". `thole member add` adds a node" : "");
+                    health_name_nodes(listed & ~members, names), remedy);
     }
     /* Nodes that this file does not list, but that treat one of its nodes as a member. */
     for (uint32_t i = 0; i < config->node_count; i++) {
@@ -149,6 +209,25 @@ static void warn_elsewhere(struct health *health,
     }
 }
 
+/* A learner that catches up lacks records, too, but it advances. */
+static void note_learner(struct health *health,
+                         uint8_t id,
+                         const struct query_answer *learner,
+                         const struct wire_status_reply *leader)
+{
+    if ((leader->strangers >> id & 1) != 0) {
+        health_note(health,
+                    "node %u, a learner, gets no records: its log has another store id than the "
+                    "cluster expects. Run `thole member remove %u`, and add it again",
+                    id, id);
+    } else if (learner->status.leader == 0 || (learner->lags && !learner->advances)) {
+        health_note(health,
+                    "node %u, a learner, gets no records: it has %" PRIu64 " of %" PRIu64
+                    " committed entries. Check its disk, its `size`, and the network from node %u",
+                    id, learner->status.commit_index, leader->commit_index, health->leader);
+    }
+}
+
 void health_note_others(struct health *health,
                         const struct config *config,
                         const struct query_answer *answers)
@@ -156,11 +235,21 @@ void health_note_others(struct health *health,
     char names[HEALTH_NAMES_BYTES];
     raft_set learners = 0;
     raft_set outsiders = 0;
+    const struct wire_status_reply *leader = NULL;
     for (uint32_t i = 0; i < config->node_count; i++) {
+        leader = config->nodes[i].id == health->leader ? &answers[i].status : leader;
+    }
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        if (answers[i].stray != QUERY_NO_STRAY) {
+            continue;
+        }
         uint8_t id = config->nodes[i].id;
         outsiders |= answers[i].member == QUERY_OUTSIDER ? 1ull << id : 0;
         if (answers[i].member == QUERY_LEARNER && answers[i].reachable) {
             learners |= 1ull << id;
+            if (leader != NULL) {
+                note_learner(health, id, &answers[i], leader);
+            }
         } else if (answers[i].member == QUERY_LEARNER) {
             health_note(health,
                         "node %u, a learner, does not answer: start it, or remove it with `thole "

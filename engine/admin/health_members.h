@@ -6,6 +6,11 @@
 
 #include "engine/admin/health.h"
 
+/* Note the nodes that serve another log, or lead although they must not. */
+void health_note_strays(struct health *health,
+                        const struct config *config,
+                        const struct query_answer *answers);
+
 /* Note configuration files that contradict each other, or the log. */
 void health_note_mismatch(struct health *health,
                           const struct config *config,

@@ -1,12 +1,13 @@
 /* member_view.c: see member_view.h. */
 #include "engine/admin/member_view.h"
 
+#include "engine/admin/query_log.h"
 #include "engine/base/level.h"
 
 #include <string.h>
 
 #define VIEW_TIMEOUT_NS 200000000u /* For a node that has just answered. */
-#define VIEW_ROUNDS_MAX 4u         /* A node that was learned may know newer members again. */
+#define VIEW_ROUNDS_MAX 5u         /* A node that was learned may know newer members again. */
 
 const struct wire_member *member_view_find(const struct query_members *view, uint8_t id)
 {
@@ -44,12 +45,14 @@ static bool knows_more(const struct query_answer *one, const struct query_answer
                : one->status.commit_index > other->status.commit_index;
 }
 
-/* The place of the node to ask; node_count: none answers. */
-static uint32_t find_best(const struct config *config, const struct query_answer *answers)
+/* The place of the node whose list counts; node_count: none answers. */
+static uint32_t find_best(const struct query *query, const struct query_answer *answers)
 {
+    const struct config *config = query->config;
     uint32_t best = config->node_count;
     for (uint32_t i = 0; i < config->node_count; i++) {
-        if (answers[i].reachable &&
+        bool is_outdated = log_identity_standing(&query->log, config->nodes[i].id) == LOG_OUTDATED;
+        if (answers[i].reachable && answers[i].stray == QUERY_NO_STRAY && !is_outdated &&
             (best == config->node_count || knows_more(&answers[i], &answers[best]))) {
             best = i;
         }
@@ -57,21 +60,12 @@ static uint32_t find_best(const struct config *config, const struct query_answer
     return best;
 }
 
-/* The files still decide in two cases that show a mistake in one of them: a single node has begun
- * the log alone and has no other member yet, or a node outside of the members leads others. */
-static bool is_decisive(const struct query_members *view,
-                        const struct config *config,
-                        const struct query_answer *answers)
+/* The files still decide while a single node has begun the log alone and has no other member yet,
+ * because that may be a mistake in one of them. */
+static bool is_decisive(const struct query_members *view)
 {
     const struct wire_members_reply *reply = &view->reply;
-    raft_set members = reply->voters | reply->outgoing | reply->learners;
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        if (leads(&answers[i]) && answers[i].status.bootstrapped &&
-            (answers[i].status.voters & members) == 0) {
-            return false;
-        }
-    }
-    return reply->level >= LEVEL_MEMBERS && reply->bootstrapped &&
+    return view->from != 0 && reply->level >= LEVEL_MEMBERS && reply->bootstrapped &&
            (reply->count > 1 || reply->index > 1);
 }
 
@@ -116,7 +110,7 @@ adopt_members(struct config *config, struct query_answer *answers, const struct 
             node->spare = node->is_learned ? node->spare : node->address;
             node->address = wire_member_address(member);
             node->is_learned = !nic_address_equal(node->address, node->spare);
-            *answer = (struct query_answer){0};
+            *answer = (struct query_answer){.is_displaced = answer->stray == QUERY_OTHER_LOG};
             changed |= 1ull << member->id;
         }
     }
@@ -136,7 +130,7 @@ void member_view_try_spares(struct config *config, const struct query_answer ans
     for (uint32_t i = 0; i < config->node_count; i++) {
         struct config_node *node = &config->nodes[i];
         const struct nic_address spare = node->spare;
-        if (spare.port != 0 && !answers[i].reachable) {
+        if (spare.port != 0 && (!answers[i].reachable || answers[i].is_displaced)) {
             node->spare = node->address;
             node->address = spare;
             node->is_learned = !node->is_learned;
@@ -151,18 +145,21 @@ void member_view_learn(struct query *query,
                        struct query_members *view)
 {
     ASSERT(config == query->config);
+    static struct query_members lists[NODES_MAX]; /* Large. */
     *view = (struct query_members){0};
-    for (uint32_t round = 0; round < VIEW_ROUNDS_MAX; round++) {
-        uint32_t best = find_best(config, answers);
-        if (best == config->node_count || member_view_level_known(query, best) < LEVEL_MEMBERS ||
-            !query_members(query, config->nodes[best].id, 0, VIEW_TIMEOUT_NS, view) ||
-            !is_decisive(view, config, answers) ||
+    for (uint32_t round = 1;; round++) {
+        query_log_choose(query, round == 1 ? timeout_ns : 0, answers, lists);
+        uint32_t best = find_best(query, answers);
+        if (best < config->node_count) {
+            *view = lists[best];
+        }
+        if (round == VIEW_ROUNDS_MAX || !is_decisive(view) ||
             query_status_again(query, adopt_members(config, answers, view), timeout_ns, answers) ==
                 0) {
             break;
         }
     }
-    bool decides = view->from != 0 && is_decisive(view, config, answers);
+    bool decides = is_decisive(view);
     for (uint32_t i = 0; i < config->node_count; i++) {
         answers[i].member = decides ? role_of(&view->reply, config->nodes[i].id) : QUERY_UNDECIDED;
     }

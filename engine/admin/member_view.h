@@ -5,8 +5,9 @@
 
 #include "engine/admin/query.h"
 
-/* Call this after query_status(). It gets the members from the leader, or else from the node with
- * the most committed entries. view->from stays 0 if that node does not report any.
+/* Call this after query_status(). It chooses the log (query_log.h), and gets its members from the
+ * leader, or else from the node with the most committed entries. view->from stays 0 if that node
+ * does not report any.
  *
  * If the replicated configuration decides who the members are, this adds those that `config` lacks,
  * corrects the addresses of those that do not answer, asks these for their status, and sets

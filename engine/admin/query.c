@@ -28,6 +28,7 @@ int query_open(struct query *query, const struct config *config, struct fault *f
     ASSERT(config->node_count >= 1);
     ASSERT(config->node_count <= NODES_MAX);
     *query = (struct query){.config = config, .id = random_id(), .clock_ns = clock_now_ns()};
+    log_identity_init(&query->log, query_all_nodes(config));
     struct nic_address peers[NODES_MAX];
     for (uint32_t i = 0; i < config->node_count; i++) {
         peers[i] = config->nodes[i].address;
@@ -85,6 +86,7 @@ struct query_round {
     struct wire_frame reply;           /* The last one, without its payload. */
     struct query_answer *answers;      /* For WIRE_STATUS; by place in the configuration. */
     struct query_stats *stats;         /* For WIRE_STATS; likewise. */
+    struct query_members *lists;       /* For WIRE_MEMBERS; likewise. */
     struct query_sessions *sessions;   /* For WIRE_SESSIONS, sent to one node. */
     struct query_members *members;     /* For WIRE_MEMBERS, likewise. */
     struct query_positions *positions; /* For WIRE_POSITION, likewise. */
@@ -107,6 +109,7 @@ static void copy_sessions(const struct wire_frame *frame, struct query_sessions 
 static void copy_members(const struct wire_frame *frame, struct query_members *members)
 {
     members->from = frame->header.from;
+    members->sender = log_sender_of(&frame->header);
     members->reply = frame->members_reply;
     for (uint32_t i = 0; i < frame->members_reply.count; i++) {
         members->list[i] = wire_member_at(frame, i);
@@ -172,6 +175,9 @@ static void send_requests(struct query *query, const struct query_round *round)
         if (round->stats != NULL) {
             frame.stats.first = (uint16_t)round->stats[i].count;
         }
+        if (round->lists != NULL) {
+            frame.members.address_of = id;
+        }
         sends[count] = (struct nic_send){
             .to = query->config->nodes[i].address,
             .head = heads[count],
@@ -199,6 +205,10 @@ accept_reply(const struct query *query, struct query_round *round, const struct 
             round->answers[i].reachable = true;
             round->answers[i].status = frame->status_reply;
             round->answers[i].store = frame->header.from_store;
+            round->answers[i].incarnation = frame->header.from_incarnation;
+        }
+        if (round->lists != NULL) {
+            copy_members(frame, &round->lists[i]);
         }
         if (round->members != NULL) {
             copy_members(frame, round->members);
@@ -345,6 +355,20 @@ bool query_members(struct query *query,
         .members = answer,
     };
     return query_round(query, timeout_ns, &round);
+}
+
+void query_members_of(struct query *query,
+                      raft_set nodes,
+                      uint64_t timeout_ns,
+                      struct query_members answers[NODES_MAX])
+{
+    memset(answers, 0, NODES_MAX * sizeof answers[0]);
+    struct query_round round = {
+        .request = {.header = {.kind = WIRE_MEMBERS}},
+        .pending = nodes,
+        .lists = answers,
+    };
+    (void)query_round(query, timeout_ns, &round);
 }
 
 bool query_change(struct query *query,

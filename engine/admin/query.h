@@ -10,6 +10,7 @@
 #include "engine/base/fault.h"
 #include "engine/base/mem.h"
 #include "engine/config/config.h"
+#include "engine/identity/log_identity.h"
 #include "engine/wire/wire.h"
 #include "net/nic.h"
 
@@ -30,6 +31,7 @@ struct query {
     struct wire_counters counters;
     uint64_t clock_ns; /* The real time of the last query_waited_ns(), and its result. */
     uint64_t waited_ns;
+    struct log_identity log; /* Kept by member_view_learn(). */
 };
 
 /* The clock for time limits: the time since query_open(), without that in which the process was
@@ -73,6 +75,14 @@ enum query_member {
     QUERY_OUTSIDER, /* No member. */
 };
 
+/* Why a node that answers must not be used: see log_identity_strays(). */
+enum query_stray {
+    QUERY_NO_STRAY,
+    QUERY_OTHER_LOG,
+    QUERY_CONFLICT,        /* The nodes serve different logs, and none has a majority. */
+    QUERY_OUTDATED_LEADER, /* It leads under a configuration that has been replaced. */
+};
+
 /* Readers whose positions lie below some offset. */
 struct query_late_readers {
     uint32_t count;
@@ -84,7 +94,12 @@ struct query_answer {
     bool reachable;
     struct wire_status_reply status;
     uint64_t store;
+    uint64_t incarnation;
     enum query_member member; /* Set by member_view_learn(), also for an unreachable node. */
+    enum query_stray stray;   /* Likewise, as are the next two. */
+    raft_set same_log;        /* The nodes that serve the same log as this one. */
+    bool is_displaced;        /* The member runs elsewhere, and another log is served at the file's
+                                 address. */
     struct nic_address member_address; /* Replicated; port 0: not examined, or a host name. */
 
     /* Filled by examine_cluster() alone: */
@@ -95,7 +110,8 @@ struct query_answer {
     uint32_t names_max;   /* ... and how many it can remember; 0: not reported. */
     struct query_late_readers passed;     /* Of a leader: a trim has passed these, ... */
     struct query_late_readers threatened; /* ... and the retention will soon pass these. */
-    bool lags; /* Still lacks entries a while after the leader reported them as committed. */
+    bool lags;     /* Still lacks entries a while after the leader reported them as committed. */
+    bool advances; /* It has got entries during that while. */
 
     enum query_probe probe;
     long pid;       /* The process on this machine that has the node's log open; 0: none found. */
@@ -177,6 +193,7 @@ MUST_USE bool query_trim(struct query *query,
 /* The configuration that one node has reported. */
 struct query_members {
     uint8_t from; /* 0: no node has. */
+    struct log_sender sender;
     struct wire_members_reply reply;
     struct wire_member list[NODES_MAX]; /* reply.count of them. */
     char address[MEMBER_ADDRESS_BYTES]; /* Of the requested member, as typed. */
@@ -189,6 +206,13 @@ MUST_USE bool query_members(struct query *query,
                             uint8_t address_of,
                             uint64_t timeout_ns,
                             struct query_members *answer);
+
+/* Ask `nodes` for the members, and each for its own address; answers[i] belongs to
+ * config->nodes[i]. */
+void query_members_of(struct query *query,
+                      raft_set nodes,
+                      uint64_t timeout_ns,
+                      struct query_members answers[NODES_MAX]);
 
 /* Ask `node` to change the members. `address` is as typed, or "". The request may arrive twice, so
  * WIRE_CHANGE_STALE may follow a success. Returns false without a reply within QUERY_TIMEOUT_NS. */

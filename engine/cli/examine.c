@@ -36,7 +36,8 @@ static void query_again(struct query *query, raft_set nodes, struct query_answer
 
 static bool may_vote(const struct query_answer *answer)
 {
-    return answer->member == QUERY_UNDECIDED || answer->member == QUERY_VOTER;
+    return (answer->member == QUERY_UNDECIDED || answer->member == QUERY_VOTER) &&
+           answer->stray == QUERY_NO_STRAY;
 }
 
 /* The voters whose answers may change within a moment, because an election is under way: they do
@@ -248,7 +249,8 @@ static uint64_t find_committed(const struct config *config, const struct query_a
     uint64_t committed = 0;
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct wire_status_reply *status = &answers[i].status;
-        if (answers[i].reachable && status->role == WIRE_LEADER && status->term >= term) {
+        if (answers[i].reachable && may_vote(&answers[i]) && status->role == WIRE_LEADER &&
+            status->term >= term) {
             term = status->term;
             committed = status->commit_index;
         }
@@ -263,6 +265,7 @@ mark_lagging(const struct config *config, struct query_answer *answers, uint64_t
     raft_set nodes = 0;
     for (uint32_t i = 0; i < config->node_count; i++) {
         answers[i].lags = answers[i].reachable && answers[i].member != QUERY_OUTSIDER &&
+                          answers[i].stray == QUERY_NO_STRAY &&
                           answers[i].status.commit_index < committed;
         nodes |= answers[i].lags ? 1ull << config->nodes[i].id : 0;
     }
@@ -277,9 +280,16 @@ static void find_lagging(struct query *query, struct query_answer *answers)
     uint64_t committed = find_committed(config, answers);
     uint64_t end_ns = query_waited_ns(query) + EXAMINE_LAG_NS + 2 * config->heartbeat_ns;
     raft_set behind = mark_lagging(config, answers, committed);
+    uint64_t durable_before[NODES_MAX] = {0};
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        durable_before[i] = answers[i].status.durable_index;
+    }
     while (behind != 0 && query_waited_ns(query) < end_ns) {
         query_again(query, behind, answers);
         behind = mark_lagging(config, answers, committed);
+    }
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        answers[i].advances = answers[i].status.durable_index > durable_before[i];
     }
 }
 

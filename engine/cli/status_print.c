@@ -54,6 +54,10 @@ static void print_node(const struct config_node *node,
                answer->member == QUERY_OUTSIDER ? "not a member" : "no answer");
         return;
     }
+    if (answer->stray == QUERY_OTHER_LOG) {
+        printf("%4u  %-21s  serves another log\n", node->id, address);
+        return;
+    }
     const struct wire_status_reply *status = &answer->status;
     char used[8] = "-";
     if (answer->facts.known) {

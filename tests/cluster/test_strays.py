@@ -103,5 +103,38 @@ class Clients(Strays):
         self.assertEqual(stream.end(), (0, ""))
 
 
+class Commands(Strays):
+    @cluster.part("commands")
+    def test_commands_use_the_log_of_the_majority_and_check_names_the_other(self):
+        made, stray = self.removed_stray()
+        for _ in range(10):  # So that the stray has the highest term.
+            stray.kill()
+            stray.start()
+        self.assert_exit(made.command("position", "billing", 1), 0)
+        self.assertNotIn("billing", made.command("position", path=stray.path).stdout)
+        done = made.command("check")
+        self.assertEqual(done.returncode, 1)
+        self.assertRegex(done.stdout, "two logs: .* node 4")
+        path = made.write("two.ini", [made[1], stray])
+        self.assertRegex(made.command("check", path=path).stdout, "two logs: .*node 1 .*node 4")
+        self.assert_exit(made.command("leader", "show", path=path), 4)
+        stray.stop()
+        self.assert_exit(made.command("check", "--wait", WAIT), 0)
+
+    @cluster.part("commands")
+    def test_check_fails_on_a_learner_that_was_formatted_anew(self):
+        made = self.serving()
+        learner = made.launch(4)
+        self.assert_exit(made.member("add", learner.argument), 0)
+        self.append(made, [b"first"])
+        self.assertEqual(self.read(made, "--node", 4), [b"first"])
+        self.assert_exit(made.command("check", "--wait", WAIT), 0)
+        learner.kill()
+        made.prepare(learner).start()
+        done = made.command("check")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("node 4", done.stdout)
+
+
 if __name__ == "__main__":
     cluster.main()

@@ -63,12 +63,40 @@ static void node_of_the_file_that_is_no_member_is_only_a_warning(void **state)
 {
     (void)state;
     begin(4, QUERY_OUTSIDER);
-    answers[3].status.role = WIRE_LEADER; /* Of a log of its own. */
+    answers[3].status.role = WIRE_CANDIDATE;
     answers[3].status.term = 9;
     assert_healthy_with_warning("not a member of the cluster: node 4");
     assert_int_equal(health.leader, 1);
     answers[3].reachable = false;
     assert_healthy_with_warning("not a member of the cluster: node 4");
+}
+
+static void stray_is_a_note_and_never_the_leader(void **state)
+{
+    (void)state;
+    const enum query_stray strays[] = {QUERY_OTHER_LOG, QUERY_OUTDATED_LEADER};
+    for (uint32_t place = 2; place <= 3; place++) { /* A voter, and a node that is no member. */
+        for (uint32_t i = 0; i < sizeof strays / sizeof strays[0]; i++) {
+            begin(4, QUERY_OUTSIDER);
+            answers[place].stray = strays[i];
+            answers[place].status.role = WIRE_LEADER;
+            answers[place].status.term = 9;
+            assert_available_with_note(place == 2 ? "node 3" : "node 4");
+            assert_int_equal(health.leader, 1);
+        }
+    }
+}
+
+static void learner_that_lags_is_a_note_unless_it_advances(void **state)
+{
+    (void)state;
+    begin(4, QUERY_LEARNER);
+    answers[3].lags = true;
+    assert_available_with_note("node 4");
+    answers[3].advances = true;
+    assert_healthy_with_warning("node 4");
+    answers[0].status.strangers = 1u << 4;
+    assert_available_with_note("thole member remove 4");
 }
 
 static void member_that_the_file_lacks_or_misplaces_is_only_a_warning(void **state)
@@ -139,6 +167,8 @@ static void all_warnings_at_once_fit_into_the_line(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(stray_is_a_note_and_never_the_leader),
+        cmocka_unit_test(learner_that_lags_is_a_note_unless_it_advances),
         cmocka_unit_test(learner_is_a_warning_and_a_silent_one_a_note),
         cmocka_unit_test(node_of_the_file_that_is_no_member_is_only_a_warning),
         cmocka_unit_test(member_that_the_file_lacks_or_misplaces_is_only_a_warning),
