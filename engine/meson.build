@@ -48,6 +48,7 @@ engine_sources = files(
   'replica/member_change.c',
   'replica/member_list.c',
   'replica/open.c',
+  'replica/own_log.c',
   'replica/peer_query.c',
   'replica/peers.c',
   'replica/proposals.c',

@@ -14,6 +14,7 @@
 #ifndef STORAGE_LAYOUT_H
 #define STORAGE_LAYOUT_H
 
+#include "engine/base/kept_members.h"
 #include "engine/base/level.h"
 #include "engine/base/limits.h"
 
@@ -72,8 +73,9 @@ struct superblock {
     uint64_t threshold_term; /* See hard_state.vote_threshold. */
     uint64_t threshold_index;
     uint64_t start_incomplete; /* 1: see wal_trim_incomplete(). Version 0.1.0 writes 0. */
+    struct kept_members members;
 };
-_Static_assert(sizeof(struct superblock) == 176, "no padding in the superblock");
+_Static_assert(sizeof(struct superblock) == 480, "no padding in the superblock");
 
 /* Says that everything below `position` was durable. */
 struct watermark {

@@ -61,6 +61,8 @@ static void recovery_init(struct recovery *found, const struct superblock *super
     found->start.last.term = superblock->start_term;
     found->start.last.index = superblock->start_index;
     found->start.offset = superblock->start_offset;
+    found->members = superblock->members;
+    found->version = superblock->version;
     found->start_incomplete = superblock->start_incomplete != 0;
     found->ring_bytes = superblock->ring_bytes;
     found->segment_bytes = superblock->segment_bytes;

@@ -14,6 +14,7 @@
 #include "engine/base/entry_id.h"
 #include "engine/base/fault.h"
 #include "engine/base/hard_state.h"
+#include "engine/base/kept_members.h"
 #include "storage/disk.h"
 
 #include <stdbool.h>
@@ -46,6 +47,8 @@ struct recovery {
     uint64_t store;
     uint64_t incarnation;
     struct hard_state hard; /* With the vote threshold of an earlier loss, if there was one. */
+    struct kept_members members;
+    uint16_t version;
     uint64_t epoch;
     uint64_t truncate_position;
     struct entry_id truncate_last;

@@ -62,6 +62,15 @@ void superblock_encode(const struct superblock *superblock, uint8_t *page)
     layout_page_seal(page, &sealed, sizeof sealed);
 }
 
+static bool members_plausible(const struct kept_members *kept)
+{
+    bool is_plausible = kept->is_superseded <= 1;
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        is_plausible = is_plausible && kept->members[i].id <= NODE_ID_MAX;
+    }
+    return is_plausible;
+}
+
 /* Whether the numbers of a copy with a valid CRC are consistent. */
 static bool superblock_plausible(const struct superblock *superblock)
 {
@@ -74,8 +83,9 @@ static bool superblock_plausible(const struct superblock *superblock)
                              superblock->threshold_term | superblock->threshold_index;
     return superblock->node >= 1 && superblock->node <= NODE_ID_MAX &&
            superblock->bootstrapped <= 1 && superblock->start_incomplete <= 1 &&
-           superblock->vote <= NODE_ID_MAX && positions % PAGE_BYTES == 0 &&
-           positions < LAYOUT_POSITION_LIMIT && numbers < LAYOUT_POSITION_LIMIT &&
+           members_plausible(&superblock->members) && superblock->vote <= NODE_ID_MAX &&
+           positions % PAGE_BYTES == 0 && positions < LAYOUT_POSITION_LIMIT &&
+           numbers < LAYOUT_POSITION_LIMIT &&
            superblock->truncate_position <= superblock->start_position + superblock->ring_bytes &&
            geometry_init(&geometry, superblock->ring_bytes, superblock->segment_bytes,
                          superblock->window_bytes);

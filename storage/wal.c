@@ -220,6 +220,7 @@ int wal_open(struct wal *wal,
     wal->durable_last = found->last;
     wal->recorded_position = found->end_position;
     wal->want_version = wal->current.version;
+    wal->members = wal->current.members;
     wal->open = true;
     return 0;
 }
@@ -302,7 +303,7 @@ bool wal_write(struct wal *wal, const struct wal_write *write)
     bool truncation_blocks =
         wal->truncating || (wal->want_truncate && end > wal->truncate_position);
     if (wal->failed != 0 || truncation_blocks || version_is_pending(wal) ||
-        wal->flight_tail - wal->flight_head == WRITES_MAX ||
+        members_are_pending(wal) || wal->flight_tail - wal->flight_head == WRITES_MAX ||
         end - wal->durable_position > wal->geometry.window_bytes ||
         end > wal->current.start_position + wal->geometry.ring_bytes ||
         wal_read_is_in_place(wal, write->position, write->byte_count)) {
@@ -337,6 +338,13 @@ void wal_set_hard_state(struct wal *wal, const struct hard_state *hard)
     ASSERT(hard->vote_threshold.term <= hard->term);
     wal->hard = *hard;
     wal->want_hard_state = true;
+}
+
+void wal_set_members(struct wal *wal, const struct kept_members *members)
+{
+    ASSERT(wal->open);
+    wal->want_members = wal->want_members || memcmp(&wal->members, members, sizeof *members) != 0;
+    wal->members = *members;
 }
 
 void wal_set_feature_level(struct wal *wal, uint32_t level)

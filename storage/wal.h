@@ -12,7 +12,8 @@
  *     update counts when both copies are durable. The start moves to a boundary only when both
  *     copies of its snapshot are durable; wal_install() has an order of its own.
  *   - A truncation begins only when everything below it is durable and no log write is in flight.
- *   - No entry is written before the superblock has the version of its feature level.
+ *   - No entry is written before the superblock has the version of its feature level, and the
+ *     voters of the last configuration.
  *   - A position is overwritten only after the superblock durably has a start above it.
  *   - A repair writes one page that is durable and committed. None begins while a truncation or a
  *     new start is requested or under way, and neither of these begins while a repair is in
@@ -111,14 +112,18 @@ uint8_t *wal_recover_buffer(struct wal *wal);
  * wal_hard_durable().entry_term.
  *
  * Returns false if nothing was queued: too much is in flight, the ring has no free space there, the
- * superblock lacks the version of the feature level, or a truncation is under way. Entries below a
- * requested truncation are still accepted. Try again after polling, unless wal_failed(): after a
- * failed write it returns false for ever.
+ * superblock lacks the version of the feature level or the voters, or a truncation is under way.
+ * Entries below a requested truncation are still accepted. Try again after polling, unless
+ * wal_failed(): after a failed write it returns false for ever.
  */
 MUST_USE bool wal_write(struct wal *wal, const struct wal_write *write);
 
 /* Request a hard state, no lower than the durable one. A later request replaces an earlier one. */
 void wal_set_hard_state(struct wal *wal, const struct hard_state *hard);
+
+/* Keep these members in the superblock. Entries wait until another index or other voters are there.
+ */
+void wal_set_members(struct wal *wal, const struct kept_members *members);
 
 /* Allow entries of this feature level (engine/base/level.h). None is written before the superblock
  * has the version of that level. A lower level than before changes nothing. */

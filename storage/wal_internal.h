@@ -81,11 +81,13 @@ struct wal {
     bool truncating; /* `next` has a truncation. */
     /* Requested for the next update. */
     bool want_hard_state;
+    bool want_members;
     bool want_truncate;
     bool want_start;
     bool want_install;     /* Truncation and start at `start`, wherever the log ends. */
     uint16_t want_version; /* At least the durable one. */
     struct hard_state hard;
+    struct kept_members members;
     struct entry_id truncate_keep;
     uint64_t truncate_position;
     struct log_start start;
@@ -164,11 +166,18 @@ static inline bool version_is_pending(const struct wal *wal)
     return UNLIKELY(wal->want_version > wal->current.version);
 }
 
+/* The same for the members that they name. */
+static inline bool members_are_pending(const struct wal *wal)
+{
+    return UNLIKELY(wal->members.index != wal->current.members.index ||
+                    wal->members.voters != wal->current.members.voters);
+}
+
 /* Whether the next superblock may differ from the current one. */
 static inline bool update_is_wanted(const struct wal *wal)
 {
     return wal->want_hard_state || wal->want_truncate || wal->want_start || wal->want_install ||
-           version_is_pending(wal);
+           wal->want_members || version_is_pending(wal);
 }
 
 /* Whether wal_install() was called, and the durable superblock still has the old log. */
@@ -182,7 +191,7 @@ static inline bool install_is_pending(const struct wal *wal)
 static inline bool log_is_quiet(const struct wal *wal)
 {
     return flights_none(wal) && !wal->updating && !wal->want_hard_state && !wal->want_truncate &&
-           !wal->want_start && !version_is_pending(wal);
+           !wal->want_start && !wal->want_members && !version_is_pending(wal);
 }
 
 /* Queue one request. `buffer` must not change until it has ended. */

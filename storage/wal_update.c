@@ -50,6 +50,8 @@ void wal_update_begin(struct wal *wal)
         superblock_set_hard_state(&wal->next, &wal->hard);
         wal->want_hard_state = false;
     }
+    wal->next.members = wal->members;
+    wal->want_members = false;
     if (wal->want_install || truncate_may_begin(wal)) {
         wal->next.epoch++;
         wal->next.truncate_position = wal->truncate_position;

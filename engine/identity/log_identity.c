@@ -19,6 +19,21 @@ void log_identity_init(struct log_identity *identity, raft_set listed)
 
 /* ---- Claims. ---- */
 
+struct log_claim log_claim_of(struct log_sender sender, const struct wire_members_reply *reply)
+{
+    return (struct log_claim){
+        .store = sender.store,
+        .incarnation = sender.incarnation,
+        .log_id = reply->log_id,
+        .index = reply->level >= LEVEL_MEMBERS ? reply->index : 0,
+        .voters = reply->voters,
+        /* A node with an empty log only repeats what another one has reported. */
+        .has_log = reply->count > 0 && reply->bootstrapped && !reply->empty,
+        .committed = reply->committed,
+        .leads = reply->leader == sender.node,
+    };
+}
+
 static bool is_answering(const struct log_claim *claim)
 {
     return claim->store != 0 && claim->silent_ns < IDENTITY_PATIENCE_NS;
@@ -269,20 +284,10 @@ bool log_identity_report(struct log_identity *identity, const struct log_report 
 {
     const struct wire_members_reply *reply = report->reply;
     uint8_t node = report->sender.node;
-    bool has_list = reply->count > 0 && reply->bootstrapped;
-    const struct log_claim claim = {
-        .store = report->sender.store,
-        .incarnation = report->sender.incarnation,
-        .log_id = reply->log_id,
-        .index = reply->level >= LEVEL_MEMBERS ? reply->index : 0,
-        .voters = reply->voters,
-        .has_log = has_list && !reply->empty,
-        .committed = reply->committed,
-        .leads = reply->leader == node,
-    };
+    const struct log_claim claim = log_claim_of(report->sender, reply);
     note_claim(identity, node, &claim);
     if (identity->number == 0) {
-        return has_list && find_candidates(identity) == 0;
+        return reply->count > 0 && reply->bootstrapped && find_candidates(identity) == 0;
     }
     /* An uncommitted configuration may be truncated. A lower index shows that if it comes from the
      * leader, or from a follower of a leader that the list lacks. */

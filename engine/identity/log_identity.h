@@ -85,6 +85,9 @@ static inline struct log_sender log_sender_of(const struct wire_header *header)
     return (struct log_sender){header->from, header->from_store, header->from_incarnation};
 }
 
+/* What a MEMBERS_REPLY claims. Nodes judge the replies of other nodes by this, too. */
+struct log_claim log_claim_of(struct log_sender sender, const struct wire_members_reply *reply);
+
 void log_identity_init(struct log_identity *identity, raft_set listed);
 
 /* Note the claim of a node. Returns whether the caller should use the members in the report: they

@@ -154,6 +154,12 @@ static uint32_t level_at(const struct replicated_state *replicated, uint64_t ind
     return configuration_level(&configuration_at(replicated, index)->core);
 }
 
+const struct configuration *
+replicated_configuration_applied(const struct replicated_state *replicated)
+{
+    return configuration_at(replicated, replicated->applied_index);
+}
+
 uint32_t replicated_level(const struct replicated_state *replicated)
 {
     return level_at(replicated, replicated->applied_index);

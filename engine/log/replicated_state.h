@@ -152,6 +152,10 @@ const struct configuration *replicated_configuration(const struct replicated_sta
 const struct configuration *
 replicated_configuration_before(const struct replicated_state *replicated);
 
+/* The last one that is known to be committed. */
+const struct configuration *
+replicated_configuration_applied(const struct replicated_state *replicated);
+
 /* The feature level in force, which is that of the last committed configuration
  * (engine/base/level.h). */
 uint32_t replicated_level(const struct replicated_state *replicated);

@@ -74,6 +74,7 @@ struct node {
     bool has_threshold; /* The replica has a vote threshold. */
     bool is_waiting;    /* As reported last, like `is_removed`; see struct replica_status. */
     bool is_removed;
+    bool is_superseded;
     uint64_t snapshots_reported;
     struct replica_dispute dispute; /* As reported last. */
     _Atomic bool repairing;         /* The log is damaged, and the node does not serve yet. */

@@ -201,6 +201,17 @@ static void report_waiting(const struct node *node)
 
 static void watch_membership(struct node *node, const struct replica_status *status)
 {
+    if (UNLIKELY(status->is_superseded) && !node->is_superseded) {
+        node->is_superseded = true;
+        fprintf(
+            node->out,
+            "node %u runs on an old copy of its disk: it is the only voter there, but other nodes "
+            "have later members of this log. It neither leads nor follows any more. What it has "
+            "acknowledged since it started on that copy is not in the cluster's log. Stop it, save "
+            "its log with `thole log backup`, format it with a file that lists a member, and admit "
+            "it with `thole member replace`\n",
+            status->id);
+    }
     if (LIKELY(status->is_waiting == node->is_waiting && status->is_removed == node->is_removed)) {
         return;
     }

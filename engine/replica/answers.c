@@ -86,8 +86,9 @@ static uint8_t smallest_log(const struct replica *r)
  * repeats it with every heartbeat. */
 static bool is_diverged(const struct replica *r)
 {
-    return r->violation_ns != 0 &&
-           r->context.now_ns - r->violation_ns <= 2 * r->config.election_max_ns;
+    return r->kept.is_superseded != 0 ||
+           (r->violation_ns != 0 &&
+            r->context.now_ns - r->violation_ns <= 2 * r->config.election_max_ns);
 }
 
 /* This is no log or client work, so an idle node that is monitored stays idle. */

@@ -8,6 +8,7 @@
  * - the nodes of its file, while its log is empty and one of them has a log. It then joins that
  *   cluster instead of beginning one.
  * - all nodes, when it has had no leader for long. It may have been removed.
+ * - all other nodes, and each that sends to it, while it is the only voter (own_log.c).
  * - a silent peer at each of its addresses, if these differ.
  *
  * A report counts only if it is of the same log. It changes whom this node hears, and never which
@@ -44,7 +45,8 @@ static void ask(struct replica *r, uint8_t node, struct nic_address address)
 void replica_discover(struct replica *r, uint8_t node, struct nic_address address)
 {
     uint64_t *query_ns = &r->discovery.query_ns[node];
-    bool is_needed = r->context.leader == RAFT_NO_NODE || has_empty_log(r);
+    bool is_needed =
+        r->context.leader == RAFT_NO_NODE || has_empty_log(r) || (r->opened && replica_is_alone(r));
     if (is_needed && r->context.now_ns >= *query_ns && replica_level_newest(r) >= LEVEL_MEMBERS) {
         *query_ns = r->context.now_ns + 2 * r->config.heartbeat_ns;
         ask(r, node, address);
@@ -120,10 +122,17 @@ uint32_t replica_discovery_poll(struct replica *r)
     discovery->round_ns = r->context.now_ns + r->config.election_min_ns / 2;
     discovery->led_ns = r->context.leader != RAFT_NO_NODE ? r->context.now_ns : discovery->led_ns;
     expire_report(r);
+    if (r->opened) {
+        replica_keep_members(r);
+    }
     if (replica_level_newest(r) < LEVEL_MEMBERS || (r->opened && raft_is_removed(r->raft))) {
         return 0;
     }
     bool lost = is_lost(r);
+    if (r->opened && r->context.now_ns >= discovery->alone_ns && replica_is_alone(r)) {
+        discovery->alone_ns = r->context.now_ns + IDENTITY_PATIENCE_NS;
+        lost = true; /* It may be, on an old disk. */
+    }
     raft_set nodes =
         lost ? replica_listed_nodes(r) | configuration_members(&discovery->report.configuration)
              : 0;
@@ -138,11 +147,11 @@ uint32_t replica_discovery_poll(struct replica *r)
     return count;
 }
 
-/* A log that is damaged in its first entry knows nothing but its own store id. */
+/* A log that is damaged in its first entry may know nothing but its own store id. */
 static bool
 is_same_log(const struct replica *r, uint64_t log_id, const struct raft_configuration *reported)
 {
-    uint64_t own_id = r->begun ? replicated_configuration(&r->replicated)->log_id : 0;
+    uint64_t own_id = replica_log_id(r);
     if (own_id != 0 || has_empty_log(r)) {
         return own_id == 0 || own_id == log_id;
     }
@@ -171,12 +180,15 @@ static void receive_report(struct replica *r, const struct wire_frame *reply)
     struct raft_report report = {.sender = {reply->header.from, reply->header.from_store},
                                  .committed = members->committed};
     wire_members_configuration(reply, &report.configuration);
-    /* Nodes with empty logs would confirm a report to each other for ever. */
-    if (members->count == 0 || members->empty || !members->bootstrapped ||
-        members->level < LEVEL_MEMBERS || !is_same_log(r, members->log_id, &report.configuration)) {
+    const struct log_claim claim = log_claim_of(log_sender_of(&reply->header), members);
+    if (!claim.has_log || members->level < LEVEL_MEMBERS ||
+        !is_same_log(r, claim.log_id, &report.configuration)) {
         return;
     }
-    if (!accept_report(r, &report)) {
+    if (r->opened) {
+        replica_check_superseded(r, &claim, members->voters | members->outgoing);
+    }
+    if ((r->opened && r->kept.is_superseded != 0) || !accept_report(r, &report)) {
         return;
     }
     r->discovery.report = report;

@@ -1,8 +1,8 @@
 /* health.c: whether this node may lead.
  *
  * It must not lead while its disk stalls, while its log lacks client sessions or is too small for
- * them, while other nodes dispute that it is a cluster of its own, or while it joins a cluster that
- * began without it (rule B8, design D11).
+ * them, while other nodes or its superblock dispute that it is a cluster of its own, or while it
+ * joins a cluster that began without it (rule B8, design D11).
  */
 #include "engine/replica/internal.h"
 
@@ -66,6 +66,10 @@ void replica_watch_health(struct replica *r)
     /* From LEVEL_MEMBERS on a claimed node leads, so that the others can be added. */
     r->context.claimed = replica_is_claimed(r);
     bool is_disputed = r->context.claimed && replicated_last_level(&r->replicated) < LEVEL_MEMBERS;
+    if (UNLIKELY(r->kept.is_superseded != 0 || replica_has_lost_voters(r))) {
+        r->context.claimed = true;
+        is_disputed = true;
+    }
     bool unfit = stalled || has_unfit_log(r) || is_disputed || replica_joins_late(r);
     if (unfit != r->unfit) {
         r->unfit = unfit;

@@ -4,6 +4,7 @@
 #ifndef ENGINE_REPLICA_INTERNAL_H
 #define ENGINE_REPLICA_INTERNAL_H
 
+#include "engine/identity/log_identity.h"
 #include "engine/log/log.h"
 #include "engine/log/replicated_state.h"
 #include "engine/log/retention.h"
@@ -84,6 +85,7 @@ struct discovery {
     uint64_t reported_ns;      /* When a node last confirmed that the cluster exists; 0: never. */
     uint64_t led_ns;           /* When this node last knew a leader, or started. */
     uint64_t round_ns;         /* When the next round of queries is due. */
+    uint64_t alone_ns;         /* When the only voter asks the other nodes next. */
     uint64_t query_ns[NODE_ID_MAX + 1]; /* When an unknown sender may be queried again. */
 };
 
@@ -191,6 +193,7 @@ struct replica {
     uint64_t readdress_ns;  /* When a leader next compares these with its file. */
     bool started_elsewhere; /* This node's log had another address for it than its file. */
     struct discovery discovery;
+    struct kept_members kept; /* As in the superblock, or requested there; see own_log.c. */
     uint64_t peer_incarnations[NODE_ID_MAX + 1]; /* The highest seen of the store below. */
     uint64_t peer_stores[NODE_ID_MAX + 1];
     raft_set other_stores; /* Peers whose last frame had another store id than the configuration. */
@@ -337,6 +340,24 @@ void replica_discovery_receive(struct replica *r,
                                struct nic_address from);
 /* The accepted report, if it is newer than the last configuration of the log; else NULL. */
 const struct raft_report *replica_newer_report(const struct replica *r);
+
+/* own_log.c */
+
+/* The id of this node's log; 0: not known. */
+uint64_t replica_log_id(const struct replica *r);
+/* Whether the last configuration of the open log makes this node the only voter. */
+bool replica_is_alone(const struct replica *r);
+/* Whether that is only because the log has lost a committed configuration. */
+bool replica_has_lost_voters(const struct replica *r);
+/* Another node claims a log with these voters. */
+void replica_check_superseded(struct replica *r, const struct log_claim *claim, raft_set voters);
+/* Call this when the last configuration has changed, or may have been committed. */
+void replica_keep_members(struct replica *r);
+/* Whether the log that was just read may give up durable entries. 0, or -EINVAL with `fault` set.
+ */
+MUST_USE int replica_check_discard(const struct replica *r, struct fault *fault);
+/* While the log is damaged: whether a configuration of this log names the node and its store. */
+bool replica_repairs_from(const struct replica *r, struct raft_member node);
 
 /* member_list.c */
 void replica_answer_members(struct replica *r,

@@ -191,17 +191,7 @@ static int check_discard(struct replica *r, struct fault *fault)
         .visitor = &visitor,
     };
     int result = recover(r->disk, &config, &r->found, fault);
-    if (result != 0 || !r->begun) {
-        return result;
-    }
-    const struct raft_configuration *last = &replicated_configuration(&r->replicated)->core;
-    if ((last->voters | last->outgoing) != set_of(r->config.self)) {
-        fault_set(fault, FAULT_USAGE,
-                  "--discard-damaged is only for a cluster of one node, and this log names other "
-                  "voters. Start without it: the node gets the damaged entries from them");
-        return -EINVAL;
-    }
-    return 0;
+    return result != 0 ? result : replica_check_discard(r, fault);
 }
 
 int replica_log_open(struct replica *r, enum wal_accept accept, struct fault *fault)
@@ -209,6 +199,7 @@ int replica_log_open(struct replica *r, enum wal_accept accept, struct fault *fa
     ASSERT(!r->opened);
     const struct recover_visitor visitor = begin_visit(r);
     int result = wal_open(r->wal, accept, &visitor, &r->found, fault);
+    r->kept = r->found.members;
     if (result != 0) {
         return result;
     }

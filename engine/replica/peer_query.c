@@ -1,8 +1,9 @@
 /* peer_query.c: requests that a replica sends to other nodes as a client would.
  *
  * Nodes of every version answer STATUS and STATS. Such a reply must come from an address of the
- * peer that it names. bootstrap.c, full_log.c, log_sizes.c and feature_level.c use these replies,
- * and discovery.c those to MEMBERS.
+ * peer that it names, and except at the first start from the store that the log has for it.
+ * bootstrap.c, full_log.c, log_sizes.c and feature_level.c use these replies, and discovery.c those
+ * to MEMBERS.
  */
 #include "engine/replica/internal.h"
 
@@ -68,13 +69,18 @@ bool replica_query_receive(struct replica *r, const struct nic_frame *received)
         !nic_address_equal(r->addresses[peer].current, received->from)) {
         return true;
     }
+    const struct raft_member sender = {peer, frame.header.from_store};
+    bool is_member = raft_is_member(r->raft, sender) || raft_hears(r->raft, sender);
     if (frame.header.kind == WIRE_STATUS_REPLY) {
         replica_bootstrap_receive(r, peer, &frame.status_reply);
-        replica_full_receive(r, &frame);
-    } else {
+    }
+    if (!is_member) {
+        return true;
+    }
+    if (frame.header.kind == WIRE_STATS_REPLY) {
         replica_level_receive(r, &frame);
         replica_sizes_receive(r, &frame);
-        replica_full_receive(r, &frame);
     }
+    replica_full_receive(r, &frame);
     return true;
 }

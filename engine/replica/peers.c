@@ -247,19 +247,45 @@ static void set_peers(struct replica *r, raft_set members, raft_set learners)
     }
 }
 
+/* Damage may hide the entries that have added or moved these nodes. */
+static raft_set use_kept_members(struct replica *r)
+{
+    raft_set nodes = 0;
+    for (uint32_t i = 0; i < NODES_MAX && r->kept.members[i].id != 0; i++) {
+        const struct kept_member *member = &r->kept.members[i];
+        struct node_addresses *addresses = &r->addresses[member->id];
+        if (addresses->reported.port == 0) {
+            addresses->reported = (struct nic_address){member->ipv4, member->port};
+        }
+        if (addresses->current.port == 0) {
+            use_address(r, (uint8_t)member->id, addresses->reported);
+        }
+        nodes |= set_of((uint8_t)member->id);
+    }
+    return nodes;
+}
+
 void replica_peers_update(struct replica *r)
 {
     update_addresses(r);
+    if (r->opened) {
+        replica_keep_members(r);
+    }
     const struct raft_report *report = replica_newer_report(r);
+    /* A damaged log may have lost newer configurations. */
+    raft_set helpers = r->opened ? 0
+                                 : replica_listed_nodes(r) |
+                                       (recover_is_whole(&r->found) ? 0 : use_kept_members(r));
     if (r->opened && r->log.last.index == 0) {
         set_peers(r, replica_listed_nodes(r), 0);
     } else if (report != NULL) {
         set_peers(r, configuration_members(&report->configuration), report->configuration.learners);
     } else if (r->begun) {
-        /* A damaged log may have lost newer configurations, so the nodes of the file may help. */
         const struct raft_configuration *last = &replicated_configuration(&r->replicated)->core;
-        set_peers(r, configuration_members(last) | (r->opened ? 0 : replica_listed_nodes(r)),
-                  last->learners);
+        set_peers(r, configuration_members(last) | helpers,
+                  r->opened ? last->learners : last->learners & ~r->kept.voters);
+    } else {
+        set_peers(r, helpers, 0);
     }
 }
 

@@ -117,9 +117,13 @@ bool replica_decode(struct replica *r, const struct nic_frame *received, struct 
     return known;
 }
 
-/* A reply to the scrubber. */
-static void receive_repair(struct replica *r, const struct wire_frame *frame)
+/* A reply to the scrubber. Another log may have an entry of the same term and index. */
+static void receive_repair(struct replica *r, const struct wire_frame *frame, bool is_heard)
 {
+    if (!is_heard) {
+        r->counters.frames_dropped++;
+        return;
+    }
     r->scrub.disk = wal_scan_log(r->wal);
     if (frame->header.kind == WIRE_REPAIR_ENTRY) {
         scrub_receive(&r->scrub, &r->context, frame);
@@ -145,6 +149,10 @@ static void receive_stream(struct replica *r, const struct wire_frame *frame, bo
 static void
 receive_from_node(struct replica *r, const struct wire_frame *frame, struct nic_address from)
 {
+    if (UNLIKELY(r->kept.is_superseded != 0)) {
+        r->counters.frames_dropped++;
+        return;
+    }
     bool is_heard = note_peer(r, &frame->header, from);
     switch (frame->header.kind) {
     case WIRE_ACK:
@@ -160,10 +168,13 @@ receive_from_node(struct replica *r, const struct wire_frame *frame, struct nic_
         break;
     case WIRE_REPAIR_ENTRY:
     case WIRE_REPAIR_REPLY:
-        receive_repair(r, frame);
+        receive_repair(r, frame, is_heard);
         break;
     default:
         ASSERT(frame->header.kind <= WIRE_TIMEOUT_NOW);
+        if (replica_is_alone(r)) { /* Its learners send no such frames. */
+            replica_discover(r, frame->header.from, from);
+        }
         step_message(r, &frame->message);
     }
 }

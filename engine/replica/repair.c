@@ -104,6 +104,14 @@ static void receive(struct replica *r, const struct nic_frame *received)
     if (replica_query_receive(r, received) || !replica_decode(r, received, &frame)) {
         return;
     }
+    /* Another log may have an entry of the same term and index. */
+    bool is_reply =
+        frame.header.kind == WIRE_REPAIR_ENTRY || frame.header.kind == WIRE_REPAIR_REPLY;
+    if (is_reply && !replica_repairs_from(
+                        r, (struct raft_member){frame.header.from, frame.header.from_store})) {
+        r->counters.frames_dropped++;
+        return;
+    }
     switch (frame.header.kind) {
     case WIRE_REPAIR_REQUEST:
         repair_answer(&r->repair, &r->context, &frame, received->from);

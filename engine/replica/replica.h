@@ -91,8 +91,9 @@ struct replica_status {
     bool accepts_proposals;
     bool is_waiting; /* Its log is empty, and the cluster that it has found lacks it. */
     bool is_removed;
-    uint32_t level; /* The feature level in force; 0: unknown during a repair of the log. */
-    int failed;     /* 0, or the negative errno of the disk: the replica has stopped. */
+    bool is_superseded; /* It was the only voter, and its log has later voters on other nodes. */
+    uint32_t level;     /* The feature level in force; 0: unknown during a repair of the log. */
+    int failed;         /* 0, or the negative errno of the disk: the replica has stopped. */
 };
 
 /* What replica_create() allocates from `mem`. Nothing is allocated later. */

@@ -45,6 +45,7 @@ void replica_status(const struct replica *r, struct replica_status *status)
         .accepts_proposals = raft_accepts_proposals(r->raft),
         .is_waiting = is_waiting(r),
         .is_removed = raft_is_removed(r->raft),
+        .is_superseded = r->kept.is_superseded != 0,
         .level = replicated_level(&r->replicated),
         .vote_threshold = raft_vote_threshold(r->raft),
         .failed = r->failed,

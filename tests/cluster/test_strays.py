@@ -5,7 +5,9 @@ import time
 
 import cluster
 from changing import WAIT, Light
+from cluster import thole
 from library import thole as library
+from logfile import LogFile, dump
 from records import Stream, run
 
 
@@ -134,6 +136,82 @@ class Commands(Strays):
         done = made.command("check")
         self.assertEqual(done.returncode, 1)
         self.assertIn("node 4", done.stdout)
+
+
+class Founder(Strays):
+    """Node 1 began the log alone, and its file still lists only itself."""
+
+    def setUp(self):
+        super().setUp()
+        self.made = self.serving(1)
+        self.founder = self.made[1]
+        self.append(self.made, [b"early"])
+
+    def grow(self):
+        for number in 2, 3:
+            self.join(self.made, self.made.launch(number))
+        self.append(self.made, [b"later"])
+        self.made.wait_healthy()
+
+    def damage(self, kind):
+        """Damage the first entry of this kind in the log of node 1."""
+        self.founder.stop()
+        entry = next(entry for entry in dump(self.founder.data)[0] if entry["kind"] == kind)
+        LogFile(self.founder.data).flip(entry["position"] + 200)
+
+    @cluster.part("faults")
+    def test_it_repairs_from_members_that_the_damage_hides_and_discards_nothing(self):
+        self.grow()
+        for kind in "client", "configuration":
+            self.damage(kind)
+            self.assert_exit(thole("start", "-c", self.founder.path, "--node", "1",
+                                   "--discard-damaged"), 2)
+            self.founder.start()
+            self.made.wait_healthy()
+            self.assertEqual(self.read(self.made, "--node", 1), [b"early", b"later"])
+
+    @cluster.part("faults")
+    def test_it_accepts_no_entry_of_another_log_at_the_address_of_a_member(self):
+        self.grow()
+        self.damage("configuration")
+        self.made[2].stop()
+        self.made[3].stop()
+        other = self.made.create(2, self.made[2].address)
+        other.data += "-other"
+        self.made.write(other.path, [other])
+        other.format()
+        other.start()
+        self.append(self.made, [b"other"], path=other.path)
+        other.stop()
+        self.made.write(other.path, [self.founder, other])  # So that it answers node 1.
+        other.start()
+        self.founder.start(waits=False)
+        self.made.wait_said(self.founder, "waits for node 2, 3")
+        self.founder.kill()
+        other.stop()
+        self.assert_exit(thole("log", "verify", self.founder.data), 1)
+
+    @cluster.part("faults")
+    def test_on_an_old_disk_it_stops_leading_when_it_hears_the_others_and_after_a_restart(self):
+        made, founder = self.made, self.founder
+        founder.stop()
+        shutil.copytree(founder.data, founder.data + "-old")
+        founder.start()
+        self.grow()
+        made.stop()
+        shutil.copytree(founder.data + "-old", founder.data, dirs_exist_ok=True)
+        founder.start()
+        self.assertEqual(self.append(made, [b"forked"], path=founder.path), [1])
+        made[2].start()
+        made[3].start()
+        made.wait_said(founder, "old copy")
+        self.assertEqual(self.append(made, [b"last"]), [2])
+        self.assertEqual(made.command("check").returncode, 1)
+        for node in made.nodes:
+            node.stop()
+        founder.start()
+        done = run("append", "-c", founder.path, "--timeout", "1s", stdin=b"lost\n")
+        self.assertEqual((done.returncode, done.stdout), (4, b""))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,29 @@
+/* kept_members.h: the id and the newest members of a log, as a node keeps them in its superblock.
+ * Damage to entries hides all later configurations, but not this copy. */
+#ifndef ENGINE_BASE_KEPT_MEMBERS_H
+#define ENGINE_BASE_KEPT_MEMBERS_H
+
+#include "engine/base/limits.h"
+
+#include <stdint.h>
+
+struct kept_member {
+    uint64_t store;
+    uint32_t ipv4;
+    uint16_t port;
+    uint16_t id; /* 0: this place is unused. */
+};
+
+/* Sets of nodes have one bit for each id. Voters include those that a change is replacing. */
+struct kept_members {
+    uint64_t log_id; /* 0: nothing is kept. Versions before 0.3.0 write zeros. */
+    uint64_t index;  /* Of the last configuration, which may not be committed. */
+    uint64_t voters;
+    uint64_t committed_index;  /* Of the last one that is known to be committed. */
+    uint64_t committed_voters; /* 0: none is. */
+    uint64_t is_superseded;    /* 1: the node was the only voter, and has seen later voters. */
+    struct kept_member members[NODES_MAX];
+};
+_Static_assert(sizeof(struct kept_members) == 304, "no padding");
+
+#endif

@@ -1,0 +1,133 @@
+/* own_log.c: what a node knows of its log apart from the entries (docs/GUARANTEES.md).
+ *
+ * Damage hides all later entries, and an old disk lacks them. Either can make a node believe that
+ * it is still the only voter. So the superblock keeps the log id and the newest members, and a node
+ * that is alone asks the nodes that it knows of. If one has a later configuration of this log, the
+ * node is *superseded*. It may have committed entries under the same terms and indexes as the
+ * cluster, so it neither leads nor follows again.
+ */
+#include "engine/replica/internal.h"
+
+#include <errno.h>
+#include <string.h>
+
+static raft_set all_voters(const struct raft_configuration *configuration)
+{
+    return configuration->voters | configuration->outgoing;
+}
+
+static bool names(const struct raft_configuration *configuration, struct raft_member node)
+{
+    uint32_t place = configuration_place(configuration, node.id);
+    return place < configuration->member_count && configuration->members[place].store == node.store;
+}
+
+uint64_t replica_log_id(const struct replica *r)
+{
+    uint64_t log_id = r->begun ? replicated_configuration(&r->replicated)->log_id : 0;
+    return log_id != 0 || r->opened ? log_id : r->kept.log_id;
+}
+
+/* ---- A node that is alone. ---- */
+
+bool replica_is_alone(const struct replica *r)
+{
+    const struct raft_configuration *last = &replicated_configuration(&r->replicated)->core;
+    return all_voters(last) == set_of(r->config.self) &&
+           names(last, (struct raft_member){r->config.self, r->found.store});
+}
+
+bool replica_has_lost_voters(const struct replica *r)
+{
+    return UNLIKELY(r->kept.committed_index >
+                    replicated_configuration(&r->replicated)->core.index) &&
+           r->kept.committed_voters != set_of(r->config.self) && replica_is_alone(r);
+}
+
+/* A learner may have one configuration that this node lost in a crash before it was committed. That
+ * cannot have a voter which is no member here, because a node joins as a learner. */
+void replica_check_superseded(struct replica *r, const struct log_claim *claim, raft_set voters)
+{
+    if (!replica_is_alone(r) || replica_has_lost_voters(r) ||
+        raft_vote_threshold(r->raft).index != 0) {
+        return; /* It has not led, and gets the later entries as a follower. */
+    }
+    const struct configuration *last = replicated_configuration(&r->replicated);
+    bool is_certain = claim->committed || (voters & ~configuration_members(&last->core)) != 0;
+    if (claim->log_id == last->log_id && claim->index > last->core.index && is_certain &&
+        voters != set_of(r->config.self)) {
+        r->kept.is_superseded = 1;
+        wal_set_members(r->wal, &r->kept);
+        replica_short_polls_end(r);
+    }
+}
+
+/* ---- The members in the superblock. ---- */
+
+void replica_keep_members(struct replica *r)
+{
+    const struct configuration *last = replicated_configuration(&r->replicated);
+    const struct configuration *applied = replicated_configuration_applied(&r->replicated);
+    if (last->log_id == 0 || r->kept.is_superseded != 0 || replica_has_lost_voters(r)) {
+        return;
+    }
+    struct kept_members *kept = &r->kept;
+    /* After a restart a node may know less about what is committed. */
+    if (kept->log_id != last->log_id || kept->committed_index > last->core.index ||
+        kept->committed_index <= applied->core.index) {
+        kept->committed_index = applied->core.index;
+        kept->committed_voters = applied->log_id != 0 ? all_voters(&applied->core) : 0;
+    }
+    kept->log_id = last->log_id;
+    kept->index = last->core.index;
+    kept->voters = all_voters(&last->core);
+    memset(kept->members, 0, sizeof kept->members);
+    for (uint32_t i = 0; i < last->core.member_count; i++) {
+        const struct raft_member member = last->core.members[i];
+        const struct node_addresses *known = &r->addresses[member.id];
+        const struct nic_address address = known->member.port != 0 ? known->member : known->listed;
+        kept->members[i] =
+            (struct kept_member){member.store, address.ipv4, address.port, member.id};
+    }
+    wal_set_members(r->wal, kept);
+}
+
+/* ---- A damaged log. ---- */
+
+int replica_check_discard(const struct replica *r, struct fault *fault)
+{
+    const struct kept_members *kept = &r->found.members;
+    const struct configuration *last = r->begun ? replicated_configuration(&r->replicated) : NULL;
+    bool has_configuration = last != NULL && last->log_id != 0;
+    raft_set voters = kept->voters | kept->committed_voters;
+    voters |= has_configuration ? all_voters(&last->core) : 0;
+    if (voters == 0 && r->found.kind == RECOVER_DAMAGED) {
+        fault_set(
+            fault, FAULT_USAGE,
+            "--discard-damaged is only for a cluster of one node, and the damage hides who the "
+            "members are. No record would remain: restore a backup, or format the log");
+    } else if ((voters & ~set_of(r->config.self)) != 0 || kept->is_superseded != 0) {
+        fault_set(fault, FAULT_USAGE,
+                  "--discard-damaged is only for a cluster of one node, and this log names other "
+                  "voters. Start without it: the node gets the damaged entries from them. If they "
+                  "are gone for good, see `thole recover`");
+    } else {
+        return 0;
+    }
+    return -EINVAL;
+}
+
+bool replica_repairs_from(const struct replica *r, struct raft_member node)
+{
+    const struct configuration *last = r->begun ? replicated_configuration(&r->replicated) : NULL;
+    bool has_configuration = last != NULL && last->log_id != 0;
+    bool is_named = names(&r->discovery.report.configuration, node) ||
+                    (has_configuration && names(&last->core, node));
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        const struct kept_member *member = &r->kept.members[i];
+        is_named = is_named || (member->id == node.id && member->store == node.store);
+    }
+    /* Below LEVEL_MEMBERS there are no reports, so nothing replaces what earlier versions lost. */
+    return is_named || (!has_configuration && r->kept.log_id == 0 &&
+                        r->found.version < layout_version(LEVEL_MEMBERS));
+}
