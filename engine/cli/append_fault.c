@@ -133,6 +133,15 @@ static void timeout_fault(const struct append *append, const char *where, struct
     fault_set(fault, why->code, "%s: %s", where, why->text);
 }
 
+static void full_fault(const struct append *append, const char *where, struct fault *fault)
+{
+    bool is_refused = append->failure.outcome == THOLE_REFUSED;
+    fault_set(fault, is_refused ? FAULT_FAILED : FAULT_UNAVAILABLE,
+              "line %" PRIu64 " was %s: the log of a voter is full; %s. Make room: set "
+              "`retention` in [storage], so that old records are trimmed, or use `thole trim`",
+              append->acked + 1, is_refused ? "refused" : "not acknowledged", where);
+}
+
 void append_fault(const struct append *append, struct fault *fault)
 {
     char where[APPEND_WHERE_BYTES];
@@ -159,10 +168,7 @@ void append_fault(const struct append *append, struct fault *fault)
             names_fault(append, where, fault);
             return;
         }
-        fault_set(fault, FAULT_FAILED,
-                  "line %" PRIu64 " was refused: the log of a voter is full; %s. Make room: set "
-                  "`retention` in [storage], so that old records are trimmed, or use `thole trim`",
-                  line, where);
+        full_fault(append, where, fault);
         return;
     case THOLE_CONDITION:
         condition_fault(append, where, fault);

@@ -175,6 +175,13 @@ bool client_node_is_current(const struct client *client, uint8_t node);
  * node. */
 bool client_negotiate(struct client *client, uint8_t node, uint64_t now_ns);
 
+/* Whether the presumed leader may know those frames although client_negotiate() does not say so. */
+bool client_version_is_open(const struct client *client);
+
+/* The admission number for a request to the presumed leader. Not 0. If it is outdated, the leader
+ * answers `busy` with the right one. */
+uint64_t client_admission(const struct client *client);
+
 /* Change the address of a node. */
 void client_set_address(struct client *client, uint8_t node, struct nic_address address);
 

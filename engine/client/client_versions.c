@@ -1,4 +1,5 @@
-/* client_versions.c: finds out which nodes know MEMBERS, and the frames of LEVEL_CLIENTS.
+/* client_versions.c: finds out which nodes know MEMBERS and the frames of LEVEL_CLIENTS, and their
+ * admission numbers.
  *
  * Every version answers STATS, so the question costs an older node no dropped frame. A node may
  * restart as another version, so an answer holds for one incarnation.
@@ -35,6 +36,28 @@ bool client_negotiate(struct client *client, uint8_t node, uint64_t now_ns)
     return client->versions[place].is_current;
 }
 
+bool client_version_is_open(const struct client *client)
+{
+    return client->config.negotiates && !client->versions[client->leader_place].is_known;
+}
+
+uint64_t client_admission(const struct client *client)
+{
+    uint64_t admission = client->versions[client->leader_place].admission;
+    return admission != 0 ? admission : 1;
+}
+
+static void note_admission(struct node_version *version, const struct wire_frame *frame)
+{
+    if (frame->header.kind == WIRE_STATUS_REPLY) {
+        uint64_t first = wire_first_admission(frame->status_reply.term);
+        version->admission = first > version->admission ? first : version->admission;
+    } else if (frame->header.kind == WIRE_REPLY && frame->reply.detail != 0 &&
+               (frame->reply.status == WIRE_BUSY || frame->reply.status == WIRE_FULL)) {
+        version->admission = frame->reply.detail;
+    }
+}
+
 void client_versions_receive(struct client *client, const struct wire_frame *frame)
 {
     const struct wire_header *header = &frame->header;
@@ -52,6 +75,7 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
                                          .incarnation = header->from_incarnation,
                                          .request_ns = version->is_known ? 0 : version->request_ns};
     }
+    note_admission(version, frame);
     if (header->kind == WIRE_STATS_REPLY) {
         struct wire_item item;
         bool has_level =

@@ -60,7 +60,7 @@ struct thole;
 enum thole_outcome {
     THOLE_COMMITTED, /* The record is in the log, on stable storage at a quorum of the nodes. */
     THOLE_REFUSED,   /* The record is not in the log and never will be. */
-    THOLE_UNKNOWN,   /* No answer within the time limit: it is in the log once or not at all. */
+    THOLE_UNKNOWN,   /* No final answer: the record is in the log once or not at all. */
 };
 
 enum thole_reason {
@@ -82,10 +82,9 @@ enum thole_reason {
      * if it is another log. */
     THOLE_EXPIRED,
 
-    /* If `detail` is 0, the log of some node is full. An extremely late copy of the request could
-     * still be accepted when the log has room again; thole_reopen() prevents that. Otherwise the
-     * session's name is new, and the cluster remembers its maximum of names, `detail`: an operator
-     * must end a session first. */
+    /* If `detail` is 0, the log of some node is full. The outcome is THOLE_UNKNOWN if another copy
+     * of the request may still commit. Otherwise the session's name is new, and the cluster
+     * remembers its maximum of names, `detail`: an operator must end a session first. */
     THOLE_FULL,
 
     /* thole_set_first() skipped numbers. `detail` is the number that the session expects. */

@@ -136,7 +136,6 @@ static void settle_unanswered(struct writer_slot *slot, enum wire_status status,
         slot->status = status;
         break;
     case SLOT_FULL:
-        slot->result = WRITER_REJECTED;
         slot->status = WIRE_FULL;
         break;
     case SLOT_SENT: {

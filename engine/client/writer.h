@@ -35,9 +35,7 @@ enum writer_state {
 
 enum writer_result {
     WRITER_COMMITTED, /* On stable storage at a quorum, at its offset. */
-    /* The record is not in the log and never will be. `status` is the reason. With WIRE_FULL there
-     * is one exception: an extremely late copy of the request could still be accepted when the log
-     * has room again, unless writer_reopen() was called before. */
+    /* The record is not in the log and never will be. `status` is the reason. */
     WRITER_REJECTED,
     WRITER_UNSENT,  /* Never sent, so not in the log. `status` is the reason; WIRE_OK: a timeout. */
     WRITER_UNKNOWN, /* Sent, but it is not known whether it is in the log. `status` as above. */

@@ -275,21 +275,39 @@ static void settle(struct writer *writer, const struct span *span, const struct 
     }
 }
 
-/* The leader has no room for the records of this request. That is final only when all earlier
- * records are settled, because the leader may have accepted an earlier copy of the request. */
-static void mark_full(struct writer *writer, uint64_t place)
+/* The leader has no room for the records of this request, or of an earlier one. `is_certain`: no
+ * copy of this request can commit. None can either if an earlier request never commits. */
+static void mark_full(struct writer *writer, uint64_t place, bool is_certain)
 {
     struct writer_request *request = writer_request_at(writer, place);
+    request->is_refused = is_certain;
+    for (uint64_t at = writer->request_head; at < place; at++) {
+        request->is_refused = request->is_refused || writer_request_at(writer, at)->is_refused;
+    }
     for (uint64_t number = request->first_number; number < request->first_number + request->count;
          number++) {
         struct writer_slot *slot = writer_slot_of(writer, number);
         if (slot->state == SLOT_SENT) {
             slot->state = SLOT_FULL;
+            slot->result = request->is_refused ? WRITER_REJECTED : WRITER_UNKNOWN;
             request->pending--;
             request->full++;
         }
     }
     stop_when_answered(writer, WRITER_FULL, WIRE_FULL, 0);
+}
+
+/* Whether this WIRE_FULL excludes every copy of the request. An older leader promises nothing about
+ * copies, so its refusal counts only for a request that was sent once. */
+static bool excludes_copies(const struct writer *writer,
+                            const struct writer_request *request,
+                            const struct wire_reply *reply)
+{
+    if (!request->has_plain_copy) {
+        return request->admission <= reply->detail;
+    }
+    return request->sends == 1 && !client_version_is_open(writer->client) &&
+           !client_node_is_current(writer->client, client_leader(writer->client));
 }
 
 /* Whether the leader had no room for this request or an earlier one. */
@@ -345,8 +363,12 @@ receive_refusal(struct writer *writer, const struct span *span, const struct wir
     if (request->pending == 0) {
         return;
     }
+    bool is_certain = status == WIRE_FULL && excludes_copies(writer, request, reply);
+    if (status == WIRE_FULL && !is_certain && !request->has_plain_copy) {
+        status = WIRE_BUSY; /* The reply is late, or of a deposed leader. A newer one will tell. */
+    }
     if (status == WIRE_FULL || is_behind_full(writer, span->place)) {
-        mark_full(writer, span->place);
+        mark_full(writer, span->place, is_certain);
         return;
     }
     if (status == WIRE_BUSY) {
@@ -444,7 +466,7 @@ void writer_receive_receipt(void *context, const struct wire_frame *frame, uint6
     writer->any_reply = true;
     writer->leader_replied_ns = now_ns;
     if (is_behind_full(writer, place)) {
-        mark_full(writer, place);
+        mark_full(writer, place, false);
     } else {
         writer_note_receipt(writer, place, &frame->receipt);
     }

@@ -74,7 +74,9 @@ send_frames(struct writer *writer, const struct writer_request *request, uint64_
 {
     uint32_t part_bytes = client_request_bytes(writer->client);
     struct wire_frame frame = {
-        .header = {.kind = WIRE_REQUEST, .token = request->token},
+        .header = {.kind = WIRE_REQUEST,
+                   .term = writer->pipelines ? client_admission(writer->client) : 0,
+                   .token = request->token},
         .request = {.session = writer->session,
                     .first_sequence = request->first_sequence,
                     .expected_offset = request->expected_offset,
@@ -114,6 +116,9 @@ void writer_send_request(struct writer *writer, struct writer_request *request)
         request->missing = 0;
         request->piece_end = 0;
     }
+    uint64_t admission = client_admission(writer->client);
+    request->admission = admission > request->admission ? admission : request->admission;
+    request->has_plain_copy = request->has_plain_copy || !writer->pipelines;
     request->due = false;
     request->timed_out = false;
     request->sent_ns = writer->now_ns;

@@ -32,11 +32,14 @@ struct writer_request {
     uint64_t probe;       /* The bit of the frame that was sent last. */
     uint64_t piece_end;   /* The number behind the piece in flight; 0: it was sent whole. */
     uint64_t piece_token;
+    uint64_t admission; /* The highest number that it was sent with. */
     uint32_t sends;
-    bool due;       /* It must be sent, now or after the pause. */
-    bool has_loss;  /* It is repeated, or was last, because a frame was lost. */
-    bool timed_out; /* Since it was last sent. */
-    bool is_held;   /* The leader has all of its frames, and waits for an earlier request. */
+    bool has_plain_copy; /* It was sent without an admission number. */
+    bool is_refused;     /* The log was full, and no copy of the request can commit. */
+    bool due;            /* It must be sent, now or after the pause. */
+    bool has_loss;       /* It is repeated, or was last, because a frame was lost. */
+    bool timed_out;      /* Since it was last sent. */
+    bool is_held;        /* The leader has all of its frames, and waits for an earlier request. */
     bool conditional;
     uint64_t expected_offset;
 };

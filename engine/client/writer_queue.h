@@ -14,7 +14,7 @@
 enum slot_state {
     SLOT_WAITING, /* Not in a request yet. */
     SLOT_SENT,    /* In a request, and not answered. */
-    SLOT_FULL,    /* The leader had no room. That is final when all earlier records are settled. */
+    SLOT_FULL,    /* The leader had no room. `result` holds unless a reply settles it. */
     SLOT_SETTLED, /* The result is known. */
 };
 

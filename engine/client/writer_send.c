@@ -145,6 +145,9 @@ static uint32_t send_open(struct writer *writer)
         return 0;
     }
     (void)client_negotiate(writer->client, 0, writer->now_ns); /* For the first request. */
+    if (client_version_is_open(writer->client)) {
+        client_request_leader_status(writer->client); /* For its admission number. */
+    }
     /* Find out whether the log is full or the cluster remembers no further name. This comes first,
      * so that the reply arrives before another refusal. */
     if (opening->full_replies > 0) {

@@ -192,6 +192,7 @@ struct request {
     uint64_t owner; /* The client that sent the request. */
     uint64_t sequence;
     uint64_t expected_offset;
+    uint64_t admission;
     uint32_t epoch;
     uint32_t count;
     bool conditional;
@@ -307,6 +308,32 @@ static void refuse_condition(struct batcher *batcher,
                    (struct wire_reply){.status = WIRE_CONDITION, .detail = tail});
 }
 
+/* Whether new records with this admission number may be appended. WIRE_FULL promises that no copy
+ * with a number up to batcher->admission ever commits. Copies that earlier leaders have accepted
+ * are excluded only when an entry of this term is committed. */
+static enum wire_status
+admit(struct batcher *batcher, const struct replica_context *context, uint64_t admission)
+{
+    uint64_t term = raft_term(context->raft);
+    uint64_t first = wire_first_admission(term);
+    if (UNLIKELY(batcher->admission >> 32 != first >> 32)) {
+        batcher->admission = first;
+        batcher->admission_is_spent = false;
+    }
+    if (UNLIKELY(batcher->slot == NULL && batcher_is_full(batcher, context))) {
+        if (raft_entry_term(context->raft, raft_commit_index(context->raft)) != term) {
+            return WIRE_BUSY;
+        }
+        batcher->admission_is_spent = true;
+        return WIRE_FULL;
+    }
+    if (UNLIKELY(batcher->admission_is_spent)) {
+        batcher->admission++;
+        batcher->admission_is_spent = false;
+    }
+    return admission == batcher->admission ? WIRE_OK : WIRE_BUSY;
+}
+
 /* Append the remaining records, which are new, unless their condition is not met or there is no
  * room. */
 static void append_or_refuse(struct batcher *batcher,
@@ -314,6 +341,13 @@ static void append_or_refuse(struct batcher *batcher,
                              struct request *request)
 {
     ASSERT(request->records != NULL);
+    if (request->admission != 0) {
+        enum wire_status status = admit(batcher, context, request->admission);
+        if (UNLIKELY(status != WIRE_OK)) {
+            refuse_rest(context, request, status, batcher->admission);
+            return;
+        }
+    }
     bool is_met =
         !request->conditional || request->expected_offset == tail_offset(batcher, context);
     if (batcher->slot == NULL) {
@@ -421,6 +455,7 @@ static struct request request_of(const struct client_request *received, const ui
         .owner = received->client,
         .sequence = head->first_sequence,
         .expected_offset = head->expected_offset,
+        .admission = received->admission,
         .epoch = head->epoch,
         .count = head->record_count,
         .conditional = head->conditional,

@@ -69,6 +69,10 @@ struct batcher {
     uint64_t run_head;        /* The next to answer. */
     uint64_t run_tail;        /* The next free place. */
     struct staging staging;
+    /* A request with another admission number is not accepted. Once a request with a number was
+     * refused as full, the next accepted one needs a higher number. So no late copy gets in. */
+    uint64_t admission;
+    bool admission_is_spent;
 };
 
 uint64_t batcher_memory_bytes(void);

@@ -157,6 +157,7 @@ bool batcher_request(struct batcher *batcher,
         .client = frame->header.from_store,
         .client_incarnation = frame->header.from_incarnation,
         .token = frame->header.token,
+        .admission = frame->header.term,
         .address = from,
     };
     if (request.head.pipelined) {

@@ -128,6 +128,7 @@ bool staging_put(struct staging *staging,
     ASSERT(staging_has_head(staged, head));
     staged->updated_ns = now_ns;
     staged->request.head.pipelined = head->pipelined;
+    staged->request.admission = frame->header.term;
     if (staged->is_complete || !note_fragment(staged, head->offset, frame->payload_bytes)) {
         return false;
     }

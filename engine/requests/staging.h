@@ -21,6 +21,7 @@ struct client_request {
     uint64_t client;
     uint64_t client_incarnation;
     uint64_t token;
+    uint64_t admission; /* 0: the request has none, so any leader may accept it. */
     struct nic_address address;
 };
 

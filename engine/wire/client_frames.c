@@ -108,7 +108,8 @@ static enum wire_reason request_decode(const struct head_layout *head, struct wi
     }
     bool pipelined = (fixed->flags & REQUEST_PIPELINED) != 0;
     if (fixed->reserved != 0 || fixed->flags > (REQUEST_PIPELINED | REQUEST_ASKS) ||
-        (fixed->flags != 0 && !(pipelined && has_session))) {
+        (fixed->flags != 0 && !(pipelined && has_session)) ||
+        (head->header.term != 0 && !pipelined)) {
         return WIRE_DROP_bad_field;
     }
     out->request = (struct wire_request){
@@ -140,7 +141,7 @@ static enum wire_reason reply_decode(const struct head_layout *head, struct wire
         return WIRE_DROP_bad_field;
     }
     if (fixed->detail != 0 && fixed->status != WIRE_GAP && fixed->status != WIRE_CONDITION &&
-        fixed->status != WIRE_FENCED) {
+        fixed->status != WIRE_FENCED && fixed->status != WIRE_BUSY && fixed->status != WIRE_FULL) {
         return WIRE_DROP_bad_field;
     }
     out->reply = (struct wire_reply){

@@ -297,7 +297,9 @@ static enum wire_reason header_check(const struct wire_self *self,
         return WIRE_DROP_bad_field;
     }
     if (kind_is_client(header->kind)) {
-        return header->term == 0 ? WIRE_DROP_ok : WIRE_DROP_bad_field;
+        /* A REQUEST may have its admission number there. */
+        return header->term == 0 || header->kind == WIRE_REQUEST ? WIRE_DROP_ok
+                                                                 : WIRE_DROP_bad_field;
     }
     return header->term != 0 && header->from_incarnation != 0 ? WIRE_DROP_ok : WIRE_DROP_bad_field;
 }

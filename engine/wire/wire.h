@@ -182,7 +182,8 @@ static inline uint32_t wire_snapshot_piece_bytes(const struct wire_snapshot *sna
 /* REQUEST: append records. The payload of all fragments together is records as in the body of an
  * entry (struct record_header, bytes, padding), which the leader copies unchanged. The sequence
  * numbers are consecutive from first_sequence, and those of a session begin at 1. header.token
- * identifies the request for reassembly. */
+ * identifies the request for reassembly. With `pipelined`, header.term may be an admission number:
+ * then only the leader that has this number accepts new records (docs/PROTOCOL.md, section 8). */
 struct wire_request {
     uint64_t session; /* 0: none, so that a repeated request is appended again. */
     uint64_t first_sequence;
@@ -198,6 +199,12 @@ struct wire_request {
     bool pipelined;
     bool asks; /* With `pipelined`: the last frame that the client sends of the request for now. */
 };
+
+/* A leader's first admission number in a term. It counts on in the lower half. */
+static inline uint64_t wire_first_admission(uint64_t term)
+{
+    return (term & INT32_MAX) << 32;
+}
 
 /* PROBE: padded with zeros to the size to try. The next ACK confirms its number. */
 struct wire_probe {
@@ -228,7 +235,9 @@ struct wire_reply {
     uint64_t session;
     uint64_t first_sequence;
     uint64_t first_offset; /* OK: the offset of the first record. The others follow. */
-    uint64_t detail;       /* Described at GAP, CONDITION and FENCED. */
+    /* Described at GAP, CONDITION and FENCED. BUSY and FULL: the leader's admission number, if the
+     * request had one, or 0. */
+    uint64_t detail;
     uint32_t record_count;
     uint8_t status; /* An enum wire_status. */
     uint8_t leader; /* Node id or 0. */

@@ -170,6 +170,10 @@ static void carry_to_clients(struct client_world *c, struct nic *port)
 static void note_outcome(void *context, const struct writer_outcome *outcome)
 {
     struct linked_client *linked = context;
+    if (linked->may_fail && outcome->result != WRITER_COMMITTED) {
+        linked->failure = *outcome;
+        return;
+    }
     assert_int_equal(outcome->result, WRITER_COMMITTED);
     assert_int_equal(outcome->first_number, linked->committed);
     assert_true(outcome->offset_known);

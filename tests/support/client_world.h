@@ -26,7 +26,9 @@ struct linked_client {
     struct client *client;
     struct writer *writer;
     uint64_t committed;
-    uint64_t next_offset; /* Behind its last committed record. */
+    uint64_t next_offset;          /* Behind its last committed record. */
+    bool may_fail;                 /* The test expects records that are not committed, ... */
+    struct writer_outcome failure; /* ... and this is the last outcome of that kind. */
 };
 
 struct client_world {

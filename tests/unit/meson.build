@@ -37,6 +37,7 @@ unit_tests = {
   'bench_verify': [bench],
   'cpu_budget': [engine],
   'client': [engine],
+  'client_full': [engine],
   'client_members': [engine],
   'client_survey': [engine],
   'client_read': [engine],

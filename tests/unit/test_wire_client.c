@@ -295,7 +295,7 @@ static enum wire_reason decode_client_frame(struct wire_frame *frame)
     return frame_decode(&self, bytes, frame_write(frame, bytes));
 }
 
-static void only_a_gap_a_condition_and_a_fence_have_a_detail(void **state)
+static void only_some_statuses_have_a_detail(void **state)
 {
     (void)state;
     for (uint32_t status = 0; status < WIRE_STATUS_COUNT; status++) {
@@ -305,7 +305,8 @@ static void only_a_gap_a_condition_and_a_fence_have_a_detail(void **state)
         };
         assert_int_equal(decode_client_frame(&frame), WIRE_DROP_ok);
         frame.reply.detail = 1;
-        bool may = status == WIRE_GAP || status == WIRE_CONDITION || status == WIRE_FENCED;
+        bool may = status == WIRE_GAP || status == WIRE_CONDITION || status == WIRE_FENCED ||
+                   status == WIRE_BUSY || status == WIRE_FULL;
         assert_int_equal(decode_client_frame(&frame), may ? WIRE_DROP_ok : WIRE_DROP_bad_field);
     }
 }
@@ -678,7 +679,7 @@ int main(void)
         cmocka_unit_test(upgrade_with_a_bad_field_is_dropped),
         cmocka_unit_test(client_may_address_any_node),
         cmocka_unit_test(reply_with_a_bad_field_is_dropped),
-        cmocka_unit_test(only_a_gap_a_condition_and_a_fence_have_a_detail),
+        cmocka_unit_test(only_some_statuses_have_a_detail),
         cmocka_unit_test(read_and_its_reply_with_a_bad_field_are_dropped),
         cmocka_unit_test(open_with_a_bad_field_is_dropped),
         cmocka_unit_test(open_reply_names_a_session_only_if_it_is_open),

@@ -254,6 +254,15 @@ static void only_a_few_zeros_follow_the_records_of_a_streamed_reply(void **state
     }
 }
 
+static void only_a_pipelined_request_has_an_admission_number(void **state)
+{
+    (void)state;
+    struct wire_frame frame = fragment;
+    frame.header.term = wire_first_admission(UINT64_MAX) + UINT32_MAX;
+    assert_int_equal(decode(frame), OK);
+    assert_int_equal(decode_with(frame, 126, 0, 1), BAD);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -267,6 +276,7 @@ int main(void)
         cmocka_unit_test(only_a_streamed_reply_has_a_number),
         cmocka_unit_test(only_a_streamed_reply_has_a_piece_behind_other_records),
         cmocka_unit_test(only_a_few_zeros_follow_the_records_of_a_streamed_reply),
+        cmocka_unit_test(only_a_pipelined_request_has_an_admission_number),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
