@@ -73,6 +73,12 @@ static const struct argp trim_argp = {
         "Example:\n  thole trim -c cluster.ini --before 1000000",
 };
 
+static void fault_beyond_end(struct fault *fault, uint64_t end_offset)
+{
+    fault_set(fault, FAULT_FAILED, "nothing was trimmed: the log ends at offset %" PRIu64,
+              end_offset);
+}
+
 /* Warn about readers that need records below the offset, and set the fault unless the trim is
  * forced. False: the leader has not listed the readers. */
 static bool check_readers(struct trim *trim, uint8_t leader)
@@ -84,19 +90,24 @@ static bool check_readers(struct trim *trim, uint8_t leader)
         return false;
     }
     uint64_t before = trim->request.before;
-    const struct query_late_readers late =
-        query_find_late(&positions, positions.reply.start_offset, before);
+    /* A reader below the start has missed records, but needs all that are left. */
+    const struct query_late_readers late = query_find_late(&positions, 0, before);
+    struct fault *fault = &trim->cluster.fault;
     char readers[HEALTH_READERS_BYTES];
-    if (late.count == 0 || before > positions.reply.end_offset) {
+    if (late.count == 0 || before <= positions.reply.start_offset) {
         return true;
     }
-    if (trim->force) {
+    if (before > positions.reply.end_offset) { /* The leader also counts uncommitted records. */
+        fault_beyond_end(fault, positions.reply.end_offset);
+    } else if (trim->force) {
         fprintf(stderr, "warning: the trim may pass %s\n", health_name_readers(&late, readers));
     } else {
-        fault_set(&trim->cluster.fault, FAULT_FAILED,
-                  "nothing was trimmed: the trim would pass %s. Trim only up to there, or add "
-                  "--force",
-                  health_name_readers(&late, readers));
+        fault_set(fault, FAULT_FAILED,
+                  "nothing was trimmed: the trim would pass %s. %s, or add --force",
+                  health_name_readers(&late, readers),
+                  late.lowest.offset > positions.reply.start_offset
+                      ? "Trim only up to there"
+                      : "It needs every record that the log has: let it read on");
     }
     return true;
 }
@@ -177,8 +188,7 @@ static int trim_run(int argc, char **argv)
     } else if (reply.outcome == WIRE_TRIM_OLD_LEVEL) {
         fault_old_level(&trim.cluster);
     } else if (reply.outcome == WIRE_TRIM_BEYOND_END) {
-        fault_set(&trim.cluster.fault, FAULT_FAILED,
-                  "nothing was trimmed: the log ends at offset %" PRIu64, reply.end_offset);
+        fault_beyond_end(&trim.cluster.fault, reply.end_offset);
     } else {
         code = print_result(&trim, &reply);
     }

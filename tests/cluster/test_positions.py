@@ -119,6 +119,10 @@ class Warnings(Positions):
         made.wait(lambda: "a trim has passed reader `billing` at offset 30" in self.warnings(made),
                   "status warns")
         self.assertIn("billing  (a trim has passed it)", made.command("position").stdout)
+        start = self.start_offset(made)
+        self.assert_exit(made.command("trim", "--before", 60), 1, "`billing` at offset 30")
+        self.assert_exit(made.command("trim", "--before", start), 0)
+        self.assertEqual(self.start_offset(made), start)
         self.store(made, "billing", 60)
         self.assertNotIn("billing", self.warnings(made))
 
