@@ -9,12 +9,14 @@
 #include "engine/base/level.h"
 #include "engine/cli/cluster_query.h"
 #include "engine/cli/connect.h"
+#include "engine/cli/examine.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #define TRIM_TIMEOUT_S 5u
 #define TRIM_QUERY_NS  500000000u
+#define TRIM_LIST_NS   2000000000u
 #define TRIM_PAUSE_NS  20000000u
 
 struct trim {
@@ -123,7 +125,9 @@ static bool request_trim(struct trim *trim, struct wire_trim_reply *reply)
         if (leader != 0 && !is_checked) {
             bool is_old = cluster->members.from == leader && cluster->members.reply.count > 0 &&
                           cluster->members.reply.level < LEVEL_MEMBERS;
-            is_checked = is_old || check_readers(trim, leader);
+            /* A leader of 0.2.0 lists no readers while it has no room for its first entry. */
+            bool is_overdue = trim->force && query_waited_ns(&cluster->query) > TRIM_LIST_NS;
+            is_checked = is_old || check_readers(trim, leader) || is_overdue;
         }
         if (cluster->fault.code != 0) {
             return false;
@@ -146,6 +150,33 @@ static void fault_old_level(struct cluster_query *cluster)
               LEVEL_SNAPSHOTS, cluster->path);
 }
 
+/* Warn if a voter's log is too small for what the leader's still holds. */
+static void warn_still_full(struct cluster_query *cluster)
+{
+    const struct query_answer *answers = cluster->answers;
+    uint64_t used_bytes = 0;
+    raft_set small = 0;
+    char names[HEALTH_NAMES_BYTES];
+    examine_facts(&cluster->query, query_select(&cluster->config, answers, query_is_reachable),
+                  cluster->answers);
+    for (uint32_t i = 0; i < cluster->config.node_count; i++) {
+        const struct query_facts *facts = &answers[i].facts;
+        if (cluster->config.nodes[i].id == cluster->health.leader && facts->retention_bytes == 0) {
+            used_bytes = facts->log_used_bytes;
+        }
+    }
+    for (uint32_t i = 0; i < cluster->config.node_count; i++) {
+        const struct query_facts *facts = &answers[i].facts;
+        bool is_small = facts->known && facts->log_room_bytes < used_bytes;
+        small |=
+            is_small && answers[i].member == QUERY_VOTER ? 1ull << cluster->config.nodes[i].id : 0;
+    }
+    if (small != 0) {
+        fprintf(stderr, "warning: what stays still fills the log of %s: trim more\n",
+                health_name_nodes(small, names));
+    }
+}
+
 static void fault_timeout(struct cluster_query *cluster)
 {
     char line[HEALTH_LINE_BYTES];
@@ -157,6 +188,7 @@ static void fault_timeout(struct cluster_query *cluster)
         fault_old_level(cluster); /* Older versions do not answer. */
         return;
     }
+    warn_still_full(cluster);
     fault_set(
         &cluster->fault, FAULT_UNAVAILABLE,
         "no leader confirmed the trim within %u s, but it may still happen. The cluster is %.300s",
@@ -190,6 +222,7 @@ static int trim_run(int argc, char **argv)
     } else if (reply.outcome == WIRE_TRIM_BEYOND_END) {
         fault_beyond_end(&trim.cluster.fault, reply.end_offset);
     } else {
+        warn_still_full(&trim.cluster);
         code = print_result(&trim, &reply);
     }
     return cluster_query_close(&trim.cluster, code);

@@ -161,7 +161,7 @@ static uint32_t read_level(const struct query_stats *stats, const char *name)
     return item->value < UINT32_MAX ? (uint32_t)item->value : UINT32_MAX;
 }
 
-static void query_facts(struct query *query, raft_set nodes, struct query_answer *answers)
+void examine_facts(struct query *query, raft_set nodes, struct query_answer *answers)
 {
     static struct query_stats stats[NODES_MAX]; /* Large. */
     query_stats_first(query, nodes, FACTS_TIMEOUT_NS, stats);
@@ -229,11 +229,11 @@ static void collect_facts(struct query *query, struct query_answer *answers)
 {
     const struct config *config = query->config;
     uint64_t end_ns = query_waited_ns(query) + config->election_max_ns;
-    query_facts(query, query_select(config, answers, query_is_reachable), answers);
+    examine_facts(query, query_select(config, answers, query_is_reachable), answers);
     raft_set leaders = find_deaf_leaders(config, answers);
     while (leaders != 0 && query_waited_ns(query) < end_ns) {
         clock_sleep_ns(PAUSE_NS);
-        query_facts(query, leaders, answers);
+        examine_facts(query, leaders, answers);
         leaders = find_deaf_leaders(config, answers);
     }
     query_names(query, answers);

@@ -19,4 +19,7 @@
  * cluster is healthy, else up to EXAMINE_SETTLE_NS and EXAMINE_LAG_NS more. */
 void examine_cluster(struct query *query, struct query_answer answers[NODES_MAX]);
 
+/* Only the facts and the feature levels of these nodes. */
+void examine_facts(struct query *query, raft_set nodes, struct query_answer *answers);
+
 #endif

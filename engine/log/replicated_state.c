@@ -404,15 +404,20 @@ void replicated_discard(struct replicated_state *replicated, uint64_t offset, ui
     }
 }
 
+uint64_t replicated_last_trim_position(const struct replicated_state *replicated)
+{
+    uint64_t position = replicated->trimmed_position;
+    for (uint32_t i = 0; i < replicated->trim_count; i++) {
+        uint64_t next = replicated->trims[i].start.position;
+        position = next > position ? next : position;
+    }
+    return position;
+}
+
+/* An uncommitted trim counts, too: the log has what was restated before it. */
 bool replicated_is_complete(const struct replicated_state *replicated)
 {
-    bool is_complete = replicated->trimmed_position >= replicated->incomplete_position;
-    /* An uncommitted trim counts, too: the log has what was restated before it. */
-    for (uint32_t i = 0; i < replicated->trim_count; i++) {
-        is_complete =
-            is_complete || replicated->trims[i].start.position >= replicated->incomplete_position;
-    }
-    return is_complete;
+    return replicated_last_trim_position(replicated) >= replicated->incomplete_position;
 }
 
 bool replicated_stays_complete(const struct replicated_state *replicated)

@@ -126,6 +126,9 @@ void replicated_truncate(struct replicated_state *replicated,
  * everything below. */
 void replicated_discard(struct replicated_state *replicated, uint64_t offset, uint64_t index);
 
+/* Where the last trim in the log lets it begin, committed or not; 0: there is none. */
+uint64_t replicated_last_trim_position(const struct replicated_state *replicated);
+
 /* Whether all sessions are known. After replicated_discard() and a restart some may be missing
  * until the next trim, so this node must not lead. */
 bool replicated_is_complete(const struct replicated_state *replicated);

@@ -5,16 +5,13 @@
 
 #include <string.h>
 
-/* The size of an entry that restates SESSIONS_RESTATED_MAX sessions. */
-#define RESTATED_ENTRY_BYTES (5u * PAGE_BYTES)
-
 /* Restating all sessions may take this fraction of a log. */
 #define RING_SHARE 4u
 
 _Static_assert(ENTRY_BODY_OFFSET + SESSIONS_RESTATED_BYTES + 5 * PAGE_MARK_BYTES <=
-                   RESTATED_ENTRY_BYTES,
+                   SESSIONS_RESTATED_ENTRY_BYTES,
                "so many pages hold them");
-_Static_assert(SEGMENT_BYTES_MIN *SEGMENTS_MIN / RING_SHARE / RESTATED_ENTRY_BYTES *
+_Static_assert(SEGMENT_BYTES_MIN *SEGMENTS_MIN / RING_SHARE / SESSIONS_RESTATED_ENTRY_BYTES *
                        SESSIONS_RESTATED_MAX >=
                    SESSIONS_FIRST_MAX + SESSIONS_UNNAMED_MIN,
                "the smallest log holds what one of feature level 1 brings");
@@ -72,7 +69,7 @@ uint64_t sessions_restated_bytes(const struct sessions *sessions)
 {
     uint32_t count = session_table_count(sessions->tail);
     uint32_t entries = count == 0 ? 0 : (count - 1) / SESSIONS_RESTATED_MAX;
-    return (uint64_t)entries * RESTATED_ENTRY_BYTES;
+    return (uint64_t)entries * SESSIONS_RESTATED_ENTRY_BYTES;
 }
 
 uint64_t sessions_reserve_bytes(const struct sessions *sessions)
@@ -92,7 +89,7 @@ bool sessions_fit(const struct sessions *sessions, uint64_t ring_bytes, uint64_t
 /* How many sessions a log of this size can restate. */
 static uint64_t restated_max(uint64_t ring_bytes)
 {
-    return ring_bytes / RING_SHARE / RESTATED_ENTRY_BYTES * SESSIONS_RESTATED_MAX;
+    return ring_bytes / RING_SHARE / SESSIONS_RESTATED_ENTRY_BYTES * SESSIONS_RESTATED_MAX;
 }
 
 uint32_t sessions_names_max(const struct sessions *sessions, uint64_t ring_bytes)

@@ -18,6 +18,9 @@
 #define SESSIONS_RESTATED_MAX   (ENTRY_SESSION_RECORDS_MAX / (1u + SESSION_RUNS_MAX))
 #define SESSIONS_RESTATED_BYTES (SESSIONS_RESTATED_MAX * (RECORD_HEADER_BYTES + SESSION_BYTES_MAX))
 
+/* The size of such an entry, the largest one that a trim needs. */
+#define SESSIONS_RESTATED_ENTRY_BYTES (5u * PAGE_BYTES)
+
 /* The entries from this index on are enough to restore all sessions; UINT64_MAX: there are none. */
 uint64_t sessions_restore_index(const struct sessions *sessions);
 /* The same for the committed sessions, by committed entries. */

@@ -1,4 +1,4 @@
-/* full_log.c: a follower whose log is full.
+/* full_log.c: a node whose log has no room for the trim that would make room.
  *
  * While this node was down the others appended more than its log has room for. The trim that would
  * make room is among what it lacks, and may need this node's acknowledgement to commit. So the
@@ -10,8 +10,12 @@
  *
  * What is lost with these entries is the registration of client sessions, which the leader restates
  * only before a trim. A node that restarts between the two must not lead
- * (replicated_is_complete()). So a node discards only while another one leads: otherwise the last
- * node that could lead might follow the example of its peers.
+ * (replicated_is_complete()). So a follower discards only while it knows a leader: otherwise the
+ * last node that could lead might follow the example of its peers.
+ *
+ * A leader discards only as a last resort, when not even the entries of a trim fit: it was elected
+ * with a log that it had filled as a follower, or interrupted trims have used up the reserve. It
+ * discards only what it is about to trim.
  */
 #include "engine/replica/internal.h"
 
@@ -26,10 +30,28 @@ static bool is_full(const struct replica *r)
            !raft_is_leader(r->raft);
 }
 
+/* The last entry that a leader may discard; 0: none. */
+static uint64_t leader_discardable_index(const struct replica *r)
+{
+    if (LIKELY(r->log.end_position + SESSIONS_RESTATED_ENTRY_BYTES <= replica_own_space(r)) ||
+        r->hold_trim_position != UINT64_MAX) {
+        return 0;
+    }
+    if (replica_trims(r)) {
+        return UINT64_MAX;
+    }
+    return replica_trim_is_requested(r) ? r->trim_request.start.last.index : 0;
+}
+
 void replica_full_discard(struct replica *r)
 {
-    if (is_full(r) && raft_leader(r->raft) != RAFT_NO_NODE &&
-        r->replicated.wanted_start.position <= r->log.start.position) {
+    if (r->replicated.wanted_start.position > r->log.start.position) {
+        return;
+    }
+    uint64_t index = raft_is_leader(r->raft) ? leader_discardable_index(r) : 0;
+    if (index != 0) {
+        replicated_discard(&r->replicated, 0, index);
+    } else if (is_full(r) && raft_leader(r->raft) != RAFT_NO_NODE) {
         replicated_discard(&r->replicated, r->full_log.discardable_offset,
                            r->full_log.discardable_index);
     }

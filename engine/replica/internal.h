@@ -240,7 +240,8 @@ struct replica {
     struct snapshot_in snapshot_in;
 
     /* Leadership. */
-    uint64_t noop_term; /* The no-op of this term is due, but had no room yet. */
+    uint64_t noop_term;  /* The no-op of this term is due, but had no room yet. */
+    uint64_t leading_ns; /* When `was_leader` last changed. */
     bool was_leader;
     bool stalled;                /* The own disk stalls. */
     bool unfit;                  /* This node must not lead; see health.c. */
@@ -536,7 +537,7 @@ void replica_answer_upgrade(struct replica *r,
 /* The configuration that raises the level, if one can be proposed now. */
 MUST_USE bool replica_level_raise(struct replica *r, struct raft_configuration *configuration);
 
-/* full_log.c: a follower whose log is full queries the peers for what it may discard. */
+/* full_log.c: a node whose log is full discards old segments. A follower asks its peers first. */
 void replica_full_discard(struct replica *r);
 uint32_t replica_full_query(struct replica *r);
 uint64_t replica_full_deadline_ns(const struct replica *r);

@@ -160,16 +160,19 @@ static bool find_start(const struct replica *r, uint64_t limit, struct log_start
 
 /* The next step towards the start that an operator has requested: at most half of the log. An
  * earlier trim may have restated the sessions into the reserve of a full log. A step that ends
- * below these entries makes room to restate them again. */
+ * below these entries makes room to restate them again. If this node has discarded everything up
+ * to that start (full_log.c), the other nodes still need the trim. */
 static bool find_requested_goal(struct replica *r)
 {
     uint64_t limit = r->trim_request.start.position;
-    if (LIKELY(limit <= r->retention.start_position) || limit > r->context.commit_position) {
+    if (LIKELY(limit == 0) || limit <= replicated_last_trim_position(&r->replicated) ||
+        limit > r->context.commit_position) {
         return false;
     }
     uint64_t half = r->replicated.wanted_start.position + wal_ring_bytes(r->wal) / 2;
-    struct log_start start;
-    if (!find_start(r, half < limit ? half : limit, &start)) {
+    struct log_start start = r->trim_request.start;
+    if (limit > r->replicated.wanted_start.position &&
+        !find_start(r, half < limit ? half : limit, &start)) {
         return false;
     }
     r->trim_goal = start;
@@ -246,7 +249,9 @@ static bool propose_trim(struct replica *r)
         return false;
     }
     r->trim_index = r->log.last.index;
-    retention_trimmed(&r->retention, r->trim_goal.position, r->context.now_ns);
+    if (r->trim_goal.position > r->retention.start_position) {
+        retention_trimmed(&r->retention, r->trim_goal.position, r->context.now_ns);
+    }
     r->trim_goal = (struct log_start){0};
     return true;
 }
@@ -320,6 +325,7 @@ uint32_t replica_propose(struct replica *r)
     bool leader = raft_is_leader(r->raft);
     if (leader != r->was_leader) {
         r->was_leader = leader;
+        r->leading_ns = r->context.now_ns;
         r->levels.raise.level = 0;
         replica_peers_update(r);
         begin_retention(r);

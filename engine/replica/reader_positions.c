@@ -26,6 +26,19 @@ static bool is_done(const struct positions *positions, const struct wire_positio
     return request->action == WIRE_POSITION_LIST || stored == NULL;
 }
 
+static bool has_committed_in_term(const struct replica *r)
+{
+    return raft_entry_term(r->raft, raft_commit_index(r->raft)) == raft_term(r->raft);
+}
+
+/* A leader may be unable to commit until a trim makes room, and `thole trim` lists the positions
+ * first. Such a leader lists the newest table of its log, which commits before any trim of its. */
+static bool lists_uncommitted(const struct replica *r)
+{
+    return r->was_leader && !has_committed_in_term(r) &&
+           r->context.now_ns - r->leading_ns >= r->config.election_max_ns;
+}
+
 static enum wire_position_outcome carry_out(struct replica *r, const struct wire_position *request)
 {
     if (!raft_is_leader(r->raft) || r->context.stopping) {
@@ -35,7 +48,8 @@ static enum wire_position_outcome carry_out(struct replica *r, const struct wire
         return WIRE_POSITION_OLD_LEVEL;
     }
     /* Before an entry of its term is committed, a leader may not know the committed table. */
-    if (!raft_accepts_configurations(r->raft)) {
+    bool can_list = has_committed_in_term(r) || lists_uncommitted(r);
+    if (request->action == WIRE_POSITION_LIST ? !can_list : !raft_accepts_configurations(r->raft)) {
         return WIRE_POSITION_UNDER_WAY;
     }
     replica_apply(r, raft_commit_index(r->raft));
@@ -80,7 +94,10 @@ void replica_answer_position(struct replica *r,
 {
     ASSERT(frame->header.kind == WIRE_POSITION);
     enum wire_position_outcome outcome = carry_out(r, &frame->position);
-    const struct positions *positions = &r->replicated.positions;
+    bool is_uncommitted = lists_uncommitted(r);
+    const struct positions *positions = is_uncommitted && r->replicated.next_positions_index != 0
+                                            ? &r->replicated.next_positions
+                                            : &r->replicated.positions;
     uint32_t first = positions_place(positions, &frame->position.reader);
     uint32_t rest = outcome == WIRE_POSITION_DONE ? positions->count - first : 0;
     uint32_t count = rest < WIRE_READERS_MAX ? rest : WIRE_READERS_MAX;
@@ -92,7 +109,7 @@ void replica_answer_position(struct replica *r,
         .has_more = count < rest,
         .start_offset = r->log.start.offset,
         .threatened_offset = threatened_offset(r),
-        .end_offset = r->context.committed_offset,
+        .end_offset = is_uncommitted ? r->log.next_offset : r->context.committed_offset,
     };
     reply.payload = (const uint8_t *)(positions->readers + first);
     reply.payload_bytes = count * (uint32_t)sizeof(struct reader_position);

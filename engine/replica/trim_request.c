@@ -24,7 +24,12 @@ static enum wire_trim_outcome request_trim(struct replica *r, uint64_t before)
         request->before = before;
         request->start = replicated_boundary_before(&r->replicated, before);
     }
-    if (request->start.position <= r->log.start.position) {
+    if (request->start.offset > before) { /* This log begins later. The others may keep more. */
+        request->start = (struct log_start){0};
+    }
+    /* This node may have discarded the segments without a trim. */
+    if (request->start.position <= r->log.start.position &&
+        request->start.position <= r->replicated.trimmed_position) {
         return WIRE_TRIM_DONE;
     }
     request->until_ns = r->context.now_ns + TRIM_REQUEST_NS;

@@ -60,6 +60,24 @@ class Full(Records):
         self.check_equal(made)
 
     @cluster.part("faults")
+    def test_a_trim_makes_room_when_elections_have_used_up_the_reserve(self):
+        made = self.cluster(size="4MiB", segment="256KiB")
+        made.format()
+        made.start()
+        made.wait_healthy()
+        count = self.append_until_refused(made, 200)
+        self.assert_exit(thole("position", "-c", made.path, "billing", str(count - 5)), 0)
+        transfers = 0
+        while thole("leader", "transfer", "-c", made.path).returncode == 0:
+            transfers += 1
+            self.assertLess(transfers, 200)
+        trim = ["trim", "-c", made.path, "--before"]
+        self.assert_exit(thole(*trim, str(count)), 1, "`billing`")
+        self.assert_exit(thole(*trim, str(count - 5)), 0)
+        self.assertEqual(self.append_until_refused(made, 5), 5)
+        self.check_equal(made)
+
+    @cluster.part("faults")
     def test_leaders_come_and_go_over_a_full_log_until_a_retention_makes_room(self):
         made = self.cluster(size="8MiB")
         made.format()

@@ -247,6 +247,8 @@ static void client_receive(struct world *w)
             w->change_replies++;
         } else if (frame.header.kind == WIRE_TRIM_REPLY) {
             w->trim_reply = frame.trim_reply;
+        } else if (frame.header.kind == WIRE_POSITION_REPLY) {
+            w->position_reply = frame.position_reply;
         } else if (frame.header.kind == WIRE_OPEN_REPLY) {
             w->open_replies++;
         } else {

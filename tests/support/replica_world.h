@@ -58,6 +58,7 @@ struct world {
     struct wire_change_reply change_reply;
     uint32_t change_replies;
     struct wire_trim_reply trim_reply;
+    struct wire_position_reply position_reply;
     uint32_t open_replies;
 
     /* For the tests' filters of frames. */

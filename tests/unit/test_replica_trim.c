@@ -19,6 +19,31 @@ static enum wire_trim_outcome trim(struct world *w, uint64_t before)
     return (enum wire_trim_outcome)w->trim_reply.outcome;
 }
 
+/* Send a request about positions to the leader, also to one that accepts no proposals. */
+static struct wire_position_reply ask_position(struct world *w, struct wire_position request)
+{
+    struct wire_frame frame = {.header = {.kind = WIRE_POSITION, .token = 1}, .position = request};
+    w->position_reply.outcome = WIRE_POSITION_UNDER_WAY;
+    for (uint32_t i = 0; i < 150 && w->position_reply.outcome == WIRE_POSITION_UNDER_WAY; i++) {
+        if (status_of(w, i % WORLD_NODES).role == RAFT_LEADER) {
+            world_ask(w, i % WORLD_NODES, &frame);
+        }
+        world_run_by(w, 10, WORLD_MS);
+    }
+    assert_int_equal(w->position_reply.outcome, WIRE_POSITION_DONE);
+    return w->position_reply;
+}
+
+static void store_position(struct world *w)
+{
+    (void)ask_position(w, (struct wire_position){WIRE_POSITION_SET, {0, {'a'}}});
+}
+
+static uint32_t count_positions(struct world *w)
+{
+    return ask_position(w, (struct wire_position){WIRE_POSITION_LIST}).count;
+}
+
 static void trim_removes_whole_segments_below_the_offset_on_all_nodes(void **state)
 {
     (void)state;
@@ -45,12 +70,14 @@ static void trim_frees_a_full_log_that_has_no_room_for_another_leader(void **sta
     (void)state;
     struct world *w = world_open_sizes(8192, 0, small_disks);
     open_names(w, 200);
+    store_position(w);
     uint32_t count = fill(w, 1000);
     for (uint32_t i = 0; world_leader(w) < WORLD_NODES; i++) {
         assert_true(i < 1000);
         (void)world_ask_transfer(w, world_leader(w), RAFT_NO_NODE);
         world_run_by(w, 50, WORLD_MS);
     }
+    assert_int_equal(count_positions(w), 1);
     assert_int_equal(trim(w, count), WIRE_TRIM_DONE);
     assert_true(fill_until(w, 1000, WIRE_BUSY) > count / 2);
     world_run_by(w, 3000, WORLD_MS);
@@ -94,9 +121,11 @@ static void trim_commits_with_a_follower_whose_smaller_log_is_full(void **state)
                                                 WORLD_DISK_BYTES};
     struct world *w = world_open_sizes(8192, 0, disks);
     isolate_second(w);
+    store_position(w);
     uint32_t count = fill(w, 1000);
     isolate(w, world_wait_leader(w));
     world_run_by(w, 2000, WORLD_MS);
+    assert_int_equal(count_positions(w), 1);
     assert_int_equal(trim(w, count - 5), WIRE_TRIM_DONE);
     assert_int_equal(fill(w, 10), 10);
     assert_true(status_of(w, 1).log_start_offset <= count - 5);
@@ -113,6 +142,52 @@ static void trim_is_refused_at_a_level_without_snapshots(void **state)
     world_close(w);
 }
 
+/* The no-ops of the large logs fill the small one to its last page. Then that node leads. */
+static struct world *open_with_a_filled_leader(void)
+{
+    static const uint64_t disks[WORLD_NODES] = {WORLD_DISK_BYTES, SMALL_DISK_BYTES,
+                                                WORLD_DISK_BYTES};
+    struct world *w = world_open_sizes(8192, 0, disks);
+    uint64_t ring_bytes = geometry_of(SMALL_DISK_BYTES).ring_bytes;
+    open_names(w, 200);
+    (void)fill(w, 1000);
+    for (uint32_t i = 0; status_of(w, 1).log_durable_position < ring_bytes; i++) {
+        assert_true(i < 1000);
+        uint32_t leader = world_wait_leader(w);
+        (void)world_ask_transfer(w, leader, leader == 0 ? 3 : 1);
+        world_run_by(w, 50, WORLD_MS);
+    }
+    (void)world_ask_transfer(w, world_wait_leader(w), 2);
+    world_run_by(w, 50, WORLD_MS);
+    assert_int_equal(status_of(w, 1).role, RAFT_LEADER);
+    assert_int_equal(status_of(w, 1).log_start_position, 0);
+    return w;
+}
+
+/* With the short trim the leader discards everything that it is asked to trim. */
+static void leader_that_filled_its_log_as_a_follower_trims(void **state)
+{
+    (void)state;
+    for (uint64_t before = 6; before <= 40; before += 34) {
+        struct world *w = open_with_a_filled_leader();
+        assert_int_equal(trim(w, before), WIRE_TRIM_DONE);
+        assert_true(status_of(w, 1).log_start_offset <= before);
+        check_in_step(w);
+        assert_int_equal(status_of(w, 0).log_start_position, status_of(w, 1).log_start_position);
+        assert_int_equal(trim(w, 40), WIRE_TRIM_DONE);
+        assert_int_equal(fill(w, 10), 10);
+        world_restart(w, 0);
+        while (world_wait_leader(w) != 1) {
+            transfer_away(w);
+        }
+        check_in_step(w);
+        struct replica_sessions sessions;
+        replica_sessions(w->replica[1], &sessions);
+        assert_int_equal(sessions.count, 200);
+        world_close(w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -122,6 +197,7 @@ int main(void)
         cmocka_unit_test(follower_with_larger_segments_trims_to_its_own_boundary),
         cmocka_unit_test(trim_commits_with_a_follower_whose_smaller_log_is_full),
         cmocka_unit_test(trim_is_refused_at_a_level_without_snapshots),
+        cmocka_unit_test(leader_that_filled_its_log_as_a_follower_trims),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
