@@ -56,6 +56,7 @@ engine_sources = files(
   'replica/receive.c',
   'replica/repair.c',
   'replica/replica.c',
+  'replica/retention_setting.c',
   'replica/session_list.c',
   'replica/short_poll.c',
   'replica/snapshot_in.c',

@@ -44,9 +44,12 @@ struct query_facts {
     bool known;
     uint64_t log_room_bytes; /* The node refuses appends when entries take this much. */
     uint64_t log_used_bytes;
-    uint64_t retention_bytes; /* 0: the node never trims its log. */
-    raft_set unheard;         /* Of a leader: the members whose replies do not reach it. */
-    uint8_t moved;            /* A peer that sends from another address than configured; 0: none. */
+    uint64_t ring_bytes; /* 0: not reported, like the next. */
+    uint64_t segment_bytes;
+    uint64_t retention_bytes;      /* In force if the node leads; 0: it trims nothing. */
+    uint64_t file_retention_bytes; /* In the node's configuration file. */
+    raft_set unheard;              /* Of a leader: the members whose replies do not reach it. */
+    uint8_t moved; /* A peer that sends from another address than configured; 0: none. */
     char moved_to[STATS_TEXT_MAX + 1]; /* The address it sends from. */
     /* The node's address for config->nodes[i], itself included; port 0: not reported. */
     struct nic_address addresses[NODES_MAX];

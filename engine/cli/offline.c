@@ -278,10 +278,15 @@ json_t *offline_configuration_json(const struct configuration *whole)
             json_object_set_new(addresses, id, json_string(whole->addresses[i]));
         }
     }
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:I}", "voters", set_json(configuration->voters),
-                     "outgoing", set_json(configuration->outgoing), "learners",
-                     set_json(configuration->learners), "stores", stores, "addresses", addresses,
-                     "level", (json_int_t)configuration_level(configuration));
+    json_t *object = json_pack(
+        "{s:o, s:o, s:o, s:o, s:o, s:I}", "voters", set_json(configuration->voters), "outgoing",
+        set_json(configuration->outgoing), "learners", set_json(configuration->learners), "stores",
+        stores, "addresses", addresses, "level", (json_int_t)configuration_level(configuration));
+    if (configuration_level(configuration) >= LEVEL_RETENTION) {
+        json_object_set_new(object, "retention_bytes",
+                            json_integer((json_int_t)whole->retention_bytes));
+    }
+    return object;
 }
 
 void offline_print_configuration(const struct configuration *whole)
@@ -313,6 +318,10 @@ void offline_print_configuration(const struct configuration *whole)
     }
     if (configuration->member_count > 0) {
         printf("; feature level %u", configuration_level(configuration));
+    }
+    if (whole->retention_bytes != 0) {
+        char size[UNITS_TEXT_BYTES];
+        printf("; retention %s", units_exact_size(whole->retention_bytes, size));
     }
 }
 

@@ -23,7 +23,8 @@ struct fixed_layout {
 };
 _Static_assert(sizeof(struct fixed_layout) == CONFIGURATION_FIXED_BYTES, "no padding");
 
-/* From LEVEL_MEMBERS on. The addresses follow, each after its length in two bytes. */
+/* From LEVEL_MEMBERS on. The addresses follow, each after its length in two bytes, and then from
+ * LEVEL_RETENTION on the retention. */
 struct extension_layout {
     uint64_t index;
     uint64_t log_id;
@@ -53,8 +54,10 @@ void configuration_derive(const struct configuration *last,
                           struct configuration *next)
 {
     ASSERT(next != last);
-    *next = (struct configuration){
-        .core = *core, .log_id = last->log_id != 0 ? last->log_id : core->members[0].store};
+    *next =
+        (struct configuration){.core = *core,
+                               .log_id = last->log_id != 0 ? last->log_id : core->members[0].store,
+                               .retention_bytes = last->retention_bytes};
     for (uint32_t i = 0; i < core->member_count; i++) {
         uint8_t id = core->members[i].id;
         configuration_set_address(next, id, configuration_address(last, id));
@@ -90,6 +93,10 @@ uint32_t configuration_encode(const struct configuration *configuration,
         memcpy(bytes + at, &text_bytes, sizeof text_bytes);
         memcpy(bytes + at + sizeof text_bytes, configuration->addresses[i], text_bytes);
         at += (uint32_t)sizeof text_bytes + text_bytes;
+    }
+    if (level >= LEVEL_RETENTION) {
+        memcpy(bytes + at, &configuration->retention_bytes, sizeof configuration->retention_bytes);
+        at += sizeof configuration->retention_bytes;
     }
     ASSERT(at <= CONFIGURATION_BYTES_MAX);
     return at;
@@ -154,7 +161,15 @@ configuration_decode(const uint8_t *bytes, uint32_t count, struct configuration 
         memcpy(configuration->addresses[i], bytes + at, text_bytes);
         at += text_bytes;
     }
-    return at;
+    if (configuration_level(&configuration->core) < LEVEL_RETENTION) {
+        return at;
+    }
+    if (count - at < sizeof configuration->retention_bytes) {
+        return 0;
+    }
+    memcpy(&configuration->retention_bytes, bytes + at, sizeof configuration->retention_bytes);
+    at += sizeof configuration->retention_bytes;
+    return configuration->retention_bytes <= INT64_MAX ? at : 0; /* Frames hold no larger one. */
 }
 
 bool configuration_read(const uint8_t *entry, struct configuration *configuration)

@@ -1,7 +1,8 @@
 /* configuration.h: the replicated configuration of a cluster, and its bytes in entries and
  * snapshots (docs/STORAGE.md, section 1).
  *
- * The core knows only ids, roles and store ids. This adds what it must not know: the addresses.
+ * The core knows only ids, roles and store ids. This adds what it must not know: the addresses and
+ * the retention.
  */
 #ifndef ENGINE_LOG_CONFIGURATION_H
 #define ENGINE_LOG_CONFIGURATION_H
@@ -16,13 +17,14 @@
 /* Below LEVEL_MEMBERS there is only the fixed part. */
 #define CONFIGURATION_FIXED_BYTES (32u + NODES_MAX * 16u)
 #define CONFIGURATION_BYTES_MAX                                                                    \
-    (CONFIGURATION_FIXED_BYTES + 16u + NODES_MAX * (2u + MEMBER_ADDRESS_BYTES))
+    (CONFIGURATION_FIXED_BYTES + 24u + NODES_MAX * (2u + MEMBER_ADDRESS_BYTES))
 
 struct configuration {
     struct raft_configuration core;
     /* Distinguishes the logs that had one cluster id: the store id of the first member in the log's
      * first entry. It stays when that member is removed. */
     uint64_t log_id;
+    uint64_t retention_bytes; /* From LEVEL_RETENTION on; 0: nothing is trimmed. */
     /* HOST:PORT as typed, by place in core.members; "": none, as below LEVEL_MEMBERS. */
     char addresses[NODES_MAX][MEMBER_ADDRESS_BYTES];
 };
@@ -36,7 +38,8 @@ const char *configuration_address(const struct configuration *configuration, uin
 /* `text` is shorter than MEMBER_ADDRESS_BYTES, and `id` is a member. */
 void configuration_set_address(struct configuration *configuration, uint8_t id, const char *text);
 
-/* Make `next` the successor of `last` with the members of `core`, who keep their addresses. */
+/* Make `next` the successor of `last` with the members of `core`, who keep their addresses. The
+ * retention stays, too. */
 void configuration_derive(const struct configuration *last,
                           const struct raft_configuration *core,
                           struct configuration *next);

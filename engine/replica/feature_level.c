@@ -79,6 +79,7 @@ void replica_level_receive(struct replica *r, const struct wire_frame *stats)
     }
     uint8_t peer = stats->header.from;
     r->levels.known[peer] = known;
+    r->levels.retention_bytes[peer] = replica_fact_value(stats, REPLICA_RETENTION_FACT);
     r->levels.replied_ns[peer] = r->context.now_ns;
     r->levels.incarnations[peer] = stats->header.from_incarnation;
 }
@@ -130,6 +131,13 @@ static bool has_room(struct replica *r)
            r->batcher.limits.space_position;
 }
 
+/* The log gets the retention with this level, so the voters must agree on it. */
+static bool retention_is_open(const struct replica *r, uint32_t level, uint8_t removed)
+{
+    raft_set voters = raft_configuration(r->raft)->voters & ~(1ull << removed);
+    return level >= LEVEL_RETENTION && !replica_retentions_are_equal(r, voters);
+}
+
 /* Why the entry that raises the level cannot remove this node; POSSIBLE: it can, or has done so.
  * Two voters must remain; afterwards `thole member remove` can go further. */
 static enum wire_upgrade_outcome
@@ -175,7 +183,9 @@ static struct wire_upgrade_reply upgrade(struct replica *r, struct wire_upgrade 
         r->levels.wanted_ns = r->context.now_ns + 2 * r->config.election_max_ns;
     } else if (!has_room(r)) { /* With a retention there will be room soon. */
         reply.outcome = r->config.retention_bytes == 0 ? WIRE_UPGRADE_FULL : WIRE_UPGRADE_BUSY;
-    } else if (!raft_accepts_configurations(r->raft)) {
+    } else if (!raft_accepts_configurations(r->raft) ||
+               retention_is_open(r, reply.wanted, request.remove)) {
+        /* Older commands know no outcome for retentions that differ. The command asks the nodes. */
         reply.outcome = WIRE_UPGRADE_BUSY;
     } else if (request.level == 0) {
         reply.outcome = WIRE_UPGRADE_POSSIBLE;
@@ -201,7 +211,8 @@ bool replica_level_raise(struct replica *r, struct raft_configuration *configura
     const struct wire_upgrade request = r->levels.raise;
     const struct unready unready = unready_for(r, request.level, request.remove);
     const struct raft_configuration *current = raft_configuration(r->raft);
-    if ((unready.older | unready.silent) != 0 || configuration_level(current) >= request.level) {
+    if ((unready.older | unready.silent) != 0 || configuration_level(current) >= request.level ||
+        retention_is_open(r, request.level, request.remove)) {
         r->levels.raise.level = 0; /* It is done, or the operator must repeat the request. */
         return false;
     }

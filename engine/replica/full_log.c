@@ -86,8 +86,11 @@ static bool is_same_log(const struct replica *r, const struct wire_header *heade
 
 static bool is_larger_leader(const struct replica *r, const struct wire_frame *stats)
 {
-    return stats->header.from == raft_leader(r->raft) &&
-           replica_fact_value(stats, REPLICA_RETENTION_FACT) != 0 &&
+    struct wire_item retention;
+    bool is_reported =
+        wire_item_find(stats->payload, stats->payload_bytes, REPLICA_IN_FORCE_FACT, &retention) ||
+        wire_item_find(stats->payload, stats->payload_bytes, REPLICA_RETENTION_FACT, &retention);
+    return stats->header.from == raft_leader(r->raft) && is_reported && retention.value != 0 &&
            replica_fact_value(stats, REPLICA_RING_FACT) > wal_ring_bytes(r->wal);
 }
 

@@ -54,12 +54,13 @@ struct bootstrap {
 
 /* Which feature levels the peers know, and the level to propose; see feature_level.c. */
 struct levels {
-    uint32_t known[NODE_ID_MAX + 1];        /* The newest level that each peer reported. */
-    uint64_t replied_ns[NODE_ID_MAX + 1];   /* When it reported that; 0: never. */
-    uint64_t incarnations[NODE_ID_MAX + 1]; /* Its incarnation at that time. */
-    uint64_t query_ns;                      /* When the next queries are due. */
-    uint64_t wanted_ns;                     /* An operator needs the levels until then. */
-    struct wire_upgrade raise;              /* What to propose; level 0: nothing. */
+    uint32_t known[NODE_ID_MAX + 1];           /* The newest level that each peer reported. */
+    uint64_t retention_bytes[NODE_ID_MAX + 1]; /* What its file had then. */
+    uint64_t replied_ns[NODE_ID_MAX + 1];      /* When it reported that; 0: never. */
+    uint64_t incarnations[NODE_ID_MAX + 1];    /* Its incarnation at that time. */
+    uint64_t query_ns;                         /* When the next queries are due. */
+    uint64_t wanted_ns;                        /* An operator needs the levels until then. */
+    struct wire_upgrade raise;                 /* What to propose; level 0: nothing. */
 };
 
 /* How long a new leader waits for silent voters before replica_missing() names them. */
@@ -98,9 +99,11 @@ struct elsewhere {
 
 /* Facts that a replica reports in STATS before its counters, so that the first reply has all of
  * them. The last ones are the addresses of the nodes. */
-#define REPLICA_FACTS_MAX (11u + NODES_MAX)
+#define REPLICA_FACTS_MAX (12u + NODES_MAX)
 
+/* The retention in the node's file, and the one in force. Older versions report only the first. */
 #define REPLICA_RETENTION_FACT "log.retention_bytes"
+#define REPLICA_IN_FORCE_FACT  "log.retention_in_force"
 
 /* The index of the last entry that was trimmed, and the sizes of the ring on disk and of its
  * segments. Nodes of version 0.1.0 report none of these. */
@@ -121,11 +124,15 @@ struct full_log {
     uint64_t query_ns; /* When to query them again. */
 };
 
-/* The sizes of the peers' logs; see log_sizes.c. */
+/* What a peer has reported about its log; see log_sizes.c. */
+struct log_size {
+    uint64_t incarnation;     /* Of the peer that reported it; 0: there is no report. */
+    uint64_t ring_bytes;      /* 0: the peer's version does not report it. */
+    uint64_t retention_bytes; /* In its file. */
+};
+
 struct log_sizes {
-    uint64_t ring_bytes[NODE_ID_MAX + 1]; /* 0: the peer's version does not report it. */
-    uint64_t
-        incarnations[NODE_ID_MAX + 1]; /* Which incarnation of the peer reported it; 0: none. */
+    struct log_size peers[NODE_ID_MAX + 1];
     uint64_t query_ns;
 };
 
@@ -231,6 +238,7 @@ struct replica {
     struct log_start trim_goal;  /* The log's next start; position 0: none is chosen. */
     uint64_t trim_index;         /* The next trim waits until this entry is committed. */
     struct trim_request trim_request;
+    uint64_t retention_bytes; /* replica_retention_in_force() in the last full iteration. */
     struct retention retention;
     struct full_log full_log;
     struct log_sizes log_sizes;
@@ -549,6 +557,19 @@ uint64_t replica_sizes_deadline_ns(const struct replica *r);
 void replica_sizes_receive(struct replica *r, const struct wire_frame *stats);
 /* The size of the log of the peer at `place`; 0: unknown. */
 uint64_t replica_peer_ring_bytes(const struct replica *r, uint32_t place);
+/* Whether the peer at `place` runs, with this retention in its file. */
+bool replica_peer_has_retention(const struct replica *r, uint32_t place, uint64_t retention_bytes);
+
+/* retention_setting.c */
+
+/* How much of the log this node keeps if it leads; 0: everything. */
+uint64_t replica_retention_in_force(const struct replica *r);
+/* The retention for the first configuration that has one, which has these voters. */
+uint64_t replica_retention_first(const struct replica *r, raft_set voters);
+/* Whether the files of these voters had one retention when they last reported their levels. */
+bool replica_retentions_are_equal(const struct replica *r, raft_set voters);
+/* Leader: propose the retention of the files, if all voters have it and the log has another. */
+bool replica_propose_retention(struct replica *r);
 
 /* snapshot_out.c */
 
@@ -571,7 +592,7 @@ void replica_snapshot_follow(struct replica *r);
 
 /* Set how far the logs of the voters allow new entries. */
 void replica_update_limits(struct replica *r);
-/* Whether a retention is configured, so that a full log is trimmed. */
+/* Whether a retention is in force, so that a full log is trimmed. */
 bool replica_trims(const struct replica *r);
 /* The position at which the log of this node is full. */
 uint64_t replica_own_space(const struct replica *r);

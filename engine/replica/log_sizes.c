@@ -1,4 +1,4 @@
-/* log_sizes.c: the sizes of the voters' logs.
+/* log_sizes.c: the sizes of the voters' logs, and the retentions in their files.
  *
  * An ACK says at which position a log is full, but not how large it is: its start may lie below or
  * above the leader's. A leader needs the size to know how much of its log to keep. So it queries
@@ -8,7 +8,8 @@
 
 static bool is_known(const struct replica *r, uint32_t place)
 {
-    return r->log_sizes.incarnations[r->outs[place].peer] == r->outs[place].incarnation;
+    const struct stream_out *out = &r->outs[place];
+    return r->log_sizes.peers[out->peer].incarnation == out->incarnation;
 }
 
 /* Whether to query this peer: it is connected, and its log may count. */
@@ -52,12 +53,21 @@ void replica_sizes_receive(struct replica *r, const struct wire_frame *stats)
     uint64_t segment_bytes = replica_fact_value(stats, REPLICA_SEGMENT_FACT);
     uint64_t own_bytes = r->replicated.segment_bytes;
     uint64_t lost_bytes = segment_bytes > own_bytes ? segment_bytes - own_bytes : 0;
-    r->log_sizes.ring_bytes[stats->header.from] =
-        ring_bytes > lost_bytes ? ring_bytes - lost_bytes : 0;
-    r->log_sizes.incarnations[stats->header.from] = stats->header.from_incarnation;
+    r->log_sizes.peers[stats->header.from] = (struct log_size){
+        .incarnation = stats->header.from_incarnation,
+        .ring_bytes = ring_bytes > lost_bytes ? ring_bytes - lost_bytes : 0,
+        .retention_bytes = replica_fact_value(stats, REPLICA_RETENTION_FACT),
+    };
+}
+
+bool replica_peer_has_retention(const struct replica *r, uint32_t place, uint64_t retention_bytes)
+{
+    const struct stream_out *out = &r->outs[place];
+    return out->active && is_known(r, place) && replica_peer_is_heard(r, out->peer) &&
+           r->log_sizes.peers[out->peer].retention_bytes == retention_bytes;
 }
 
 uint64_t replica_peer_ring_bytes(const struct replica *r, uint32_t place)
 {
-    return is_known(r, place) ? r->log_sizes.ring_bytes[r->outs[place].peer] : 0;
+    return is_known(r, place) ? r->log_sizes.peers[r->outs[place].peer].ring_bytes : 0;
 }

@@ -10,7 +10,7 @@
 
 bool replica_trims(const struct replica *r)
 {
-    return r->config.retention_bytes != 0;
+    return r->retention_bytes != 0;
 }
 
 uint64_t replica_own_space(const struct replica *r)

@@ -13,6 +13,9 @@ static void derive(const struct replica *r,
                    struct configuration *next)
 {
     configuration_derive(replicated_configuration(&r->replicated), members, next);
+    if (replicated_last_level(&r->replicated) < LEVEL_RETENTION) {
+        next->retention_bytes = replica_retention_first(r, members->voters);
+    }
     for (uint32_t i = 0; i < members->member_count; i++) {
         if (next->addresses[i][0] == '\0') {
             replica_listed_text(r, members->members[i].id, next->addresses[i]);

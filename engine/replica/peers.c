@@ -213,7 +213,7 @@ static void add_peer(struct replica *r, uint8_t node)
     r->outs[place].address = r->addresses[node].current;
     r->context.peers[place] = (struct replica_peer){node, r->addresses[node].current};
     r->levels.replied_ns[node] = 0;
-    r->log_sizes.incarnations[node] = 0;
+    r->log_sizes.peers[node].incarnation = 0;
     r->snapshot_out.sent_ns[node] = 0;
     r->other_stores &= ~set_of(node);
 }

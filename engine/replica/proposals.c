@@ -142,7 +142,6 @@ static void begin_retention(struct replica *r)
     r->trim_request = (struct trim_request){0};
     r->trim_goal = (struct log_start){0};
     r->retention = (struct retention){
-        .kept_bytes = r->config.retention_bytes,
         .segment_bytes = r->replicated.segment_bytes,
         .own_ring_bytes = wal_ring_bytes(r->wal),
         .patience_ns = r->config.election_max_ns,
@@ -186,6 +185,7 @@ static bool find_trim_goal(struct replica *r)
         return true;
     }
     struct retention_view view = retention_view(r);
+    r->retention.kept_bytes = replica_retention_in_force(r);
     uint64_t limit = retention_limit(&r->retention, &view);
     if (limit == 0) {
         return false;
@@ -345,5 +345,6 @@ uint32_t replica_propose(struct replica *r)
     count += replica_propose_records(r);
     count += propose_level(r);
     count += replica_propose_addresses(r);
+    count += replica_propose_retention(r);
     return count + propose_trim(r);
 }

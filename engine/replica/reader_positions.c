@@ -77,7 +77,7 @@ static enum wire_position_outcome carry_out(struct replica *r, const struct wire
 
 static uint64_t threatened_offset(const struct replica *r)
 {
-    uint64_t kept_bytes = r->config.retention_bytes;
+    uint64_t kept_bytes = r->retention_bytes;
     uint64_t segment_bytes = r->replicated.segment_bytes;
     uint64_t margin_bytes =
         kept_bytes / THREAT_SHARE > segment_bytes ? kept_bytes / THREAT_SHARE : segment_bytes;

@@ -211,6 +211,7 @@ static void stop_disk(struct replica *r)
 static uint32_t full_poll(struct replica *r, uint32_t work)
 {
     replica_short_polls_end(r);
+    r->retention_bytes = replica_retention_in_force(r);
     work += collect(r);
     replica_watch_health(r);
     if (r->failed != 0) {

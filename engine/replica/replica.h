@@ -50,7 +50,7 @@ struct replica_config {
     uint64_t scrub_every_ns;      /* From the start of one such check to the next. */
     uint64_t disk_stall_ns;       /* A leader steps down if a disk request takes longer. */
     uint64_t log_memory_bytes;    /* A power of two from LOG_MEMORY_MIN to LOG_MEMORY_MAX. */
-    uint64_t retention_bytes;     /* How much of the log trims keep; 0: nothing is trimmed. */
+    uint64_t retention_bytes;     /* Of the node's file; see retention_setting.c. */
     uint64_t session_idle_ns;     /* 0: SESSION_IDLE_NS. Tests shorten it. */
     uint64_t seed;
     const struct wire_item *facts; /* About the port, for STATS; borrowed. */

@@ -115,6 +115,7 @@ void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
                    segment_room_bytes(r->found.ring_bytes) - reserve_bytes);
     (void)add_fact(facts, "log.used_bytes", used);
     (void)add_fact(facts, REPLICA_RETENTION_FACT, r->config.retention_bytes);
+    (void)add_fact(facts, REPLICA_IN_FORCE_FACT, replica_retention_in_force(r));
     (void)add_fact(facts, REPLICA_START_FACT,
                    r->opened ? r->log.start.last.index : r->found.start.last.index);
     (void)add_fact(facts, REPLICA_TRIM_FACT, r->trim_request.start.last.index);

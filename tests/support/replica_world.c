@@ -194,12 +194,18 @@ void world_restart_wiped(struct world *w, uint32_t node)
     }
 }
 
-void world_restart(struct world *w, uint64_t retention_bytes)
+void world_restart_each(struct world *w, const uint64_t retention_bytes[WORLD_NODES])
 {
     world_end(w);
     for (uint32_t i = 0; i < WORLD_NODES; i++) {
-        replica_begin(w, i, retention_bytes);
+        replica_begin(w, i, retention_bytes[i]);
     }
+}
+
+void world_restart(struct world *w, uint64_t retention_bytes)
+{
+    const uint64_t each[WORLD_NODES] = {retention_bytes, retention_bytes, retention_bytes};
+    world_restart_each(w, each);
 }
 
 void world_close(struct world *w)

@@ -95,6 +95,9 @@ world_open_scrub(uint32_t frame_bytes_max, uint64_t scrub_bytes_per_s, uint64_t 
 /* Kill all nodes, and start them again from their disks with this retention. */
 void world_restart(struct world *w, uint64_t retention_bytes);
 
+/* The same, with a retention for each node. */
+void world_restart_each(struct world *w, const uint64_t retention_bytes[WORLD_NODES]);
+
 /* The same, but `node` gets an empty log with another store id. */
 void world_restart_wiped(struct world *w, uint32_t node);
 

@@ -190,6 +190,23 @@ static void next_configuration_keeps_the_log_id_and_the_addresses(void **state)
     assert_int_equal(next.log_id, 101);
 }
 
+static void retention_ends_the_configuration_from_its_level_on(void **state)
+{
+    (void)state;
+    struct configuration configuration = example(LEVEL_MEMBERS);
+    configuration.retention_bytes = 5ull << 32;
+    uint32_t before = configuration_encode(&configuration, bytes);
+    assert_int_equal(configuration_decode(bytes, sizeof bytes, &decoded), before);
+    assert_int_equal(decoded.retention_bytes, 0);
+    configuration.core.level = LEVEL_RETENTION;
+    assert_int_equal(configuration_encode(&configuration, bytes), before + 8);
+    assert_memory_equal(bytes + before, "\0\0\0\0\5\0\0\0", 8);
+    assert_int_equal(configuration_decode(bytes, sizeof bytes, &decoded), before + 8);
+    assert_int_equal(decoded.retention_bytes, 5ull << 32);
+    configuration.retention_bytes = 1ull << 63;
+    assert_false(is_accepted(&configuration));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -201,6 +218,7 @@ int main(void)
         cmocka_unit_test(address_that_is_too_long_or_not_printable_is_refused),
         cmocka_unit_test(entry_gives_its_index_and_has_no_further_bytes),
         cmocka_unit_test(next_configuration_keeps_the_log_id_and_the_addresses),
+        cmocka_unit_test(retention_ends_the_configuration_from_its_level_on),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

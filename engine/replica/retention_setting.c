@@ -1,0 +1,70 @@
+/* retention_setting.c: which retention is in force.
+ *
+ * Below LEVEL_RETENTION it is that of the leader's file. From that level on the configuration in
+ * the log has it, so one node's file deletes nothing. The leader adopts the value of its file when
+ * all voters run with that value. It acts on it at once, because a full log has room for the new
+ * configuration only if its leader may trim.
+ */
+#include "engine/replica/internal.h"
+
+static bool adopts(const struct replica *r)
+{
+    const struct configuration *last = replicated_configuration(&r->replicated);
+    if (LIKELY(last->retention_bytes == r->config.retention_bytes) ||
+        configuration_level(&last->core) < LEVEL_RETENTION || !raft_is_leader(r->raft)) {
+        return false;
+    }
+    raft_set agreeing = set_of(r->config.self);
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        bool agrees = replica_peer_has_retention(r, i, r->config.retention_bytes);
+        agreeing |= agrees ? set_of(r->outs[i].peer) : 0;
+    }
+    return ((last->core.voters | last->core.outgoing) & ~agreeing) == 0;
+}
+
+uint64_t replica_retention_in_force(const struct replica *r)
+{
+    if (!r->opened || replicated_last_level(&r->replicated) < LEVEL_RETENTION || adopts(r)) {
+        return r->config.retention_bytes;
+    }
+    return replicated_configuration(&r->replicated)->retention_bytes;
+}
+
+static uint64_t reported_retention(const struct replica *r, uint8_t node)
+{
+    return node == r->config.self ? r->config.retention_bytes : r->levels.retention_bytes[node];
+}
+
+/* If the files of a new cluster differ, the one that keeps most counts. */
+uint64_t replica_retention_first(const struct replica *r, raft_set voters)
+{
+    uint64_t most_bytes = 0;
+    for (raft_set rest = voters; rest != 0; rest &= rest - 1) {
+        uint64_t bytes = reported_retention(r, set_first(rest));
+        if (bytes == 0) {
+            return 0;
+        }
+        most_bytes = bytes > most_bytes ? bytes : most_bytes;
+    }
+    return most_bytes;
+}
+
+bool replica_retentions_are_equal(const struct replica *r, raft_set voters)
+{
+    bool are_equal = true;
+    for (raft_set rest = voters; rest != 0; rest &= rest - 1) {
+        are_equal =
+            are_equal && reported_retention(r, set_first(rest)) == r->config.retention_bytes;
+    }
+    return are_equal;
+}
+
+bool replica_propose_retention(struct replica *r)
+{
+    if (LIKELY(!adopts(r)) || !raft_accepts_configurations(r->raft)) {
+        return false;
+    }
+    struct configuration next = *replicated_configuration(&r->replicated);
+    next.retention_bytes = r->config.retention_bytes;
+    return next.core.outgoing == 0 && replica_propose_configuration(r, &next);
+}
