@@ -86,6 +86,7 @@ program_sources = files(
   'admin/health.c',
   'admin/health_address.c',
   'admin/health_members.c',
+  'admin/health_retention.c',
   'admin/member_view.c',
   'admin/payload.c',
   'admin/query.c',

@@ -2,6 +2,7 @@
 #include "engine/admin/health.h"
 
 #include "engine/admin/health_members.h"
+#include "engine/admin/health_retention.h"
 #include "engine/base/assert.h"
 #include "engine/base/level.h"
 #include "engine/client/unavailable.h"
@@ -480,6 +481,7 @@ void health_judge(struct health *health,
     judge_voters(health, &voters, voter_answers);
     health->reachable_count +=
         (uint32_t)__builtin_popcountll(query_select(&voters, voter_answers, is_stray));
+    health_warn_retention(health, config, answers);
     health_note_others(health, config, answers);
     health->healthy = health->available && health->note_count == 0;
 }

@@ -7,11 +7,13 @@
  * an interruption.
  */
 #include "engine/admin/command.h"
+#include "engine/admin/health_retention.h"
 #include "engine/admin/payload.h"
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
 #include "engine/base/units.h"
 #include "engine/cli/cluster_query.h"
+#include "engine/cli/examine.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -77,7 +79,8 @@ static const struct argp upgrade_argp = {
            "confirmation; elsewhere it needs --yes. If the cluster is at that level already, "
            "nothing changes. docs/UPGRADING.md describes an upgrade."
            "\vExit codes: 0 the level is in force; 1 a member does not know the level, the log is "
-           "full, the member cannot be removed, or the upgrade was not confirmed; 2 neither a "
+           "full, the voters differ in `retention`, the member cannot be removed, or the upgrade "
+           "was not confirmed; 2 neither a "
            "terminal nor --yes; 4 there is no "
            "leader, a member does not answer, or the level was not seen in force in time.\n\n"
            "Example:\n  thole upgrade -c cluster.ini",
@@ -159,6 +162,26 @@ static void fault_refused(struct upgrade *upgrade)
     }
 }
 
+/* The leader is busy as long as the voters' retentions differ. Sets the fault if they do. */
+static bool refuse_retentions(struct upgrade *upgrade)
+{
+    struct cluster_query *cluster = &upgrade->cluster;
+    struct retention_survey survey;
+    char text[HEALTH_NOTE_BYTES];
+    examine_facts(&cluster->query,
+                  query_select(&cluster->config, cluster->answers, query_is_reachable),
+                  cluster->answers);
+    if (upgrade->reply.wanted < LEVEL_RETENTION ||
+        !retention_survey_collect(&survey, &cluster->config, cluster->answers,
+                                  cluster->health.leader) ||
+        !retention_differs(&survey, survey.voters & ~(1ull << upgrade->remove), text)) {
+        return false;
+    }
+    fault_set(&cluster->fault, FAULT_FAILED, "the cluster stays at feature level %u: %s",
+              upgrade->reply.level, text);
+    return true;
+}
+
 /* Ask the leader to raise the level to `level`, or with 0 only whether it can be raised, until the
  * reply is final or time is up. Returns whether the answer is yes; otherwise the fault is set. */
 static bool request_upgrade(struct upgrade *upgrade, uint32_t level)
@@ -180,6 +203,9 @@ static bool request_upgrade(struct upgrade *upgrade, uint32_t level)
             if (reply.outcome == WIRE_UPGRADE_OLDER || reply.outcome == WIRE_UPGRADE_FULL ||
                 removal_refusal(upgrade) != NULL) {
                 break;
+            }
+            if (reply.outcome == WIRE_UPGRADE_BUSY && refuse_retentions(upgrade)) {
+                return false;
             }
         }
         clock_sleep_ns(UPGRADE_PAUSE_NS);

@@ -11,7 +11,7 @@ doctor_sources = files(
 )
 health_sources = files(
   '../../engine/admin/health.c', '../../engine/admin/health_address.c',
-  '../../engine/admin/health_members.c',
+  '../../engine/admin/health_members.c', '../../engine/admin/health_retention.c',
 )
 backup_sources = files('../../engine/cli/backup_file.c', '../../engine/cli/restore_id.c')
 reader_fixture = declare_dependency(sources: files('../support/reader_fixture.c'))
@@ -57,6 +57,7 @@ unit_tests = {
   'durability': [storage],
   'disk_slow': [storage],
   'cpu_sharing': [engine],
+  'health_retention': [engine, declare_dependency(sources: health_sources)],
   'health': [engine, declare_dependency(sources: health_sources)],
   'health_members': [engine, declare_dependency(sources: health_sources)],
   'batcher': [engine],
