@@ -25,7 +25,7 @@ struct member_command {
 
 /* ---- Arguments. ---- */
 
-enum { KEY_JSON = 256, KEY_WAIT };
+enum { KEY_JSON = 256, KEY_WAIT, KEY_ACCEPT_TRIM };
 
 #define OPTION_JSON                                                                                \
     {                                                                                              \
@@ -34,10 +34,20 @@ enum { KEY_JSON = 256, KEY_WAIT };
 
 static const struct argp_option member_options[] = {COMMAND_OPTION_CONFIG, OPTION_JSON, {0}};
 
+#define OPTION_ACCEPT_TRIM                                                                         \
+    {                                                                                              \
+        "accept-trim", KEY_ACCEPT_TRIM, NULL, 0,                                                   \
+            "Also if the change makes all nodes delete old records", 0                             \
+    }
+
+static const struct argp_option remove_options[] = {
+    COMMAND_OPTION_CONFIG, OPTION_ACCEPT_TRIM, OPTION_JSON, {0}};
+
 static const struct argp_option waiting_options[] = {
     COMMAND_OPTION_CONFIG,
     {"wait", KEY_WAIT, "DURATION", 0,
      "Wait for the node to catch up; give up after DURATION without progress", 0},
+    OPTION_ACCEPT_TRIM,
     OPTION_JSON,
     {0},
 };
@@ -82,6 +92,8 @@ static error_t member_parse(int key, char *value, struct argp_state *state)
     enum member_argument next = takes_next ? command->expected[state->arg_num] : MEMBER_END;
     if (key == KEY_JSON) {
         command->json = true;
+    } else if (key == KEY_ACCEPT_TRIM) {
+        command->steps.accepts_trim = true;
     } else if (key == KEY_WAIT) {
         if (!units_parse_duration(value, &command->steps.wait_ns)) {
             argp_error(state, "--wait: `%s` is not " UNITS_DURATION_FORM, value);
@@ -188,7 +200,10 @@ static int member_run(const struct argp *argp, int argc, char **argv, bool (*act
     }
     if (!act()) {
         ASSERT(cluster->fault.code != 0);
-    } else if (command.json) {
+        return cluster_query_close(cluster, code);
+    }
+    member_warn_retention(&command.steps);
+    if (command.json) {
         code = payload_print_json(members_json(cluster), JSON_COMPACT);
     } else {
         print_members(cluster);
@@ -280,7 +295,7 @@ static const struct argp promote_argp = {
 };
 
 static const struct argp remove_argp = {
-    .options = member_options,
+    .options = remove_options,
     .parser = member_parse,
     .args_doc = "ID [-c FILE]",
     .doc = "Remove a voter or a learner. A leader that is removed transfers leadership." EXIT_CODES

@@ -59,6 +59,10 @@ static const char *lag_remedy(const struct member_steps *steps, const struct wir
                    : "The leader gets no acknowledgements from it: check that it runs at its "
                      "address, or remove it with `thole member remove`";
     }
+    if (learner->missing_entries == 0 && !steps->accepts_trim) {
+        return "It must also answer this command, which checks its `size` and `retention`; "
+               "--accept-trim skips that";
+    }
     if (steps->wait_ns == 0) {
         return steps->is_replacing ? "Give it time with --wait 30s"
                                    : "Wait for it with `thole member promote --wait 30s`";

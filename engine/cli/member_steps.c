@@ -159,14 +159,31 @@ static void watch_learner(struct member_steps *steps, struct attempt *attempt)
     }
 }
 
-/* Send the request once. False: it is refused for good. */
+/* Whether the leader might promote the node now. Otherwise it knows the better refusal. */
+static bool is_promotable(const struct member_steps *steps, const struct raft_change *change)
+{
+    const struct wire_members_reply *members = &steps->cluster.members.reply;
+    bool has_place = change->kind == RAFT_REPLACE ||
+                     (uint32_t)__builtin_popcountll(members->voters) < VOTERS_MAX;
+    return (members->learners >> change->node & 1) != 0 && has_place;
+}
+
+/* Send the request once, unless it might force a trim. False: it is refused for good. */
 static bool request_change(struct member_steps *steps, struct attempt *attempt)
 {
     struct cluster_query *cluster = &steps->cluster;
     struct wire_change_reply reply;
     attempt->request.base_index = cluster->members.reply.index;
-    if (!query_change(&cluster->query, cluster->members.from, &attempt->request,
-                      attempt->request.address.port != 0 ? steps->text : "", &reply)) {
+    enum member_trim trim = member_check_trim(steps, &attempt->request.what);
+    if (trim == MEMBER_TRIM_FORCED) {
+        return false;
+    }
+    if (trim == MEMBER_TRIM_LEADER_SILENT) {
+        reply = (struct wire_change_reply){RAFT_CHANGE_NOT_LEADER};
+    } else if (trim == MEMBER_TRIM_NODE_SILENT && is_promotable(steps, &attempt->request.what)) {
+        reply = (struct wire_change_reply){RAFT_CHANGE_LAGS};
+    } else if (!query_change(&cluster->query, cluster->members.from, &attempt->request,
+                             attempt->request.address.port != 0 ? steps->text : "", &reply)) {
         reply.outcome = WIRE_CHANGE_STALE;
     }
     attempt->is_sent |= reply.outcome == RAFT_CHANGE_OK || reply.outcome == WIRE_CHANGE_STALE;
@@ -336,6 +353,10 @@ bool member_replace(struct member_steps *steps, uint8_t old)
     steps->is_replacing = true;
     if (!member_find_leader(steps) || !check_replacement(steps, old) || !wait_for_node(steps) ||
         !member_find_leader(steps)) {
+        return false;
+    }
+    const struct raft_change whole = {RAFT_REPLACE, steps->node, old};
+    if (member_check_trim(steps, &whole) == MEMBER_TRIM_FORCED) {
         return false;
     }
     if (old != steps->node && member_view_find(&steps->cluster.members, old) == NULL) {

@@ -17,6 +17,7 @@ struct member_steps {
     struct nic_address address;
     uint64_t store;    /* Of the node that answers there; 0: none does. */
     uint64_t wait_ns;  /* How long a learner may make no progress. */
+    bool accepts_trim; /* A change may delete records. */
     bool has_changed;  /* An earlier step has changed the members. */
     bool is_replacing; /* The command removes its learner again if that does not become a voter. */
 };
@@ -33,6 +34,22 @@ member_change(struct member_steps *steps, enum raft_change_kind kind, uint8_t no
 
 /* Replace `old` by steps->node: add that, wait until it has caught up, and exchange the two. */
 MUST_USE bool member_replace(struct member_steps *steps, uint8_t old);
+
+/* member_trim.c */
+
+enum member_trim {
+    MEMBER_TRIM_NONE,   /* Or the operator accepts it. */
+    MEMBER_TRIM_FORCED, /* The fault is set. */
+    MEMBER_TRIM_LEADER_SILENT,
+    MEMBER_TRIM_NODE_SILENT, /* The new voter has not said what it keeps. */
+};
+
+/* Whether the change would make the cluster delete records that it keeps now. */
+MUST_USE enum member_trim member_check_trim(struct member_steps *steps,
+                                            const struct raft_change *change);
+
+/* Warn on stderr about members whose retention differs, or whose log is too small for it. */
+void member_warn_retention(struct member_steps *steps);
 
 /* member_refusal.c: set the fault to the reason and the command that helps. */
 void member_fault_refused(struct member_steps *steps,

@@ -66,6 +66,7 @@ cli_sources = files(
   'lines.c',
   'member_refusal.c',
   'member_steps.c',
+  'member_trim.c',
   'messages.c',
   'notify.c',
   'offline.c',

@@ -10,7 +10,8 @@ cluster_tests = [
   'ethernet', 'faults', 'frame_sizes', 'full', 'hang', 'history', 'hosts', 'identity', 'interrupts',
   'joining', 'kv', 'lab', 'leader', 'level', 'library', 'lock', 'log', 'machine_died', 'members',
   'mend', 'messages', 'network', 'partitions', 'ports', 'positions', 'processes', 'reads',
-  'records', 'recover', 'routes', 'scrub', 'sessions', 'start', 'storm', 'strays', 'wire',
+  'records', 'recover', 'retention', 'routes', 'scrub', 'sessions', 'start', 'storm', 'strays',
+  'wire',
 ]
 # Between them, these start every thread that a node has.
 cluster_with_threads = ['bench', 'disk', 'hosts', 'messages', 'ports', 'processes', 'start', 'wire']

@@ -1,0 +1,79 @@
+"""The file of one node deletes no records: what the commands say about another `retention` or a
+smaller `size`, and which changes they refuse."""
+import json
+import os
+
+import cluster
+from changing import WAIT, Light
+from cluster import thole
+from records import Level
+
+LINE = b"x" * 50000
+SHORT = {"retention": "1MiB"}
+
+
+@cluster.part("commands")
+class Members(Light):
+    def start_offset(self, made):
+        return json.loads(made.command("position", "--json").stdout)["log_start_offset"]
+
+    def test_a_voter_whose_log_is_too_small_needs_the_flag(self):
+        made = self.serving(storage={"size": "16MiB", "retention": "9MiB"})
+        self.append(made, [LINE] * 150)
+        old = made.followers()[0]
+        made.forget(old)
+        before = made.members()["index"]
+        for number in (old.number, 4):
+            new = made.launch(number, storage={"size": "6MiB", "retention": "0"})
+            self.assert_exit(made.member("replace", old.number, new.argument), 1,
+                             "nothing was changed", f"node {number}", "`size`", "--accept-trim")
+            self.assertEqual(made.members()["index"], before)
+            if number == old.number:
+                new.kill()
+        self.assert_exit(made.member("add", new.argument), 0, "warning", "`size`")
+        self.assert_exit(made.member("promote", 4, "--wait", WAIT), 1, "--accept-trim")
+        self.assertEqual(self.start_offset(made), 0)
+        self.assert_exit(made.member("replace", old.number, new.argument, "--accept-trim"), 0)
+        made.wait(lambda: self.start_offset(made) > 0, "the log is trimmed")
+
+    def test_a_short_retention_counts_only_when_the_last_other_voter_leaves_with_the_flag(self):
+        made = self.serving(1)
+        self.append(made, [LINE] * 60)
+        new = made.launch(2, storage=SHORT)
+        self.join(made, new)
+        made.lead(new)
+        self.assert_exit(made.member("list"), 0, "warning", "`retention` differs on node 2")
+        done = made.command("check", "--wait", WAIT)
+        self.assert_exit(done, 0)
+        self.assertRegex(done.stdout, r"`retention` differs on node 2 .* delete the oldest")
+        self.assert_exit(made.member("remove", 1), 1, "retention = 1MiB", "--accept-trim")
+        self.assertEqual(self.start_offset(made), 0)
+        self.assert_exit(made.member("remove", 1, "--accept-trim"), 0)
+        made.wait(lambda: self.start_offset(made) > 0, "the log is trimmed")
+
+
+@cluster.part("commands")
+class Upgrade(Level):
+    def test_an_upgrade_is_refused_while_the_retentions_differ(self):
+        made = self.first_level()
+        with open(made.path, encoding="ascii") as file:
+            text = file.read()
+        other = os.path.join(made.folder, "other.ini")
+        with open(other, "w", encoding="ascii") as file:
+            file.write(text.replace("durability =", "retention = 2MiB\ndurability ="))
+        own, made.path = made.path, other
+        made[2].stop()
+        made[2].start()
+        made.path = own
+        made.wait_healthy()
+        self.assertIn("`retention` differs", thole("check", "-c", made.path).stdout)
+        self.assert_exit(self.upgrade(made, "--yes"), 1, "`retention` differs")
+        self.assertEqual(self.level(made), 1)
+        made[2].stop()
+        made[2].start()
+        made.wait_healthy()
+        self.assert_exit(self.upgrade(made, "--yes"), 0)
+
+
+if __name__ == "__main__":
+    cluster.main()
