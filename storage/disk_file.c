@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <limits.h>
 #include <linux/fs.h>
 #include <stdio.h>
@@ -17,9 +18,14 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/ioctl.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
+
+/* A new file may need more blocks for its extents than the one that it replaces. */
+#define EXTENTS_BYTES_MIN (64u << 10)
+#define EXTENTS_SHARE     16384u
 
 static bool has_unfinished(const char *path, const char *suffix)
 {
@@ -461,6 +467,58 @@ int disk_file_probe(const char *path, struct fault *fault)
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "a direct, durable page of 4 KiB fails in %s: %s", path,
                   strerror(-result));
+    }
+    return result;
+}
+
+/* Try whether a file in `folder` may have `bytes`, of which `more_bytes` are allocated now. Unlike
+ * the free space, this also shows quotas. Returns 0 or -errno. */
+static int try_allocation(const char *folder, uint64_t bytes, uint64_t more_bytes)
+{
+    struct rlimit limit;
+    struct fault ignored = {0};
+    if (getrlimit(RLIMIT_FSIZE, &limit) == 0 && limit.rlim_cur < bytes) {
+        return -EFBIG;
+    }
+    int fd = probe_open(folder, false, &ignored);
+    if (fd < 0) {
+        return fd;
+    }
+    int result = ftruncate(fd, (off_t)bytes) == 0 ? 0 : -errno;
+    if (result == 0 && more_bytes > 0 &&
+        fallocate(fd, 0, 0, (off_t)(more_bytes < bytes ? more_bytes : bytes)) != 0 &&
+        errno != EOPNOTSUPP) {
+        result = -errno;
+    }
+    (void)close(fd);
+    return result;
+}
+
+int disk_file_check_replacement(const char *path, uint64_t bytes, struct fault *fault)
+{
+    char copy[PATH_MAX];
+    struct stat old;
+    (void)snprintf(copy, sizeof copy, "%s", path);
+    const char *folder = dirname(copy);
+    bool frees_space = lstat(path, &old) == 0 && old.st_nlink == 1;
+    uint64_t freed_bytes = frees_space ? (uint64_t)old.st_blocks * 512u : 0;
+    uint64_t needed_bytes = bytes + EXTENTS_BYTES_MIN + bytes / EXTENTS_SHARE;
+    uint64_t more_bytes = needed_bytes > freed_bytes ? needed_bytes - freed_bytes : 0;
+    int result = disk_file_folder_check(folder, more_bytes, fault);
+    if (result == 0) {
+        result = disk_file_probe(folder, fault);
+    }
+    if (result != 0 && result != -ENOSPC) {
+        return result;
+    }
+    if (result == 0) {
+        result = try_allocation(folder, bytes, more_bytes);
+    }
+    if (result != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%.200s is left as it is, because a log of %" PRIu64 " MiB does not fit in its "
+                  "place (%s): free some space, or choose another folder or a smaller size",
+                  path, bytes >> 20, strerror(-result));
     }
     return result;
 }

@@ -54,6 +54,10 @@ void disk_file_close(struct disk_file *file);
  */
 MUST_USE int disk_file_create(const char *path, uint64_t bytes, struct fault *fault);
 
+/* Check that disk_file_create() can succeed once the file at `path` is removed. Changes nothing.
+ * Returns 0, or -errno with `fault` set. */
+MUST_USE int disk_file_check_replacement(const char *path, uint64_t bytes, struct fault *fault);
+
 /* Set `fault`: the device is too small for a log of `bytes`. */
 void disk_file_small_fault(const char *path,
                            uint64_t bytes,

@@ -111,8 +111,10 @@ static bool is_unfinished(const char *path, const struct stat *status)
            create_log_check_remains(path, "", &ignored) == 0;
 }
 
-/* Refuse what must not be lost, or with `force` remove an old log. */
-static int clear_path(const char *data, const char *path, bool force, struct fault *fault)
+/* Refuse what must not be lost, or with `force` remove an old log if one of `bytes` fits in its
+ * place. */
+static int
+clear_path(const char *data, const char *path, uint64_t bytes, bool force, struct fault *fault)
 {
     struct stat status;
     if (stat(path, &status) != 0) {
@@ -138,7 +140,13 @@ static int clear_path(const char *data, const char *path, bool force, struct fau
                   path);
         return -EINVAL;
     }
-    return disk_file_remove(path, fault);
+    char part[PATH_MAX + NAME_MAX];
+    (void)snprintf(part, sizeof part, "%s" DISK_FILE_UNFORMATTED, path);
+    int result = disk_file_remove(part, fault);
+    if (result == 0) {
+        result = disk_file_check_replacement(path, bytes, fault);
+    }
+    return result == 0 ? disk_file_remove(path, fault) : result;
 }
 
 /* ---- Creation. ---- */
@@ -227,7 +235,7 @@ int create_log(const char *data,
         return result;
     }
     if (data_log_path(data, path, sizeof(path))) {
-        result = clear_path(data, path, force, fault);
+        result = clear_path(data, path, bytes, force, fault);
     } else {
         result = -ENAMETOOLONG;
         fault_set(fault, FAULT_ENVIRONMENT, "the name of the folder %s is too long", data);

@@ -22,9 +22,9 @@ MUST_USE bool data_log_path(const char *data, char *path, size_t path_bytes);
 uint64_t random_id(void);
 
 /* Create an empty log of `bytes` in DATA, and the folder if it is missing. Refuses a folder that is
- * not empty and a device that holds data, unless `force`: that replaces a log, and leaves other
- * files alone. Always refuses a log or a device that is in use. Returns 0, or -errno with the fault
- * set and no new file left. */
+ * not empty and a device that holds data, unless `force`: that replaces a log if the new one fits,
+ * and leaves other files alone. Always refuses a log or a device that is in use. Returns 0, or
+ * -errno with the fault set and no new file left. */
 MUST_USE int create_log(const char *data,
                         uint64_t bytes,
                         const struct format_config *config,

@@ -21,7 +21,8 @@ enum { KEY_NODE = 256, KEY_FORCE };
 static const struct argp_option format_options[] = {
     COMMAND_OPTION_CONFIG,
     {"node", KEY_NODE, "N", 0, "Create the log of this node", 0},
-    {"force", KEY_FORCE, NULL, 0, "Replace an existing log; other files stay", 0},
+    {"force", KEY_FORCE, NULL, 0, "Replace an existing log, if the new one fits; other files stay",
+     0},
     {0},
 };
 

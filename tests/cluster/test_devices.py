@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import subprocess
+from pathlib import Path
 
 import blocks
 import cluster
@@ -294,6 +295,31 @@ class Filesystems(Devices):
         row = next(row for row in rows.values() if row["severity"] == "error")
         self.assertEqual((row["mend"], code), (MENDING, 1))
         self.assertIn(words[0], row["current"])
+
+    def test_force_replaces_a_log_only_by_one_that_fits(self):
+        made, _ = self.on_filesystem("fits", "mkfs.ext4 -q -m 0", 4096)
+        place = made[1].place
+        made[1].format(place=place)
+        free = place.run("df", "--output=avail", "-B1", made[1].data, capture_output=True).stdout
+        taken = str(int(free.split()[1]) - 6 * MIB)
+        place.run("fallocate", "-l", taken, f"{made[1].data}/other").check_returncode()
+
+        def store():
+            done = thole("log", "ls", made[1].data, "--json", place=place)
+            self.assert_exit(done, 0)
+            return json.loads(done.stdout)["store"]
+
+        def force(size, *prefix):
+            path = Path(made.folder, "sized.ini")
+            path.write_text(Path(made.path).read_text().replace("size = 8MiB", f"size = {size}"))
+            return place.run(*prefix, cluster.THOLE, "format", "-c", path, "--node", "1", "--force",
+                             capture_output=True, text=True)
+        before = store()
+        self.assert_exit(force("16MiB"), 3, "does not fit")
+        self.assert_exit(force("12MiB", "prlimit", f"--fsize={10 * MIB}"), 3, "does not fit")
+        self.assertEqual(store(), before)
+        self.assert_exit(force("12MiB"), 0)  # It needs the space of the old log.
+        self.assertNotEqual(store(), before)
 
     def test_a_file_on_ext4_serves_with_both_sizes_of_blocks(self):
         for block_bytes in BLOCKS:
