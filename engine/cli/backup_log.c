@@ -90,6 +90,6 @@ int backup_log_copy(struct backup_log *backup, const char *path, bool replace, s
         return fault->code;
     }
     int code = copy_records(backup, fault);
-    backup_output_close(&backup->output, code != 0);
+    backup_output_close(&backup->output);
     return code;
 }

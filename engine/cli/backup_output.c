@@ -5,8 +5,10 @@
 #include "engine/cli/backup_file.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -41,6 +43,44 @@ static int check_replaced(const char *path, const struct backup_extent *extent, 
     return fault->code;
 }
 
+/* Open and lock the unfinished file. Returns its descriptor, or -errno: -EWOULDBLOCK if another
+ * backup has it, or has renamed or removed it just now. */
+static int lock_part(const char *part)
+{
+    struct stat opened;
+    struct stat named;
+    int fd = open(part, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0666);
+    if (fd < 0) {
+        return -errno;
+    }
+    int error = flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &opened) == 0 ? 0 : errno;
+    if (error == 0 && (stat(part, &named) != 0 || named.st_ino != opened.st_ino)) {
+        error = EWOULDBLOCK;
+    }
+    if (error != 0) {
+        (void)close(fd);
+        return -error;
+    }
+    return fd;
+}
+
+static int open_part(struct backup_output *output, struct fault *fault)
+{
+    int fd = lock_part(output->part);
+    if (fd == -EWOULDBLOCK) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "another backup is being written to %.200s; nothing was copied: wait until it "
+                  "has ended, or name another file",
+                  output->path);
+    } else if (fd < 0) {
+        backup_output_fault(output, -fd, fault);
+    } else if (ftruncate(fd, 0) != 0 || (output->file = fdopen(fd, "wb")) == NULL) {
+        backup_output_fault(output, errno, fault);
+        (void)close(fd);
+    }
+    return fault->code;
+}
+
 int backup_output_open(struct backup_output *output,
                        const char *path,
                        const struct backup_extent *extent,
@@ -55,37 +95,37 @@ int backup_output_open(struct backup_output *output,
         }
         return fault->code;
     }
-    if (extent != NULL && check_replaced(path, extent, fault) != 0) {
-        return fault->code;
-    }
     int length = snprintf(output->part, sizeof output->part, "%s.part", path);
     if (length < 0 || (size_t)length >= sizeof output->part) {
         fault_set(fault, FAULT_ENVIRONMENT, "--output: the name %.64s... is too long", path);
         return fault->code;
     }
-    output->file = fopen(output->part, "wbe");
-    if (output->file == NULL) {
-        backup_output_fault(output, errno, fault);
+    /* The lock comes first, so that no other backup replaces the file after the check. */
+    if (open_part(output, fault) == 0 && extent != NULL &&
+        check_replaced(path, extent, fault) != 0) {
+        backup_output_close(output);
     }
     return fault->code;
 }
 
 void backup_output_name(struct backup_output *output, struct fault *fault)
 {
-    if (!output->to_stdout &&
-        (fsync(fileno(output->file)) != 0 || rename(output->part, output->path) != 0 ||
-         command_sync_folder(output->path) != 0)) {
+    if (output->to_stdout) {
+        return;
+    }
+    output->is_named = fsync(fileno(output->file)) == 0 && rename(output->part, output->path) == 0;
+    if (!output->is_named || command_sync_folder(output->path) != 0) {
         backup_output_fault(output, errno, fault);
     }
 }
 
-void backup_output_close(struct backup_output *output, bool failed)
+void backup_output_close(struct backup_output *output)
 {
     if (output->to_stdout) {
         return;
     }
-    (void)fclose(output->file);
-    if (failed) {
-        (void)unlink(output->part);
+    if (!output->is_named) {
+        (void)unlink(output->part); /* While the lock proves that the file is of this backup. */
     }
+    (void)fclose(output->file);
 }

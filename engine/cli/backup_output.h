@@ -1,4 +1,5 @@
 /* backup_output.h: opens stdout or a file for a backup. The file gets its name when it is complete.
+ * Until then it is locked, so only one backup at a time writes to a path.
  *
  * An older backup that reaches a higher offset or belongs to another cluster is not replaced unless
  * the caller asks for it: the log may be new or have lost records. Does not know where the records
@@ -19,6 +20,7 @@ struct backup_output {
     const char *path; /* "-": stdout. */
     FILE *file;
     bool to_stdout;
+    bool is_named;
     char part[PATH_MAX]; /* The file's name until it is complete. */
 };
 
@@ -38,8 +40,8 @@ MUST_USE int backup_output_open(struct backup_output *output,
 /* Give the complete file its name, durably. Sets `fault` if that fails. */
 void backup_output_name(struct backup_output *output, struct fault *fault);
 
-/* Close the output, and delete the file if the backup has failed. */
-void backup_output_close(struct backup_output *output, bool failed);
+/* Close the output, and delete the file unless it has its name. */
+void backup_output_close(struct backup_output *output);
 
 /* Set the fault for a write that failed with `error`, an errno. */
 void backup_output_fault(const struct backup_output *output, int error, struct fault *fault);

@@ -235,7 +235,7 @@ static int backup_run(int argc, char **argv)
                            &fault) == 0) {
         count_left_out(&backup);
         (void)copy(&backup, &fault);
-        backup_output_close(&backup.output, fault.code != 0);
+        backup_output_close(&backup.output);
         if (fault.code == 0) {
             code = print_summary(&backup);
             report_left_out(&backup);

@@ -307,6 +307,31 @@ class Backups(Records):
             self.assertEqual(file.read(), b"mine")
         self.assertFalse(os.path.exists(f"{log}.restoring"))
 
+    @cluster.part("commands")
+    def test_only_one_backup_at_a_time_writes_to_a_file(self):
+        made, path, wanted = self.small_backup()
+        command = ["backup", "-c", made.path, "--output", path]
+        with open(f"{path}.part", "wb") as left:  # Of a backup that was killed.
+            left.write(b"x" * 100000)
+        stop_at_sync = ["-e", "trace=fsync", "-e", "inject=fsync:signal=STOP:when=1"]
+        if shutil.which("strace") is None:
+            self.skipTest("missing: strace")
+        first = self.enterContext(subprocess.Popen(
+            ["strace", "-D", "-o", os.devnull, *stop_at_sync, cluster.THOLE, *command]))
+        self.addCleanup(first.kill)
+        size = os.path.getsize(path)
+        made.wait(lambda: os.path.getsize(f"{path}.part") == size, "the first has written all")
+        self.append(made, 1)
+        self.assert_exit(thole(*command), 3, "another backup")
+
+        def has_ended():
+            first.send_signal(signal.SIGCONT)
+            return first.poll() is not None
+        made.wait(has_ended, "the first ends")
+        self.assertEqual(first.returncode, 0)
+        self.assertEqual(self.restore(self.new_cluster(count=1), path)["records"], len(wanted))
+        self.assertEqual(self.backup(made)[1]["records"], len(wanted) + 1)
+
     def test_a_backup_streams_to_stdout_and_an_empty_log_is_one_too(self):
         made, _ = self.healthy(count=1)
         done = subprocess.run([cluster.THOLE, "backup", "-c", made.path], capture_output=True,
