@@ -6,7 +6,9 @@
 #include "storage/layout.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* The more reliable signatures first. */
@@ -109,6 +111,24 @@ int disk_content_identify(const struct disk_file *file,
     *content = empty ? DISK_CONTENT_NONE : DISK_CONTENT_OTHER;
     *name = empty ? "nothing" : *name;
     return 0;
+}
+
+bool disk_content_is_log_file(const char *path)
+{
+    struct stat status;
+    int fd =
+        stat(path, &status) == 0 && S_ISREG(status.st_mode) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    if (fd < 0) {
+        return false;
+    }
+    bool is_log = false;
+    for (uint32_t i = 0; i < SUPERBLOCK_SLOTS * SUPERBLOCK_COPIES && !is_log; i++) {
+        uint32_t magic = 0;
+        ssize_t got = pread(fd, &magic, sizeof magic, (off_t)layout_superblock_at(i / 2, i % 2));
+        is_log = got == (ssize_t)sizeof magic && magic == SUPERBLOCK_MAGIC;
+    }
+    (void)close(fd);
+    return is_log;
 }
 
 int disk_content_check_empty(const char *path, struct fault *fault)

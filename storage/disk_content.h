@@ -27,6 +27,9 @@ MUST_USE int disk_content_identify(const struct disk_file *file,
                                    const char **name,
                                    struct fault *fault);
 
+/* Whether `path` is a regular file with a superblock of a log. It takes no lock. */
+bool disk_content_is_log_file(const char *path);
+
 /* Returns 0 if the device is empty, -EEXIST with `fault` set if it is not, or another -errno with
  * `fault` set: it is mounted, in use by another process, or cannot be read. */
 MUST_USE int disk_content_check_empty(const char *path, struct fault *fault);

@@ -7,6 +7,7 @@
 #include "bench/page/html.h"
 #include "bench/page/page_data.h"
 #include "engine/admin/payload.h"
+#include "storage/disk_content.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -160,6 +161,11 @@ static int deliver(const struct report *report, const json_t *data, const struct
     bool exists = stat(report->output, &status) == 0;
     if (exists && is_input(&report->saved, &status)) {
         fault_set(&fault, FAULT_USAGE, "-o %s would overwrite a result: name another file",
+                  report->output);
+        return command_fail(&fault);
+    }
+    if (disk_content_is_log_file(report->output)) {
+        fault_set(&fault, FAULT_USAGE, "-o %s would overwrite the log of a node: name another file",
                   report->output);
         return command_fail(&fault);
     }

@@ -3,6 +3,7 @@
 
 #include "engine/admin/command.h"
 #include "engine/cli/backup_file.h"
+#include "storage/disk_content.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -18,16 +19,22 @@ void backup_output_fault(const struct backup_output *output, int error, struct f
               output->to_stdout ? "stdout" : output->part, strerror(error));
 }
 
-/* Refuse to replace a backup that may hold more. Any other file may be replaced. */
+/* Refuse to replace a log and, with `extent`, a backup that may hold more. */
 static int check_replaced(const char *path, const struct backup_extent *extent, struct fault *fault)
 {
     static struct backup_reader old; /* Large. */
     struct fault none = {0};
-    struct stat there;
-    if (stat(path, &there) != 0 || !S_ISREG(there.st_mode) || backup_open(&old, path, &none) != 0) {
-        return 0;
+    if (backup_open(&old, path, &none) != 0) {
+        if (disk_content_is_log_file(path)) {
+            fault_set(fault, FAULT_USAGE,
+                      "--output: %.200s is the log of a node: name another file", path);
+        }
+        return fault->code;
     }
     backup_close(&old);
+    if (extent == NULL) {
+        return 0;
+    }
     if (old.header.cluster != extent->cluster) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "%.200s holds a backup of cluster %016" PRIx64
@@ -95,14 +102,19 @@ int backup_output_open(struct backup_output *output,
         }
         return fault->code;
     }
+    struct stat there;
+    if (stat(path, &there) == 0 && !S_ISREG(there.st_mode)) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "--output: %.200s is not a regular file: name one, or redirect stdout", path);
+        return fault->code;
+    }
     int length = snprintf(output->part, sizeof output->part, "%s.part", path);
     if (length < 0 || (size_t)length >= sizeof output->part) {
         fault_set(fault, FAULT_ENVIRONMENT, "--output: the name %.64s... is too long", path);
         return fault->code;
     }
     /* The lock comes first, so that no other backup replaces the file after the check. */
-    if (open_part(output, fault) == 0 && extent != NULL &&
-        check_replaced(path, extent, fault) != 0) {
+    if (open_part(output, fault) == 0 && check_replaced(path, extent, fault) != 0) {
         backup_output_close(output);
     }
     return fault->code;

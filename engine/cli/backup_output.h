@@ -31,7 +31,8 @@ struct backup_extent {
 };
 
 /* Open the output, unless an existing backup at `path` must be kept; with `extent` NULL replace
- * any. Returns 0, or the code of the fault that it set, with nothing open or changed. */
+ * any. Never replaces a log or a special file. Returns 0, or the code of the fault that it set,
+ * with nothing open or changed. */
 MUST_USE int backup_output_open(struct backup_output *output,
                                 const char *path,
                                 const struct backup_extent *extent,

@@ -332,6 +332,17 @@ class Backups(Records):
         self.assertEqual(self.restore(self.new_cluster(count=1), path)["records"], len(wanted))
         self.assertEqual(self.backup(made)[1]["records"], len(wanted) + 1)
 
+    @cluster.part("commands")
+    def test_a_backup_replaces_neither_a_log_nor_a_special_file(self):
+        made, _ = self.healthy(count=1)
+        pipe = os.path.join(made.folder, "pipe")
+        os.mkfifo(pipe)
+        for path, code in (os.path.join(made[1].data, "log"), 2), (pipe, 3):
+            inode = os.stat(path).st_ino
+            self.assert_exit(thole("backup", "-c", made.path, "-o", path, "--replace"), code, path)
+            self.assertEqual(os.stat(path).st_ino, inode)
+            self.assertFalse(os.path.exists(f"{path}.part"))
+
     def test_a_backup_streams_to_stdout_and_an_empty_log_is_one_too(self):
         made, _ = self.healthy(count=1)
         done = subprocess.run([cluster.THOLE, "backup", "-c", made.path], capture_output=True,

@@ -164,6 +164,13 @@ class Report(Case):
         self.assert_says(self.report("run", "-o", "missing/new/", code=3), "cannot create")
 
     @support.part("commands")
+    def test_the_log_of_a_node_is_not_overwritten(self):
+        save(self.path("run"), result())
+        data = self.formatted()
+        self.report("run", "-o", os.path.join(data, "log"), code=2)
+        self.assert_exit(thole("log", "verify", data), 0)
+
+    @support.part("commands")
     def test_more_results_than_the_limit_are_refused(self):
         text = json.dumps(fixtures.released_result())
         for number in range(2001):
