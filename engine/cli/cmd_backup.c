@@ -12,6 +12,7 @@
 #include "engine/admin/query.h"
 #include "engine/cli/backup_file.h"
 #include "engine/cli/backup_output.h"
+#include "engine/cli/backup_source.h"
 #include "engine/cli/pull.h"
 
 #include "engine/base/units.h"
@@ -27,7 +28,9 @@ struct backup {
     const struct fetch *fetch;
     struct backup_output output;
     struct backup_writer writer;
-    bool begun; /* The header is written. */
+    bool begun;                      /* The header is written. */
+    struct backup_furthest furthest; /* Before the copy began; only with --node. */
+    bool lacks_leader;
     bool left_out_known;
     uint64_t left_out_count; /* Entries on the node's disk that are not known to be committed. */
 };
@@ -88,7 +91,8 @@ static const struct argp backup_argp = {
            "when it is complete, and `thole restore` recognises an incomplete backup. Without a "
            "leader, entries at the end of the node's log that are not known to be committed are "
            "left out, and their number is reported."
-           "\vExit codes: 0 copied; 1 the first records were trimmed before they were copied; 3 "
+           "\vExit codes: 0 copied; 1 the first records were trimmed before they were copied, or "
+           "--node is no member and lacks records; 3 "
            "cannot write, or FILE holds a backup that reaches further; 4 there is no leader, or no "
            "answer.\n\n"
            "Example:\n  thole backup -c cluster.ini --output cluster.bak",
@@ -138,6 +142,7 @@ static void count_left_out(struct backup *backup)
     query_close(&query);
     const struct wire_status_reply *status = &answers[0].status;
     backup->left_out_known = answers[0].reachable;
+    backup->lacks_leader = answers[0].reachable && status->leader == 0;
     if (answers[0].reachable && status->leader == 0 &&
         status->durable_index > status->commit_index) {
         backup->left_out_count = status->durable_index - status->commit_index;
@@ -166,6 +171,29 @@ static int copy(struct backup *backup, struct fault *fault)
         backup_output_name(&backup->output, fault);
     }
     return fault->code;
+}
+
+/* Committed records that another member had when the copy began. */
+static uint64_t count_missing(const struct backup *backup)
+{
+    uint64_t end_offset = backup->writer.end_offset;
+    return backup->furthest.end_offset > end_offset ? backup->furthest.end_offset - end_offset : 0;
+}
+
+static void report_missing(const struct backup *backup)
+{
+    uint8_t node = backup->fetch->view.node;
+    if (count_missing(backup) > 0) {
+        fprintf(stderr,
+                "thole: node %u is behind: the backup lacks %" PRIu64 " committed records that "
+                "node %u has. To get all, give --linearizable, or leave out --node\n",
+                node, count_missing(backup), backup->furthest.node);
+    } else if (backup->lacks_leader) {
+        fprintf(stderr,
+                "thole: node %u follows no leader, so the backup may lack records that other nodes "
+                "have committed: see `thole status`\n",
+                node);
+    }
 }
 
 static void report_left_out(const struct backup *backup)
@@ -205,13 +233,14 @@ static int print_summary(const struct backup *backup)
         return 0;
     }
     return payload_print_json(
-        json_pack("{s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:I}", "cluster",
+        json_pack("{s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:I, s:I}", "cluster",
                   payload_id(backup->config->cluster), "node", (json_int_t)backup->fetch->view.node,
                   "first_offset", (json_int_t)first_offset, "end_offset",
                   (json_int_t)writer->end_offset, "records", (json_int_t)writer->record_count,
                   "payload_bytes", (json_int_t)writer->payload_bytes, "file_bytes",
                   (json_int_t)writer->file_bytes, "file", payload_path(backup->output.path),
-                  "entries_left_out", (json_int_t)backup->left_out_count),
+                  "entries_left_out", (json_int_t)backup->left_out_count, "records_missing",
+                  (json_int_t)count_missing(backup)),
         JSON_INDENT(2));
 }
 
@@ -223,7 +252,9 @@ static int backup_run(int argc, char **argv)
     backup.pull.read =
         (struct thole_read){.from = THOLE_START, .on_record = write_record, .context = &backup};
     command_parse_arguments(&backup_argp, argc, argv, &backup);
-    if (pull_open(&backup.pull, &fault) != 0) {
+    uint8_t node = backup.pull.read.node;
+    if ((node != 0 && backup_source_check(backup.pull.path, node, &backup.furthest, &fault) != 0) ||
+        pull_open(&backup.pull, &fault) != 0) {
         return command_fail(&fault);
     }
     backup.config = thole_config(backup.pull.client);
@@ -238,6 +269,7 @@ static int backup_run(int argc, char **argv)
         backup_output_close(&backup.output);
         if (fault.code == 0) {
             code = print_summary(&backup);
+            report_missing(&backup);
             report_left_out(&backup);
         }
     }

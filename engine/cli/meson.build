@@ -19,6 +19,7 @@ cli_sources = files(
   'backup_file.c',
   'backup_log.c',
   'backup_output.c',
+  'backup_source.c',
   'cluster_query.c',
   'cmd_append.c',
   'cmd_backup.c',

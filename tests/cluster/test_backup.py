@@ -343,6 +343,25 @@ class Backups(Records):
             self.assertEqual(os.stat(path).st_ino, inode)
             self.assertFalse(os.path.exists(f"{path}.part"))
 
+    @cluster.part("commands")
+    def test_a_node_that_lacks_records_is_not_copied_silently(self):
+        made, found = self.healthy(raft=cluster.STEADY + "catchup = 1MiB\n", size="32MiB")
+        node = made[found["leader"] % 3 + 1]
+        path = os.path.join(made.folder, "log.bak")
+        command = ["backup", "-c", made.path, "--node", str(node.number), "-o", path, "--json"]
+        node.kill()
+        self.append(made, 15000)
+        node.start()
+        done = thole(*command)
+        self.assert_exit(done, 0, f"node {node.number} is behind")
+        told = json.loads(done.stdout)
+        self.assertEqual(told["records"] + told["records_missing"], 15000)
+        os.remove(path)
+        self.assert_exit(thole("member", "remove", str(node.number), "-c", made.path), 0)
+        self.append(made, 1)
+        self.assert_exit(thole(*command), 1, f"node {node.number} was removed")
+        self.assertFalse(os.path.exists(path))
+
     def test_a_backup_streams_to_stdout_and_an_empty_log_is_one_too(self):
         made, _ = self.healthy(count=1)
         done = subprocess.run([cluster.THOLE, "backup", "-c", made.path], capture_output=True,
