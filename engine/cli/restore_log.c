@@ -5,16 +5,20 @@
 #include "engine/admin/tool_disk.h"
 #include "engine/base/entry.h"
 #include "engine/base/units.h"
+#include "engine/config/log_size.h"
 #include "engine/log/replicated_state.h"
 #include "storage/snapshot.h"
 #include "storage/superblock.h"
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #define RESTORE_EPOCH       1u /* Of a log that storage_format() makes. */
 #define RESTORE_BATCH_BYTES WRITE_WINDOW_BYTES
+#define RESTORE_OWN_BYTES   (2u * PAGE_BYTES) /* The configuration and the no-op. */
+#define ADVICE_BYTES        128u
 
 /* ---- Packing records into entries. ---- */
 
@@ -123,12 +127,28 @@ static void check_cluster(const struct restore *restore, struct fault *fault)
     }
 }
 
+/* Which `size` leaves room for appends behind the records. */
+static const char *advise_size(const struct restore *restore, char advice[ADVICE_BYTES])
+{
+    char size[UNITS_TEXT_BYTES];
+    uint64_t size_bytes = config_size_for(restore->config, restore->log_bytes);
+    if (size_bytes <= restore->config->size_bytes) {
+        return "increase `size` and `segment` in [storage]";
+    }
+    (void)snprintf(advice, ADVICE_BYTES, "increase `[storage] size` by %" PRIu64 " bytes, to %s",
+                   size_bytes - restore->config->size_bytes, units_exact_size(size_bytes, size));
+    return advice;
+}
+
+/* A log with the same [storage] may have held records up to its reserve, also beyond its retention:
+ * a leader keeps what a member lacks. So only more than that is refused. */
 static void check_room(const struct restore *restore, struct fault *fault)
 {
     const struct config *config = restore->config;
     struct geometry geometry;
     char needed[UNITS_TEXT_BYTES];
     char room[UNITS_TEXT_BYTES];
+    char advice[ADVICE_BYTES];
     units_format_size(restore->log_bytes, needed);
     if (!geometry_fit(&geometry, config->size_bytes / PAGE_BYTES * PAGE_BYTES,
                       config->segment_bytes, WRITE_WINDOW_BYTES)) {
@@ -136,19 +156,23 @@ static void check_room(const struct restore *restore, struct fault *fault)
         ASSERT(small != 0);
         return;
     }
-    uint64_t room_bytes = geometry_retention_max(&geometry);
-    if (restore->log_bytes > room_bytes) {
+    uint64_t room_bytes = segment_room_bytes(geometry.ring_bytes);
+    if (restore->log_bytes > room_bytes + ENTRY_BYTES_MAX + RESTORE_OWN_BYTES) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "the records of %.100s take %s, but a log of `size` as in %.100s has room for "
-                  "%s: increase `[storage] size` by %" PRIu64 " bytes",
+                  "%s: %s",
                   restore->backup_path, needed, restore->path, units_format_size(room_bytes, room),
-                  restore->log_bytes - room_bytes);
+                  advise_size(restore, advice));
     } else if (config->retention_bytes != 0 && restore->log_bytes > config->retention_bytes) {
-        fault_set(fault, FAULT_USAGE,
-                  "the records of %.100s take %s, but `retention = %s` in %.100s would trim them "
-                  "as soon as the cluster starts: increase it, or leave it out",
-                  restore->backup_path, needed, units_format_size(config->retention_bytes, room),
-                  restore->path);
+        fprintf(stderr,
+                "thole: the records take %s, so `retention = %s` may trim the oldest ones as soon "
+                "as the cluster starts. To keep them, increase it or leave it out before that\n",
+                needed, units_exact_size(config->retention_bytes, room));
+    } else if (restore->log_bytes + PAGE_BYTES > room_bytes) { /* With the first leader's no-op. */
+        fprintf(stderr,
+                "thole: the records fill the log, so the cluster will refuse appends. Set "
+                "`retention`, or remove the new logs, %s, and repeat this command\n",
+                advise_size(restore, advice));
     }
 }
 

@@ -30,7 +30,8 @@ struct restore {
     struct raft_configuration configuration;
 };
 
-/* Read the whole backup, and check that it fits a cluster of this configuration. Writes nothing.
+/* Read the whole backup, and check that it fits a cluster of this configuration. Writes nothing,
+ * but warns on stderr if the cluster will begin with a trim or with a full log.
  * Returns 0, or the code of the fault that it set. */
 MUST_USE int restore_check(struct restore *restore,
                            const struct config *config,

@@ -55,6 +55,28 @@ void config_segment_choose(struct config *config)
     config->segment_bytes = best_bytes; /* config_log_size_check() refuses `size` or `retention`. */
 }
 
+uint64_t config_size_for(const struct config *config, uint64_t bytes)
+{
+    const uint64_t step_bytes = 1u << 20;
+    bool has_segment = is_given(config, CONFIG_KEY_SEGMENT);
+    uint64_t size_max = (has_segment ? config->segment_bytes : SEGMENT_BYTES_MAX) * SEGMENTS_MAX;
+    uint64_t wanted = bytes > config->retention_bytes ? bytes : config->retention_bytes;
+    struct config tried = *config;
+    tried.size_bytes = wanted / step_bytes * step_bytes;
+    while (tried.size_bytes + step_bytes <= size_max) {
+        uint64_t least = 0;
+        uint64_t most = 0;
+        tried.size_bytes += step_bytes;
+        tried.segment_bytes = has_segment ? config->segment_bytes : SEGMENT_BYTES_DEFAULT;
+        config_segment_choose(&tried); /* A larger log may get larger segments. */
+        if (retention_bounds(&tried, &least, &most) && most >= wanted &&
+            (config->retention_bytes == 0 || config->retention_bytes >= least)) {
+            return tried.size_bytes;
+        }
+    }
+    return 0;
+}
+
 /* The smallest `size` that allows a `retention` other than 0. */
 static uint64_t retention_size_min(uint64_t segment_bytes)
 {

@@ -14,4 +14,8 @@ void config_segment_choose(struct config *config);
 MUST_USE enum config_key config_log_size_check(const struct config *config,
                                                char why[FAULT_TEXT_BYTES / 2]);
 
+/* A `size` in whole MiB with which a log has room for `bytes` of entries and for further appends,
+ * if the other keys stay. 0: there is none, because `segment` is too small. */
+uint64_t config_size_for(const struct config *config, uint64_t bytes);
+
 #endif

@@ -8,11 +8,12 @@ import shutil
 import signal
 import struct
 import subprocess
+from pathlib import Path
 
 import cluster
 from cluster import main, thole
 from logfile import crc32c
-from records import NEW_ID, Records, Writer, renamed
+from records import NEW_ID, Records, Writer, renamed, run
 from sick import forbidden, stopped_in
 
 
@@ -99,8 +100,49 @@ class Backups(Records):
             self.assert_exit(thole("log", "verify", node.data), 0)
         new.start()
         new.wait_healthy()
-        small = self.new_cluster(storage="retention = 1MiB\n")
-        self.assert_exit(thole("restore", "-c", small.path, path), 2, "retention")
+
+    @cluster.part("commands")
+    def test_records_beyond_the_retention_are_restored_with_a_warning(self):
+        made, _ = self.healthy(count=1)
+        path = self.fill(made)
+        new = self.new_cluster(count=1, storage="retention = 2MiB\n")
+        self.assert_exit(thole("restore", "-c", new.path, path), 0, "`retention = 2MiB`")
+        new.start()
+        self.append(new, 6000)
+        self.assertEqual(new[1].stop(), 0)
+        self.assert_exit(thole("log", "verify", new[1].data), 0)
+
+    @cluster.part("commands")
+    def test_a_full_log_is_restored_with_its_own_size(self):
+        made, _ = self.healthy(count=1)
+        path = self.fill(made)
+        new = self.new_cluster()
+        self.assert_exit(thole("restore", "-c", new.path, path), 0)
+        new.start()
+        self.assertTrue(self.read(new, "--linearizable") == self.read(made))
+
+    @cluster.part("commands")
+    def test_the_size_that_a_restore_asks_for_is_enough(self):
+        made, _ = self.healthy(count=1, size="16MiB")
+        path = self.fill(made)
+        for segment in "segment = 1MiB\n", "segment = 512KiB\n", "":
+            new = self.new_cluster(count=1)
+            text = Path(new.path).read_text().replace("segment = 1MiB\n", segment)
+            Path(new.path).write_text(text)
+            done = thole("restore", "-c", new.path, path)
+            self.assert_exit(done, 3)
+            more, size = re.search(r"by (\d+) bytes, to (\d+)MiB", done.stderr).groups()
+            self.assertEqual(int(size) << 20, (8 << 20) + int(more))
+            Path(new.path).write_text(text.replace("size = 8MiB", f"size = {size}MiB"))
+            self.restore(new, path)
+            new.start()
+            self.append(new, 1)
+
+    def fill(self, made):
+        """Append until the log is full; the path of its backup."""
+        done = run("append", "-c", made.path, stdin=(b"x" * 60000 + b"\n") * 300)
+        self.assert_ran(done, 1, "full")
+        return self.backup(made)[0]
 
     def append(self, made, count):
         lines = b"".join(b"%d " % number + b"x" * 1500 + b"\n" for number in range(count))
