@@ -1,11 +1,14 @@
 /* lock.c: see lock.h. An active lock always has one request, in flight or due later.
  *
  *     contender   READ_LEASE, READ_LOCK, and again; CREATE_LEASE once for a new name
- *                 the lock is free:              ACQUIRE
+ *                 the lock is free:              ACQUIRE, PUBLISH
+ *                 no change for a moment:        TRY_CLASS, until the holder's lease is known
  *                 no change for a whole lease:   END_LEASE, FREE
  *     holder      RENEW, CHECK_OWNER, and again; CHECK_OWNER and FREE at the end
  */
 #include "engine/client/lock.h"
+
+#include "engine/client/lease_owner.h"
 
 #include <stdio.h>
 
@@ -43,11 +46,22 @@ static void request(struct lock *lock, enum lock_step step, uint64_t due_ns)
     case LOCK_STEP_READ_LEASE:
         swap->name = lock->lease_name;
         break;
+    case LOCK_STEP_TRY_CLASS:
+        swap->name = lock->lease_name;
+        swap->owner = lease_owner(
+            (struct lease_renewal){lock->lock_epoch, lock->lease_epoch, lock->next_class});
+        break;
     case LOCK_STEP_CREATE_LEASE:
     case LOCK_STEP_END_LEASE:
+        swap->name = lock->lease_name;
+        swap->expected = lock->lease_epoch;
+        break;
+    case LOCK_STEP_PUBLISH:
     case LOCK_STEP_RENEW:
         swap->name = lock->lease_name;
         swap->expected = lock->lease_epoch;
+        swap->owner = lease_owner((struct lease_renewal){lock->lock_epoch, lock->lease_epoch + 1,
+                                                         lease_class_of(lock->config.lease_ns)});
         break;
     }
 }
@@ -71,6 +85,8 @@ static void observe(struct lock *lock, uint32_t *epoch, uint64_t now_ns)
     if (*epoch != lock->swap.reply.epoch) {
         lock->holder_is_alive = lock->holder_is_alive || *epoch != 0;
         lock->changed_ns = now_ns;
+        lock->next_class = 0;
+        lock->holder_lease_ns = epoch == &lock->lock_epoch ? 0 : lock->holder_lease_ns;
         *epoch = lock->swap.reply.epoch;
     }
 }
@@ -78,11 +94,18 @@ static void observe(struct lock *lock, uint32_t *epoch, uint64_t now_ns)
 /* A contender has read both epochs. */
 static void contend(struct lock *lock, uint64_t now_ns)
 {
-    uint64_t lease_ns = lock->config.lease_ns;
+    bool is_known = lock->holder_lease_ns != 0;
+    uint64_t lease_ns = is_known ? lock->holder_lease_ns : lock->config.lease_ns;
+    uint64_t silent_ns = now_ns - lock->changed_ns;
     if (lock->lock_epoch % 2 == 0) {
         lock->holder_is_alive = false;
         request(lock, LOCK_STEP_ACQUIRE, now_ns);
-    } else if (now_ns - lock->changed_ns >= lease_ns + lease_ns / LOCK_MARGIN_PARTS) {
+    } else if (!is_known && lock->next_class < LEASE_CLASSES) {
+        /* No lease ends before the shortest one, and most locks are released sooner. */
+        bool is_due = silent_ns >= lease_class_ns(0);
+        request(lock, is_due ? LOCK_STEP_TRY_CLASS : LOCK_STEP_READ_LEASE,
+                is_due ? now_ns : now_ns + LOCK_READ_EVERY_NS);
+    } else if (silent_ns >= lease_ns + lease_ns / LOCK_MARGIN_PARTS) {
         lock->holder_is_alive = false;
         request(lock, LOCK_STEP_END_LEASE, now_ns);
     } else {
@@ -90,21 +113,43 @@ static void contend(struct lock *lock, uint64_t now_ns)
     }
 }
 
+/* The cluster has said whether the lease is of the class that the contender tried. */
+static void class_tried(struct lock *lock, bool is_right, uint64_t now_ns)
+{
+    if (lock->swap.reply.epoch != lock->lease_epoch) {
+        observe(lock, &lock->lease_epoch, now_ns);
+    } else if (is_right) {
+        lock->holder_lease_ns = lease_class_ns(lock->next_class);
+    } else if (++lock->next_class < LEASE_CLASSES) {
+        request(lock, LOCK_STEP_TRY_CLASS, now_ns);
+        return;
+    }
+    request(lock, LOCK_STEP_READ_LOCK, now_ns);
+}
+
 /* The cluster has given the lock to this client. */
 static void acquired(struct lock *lock, uint64_t now_ns)
 {
+    lock->acquisition = lock->swap;
+    lock->lock_epoch = lock->swap.reply.epoch;
+    request(lock, lock->state == LOCK_RELEASING ? LOCK_STEP_FREE : LOCK_STEP_PUBLISH, now_ns);
+}
+
+/* The cluster has answered the first renewal. */
+static void published(struct lock *lock, bool ok, uint64_t now_ns)
+{
     const struct epoch_swap *swap = &lock->swap;
     bool is_slow = now_ns - swap->first_sent_ns > lock->config.lease_ns / 2;
-    lock->lock_epoch = swap->reply.epoch;
-    if (is_slow || lock->state == LOCK_RELEASING) {
+    if (!ok || is_slow || lock->state == LOCK_RELEASING) {
         lock->slow_count += is_slow;
         request(lock, LOCK_STEP_FREE, now_ns);
         return;
     }
     lock->state = LOCK_HELD;
-    lock->owner = swap->owner;
+    lock->owner = lock->acquisition.owner;
+    lock->lease_epoch = swap->reply.epoch;
     lock->renewed_ns = swap->first_sent_ns;
-    writer_adopt(lock->config.writer, lock->lock_name, swap->owner, &swap->reply);
+    writer_adopt(lock->config.writer, lock->lock_name, lock->owner, &lock->acquisition.reply);
     request_renewal(lock);
 }
 
@@ -150,6 +195,9 @@ static void process_reply(struct lock *lock, uint64_t now_ns)
         observe(lock, &lock->lock_epoch, now_ns);
         contend(lock, now_ns);
         return;
+    case LOCK_STEP_TRY_CLASS:
+        class_tried(lock, ok, now_ns);
+        return;
     case LOCK_STEP_END_LEASE:
         lock->lease_epoch = ok ? reply.epoch : lock->lease_epoch;
         request(lock, ok ? LOCK_STEP_FREE : LOCK_STEP_READ_LEASE, now_ns);
@@ -163,6 +211,9 @@ static void process_reply(struct lock *lock, uint64_t now_ns)
         } else {
             start_over(lock, now_ns);
         }
+        return;
+    case LOCK_STEP_PUBLISH:
+        published(lock, ok, now_ns);
         return;
     case LOCK_STEP_RENEW: /* If the swap failed, the renewal stays due. */
         lock->lease_epoch = reply.epoch;
@@ -185,6 +236,7 @@ static bool check_log(struct lock *lock, uint64_t now_ns)
     }
     lock->lock_epoch = 0;
     lock->lease_epoch = 0;
+    lock->holder_lease_ns = 0;
     lock->changed_ns = now_ns;
     lock->holder_is_alive = false;
     if (lock->step == LOCK_STEP_ACQUIRE) { /* It may have succeeded, in either log. */
@@ -219,8 +271,9 @@ void lock_release(struct lock *lock, uint64_t now_ns)
 {
     (void)lock_check(lock, now_ns);
     if (lock->state == LOCK_WAITING) {
-        /* These two requests must finish, or the lock could stay without a holder for a lease. */
-        bool must_finish = lock->step == LOCK_STEP_ACQUIRE || lock->step == LOCK_STEP_FREE;
+        /* These requests must finish, or the lock could stay without a holder for a lease. */
+        bool must_finish = lock->step == LOCK_STEP_ACQUIRE || lock->step == LOCK_STEP_PUBLISH ||
+                           lock->step == LOCK_STEP_FREE;
         lock->state = must_finish ? LOCK_RELEASING : LOCK_IDLE;
     } else if (lock->owner != 0 && lock->end != LOCK_END_FENCED) {
         request(lock, LOCK_STEP_CHECK_OWNER, now_ns);

@@ -10,6 +10,10 @@
  * renewal, and never renews a lease that has ended. A contender counts from after it saw both
  * epochs. Its swap of lease:NAME then proves that no renewal was committed since.
  *
+ * Each renewal also publishes the holder's lease (lease_owner.h), and a contender waits for that
+ * lease. It uses its own only if none is published. So a client holds the lock only after its first
+ * renewal, and gives the lock up if that swap fails: a contender may have begun to break it.
+ *
  * The same epochs have other owners in another log. So a contender starts again when the log
  * changes, and a holder asks whether it still owns its epoch before it frees the lock. A request
  * does not name its log, so one that is under way during the change can still free the new lock.
@@ -52,9 +56,11 @@ enum lock_step {
     LOCK_STEP_READ_LEASE,
     LOCK_STEP_CREATE_LEASE,
     LOCK_STEP_READ_LOCK,
+    LOCK_STEP_TRY_CLASS,
     LOCK_STEP_END_LEASE,
     LOCK_STEP_FREE,
     LOCK_STEP_ACQUIRE,
+    LOCK_STEP_PUBLISH, /* The first renewal. */
     LOCK_STEP_RENEW,
     LOCK_STEP_CHECK_OWNER,
 };
@@ -81,9 +87,13 @@ struct lock {
     uint32_t lease_epoch;
     uint32_t log; /* client_log_number() of the log that has these epochs; 0: not known yet. */
 
-    uint64_t changed_ns;  /* Of a contender: when it last saw an epoch change. */
-    bool holder_is_alive; /* It has seen another client acquire or renew the lock. */
-    uint32_t slow_count;  /* See LOCK_END_TOO_SLOW. */
+    uint64_t changed_ns;      /* Of a contender: when it last saw an epoch change. */
+    bool holder_is_alive;     /* It has seen another client acquire or renew the lock. */
+    uint32_t slow_count;      /* See LOCK_END_TOO_SLOW. */
+    uint64_t holder_lease_ns; /* As published for lock_epoch; 0: not known. */
+    uint32_t next_class;      /* The lower ones are not published in lease_epoch. */
+
+    struct epoch_swap acquisition; /* The successful ACQUIRE, until the lease is published. */
 
     uint64_t owner;      /* Of the epoch that this client acquired and has not released; 0: none. */
     uint64_t renewed_ns; /* When its lease began. */

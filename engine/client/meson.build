@@ -25,7 +25,7 @@ client_core = declare_dependency(
 thole_soversion = '0'
 thole_objects = static_library(
   'thole_objects',
-  'epoch_swap.c', 'lock.c',
+  'epoch_swap.c', 'lease_owner.c', 'lock.c',
   'thole.c', 'thole_fetch.c', 'thole_hosts.c', 'thole_lock.c', 'thole_open.c', 'thole_position.c',
   'thole_read.c', 'thole_version.c',
   c_args: '-DTHOLE_VERSION="@0@"'.format(meson.project_version()),

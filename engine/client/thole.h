@@ -239,9 +239,9 @@ int thole_reopen(struct thole *client);
  * holder, whatever the clocks do. The `epoch` of thole_session() grows with each holder.
  * thole_connect(), thole_set_first() and thole_reopen() return -EINVAL.
  *
- * The holder loses the lock if it does not renew it for `lease_ns` (0: the default). Give all
- * contenders the same lease. Every call that waits renews it. A busy program calls
- * thole_poll(client, 0) at least twenty times in a lease.
+ * The holder loses the lock if it does not renew it for `lease_ns` (0: the default). Contenders
+ * wait for the holder's lease, whatever their own is. Every call that waits renews it. A busy
+ * program calls thole_poll(client, 0) at least twenty times in a lease.
  *
  *     0              the client holds the lock
  *     -EAGAIN        the time has passed, and the client has seen that another holder is alive

@@ -88,7 +88,8 @@ class Library(Locks):
         first, second = self.client(), self.client()
         first.lock("x", lease=FOREVER_S)
         first.append(b"early")
-        second.lock("x", lease=SHORT_S)  # As if its clock ran much faster.
+        self.client(session="lock:x").connect()  # Like a contender whose clock runs much faster.
+        second.lock("x", lease=SHORT_S)
         self.assertGreater(first.lease_left(), 0)
         with self.assertRaisesRegex(thole.Refused, "fenced"):
             first.append(b"late")
@@ -98,6 +99,22 @@ class Library(Locks):
         time.sleep(0.001)  # lease_left() rounds down to whole milliseconds.
         self.assert_error(errno.ENOLCK, second.append, b"late")
         self.assertEqual(self.records(), ["early"])
+
+    def test_a_contender_waits_for_the_lease_of_the_holder_and_not_for_its_own(self) -> None:
+        self.serve()
+        holder, contender = self.client(), self.client()
+        holder.lock("x", lease=24 * FOREVER_S)
+        with self.assertRaises(subprocess.TimeoutExpired):
+            self.start("true", "--lease", "100ms").wait(0.6)
+        self.assertEqual(holder.append(b"still held"), 0)
+        self.client().lock("y", lease=SHORT_S)  # It does not renew.
+        self.assertEqual(contender.lock("y", lease=FOREVER_S).token, 3)
+
+    @cluster.part("commands")
+    def test_a_holder_that_publishes_no_lease_has_that_of_the_contender(self) -> None:
+        self.serve()
+        self.client(session="lock:x").connect()  # As version 0.2.0 acquires the lock.
+        self.assertEqual(self.client().lock("x", lease=SHORT_S).token, 3)
 
 
 class Command(Locks):
@@ -140,7 +157,7 @@ class Command(Locks):
         self.assert_error(errno.EAGAIN, self.client().lock, "x", lease=LEASE_S, wait=0)
         self.assertEqual(self.finish(contender, 4, "another client holds lock `x`"), "")
         self.finish(holder, 0)
-        self.assertGreater(self.epoch("lease:x"), 1)
+        self.assertGreater(self.epoch("lease:x"), 2)
         self.assertEqual(self.client().append(b"first"), 0)
 
     def test_bad_input_is_refused_and_runs_nothing(self) -> None:
