@@ -19,6 +19,15 @@ const struct wire_member *member_view_find(const struct query_members *view, uin
     return NULL;
 }
 
+raft_set member_view_working(const struct query_members *view)
+{
+    raft_set working = 0;
+    for (uint32_t i = 0; i < view->reply.count; i++) {
+        working |= view->list[i].is_working ? 1ull << view->list[i].id : 0;
+    }
+    return working;
+}
+
 uint64_t member_view_level_known(struct query *query, uint32_t place)
 {
     static struct query_stats stats[NODES_MAX]; /* Large. */

@@ -27,6 +27,9 @@ void member_view_try_spares(struct config *config, const struct query_answer ans
 /* The member with this id, or NULL. */
 const struct wire_member *member_view_find(const struct query_members *view, uint8_t id);
 
+/* The members that follow the leader, if that has reported the view. */
+raft_set member_view_working(const struct query_members *view);
+
 /* The newest feature level that the node at this place of the query's configuration knows; 0: it
  * does not answer, or reports none. */
 uint64_t member_view_level_known(struct query *query, uint32_t place);

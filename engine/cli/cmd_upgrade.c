@@ -154,6 +154,12 @@ static void fault_refused(struct upgrade *upgrade)
                   "some space in it. Set `retention` in [storage] on every node, restart them one "
                   "by one, then repeat this command",
                   reply->level, reply->wanted);
+    } else if (reply->outcome == WIRE_UPGRADE_BUSY && upgrade->remove != 0) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "the cluster stays at feature level %u: the voters other than node %u have not "
+                  "caught up, or the leader is busy. See `thole status -c %.100s`, then repeat "
+                  "this command",
+                  reply->level, upgrade->remove, cluster->path);
     } else {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "feature level %u was not seen in force within %u s, but it may still come into "

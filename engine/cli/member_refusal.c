@@ -85,6 +85,24 @@ static void refuse_lagging(struct member_steps *steps, uint8_t node)
            lag_remedy(steps, learner));
 }
 
+/* `idle`: the voters on which the leader cannot count. */
+static void refuse_no_quorum(struct member_steps *steps, raft_set idle)
+{
+    char names[HEALTH_NAMES_BYTES];
+    raft_set lagging = idle & member_view_working(&steps->cluster.members);
+    if (lagging != 0) {
+        refuse(steps, FAULT_FAILED,
+               "commits would stop, because the new quorum has not caught up: it needs %s. Repeat "
+               "the command when `thole member list` shows that little is missing",
+               health_name_nodes(lagging, names));
+        return;
+    }
+    refuse(steps, FAULT_FAILED,
+           "the cluster would have no quorum, because the leader cannot count on %s. Start "
+           "that, or remove it first with `thole member remove`",
+           health_name_nodes(idle, names));
+}
+
 static void refuse_unknown(struct member_steps *steps, const struct raft_change *change)
 {
     if (change->kind == RAFT_REMOVE) {
@@ -164,10 +182,7 @@ void member_fault_refused(struct member_steps *steps,
             "has ended");
         return;
     case RAFT_CHANGE_NO_QUORUM:
-        refuse(steps, FAULT_FAILED,
-               "the cluster would have no quorum, because the leader cannot count on %s. Start "
-               "that, or remove it first with `thole member remove`",
-               health_name_nodes(reply->nodes, names));
+        refuse_no_quorum(steps, reply->nodes);
         return;
     case WIRE_CHANGE_ADDRESS_TAKEN:
         refuse(steps, FAULT_FAILED,

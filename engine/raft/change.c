@@ -27,6 +27,17 @@ raft_set raft_working_members(const struct raft *r)
     return working | set_of(r->config.self);
 }
 
+raft_set raft_current_members(const struct raft *r)
+{
+    raft_set current = 0;
+
+    for (raft_set rest = raft_working_members(r); rest != 0; rest &= rest - 1) {
+        uint8_t id = set_first(rest);
+        current |= id == r->config.self || progress_has_caught_up(r, id) ? set_of(id) : 0;
+    }
+    return current;
+}
+
 static enum raft_change_outcome change_add(const struct raft_change *change,
                                            struct raft_configuration *next)
 {
@@ -119,7 +130,7 @@ enum raft_change_outcome raft_change_prepare(const struct raft *r,
         return RAFT_CHANGE_TOO_EARLY;
     }
     enum raft_change_outcome outcome = change_apply(r, change, next);
-    if (outcome == RAFT_CHANGE_OK && !quorum_agrees(next, raft_working_members(r))) {
+    if (outcome == RAFT_CHANGE_OK && !quorum_agrees(next, raft_current_members(r))) {
         return RAFT_CHANGE_NO_QUORUM;
     }
     return outcome;

@@ -470,7 +470,7 @@ enum raft_change_outcome {
     RAFT_CHANGE_TOO_MANY_VOTERS,
     RAFT_CHANGE_TOO_MANY_MEMBERS,
     RAFT_CHANGE_LAGS,      /* The learner has not caught up (rule I6). */
-    RAFT_CHANGE_NO_QUORUM, /* Too few voters of the new configuration are working members. */
+    RAFT_CHANGE_NO_QUORUM, /* Too few voters of the new configuration work and have caught up. */
     RAFT_CHANGE_OUTCOME_COUNT
 };
 
@@ -480,6 +480,8 @@ MUST_USE enum raft_change_outcome raft_change_prepare(const struct raft *r,
                                                       struct raft_configuration *next);
 /* This leader, and the members whose acknowledgements and votes it can count on now. */
 raft_set raft_working_members(const struct raft *r);
+/* Those of them that have caught up (rule I6). */
+raft_set raft_current_members(const struct raft *r);
 
 /* Leadership transfer (section 3.10). */
 enum raft_transfer {

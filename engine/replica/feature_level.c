@@ -156,6 +156,14 @@ check_removal(const struct replica *r, uint32_t level, uint8_t node)
     return set_count(last->voters) <= 2 ? WIRE_UPGRADE_TOO_FEW : WIRE_UPGRADE_POSSIBLE;
 }
 
+/* Whether the voters that remain without `node` have a quorum that has caught up (rule I14). */
+static bool keeps_quorum(const struct replica *r, uint8_t node)
+{
+    return node == RAFT_NO_NODE ||
+           quorum_majority(raft_configuration(r->raft)->voters & ~set_of(node),
+                           raft_current_members(r->raft));
+}
+
 static struct wire_upgrade_reply upgrade(struct replica *r, struct wire_upgrade request)
 {
     struct wire_upgrade_reply reply = {
@@ -183,7 +191,7 @@ static struct wire_upgrade_reply upgrade(struct replica *r, struct wire_upgrade 
         r->levels.wanted_ns = r->context.now_ns + 2 * r->config.election_max_ns;
     } else if (!has_room(r)) { /* With a retention there will be room soon. */
         reply.outcome = r->config.retention_bytes == 0 ? WIRE_UPGRADE_FULL : WIRE_UPGRADE_BUSY;
-    } else if (!raft_accepts_configurations(r->raft) ||
+    } else if (!raft_accepts_configurations(r->raft) || !keeps_quorum(r, request.remove) ||
                retention_is_open(r, reply.wanted, request.remove)) {
         /* Older commands know no outcome for retentions that differ. The command asks the nodes. */
         reply.outcome = WIRE_UPGRADE_BUSY;

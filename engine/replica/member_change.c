@@ -91,7 +91,7 @@ static struct wire_change_reply request_change(struct replica *r, const struct w
     if (outcome == RAFT_CHANGE_OK) {
         return propose_change(r, frame, &members);
     }
-    raft_set idle = (members.voters | members.outgoing) & ~raft_working_members(r->raft);
+    raft_set idle = (members.voters | members.outgoing) & ~raft_current_members(r->raft);
     return (struct wire_change_reply){(uint8_t)outcome,
                                       outcome == RAFT_CHANGE_NO_QUORUM ? idle : 0};
 }

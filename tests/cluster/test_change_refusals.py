@@ -177,6 +177,17 @@ class RefusalsLong(Refusals):
         self.assertEqual(made.members()["index"], before)
         self.assert_exit(made.member("remove", dead.number), 0)
 
+    def test_a_change_whose_quorum_lags_is_refused(self):
+        made = self.serving(storage={"size": "32MiB"}, raft={"catchup": "1MiB"})
+        late, other = made.followers()
+        late.kill()
+        self.append(made, [b"x" * 50000] * 450)
+        late.start()
+        made.wait(lambda: all(member["working"] for member in made.members()["members"]),
+                  "the node follows")
+        self.assert_refused(made, ["remove", other.number], "has not caught up",
+                            f"node {late.number}")
+
     def test_a_second_change_during_the_first_is_refused(self):
         # The leader stays in office without a quorum for an election timeout. The commands have
         # the usual timeouts.

@@ -62,6 +62,31 @@ static void seventeenth_member_is_refused(void **state)
     assert_int_equal(prepare(RAFT_ADD, 4, 0), RAFT_CHANGE_OK);
 }
 
+/* I14. Node 3 answers, but gets no further. */
+static void change_is_refused_until_the_new_quorum_has_caught_up(void **state)
+{
+    (void)state;
+    core_lead_and_commit();
+    uint64_t old_index = raft_last(core.raft).index;
+    assert_int_equal(core_propose(NULL), RAFT_ACCEPTED);
+    for (uint32_t i = 0; i < 30; i++) {
+        core_elapse(HEARTBEAT_NS);
+        core_settle();
+        core_acknowledge(2, raft_last(core.raft).index);
+        core_acknowledge(3, old_index);
+    }
+    assert_true(set_has(raft_working_members(core.raft), 3));
+    assert_int_equal(prepare(RAFT_REMOVE, 2, 0), RAFT_CHANGE_NO_QUORUM);
+    assert_int_equal(prepare(RAFT_REMOVE, 1, 0), RAFT_CHANGE_NO_QUORUM);
+    assert_int_equal(prepare(RAFT_REMOVE, 3, 0), RAFT_CHANGE_OK);
+    for (uint32_t i = 0; i < 2; i++) {
+        core_elapse(HEARTBEAT_NS);
+        core_settle();
+        core_acknowledge(3, raft_last(core.raft).index);
+    }
+    assert_int_equal(prepare(RAFT_REMOVE, 2, 0), RAFT_CHANGE_OK);
+}
+
 /* I4. The caller may lack room for the entry at first. */
 static void end_of_a_joint_configuration_is_due_again_with_the_next_heartbeat(void **state)
 {
@@ -100,6 +125,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CORE_TEST(eighth_voter_is_refused_but_may_replace_one, core_three_nodes),
         CORE_TEST(seventeenth_member_is_refused, core_three_nodes),
+        CORE_TEST(change_is_refused_until_the_new_quorum_has_caught_up, core_three_nodes),
         CORE_TEST(end_of_a_joint_configuration_is_due_again_with_the_next_heartbeat,
                   core_three_nodes),
         CORE_TEST(learner_that_leads_with_an_empty_log_is_not_followed, core_three_nodes),
