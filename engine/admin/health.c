@@ -4,6 +4,7 @@
 #include "engine/admin/health_members.h"
 #include "engine/admin/health_retention.h"
 #include "engine/base/assert.h"
+#include "engine/base/fitness.h"
 #include "engine/base/level.h"
 #include "engine/client/unavailable.h"
 
@@ -60,6 +61,22 @@ const char *health_name_readers(const struct query_late_readers *late,
     (void)snprintf(text + at, HEALTH_READERS_BYTES - (uint32_t)at, " `%s` at offset %llu", name,
                    (unsigned long long)late->lowest.offset);
     return text;
+}
+
+const char *health_explain_fitness(uint64_t fitness)
+{
+    switch (fitness) {
+    case FITNESS_STALLED:
+        return "its disk stalls. Check the disk";
+    case FITNESS_LACKS_SESSIONS:
+        return "its log was too small, and lacks sessions until another leader has trimmed. It "
+               "needs "
+               "the `size` of the others";
+    case FITNESS_TOO_SMALL:
+        return "its log is too small for the sessions of the cluster. It needs a larger `size`";
+    default:
+        return "see its messages";
+    }
 }
 
 /* ---- Facts from several answers. ---- */

@@ -67,6 +67,9 @@ raft_set health_posix(const struct config *config, const struct query_answer *an
 #define HEALTH_NAMES_BYTES 96u
 const char *health_name_nodes(raft_set nodes, char text[HEALTH_NAMES_BYTES]);
 
+/* Why a node with this enum fitness must not lead, and what helps. */
+const char *health_explain_fitness(uint64_t fitness);
+
 /* Print "reader `a`, at offset 5", or "3 readers, the last of them `a` at offset 5". */
 #define HEALTH_READERS_BYTES 128u
 const char *health_name_readers(const struct query_late_readers *late,

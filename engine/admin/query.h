@@ -48,6 +48,7 @@ struct query_facts {
     uint64_t segment_bytes;
     uint64_t retention_bytes;      /* In force if the node leads; 0: it trims nothing. */
     uint64_t file_retention_bytes; /* In the node's configuration file. */
+    uint64_t fitness;              /* An enum fitness, or a value of a newer version. */
     raft_set unheard;              /* Of a leader: the members whose replies do not reach it. */
     uint8_t moved; /* A peer that sends from another address than configured; 0: none. */
     char moved_to[STATS_TEXT_MAX + 1]; /* The address it sends from. */

@@ -3,6 +3,7 @@
 #include "engine/cli/examine.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/fitness.h"
 #include "engine/base/level.h"
 #include "engine/base/units.h"
 #include "engine/cli/holder.h"
@@ -148,6 +149,8 @@ read_facts(const struct config *config, const struct query_stats *stats, struct 
         .file_retention_bytes = retention->value,
         .unheard = parse_set(unheard->text),
     };
+    const struct query_item *fitness = query_find_item(stats, FITNESS_FACT);
+    facts->fitness = fitness != NULL ? fitness->value : FITNESS_FIT;
     parse_moved(moved->text, facts);
     for (uint32_t i = 0; i < config->node_count; i++) {
         char name[STATS_NAME_MAX + 1];

@@ -2,6 +2,7 @@
  */
 #include "engine/cli/member_steps.h"
 
+#include "engine/base/fitness.h"
 #include "engine/base/level.h"
 #include "engine/base/units.h"
 
@@ -83,6 +84,32 @@ static void refuse_lagging(struct member_steps *steps, uint8_t node)
            "node %u has not caught up: %" PRIu64 " committed entries are missing, %s. %s", node,
            learner->missing_entries, units_format_size(learner->missing_bytes, size),
            lag_remedy(steps, learner));
+}
+
+/* False: the leader names voters for another reason than that they cannot lead. */
+static bool refuse_unfit(struct member_steps *steps, raft_set voters)
+{
+    struct cluster_query *cluster = &steps->cluster;
+    cluster_query_examine(cluster);
+    for (uint32_t i = 0; i < cluster->config.node_count; i++) {
+        uint8_t id = cluster->config.nodes[i].id;
+        uint64_t fitness = cluster->answers[i].facts.fitness;
+        if ((voters >> id & 1) != 0 && cluster->answers[i].reachable && fitness != FITNESS_FIT) {
+            refuse(steps, FAULT_FAILED, "none of the new voters could lead. Node %u cannot: %s", id,
+                   health_explain_fitness(fitness));
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The leader names all new voters if it is none of them, and has no successor. */
+static bool
+lacks_successor(const struct member_steps *steps, const struct raft_change *change, raft_set named)
+{
+    const struct query_members *view = &steps->cluster.members;
+    uint8_t leaving = change->kind == RAFT_REMOVE ? change->node : change->old;
+    return leaving == view->from && (view->reply.voters & ~(1ull << leaving) & ~named) == 0;
 }
 
 /* `idle`: the voters on which the leader cannot count. */
@@ -182,7 +209,9 @@ void member_fault_refused(struct member_steps *steps,
             "has ended");
         return;
     case RAFT_CHANGE_NO_QUORUM:
-        refuse_no_quorum(steps, reply->nodes);
+        if (!lacks_successor(steps, change, reply->nodes) || !refuse_unfit(steps, reply->nodes)) {
+            refuse_no_quorum(steps, reply->nodes);
+        }
         return;
     case WIRE_CHANGE_ADDRESS_TAKEN:
         refuse(steps, FAULT_FAILED,

@@ -82,6 +82,19 @@ void replica_level_receive(struct replica *r, const struct wire_frame *stats)
     r->levels.retention_bytes[peer] = replica_fact_value(stats, REPLICA_RETENTION_FACT);
     r->levels.replied_ns[peer] = r->context.now_ns;
     r->levels.incarnations[peer] = stats->header.from_incarnation;
+    r->levels.unfit &= ~set_of(peer);
+    r->levels.unfit |= replica_fact_value(stats, FITNESS_FACT) != FITNESS_FIT ? set_of(peer) : 0;
+}
+
+raft_set replica_require_reports(struct replica *r, raft_set peers)
+{
+    raft_set reported = 0;
+    for (raft_set rest = peers; rest != 0; rest &= rest - 1) {
+        uint8_t peer = set_first(rest);
+        reported |= has_replied(r, peer, r->config.election_max_ns) ? set_of(peer) : 0;
+    }
+    r->levels.wanted_ns = r->context.now_ns + 2 * r->config.election_max_ns;
+    return reported;
 }
 
 uint32_t replica_level_first(const struct replica *r)

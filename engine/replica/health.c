@@ -33,12 +33,19 @@ static bool submits_stall(struct replica *r)
     return r->context.now_ns < r->submit_stalled_ns;
 }
 
-/* The log may lack client sessions. Or it is so small that this node, as leader, would restate them
- * without end. */
-static bool has_unfit_log(const struct replica *r)
+static enum fitness judge_fitness(const struct replica *r, bool is_disputed)
 {
-    return !replicated_is_complete(&r->replicated) ||
-           (replica_trims(r) && !replica_restates_sessions(r, wal_ring_bytes(r->wal)));
+    if (!replicated_is_complete(&r->replicated)) {
+        return FITNESS_LACKS_SESSIONS;
+    }
+    /* As leader it would restate the sessions without end. */
+    if (replica_trims(r) && !replica_restates_sessions(r, wal_ring_bytes(r->wal))) {
+        return FITNESS_TOO_SMALL;
+    }
+    if (is_disputed || replica_joins_late(r)) {
+        return FITNESS_UNSETTLED;
+    }
+    return r->stalled ? FITNESS_STALLED : FITNESS_FIT;
 }
 
 static void watch_violations(struct replica *r)
@@ -63,16 +70,17 @@ void replica_watch_health(struct replica *r)
     }
     r->counters.disk_stalls += stalled && !r->stalled;
     r->stalled = stalled;
-    /* From LEVEL_MEMBERS on a claimed node leads, so that the others can be added. */
     r->context.claimed = replica_is_claimed(r);
+    /* From LEVEL_MEMBERS on a claimed node leads, so that the others can be added. */
     bool is_disputed = r->context.claimed && replicated_last_level(&r->replicated) < LEVEL_MEMBERS;
     if (UNLIKELY(r->kept.is_superseded != 0 || replica_has_lost_voters(r))) {
         r->context.claimed = true;
         is_disputed = true;
     }
-    bool unfit = stalled || has_unfit_log(r) || is_disputed || replica_joins_late(r);
-    if (unfit != r->unfit) {
-        r->unfit = unfit;
+    bool was_unfit = r->fitness != FITNESS_FIT;
+    r->fitness = judge_fitness(r, is_disputed);
+    bool unfit = r->fitness != FITNESS_FIT;
+    if (unfit != was_unfit) {
         if (unfit) {
             replica_seal_accepted(r);
         }

@@ -4,6 +4,7 @@
 #ifndef ENGINE_REPLICA_INTERNAL_H
 #define ENGINE_REPLICA_INTERNAL_H
 
+#include "engine/base/fitness.h"
 #include "engine/identity/log_identity.h"
 #include "engine/log/log.h"
 #include "engine/log/replicated_state.h"
@@ -58,6 +59,7 @@ struct levels {
     uint64_t retention_bytes[NODE_ID_MAX + 1]; /* What its file had then. */
     uint64_t replied_ns[NODE_ID_MAX + 1];      /* When it reported that; 0: never. */
     uint64_t incarnations[NODE_ID_MAX + 1];    /* Its incarnation at that time. */
+    raft_set unfit;                            /* The peers that must not lead, as they said. */
     uint64_t query_ns;                         /* When the next queries are due. */
     uint64_t wanted_ns;                        /* An operator needs the levels until then. */
     struct wire_upgrade raise;                 /* What to propose; level 0: nothing. */
@@ -99,7 +101,7 @@ struct elsewhere {
 
 /* Facts that a replica reports in STATS before its counters, so that the first reply has all of
  * them. The last ones are the addresses of the nodes. */
-#define REPLICA_FACTS_MAX (12u + NODES_MAX)
+#define REPLICA_FACTS_MAX (13u + NODES_MAX)
 
 /* The retention in the node's file, and the one in force. Older versions report only the first. */
 #define REPLICA_RETENTION_FACT "log.retention_bytes"
@@ -252,7 +254,7 @@ struct replica {
     uint64_t leading_ns; /* When `was_leader` last changed. */
     bool was_leader;
     bool stalled;                /* The own disk stalls. */
-    bool unfit;                  /* This node must not lead; see health.c. */
+    enum fitness fitness;        /* Whether this node may lead; see health.c. */
     uint64_t last_commit_index;  /* At the last poll. */
     uint64_t commit_progress_ns; /* When that rose, or nothing was uncommitted. */
 
@@ -539,6 +541,8 @@ uint32_t replica_level_newest(const struct replica *r);
 uint32_t replica_level_query(struct replica *r);
 uint64_t replica_level_deadline_ns(const struct replica *r);
 void replica_level_receive(struct replica *r, const struct wire_frame *stats);
+/* Those of `peers` whose reports are recent. Queries the others from now on. */
+raft_set replica_require_reports(struct replica *r, raft_set peers);
 void replica_answer_upgrade(struct replica *r,
                             const struct wire_frame *frame,
                             struct nic_address from);

@@ -1,6 +1,7 @@
 /* member_change.c: a leader changes the members and their addresses (CHANGE).
  *
- * The core decides which changes are allowed (engine/raft/change.c). This file adds the addresses.
+ * The core decides which changes are allowed (engine/raft/change.c). This file adds the addresses,
+ * and checks that a leader that leaves has a successor (rule I17).
  */
 #include "engine/replica/internal.h"
 
@@ -74,6 +75,22 @@ static struct wire_change_reply propose_change(struct replica *r,
     return (struct wire_change_reply){RAFT_CHANGE_OK};
 }
 
+/* RAFT_CHANGE_OK if one of the new voters can lead. */
+static struct wire_change_reply check_successor(struct replica *r, raft_set voters)
+{
+    if (set_has(voters, r->config.self)) {
+        return (struct wire_change_reply){RAFT_CHANGE_OK};
+    }
+    raft_set candidates = voters & raft_current_members(r->raft);
+    raft_set reported = replica_require_reports(r, candidates);
+    if ((reported & ~r->levels.unfit) != 0) {
+        return (struct wire_change_reply){RAFT_CHANGE_OK};
+    }
+    /* Commands of version 0.2.0 drop a reply with an outcome that they do not know. */
+    return reported == candidates ? (struct wire_change_reply){RAFT_CHANGE_NO_QUORUM, voters}
+                                  : (struct wire_change_reply){RAFT_CHANGE_TOO_EARLY};
+}
+
 static struct wire_change_reply request_change(struct replica *r, const struct wire_frame *frame)
 {
     struct raft_configuration members;
@@ -89,7 +106,8 @@ static struct wire_change_reply request_change(struct replica *r, const struct w
     }
     enum raft_change_outcome outcome = raft_change_prepare(r->raft, &frame->change.what, &members);
     if (outcome == RAFT_CHANGE_OK) {
-        return propose_change(r, frame, &members);
+        struct wire_change_reply reply = check_successor(r, members.voters);
+        return reply.outcome == RAFT_CHANGE_OK ? propose_change(r, frame, &members) : reply;
     }
     raft_set idle = (members.voters | members.outgoing) & ~raft_current_members(r->raft);
     return (struct wire_change_reply){(uint8_t)outcome,

@@ -129,6 +129,7 @@ void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
     bool is_known = level != 0 && level == replicated_last_level(&r->replicated);
     (void)add_fact(facts, "level", is_known ? level : 0);
     (void)add_fact(facts, LEVEL_KNOWN_FACT, replica_level_newest(r));
+    (void)add_fact(facts, FITNESS_FACT, r->fitness);
     for (uint32_t i = 0; i < r->config.node_count; i++) {
         const struct replica_node *node = &r->config.nodes[i];
         char name[STATS_NAME_MAX + 1];

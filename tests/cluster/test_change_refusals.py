@@ -188,6 +188,21 @@ class RefusalsLong(Refusals):
         self.assert_refused(made, ["remove", other.number], "has not caught up",
                             f"node {late.number}")
 
+    def test_a_leader_without_a_successor_stays(self):
+        made = self.serving(1, storage={"size": "24MiB", "retention": "16MiB"},
+                            raft=changing.HASTY)
+        self.append(made, [b"first"], "--session", "early")
+        self.append(made, [b"x" * 50000] * 200)
+        small = made.launch(2, storage={"size": "8MiB", "retention": "2MiB"})
+        self.assert_exit(made.member("add", small.argument), 0)
+        made.wait(lambda: made.members()["members"][1]["missing_entries"] == 0, "it catches up")
+        self.assertEqual(small.stop(), 0)  # It has discarded the session, and forgets it now.
+        small.start()
+        self.assert_exit(made.member("replace", 1, small.argument, "--accept-trim"), 1,
+                         "could lead", "Node 2")
+        self.assertEqual(made.roles(), {1: "voter"})
+        self.assertEqual(self.append(made, [b"last"]), [201])
+
     def test_a_second_change_during_the_first_is_refused(self):
         # The leader stays in office without a quorum for an election timeout. The commands have
         # the usual timeouts.

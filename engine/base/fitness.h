@@ -1,0 +1,16 @@
+/* fitness.h: why a node must not lead (engine/replica/health.c). */
+#ifndef ENGINE_BASE_FITNESS_H
+#define ENGINE_BASE_FITNESS_H
+
+/* The fact in STATS with one of the values below. Nodes without it count as fit. */
+#define FITNESS_FACT "unfit"
+
+enum fitness {
+    FITNESS_FIT,
+    FITNESS_STALLED,        /* Its disk stalls. */
+    FITNESS_LACKS_SESSIONS, /* Its log has discarded entries without a trim. */
+    FITNESS_TOO_SMALL,      /* Its log has no room to restate the sessions. */
+    FITNESS_UNSETTLED,      /* It is not sure to which cluster it belongs. */
+};
+
+#endif
