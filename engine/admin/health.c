@@ -420,6 +420,30 @@ static bool note_lost_entries(struct health *health,
     return true;
 }
 
+static bool is_unfit(const struct query_answer *answer)
+{
+    return answer->reachable && answer->facts.fitness != FITNESS_FIT &&
+           answer->facts.fitness != FITNESS_UNSETTLED;
+}
+
+/* No voter that answers may lead. Returns whether it is so. */
+static bool
+note_unfit(struct health *health, const struct config *config, const struct query_answer *answers)
+{
+    raft_set unfit = query_select(config, answers, is_unfit);
+    if (unfit == 0 || health->unknown_leader != 0 ||
+        unfit != query_select(config, answers, query_is_reachable)) {
+        return false;
+    }
+    uint32_t place = 0;
+    while (!is_unfit(&answers[place])) {
+        place++;
+    }
+    health_note(health, "no leader: none of the voters that answer can lead. Node %u cannot: %s",
+                config->nodes[place].id, health_explain_fitness(answers[place].facts.fitness));
+    return true;
+}
+
 static void note_no_leader(struct health *health)
 {
     if (health->unknown_leader != 0) {
@@ -463,7 +487,7 @@ judge_voters(struct health *health, const struct config *config, const struct qu
     }
     if (leader != NULL) {
         note_leader(health, config, answers, leader);
-    } else if (!explained) {
+    } else if (!explained && !note_unfit(health, config, answers)) {
         note_no_leader(health);
     }
     note_rolled_back(health, config, answers, leader);

@@ -157,7 +157,8 @@ static int copy(struct backup *backup, struct fault *fault)
             fault_set(fault, FAULT_FAILED,
                       "offset %" PRIu64
                       " was trimmed before it was copied: the log of node %u starts at %" PRIu64
-                      " now. Increase `retention`, or try again",
+                      " now. Try again; if that recurs, increase `retention`, or run `thole trim` "
+                      "at another time",
                       fetch->offset, fetch->view.node, fetch->view.start_offset);
         }
         return fault->code;

@@ -40,7 +40,8 @@ void member_fault_no_leader(struct member_steps *steps)
     cluster_query_examine(cluster);
     if (health->level != 0 && health->level < LEVEL_MEMBERS && health->leader != 0) {
         refuse_old_level(steps); /* Older versions do not answer. */
-    } else if (health->reachable_count == 0 || health->leader != 0) {
+    } else if (health->reachable_count == 0 || health->leader != 0 || health->unknown_leader != 0 ||
+               2 * health->reachable_count > health->node_count) {
         refuse(steps, FAULT_UNAVAILABLE, "the cluster is %.400s", health_line(health, line));
     } else {
         refuse(steps, FAULT_UNAVAILABLE,

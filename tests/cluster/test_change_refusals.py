@@ -177,6 +177,14 @@ class RefusalsLong(Refusals):
         self.assertEqual(made.members()["index"], before)
         self.assert_exit(made.member("remove", dead.number), 0)
 
+    def test_voters_that_all_answer_need_not_be_started(self):
+        made = self.cluster(2, raft=changing.HASTY)
+        for node in made.nodes:  # Each looks for the other one at a wrong address.
+            made.prepare(node, [made.create(3 - node.number)]).start()
+        done = made.member("remove", 2)
+        self.assert_exit(done, 4, UNCHANGED, "2 of 2 nodes answer", "addresses")
+        self.assertNotIn("thole recover", done.stderr)
+
     def test_a_change_whose_quorum_lags_is_refused(self):
         made = self.serving(storage={"size": "32MiB"}, raft={"catchup": "1MiB"})
         late, other = made.followers()

@@ -1,5 +1,6 @@
 /* test_health.c: what the answers of the nodes mean for the cluster. */
 #include "engine/admin/health.h"
+#include "engine/base/fitness.h"
 
 #include "tests/support/cmocka.h"
 
@@ -121,6 +122,23 @@ static void cluster_that_cannot_elect_a_leader_names_the_ways_out(void **state)
     judge(&w);
     assert_false(has_note(&w, "no node can lead"));
     assert_true(has_note(&w, "no leader"));
+}
+
+static void voters_that_cannot_lead_are_no_election(void **state)
+{
+    (void)state;
+    struct world w = sound();
+    for (uint32_t i = 0; i < 3; i++) {
+        w.answers[i].status.role = WIRE_FOLLOWER;
+        w.answers[i].status.leader = 0;
+        w.answers[i].facts.fitness = FITNESS_LACKS_SESSIONS;
+    }
+    judge(&w);
+    assert_true(has_note(&w, "none of the voters that answer can lead"));
+    assert_false(has_note(&w, "an election is under way"));
+    w.answers[1].facts.fitness = FITNESS_FIT;
+    judge(&w);
+    assert_true(has_note(&w, "an election is under way"));
 }
 
 static void node_that_serves_with_damaged_entries_is_named(void **state)
@@ -762,6 +780,7 @@ int main(void)
         cmocka_unit_test(session_names_are_a_warning_when_they_run_out),
         cmocka_unit_test(leader_that_does_not_answer_does_not_count),
         cmocka_unit_test(leader_of_the_highest_term_counts),
+        cmocka_unit_test(voters_that_cannot_lead_are_no_election),
         cmocka_unit_test(first_start_names_the_nodes_it_waits_for),
         cmocka_unit_test(voter_that_does_not_know_of_the_first_commit_is_not_healthy),
         cmocka_unit_test(node_with_a_wrong_store_id_and_degraded_node_are_named),
