@@ -306,11 +306,13 @@ static const struct argp replace_argp = {
     .options = waiting_options,
     .parser = member_parse,
     .args_doc = "OLD ID=ADDRESS [-c FILE]",
-    .doc = "Replace the voter OLD by a node that is formatted and started. The new node joins as a "
-           "learner; when it has caught up, one change makes it a voter and removes OLD. If it has "
-           "the id or the address of OLD, that is removed first. A node that makes no progress for "
-           "--wait (10s) is removed again. After an interruption, repeat the command." EXIT_CODES
-           "Example:\n  thole member replace 3 4=10.0.0.4:7001 -c cluster.ini",
+    .doc =
+        "Replace the member OLD by a node that is formatted and started. The new node joins as a "
+        "learner; when it has caught up, it gets the role of OLD, and OLD is removed. A node that "
+        "makes no progress for --wait (10s) is removed again. If it has the id or the address of "
+        "OLD, that is removed first, and the new node stays in any case. After an interruption, "
+        "repeat the command." EXIT_CODES
+        "Example:\n  thole member replace 3 4=10.0.0.4:7001 -c cluster.ini",
 };
 
 static const struct argp move_argp = {
@@ -389,7 +391,7 @@ const struct command command_member_remove = {
 
 const struct command command_member_replace = {
     .name = "member replace",
-    .summary = "Replace a voter, such as a dead machine",
+    .summary = "Replace a member, such as a dead machine",
     .argp = &replace_argp,
     .run = replace_run,
 };

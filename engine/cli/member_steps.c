@@ -2,7 +2,6 @@
 #include "engine/cli/member_steps.h"
 
 #include "engine/base/clock.h"
-#include "engine/base/level.h"
 #include "engine/base/units.h"
 
 #include <stdio.h>
@@ -245,135 +244,46 @@ bool member_change(struct member_steps *steps,
     }
 }
 
-/* ---- A replacement. ---- */
+/* ---- A learner that stays one. ---- */
 
-static bool wait_for_node(struct member_steps *steps)
+/* The commit index of the leader; 0: it does not answer. */
+static uint64_t ask_commit_index(struct member_steps *steps)
 {
-    uint64_t end_ns = waited_ns(steps) + steps->wait_ns;
-    for (uint32_t round = 0; member_examine_node(steps) && steps->store == 0; round++) {
-        if (waited_ns(steps) >= end_ns) {
-            fault_set(
-                &steps->cluster.fault, FAULT_UNAVAILABLE,
-                "nothing was changed: node %u does not answer at %s. Run `thole format --node "
-                "%u` and `thole start --node %u` there, then repeat this command",
-                steps->node, steps->text, steps->node, steps->node);
-            break;
-        }
-        if (round == 0) {
-            fprintf(stderr, "waiting for node %u to answer at %s\n", steps->node, steps->text);
+    struct cluster_query *cluster = &steps->cluster;
+    uint8_t leader = cluster->members.from;
+    bool replied =
+        query_status_again(&cluster->query, 1ull << leader, STEP_QUERY_NS, cluster->answers) != 0;
+    for (uint32_t i = 0; replied && i < cluster->config.node_count; i++) {
+        if (cluster->config.nodes[i].id == leader) {
+            return cluster->answers[i].status.commit_index;
         }
     }
-    return steps->cluster.fault.code == 0;
+    return 0;
 }
 
-static bool is_learner(const struct query_members *view, uint8_t id)
+/* Under load a learner always lacks the newest entries, so the goal is fixed at the beginning. */
+bool member_await_learner(struct member_steps *steps)
 {
-    return (view->reply.learners >> id & 1) != 0;
-}
-
-/* Remove the learner again, and keep the reason in the fault. */
-static bool undo_learner(struct member_steps *steps)
-{
-    struct fault *fault = &steps->cluster.fault;
-    const struct fault reason = *fault;
-    *fault = (struct fault){0};
-    bool is_undone = is_learner(&steps->cluster.members, steps->node) &&
-                     member_change(steps, RAFT_REMOVE, steps->node, 0);
-    *fault = (struct fault){0};
-    fault_set(fault, reason.code, "%.400s. %s", reason.text,
-              is_undone ? "The learner was removed again" : "Repeat this command to continue");
-    return false;
-}
-
-/* An earlier run may have added the node already. */
-static bool is_added(const struct member_steps *steps)
-{
-    const struct wire_member *member = member_view_find(&steps->cluster.members, steps->node);
-    return member != NULL && strcmp(steps->cluster.members.address, steps->text) == 0 &&
-           (member->store == 0 || member->store == steps->store);
-}
-
-/* Refuse before the first step what a later one would refuse. */
-static bool check_replacement(struct member_steps *steps, uint8_t old)
-{
-    const struct query_members *view = &steps->cluster.members;
-    const struct raft_change change = {RAFT_REPLACE, steps->node, old};
-    bool is_member = member_view_find(view, steps->node) != NULL;
-    bool is_other = old != steps->node;
-    bool old_votes = (view->reply.voters >> old & 1) != 0;
-    bool new_votes = (view->reply.voters >> steps->node & 1) != 0;
-    struct wire_change_reply reply = {RAFT_CHANGE_OK};
-    if (view->reply.level < LEVEL_MEMBERS) {
-        reply.outcome = WIRE_CHANGE_OLD_LEVEL;
-    } else if (is_other && is_member && strcmp(view->address, steps->text) != 0) {
-        reply.outcome = RAFT_CHANGE_IS_MEMBER;
-    } else if (is_other && old_votes && new_votes) {
-        reply.outcome = RAFT_CHANGE_IS_VOTER;
-    } else if (is_other && !old_votes && (!new_votes || is_learner(view, old))) {
-        reply.outcome = RAFT_CHANGE_NO_VOTER;
-    }
-    for (uint32_t i = 0; i < view->reply.count; i++) {
-        const struct wire_member *other = &view->list[i];
-        if (other->id != old && other->id != steps->node &&
-            nic_address_equal(wire_member_address(other), steps->address)) {
-            reply = (struct wire_change_reply){WIRE_CHANGE_ADDRESS_TAKEN, 1ull << other->id};
-        }
-    }
-    if (reply.outcome != RAFT_CHANGE_OK) {
-        member_fault_refused(steps, &change, &reply);
-    }
-    return reply.outcome == RAFT_CHANGE_OK;
-}
-
-/* Two members cannot have one id or one address, so the old one then leaves first. */
-static bool make_room(struct member_steps *steps, uint8_t old)
-{
-    const struct wire_member *member = member_view_find(&steps->cluster.members, old);
-    if (member == NULL ||
-        (old != steps->node && !nic_address_equal(wire_member_address(member), steps->address))) {
-        return true;
-    }
-    if (!member_change(steps, RAFT_REMOVE, old, 0)) {
-        return false;
-    }
-    fprintf(stderr, "removed the old node %u\n", old);
-    return true;
-}
-
-/* An earlier run has added the node as a learner, and its log was formatted anew since. */
-static bool remove_stale_learner(struct member_steps *steps, uint8_t old)
-{
-    return old == steps->node || !is_learner(&steps->cluster.members, steps->node) ||
-           member_change(steps, RAFT_REMOVE, steps->node, 0);
-}
-
-bool member_replace(struct member_steps *steps, uint8_t old)
-{
-    const struct wire_members_reply *members = &steps->cluster.members.reply;
-    steps->is_replacing = true;
-    if (!member_find_leader(steps) || !check_replacement(steps, old) || !wait_for_node(steps) ||
-        !member_find_leader(steps)) {
-        return false;
-    }
-    const struct raft_change whole = {RAFT_REPLACE, steps->node, old};
-    if (member_check_trim(steps, &whole) == MEMBER_TRIM_FORCED) {
-        return false;
-    }
-    if (old != steps->node && member_view_find(&steps->cluster.members, old) == NULL) {
-        fprintf(stderr, "node %u is not a member, so no node is removed\n", old);
-    }
-    if (!is_added(steps)) {
-        if (!remove_stale_learner(steps, old) || !make_room(steps, old) ||
-            !member_change(steps, RAFT_ADD, steps->node, 0)) {
+    const struct raft_change change = {RAFT_ADD, steps->node};
+    struct attempt attempt = {
+        .missing_bytes = UINT64_MAX, .refused_ns = waited_ns(steps), .told_ns = waited_ns(steps)};
+    uint64_t goal_index = 0;
+    for (;;) {
+        uint64_t commit_index = ask_commit_index(steps);
+        goal_index = goal_index == 0 ? commit_index : goal_index;
+        if (!member_find_leader(steps)) {
             return false;
         }
-        fprintf(stderr, "added node %u as a learner\n", steps->node);
+        const struct wire_member *learner = member_view_find(&steps->cluster.members, steps->node);
+        if (learner != NULL && learner->is_working && goal_index != 0 &&
+            commit_index >= goal_index + learner->missing_entries) {
+            return true;
+        }
+        watch_learner(steps, &attempt);
+        if (waited_ns(steps) - attempt.refused_ns >= patience_ns(steps, RAFT_CHANGE_LAGS)) {
+            member_fault_refused(steps, &change, &(struct wire_change_reply){RAFT_CHANGE_LAGS});
+            return false;
+        }
+        clock_sleep_ns(STEP_PAUSE_NS);
     }
-    bool old_votes = old != steps->node && (members->voters >> old & 1) != 0;
-    if ((members->voters >> steps->node & 1) != 0 && !old_votes) {
-        return true; /* An earlier run has done it. */
-    }
-    return member_change(steps, old_votes ? RAFT_REPLACE : RAFT_PROMOTE, steps->node,
-                         old_votes ? old : 0) ||
-           undo_learner(steps);
 }

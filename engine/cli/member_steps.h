@@ -19,7 +19,7 @@ struct member_steps {
     uint64_t wait_ns;  /* How long a learner may make no progress. */
     bool accepts_trim; /* A change may delete records. */
     bool has_changed;  /* An earlier step has changed the members. */
-    bool is_replacing; /* The command removes its learner again if that does not become a voter. */
+    bool is_replacing; /* The command itself says what becomes of a learner that lags. */
 };
 
 /* Get the members from a leader, with the address of steps->node. */
@@ -32,7 +32,10 @@ MUST_USE bool member_examine_node(struct member_steps *steps);
 MUST_USE bool
 member_change(struct member_steps *steps, enum raft_change_kind kind, uint8_t node, uint8_t old);
 
-/* Replace `old` by steps->node: add that, wait until it has caught up, and exchange the two. */
+/* Wait until the learner steps->node has what is committed now. */
+MUST_USE bool member_await_learner(struct member_steps *steps);
+
+/* member_replace.c: add steps->node, wait until it has caught up, and give it the role of `old`. */
 MUST_USE bool member_replace(struct member_steps *steps, uint8_t old);
 
 /* member_trim.c */

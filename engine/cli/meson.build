@@ -66,6 +66,7 @@ cli_sources = files(
   'lab_arguments.c',
   'lines.c',
   'member_refusal.c',
+  'member_replace.c',
   'member_steps.c',
   'member_trim.c',
   'messages.c',

@@ -101,7 +101,7 @@ struct elsewhere {
 
 /* Facts that a replica reports in STATS before its counters, so that the first reply has all of
  * them. The last ones are the addresses of the nodes. */
-#define REPLICA_FACTS_MAX (13u + NODES_MAX)
+#define REPLICA_FACTS_MAX (15u + NODES_MAX)
 
 /* The retention in the node's file, and the one in force. Older versions report only the first. */
 #define REPLICA_RETENTION_FACT "log.retention_bytes"

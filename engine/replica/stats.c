@@ -9,7 +9,7 @@
 #define COUNTERS_OF(module) (sizeof(struct module##_counters) / sizeof(uint64_t))
 
 _Static_assert(COUNTERS_OF(nic) + COUNTERS_OF(wire) + COUNTERS_OF(replica) + COUNTERS_OF(capture) +
-                       39u <=
+                       41u <=
                    STATS_ITEMS_MAX,
                "the items of every counter and fact have numbers");
 

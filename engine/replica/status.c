@@ -102,6 +102,22 @@ static char *add_fact(struct replica_facts *facts, const char *name, uint64_t va
     return text;
 }
 
+/* `thole member replace` needs these to continue after it has removed the old node. */
+static void add_departures(const struct replica *r, struct replica_facts *facts)
+{
+    const struct configuration *known = r->replicated.configurations;
+    raft_set voters = 0;
+    raft_set learners = 0;
+    for (uint32_t i = 1; r->opened && i < r->replicated.configuration_count; i++) {
+        const struct raft_configuration *before = &known[i - 1].core;
+        raft_set left = configuration_members(before) & ~configuration_members(&known[i].core);
+        voters = (voters & ~left) | (left & ~before->learners);
+        learners = (learners & ~left) | (left & before->learners);
+    }
+    (void)add_fact(facts, CONFIGURATION_LEFT_VOTERS_FACT, voters);
+    (void)add_fact(facts, CONFIGURATION_LEFT_LEARNERS_FACT, learners);
+}
+
 void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
 {
     uint64_t used = r->found.end_position - r->found.start.position;
@@ -136,6 +152,7 @@ void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
         (void)snprintf(name, sizeof name, "address.%u", node->id);
         (void)write_address(add_fact(facts, name, 0), r->addresses[node->id].current);
     }
+    add_departures(r, facts);
     for (uint32_t i = 0; i < facts->count; i++) {
         facts->items[i].text_bytes = (uint32_t)strlen(facts->items[i].text);
     }

@@ -79,7 +79,7 @@ class WrongChanges(Refusals):
         self.assert_refused(made, ["remove", 1], "last voter", "`thole member add`")
         self.assert_exit(made.member("add", made.launch(2).argument), 0)
         self.assert_refused(made, ["remove", 1], "last voter", "`thole member promote`")
-        self.assert_refused(made, ["replace", 2, made.create(3).argument], "node 2 is not a voter")
+        self.assert_refused(made, ["replace", 2, made[1].argument], "node 1 is a voter already")
         self.assert_refused(made, ["replace", 9, made[2].argument], "node 9 is not a voter")
         self.assertEqual(made.roles(), {1: "voter", 2: "learner"})
 

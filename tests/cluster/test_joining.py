@@ -135,6 +135,33 @@ class JoiningLong(Light):
         self.assertEqual(self.append(made, [b"second"], path=made.path), [1])
         self.assertEqual(self.read(made), [b"first", b"second"])
 
+    def test_the_replacement_of_a_learner_stays_a_learner(self):
+        made = self.serving(1)
+        self.append(made, [b"first"])
+        old = made.create(2)
+        self.assert_exit(made.member("add", old.argument), 0)  # Without a store id.
+        for number, address in (2, old.address), (2, old.address), (3, old.address), (4, None):
+            made.forget(old)
+            new = made.launch(number, address=address)
+            for _ in range(2):  # A repetition changes nothing.
+                self.assert_exit(made.member("replace", old.number, new.argument), 0)
+                self.assertEqual(made.roles(), {1: "voter", number: "learner"})
+            self.assertEqual(self.read(made, "--node", number), [b"first"])
+            old = new
+
+    def test_an_interrupted_replacement_in_place_restores_the_role(self):
+        made = self.serving()
+        self.assert_exit(made.member("add", made.launch(4).argument), 0)
+        before = made.roles()
+        for number, is_added in (3, False), (3, True), (4, False), (4, True):
+            made.forget(made[number])
+            new = made.launch(number, address=made[number].address)
+            self.assert_exit(made.member("remove", number), 0)
+            if is_added:
+                self.assert_exit(made.member("add", new.argument), 0)
+            self.assert_exit(made.member("replace", number, new.argument), 0)
+            self.assertEqual(made.roles(), before)
+
     def test_a_node_whose_log_is_too_small_is_not_promoted(self):
         made = self.serving(storage={"size": "16MiB"})
         self.append(made, [LINE] * 150)
