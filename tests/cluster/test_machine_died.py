@@ -1,4 +1,5 @@
-"""The page "A machine died: what do I type?" of docs/OPERATING.md, run as it is written.
+"""The page "A machine died: what do I type?" of docs/OPERATING.md, and the recipe "A larger log" of
+docs/MEMBERS.md, run as they are written.
 
 Only the addresses are replaced, by ports of loopback. All machines share one folder.
 """
@@ -6,6 +7,7 @@ import os
 import re
 import shlex
 import shutil
+import subprocess
 
 import changing
 import cluster
@@ -123,6 +125,39 @@ class MachineDiedLong(Page):
         self.begin(first_level=True)
         self.save("cluster.ini", dict(blocks("The usual case"))["ini"])
         self.follow("Below feature level 3", [1, 2, 4])
+
+
+@cluster.part("faults")
+class LargerLog(changing.Light):
+    def enlarge(self, made, node):
+        """Run the recipe for a node, in the shell that has started it. Returns the exit code."""
+        with open(os.path.join(cluster.REPOSITORY, "docs", "MEMBERS.md"), encoding="utf-8") as file:
+            recipe = file.read().split("## A larger log")[1].split("```")[1].removeprefix("sh")
+        recipe = recipe.replace("1 1=10.0.0.1:7001", f"{node.number} {node.argument} --wait 1s")
+        self.assertEqual(node.stop(), 0)
+        script = f"thole start --node 1 & PID=$!; read _; {recipe} echo $?; read _; kill $!; wait"
+        programs = f"{os.path.dirname(cluster.THOLE)}:{os.environ['PATH']}"
+        shell = self.enterContext(subprocess.Popen(
+            ["bash", "-c", script.replace("--node 1", f"--node {node.number}")], cwd=made.folder,
+            env={**os.environ, "PATH": programs}, text=True, stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
+        self.addCleanup(shell.communicate)
+        made.wait(lambda: any(member["working"] for member in made.members()["members"]
+                              if member["id"] == node.number), "the node works")
+        print(file=shell.stdin, flush=True)
+        return next(int(line) for line in shell.stdout if line.strip().isdigit())
+
+    def test_no_log_is_deleted_after_a_replacement_has_failed(self):
+        made = self.serving()
+        lines = [b"x" * 50000] * 80
+        self.append(made, lines)
+        made.write(made.path, made.nodes, storage={"size": "12MiB"})
+        self.assertEqual(self.enlarge(made, made[1]), 0)
+        made.write(made.path, made.nodes, storage={"size": "4MiB"})  # Too small for the records.
+        self.assertNotEqual(self.enlarge(made, made[2]), 0)
+        self.assertNotEqual(self.enlarge(made, made[3]), 0)
+        self.assertEqual(self.append(made, [b"last"]), [len(lines)])
+        self.assertTrue(self.read(made, "--node", 3) == [*lines, b"last"])
 
 
 if __name__ == "__main__":
