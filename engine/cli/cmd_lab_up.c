@@ -250,16 +250,6 @@ static int check_old_config(const struct lab *lab,
                   lab->dir, differs, lab->dir);
         return -EEXIST;
     }
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        uint32_t ipv4 = 10u << 24 | 77u << 16 | (i + 1);
-        if (config->nodes[i].id != i + 1 || config->nodes[i].address.ipv4 != ipv4) {
-            fault_set(
-                fault, FAULT_ENVIRONMENT,
-                "the cluster.ini in %.200s was not created by a lab: use another folder with --dir",
-                lab->dir);
-            return -EINVAL;
-        }
-    }
     return 0;
 }
 
@@ -292,6 +282,10 @@ static int find_cluster(struct lab *lab,
         }
         cluster.node_count = config->node_count;
     }
+    if (result == 0) {
+        result = lab_check_files(lab, fault);
+    }
+    *is_new = *is_new && result == 0; /* A failure deletes the files of a new cluster. */
     lab->node_count = cluster.node_count;
     if (result == 0) {
         result = add_hosts(lab, arguments, fault);
@@ -513,7 +507,10 @@ static int down_run(int argc, char **argv)
     if (lab.life != LAB_NONE) {
         lab_end(&lab);
     }
-    int result = arguments.remove ? lab_remove_files(&lab, &fault) : 0;
+    int result = arguments.remove ? lab_check_files(&lab, &fault) : 0;
+    if (arguments.remove && result == 0) {
+        result = lab_remove_files(&lab, &fault);
+    }
     lab_close(&lab);
     return result != 0 ? command_fail(&fault) : 0;
 }

@@ -92,6 +92,38 @@ void lab_end(struct lab *lab)
     lab->life = LAB_NONE;
 }
 
+static bool is_lab_config(const char *path)
+{
+    static struct config config; /* Large. */
+    struct fault ignored = {0};
+    bool is_lab = config_load(&config, path, &ignored) == 0;
+    for (uint32_t i = 0; is_lab && i < config.node_count; i++) {
+        is_lab = config.nodes[i].id == i + 1 && config.nodes[i].address.ipv4 == LAB_FIRST_IPV4 + i;
+    }
+    return is_lab;
+}
+
+int lab_check_files(const struct lab *lab, struct fault *fault)
+{
+    char path[PATH_MAX];
+    lab_path(lab, LAB_CONFIG, 0, path);
+    bool is_foreign = access(path, F_OK) == 0;
+    if (is_foreign && is_lab_config(path)) {
+        return 0;
+    }
+    for (uint32_t i = 1; i <= VOTERS_MAX && !is_foreign; i++) {
+        lab_path(lab, LAB_DATA "/" DATA_LOG_NAME, i, path);
+        is_foreign = access(path, F_OK) == 0;
+    }
+    if (is_foreign) {
+        fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "%.300s was not created by a lab, and is left as it is: use another folder with --dir",
+            path);
+    }
+    return is_foreign ? -EEXIST : 0;
+}
+
 static int delete_path(const char *path, bool is_folder)
 {
     int result = is_folder ? rmdir(path) : unlink(path);

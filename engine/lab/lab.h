@@ -50,6 +50,9 @@
 #define LAB_HOME            "home" /* The clients' host. */
 #define LAB_SWITCH          UINT32_MAX
 
+/* The address of node 1; those of the other nodes follow. */
+#define LAB_FIRST_IPV4 (10u << 24 | 77u << 16 | 1u)
+
 struct lab_host {
     char name[LAB_NAME_BYTES];
     char address[LAB_ADDRESS_BYTES];

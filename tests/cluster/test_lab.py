@@ -476,5 +476,19 @@ class Wrong(LabCase):
         self.down()
 
 
+@cluster.part("commands")
+class OtherClusters(cluster.Light):
+    def test_a_cluster_that_no_lab_has_created_is_not_deleted(self):
+        made = self.cluster(1)
+        made.format()
+        for _ in "with its cluster.ini", "without it":
+            for words in ["down", "--remove"], ["up", "--nodes", "1"]:
+                self.assert_exit(cluster.thole("lab", *words, "--dir", made.folder), 3,
+                                 "not created by a lab")
+                self.assert_exit(cluster.thole("log", "verify", made[1].data), 0)
+            if os.path.exists(made.path):
+                os.remove(made.path)
+
+
 if __name__ == "__main__":
     cluster.main()
