@@ -9,6 +9,7 @@
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
 #include "engine/cli/cluster_query.h"
+#include "engine/client/lock.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -24,16 +25,18 @@ struct sessions_command {
     const char *path;
     const char *end; /* Name of the session to end; NULL: list all. */
     bool json;
+    bool force;
     struct cluster_query cluster;
     uint8_t leader;             /* The node to ask; 0: not known. */
     struct query_sessions page; /* The latest page. */
 };
 
-enum { KEY_JSON = 256, KEY_END };
+enum { KEY_JSON = 256, KEY_END, KEY_FORCE };
 
 static const struct argp_option sessions_options[] = {
     COMMAND_OPTION_CONFIG,
     {"end", KEY_END, "NAME", 0, "End the session of this name instead of listing all", 0},
+    {"force", KEY_FORCE, NULL, 0, "End it even if it belongs to a lock that is held", 0},
     {"json", KEY_JSON, NULL, 0, "Print one JSON object", 0},
     {0},
 };
@@ -47,6 +50,9 @@ static error_t sessions_parse(int key, char *value, struct argp_state *state)
         if (value[0] == '\0' || strlen(value) > SESSION_NAME_MAX) {
             argp_error(state, "--end: `%s` does not have 1 to %u bytes", value, SESSION_NAME_MAX);
         }
+        return 0;
+    case KEY_FORCE:
+        command->force = true;
         return 0;
     case KEY_JSON:
         command->json = true;
@@ -69,7 +75,8 @@ static const struct argp sessions_argp = {
         "With --end the cluster forgets a session, and refuses a writer that has it open. Lines "
         "that are repeated under this name afterwards are appended again, so end a session only "
         "when no writer will repeat its lines."
-        "\vExit codes: 0 listed, or ended; 1 there is no such session, or the feature level of the "
+        "\vExit codes: 0 listed, or ended; 1 there is no such session, it belongs to a held lock, "
+        "or the feature level of the "
         "cluster is too low for --end; 4 there is no leader, or it does not answer.\n\n"
         "Examples:\n  thole sessions -c cluster.ini\n  thole sessions --end orders -c cluster.ini",
 };
@@ -195,27 +202,13 @@ static int print_list(struct sessions_command *command)
 
 /* ---- Ending a session. ---- */
 
-/* Find the session to end. False: the fault is set. */
-static bool find_session(struct sessions_command *command, struct wire_session *found)
+/* Returns false if there is no session of this name, or with the fault set. */
+static bool
+find_named(struct sessions_command *command, const char *name, struct wire_session *found)
 {
     const struct query_sessions *page = &command->page;
-    const char *name = command->end;
-    struct fault *fault = &command->cluster.fault;
     uint64_t after = 0;
-    while (fetch_page(command, after)) {
-        if (page->reply.level < LEVEL_SESSIONS) {
-            fault_set(fault, FAULT_FAILED,
-                      "--end needs feature level %u, and the cluster is at level %" PRIu32
-                      ": run `thole upgrade -c %.100s` first",
-                      LEVEL_SESSIONS, page->reply.level, command->path);
-            return false;
-        }
-        if (page->reply.count == 0) {
-            fault_set(fault, FAULT_FAILED,
-                      "there is no session %s: `thole sessions -c %.100s` lists all", name,
-                      command->path);
-            return false;
-        }
+    while (fetch_page(command, after) && page->reply.count > 0) {
         for (uint32_t i = 0; i < page->reply.count; i++) {
             *found = page->list[i];
             if (found->name_bytes == strlen(name) &&
@@ -226,6 +219,47 @@ static bool find_session(struct sessions_command *command, struct wire_session *
         after = found->session;
     }
     return false;
+}
+
+/* Whether the session to end is one of the two of a lock that has a holder. */
+static bool is_of_held_lock(struct sessions_command *command, const struct wire_session *session)
+{
+    bool is_lock = strncmp(command->end, LOCK_PREFIX, strlen(LOCK_PREFIX)) == 0;
+    if (!is_lock && strncmp(command->end, LOCK_LEASE_PREFIX, strlen(LOCK_LEASE_PREFIX)) != 0) {
+        return false;
+    }
+    char name[sizeof LOCK_LEASE_PREFIX + SESSION_NAME_MAX];
+    struct wire_session other;
+    (void)snprintf(name, sizeof name, "%s%s", is_lock ? LOCK_LEASE_PREFIX : LOCK_PREFIX,
+                   strchr(command->end, ':') + 1);
+    return find_named(command, name, &other) && (is_lock ? session->epoch : other.epoch) % 2 == 1;
+}
+
+/* Find the session to end, and check that it may end. False: the fault is set. */
+static bool find_session(struct sessions_command *command, struct wire_session *found)
+{
+    struct fault *fault = &command->cluster.fault;
+    bool exists = find_named(command, command->end, found);
+    if (fault->code != 0) {
+        return false;
+    }
+    if (command->page.reply.level < LEVEL_SESSIONS) {
+        fault_set(fault, FAULT_FAILED,
+                  "--end needs feature level %u, and the cluster is at level %" PRIu32
+                  ": run `thole upgrade -c %.100s` first",
+                  LEVEL_SESSIONS, command->page.reply.level, command->path);
+    } else if (!exists) {
+        fault_set(fault, FAULT_FAILED,
+                  "there is no session %s: `thole sessions -c %.100s` lists all", command->end,
+                  command->path);
+    } else if (!command->force && is_of_held_lock(command, found)) {
+        fault_set(
+            fault, FAULT_FAILED,
+            "session %s belongs to a lock that is held, so a second holder could begin beside "
+            "the first. If the holder is dead, give --force",
+            command->end);
+    }
+    return fault->code == 0;
 }
 
 /* Ask the leader to end the session, until it has done so. False: the fault is set. */

@@ -160,6 +160,18 @@ class Command(Locks):
         self.assertGreater(self.epoch("lease:x"), 2)
         self.assertEqual(self.client().append(b"first"), 0)
 
+    @cluster.part("commands")
+    def test_the_sessions_of_a_held_lock_are_ended_only_by_force(self) -> None:
+        self.serve()
+        self.client().lock("x", lease=FOREVER_S)
+        end = ["sessions", "-c", self.made.path, "--end"]
+        for name in "lock:x", "lease:x":
+            self.assert_exit(cluster.thole(*end, name), 1, "--force")
+        self.assert_exit(cluster.thole(*end, "lock:x", "--force"), 0)
+        self.finish(self.start("true"), 0)
+        for name in "lock:x", "lease:x":
+            self.assert_exit(cluster.thole(*end, name), 0)
+
     def test_bad_input_is_refused_and_runs_nothing(self) -> None:
         made = self.cluster(1)
         for words, code, said in [
