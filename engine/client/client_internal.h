@@ -45,7 +45,6 @@ struct claim_requests {
     uint64_t refresh_ns;            /* When the leader is asked next. */
     raft_set pending;               /* Nodes that have not answered their last request. */
     raft_set inquired;              /* Nodes that were asked again in this round. */
-    raft_set leaderless;            /* Nodes that know no leader. */
     uint32_t silent_rounds;         /* Since a node answered, except with another log. */
     uint64_t heard_ns[NODE_ID_MAX]; /* By place: when the node last confirmed its claim. */
 };

@@ -91,8 +91,8 @@ void client_refresh(struct client *client, uint64_t now_ns)
     claims->refresh_ns = now_ns + MEMBERS_REFRESH_NS;
     /* A client that sends no request would never replace a leader that is silent or removed. */
     uint8_t leader = client_leader(client);
-    if (client_ready_ns(client) != 0 || set_has(claims->pending | claims->leaderless, leader) ||
-        !client_is_member(client, leader)) {
+    if (client_ready_ns(client) != 0 || set_has(claims->pending, leader) ||
+        client->log.claims[leader].leader == 0 || !client_is_member(client, leader)) {
         client_search(client, now_ns);
     } else {
         client_request_claim(client, client->leader_place, now_ns);

@@ -122,8 +122,6 @@ static void accept_report(struct client *client, const struct log_report *report
     bool was_ready = client_ready_ns(client) == 0;
     bool is_newest = log_identity_report(&client->log, report);
     client->members.heard |= set_of(node);
-    client->claims.leaderless &= ~set_of(node);
-    client->claims.leaderless |= leader == 0 ? set_of(node) : 0;
     if (log_identity_standing(&client->log, node) != LOG_OTHER) {
         note_own_address(client, report, place);
     }

@@ -23,6 +23,15 @@ const char *unavailable_addresses(const struct config *config,
     return text;
 }
 
+static bool knows_leader(const struct log_identity *log)
+{
+    bool knows = false;
+    for (uint8_t node = 1; node <= NODE_ID_MAX; node++) {
+        knows = knows || log->claims[node].leader != 0;
+    }
+    return knows;
+}
+
 /* Returns false if the choice of the log is not the reason. */
 static bool
 explain_log(const struct unavailable *unavailable, const char *file, struct fault *fault)
@@ -35,7 +44,7 @@ explain_log(const struct unavailable *unavailable, const char *file, struct faul
                   "the nodes serve different logs, and none has a majority: %s. Start the nodes "
                   "that are missing, and see `thole check -c %.100s`",
                   logs, file);
-    } else if (log_identity_is_deciding(log)) {
+    } else if (log_identity_is_deciding(log) && (knows_leader(log) || unavailable->node != 0)) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "no log is confirmed yet: %s, and a client waits a second for the other nodes. "
                   "Allow more time, or see `thole check -c %.100s`",

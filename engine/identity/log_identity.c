@@ -30,7 +30,7 @@ struct log_claim log_claim_of(struct log_sender sender, const struct wire_member
         /* A node with an empty log only repeats what another one has reported. */
         .has_log = reply->count > 0 && reply->bootstrapped && !reply->empty,
         .committed = reply->committed,
-        .leads = reply->leader == sender.node,
+        .leader = reply->leader,
     };
 }
 
@@ -264,7 +264,7 @@ void log_identity_status(struct log_identity *identity,
                                     .incarnation = sender.incarnation,
                                     .voters = status->voters,
                                     .has_log = status->bootstrapped,
-                                    .leads = status->role == WIRE_LEADER};
+                                    .leader = status->leader};
     note_claim(identity, sender.node, &claim);
 }
 
@@ -292,7 +292,7 @@ bool log_identity_report(struct log_identity *identity, const struct log_report 
     /* An uncommitted configuration may be truncated. A lower index shows that if it comes from the
      * leader, or from a follower of a leader that the list lacks. */
     bool corrects =
-        claim.leads || (reply->leader != 0 && !set_has(identity->members, reply->leader));
+        claim.leader == node || (claim.leader != 0 && !set_has(identity->members, claim.leader));
     if (!set_has(identity->current, node) || (claim.index < identity->list_index && !corrects)) {
         return false;
     }
@@ -344,7 +344,7 @@ raft_set log_identity_strays(const struct log_identity *identity)
     for (raft_set rest = log_identity_answering(identity); rest != 0; rest &= rest - 1) {
         uint8_t node = set_first(rest);
         enum log_standing standing = log_identity_standing(identity, node);
-        bool leads_in_vain = standing == LOG_OUTDATED && identity->claims[node].leads;
+        bool leads_in_vain = standing == LOG_OUTDATED && identity->claims[node].leader == node;
         strays |= standing == LOG_OTHER || leads_in_vain ? set_of(node) : 0;
     }
     return strays;

@@ -53,7 +53,7 @@ struct log_claim {
     uint32_t silent_ns; /* Waited since the claim, up to IDENTITY_PATIENCE_NS. */
     bool has_log;
     bool committed; /* The configuration is. */
-    bool leads;
+    uint8_t leader; /* The node that it follows, or itself; 0: none. */
 };
 
 struct log_identity {
