@@ -261,7 +261,12 @@ class IdleClient(Files):
             made.wait_other_leader(leader)
             self.assert_exit(
                 thole("member", "replace", str(leader), f"4={made[4].address}", "-c", three), 0)
+            time.sleep(1)  # The command asks for the members several times a second.
             made[4].kill()
+            # It asks all nodes that it knows when its leader is silent, and can learn no more then.
+            others = [made[number] for number in (1, 2, 3) if number != leader]
+            for node in others:
+                node.pause()
             host, port = made[4].address.split(":")
             nodes = [node.address for node in made.nodes]
             with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as listener:
@@ -270,6 +275,8 @@ class IdleClient(Files):
                 end = time.monotonic() + cluster.PATIENCE_S
                 while "{}:{}".format(*listener.recvfrom(1)[1]) in nodes:
                     self.assertLess(time.monotonic(), end, "the client never asks node 4")
+            for node in others:
+                node.resume()
             self.assertEqual(append.communicate(b"second\n")[0], b"1\n")
 
 
