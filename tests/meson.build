@@ -39,8 +39,8 @@ endforeach
 sim = executable(
   'sim',
   'sim/answer.c', 'sim/behind.c',
-  'sim/chaos.c', 'sim/check.c', 'sim/corruption.c', 'sim/disk.c', 'sim/ledger.c', 'sim/link.c',
-  'sim/main.c', 'sim/members.c', 'sim/members_check.c', 'sim/minority.c',
+  'sim/chaos.c', 'sim/check.c', 'sim/corruption.c', 'sim/disk.c', 'sim/full.c', 'sim/ledger.c',
+  'sim/link.c', 'sim/main.c', 'sim/members.c', 'sim/members_check.c', 'sim/minority.c',
   'sim/node.c', 'sim/program.c', 'sim/program_fetch.c', 'sim/program_writer.c', 'sim/queue.c', 'sim/record.c',
   'sim/rollback.c', 'sim/rot.c', 'sim/run.c', 'sim/scripted.c', 'sim/stray.c', 'sim/swarm.c',
   'sim/unknown_sender.c', 'sim/upgrade.c',
@@ -55,6 +55,7 @@ sim_runs = {
   'sim_back': '1:150 --back --covered --json',
   'sim_minority': '1:80 --minority --covered --json',
   'sim_behind': '1:60 --behind --covered --json',
+  'sim_full': '1:20 --full --covered --json',
   'sim_members': '1:200 --members --covered --json',
   'sim_harm': '1:1 --harm 13 --json',
   # A leader read an unreadable page for a peer again and again, and never repaired it.
@@ -87,6 +88,7 @@ foreach name, run : {
   'sim_harm_every_byte': ['sim', '2:2 --harm 1 --json'],
   'sim_members_long': ['modes', '201:4000 --members --covered --json'],
   'sim_back_long': ['modes', '151:2000 --back --covered --json'],
+  'sim_full_long': ['modes', '21:1000 --full --covered --json'],
   'sim_behind_long': ['modes', '61:1000 --behind --covered --json'],
 }
   test(name, sim, args: ['--seeds', run[1].split()], suite: [run[0], 'computes'], timeout: 1800, priority: 20)

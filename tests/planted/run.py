@@ -64,7 +64,12 @@ MEMBER_BUGS = [
     "snapshot_with_later_members",  # A snapshot lacks its own configuration: canonical/raft #329.
     "truncated_change_stays",  # A truncation does not undo a configuration: NuRaft #67.
 ]
-BUGS += MEMBER_BUGS
+FULL_BUGS = [
+    "full_leader_lists_no_readers",  # A leader without room for its no-op keeps `trim` waiting.
+    "refused_copy_accepted",  # A request that was refused as full is accepted after a trim.
+    "retention_of_one_file",  # A leader trims by its own file.
+]
+BUGS += MEMBER_BUGS + FULL_BUGS
 RIG_BUGS = [
     "durable_with_gaps",  # A write counts as durable because a later one is.
     "vouched_before_durable",  # An entry vouches for what is under way before it.
@@ -84,6 +89,7 @@ GAMES = {
     "snapshot_without_sessions": "--behind",
     "start_before_snapshot": "--behind",
     **dict.fromkeys(MEMBER_BUGS, "--members"),
+    **dict.fromkeys(FULL_BUGS, "--full"),
 }
 CHUNK = 25  # Seeds of one call of the simulator: none begins after one that found the bug.
 WORKERS = os.cpu_count() or 1

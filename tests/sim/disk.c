@@ -354,8 +354,9 @@ static const struct disk_ops sim_disk_ops = {
 void sim_disk_open(struct sim *sim, struct sim_disk *disk, uint32_t node)
 {
     struct geometry geometry;
-    bool valid = geometry_init(&geometry, sim->swarm.segments[node] * (uint64_t)SIM_SEGMENT_BYTES,
-                               SIM_SEGMENT_BYTES, sim->swarm.window_bytes);
+    uint64_t segment_bytes = SIM_SEGMENT_BYTES << sim->swarm.large_segments[node];
+    bool valid = geometry_init(&geometry, sim->swarm.segments[node] * segment_bytes, segment_bytes,
+                               sim->swarm.window_bytes);
     ASSERT(valid);
     ASSERT(geometry_file_bytes(&geometry) <= SIM_DISK_BYTES);
     disk->disk = (struct disk){

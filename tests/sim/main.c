@@ -8,6 +8,7 @@
  *     sim --seeds FIRST:COUNT --minority        a minority of the nodes stays down at the end
  *     sim --seeds FIRST:COUNT --behind          nodes stay down until they need a snapshot
  *     sim --seeds FIRST:COUNT --members         the members change all the time
+ *     sim --seeds FIRST:COUNT --full            the logs become full, and an operator trims
  *
  * Exit code 0: no violation. With --covered also: every state that the mode must reach was reached.
  * 1: otherwise. 2: wrong usage.
@@ -36,6 +37,7 @@ struct options {
     bool minority;
     bool behind;
     bool members;
+    bool full;
 };
 
 static struct sim sim;
@@ -46,7 +48,7 @@ static uint64_t seeds_with[COVER_COUNT]; /* How many seeds reached each state. *
 
 static const char usage[] =
     "usage: sim --seeds FIRST:COUNT | --seed N  [--json] [--hash] [--events-max N] [--covered]\n"
-    "       [--harm STRIDE | --rot | --back | --minority | --behind | --members]\n";
+    "       [--harm STRIDE | --rot | --back | --minority | --behind | --members | --full]\n";
 
 static bool number_parse(const char *text, char until, uint64_t *number, const char **rest)
 {
@@ -60,10 +62,12 @@ static bool option_parse(struct options *options, int count, char **texts, int *
 {
     const char *name = texts[(*at)++];
     const char *rest = NULL;
-    bool *flags[] = {&options->json,     &options->hash,     &options->covered, &options->rot,
-                     &options->rollback, &options->minority, &options->behind,  &options->members};
-    static const char *const flag_names[] = {"--json", "--hash",     "--covered", "--rot",
-                                             "--back", "--minority", "--behind",  "--members"};
+    bool *flags[] = {&options->json,   &options->hash,     &options->covered,
+                     &options->rot,    &options->rollback, &options->minority,
+                     &options->behind, &options->members,  &options->full};
+    static const char *const flag_names[] = {"--json",   "--hash",    "--covered",
+                                             "--rot",    "--back",    "--minority",
+                                             "--behind", "--members", "--full"};
     for (uint32_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
         if (strcmp(name, flag_names[i]) == 0) {
             *flags[i] = true;
@@ -183,6 +187,9 @@ static const char *const wanted_minority_states[] = {
 static const char *const wanted_behind_states[] = {
     "snapshots_installed", "crash_in_install", "trims_requested", "levels_raised", NULL,
 };
+static const char *const wanted_full_states[] = {
+    "rescues", "retentions_differ", "refusals_final", "trims_requested", NULL,
+};
 /* Each of these must occur in one seed of a hundred. */
 static const char *const wanted_member_states[] = {
     "additions", "promotions", "removals", "replacements", "leaders_removed", "moves", "all_moved",
@@ -245,6 +252,9 @@ static bool is_covered(const struct options *options)
     if (options->members) {
         return states_are_frequent(wanted_member_states);
     }
+    if (options->full) {
+        return states_are_covered(wanted_full_states);
+    }
     if (options->minority) {
         return states_are_covered(wanted_minority_states);
     }
@@ -267,11 +277,12 @@ static bool is_covered(const struct options *options)
 
 static bool seed_run(const struct options *options, uint64_t seed)
 {
-    static const struct sim_mode *const modes[] = {&rot_mode, &rollback_mode, &minority_mode,
-                                                   &behind_mode, &members_mode};
-    static const char *const names[] = {"--rot", "--back", "--minority", "--behind", "--members"};
-    const bool chosen[] = {options->rot, options->rollback, options->minority, options->behind,
-                           options->members};
+    static const struct sim_mode *const modes[] = {&rot_mode,    &rollback_mode, &minority_mode,
+                                                   &behind_mode, &members_mode,  &full_mode};
+    static const char *const names[] = {"--rot",    "--back",    "--minority",
+                                        "--behind", "--members", "--full"};
+    const bool chosen[] = {options->rot,    options->rollback, options->minority,
+                           options->behind, options->members,  options->full};
     for (uint32_t i = 0; i < sizeof chosen / sizeof chosen[0]; i++) {
         if (chosen[i]) {
             sim.flag = names[i];

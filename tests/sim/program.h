@@ -18,6 +18,7 @@ struct sim_accepted {
     uint32_t epoch;
     bool conditional;
     bool starts_call;
+    bool has_admission; /* Its first request had an admission number. */
 };
 
 /* program_writer.c. Records are counted as in writer_outcome.first_number. */

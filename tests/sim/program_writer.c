@@ -198,6 +198,7 @@ void writing_sent(struct sim *sim, struct sim_program *program, const struct wir
         record->session = request->session;
         record->sequence = request->first_sequence + i;
         record->epoch = request->epoch;
+        record->has_admission = frame->header.term != 0;
         ledger_send(sim, &(struct sim_sending){
                              .session = record->session,
                              .sequence = record->sequence,
@@ -238,8 +239,10 @@ static const char *committed_fault(struct sim_writing *writing,
     return NULL;
 }
 
-static const char *
-rejected_fault(struct sim_record *known, bool is_own, const struct writer_outcome *outcome)
+static const char *rejected_fault(struct sim_record *known,
+                                  bool is_own,
+                                  bool has_admission,
+                                  const struct writer_outcome *outcome)
 {
     if (outcome->status == WIRE_CONDITION) {
         bool agrees = known->outcome == SIM_REFUSED_RECORD && known->offset == outcome->detail;
@@ -248,8 +251,8 @@ rejected_fault(struct sim_record *known, bool is_own, const struct writer_outcom
     if (is_own && known->outcome == SIM_APPENDED) {
         return "is in the log";
     }
-    /* After `full` a late copy of the request may still be accepted: writer.h. */
-    if (is_own && outcome->status != WIRE_FULL) {
+    /* An older version may accept a duplicate of a request that it has refused as full. */
+    if (is_own && (outcome->status != WIRE_FULL || has_admission)) {
         known->reply = SIM_REPLY_REFUSED;
     }
     return NULL;
@@ -282,7 +285,8 @@ static const char *outcome_fault(struct sim *sim,
         sim->totals->covers.outcomes_repeated += is_repeat;
         return committed_fault(writing, known, is_own, outcome);
     case WRITER_REJECTED:
-        return rejected_fault(known, is_own, outcome);
+        sim->totals->covers.refusals_final += outcome->status == WIRE_FULL && record->has_admission;
+        return rejected_fault(known, is_own, record->has_admission, outcome);
     case WRITER_UNSENT:
         return "was sent";
     case WRITER_UNKNOWN:

@@ -343,6 +343,12 @@ void scripted_receive(struct sim *sim, uint32_t number, const struct sim_frame *
     if (decoded.header.kind == WIRE_CHANGE_REPLY || decoded.header.kind == WIRE_POSITION_REPLY) {
         sim->totals->covers.changes_refused += decoded.header.kind == WIRE_CHANGE_REPLY &&
                                                decoded.change_reply.outcome != RAFT_CHANGE_OK;
+        sim->totals->covers.positions_listed +=
+            decoded.header.kind == WIRE_POSITION_REPLY &&
+            decoded.position_reply.outcome == WIRE_POSITION_DONE;
+        return;
+    }
+    if (decoded.header.kind == WIRE_TRANSFER_REPLY) {
         return;
     }
     if (decoded.header.kind == WIRE_UPGRADE_REPLY) {

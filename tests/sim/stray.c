@@ -65,6 +65,23 @@ history_repeat(struct sim *sim, struct sim_program *program, const struct sim_hi
                     to_all ? sim->swarm.node_count : client_leader(program->client) - 1u);
 }
 
+static void
+history_repeat_last(struct sim *sim, struct sim_program *program, const struct sim_history *history)
+{
+    uint64_t first =
+        history->count > SESSION_REQUESTS_MAX ? history->count - SESSION_REQUESTS_MAX : 0;
+    for (uint64_t i = first; i < history->count; i++) {
+        remembered_send(sim, program, &history->frames[i % SIM_REMEMBERED_MAX],
+                        sim->swarm.node_count);
+    }
+}
+
+void stray_repeat_last(struct sim *sim, struct sim_program *program)
+{
+    history_repeat_last(sim, program, &program->previous);
+    history_repeat_last(sim, program, &program->history);
+}
+
 /* The program appends nothing until the herd has passed, so its own session becomes the oldest. */
 static void herd_send(struct sim *sim, struct sim_program *program)
 {
