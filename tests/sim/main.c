@@ -23,6 +23,72 @@
 
 #define RARE_SEEDS 5000u /* From so many seeds on, rare states must occur too. */
 
+/* States that the seeds must reach, as counters of SIM_COVERS: without them a run proves little. */
+/* clang-format off */
+static const char *const wanted_states[] = {
+    "elections", "cuts", "fragment_repairs", "crashes_in_flight", "commits", "acked", "reads",
+    "reads_confirmed", "reads_refused", "reads_died", "reads_held", "reads_of_deposed",
+    "restarts", "trims", "wraps", "staged", "disk_fetches", "disk_stalls", "large_records",
+    "bad_pages", "liveness_runs", "registrations", "reopenings", "evictions",
+    "named_evictions", "late_writers", "sent_to_all", "sent_again", "repeats_answered", "gaps",
+    "conditions_held", "conditions_failed", "conditions_told", "fenced", "openings_fenced",
+    "forgotten", "no_session", "tables_compared", "tables_recovered", "states_compared",
+    "tails_rebuilt", "crowded_entries", "slots_pinned", "frames_grown", "frames_shrunk",
+    "stranger_answers", "frames_foreign", "mendings", "mended", "entries_mended",
+    "crash_in_mending", "opened_bounded", "bounds_met", "levels_begun", "levels_raised",
+    "levels_refused", "restated", "tables_partial", "snapshots_installed",
+    "outcomes_committed", "outcomes_rejected", "outcomes_unsent", "outcomes_unknown",
+    "outcomes_repeated", "requests_repeated", "writers_filled", "writers_fenced",
+    "writers_expired", "writers_timed_out", "writers_full", "writers_reopened", "fetched",
+    "fetched_in_pieces", "fetched_at_tail", "fetched_from_chosen", "fetches_paused",
+    "fetches_completed", "fetches_trimmed", "requests_spanning", "request_pieces", "receipts",
+    "frames_too_new", "read_streams", "read_repairs", "read_frames", "read_proofs",
+    "read_blocks", NULL,
+};
+static const char *const wanted_rare_states[] = {
+    "mend_denials", NULL,
+};
+static const char *const wanted_rot_states[] = {
+    "rot_serving", "scrub_passes", "scrub_bad", "scrub_waited", "repairs", "crash_in_repair",
+    "mend_denials", "mended", "trims", "entries_mended", NULL,
+};
+static const char *const wanted_rollback_states[] = {
+    "lacking", "regressions", "regressed_ignored", "regained", "bounds_met", "trims", NULL,
+};
+static const char *const wanted_minority_states[] = {
+    "kept_down", "quota_pauses", "trims", "wraps", "snapshots_installed", NULL,
+};
+static const char *const wanted_behind_states[] = {
+    "snapshots_installed", "crash_in_install", "trims_requested", "levels_raised", NULL,
+};
+static const char *const wanted_full_states[] = {
+    "rescues", "retentions_differ", "refusals_final", "trims_requested", NULL,
+};
+static const char *const wanted_member_states[] = {
+    "additions", "promotions", "removals", "replacements", "leaders_removed", "moves", "all_moved",
+    "wipes", "voters_lost", "readditions", "changes_refused", "changes_truncated",
+    "joint_inherited", "removals_noticed", "positions_stored", "transfers", "trims",
+    "trims_requested", "snapshots_installed", "crash_in_install", "registrations", "levels_raised",
+    NULL,
+};
+/* clang-format on */
+
+struct mode {
+    const char *flag;
+    const struct sim_mode *run;
+    const char *const *wanted;
+    bool wants_often; /* Each of these states must occur in one seed of a hundred. */
+};
+
+static const struct mode modes[] = {
+    {"--rot", &rot_mode, wanted_rot_states},
+    {"--back", &rollback_mode, wanted_rollback_states},
+    {"--minority", &minority_mode, wanted_minority_states},
+    {"--behind", &behind_mode, wanted_behind_states},
+    {"--members", &members_mode, wanted_member_states, .wants_often = true},
+    {"--full", &full_mode, wanted_full_states},
+};
+
 struct options {
     uint64_t first;
     uint64_t count;
@@ -32,12 +98,7 @@ struct options {
     bool json;
     bool hash;
     bool covered;
-    bool rot;
-    bool rollback;
-    bool minority;
-    bool behind;
-    bool members;
-    bool full;
+    const struct mode *mode; /* NULL: none. */
 };
 
 static struct sim sim;
@@ -62,15 +123,17 @@ static bool option_parse(struct options *options, int count, char **texts, int *
 {
     const char *name = texts[(*at)++];
     const char *rest = NULL;
-    bool *flags[] = {&options->json,   &options->hash,     &options->covered,
-                     &options->rot,    &options->rollback, &options->minority,
-                     &options->behind, &options->members,  &options->full};
-    static const char *const flag_names[] = {"--json",   "--hash",    "--covered",
-                                             "--rot",    "--back",    "--minority",
-                                             "--behind", "--members", "--full"};
+    bool *flags[] = {&options->json, &options->hash, &options->covered};
+    static const char *const flag_names[] = {"--json", "--hash", "--covered"};
     for (uint32_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
         if (strcmp(name, flag_names[i]) == 0) {
             *flags[i] = true;
+            return true;
+        }
+    }
+    for (uint32_t i = 0; i < sizeof modes / sizeof modes[0]; i++) {
+        if (strcmp(name, modes[i].flag) == 0) {
+            options->mode = &modes[i];
             return true;
         }
     }
@@ -149,57 +212,6 @@ static uint32_t zeros_report(const char *const *names, const void *counters, uin
     return zeros;
 }
 
-/* States that the seeds must reach, as counters of SIM_COVERS: without them a run proves little. */
-/* clang-format off */
-static const char *const wanted_states[] = {
-    "elections", "cuts", "fragment_repairs", "crashes_in_flight", "commits", "acked", "reads",
-    "reads_confirmed", "reads_refused", "reads_died", "reads_held", "reads_of_deposed",
-    "restarts", "trims", "wraps", "staged", "disk_fetches", "disk_stalls", "large_records",
-    "bad_pages", "liveness_runs", "registrations", "reopenings", "evictions",
-    "named_evictions", "late_writers", "sent_to_all", "sent_again", "repeats_answered", "gaps",
-    "conditions_held", "conditions_failed", "conditions_told", "fenced", "openings_fenced",
-    "forgotten", "no_session", "tables_compared", "tables_recovered", "states_compared",
-    "tails_rebuilt", "crowded_entries", "slots_pinned", "frames_grown", "frames_shrunk",
-    "stranger_answers", "frames_foreign", "mendings", "mended", "entries_mended",
-    "crash_in_mending", "opened_bounded", "bounds_met", "levels_begun", "levels_raised",
-    "levels_refused", "restated", "tables_partial", "snapshots_installed",
-    "outcomes_committed", "outcomes_rejected", "outcomes_unsent", "outcomes_unknown",
-    "outcomes_repeated", "requests_repeated", "writers_filled", "writers_fenced",
-    "writers_expired", "writers_timed_out", "writers_full", "writers_reopened", "fetched",
-    "fetched_in_pieces", "fetched_at_tail", "fetched_from_chosen", "fetches_paused",
-    "fetches_completed", "fetches_trimmed", "requests_spanning", "request_pieces", "receipts",
-    "frames_too_new", "read_streams", "read_repairs", "read_frames", "read_proofs",
-    "read_blocks", NULL,
-};
-static const char *const wanted_rare_states[] = {
-    "mend_denials", NULL,
-};
-static const char *const wanted_rot_states[] = {
-    "rot_serving", "scrub_passes", "scrub_bad", "scrub_waited", "repairs", "crash_in_repair",
-    "mend_denials", "mended", "trims", "entries_mended", NULL,
-};
-static const char *const wanted_rollback_states[] = {
-    "lacking", "regressions", "regressed_ignored", "regained", "bounds_met", "trims", NULL,
-};
-static const char *const wanted_minority_states[] = {
-    "kept_down", "quota_pauses", "trims", "wraps", "snapshots_installed", NULL,
-};
-static const char *const wanted_behind_states[] = {
-    "snapshots_installed", "crash_in_install", "trims_requested", "levels_raised", NULL,
-};
-static const char *const wanted_full_states[] = {
-    "rescues", "retentions_differ", "refusals_final", "trims_requested", NULL,
-};
-/* Each of these must occur in one seed of a hundred. */
-static const char *const wanted_member_states[] = {
-    "additions", "promotions", "removals", "replacements", "leaders_removed", "moves", "all_moved",
-    "wipes", "voters_lost", "readditions", "changes_refused", "changes_truncated",
-    "joint_inherited", "removals_noticed", "positions_stored", "transfers", "trims",
-    "trims_requested", "snapshots_installed", "crash_in_install", "registrations", "levels_raised",
-    NULL,
-};
-/* clang-format on */
-
 static uint32_t cover_counter_index(const char *name)
 {
     uint32_t at = 0;
@@ -249,23 +261,10 @@ static bool states_are_frequent(const char *const *wanted)
  * every refusal. */
 static bool is_covered(const struct options *options)
 {
-    if (options->members) {
-        return states_are_frequent(wanted_member_states);
-    }
-    if (options->full) {
-        return states_are_covered(wanted_full_states);
-    }
-    if (options->minority) {
-        return states_are_covered(wanted_minority_states);
-    }
-    if (options->behind) {
-        return states_are_covered(wanted_behind_states);
-    }
-    if (options->rot) {
-        return states_are_covered(wanted_rot_states);
-    }
-    if (options->rollback) {
-        return states_are_covered(wanted_rollback_states);
+    const struct mode *mode = options->mode;
+    if (mode != NULL) {
+        return mode->wants_often ? states_are_frequent(mode->wanted)
+                                 : states_are_covered(mode->wanted);
     }
     bool covered = states_are_covered(wanted_states);
     uint32_t zeros =
@@ -277,17 +276,9 @@ static bool is_covered(const struct options *options)
 
 static bool seed_run(const struct options *options, uint64_t seed)
 {
-    static const struct sim_mode *const modes[] = {&rot_mode,    &rollback_mode, &minority_mode,
-                                                   &behind_mode, &members_mode,  &full_mode};
-    static const char *const names[] = {"--rot",    "--back",    "--minority",
-                                        "--behind", "--members", "--full"};
-    const bool chosen[] = {options->rot,    options->rollback, options->minority,
-                           options->behind, options->members,  options->full};
-    for (uint32_t i = 0; i < sizeof chosen / sizeof chosen[0]; i++) {
-        if (chosen[i]) {
-            sim.flag = names[i];
-            return sim_play(&sim, seed, modes[i]);
-        }
+    if (options->mode != NULL) {
+        sim.flag = options->mode->flag;
+        return sim_play(&sim, seed, options->mode->run);
     }
     sim.flag = "";
     if (options->stride == 0) {

@@ -1,9 +1,10 @@
-/* program.h: parts of struct sim_program (sim.h), a program that uses the shipped client. */
+/* program.h: a program that uses the shipped client. */
 #ifndef TESTS_SIM_PROGRAM_H
 #define TESTS_SIM_PROGRAM_H
 
 #include "engine/client/fetch.h"
 #include "engine/client/writer.h"
+#include "tests/sim/machine.h"
 
 #define SIM_PENDING_MAX    4096u /* Records of one writer without an outcome. */
 #define SIM_REMEMBERED_MAX 16u   /* Frames of one incarnation that stray.c may repeat. */
@@ -62,6 +63,26 @@ struct sim_remembered {
 struct sim_history {
     uint64_t count;
     struct sim_remembered frames[SIM_REMEMBERED_MAX]; /* The newest ones. */
+};
+
+/* program.c */
+struct sim_program {
+    uint32_t number;
+    uint32_t incarnation;
+    struct client *client; /* NULL: the program has not started. */
+    struct mem mem;
+    uint8_t *memory;
+    struct sim_nic nic;
+    uint64_t wake_ns;
+    uint64_t frozen_until_ns;
+    uint32_t spins;
+    uint32_t herd_left; /* stray.c: clients of a herd that have yet to open their sessions. */
+    uint64_t next_payload;
+    uint64_t next_sequence; /* Behind its last committed record, also of an earlier start. */
+    struct sim_writing writing;
+    struct sim_fetching fetching;
+    struct sim_history history;
+    struct sim_history previous; /* Of its previous incarnation. */
 };
 
 #endif

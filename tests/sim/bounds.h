@@ -1,0 +1,42 @@
+/* bounds.h: the bounds of all tables of the simulator, and its constants. */
+#ifndef TESTS_SIM_BOUNDS_H
+#define TESTS_SIM_BOUNDS_H
+
+#include "storage/layout.h"
+#include "storage/segment.h"
+#include "tests/sim/ledger.h"
+
+#define SIM_NODES_MAX   7u
+#define SIM_NODES_DRAWN 5u /* The most that swarm.c draws; a mode may use more. */
+#define SIM_CLIENTS_MAX 4u
+/* Endpoints: the nodes, then the scripted clients, the programs, and the unknown sender. */
+#define SIM_FIRST_PROGRAM      (SIM_NODES_MAX + SIM_CLIENTS_MAX)
+#define SIM_UNKNOWN_SENDER     (SIM_FIRST_PROGRAM + SIM_CLIENTS_MAX)
+#define SIM_ENDPOINTS_MAX      (SIM_UNKNOWN_SENDER + 1u)
+#define SIM_CAPTURED_MAX       32u    /* Frames that the unknown sender remembers. */
+#define SIM_FRAMES_MAX         16384u /* In flight in the network, late ones included. */
+#define SIM_LATE_MAX           256u   /* Late duplicates in flight. */
+#define SIM_RX_MAX             256u   /* In the receive queue of one port. */
+#define SIM_EVENTS_MAX         32768u /* Planned at the same time. */
+#define SIM_INDEX_MAX          65536u /* Entries of one seed. */
+#define SIM_CONFIGURATIONS_MAX 4096u
+#define SIM_PORT               7000u /* Of a node that has not moved, and of clients. */
+#define SIM_TERMS_MAX          16384u
+#define SIM_READS_MAX          1024u /* The last reads of one client, whose replies are checked. */
+#define SIM_OFFSETS_MAX        262144u
+#define SIM_ANSWERS_MAX        20000u /* Replies of one poll. */
+#define SIM_REQUEST_RECORDS    63u    /* In one request or call, apart from bursts. */
+#define SIM_PROGRAM_RECORDS    (SIM_STREAM_RECORDS / SIM_CLIENTS_MAX) /* Of one program. */
+#define SIM_SEGMENTS_MIN       5u /* With fewer a log cannot be trimmed. */
+#define SIM_SEGMENTS           8u
+#define SIM_SEGMENT_BYTES      SEGMENT_BYTES_MIN
+#define SIM_DISK_BYTES         (5u * 1024u * 1024u)
+#define SIM_DISK_PAGES         (SIM_DISK_BYTES / PAGE_BYTES)
+#define SIM_MEMORY_BYTES       (256ull * 1024 * 1024) /* Address space of one replica. */
+#define SIM_CLUSTER            0x9f3c0a4e5b6d7788ull
+#define SIM_GROUP              0u
+#define SIM_NEVER              UINT64_MAX
+#define SIM_SECTOR_BYTES       512u
+#define SIM_START_NS           1000000000ull
+
+#endif

@@ -1,0 +1,126 @@
+/* machine.h: a simulated machine: its port, its disk, and the node that runs on it. */
+#ifndef TESTS_SIM_MACHINE_H
+#define TESTS_SIM_MACHINE_H
+
+#include "engine/base/mem.h"
+#include "engine/replica/replica.h"
+#include "net/nic.h"
+#include "storage/disk.h"
+#include "tests/sim/bounds.h"
+
+/* link.c */
+struct sim_frame {
+    uint32_t bytes;
+    uint8_t from; /* Endpoint. */
+    uint8_t to;
+    uint16_t from_port;
+    bool late;
+    bool copy;      /* A duplicate, or injected by the unknown sender. */
+    uint64_t order; /* Number of the frame on its link. */
+    /* A body that the port has not read yet. It lies in the node's memory, so a crash loses it. */
+    const uint8_t *body;
+    uint32_t body_bytes;
+    uint32_t body_crc; /* When the port accepted the frame. */
+    struct nic_pin pin;
+    uint8_t data[FRAME_BYTES_MAX];
+};
+
+struct sim_nic {
+    struct nic nic; /* First member: the shipped code sees only this part. */
+    struct sim *sim;
+    uint32_t endpoint;
+    uint32_t rx_head;
+    uint32_t rx_count;
+    uint32_t rx[SIM_RX_MAX]; /* Slots of `frames`. */
+};
+
+/* disk.c: what a page of the disk holds. */
+struct sim_page {
+    uint64_t mark_position; /* As in struct page_mark. */
+    uint32_t term_low;
+    bool valid;       /* A whole log page with a valid mark. */
+    bool dirty;       /* Written since the disk was zeroed. */
+    bool unreadable;  /* Reads fail until the page is written. */
+    uint64_t rot_end; /* rot.c: end position of the page that was damaged; 0: none, or rewritten
+                         since. */
+};
+
+struct sim_io {
+    struct disk_io io;
+    uint64_t order;
+    uint32_t crc; /* Of the buffer when the write was submitted. */
+    bool used;
+};
+
+struct sim_entry {
+    uint64_t term;
+    uint64_t position;
+    uint32_t pages;
+};
+
+struct sim_disk {
+    struct disk disk; /* First member: the shipped code sees only this part. */
+    struct sim *sim;
+    uint32_t node;
+    uint8_t *image;
+    bool blocking;       /* During a start: requests complete at once. */
+    int64_t writes_left; /* While blocking: power fails during the last of these writes. Negative:
+                            it does not. */
+    uint64_t stalled_until_ns;
+    uint64_t order;
+    uint32_t done_count;
+    struct disk_done done[DISK_QUEUE_MAX];
+    struct sim_io ios[DISK_QUEUE_MAX];
+    struct geometry geometry;
+    struct superblock superblock; /* The newest valid copy on the disk. */
+    struct sim_page pages[SIM_DISK_PAGES];
+    struct sim_entry entries[SIM_INDEX_MAX]; /* By index: the one written last. */
+};
+
+/* node.c */
+enum sim_node_state { SIM_DOWN, SIM_UP, SIM_REPAIRING, SIM_REFUSED };
+
+struct sim_node {
+    enum sim_node_state state;
+    struct replica *replica;
+    struct mem mem;
+    uint8_t *memory;
+    struct sim_nic nic;
+    struct sim_disk disk;
+    uint32_t life;
+    uint32_t level; /* The newest feature level that its program knows. */
+    uint64_t store; /* 0: not formatted yet. */
+    uint16_t port;
+    uint16_t listed_ports[SIM_NODES_MAX];    /* Its configuration file; 0: that lacks the node. */
+    struct raft_configuration configuration; /* After its last poll. */
+    uint64_t wake_ns;
+    bool wake_is_timer;
+    bool crash_now;
+    bool stops;        /* An operator stops it cleanly. */
+    bool write_failed; /* A write error was injected since the start. */
+    bool damaged;      /* Its log was corrupted or torn at some time. */
+    bool rotted;       /* rot.c damaged it: other nodes can repair it. */
+    uint64_t frozen_until_ns;
+    int64_t drift_ppm;
+    uint64_t clock_offset_ns;
+    uint64_t opened_ns;
+    /* Since the start of this life. */
+    uint64_t commit_index;
+    uint64_t applied_index;
+    uint64_t last_index;
+    uint64_t table_index;    /* Entry of the last comparison of its session table. */
+    uint64_t first_position; /* Where its log began at its start, or with the last snapshot. */
+    uint64_t snapshots_installed;
+    uint64_t violations_excused;
+    uint32_t writes_until_crash; /* 0: no crash is planned. */
+    uint64_t term;
+    bool leads;
+    uint32_t sent_now[SIM_NODES_MAX]; /* Frames to each node in this poll. */
+    /* Since the store was formatted. A promise is a granted vote or an acknowledgement. */
+    uint64_t promised_index;      /* Highest entry that it reported as durable. */
+    uint64_t acked_index;         /* The same, but a truncation does not lower it. */
+    uint64_t promised_term;       /* Term of its latest promise; a lower one must not follow. */
+    uint8_t votes[SIM_TERMS_MAX]; /* By term: the node that this store voted for. */
+};
+
+#endif

@@ -1,0 +1,101 @@
+/* swarm.h: the parameters of one seed. */
+#ifndef TESTS_SIM_SWARM_H
+#define TESTS_SIM_SWARM_H
+
+#include "engine/base/prng.h"
+#include "tests/sim/bounds.h"
+
+/* A node runs for `run_ns` of each period, the first of which begins at `shift_ns`. If period_ns is
+ * 0, it always runs. */
+struct sim_quota {
+    uint64_t run_ns;
+    uint64_t period_ns;
+    uint64_t shift_ns;
+};
+
+/* The parameters of one seed. Probabilities are in parts per million. */
+struct sim_swarm {
+    uint32_t node_count;
+    uint32_t founder_count; /* The first voters; the other nodes may join later. 0: all nodes. */
+    uint32_t client_count;
+    uint64_t election_min_ns;
+    uint64_t election_max_ns;
+    uint64_t heartbeat_ns;
+    uint64_t disk_stall_ns;
+    uint32_t frame_bytes_max;
+    uint32_t frame_bytes[SIM_NODES_MAX]; /* Limit of each node's port. */
+    uint32_t path_bytes;                 /* The path between nodes drops larger frames ... */
+    uint64_t path_shrinks_ns;            /* ... from this time on; SIM_NEVER: it drops none. */
+    uint32_t segments[SIM_NODES_MAX];    /* Segments of each node's log. */
+    uint64_t retention_bytes;            /* Upper limit; a smaller log keeps less. */
+    uint64_t own_retention_bytes[SIM_NODES_MAX]; /* In one node's file instead; 0: no other. */
+    bool large_segments[SIM_NODES_MAX];          /* The node's have twice SIM_SEGMENT_BYTES. */
+    struct sim_quota quotas[SIM_NODES_MAX];
+    uint64_t scrub_bytes_per_s;
+    uint64_t scrub_every_ns;
+    uint64_t window_bytes;
+    uint64_t chaos_events; /* Faults occur until so many events have happened. */
+    uint64_t poll_gap_ns;  /* Longest time until a node polls after an event. */
+
+    uint32_t loss_ppm;
+    uint32_t duplicate_ppm;
+    uint32_t late_ppm;
+    uint32_t slow_ppm;
+    uint32_t corrupt_ppm;
+    uint32_t truncate_ppm;
+    uint32_t late_read_ppm; /* Bodies that the port reads late, while their pages are pinned. */
+    uint64_t late_read_max_ns;
+    uint64_t delay_min_ns;
+    uint64_t delay_max_ns;
+    uint64_t slow_max_ns;
+    uint64_t late_max_ns;
+
+    uint64_t disk_min_ns;
+    uint64_t disk_max_ns;
+    uint32_t disk_slow_ppm;
+    uint64_t disk_slow_max_ns;
+    uint32_t write_error_ppm;
+
+    uint64_t fault_gap_ns; /* Mean time between faults; 0: none. */
+    uint32_t weight_crash;
+    uint32_t weight_power_cut;
+    uint32_t weight_partition;
+    uint32_t weight_stall;
+    uint32_t weight_freeze;
+    uint32_t weight_rot;
+    uint32_t promise_crash_ppm; /* A crash just after a vote or an acknowledgement left. */
+    uint32_t recovery_crash_ppm;
+    uint64_t damage_set; /* Nodes (bit = number) whose log may be damaged: fewer than half. */
+    uint32_t rot_node;   /* The one among them that is damaged most often. */
+    bool tears;          /* Log pages of these nodes may tear at 512 bytes. */
+    bool drifts;
+    uint64_t upgraded_set; /* Nodes (bit = number) that try the new version early. */
+
+    uint64_t request_gap_ns; /* Mean gap between the requests of one client. */
+    uint32_t records_min;    /* Of one request. */
+    uint32_t records_max;
+    uint32_t large_ppm; /* A record of up to RECORD_BYTES_MAX. */
+    uint32_t small_max; /* Longest of the other records. */
+    uint32_t read_ppm;
+    uint32_t operator_ppm; /* An operator's command instead of a request. */
+
+    uint32_t plain_ppm;     /* A request without a session. */
+    uint32_t condition_ppm; /* A conditional request. */
+    uint32_t restart_ppm;   /* A program is killed and starts again. */
+    uint32_t previous_ppm;  /* A frame of the previous incarnation arrives. */
+    uint32_t resend_ppm;    /* One of the present incarnation arrives again. */
+    uint32_t broadcast_ppm; /* A request goes to all nodes. */
+    uint32_t anonymous_ppm; /* Incarnations without a session name. */
+    uint32_t rewind_ppm;    /* Incarnations that begin below the session's next number. */
+    uint32_t herd_ppm;      /* Many clients open sessions at once. */
+    uint32_t names;         /* Session names that the clients share; 0: each has its own. */
+    bool herd_named;
+    uint32_t burst_ppm; /* A program appends up to burst_max records at once. */
+    uint32_t burst_max;
+    uint32_t fetch_ppm; /* A program begins, pauses or resumes a fetch. */
+};
+
+void swarm_draw(struct sim_swarm *swarm, struct prng *prng);
+void swarm_print(const struct sim_swarm *swarm);
+
+#endif

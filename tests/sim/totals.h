@@ -1,0 +1,70 @@
+/* totals.h: what the simulator counts over all seeds. */
+#ifndef TESTS_SIM_TOTALS_H
+#define TESTS_SIM_TOTALS_H
+
+#include "engine/base/counter.h"
+#include "engine/wire/wire.h"
+
+/* clang-format off */
+/* One counter for each kind of fault. With --covered a kind that never occurred fails the run. */
+#define SIM_FAULTS(X)                                                                              \
+    X(loss) X(duplicate) X(late_duplicate) X(slow_frame) X(frame_reorder) X(corrupt) X(truncate)   \
+    X(cut_symmetric) X(cut_asymmetric) X(frame_cut) X(rx_overflow) X(disk_slow) X(disk_reorder)    \
+    X(disk_stall) X(write_error) X(crash) X(power_cut) X(crash_at_promise) X(crash_in_recovery)    \
+    X(write_whole) X(write_absent) X(write_torn) X(rot_up) X(rot_down) X(rot_superblock)           \
+    X(clock_drift) X(freeze) X(echo) X(late_read) X(too_large) X(stranger_garbage)                 \
+    X(stranger_cluster) X(stranger_replay) X(stranger_forgery) X(stranger_question)           \
+    X(program_cut) X(program_freeze)
+COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
+
+/* States that the seeds reached; main.c lists those that --covered requires. The names are keys of
+ * the JSON output. */
+#define SIM_COVERS(X)                                                                              \
+    X(elections) X(cuts) X(fragment_repairs) X(crashes_in_flight) X(commits) X(acked)              \
+    X(unanswered) X(refused) X(reads) X(restarts) X(trims) X(wraps) X(staged) X(disk_fetches)      \
+    X(promises) X(acks_checked) X(step_downs) X(behind_start) X(liveness_runs)                     \
+    X(liveness_skipped) X(disk_stalls) X(large_records) X(bad_pages) X(stale_durable) X(frames)    \
+    X(disk_completions) X(client_events) X(timers) X(transfers) X(transfers_aborted)               \
+    X(transfer_campaigns) X(clean_stops) X(reads_confirmed) X(reads_refused) X(reads_died)         \
+    X(reads_held) X(reads_of_deposed) X(registrations) X(reopenings) X(evictions)               \
+    X(named_evictions) X(incarnations) X(late_writers) X(sent_to_all) X(sent_again)                \
+    X(repeats_answered) X(gaps) X(conditions_held) X(conditions_failed) X(conditions_told)         \
+    X(fenced) X(openings_fenced) X(forgotten) X(no_session) X(tables_compared)                     \
+    X(tables_recovered) X(states_compared) X(tails_rebuilt) X(crowded_entries)                     \
+    X(slots_pinned) X(frames_grown) X(frames_shrunk) X(stranger_answers) X(frames_foreign)         \
+    X(mendings) X(mended) X(entries_mended) X(crash_in_mending) X(mended_by_faulty)                \
+    X(mend_denials) X(opened_bounded) X(bounds_met) X(mends_given_up) X(refused_for_state)     \
+    X(rot_serving) X(scrub_passes) X(scrub_bad) X(scrub_waited) X(repairs) X(crash_in_repair)      \
+    X(went_back) X(lacking) X(regressions) X(regressed_ignored) X(regained)                      \
+    X(kept_down) X(needs_snapshot) X(quota_pauses) X(snapshots_installed) X(crash_in_install)      \
+    X(levels_begun) X(levels_raised) X(levels_refused) X(restated) X(tables_partial)               \
+    X(trims_requested) X(additions) X(promotions) X(removals) X(replacements) X(leaders_removed)  \
+    X(moves) X(all_moved) X(wipes) X(voters_lost) X(readditions) X(changes_refused)              \
+    X(changes_truncated) X(joint_inherited) X(removals_noticed) X(positions_stored)            \
+    X(positions_listed) X(retentions_differ) X(rescues) X(refusals_final)                          \
+    X(outcomes_committed) X(outcomes_rejected) X(outcomes_unsent) X(outcomes_unknown)              \
+    X(outcomes_repeated) X(requests_repeated) X(writers_filled) X(writers_fenced)                  \
+    X(writers_expired) X(writers_timed_out) X(writers_full) X(writers_reopened) X(fetched)         \
+    X(fetched_in_pieces) X(fetched_at_tail) X(fetched_from_chosen) X(fetches_paused)               \
+    X(fetches_completed) X(fetches_trimmed) X(frames_too_new)                                      \
+    X(requests_spanning) X(request_pieces) X(receipts) X(read_streams) X(read_repairs)             \
+    X(read_frames) X(read_proofs) X(read_blocks)
+COUNTERS_DECLARE(sim_cover, SIM_COVERS);
+
+/* clang-format on */
+
+#define SIM_REFUSALS(X) X(superblock)
+COUNTERS_DECLARE(sim_refusal, SIM_REFUSALS);
+
+struct sim_totals {
+    uint64_t seeds;
+    uint64_t events;
+    uint64_t violations;
+    uint64_t replies[WIRE_STATUS_COUNT];
+    struct sim_fault_counters faults;
+    struct sim_cover_counters covers;
+    struct sim_refusal_counters refusals;
+    uint64_t corruptions; /* Tests of corruption.c. */
+};
+
+#endif
