@@ -272,9 +272,13 @@ static void print_floor(const struct result *result, FILE *out)
 static void print_counts(const struct result *result, FILE *out)
 {
     const struct load_counts *counts = &result->counts;
-    fprintf(out, "\nacknowledged %" PRIu64 " of %" PRIu64 " records: %.0f records/s, %.1f MB/s\n",
+    fprintf(out, "\nacknowledged %" PRIu64 " of %" PRIu64 " records: %.0f records/s, %.1f MB/s",
             counts->acked, counts->scheduled, result_achieved_per_s(result),
             result_achieved_per_s(result) * result->config.size_bytes / 1e6);
+    if ((double)(counts->acked - counts->acked_in_run) > LATE_SHARE_MIN * (double)counts->acked) {
+        fprintf(out, "; %" PRIu64 " after the load", counts->acked - counts->acked_in_run);
+    }
+    fputc('\n', out);
     for (uint32_t i = 1; i < WIRE_STATUS_COUNT; i++) {
         if (counts->refused[i] > 0) {
             fprintf(out, "refused, %s: %" PRIu64 " (%.3g %%)\n",
@@ -287,10 +291,6 @@ static void print_counts(const struct result *result, FILE *out)
                 "unanswered: %" PRIu64 ", never sent: %" PRIu64
                 "; the response has the time that they waited\n",
                 counts->unanswered, counts->unsent);
-    }
-    if ((double)(counts->acked - counts->acked_in_run) > LATE_SHARE_MIN * (double)counts->acked) {
-        fprintf(out, "acknowledged after the load had ended, and not in the rate: %" PRIu64 "\n",
-                counts->acked - counts->acked_in_run);
     }
     if (result->writes > 0) {
         fprintf(out, "log writes: %" PRIu64 ", mean %.1f KiB, %.1f in flight\n", result->writes,

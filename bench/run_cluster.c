@@ -27,8 +27,8 @@ struct run_cluster {
     struct verifier *verifier; /* NULL: the logs are in memory. */
     struct readers *readers;   /* NULL: there are none. */
     struct cost_cluster cost;
-    uint8_t leader;          /* At the start. */
-    uint64_t leader_changes; /* Of the client, before the last load. */
+    uint8_t leader; /* At the start. */
+    uint64_t term;  /* Of that leader. */
 
     /* Once the verifier is open, its thread uses the rest. */
     struct query query;
@@ -70,6 +70,7 @@ static int find_leader(struct run_cluster *run, struct fault *fault)
                   health_line(&health, line));
         return fault->code;
     }
+    run->term = health.term;
     run->leader = health.available ? health.leader : run->config.cluster->nodes[0].id;
     return 0;
 }
@@ -151,7 +152,6 @@ static void before_load(void *context, uint64_t length_ns, bool measured)
     if (measured && run->readers != NULL) {
         readers_measure(run->readers, &run->phases.load);
     }
-    run->leader_changes = client_counters(thole_core(run->sender.client))->leader_changes;
 }
 
 static int after_load(void *context, bool measured, struct fault *fault)
@@ -276,10 +276,21 @@ static void print_memory(const struct run_cluster *run)
     }
 }
 
+/* The place of the node that has led during the whole run, or COST_NO_LEADER. */
+static uint32_t lasting_leader(struct run_cluster *run)
+{
+    static struct health health; /* Too large for the stack. */
+    struct query_answer answers[NODES_MAX];
+    get_status(run, QUERY_TIMEOUT_NS, answers);
+    health_judge(&health, run->config.cluster, answers);
+    return health.leader == run->leader && health.term == run->term
+               ? cost_cluster_place(&run->cost, run->leader)
+               : COST_NO_LEADER;
+}
+
 static void fill_result(struct run_cluster *run, struct result *result)
 {
     const struct config *cluster = run->config.cluster;
-    const struct client *client = thole_core(run->sender.client);
     phases_result(&run->phases, result);
     result->cluster =
         (struct result_cluster){.id = cluster->cluster, .node_count = cluster->node_count};
@@ -292,9 +303,7 @@ static void fill_result(struct run_cluster *run, struct result *result)
     if (run->readers != NULL) {
         readers_finish(run->readers, result);
     }
-    bool has_one_leader = client_counters(client)->leader_changes == run->leader_changes;
-    uint32_t leader = cost_cluster_place(&run->cost, client_leader(client));
-    result->cost = cost_meter_result(&run->phases.meter, has_one_leader ? leader : COST_NO_LEADER);
+    result->cost = cost_meter_result(&run->phases.meter, lasting_leader(run));
     result->cost.wire_bytes = run->cost.wire_bytes;
     result->config.durable = cluster->durability == CONFIG_DSYNC && run->durable;
     result->config.mtu = ports_mtu(&run->ports);
