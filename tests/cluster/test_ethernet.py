@@ -124,9 +124,6 @@ class Serve(EthernetCase):
 
     def test_ports_of_different_kinds_are_one_cluster(self):
         made = self.rigged(kernel=["n3"])
-        for name in NODES:
-            done = self.net.switch.run("ip", "link", "set", name, "gso_max_segs", "64")
-            self.assertEqual(done.returncode, 0)
         for node, spec in zip(made.nodes, ["af_packet:eth0", "af_xdp:eth0", "udp"]):
             node.start("--net", spec)
         made.wait_healthy()
@@ -139,6 +136,9 @@ class Serve(EthernetCase):
     @cluster.part("network")
     def test_joined_frames_that_a_veth_does_not_split_are_repeated_singly(self):
         made = self.rigged(kernel=["n3"], size="32MiB", raft=cluster.STEADY)
+        for name in NODES:
+            done = self.net.switch.run("ip", "link", "set", name, "gso_max_segs", "64")
+            self.assertEqual(done.returncode, 0)
         for node, spec in zip(made.nodes, ["af_packet:eth0", "af_xdp:eth0", "udp"]):
             node.start("--net", spec)
         made.wait_healthy()

@@ -268,7 +268,8 @@ class Leases(Locks):
 
     def test_a_full_log_ends_the_holder_and_refuses_contenders(self) -> None:
         self.serve()
-        self.finish(self.start("yes $(printf %050000d 0)", "--append"), 1, "the log is full")
+        holder = self.start("yes $(printf %050000d 0)", "--append", lease=LEASE_S)
+        self.finish(holder, 1, "the log is full")
         self.assertEqual(self.finish(self.start("echo", lease=SHORT_S), 1, "the log is full"), "")
 
 

@@ -510,6 +510,7 @@ static void receive_stats(struct session_model *model, struct model_answer *answ
     answer->frame.payload = items;
     answer->frame.payload_bytes = wire_item_write(&item, items, sizeof items);
     send_answer(model, answer);
+    answer->frame.payload = NULL;
 }
 
 static void
