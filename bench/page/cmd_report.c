@@ -150,6 +150,18 @@ static int print_outcome(const struct report *report, const char *path)
     return 0;
 }
 
+static bool holds_binary_data(const char *path, const struct stat *status)
+{
+    char bytes[512];
+    FILE *file = S_ISREG(status->st_mode) ? fopen(path, "rbe") : NULL;
+    if (file == NULL) {
+        return S_ISBLK(status->st_mode);
+    }
+    size_t count = fread(bytes, 1, sizeof bytes, file);
+    (void)fclose(file);
+    return memchr(bytes, '\0', count) != NULL;
+}
+
 static int deliver(const struct report *report, const json_t *data, const struct library *library)
 {
     if (writes_to_stdout(report)) {
@@ -164,8 +176,11 @@ static int deliver(const struct report *report, const json_t *data, const struct
                   report->output);
         return command_fail(&fault);
     }
-    if (disk_content_is_log_file(report->output)) {
-        fault_set(&fault, FAULT_USAGE, "-o %s would overwrite the log of a node: name another file",
+    if (exists &&
+        (holds_binary_data(report->output, &status) || disk_content_is_log_file(report->output))) {
+        fault_set(&fault, FAULT_USAGE,
+                  "-o %s would overwrite a disk or binary data, such as a log or a backup: name "
+                  "another file",
                   report->output);
         return command_fail(&fault);
     }

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #define HEADER_CRC_AT  60u
 #define RECORD_CRC_AT  20u
@@ -156,6 +157,20 @@ static int header_read(struct backup_reader *reader, struct fault *fault)
     }
     reader->next_offset = reader->header.first_offset;
     return fault->code;
+}
+
+bool backup_file_has_magic(const char *path)
+{
+    struct backup_header header;
+    struct stat status;
+    FILE *file = stat(path, &status) == 0 && S_ISREG(status.st_mode) ? fopen(path, "rbe") : NULL;
+    if (file == NULL) {
+        return false;
+    }
+    bool has_magic = fread(header.magic, sizeof header.magic, 1, file) == 1 &&
+                     memcmp(header.magic, BACKUP_HEADER_MAGIC, sizeof header.magic) == 0;
+    (void)fclose(file);
+    return has_magic;
 }
 
 int backup_open(struct backup_reader *reader, const char *path, struct fault *fault)

@@ -102,4 +102,7 @@ MUST_USE bool backup_next(struct backup_reader *reader, struct fault *fault);
 
 void backup_close(struct backup_reader *reader);
 
+/* Whether this is a regular file that begins like a backup of any format. */
+bool backup_file_has_magic(const char *path);
+
 #endif

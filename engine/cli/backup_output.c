@@ -1,13 +1,16 @@
 /* backup_output.c: see backup_output.h. */
+#define _DEFAULT_SOURCE /* realpath() */
 #include "engine/cli/backup_output.h"
 
 #include "engine/admin/command.h"
 #include "engine/cli/backup_file.h"
+#include "engine/config/config.h"
 #include "storage/disk_content.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -19,6 +22,14 @@ void backup_output_fault(const struct backup_output *output, int error, struct f
               output->to_stdout ? "stdout" : output->part, strerror(error));
 }
 
+/* `-o` is easily typed for `-c`, and a backup of a later format may reach further. */
+static bool has_other_content(const char *path)
+{
+    static struct config config; /* Large. */
+    struct fault none = {0};
+    return backup_file_has_magic(path) || config_load(&config, path, &none) == 0;
+}
+
 /* Refuse to replace a log and, with `extent`, a backup that may hold more. */
 static int check_replaced(const char *path, const struct backup_extent *extent, struct fault *fault)
 {
@@ -28,6 +39,11 @@ static int check_replaced(const char *path, const struct backup_extent *extent, 
         if (disk_content_is_log_file(path)) {
             fault_set(fault, FAULT_USAGE,
                       "--output: %.200s is the log of a node: name another file", path);
+        } else if (extent != NULL && has_other_content(path)) {
+            fault_set(fault, FAULT_ENVIRONMENT,
+                      "%.200s is a cluster's configuration, or a backup that this program cannot "
+                      "read; nothing was copied: name another file, or give --replace",
+                      path);
         }
         return fault->code;
     }
@@ -60,9 +76,11 @@ static int lock_part(const char *part)
     if (fd < 0) {
         return -errno;
     }
-    int error = flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &opened) == 0 ? 0 : errno;
-    if (error == 0 && (stat(part, &named) != 0 || named.st_ino != opened.st_ino)) {
-        error = EWOULDBLOCK;
+    int error = EWOULDBLOCK;
+    if (flock(fd, LOCK_EX | LOCK_NB) != 0 || fstat(fd, &opened) != 0) {
+        error = errno;
+    } else if (stat(part, &named) == 0 && named.st_ino == opened.st_ino) {
+        error = 0;
     }
     if (error != 0) {
         (void)close(fd);
@@ -108,7 +126,16 @@ int backup_output_open(struct backup_output *output,
                   "--output: %.200s is not a regular file: name one, or redirect stdout", path);
         return fault->code;
     }
-    int length = snprintf(output->part, sizeof output->part, "%s.part", path);
+    /* rename() would replace a symbolic link, and leave the old backup behind it. */
+    if (lstat(path, &there) == 0 && S_ISLNK(there.st_mode)) {
+        if (realpath(path, output->target) == NULL) {
+            fault_set(fault, FAULT_ENVIRONMENT, "--output: cannot follow the link %.200s: %s", path,
+                      strerror(errno));
+            return fault->code;
+        }
+        output->path = output->target;
+    }
+    int length = snprintf(output->part, sizeof output->part, "%s.part", output->path);
     if (length < 0 || (size_t)length >= sizeof output->part) {
         fault_set(fault, FAULT_ENVIRONMENT, "--output: the name %.64s... is too long", path);
         return fault->code;

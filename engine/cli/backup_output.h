@@ -21,7 +21,8 @@ struct backup_output {
     FILE *file;
     bool to_stdout;
     bool is_named;
-    char part[PATH_MAX]; /* The file's name until it is complete. */
+    char target[PATH_MAX]; /* Of a symbolic link. `path` then points here. */
+    char part[PATH_MAX];   /* The file's name until it is complete. */
 };
 
 /* The backup that will be written. */

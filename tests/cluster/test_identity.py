@@ -146,6 +146,24 @@ class Replaced(Logs):
         self.assert_exit(thole(*command), 3, cluster.CLUSTER_ID, "--replace")
         self.assert_exit(thole(*command, "--replace"), 0)
 
+    def test_other_files_stay_and_a_link_leads_to_its_target(self):
+        made, _ = self.healthy(count=1)
+        path, link = (os.path.join(made.folder, name) for name in ("log.bak", "link.bak"))
+        command = ["backup", "-c", made.path, "--output"]
+        self.assert_exit(thole(*command, made.path), 3, "configuration", "--replace")
+        self.assert_exit(thole(*command, path), 0)
+        empty_bytes = os.path.getsize(path)
+        os.symlink(path, link)
+        self.append(made, lines(0, 5))
+        self.assert_exit(thole(*command, link), 0)
+        self.assertTrue(os.path.islink(link))
+        self.assertGreater(os.path.getsize(path), empty_bytes)
+        with open(path, "r+b") as file:
+            file.seek(8)  # Behind the magic.
+            file.write(b"\xff")
+        self.assert_exit(thole(*command, path), 3, "cannot read", "--replace")
+        self.assert_exit(thole(*command, path, "--replace"), 0)
+
 
 class Commands(Logs):
     def test_tail_ends_when_the_cluster_was_formatted_anew(self):
