@@ -147,13 +147,21 @@ bool retention_differs(const struct retention_survey *survey,
         return false;
     }
     struct limit shortest = shortest_retention(survey, others);
+    raft_set lacking =
+        find_others(survey, survey->voters, shortest.bytes) | (survey->voters & ~survey->known);
+    char when[HEALTH_NAMES_BYTES] = "when it leads";
+    if (survey->level >= LEVEL_RETENTION) {
+        (void)snprintf(when, sizeof when, "once all voters have it%s%.40s",
+                       lacking != 0 ? ", also " : "",
+                       lacking != 0 ? health_name_nodes(lacking, names) : "");
+    }
     (void)snprintf(text, HEALTH_NOTE_BYTES,
-                   "`retention` differs on %.70s from the one in force (%.20s): that of node %u "
-                   "(%.20s) would %s, %s. Give all files one value, and restart those nodes",
+                   "`retention` differs on %.50s from the one in force (%.12s): that of node %u "
+                   "(%.12s) would %s, %.72s. Give all files one value, and restart the nodes whose "
+                   "file changes",
                    health_name_nodes(others, names), name_retention(in_force(survey), present),
                    shortest.node, name_retention(shortest, other),
-                   name_loss(survey, shortest, loss),
-                   survey->level >= LEVEL_RETENTION ? "once all voters have it" : "when it leads");
+                   name_loss(survey, shortest, loss), when);
     return true;
 }
 
@@ -201,6 +209,11 @@ bool retention_forces_trim(const struct retention_survey *survey,
                               : in_force(survey);
     before = limit_by_size(survey, survey->voters, before);
     struct limit after = limit_by_size(survey, voters, retention_with(survey, voters));
+    if (after.bytes >= before.bytes && (voters >> survey->leader & 1) != 0) {
+        /* A small log counts at once, with the retention of the present leader. */
+        before = limit_by_size(survey, survey->voters, in_force(survey));
+        after = limit_by_size(survey, voters, in_force(survey));
+    }
     if (after.bytes >= before.bytes || deleted_bytes(survey, after) == 0) {
         return false;
     }
@@ -219,6 +232,24 @@ bool retention_forces_trim(const struct retention_survey *survey,
                                                         : "when it leads",
                        lost);
     }
+    return true;
+}
+
+bool retention_outgrows_log(const struct retention_survey *survey,
+                            uint8_t node,
+                            char text[HEALTH_NOTE_BYTES])
+{
+    char ring[UNITS_TEXT_BYTES];
+    char used[UNITS_TEXT_BYTES];
+    uint64_t used_bytes = survey->facts[survey->leader]->log_used_bytes;
+    uint64_t ring_bytes = survey->facts[node]->ring_bytes;
+    if (in_force(survey).bytes != KEEPS_ALL || ring_bytes == 0 || ring_bytes >= used_bytes) {
+        return false;
+    }
+    (void)snprintf(text, HEALTH_NOTE_BYTES,
+                   "the log of node %u has room for %s, and the cluster keeps %s. Format it with a "
+                   "larger `size`",
+                   node, units_format_size(ring_bytes, ring), units_format_size(used_bytes, used));
     return true;
 }
 

@@ -37,6 +37,11 @@ bool retention_forces_trim(const struct retention_survey *survey,
                            raft_set voters,
                            char text[HEALTH_NOTE_BYTES]);
 
+/* There is no retention, and the log of this node, which has reported, can never catch up. */
+bool retention_outgrows_log(const struct retention_survey *survey,
+                            uint8_t node,
+                            char text[HEALTH_NOTE_BYTES]);
+
 void health_warn_retention(struct health *health,
                            const struct config *config,
                            const struct query_answer *answers);

@@ -6,10 +6,13 @@
  * which it does not do during a transfer.
  */
 #include "engine/admin/command.h"
+#include "engine/admin/health_retention.h"
 #include "engine/admin/payload.h"
 #include "engine/base/clock.h"
+#include "engine/base/level.h"
 #include "engine/base/units.h"
 #include "engine/cli/cluster_query.h"
+#include "engine/cli/examine.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -198,6 +201,24 @@ static void handle_reply(struct transfer *transfer, const struct wire_transfer_r
     ASSERT(false);
 }
 
+/* Below LEVEL_RETENTION the new leader trims by its own file. */
+static void warn_retention(struct cluster_query *cluster)
+{
+    struct retention_survey survey;
+    char text[HEALTH_NOTE_BYTES];
+    if (cluster->members.reply.level >= LEVEL_RETENTION) {
+        return;
+    }
+    examine_facts(&cluster->query,
+                  query_select(&cluster->config, cluster->answers, query_is_reachable),
+                  cluster->answers);
+    if (retention_survey_collect(&survey, &cluster->config, cluster->answers,
+                                 cluster->health.leader) &&
+        retention_differs(&survey, survey.voters, text)) {
+        fprintf(stderr, "warning: %s\n", text);
+    }
+}
+
 /* Ask the current leader for the transfer, unless the wanted node leads. */
 static void request_transfer(struct transfer *transfer)
 {
@@ -210,6 +231,9 @@ static void request_transfer(struct transfer *transfer)
         transfer->ended = true;
         transfer->transferred = !is_first;
         return;
+    }
+    if (is_first) {
+        warn_retention(&transfer->cluster);
     }
     transfer->from = health->leader;
     transfer->term = health->term;

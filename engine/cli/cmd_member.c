@@ -159,6 +159,17 @@ static json_t *members_json(struct cluster_query *cluster)
                      !view->reply.committed || view->reply.outgoing != 0, "members", list);
 }
 
+/* The leader notices only after an election timeout that a member has stopped. */
+static bool answers_here(const struct cluster_query *cluster, const struct wire_member *member)
+{
+    for (uint32_t i = 0; i < cluster->config.node_count; i++) {
+        if (cluster->config.nodes[i].id == member->id) {
+            return cluster->answers[i].reachable && cluster->answers[i].store == member->store;
+        }
+    }
+    return false;
+}
+
 static void print_members(struct cluster_query *cluster)
 {
     const struct query_members *view = &cluster->members;
@@ -172,6 +183,8 @@ static void print_members(struct cluster_query *cluster)
         printf("%4u  %-7s  %-21s  ", member->id, role_of(&view->reply, member->id), address);
         if (!leads || member->id == view->from) {
             puts(leads ? "leads" : "unknown");
+        } else if (member->is_working && !answers_here(cluster, member)) {
+            puts("does not answer this command");
         } else if (!member->is_working || member->missing_bytes == 0) {
             puts(member->is_working ? "follows" : "does not follow");
         } else {

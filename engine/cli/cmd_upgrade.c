@@ -168,7 +168,7 @@ static void fault_refused(struct upgrade *upgrade)
     }
 }
 
-/* The leader is busy as long as the voters' retentions differ. Sets the fault if they do. */
+/* Sets the fault if the voters' retentions differ. A leader of this version is busy meanwhile. */
 static bool refuse_retentions(struct upgrade *upgrade)
 {
     struct cluster_query *cluster = &upgrade->cluster;
@@ -177,8 +177,7 @@ static bool refuse_retentions(struct upgrade *upgrade)
     examine_facts(&cluster->query,
                   query_select(&cluster->config, cluster->answers, query_is_reachable),
                   cluster->answers);
-    if (upgrade->reply.wanted < LEVEL_RETENTION ||
-        !retention_survey_collect(&survey, &cluster->config, cluster->answers,
+    if (!retention_survey_collect(&survey, &cluster->config, cluster->answers,
                                   cluster->health.leader) ||
         !retention_differs(&survey, survey.voters & ~(1ull << upgrade->remove), text)) {
         return false;
@@ -204,7 +203,7 @@ static bool request_upgrade(struct upgrade *upgrade, uint32_t level)
             query_upgrade(&cluster->query, leader, request, UPGRADE_QUERY_NS, &reply)) {
             upgrade->reply = reply;
             if (reply.outcome == WIRE_UPGRADE_DONE || reply.outcome == WIRE_UPGRADE_POSSIBLE) {
-                return true;
+                return reply.outcome == WIRE_UPGRADE_DONE || !refuse_retentions(upgrade);
             }
             if (reply.outcome == WIRE_UPGRADE_OLDER || reply.outcome == WIRE_UPGRADE_FULL ||
                 removal_refusal(upgrade) != NULL) {

@@ -77,12 +77,12 @@ static bool find_role(struct member_steps *steps, uint8_t old, bool *stays_learn
         member_fault_no_leader(steps);
         return false;
     }
-    /* A leader of version 0.2.0 reports neither. That version replaces only voters. */
+    /* A leader of version 0.2.0 reports neither. Then no learner is promoted on a guess. */
     const struct query_item *voters =
         query_find_item(&stats[place], CONFIGURATION_LEFT_VOTERS_FACT);
     const struct query_item *learners =
         query_find_item(&stats[place], CONFIGURATION_LEFT_LEARNERS_FACT);
-    *stays_learner = is_member ? voters != NULL && (voters->value >> old & 1) == 0
+    *stays_learner = is_member ? voters == NULL || (voters->value >> old & 1) == 0
                                : learners != NULL && (learners->value >> old & 1) != 0;
     return true;
 }
@@ -127,7 +127,8 @@ static bool make_room(struct member_steps *steps, uint8_t old)
         (old != steps->node && !nic_address_equal(wire_member_address(member), steps->address))) {
         return true;
     }
-    if (!member_change(steps, RAFT_REMOVE, old, 0)) {
+    bool is_leader = old == steps->cluster.members.from; /* Its facts would be the new node's. */
+    if ((!is_leader && !member_check_room(steps)) || !member_change(steps, RAFT_REMOVE, old, 0)) {
         return false;
     }
     fprintf(stderr, "removed the old node %u\n", old);

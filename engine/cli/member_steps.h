@@ -51,6 +51,9 @@ enum member_trim {
 MUST_USE enum member_trim member_check_trim(struct member_steps *steps,
                                             const struct raft_change *change);
 
+/* Whether the new node's log can hold the records. If not, the fault is set. */
+MUST_USE bool member_check_room(struct member_steps *steps);
+
 /* Warn on stderr about members whose retention differs, or whose log is too small for it. */
 void member_warn_retention(struct member_steps *steps);
 

@@ -84,6 +84,21 @@ enum member_trim member_check_trim(struct member_steps *steps, const struct raft
     return MEMBER_TRIM_FORCED;
 }
 
+bool member_check_room(struct member_steps *steps)
+{
+    struct retention_survey survey;
+    char text[HEALTH_NOTE_BYTES];
+    if (!survey_members(steps, &survey) || !set_has(survey.known, steps->node)) {
+        fault_set(&steps->cluster.fault, FAULT_UNAVAILABLE,
+                  "nothing was changed: the leader or node %u has not reported the size of its "
+                  "log. Repeat this command",
+                  steps->node);
+    } else if (retention_outgrows_log(&survey, steps->node, text)) {
+        fault_set(&steps->cluster.fault, FAULT_FAILED, "nothing was changed: %s", text);
+    }
+    return steps->cluster.fault.code == 0;
+}
+
 void member_warn_retention(struct member_steps *steps)
 {
     struct retention_survey survey;

@@ -36,6 +36,17 @@ class Members(Light):
         self.assert_exit(made.member("replace", old.number, new.argument, "--accept-trim"), 0)
         made.wait(lambda: self.start_offset(made) > 0, "the log is trimmed")
 
+    def test_no_voter_leaves_for_a_log_that_cannot_hold_the_records(self):
+        made = self.serving(storage={"size": "16MiB"})
+        self.append(made, [LINE] * 150)
+        old = made.followers()[0]
+        made.forget(old)
+        before = made.members()["index"]
+        new = made.launch(old.number, storage={"size": "6MiB"})
+        self.assert_exit(made.member("replace", old.number, new.argument), 1,
+                         "nothing was changed", "`size`")
+        self.assertEqual(made.members()["index"], before)
+
     def test_a_short_retention_counts_only_when_the_last_other_voter_leaves_with_the_flag(self):
         made = self.serving(1)
         self.append(made, [LINE] * 60)
@@ -69,6 +80,8 @@ class Upgrade(Level):
         self.assertIn("`retention` differs", thole("check", "-c", made.path).stdout)
         self.assert_exit(self.upgrade(made, "--yes"), 1, "`retention` differs")
         self.assertEqual(self.level(made), 1)
+        self.assertIn("`retention` differs", thole("leader", "transfer", "-c", made.path).stderr)
+        made.wait_healthy()
         made[2].stop()
         made[2].start()
         made.wait_healthy()
