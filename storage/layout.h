@@ -75,7 +75,7 @@ struct superblock {
     uint64_t start_incomplete; /* 1: see wal_trim_incomplete(). Version 0.1.0 writes 0. */
     struct kept_members members;
 };
-_Static_assert(sizeof(struct superblock) == 480, "no padding in the superblock");
+_Static_assert(sizeof(struct superblock) == 504, "no padding in the superblock");
 
 /* Says that everything below `position` was durable. */
 struct watermark {

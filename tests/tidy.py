@@ -45,7 +45,7 @@ FOLDER_USES = {
     'engine/config': ['net', 'storage'],
     'engine/log': ['engine/raft', 'storage'],
     'engine/wire': ['engine/raft', 'engine/log', 'net'],
-    'engine/identity': ['engine/raft/quorum.h', 'engine/wire'],
+    'engine/identity': ['engine/config', 'engine/raft/quorum.h', 'engine/wire'],
     'engine/client': ['engine/config', 'engine/raft/quorum.h', 'engine/wire', 'engine/identity',
                       'net/nic.h', 'net/nic_socket.h'],
     'engine/replication': ['engine/raft', 'engine/log', 'engine/wire'],

@@ -4,6 +4,8 @@
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
 
+#include <string.h>
+
 static struct log_sender sender_of(const struct config_node *node,
                                    const struct query_answer *answer)
 {
@@ -12,14 +14,14 @@ static struct log_sender sender_of(const struct config_node *node,
 
 static void note_list(struct log_identity *log, struct query_members *list)
 {
-    struct log_report report = {
-        .sender = list->sender, .reply = &list->reply, .members = list->list};
+    struct log_report report = {.sender = list->sender, .reply = &list->reply};
+    memcpy(report.members, list->list, sizeof report.members);
     if (!config_parse_address(list->address, &report.logged)) {
         report.logged = (struct nic_address){0};
     }
     (void)log_identity_report(log, &report);
-    bool is_from_home = log_report_is_from_home(&report);
-    for (uint32_t i = 0; i < list->reply.count && !is_from_home; i++) {
+    bool has_addresses = log_report_has_addresses(&report);
+    for (uint32_t i = 0; i < list->reply.count && !has_addresses; i++) {
         list->list[i].port = 0;
     }
     list->address[0] = '\0';
@@ -68,7 +70,7 @@ static enum query_stray find_stray(const struct log_identity *log, uint8_t node)
     if ((log_identity_strays(log) >> node & 1) == 0) {
         return QUERY_NO_STRAY;
     }
-    if (log_identity_has_conflict(log)) {
+    if (log->number == 0) {
         return QUERY_CONFLICT;
     }
     return log_identity_standing(log, node) == LOG_OTHER ? QUERY_OTHER_LOG : QUERY_OUTDATED_LEADER;

@@ -11,7 +11,7 @@ static bool has_member_log(const struct cluster_query *cluster, uint32_t place)
     const struct query_answer *answer = &cluster->answers[place];
     const struct wire_member *member =
         member_view_find(&cluster->members, cluster->config.nodes[place].id);
-    if (answer->stray != QUERY_NO_STRAY) {
+    if (answer->stray != QUERY_NO_STRAY || answer->status.diverged) {
         return false;
     }
     return answer->member == QUERY_UNDECIDED ||

@@ -134,6 +134,11 @@ const struct nic *client_nic(const struct client *client)
     return client->nic;
 }
 
+uint64_t client_id(const struct client *client)
+{
+    return client->config.id;
+}
+
 void client_set_id(struct client *client, uint64_t id)
 {
     ASSERT(id != 0);

@@ -120,6 +120,9 @@ uint32_t client_log_number(const struct client *client);
 
 const struct log_identity *client_log(const struct client *client);
 
+/* See log_identity_accept_outdated(). */
+void client_accept_outdated(struct client *client);
+
 /* Whether the client uses no log, because the nodes of its file serve different ones. */
 bool client_has_conflict(const struct client *client);
 
@@ -195,6 +198,8 @@ bool client_follow_hint(struct client *client, uint8_t from, uint8_t hint, uint6
 
 /* `node` did not answer. If it is still the presumed leader, presume the next node to lead. */
 void client_leader_timed_out(struct client *client, uint8_t node, uint64_t now_ns);
+
+uint64_t client_id(const struct client *client);
 
 /* Change the client's id to a new random one, so that replies to earlier frames are dropped. A
  * read that has no result yet will end unanswered. */

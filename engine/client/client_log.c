@@ -12,6 +12,11 @@ const struct log_identity *client_log(const struct client *client)
     return &client->log;
 }
 
+void client_accept_outdated(struct client *client)
+{
+    log_identity_accept_outdated(&client->log);
+}
+
 bool client_has_conflict(const struct client *client)
 {
     return UNLIKELY(client->log.number == 0) && log_identity_has_conflict(&client->log);
@@ -150,6 +155,13 @@ void client_note_claim(struct client *client, uint32_t place, uint64_t now_ns)
     }
 }
 
+/* Whether another store has the sender's id among the members. */
+static bool is_replaced(const struct client *client, struct log_sender sender)
+{
+    uint64_t store = client->log.stores[sender.node];
+    return store != sender.store && store != 0;
+}
+
 enum log_standing
 client_identify_log(struct client *client, const struct wire_frame *frame, uint64_t now_ns)
 {
@@ -171,6 +183,10 @@ client_identify_log(struct client *client, const struct wire_frame *frame, uint6
         }
     }
     enum log_standing standing = log_identity_check(&client->log, sender);
+    if (UNLIKELY(is_replaced(client, sender)) && standing != LOG_OTHER) {
+        client_search(client, now_ns); /* The member may run at another address. */
+        return LOG_UNKNOWN;
+    }
     if (LIKELY(standing == LOG_CURRENT)) {
         client->claims.heard_ns[place] = now_ns;
     } else if (frame->header.kind != WIRE_STATS_REPLY) {

@@ -6,7 +6,6 @@
 #include "engine/client/client_internal.h"
 
 #include "engine/base/level.h"
-#include "engine/config/config.h"
 
 bool client_is_member(const struct client *client, uint8_t node)
 {
@@ -87,7 +86,7 @@ static void accept_list(struct client *client, const struct log_report *report)
     }
     client->members.retired =
         list->level >= LEVEL_MEMBERS ? ~(list->voters | list->outgoing | list->learners) : 0;
-    for (uint32_t i = 0; i < list->count && log_report_is_from_home(report); i++) {
+    for (uint32_t i = 0; i < list->count && log_report_has_addresses(report); i++) {
         accept_member(client, &report->members[i]);
     }
 }
@@ -113,7 +112,10 @@ static void note_own_address(struct client *client, const struct log_report *rep
     }
 }
 
-static void accept_report(struct client *client, const struct log_report *report, uint64_t now_ns)
+static void accept_report(struct client *client,
+                          const struct log_report *report,
+                          struct nic_address from,
+                          uint64_t now_ns)
 {
     uint8_t node = report->sender.node;
     uint8_t leader = report->reply->leader;
@@ -122,7 +124,8 @@ static void accept_report(struct client *client, const struct log_report *report
     bool was_ready = client_ready_ns(client) == 0;
     bool is_newest = log_identity_report(&client->log, report);
     client->members.heard |= set_of(node);
-    if (log_identity_standing(&client->log, node) != LOG_OTHER) {
+    if (log_identity_standing(&client->log, node) != LOG_OTHER &&
+        nic_address_equal(from, client->config.nodes[place].address)) {
         note_own_address(client, report, place);
     }
     if (is_newest) {
@@ -146,18 +149,8 @@ void client_members_receive(struct client *client,
         client->counters.replies_unasked++;
         return;
     }
-    struct wire_member members[NODES_MAX];
-    char logged[MEMBER_ADDRESS_BYTES];
-    struct log_report report = {.sender = log_sender_of(&reply->header),
-                                .reply = &reply->members_reply,
-                                .members = members};
-    for (uint32_t i = 0; i < reply->members_reply.count; i++) {
-        members[i] = wire_member_at(reply, i);
-    }
-    wire_address_text(reply, logged);
-    if (!config_parse_address(logged, &report.logged)) {
-        report.logged = (struct nic_address){0};
-    }
+    struct log_report report;
+    log_report_read(reply, &report);
     if (token == PROBE_TOKEN) {
         if (!nic_address_equal(from, client->members.reported[place]) ||
             !has_moved(client, &report, place)) {
@@ -165,5 +158,5 @@ void client_members_receive(struct client *client,
         }
         client->config.nodes[place].address = from;
     }
-    accept_report(client, &report, now_ns);
+    accept_report(client, &report, from, now_ns);
 }

@@ -67,10 +67,13 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
     }
     struct node_version *version = &client->versions[place];
     bool is_same_store = header->from_store == version->store;
-    if (is_same_store && header->from_incarnation < version->incarnation) {
+    /* A node on an old disk has a lower incarnation too, and stays busy until its number is used.
+     */
+    bool is_busy = header->kind == WIRE_REPLY && frame->reply.status == WIRE_BUSY;
+    if (is_same_store && header->from_incarnation < version->incarnation && !is_busy) {
         return; /* A late frame. */
     }
-    if (!is_same_store || header->from_incarnation > version->incarnation) {
+    if (!is_same_store || header->from_incarnation != version->incarnation) {
         *version = (struct node_version){.store = header->from_store,
                                          .incarnation = header->from_incarnation,
                                          .request_ns = version->is_known ? 0 : version->request_ns};

@@ -4,7 +4,7 @@ client_core_sources = files(
   'client.c', 'client_leader.c', 'client_log.c', 'client_members.c', 'fetch.c',
   'survey.c', 'unavailable.c', 'wait_limit.c', 'writer.c', 'writer_answer.c', 'writer_queue.c',
   'writer_frames.c', 'writer_send.c', 'client_versions.c', 'read_buffer.c', 'read_stream.c',
-  'round_trip.c', 'window.c', 'writer_leave.c',
+  'round_trip.c', 'window.c', 'writer_leave.c', 'epoch_swap.c', 'lease_owner.c', 'lock.c',
   '../config/config.c', '../config/host_names.c', '../config/keys.c', '../config/log_size.c',
   '../config/text.c',
   '../identity/log_identity.c',
@@ -25,7 +25,6 @@ client_core = declare_dependency(
 thole_soversion = '0'
 thole_objects = static_library(
   'thole_objects',
-  'epoch_swap.c', 'lease_owner.c', 'lock.c',
   'thole.c', 'thole_fetch.c', 'thole_hosts.c', 'thole_lock.c', 'thole_open.c', 'thole_position.c',
   'thole_read.c', 'thole_version.c',
   c_args: '-DTHOLE_VERSION="@0@"'.format(meson.project_version()),

@@ -537,6 +537,7 @@ int thole_reopen(struct thole *client)
         client->lookup_ns = 0;
         (void)thole_look_up_hosts(client);
     }
+    client_accept_outdated(client->core);
     writer_reopen(client->writer, thole_random(client));
     return 0;
 }

@@ -21,7 +21,8 @@
  * thole_poll() is real time.
  *
  * While no node answers, thole_reopen() and the calls that wait look up host names again, and a
- * slow name server can delay them beyond their limit. thole_poll(client, 0) never blocks.
+ * slow name server can delay them beyond their limit. thole_poll(client, 0) never blocks, so
+ * thole_reopen() looks up no names in a callback.
  *
  * Only one thread at a time may use a client. The library starts no threads, does not change how
  * signals are handled, has no state besides its clients, and allocates all memory in thole_open().

@@ -52,10 +52,10 @@ void writer_set_first(struct writer *writer, uint64_t sequence)
     writer->first_wanted = sequence;
 }
 
-void writer_reopen(struct writer *writer, uint64_t client_id)
+void writer_reopen(struct writer *writer, uint64_t id)
 {
     ASSERT(writer_pending(writer) == 0);
-    client_set_id(writer->client, client_id);
+    client_set_id(writer->client, id);
     writer->state = WRITER_IDLE;
     writer->stop_state = WRITER_IDLE;
     writer->session = 0;

@@ -121,7 +121,7 @@ uint64_t writer_deadline_ns(const struct writer *writer);
 /* Prepare to open the session again, after all outcomes are reported. The client gets this new
  * random id, so the session gets a new epoch, and the cluster refuses earlier requests that arrive
  * late. The next writer_open() or append opens the session. Without a name it is a new session. */
-void writer_reopen(struct writer *writer, uint64_t client_id);
+void writer_reopen(struct writer *writer, uint64_t id);
 
 /* Continue in an epoch of the session `name` that the caller has opened for `owner`, with this
  * reply. The client gets `owner` as its id. All outcomes must be reported. */

@@ -2,6 +2,7 @@
 #include "engine/identity/log_identity.h"
 
 #include "engine/base/level.h"
+#include "engine/config/config.h"
 #include "engine/raft/quorum.h"
 
 #include <inttypes.h>
@@ -26,7 +27,7 @@ struct log_claim log_claim_of(struct log_sender sender, const struct wire_member
         .incarnation = sender.incarnation,
         .log_id = reply->log_id,
         .index = reply->level >= LEVEL_MEMBERS ? reply->index : 0,
-        .voters = reply->voters,
+        .voters = reply->voters | reply->outgoing,
         /* A node with an empty log only repeats what another one has reported. */
         .has_log = reply->count > 0 && reply->bootstrapped && !reply->empty,
         .committed = reply->committed,
@@ -69,7 +70,10 @@ static enum log_standing find_log(const struct log_identity *identity, uint8_t n
     if (identity->stores[node] != 0) {
         return identity->stores[node] == claim->store ? LOG_CURRENT : LOG_OTHER;
     }
-    return may_be_same_log(claim, &identity->log) ? LOG_UNKNOWN : LOG_OTHER;
+    /* An upgrade may have removed a node of version 0.1.0, which still has the voters before. */
+    bool may_be_removed = claim->log_id == 0 && identity->log.log_id != 0 &&
+                          claim->voters == (identity->log.voters | set_of(node));
+    return may_be_removed || may_be_same_log(claim, &identity->log) ? LOG_UNKNOWN : LOG_OTHER;
 }
 
 raft_set log_identity_answering(const struct log_identity *identity)
@@ -208,6 +212,20 @@ static void decide(struct log_identity *identity)
     }
 }
 
+void log_identity_accept_outdated(struct log_identity *identity)
+{
+    raft_set answering = log_identity_answering(identity);
+    if ((identity->own & answering) == 0 || (identity->current & answering) != 0) {
+        return;
+    }
+    for (raft_set rest = identity->own & ~answering; rest != 0; rest &= rest - 1) {
+        identity->claims[set_first(rest)] = (struct log_claim){0};
+    }
+    identity->log.index = 0;
+    identity->list_index = 0;
+    update_standings(identity);
+}
+
 bool log_identity_is_deciding(const struct log_identity *identity)
 {
     raft_set nodes = identity->number == 0 ? find_candidates(identity) : find_majority(identity);
@@ -290,9 +308,9 @@ bool log_identity_report(struct log_identity *identity, const struct log_report 
         return reply->count > 0 && reply->bootstrapped && find_candidates(identity) == 0;
     }
     /* An uncommitted configuration may be truncated. A lower index shows that if it comes from the
-     * leader, or from a follower of a leader that the list lacks. */
-    bool corrects =
-        claim.leader == node || (claim.leader != 0 && !set_has(identity->members, claim.leader));
+     * leader, or from a follower of a leader that the list does not lead to. */
+    raft_set reached = identity->members & identity->current & log_identity_answering(identity);
+    bool corrects = claim.leader == node || (claim.leader != 0 && !set_has(reached, claim.leader));
     if (!set_has(identity->current, node) || (claim.index < identity->list_index && !corrects)) {
         return false;
     }
@@ -300,18 +318,32 @@ bool log_identity_report(struct log_identity *identity, const struct log_report 
     return true;
 }
 
-/* A node of this version also reports no addresses if it is not at home, which covers host names.
- * A node that has a leader is part of a working cluster, and has not moved yet. */
+void log_report_read(const struct wire_frame *frame, struct log_report *report)
+{
+    char logged[MEMBER_ADDRESS_BYTES];
+    report->sender = log_sender_of(&frame->header);
+    report->reply = &frame->members_reply;
+    for (uint32_t i = 0; i < frame->members_reply.count; i++) {
+        report->members[i] = wire_member_at(frame, i);
+    }
+    wire_address_text(frame, logged);
+    if (!config_parse_address(logged, &report->logged)) {
+        report->logged = (struct nic_address){0};
+    }
+}
+
+/* Only the sender can judge a host name. If it is not at home, it reports no other address. */
 bool log_report_is_from_home(const struct log_report *report)
 {
+    bool has_others = false;
     for (uint32_t i = 0; i < report->reply->count; i++) {
         const struct wire_member *member = &report->members[i];
         if (member->id == report->sender.node && report->logged.port != 0) {
-            return nic_address_equal(wire_member_address(member), report->logged) ||
-                   report->reply->leader != 0;
+            return nic_address_equal(wire_member_address(member), report->logged);
         }
+        has_others = has_others || (member->id != report->sender.node && member->port != 0);
     }
-    return true;
+    return has_others;
 }
 
 /* ---- Standings. ---- */
@@ -338,7 +370,10 @@ enum log_standing log_identity_check(struct log_identity *identity, struct log_s
 raft_set log_identity_strays(const struct log_identity *identity)
 {
     if (identity->number == 0) {
-        return log_identity_has_conflict(identity) ? find_candidates(identity) : 0;
+        raft_set candidates = find_candidates(identity);
+        bool agree =
+            candidates == 0 || log_identity_group(identity, set_first(candidates)) == candidates;
+        return agree && !log_identity_has_conflict(identity) ? 0 : candidates;
     }
     raft_set strays = 0;
     for (raft_set rest = log_identity_answering(identity); rest != 0; rest &= rest - 1) {

@@ -76,7 +76,7 @@ struct log_identity {
 struct log_report {
     struct log_sender sender;
     const struct wire_members_reply *reply;
-    const struct wire_member *members;
+    struct wire_member members[NODES_MAX];
     struct nic_address logged; /* The sender's address in its log; port 0: not known. */
 };
 
@@ -87,6 +87,9 @@ static inline struct log_sender log_sender_of(const struct wire_header *header)
 
 /* What a MEMBERS_REPLY claims. Nodes judge the replies of other nodes by this, too. */
 struct log_claim log_claim_of(struct log_sender sender, const struct wire_members_reply *reply);
+
+/* Read a reply to MEMBERS that has asked for the sender's own address. It borrows from `frame`. */
+void log_report_read(const struct wire_frame *frame, struct log_report *report);
 
 void log_identity_init(struct log_identity *identity, raft_set listed);
 
@@ -113,15 +116,26 @@ enum log_standing log_identity_check(struct log_identity *identity, struct log_s
 /* Whether the newest list of members has this node with this store. */
 bool log_identity_names(const struct log_identity *identity, uint8_t node, uint64_t store);
 
-/* Whether the sender of a report runs at an address that its log has, or last had, for it. */
+/* Whether the sender of a report runs at the address that its log has for it. */
 bool log_report_is_from_home(const struct log_report *report);
+
+/* Whether a client may use the addresses of a report. A node that has a leader is part of a working
+ * cluster even if it is not at home: it has not moved yet. */
+static inline bool log_report_has_addresses(const struct log_report *report)
+{
+    return report->reply->leader != 0 || log_report_is_from_home(report);
+}
+
+/* Use the members that the answering nodes have, although later ones were committed. For a caller
+ * that starts again, when the log has returned to older contents. */
+void log_identity_accept_outdated(struct log_identity *identity);
 
 /* Whether nodes claim a log that is neither in use nor refused yet, so that waiting will decide. */
 bool log_identity_is_deciding(const struct log_identity *identity);
 bool log_identity_has_conflict(const struct log_identity *identity);
 
 /* Nodes that answer; those that claim the same log as `node`; and those that must not be used: they
- * claim another log or one of a conflict, or they lead although they are outdated. */
+ * claim another log or disagree while none is in use, or they lead although they are outdated. */
 raft_set log_identity_answering(const struct log_identity *identity);
 raft_set log_identity_group(const struct log_identity *identity, uint8_t node);
 raft_set log_identity_strays(const struct log_identity *identity);

@@ -36,7 +36,7 @@ static void ask(struct replica *r, uint8_t node, struct nic_address address)
 {
     struct wire_frame request = {
         .header = {.kind = WIRE_MEMBERS, .to = node},
-        .members = {.joiner = has_empty_log(r) ? r->config.self : 0},
+        .members = {.address_of = node, .joiner = has_empty_log(r) ? r->config.self : 0},
     };
     replica_query_begin(r);
     replica_query_at(r, &request, address);
@@ -160,8 +160,9 @@ is_same_log(const struct replica *r, uint64_t log_id, const struct raft_configur
            reported->members[place].store == r->context.header.from_store;
 }
 
-/* While the log is repaired there is no core to decide. */
-static bool accept_report(struct replica *r, const struct raft_report *report)
+/* While the log is repaired there is no core to decide. A leader's report then also replaces an
+ * uncommitted one with a higher index, which may have been truncated. */
+static bool accept_report(struct replica *r, const struct raft_report *report, bool is_of_leader)
 {
     if (r->opened) {
         struct raft_event event = {.kind = RAFT_EVENT_REPORT, .report = report};
@@ -171,7 +172,24 @@ static bool accept_report(struct replica *r, const struct raft_report *report)
     const struct configuration *before =
         r->begun ? replicated_configuration_before(&r->replicated) : NULL;
     uint64_t index = report->configuration.index;
-    return index >= known->index && (before == NULL || index > before->core.index);
+    bool is_newer = index >= known->index || (is_of_leader && !r->discovery.report.committed);
+    return is_newer && (before == NULL || index > before->core.index);
+}
+
+/* A sender that is not at home may be a copy of the member, so its own address does not count. */
+static void note_addresses(struct replica *r, const struct wire_frame *reply)
+{
+    struct log_report report;
+    log_report_read(reply, &report);
+    bool is_at_home = log_report_is_from_home(&report);
+    for (uint32_t i = 0; i < report.reply->count; i++) {
+        const struct wire_member *member = &report.members[i];
+        if (is_at_home || member->id != report.sender.node) {
+            r->addresses[member->id].reported = wire_member_address(member);
+        } else if (report.logged.port != 0) {
+            r->addresses[member->id].reported = report.logged;
+        }
+    }
 }
 
 static void receive_report(struct replica *r, const struct wire_frame *reply)
@@ -186,18 +204,16 @@ static void receive_report(struct replica *r, const struct wire_frame *reply)
         return;
     }
     if (r->opened) {
-        replica_check_superseded(r, &claim, members->voters | members->outgoing);
+        replica_check_superseded(r, &claim);
     }
-    if ((r->opened && r->kept.is_superseded != 0) || !accept_report(r, &report)) {
+    if ((r->opened && r->kept.is_superseded != 0) ||
+        !accept_report(r, &report, claim.leader == report.sender.id)) {
         return;
     }
     r->discovery.report = report;
     r->discovery.log_id = members->log_id;
     r->discovery.reported_ns = r->context.now_ns;
-    for (uint32_t i = 0; i < members->count; i++) {
-        const struct wire_member member = wire_member_at(reply, i);
-        r->addresses[member.id].reported = wire_member_address(&member);
-    }
+    note_addresses(r, reply);
     replica_peers_update(r);
 }
 
@@ -210,8 +226,7 @@ void replica_discovery_receive(struct replica *r,
         return;
     }
     receive_report(r, reply);
-    bool is_known = !r->opened || raft_is_member(r->raft, sender) || raft_hears(r->raft, sender);
-    if (is_known && replica_is_address_of(r, sender.id, from)) {
+    if (replica_knows(r, sender) && replica_is_address_of(r, sender.id, from)) {
         replica_peer_heard(r, sender.id, from);
     }
 }

@@ -361,14 +361,16 @@ bool replica_is_alone(const struct replica *r);
 /* Whether that is only because the log has lost a committed configuration. */
 bool replica_has_lost_voters(const struct replica *r);
 /* Another node claims a log with these voters. */
-void replica_check_superseded(struct replica *r, const struct log_claim *claim, raft_set voters);
+void replica_check_superseded(struct replica *r, const struct log_claim *claim);
+bool replica_is_committed(const struct replica *r, const struct raft_configuration *configuration);
+bool replica_leads_alone(const struct replica *r);
 /* Call this when the last configuration has changed, or may have been committed. */
 void replica_keep_members(struct replica *r);
 /* Whether the log that was just read may give up durable entries. 0, or -EINVAL with `fault` set.
  */
 MUST_USE int replica_check_discard(const struct replica *r, struct fault *fault);
-/* While the log is damaged: whether a configuration of this log names the node and its store. */
-bool replica_repairs_from(const struct replica *r, struct raft_member node);
+/* Whether a configuration of this log names the node and its store. */
+bool replica_knows(const struct replica *r, struct raft_member node);
 
 /* member_list.c */
 void replica_answer_members(struct replica *r,

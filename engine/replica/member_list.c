@@ -26,7 +26,7 @@ static struct member_list own_list(const struct replica *r)
         !set_has(configuration_members(&own->core), r->config.self)) {
         own = before;
     }
-    return (struct member_list){&own->core, own, own->log_id, own->core.index <= commit_index};
+    return (struct member_list){&own->core, own, own->log_id, replica_is_committed(r, &own->core)};
 }
 
 /* False: this node knows only the nodes of its file. */
@@ -101,6 +101,53 @@ static uint32_t write_members(const struct replica *r,
     return at + text_bytes;
 }
 
+/* `list` NULL: the reply has no members. */
+static void send_list(struct replica *r,
+                      const struct wire_frame *frame,
+                      struct nic_address from,
+                      const struct member_list *list)
+{
+    uint8_t payload[WIRE_MEMBERS_BYTES_MAX];
+    struct wire_frame reply = replica_reply(r, frame, WIRE_MEMBERS_REPLY);
+    if (list != NULL) {
+        reply.members_reply = (struct wire_members_reply){
+            .index = list->members->index,
+            .log_id = list->log_id,
+            .voters = list->members->voters,
+            .outgoing = list->members->outgoing,
+            .learners = list->members->learners,
+            .level = configuration_level(list->members),
+            .count = (uint8_t)list->members->member_count,
+            .bootstrapped = list->own == NULL ||
+                            (r->opened ? raft_bootstrapped(r->raft) : r->found.hard.bootstrapped),
+            .committed = list->committed,
+        };
+        reply.payload = payload;
+        reply.payload_bytes = write_members(r, list, frame->members.address_of, payload);
+    }
+    reply.members_reply.leader = r->context.leader;
+    reply.members_reply.empty = r->opened && r->log.last.index == 0;
+    outbox_put(&r->outbox, from, &reply);
+    (void)outbox_flush(&r->outbox); /* The payload is on the stack. */
+}
+
+/* A member may run on an old disk, and only a committed configuration proves that to it. So while
+ * the last one is not committed, it also gets the one before. */
+static void
+send_committed(struct replica *r, const struct wire_frame *frame, struct nic_address from)
+{
+    const struct configuration *before = replicated_configuration_before(&r->replicated);
+    for (uint32_t i = 0; before != NULL && before->log_id != 0 && i < before->core.member_count;
+         i++) {
+        const struct raft_member *member = &before->core.members[i];
+        if (member->store == frame->header.from_store &&
+            replica_is_address_of(r, member->id, from)) {
+            send_list(r, frame, from,
+                      &(struct member_list){&before->core, before, before->log_id, true});
+        }
+    }
+}
+
 void replica_answer_members(struct replica *r,
                             const struct wire_frame *frame,
                             struct nic_address from)
@@ -113,27 +160,11 @@ void replica_answer_members(struct replica *r,
         !set_has(configuration_members(raft_configuration(r->raft)), frame->members.joiner)) {
         replica_note_outsider(r, frame->members.joiner);
     }
-    uint8_t payload[WIRE_MEMBERS_BYTES_MAX];
     struct member_list list;
-    struct wire_frame reply = replica_reply(r, frame, WIRE_MEMBERS_REPLY);
-    if (find_list(r, &list)) {
-        reply.members_reply = (struct wire_members_reply){
-            .index = list.members->index,
-            .log_id = list.log_id,
-            .voters = list.members->voters,
-            .outgoing = list.members->outgoing,
-            .learners = list.members->learners,
-            .level = configuration_level(list.members),
-            .count = (uint8_t)list.members->member_count,
-            .bootstrapped = list.own == NULL ||
-                            (r->opened ? raft_bootstrapped(r->raft) : r->found.hard.bootstrapped),
-            .committed = list.committed,
-        };
-        reply.payload = payload;
-        reply.payload_bytes = write_members(r, &list, frame->members.address_of, payload);
+    bool has_list = r->kept.is_superseded == 0 && find_list(r, &list);
+    if (has_list && !list.committed && list.own != NULL &&
+        list.own == replicated_configuration(&r->replicated)) {
+        send_committed(r, frame, from);
     }
-    reply.members_reply.leader = r->context.leader;
-    reply.members_reply.empty = r->opened && r->log.last.index == 0;
-    outbox_put(&r->outbox, from, &reply);
-    (void)outbox_flush(&r->outbox); /* The payload is on the stack. */
+    send_list(r, frame, from, has_list ? &list : NULL);
 }

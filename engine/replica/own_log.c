@@ -4,7 +4,7 @@
  * it is still the only voter. So the superblock keeps the log id and the newest members, and a node
  * that is alone asks the nodes that it knows of. If one has a later configuration of this log, the
  * node is *superseded*. It may have committed entries under the same terms and indexes as the
- * cluster, so it neither leads nor follows again.
+ * cluster, so it neither leads nor follows again, serves no reads, and claims no log.
  */
 #include "engine/replica/internal.h"
 
@@ -28,6 +28,14 @@ uint64_t replica_log_id(const struct replica *r)
     return log_id != 0 || r->opened ? log_id : r->kept.log_id;
 }
 
+/* After a restart only the superblock may know of the commit. */
+bool replica_is_committed(const struct replica *r, const struct raft_configuration *configuration)
+{
+    uint64_t index = r->opened ? raft_commit_index(r->raft) : r->replicated.applied_index;
+    return configuration->index > 0 &&
+           (configuration->index <= index || configuration->index == r->kept.committed_index);
+}
+
 /* ---- A node that is alone. ---- */
 
 bool replica_is_alone(const struct replica *r)
@@ -44,18 +52,35 @@ bool replica_has_lost_voters(const struct replica *r)
            r->kept.committed_voters != set_of(r->config.self) && replica_is_alone(r);
 }
 
-/* A learner may have one configuration that this node lost in a crash before it was committed. That
- * cannot have a voter which is no member here, because a node joins as a learner. */
-void replica_check_superseded(struct replica *r, const struct log_claim *claim, raft_set voters)
+/* Such a node needs no other one to lead, and no other one can lead without it. A node that has
+ * lost entries or sessions is the exception. */
+bool replica_leads_alone(const struct replica *r)
+{
+    const struct configuration *last = replicated_configuration(&r->replicated);
+    return UNLIKELY(replica_is_alone(r)) && replica_is_committed(r, &last->core) &&
+           raft_vote_threshold(r->raft).index == 0 && !replica_has_lost_voters(r) &&
+           r->fitness != FITNESS_LACKS_SESSIONS && r->fitness != FITNESS_TOO_SMALL;
+}
+
+/* The old disk may have appended configurations of its own, so a claim with other voters need not
+ * have a higher index. An uncommitted configuration may be one that this log has lost or truncated,
+ * unless it has a voter that was never a member here. */
+static bool is_superseded_by(const struct replica *r, const struct log_claim *claim)
+{
+    const struct kept_members *kept = &r->kept;
+    bool has_other_voters = claim->voters != set_of(r->config.self);
+    return claim->log_id == kept->log_id && kept->alone_index != 0 &&
+           claim->index > (has_other_voters ? kept->alone_index : kept->highest_index) &&
+           (claim->committed || (claim->voters & ~kept->all_members) != 0);
+}
+
+void replica_check_superseded(struct replica *r, const struct log_claim *claim)
 {
     if (!replica_is_alone(r) || replica_has_lost_voters(r) ||
         raft_vote_threshold(r->raft).index != 0) {
         return; /* It has not led, and gets the later entries as a follower. */
     }
-    const struct configuration *last = replicated_configuration(&r->replicated);
-    bool is_certain = claim->committed || (voters & ~configuration_members(&last->core)) != 0;
-    if (claim->log_id == last->log_id && claim->index > last->core.index && is_certain &&
-        voters != set_of(r->config.self)) {
+    if (is_superseded_by(r, claim)) {
         r->kept.is_superseded = 1;
         wal_set_members(r->wal, &r->kept);
         replica_short_polls_end(r);
@@ -63,6 +88,22 @@ void replica_check_superseded(struct replica *r, const struct log_claim *claim, 
 }
 
 /* ---- The members in the superblock. ---- */
+
+/* A configuration with other voters may be truncated, so only a committed one resets alone_index.
+ */
+static void keep_history(struct replica *r)
+{
+    const struct raft_configuration *last = &replicated_configuration(&r->replicated)->core;
+    struct kept_members *kept = &r->kept;
+    kept->highest_index = last->index > kept->highest_index ? last->index : kept->highest_index;
+    kept->all_members |= configuration_members(last);
+    if (kept->committed_voters != set_of(r->config.self) && kept->committed_voters != 0) {
+        kept->alone_index = 0;
+    }
+    if (replica_is_alone(r) && (kept->alone_index == 0 || kept->alone_index > last->index)) {
+        kept->alone_index = last->index;
+    }
+}
 
 void replica_keep_members(struct replica *r)
 {
@@ -78,6 +119,7 @@ void replica_keep_members(struct replica *r)
         kept->committed_index = applied->core.index;
         kept->committed_voters = applied->log_id != 0 ? all_voters(&applied->core) : 0;
     }
+    keep_history(r);
     kept->log_id = last->log_id;
     kept->index = last->core.index;
     kept->voters = all_voters(&last->core);
@@ -117,7 +159,7 @@ int replica_check_discard(const struct replica *r, struct fault *fault)
     return -EINVAL;
 }
 
-bool replica_repairs_from(const struct replica *r, struct raft_member node)
+static bool is_named_despite_damage(const struct replica *r, struct raft_member node)
 {
     const struct configuration *last = r->begun ? replicated_configuration(&r->replicated) : NULL;
     bool has_configuration = last != NULL && last->log_id != 0;
@@ -130,4 +172,16 @@ bool replica_repairs_from(const struct replica *r, struct raft_member node)
     /* Below LEVEL_MEMBERS there are no reports, so nothing replaces what earlier versions lost. */
     return is_named || (!has_configuration && r->kept.log_id == 0 &&
                         r->found.version < layout_version(LEVEL_MEMBERS));
+}
+
+/* ---- Senders. ---- */
+
+/* A node that joins has only its file for a configuration, and that admits every store. */
+bool replica_knows(const struct replica *r, struct raft_member node)
+{
+    if (!r->opened) {
+        return is_named_despite_damage(r, node);
+    }
+    return raft_hears(r->raft, node) ||
+           (!raft_is_joining(r->raft) && raft_is_member(r->raft, node));
 }

@@ -70,11 +70,10 @@ bool replica_query_receive(struct replica *r, const struct nic_frame *received)
         return true;
     }
     const struct raft_member sender = {peer, frame.header.from_store};
-    bool is_member = raft_is_member(r->raft, sender) || raft_hears(r->raft, sender);
     if (frame.header.kind == WIRE_STATUS_REPLY) {
         replica_bootstrap_receive(r, peer, &frame.status_reply);
     }
-    if (!is_member) {
+    if (!replica_knows(r, sender)) {
         return true;
     }
     if (frame.header.kind == WIRE_STATS_REPLY) {

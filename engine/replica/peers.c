@@ -174,7 +174,8 @@ bool replica_is_at_home(const struct replica *r)
     uint8_t self = r->config.self;
     const struct node_addresses *own = &r->addresses[self];
     return member_text(r, self)[0] == '\0' || nic_address_equal(own->member, own->listed) ||
-           own->is_own_host || replica_had_listed_address(r, self);
+           (own->is_own_host && r->context.leader != RAFT_NO_NODE) ||
+           replica_had_listed_address(r, self);
 }
 
 static void update_addresses(struct replica *r)

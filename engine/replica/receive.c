@@ -15,7 +15,7 @@ static bool note_peer(struct replica *r, const struct wire_header *header, struc
     if (UNLIKELY(!is_heard)) {
         replica_discover(r, sender.id, from);
     }
-    if (UNLIKELY(!is_member && !is_heard)) {
+    if (UNLIKELY(!is_heard) && !replica_knows(r, sender)) {
         if (!set_has(configuration_members(raft_configuration(r->raft)), sender.id)) {
             replica_note_outsider(r, sender.id);
         }
@@ -146,11 +146,24 @@ static void receive_stream(struct replica *r, const struct wire_frame *frame, bo
     }
 }
 
+/* Whether the frame asks this node to follow or to vote. */
+static bool is_from_rival(uint8_t kind)
+{
+    return kind == WIRE_PRE_VOTE || kind == WIRE_VOTE || kind == WIRE_APPEND ||
+           kind == WIRE_ENTRY || kind == WIRE_PROBE || kind == WIRE_SNAPSHOT;
+}
+
 static void
 receive_from_node(struct replica *r, const struct wire_frame *frame, struct nic_address from)
 {
     if (UNLIKELY(r->kept.is_superseded != 0)) {
         r->counters.frames_dropped++;
+        return;
+    }
+    /* If the sender is right, this node runs on an old disk, and its entries may differ. */
+    if (is_from_rival(frame->header.kind) && replica_leads_alone(r)) {
+        r->counters.frames_dropped++;
+        replica_discover(r, frame->header.from, from);
         return;
     }
     bool is_heard = note_peer(r, &frame->header, from);
@@ -172,9 +185,6 @@ receive_from_node(struct replica *r, const struct wire_frame *frame, struct nic_
         break;
     default:
         ASSERT(frame->header.kind <= WIRE_TIMEOUT_NOW);
-        if (replica_is_alone(r)) { /* Its learners send no such frames. */
-            replica_discover(r, frame->header.from, from);
-        }
         step_message(r, &frame->message);
     }
 }
@@ -183,6 +193,11 @@ receive_from_node(struct replica *r, const struct wire_frame *frame, struct nic_
 static void
 receive_from_client(struct replica *r, const struct wire_frame *frame, struct nic_address from)
 {
+    bool is_read = frame->header.kind == WIRE_READ || frame->header.kind == WIRE_READ_RANGE;
+    if (UNLIKELY(r->kept.is_superseded != 0) && is_read) {
+        r->counters.frames_dropped++;
+        return;
+    }
     switch (frame->header.kind) {
     case WIRE_REQUEST:
     case WIRE_OPEN:

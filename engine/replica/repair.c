@@ -107,8 +107,8 @@ static void receive(struct replica *r, const struct nic_frame *received)
     /* Another log may have an entry of the same term and index. */
     bool is_reply =
         frame.header.kind == WIRE_REPAIR_ENTRY || frame.header.kind == WIRE_REPAIR_REPLY;
-    if (is_reply && !replica_repairs_from(
-                        r, (struct raft_member){frame.header.from, frame.header.from_store})) {
+    if (is_reply &&
+        !replica_knows(r, (struct raft_member){frame.header.from, frame.header.from_store})) {
         r->counters.frames_dropped++;
         return;
     }

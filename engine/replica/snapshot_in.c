@@ -56,13 +56,17 @@ void replica_snapshot_receive(struct replica *r, const struct wire_frame *frame)
     }
 }
 
-/* Whether the snapshot has more entries than are applied here, but fewer bytes or records. No
- * correct leader sends such a snapshot. */
-static bool contradicts_log(const struct replica *r, const struct log_start *start)
+/* Whether the snapshot has more entries than are applied here, but fewer bytes or records, or
+ * older members. Only a leader on an old disk sends such a snapshot. */
+static bool contradicts_log(const struct replica *r, const struct snapshot_in *in)
 {
+    const struct log_start *start = &in->snapshot->start;
+    uint64_t index = in->decoded.configuration.index; /* 0 below LEVEL_MEMBERS. */
+    bool has_older_members = index != 0 && index < r->kept.committed_index &&
+                             r->kept.committed_index <= start->last.index;
     return start->last.index > r->replicated.applied_index &&
            (start->position <= r->context.commit_position ||
-            start->offset < r->context.committed_offset);
+            start->offset < r->context.committed_offset || has_older_members);
 }
 
 void replica_snapshot_install(struct replica *r)
@@ -71,7 +75,7 @@ void replica_snapshot_install(struct replica *r)
     if (LIKELY(in->state != SNAPSHOT_IN_COMPLETE) || r->context.stopping || !wal_is_idle(r->wal)) {
         return;
     }
-    if (contradicts_log(r, &in->snapshot->start)) {
+    if (contradicts_log(r, in)) {
         r->counters.entries_unfit++;
         in->state = SNAPSHOT_IN_COLLECTING;
         return;

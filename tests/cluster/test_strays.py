@@ -60,6 +60,8 @@ class Clients(Strays):
             done = run(command[0], "-c", path, *command[1:], stdin=b"lost\n")
             self.assertEqual((done.returncode, done.stdout), (4, b""), done.stderr)
             self.assertRegex(done.stderr.decode(), "node 1 .* node 4 ")
+        with library.Client(path) as client:
+            made.wait(lambda: not client.status().leader, "the status names no leader")
         self.assertEqual(self.read(made), [b"first"])
         self.assertEqual(self.read(made, path=stray.path), [b"stray"])
 
@@ -78,6 +80,8 @@ class Clients(Strays):
         made.write(old.path, [old, made[1], made[2]])
         old.start()
         self.assertEqual(self.append(made, [b"record"], path=path), [0])
+        made.lead(made[1])
+        self.assertEqual(self.read(made, "--node", 3, path=path), [b"record"])
 
     @cluster.part("faults")
     def test_a_copied_disk_at_another_address_does_not_lead_to_the_original(self):
@@ -202,16 +206,37 @@ class Founder(Strays):
         shutil.copytree(founder.data + "-old", founder.data, dirs_exist_ok=True)
         founder.start()
         self.assertEqual(self.append(made, [b"forked"], path=founder.path), [1])
+        for _ in range(20):  # Its next configuration gets a higher index than the cluster's last.
+            self.append(made, [b"forked"], path=founder.path)
+        self.assert_exit(made.member("add", made.create(4).argument, path=founder.path), 0)
         made[2].start()
         made[3].start()
         made.wait_said(founder, "old copy")
         self.assertEqual(self.append(made, [b"last"]), [2])
         self.assertEqual(made.command("check").returncode, 1)
+        with library.Client(made.path, timeout=1) as client, self.assertRaises(library.Error):
+            list(client.read(node=1))
         for node in made.nodes:
             node.stop()
         founder.start()
         done = run("append", "-c", founder.path, "--timeout", "1s", stdin=b"lost\n")
         self.assertEqual((done.returncode, done.stdout), (4, b""))
+
+    @cluster.part("faults")
+    def test_on_an_old_disk_it_stops_leading_when_a_later_learner_answers(self):
+        made, founder = self.made, self.founder
+        founder.stop()
+        shutil.copytree(founder.data, founder.data + "-old")
+        founder.start()
+        learner = made.launch(2)
+        self.assert_exit(made.member("add", learner.argument), 0)
+        self.append(made, [b"later"])
+        self.assertEqual(self.read(made, "--node", 2), [b"early", b"later"])
+        founder.stop()
+        shutil.copytree(founder.data + "-old", founder.data, dirs_exist_ok=True)
+        made.write(founder.path, [founder, learner])
+        founder.start(waits=False)
+        made.wait_said(founder, "old copy")
 
 
 if __name__ == "__main__":

@@ -221,13 +221,14 @@ static void client_does_not_presume_a_removed_node_to_lead(void **state)
     assert_int_equal(known_members(), 0x0e);
 }
 
-static void older_list_counts_only_from_a_leader(void **state)
+static void older_list_counts_only_from_the_leader_if_that_answers(void **state)
 {
     (void)state;
     list.voters = 0x0a;
     list.index++;
     list.committed = false;
     reply(1, 1);
+    reply(3, 3);
     list.voters = 0x0e;
     list.index--;
     list.leader = 3;
@@ -319,8 +320,8 @@ int main(void)
                                         open_confirmed, close_client),
         cmocka_unit_test_setup_teardown(client_does_not_presume_a_removed_node_to_lead,
                                         open_confirmed, close_client),
-        cmocka_unit_test_setup_teardown(older_list_counts_only_from_a_leader, open_confirmed,
-                                        close_client),
+        cmocka_unit_test_setup_teardown(older_list_counts_only_from_the_leader_if_that_answers,
+                                        open_confirmed, close_client),
         cmocka_unit_test_setup_teardown(
             list_that_is_not_requested_or_of_no_running_cluster_changes_nothing, open_confirmed,
             close_client),

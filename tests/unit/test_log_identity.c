@@ -24,7 +24,8 @@ static bool report_store(uint8_t node, uint64_t log_id, uint64_t store)
                 (struct wire_member){.id = id, .store = id == node ? store : log_id + id};
         }
     }
-    const struct log_report report = {{node, store, 1}, &reply, members};
+    struct log_report report = {{node, store, 1}, &reply};
+    memcpy(report.members, members, reply.count * sizeof members[0]);
     return log_identity_report(&identity, &report);
 }
 
