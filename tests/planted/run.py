@@ -65,11 +65,29 @@ MEMBER_BUGS = [
     "truncated_change_stays",  # A truncation does not undo a configuration: NuRaft #67.
 ]
 FULL_BUGS = [
+    "full_follower_keeps_all",  # A full follower does not discard what an operator trims.
+    "full_leader_keeps_all",  # Nor does a leader that has no room for the trim.
     "full_leader_lists_no_readers",  # A leader without room for its no-op keeps `trim` waiting.
     "refused_copy_accepted",  # A request that was refused as full is accepted after a trim.
     "retention_of_one_file",  # A leader trims by its own file.
 ]
-BUGS += MEMBER_BUGS + FULL_BUGS
+MISTAKE_BUGS = [
+    "copy_leads_to_original",  # A client accepts the addresses that a copied disk reports.
+    "copy_taken_for_member",  # A node accepts the address that a copied disk reports for itself.
+    "damage_hides_voters",  # --discard-damaged heeds only the entries before the damage.
+    "first_reply_chooses_log",  # A new client does not wait for the other nodes of its file.
+    "leader_leaves_no_successor",  # A leader leaves although no other voter can lead.
+    "lock_by_own_lease",  # A contender waits for its own lease instead of the holder's.
+    "minority_replaces_log",  # A running client moves to the log of one node.
+    "new_store_is_another_log",  # A client takes a replaced node for another log.
+    "old_founder_follows",  # A node that was alone on its old disk follows the cluster's leader.
+    "old_founder_leads_on",  # It ignores the later configurations of other nodes.
+    "old_machine_taken_for_member",  # A client stays at an earlier node with a member's id.
+    "outdated_node_may_lead",  # A client sends to a node with older members.
+    "quorum_not_caught_up",  # A change counts on voters that are far behind.
+    "repair_from_another_log",  # A repair accepts the entries of any node.
+]
+BUGS += MEMBER_BUGS + FULL_BUGS + MISTAKE_BUGS
 RIG_BUGS = [
     "durable_with_gaps",  # A write counts as durable because a later one is.
     "vouched_before_durable",  # An entry vouches for what is under way before it.
@@ -90,6 +108,7 @@ GAMES = {
     "start_before_snapshot": "--behind",
     **dict.fromkeys(MEMBER_BUGS, "--members"),
     **dict.fromkeys(FULL_BUGS, "--full"),
+    **dict.fromkeys(MISTAKE_BUGS, "--mistakes"),
 }
 CHUNK = 25  # Seeds of one call of the simulator: none begins after one that found the bug.
 WORKERS = os.cpu_count() or 1

@@ -30,14 +30,11 @@ void answer_note(struct sim *sim, uint32_t node, uint32_t to, const struct wire_
 static const struct sim_incarnation *incarnation_of(struct sim *sim,
                                                     const struct sim_answer *answer)
 {
-    const struct sim_ledger *ledger = &sim->ledger;
-    uint64_t number = answer->incarnation & UINT32_MAX;
-    if (number == 0 || number >= ledger->incarnation_count ||
-        ledger->incarnations[number].owner != answer->incarnation ||
-        ledger->incarnations[number].endpoint != answer->endpoint) {
+    const struct sim_incarnation *incarnation = ledger_incarnation(sim, answer->incarnation);
+    if (incarnation == NULL || incarnation->endpoint != answer->endpoint) {
         sim_violation(sim, "node %u replies to a client that does not exist", answer->node + 1);
     }
-    return &ledger->incarnations[number];
+    return incarnation;
 }
 
 /* ---- Requests. ---- */
@@ -296,6 +293,9 @@ static void open_fenced_check(struct sim *sim,
 static void open_check(struct sim *sim, const struct sim_answer *answer)
 {
     const struct sim_incarnation *incarnation = incarnation_of(sim, answer);
+    if (incarnation->contends) {
+        return;
+    }
     if (answer->open.status == WIRE_OK) {
         opened_check(sim, incarnation, &answer->open);
     } else if (answer->open.status == WIRE_FENCED) {

@@ -16,7 +16,6 @@
 #include <string.h>
 
 #define CHEAP_SESSIONS        32u /* A larger session table is compared only at every 32nd entry. */
-#define KIND_OFFSET           6u  /* Of `kind` in the frame header: docs/WIRE.md. */
 #define TO_OFFSET             9u
 #define TO_INCARNATION_OFFSET 48u /* Of `to_incarnation` in the frame header. */
 
@@ -160,7 +159,7 @@ void check_sent(struct sim *sim, uint32_t node, uint32_t to, const struct sim_fr
 {
     /* A node with an empty log queries the others as a client does, and they reply as to a client.
      */
-    uint8_t kind = frame->bytes > KIND_OFFSET ? frame->data[KIND_OFFSET] : 0;
+    uint8_t kind = link_frame_kind(frame);
     bool answers =
         kind == WIRE_STATUS_REPLY || kind == WIRE_STATS_REPLY || kind == WIRE_MEMBERS_REPLY;
     bool to_client = to >= sim->swarm.node_count || answers;
@@ -312,7 +311,7 @@ static void table_check(struct sim *sim, struct sim_node *node, bool always)
     }
     bool contradicted = raft_counters(raft)->protocol_violations != node->violations_excused ||
                         replica_counters(node->replica)->entries_unfit != 0;
-    if (contradicted) {
+    if (contradicted && !sim->stray.has_contradicted) {
         sim_violation(sim, "node %u counted a protocol violation by another node",
                       node->disk.node + 1);
     }
@@ -579,6 +578,18 @@ static bool image_read(const struct sim *sim, uint32_t node, uint64_t index, uin
                PAGE_BYTES);
     }
     return entry_check(bytes, SIM_CLUSTER) == NULL;
+}
+
+void check_repaired(struct sim *sim, uint32_t number)
+{
+    static uint8_t bytes[ENTRY_BYTES_MAX] __attribute__((aligned(8)));
+    const struct raft *raft = replica_raft(sim->nodes[number].replica);
+    uint64_t last = raft_last(raft).index;
+    for (uint64_t i = raft_start(raft).index + 1; i <= last && i <= sim->applied_index; i++) {
+        if (image_read(sim, number, i, bytes) && entry_crc(bytes) != sim->committed[i].crc) {
+            sim_violation(sim, "node %u has repaired entry %lu with other bytes", number + 1, i);
+        }
+    }
 }
 
 /* After a start a node does not apply committed entries again that are only on disk, even if no

@@ -438,7 +438,7 @@ static void corrupt_two_nodes(struct corruption *run)
 static void corrupt_page_after_end(struct corruption *run)
 {
     struct sim_disk *disk = &run->sim->nodes[run->victim].disk;
-    uint64_t at = offset_of(disk, end_position(disk, run->last_index));
+    uint64_t at = offset_of(disk, end_position(disk, run->sim->nodes[run->victim].last_index));
     uint8_t noise[PAGE_BYTES];
     memset(noise, 0x5a, PAGE_BYTES);
     uint64_t before = run->sim->totals->covers.opened_bounded;

@@ -129,6 +129,29 @@ ledger_add_incarnation(struct sim *sim, uint32_t endpoint, const uint8_t *name, 
     return number;
 }
 
+uint32_t ledger_add_contender(struct sim *sim, uint32_t endpoint, uint64_t id)
+{
+    uint32_t number = ledger_add_incarnation(sim, endpoint, NULL, 0);
+    sim->ledger.incarnations[number].owner = id;
+    sim->ledger.incarnations[number].contends = true;
+    return number;
+}
+
+const struct sim_incarnation *ledger_incarnation(const struct sim *sim, uint64_t id)
+{
+    const struct sim_ledger *ledger = &sim->ledger;
+    uint64_t number = id & UINT32_MAX;
+    if (number < ledger->incarnation_count && ledger->incarnations[number].owner == id) {
+        return &ledger->incarnations[number];
+    }
+    for (number = ledger->incarnation_count - 1; number > 0; number--) {
+        if (ledger->incarnations[number].owner == id) {
+            return &ledger->incarnations[number];
+        }
+    }
+    return NULL;
+}
+
 void ledger_open(struct sim *sim, uint32_t number, uint32_t epoch)
 {
     sim->ledger.incarnations[number].open_epochs |=
@@ -301,20 +324,31 @@ static struct sim_stream *stream_reopen(struct sim *sim, const struct session_re
     return stream;
 }
 
+static bool has_prefix(const struct session_register *body, const char *prefix)
+{
+    return strncmp((const char *)body->name, prefix, strlen(prefix)) == 0;
+}
+
+/* The owners of a lock's sessions are no clients. program_lock.c checks what they achieve. */
+static bool is_requested(const struct sim *sim, const struct session_register *body)
+{
+    if (has_prefix(body, LOCK_PREFIX) || has_prefix(body, LOCK_LEASE_PREFIX)) {
+        return true;
+    }
+    const struct sim_incarnation *incarnation = ledger_incarnation(sim, body->owner);
+    uint32_t epoch_bit = body->epoch - 1 < OPEN_EPOCH_MAX ? body->epoch - 1 : OPEN_EPOCH_MAX;
+    return incarnation != NULL && (incarnation->open_epochs >> epoch_bit & 1) != 0 &&
+           incarnation->name_bytes == body->name_bytes &&
+           memcmp(incarnation->name, body->name, sizeof body->name) == 0;
+}
+
 static void register_apply(struct sim *sim, const uint8_t *entry, uint32_t payload_offset)
 {
     struct sim_ledger *ledger = &sim->ledger;
     const struct entry_header *header = entry_header_of(entry);
     struct session_register body;
     entry_body_read(entry, payload_offset, &body, sizeof body);
-    uint64_t number = body.owner & UINT32_MAX;
-    const struct sim_incarnation *incarnation =
-        number < ledger->incarnation_count ? &ledger->incarnations[number] : NULL;
-    uint32_t epoch_bit = body.epoch - 1 < OPEN_EPOCH_MAX ? body.epoch - 1 : OPEN_EPOCH_MAX;
-    if (incarnation == NULL || incarnation->owner != body.owner ||
-        (incarnation->open_epochs >> epoch_bit & 1) == 0 ||
-        incarnation->name_bytes != body.name_bytes ||
-        memcmp(incarnation->name, body.name, sizeof body.name) != 0) {
+    if (!is_requested(sim, &body)) {
         sim_violation(sim, "the log opens session %" PRIu64 " for a client that did not request it",
                       body.session);
     }

@@ -15,10 +15,26 @@
 #include <string.h>
 
 #define ADDRESS_BASE 0x0a000001u
+#define KIND_OFFSET  6u /* Of `kind` in the frame header: docs/WIRE.md. */
 
 struct nic_address link_address(uint32_t endpoint)
 {
     return (struct nic_address){.ipv4 = ADDRESS_BASE + endpoint, .port = SIM_PORT};
+}
+
+uint8_t link_frame_kind(const struct sim_frame *frame)
+{
+    return frame->bytes > KIND_OFFSET ? frame->data[KIND_OFFSET] : 0;
+}
+
+bool link_decode_reply(const struct sim_frame *frame,
+                       uint64_t incarnation,
+                       struct wire_frame *decoded)
+{
+    const struct wire_self self = {
+        .cluster = SIM_CLUSTER, .group = SIM_GROUP, .incarnation = incarnation};
+    struct wire_counters ignored = {0};
+    return wire_decode(&self, frame->data, frame->bytes, decoded, &ignored) == WIRE_DROP_ok;
 }
 
 static uint32_t frame_allocate(struct sim *sim)
@@ -52,6 +68,12 @@ static uint32_t rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t fra
     for (uint32_t i = 0; i < count; i++) {
         struct sim_frame *frame = &port->sim->frames[port->rx[port->rx_head]];
         port->rx_head = (port->rx_head + 1) % SIM_RX_MAX;
+        if (port == &port->sim->stray.nic) {
+            stray_node_received(port->sim, frame);
+        } else if (port->endpoint >= SIM_FIRST_PROGRAM) {
+            identity_received(port->sim, &port->sim->programs[port->endpoint - SIM_FIRST_PROGRAM],
+                              frame);
+        }
         frames[i] = (struct nic_frame){
             .data = frame->data,
             .bytes = frame->bytes,
@@ -80,6 +102,8 @@ static uint16_t port_of(const struct sim *sim, uint32_t endpoint)
     return endpoint < sim->swarm.node_count ? sim->nodes[endpoint].port : SIM_PORT;
 }
 
+static void stray_send(struct sim *sim, uint32_t to, const struct nic_send *send);
+
 static uint32_t tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count)
 {
     struct sim_nic *port = (struct sim_nic *)(void *)nic;
@@ -90,10 +114,17 @@ static uint32_t tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t
         uint32_t to = sends[i].to.ipv4 - ADDRESS_BASE;
         ASSERT(to < SIM_ENDPOINTS_MAX);
         ASSERT(sends[i].head_bytes + sends[i].body_bytes <= nic->frame_bytes_max);
-        if (port->endpoint >= SIM_FIRST_PROGRAM) {
-            program_sent(port->sim, port->endpoint - SIM_FIRST_PROGRAM, &sends[i]);
+        if (port->endpoint >= SIM_FIRST_PROGRAM &&
+            !program_sent(port->sim, port->endpoint - SIM_FIRST_PROGRAM, &sends[i])) {
+            continue;
         }
-        if (sends[i].to.port == port_of(port->sim, to)) { /* Else the node has moved. */
+        if (sends[i].to.port != port_of(port->sim, to) &&
+            !stray_node_is_at(port->sim, sends[i].to)) {
+            continue; /* The node has moved. */
+        }
+        if (port == &port->sim->stray.nic) {
+            stray_send(port->sim, to, &sends[i]);
+        } else {
             link_send(port->sim, port->endpoint, to, &sends[i], false);
         }
     }
@@ -239,8 +270,16 @@ static void frame_leave(struct sim *sim, uint32_t slot, bool once)
     struct sim_frame *frame = &sim->frames[slot];
     uint32_t from = frame->from;
     uint32_t to = frame->to;
-    unknown_sender_overhear(sim, frame);
-    if (sim->partitioned_until_ns[from][to] > sim->now_ns || echo_mutes(sim, from, to)) {
+    bool is_of_stray = frame->from_stray || frame->to_stray;
+    bool is_isolated = is_of_stray && from < sim->swarm.node_count && to < sim->swarm.node_count &&
+                       sim->now_ns < sim->stray.isolated_until_ns;
+    if (is_of_stray) {
+        stray_node_check_frame(sim, frame);
+    } else {
+        unknown_sender_overhear(sim, frame);
+    }
+    if (sim->partitioned_until_ns[from][to] > sim->now_ns || echo_mutes(sim, from, to) ||
+        is_isolated) {
         sim->totals->faults.frame_cut++;
         link_release(sim, slot);
         return;
@@ -306,6 +345,9 @@ static uint32_t frame_begin(struct sim *sim, uint32_t from, uint32_t to, uint32_
     frame->from = (uint8_t)from;
     frame->to = (uint8_t)to;
     frame->from_port = port_of(sim, from);
+    frame->from_stray = false;
+    frame->to_stray = false;
+    frame->sent_ns = sim->now_ns;
     frame->late = false;
     frame->copy = false;
     frame->order = ++sim->sent_order[from][to];
@@ -326,17 +368,50 @@ void link_inject(
     frame_plan(sim, slot, prng_between(&sim->random_unknown_sender, 1, sim->swarm.slow_max_ns));
 }
 
-void link_send(struct sim *sim, uint32_t from, uint32_t to, const struct nic_send *send, bool once)
+/* As frame_begin(), with the bytes. */
+static uint32_t frame_fill(struct sim *sim, uint32_t from, uint32_t to, const struct nic_send *send)
 {
     uint32_t slot = frame_begin(sim, from, to, send->head_bytes + send->body_bytes);
     if (slot == UINT32_MAX) {
-        return;
+        return slot;
     }
     struct sim_frame *frame = &sim->frames[slot];
     memcpy(frame->data, send->head, send->head_bytes);
     if (send->body_bytes > 0) {
         memcpy(frame->data + send->head_bytes, send->body, send->body_bytes);
     }
+    return slot;
+}
+
+/* The stray node reaches only nodes and programs. With an empty log it could join the cluster like
+ * any new node, and would then be a member that no check sees. */
+static void stray_send(struct sim *sim, uint32_t to, const struct nic_send *send)
+{
+    bool is_reached = to < sim->swarm.node_count
+                          ? to != sim->stray.number
+                          : to >= SIM_FIRST_PROGRAM && to < SIM_UNKNOWN_SENDER;
+    bool joins =
+        sim->stray.kind == SIM_NEW_LOG && ((const uint8_t *)send->head)[KIND_OFFSET] == WIRE_ACK;
+    uint32_t slot =
+        is_reached && !joins ? frame_fill(sim, sim->stray.number, to, send) : UINT32_MAX;
+    if (slot != UINT32_MAX) {
+        sim->frames[slot].from_port = stray_node_address(sim).port;
+        sim->frames[slot].from_stray = true;
+        sim->frames[slot].stray_kind = (uint8_t)sim->stray.kind;
+        SIM_TRACE(sim, "stray node -> %u: kind %u", to + 1, link_frame_kind(&sim->frames[slot]));
+        frame_leave(sim, slot, false);
+    }
+}
+
+void link_send(struct sim *sim, uint32_t from, uint32_t to, const struct nic_send *send, bool once)
+{
+    uint32_t slot = frame_fill(sim, from, to, send);
+    if (slot == UINT32_MAX) {
+        return;
+    }
+    struct sim_frame *frame = &sim->frames[slot];
+    frame->to_stray = stray_node_is_at(sim, send->to);
+    frame->stray_kind = (uint8_t)sim->stray.kind;
     if (from < sim->swarm.node_count) {
         check_sent(sim, from, to, frame);
     }
@@ -421,7 +496,11 @@ bool link_deliver(struct sim *sim, const struct sim_event *event)
     overtaken_count(sim, frame);
     sim_hash(sim, ((uint64_t)frame->to << 40 | (uint64_t)frame->from << 32) |
                       crc32c(0, frame->data, frame->bytes));
-    if (event->target == SIM_UNKNOWN_SENDER) {
+    if (frame->to_stray && sim->stray.state == SIM_STRAY_RUNS && frame->to == sim->stray.number) {
+        sim->stray.wake_ns = sim->now_ns;
+        return rx_push(sim, &sim->stray.nic, event->slot);
+    }
+    if (event->target == SIM_UNKNOWN_SENDER || frame->to_stray) {
         link_release(sim, event->slot);
         return true;
     }

@@ -14,6 +14,10 @@ struct sim_frame {
     uint8_t from; /* Endpoint. */
     uint8_t to;
     uint16_t from_port;
+    bool from_stray; /* The stray node on the host `from` has sent it ... */
+    bool to_stray;   /* ... or the one on the host `to` gets it. */
+    uint8_t stray_kind;
+    uint64_t sent_ns;
     bool late;
     bool copy;      /* A duplicate, or injected by the unknown sender. */
     uint64_t order; /* Number of the frame on its link. */
@@ -98,6 +102,7 @@ struct sim_node {
     bool crash_now;
     bool stops;        /* An operator stops it cleanly. */
     bool write_failed; /* A write error was injected since the start. */
+    bool discards;     /* Its next start has --discard-damaged. */
     bool damaged;      /* Its log was corrupted or torn at some time. */
     bool rotted;       /* rot.c damaged it: other nodes can repair it. */
     uint64_t frozen_until_ns;

@@ -9,6 +9,7 @@
  *     sim --seeds FIRST:COUNT --behind          nodes stay down until they need a snapshot
  *     sim --seeds FIRST:COUNT --members         the members change all the time
  *     sim --seeds FIRST:COUNT --full            the logs become full, and an operator trims
+ *     sim --seeds FIRST:COUNT --mistakes        --members with damage and stray nodes
  *
  * Exit code 0: no violation. With --covered also: every state that the mode must reach was reached.
  * 1: otherwise. 2: wrong usage.
@@ -43,7 +44,7 @@ static const char *const wanted_states[] = {
     "fetched_in_pieces", "fetched_at_tail", "fetched_from_chosen", "fetches_paused",
     "fetches_completed", "fetches_trimmed", "requests_spanning", "request_pieces", "receipts",
     "frames_too_new", "read_streams", "read_repairs", "read_frames", "read_proofs",
-    "read_blocks", NULL,
+    "read_blocks", "locks_acquired", "locks_broken", NULL,
 };
 static const char *const wanted_rare_states[] = {
     "mend_denials", NULL,
@@ -71,6 +72,12 @@ static const char *const wanted_member_states[] = {
     "trims_requested", "snapshots_installed", "crash_in_install", "registrations", "levels_raised",
     NULL,
 };
+static const char *const wanted_mistake_states[] = {
+    "new_logs", "old_machines", "old_founders", "test_beds", "test_bed_clients", "strays_led",
+    "strays_superseded", "stray_claims", "programs_misled", "discards_refused", "mended",
+    "promotions", "removals", "replacements", "snapshots_installed", "locks_acquired",
+    "locks_broken", NULL,
+};
 /* clang-format on */
 
 struct mode {
@@ -87,6 +94,7 @@ static const struct mode modes[] = {
     {"--behind", &behind_mode, wanted_behind_states},
     {"--members", &members_mode, wanted_member_states, .wants_often = true},
     {"--full", &full_mode, wanted_full_states},
+    {"--mistakes", &mistakes_mode, wanted_mistake_states, .wants_often = true},
 };
 
 struct options {
@@ -109,7 +117,8 @@ static uint64_t seeds_with[COVER_COUNT]; /* How many seeds reached each state. *
 
 static const char usage[] =
     "usage: sim --seeds FIRST:COUNT | --seed N  [--json] [--hash] [--events-max N] [--covered]\n"
-    "       [--harm STRIDE | --rot | --back | --minority | --behind | --members | --full]\n";
+    "       [--harm STRIDE | --rot | --back | --minority | --behind | --members | --full |\n"
+    "        --mistakes]\n";
 
 static bool number_parse(const char *text, char until, uint64_t *number, const char **rest)
 {

@@ -53,7 +53,7 @@ static uint8_t draw_id(struct sim *sim, raft_set nodes)
 
 static void stop(struct sim *sim, uint32_t number)
 {
-    if (sim->nodes[number].state == SIM_UP) {
+    if (sim->nodes[number].state == SIM_UP || sim->nodes[number].state == SIM_REPAIRING) {
         node_crash(sim, number, chaos_down_ns(sim));
     }
 }
@@ -102,11 +102,25 @@ static bool has_begun(const struct sim *sim)
     return true;
 }
 
-/* A machine dies for good, unless the others would have no quorum then. */
-static void lose(struct sim *sim, uint32_t number)
+/* Whether the node may lack entries that it has acknowledged. */
+static bool is_impaired(const struct sim_node *node)
 {
-    if (sim->nodes[number].store != 0 && has_begun(sim) &&
-        members_allow_quorum(sim, ~(1ull << number))) {
+    return node->damaged &&
+           (node->state != SIM_UP || raft_vote_threshold(replica_raft(node->replica)).index != 0);
+}
+
+bool members_can_lose(const struct sim *sim, uint32_t number)
+{
+    uint64_t others = ~(1ull << number);
+    for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
+        others &= ~((uint64_t)is_impaired(&sim->nodes[i]) << i);
+    }
+    return sim->nodes[number].store != 0 && has_begun(sim) && members_allow_quorum(sim, others);
+}
+
+void members_lose(struct sim *sim, uint32_t number)
+{
+    if (members_can_lose(sim, number)) {
         sim->totals->covers.voters_lost +=
             members_include(sim, number) &&
             set_has(sim->members.applied.core.voters, (uint8_t)(number + 1));
@@ -165,7 +179,7 @@ static void add(struct sim *sim, uint32_t leader)
     raft_set unused = all & ~configuration_members(&sim->nodes[leader].configuration);
     uint32_t number = draw_id(sim, unused) - 1u;
     if (draw(sim, 2) == 0 && unused != 0) {
-        lose(sim, number);
+        members_lose(sim, number);
     }
     bool runs = draw(sim, 4) > 0;
     if (runs) {
@@ -285,7 +299,7 @@ static void operate(struct sim *sim)
     uint8_t member = draw_id(sim, configuration_members(&sim->members.applied.core));
     uint32_t choice = draw(sim, 400);
     if (choice < 6) {
-        lose(sim, member - 1u);
+        members_lose(sim, member - 1u);
     } else if (choice < 12) {
         move(sim, leader, member);
     } else if (choice < 13) {
@@ -329,7 +343,7 @@ static void require_quiet(struct sim *sim)
     }
 }
 
-static void play(struct sim *sim)
+void members_operate(struct sim *sim, void (*also_act)(struct sim *sim))
 {
     uint32_t steps_per_act = (uint32_t)prng_between(&sim->random_mode, 20, 400);
     sim->upgrade_ns = 0;
@@ -338,10 +352,18 @@ static void play(struct sim *sim)
     }
     while (sim_faults_go_on(sim)) {
         sim_step(sim);
-        if (draw(sim, steps_per_act) == 0 && upgrade_is_done(sim)) {
-            operate(sim);
+        if (draw(sim, steps_per_act) != 0 || !upgrade_is_done(sim)) {
+            continue;
+        }
+        operate(sim);
+        if (also_act != NULL) {
+            also_act(sim);
         }
     }
+}
+
+void members_settle(struct sim *sim)
+{
     chaos_heal(sim);
     run_for(sim, 1); /* Requests arrive. */
     /* A sole founder refuses its first record while other nodes list it. */
@@ -360,6 +382,12 @@ static void play(struct sim *sim)
     if (sim->commit_index > 0 && members_allow_quorum(sim, UINT64_MAX)) {
         require_quiet(sim);
     }
+}
+
+static void play(struct sim *sim)
+{
+    members_operate(sim, NULL);
+    members_settle(sim);
 }
 
 const struct sim_mode members_mode = {.prepare = prepare, .play = play};

@@ -134,12 +134,29 @@ static void promotion_check(struct sim *sim,
     const struct raft_configuration *last = &leader->configuration;
     const struct sim_node *node = &sim->nodes[id - 1];
     bool is_named = next->members[configuration_place(next, id)].store != 0;
+    uint64_t acked_index = node->damaged ? node->acked_index : node->promised_index;
     bool has_caught_up = members_has(sim, next, id - 1u)
-                             ? node->promised_index >= last->index
+                             ? acked_index >= last->index
                              : sim->members.lost_index[id - 1] >= last->index;
     if (!set_has(last->learners, id) || !is_named || !has_caught_up) {
         sim_violation(sim, "node %u makes node %u a voter, which is no learner that has caught up",
                       leader->disk.node + 1, id);
+    }
+}
+
+/* A quorum of new voters had the configuration before (rule I14). */
+static void
+quorum_check(struct sim *sim, const struct sim_node *leader, const struct raft_configuration *next)
+{
+    uint64_t index = leader->configuration.index;
+    raft_set current = set_of((uint8_t)(leader->disk.node + 1));
+    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+        bool had = sim->nodes[i].acked_index >= index || sim->members.lost_index[i] >= index;
+        current |= had ? set_of((uint8_t)(i + 1)) : 0;
+    }
+    if (next->voters != leader->configuration.voters && !is_quorum(next, current)) {
+        sim_violation(sim, "node %u changes the voters to %lx, whose quorum has not caught up",
+                      leader->disk.node + 1, next->voters);
     }
 }
 
@@ -160,6 +177,7 @@ static void change_check(struct sim *sim, const struct sim_node *leader)
         sim_violation(sim, "node %u changes the voters from %lx to %lx in one step",
                       leader->disk.node + 1, last->voters, next->voters);
     }
+    quorum_check(sim, leader, next);
     for (raft_set rest = next->voters & ~last->voters; rest != 0; rest &= rest - 1) {
         promotion_check(sim, leader, next, set_first(rest));
     }

@@ -1,5 +1,5 @@
 /* program.c: programs that use the shipped client, as libthole does: one client on one port, with a
- * writer (program_writer.c) and a fetch (program_fetch.c).
+ * writer (program_writer.c), a fetch (program_fetch.c), and perhaps a lock (program_lock.c).
  *
  * A program polls only when it has given the client work, when a frame has arrived, and at the
  * deadline that the client names. So a deadline that is missing stops it, and one that is always
@@ -25,6 +25,7 @@ void program_begin(struct sim *sim, uint32_t number)
     program->next_payload = (uint64_t)(SIM_CLIENTS_MAX + number + 1) << SIM_NUMBER_SHIFT;
     program->next_sequence = 1;
     program->herd_left = 0;
+    program->restarts = false;
     program->history.count = 0;
     program->previous.count = 0;
     program->nic = (struct sim_nic){.sim = sim};
@@ -77,15 +78,26 @@ static void program_start(struct sim *sim, struct sim_program *program)
     mem_init(&program->mem, program->memory, SIM_MEMORY_BYTES);
     program->spins = 0;
     program->frozen_until_ns = 0;
+    program->restarts = false;
+    locking_start(sim, program);
     writing_choose_name(sim, program);
     struct client_config config;
     client_configure(sim, &config);
+    identity_start(sim, program, &config);
     config.id = program_new_id(sim, program);
     program->client = client_init(&program->mem, &config, &program->nic.nic);
     writing_start(sim, program);
     fetching_start(program);
     mem_seal(&program->mem);
     program_wake(sim, program);
+}
+
+static void program_restart(struct sim *sim, struct sim_program *program)
+{
+    program_start(sim, program);
+    if (sim->calm) {
+        program_set_goals(sim, program);
+    }
 }
 
 static void wake_at(struct sim_program *program, uint64_t at_ns)
@@ -107,10 +119,15 @@ void program_poll(struct sim *sim, struct sim_program *program)
         return;
     }
     uint32_t work = writing_poll(sim, program);
+    work += locking_poll(sim, program);
     work += fetching_poll(sim, program);
-    const uint64_t deadlines_ns[] = {client_deadline_ns(program->client),
-                                     writer_deadline_ns(program->writing.writer),
-                                     fetching_deadline_ns(program)};
+    if (identity_is_misled(sim, program) && program->knowledge.is_misled) {
+        program_restart(sim, program);
+        return;
+    }
+    const uint64_t deadlines_ns[] = {
+        client_deadline_ns(program->client), writer_deadline_ns(program->writing.writer),
+        lock_deadline_ns(&program->locking.lock), fetching_deadline_ns(program)};
     for (uint32_t i = 0; i < sizeof deadlines_ns / sizeof deadlines_ns[0]; i++) {
         wake_at(program, deadlines_ns[i]);
     }
@@ -126,7 +143,7 @@ void program_poll(struct sim *sim, struct sim_program *program)
     }
 }
 
-void program_sent(struct sim *sim, uint32_t number, const struct nic_send *send)
+bool program_sent(struct sim *sim, uint32_t number, const struct nic_send *send)
 {
     static uint8_t bytes[FRAME_BYTES_MAX];
     struct sim_program *program = &sim->programs[number];
@@ -149,17 +166,26 @@ void program_sent(struct sim *sim, uint32_t number, const struct nic_send *send)
     }
     SIM_TRACE(sim, "program %u -> %u: kind %u, %u bytes", number, self.node, frame.header.kind,
               send->head_bytes + send->body_bytes);
-    if (frame.header.kind == WIRE_OPEN) {
+    identity_sent(sim, program, send->to, frame.header.kind);
+    if (identity_is_misled(sim, program)) {
+        return stray_node_is_at(sim, send->to);
+    }
+    locking_note_id(sim, program);
+    if (frame.header.kind == WIRE_OPEN && !program->locking.is_used) {
         ledger_open(sim, program->incarnation, frame.open.epoch);
         stray_remember(sim, program, &frame, 0);
     } else if (frame.header.kind == WIRE_REQUEST) {
         writing_sent(sim, program, &frame);
     }
+    return true;
 }
 
-/* Whether no running member is at an address that the client knows. */
+/* Whether no running member is at an address that the client knows, or its test bed is gone. */
 static bool is_stranded(const struct sim *sim, const struct sim_program *program)
 {
+    if (program->knowledge.uses_test_bed) {
+        return sim->stray.state != SIM_STRAY_RUNS || sim->stray.kind != SIM_TEST_BED;
+    }
     bool moves = sim->swarm.founder_count != 0;
     bool any_runs = false;
     for (uint32_t i = 0; moves && i < sim->swarm.node_count; i++) {
@@ -178,7 +204,7 @@ void program_act(struct sim *sim, uint32_t number)
 {
     struct sim_program *program = &sim->programs[number];
     struct prng *prng = &sim->random_client;
-    if (program->client == NULL || sim_happens(prng, sim->swarm.restart_ppm) ||
+    if (program->client == NULL || sim_happens(prng, sim->swarm.restart_ppm) || program->restarts ||
         is_stranded(sim, program)) {
         program_start(sim, program);
     }
@@ -198,8 +224,7 @@ void program_act_calmly(struct sim *sim, uint32_t number)
         return;
     }
     if (is_stranded(sim, program)) {
-        program_start(sim, program);
-        program_set_goals(sim, program);
+        program_restart(sim, program);
     }
     writing_pursue_goal(sim, program);
 }

@@ -3,6 +3,7 @@
 #define TESTS_SIM_PROGRAM_H
 
 #include "engine/client/fetch.h"
+#include "engine/client/lock.h"
 #include "engine/client/writer.h"
 #include "tests/sim/machine.h"
 
@@ -54,6 +55,33 @@ struct sim_fetching {
     uint64_t goal;     /* Liveness: it must get here; SIM_NEVER: not yet set. */
 };
 
+/* program_lock.c */
+struct sim_locking {
+    bool is_used;
+    uint64_t lease_ns;
+    struct lock lock;
+};
+
+struct sim_lock_holder {
+    uint32_t incarnation;
+    uint64_t until_ns; /* The end of its lease; 0: it has released the lock. */
+};
+
+/* program_identity.c: what the client can know of the nodes. */
+struct sim_knowledge {
+    raft_set listed;          /* By its file. */
+    raft_set answered;        /* At any time. */
+    uint64_t member_heard_ns; /* When a member last named its log, or the client started. */
+    uint64_t asked_ns;
+    uint32_t silent_rounds; /* How often it has asked since. */
+    bool has_heard_member;
+    uint64_t
+        knows_later_voters; /* Nodes (bit = number) whose last report outdates the stray node. */
+    bool has_stray_claim;   /* The last report under that node's id was its own. */
+    bool uses_test_bed;
+    bool is_misled;
+};
+
 /* stray.c: an OPEN or a REQUEST, without its records. */
 struct sim_remembered {
     struct wire_frame frame;
@@ -81,6 +109,9 @@ struct sim_program {
     uint64_t next_sequence; /* Behind its last committed record, also of an earlier start. */
     struct sim_writing writing;
     struct sim_fetching fetching;
+    struct sim_locking locking;
+    struct sim_knowledge knowledge;
+    bool restarts; /* At its next turn. */
     struct sim_history history;
     struct sim_history previous; /* Of its previous incarnation. */
 };

@@ -50,6 +50,9 @@ static void record_check(void *context, const struct fetch_record *record)
     struct sim_program *program = context;
     struct sim_fetching *fetching = &program->fetching;
     struct sim *sim = program->nic.sim;
+    if (identity_is_misled(sim, program)) {
+        return;
+    }
     if (fetching->phase != SIM_FETCHING || record->offset != fetching->next ||
         record->offset >= fetching->end || record->offset >= sim->offset_end) {
         sim_violation(sim,
@@ -202,6 +205,9 @@ uint32_t fetching_poll(struct sim *sim, struct sim_program *program)
         return 0;
     }
     uint32_t work = fetch_poll(fetch, sim->now_ns);
+    if (identity_is_misled(sim, program)) {
+        return work;
+    }
     if (fetching->phase == SIM_PAUSED) {
         return work;
     }

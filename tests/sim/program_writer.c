@@ -31,7 +31,7 @@ void writing_choose_name(struct sim *sim, struct sim_program *program)
     struct prng *prng = &sim->random_client;
     writing->name[0] = '\0';
     writing->name_bytes = 0;
-    if (!sim_happens(prng, sim->swarm.anonymous_ppm)) {
+    if (!program->locking.is_used && !sim_happens(prng, sim->swarm.anonymous_ppm)) {
         uint32_t which = sim->swarm.names == 0 ? 100 + program->number
                                                : (uint32_t)prng_below(prng, sim->swarm.names);
         writing->name_bytes =
@@ -52,7 +52,7 @@ static void incarnation_begin(struct sim *sim, struct sim_program *program)
         uint64_t next = program->next_sequence;
         writer_set_first(writing->writer, next > distance ? next - distance : 1);
     }
-    if (prng_below(prng, 2) == 0) {
+    if (!program->locking.is_used && prng_below(prng, 2) == 0) {
         writer_open(writing->writer, sim->now_ns);
     }
 }
@@ -89,6 +89,9 @@ void writing_start(struct sim *sim, struct sim_program *program)
 static bool reopen_if_due(struct sim *sim, struct sim_program *program)
 {
     struct sim_writing *writing = &program->writing;
+    if (program->locking.is_used) {
+        return locking_allows_append(sim, program);
+    }
     if (!writer_is_stopped(writing->writer)) {
         return true;
     }
@@ -166,8 +169,8 @@ void writing_act(struct sim *sim, struct sim_program *program)
 void writing_pursue_goal(struct sim *sim, struct sim_program *program)
 {
     struct sim_writing *writing = &program->writing;
-    if (writing->goal != SIM_NEVER && writing->reported == writing->accepted &&
-        reopen_if_due(sim, program)) {
+    if ((writing->goal != SIM_NEVER || program->locking.is_used) &&
+        writing->reported == writing->accepted && reopen_if_due(sim, program)) {
         append(sim, program, 1, SIM_NEVER);
     }
 }
@@ -304,6 +307,10 @@ static void outcome_check(void *context, const struct writer_outcome *outcome)
     struct sim_cover_counters *covers = &sim->totals->covers;
     uint64_t *const counters[] = {&covers->outcomes_committed, &covers->outcomes_rejected,
                                   &covers->outcomes_unsent, &covers->outcomes_unknown};
+    if (identity_is_misled(sim, program)) {
+        writing->reported += outcome->count;
+        return;
+    }
     if (outcome->first_number != writing->reported || outcome->count == 0 ||
         outcome->count > writing->accepted - writing->reported) {
         sim_violation(sim, "program %u gets the outcome of record %" PRIu64 " instead of %" PRIu64,
@@ -334,8 +341,8 @@ static void outcome_check(void *context, const struct writer_outcome *outcome)
     }
 }
 
-/* The writer has just stopped. Its oldest record had waited for `waited_ns`. */
-static void stop_check(struct sim *sim, struct sim_program *program, uint64_t waited_ns)
+/* The writer has just stopped. `may_time_out`: it had a reason for that before the poll. */
+static void stop_check(struct sim *sim, struct sim_program *program, bool may_time_out)
 {
     struct sim_writing *writing = &program->writing;
     struct writer *writer = writing->writer;
@@ -352,7 +359,8 @@ static void stop_check(struct sim *sim, struct sim_program *program, uint64_t wa
         covers->writers_expired++;
         break;
     case WRITER_TIMED_OUT:
-        has_reason = waited_ns >= writing->timeout_ns;
+        has_reason =
+            may_time_out || (sim->swarm.has_strays && client_has_conflict(program->client));
         covers->writers_timed_out++;
         break;
     case WRITER_FULL: /* Only an operator can make room for a name. */
@@ -381,13 +389,16 @@ uint32_t writing_poll(struct sim *sim, struct sim_program *program)
     struct sim_writing *writing = &program->writing;
     bool waits = writing->reported < writing->accepted;
     uint64_t since_ns = waits ? accepted_at(writing, writing->reported)->accepted_ns : sim->now_ns;
+    bool may_time_out = sim->now_ns - since_ns >= writing->timeout_ns ||
+                        (sim->swarm.has_strays && client_has_conflict(program->client));
     const struct writer_counters *counters = writer_counters(writing->writer);
     const struct writer_counters before = *counters;
     uint32_t work = writer_poll(writing->writer, sim->now_ns, outcome_check, program);
     sim->totals->covers.requests_repeated += counters->requests_repeated - before.requests_repeated;
     sim->totals->covers.request_pieces += counters->pieces - before.pieces;
-    if (writer_is_stopped(writing->writer) && writing->reopen_ns == 0) {
-        stop_check(sim, program, sim->now_ns - since_ns);
+    if (writer_is_stopped(writing->writer) && writing->reopen_ns == 0 &&
+        !identity_is_misled(sim, program)) {
+        stop_check(sim, program, may_time_out);
     }
     return work;
 }

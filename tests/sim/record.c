@@ -69,7 +69,7 @@ void route_frame(struct sim *sim, const struct sim_route *route, struct wire_fra
     bool once = frame->header.kind == WIRE_REQUEST && frame->request.session == 0;
     for (uint32_t to = 0; to < sim->swarm.node_count; to++) {
         if (route->target == to || route->target == sim->swarm.node_count) {
-            send.to = link_address(to);
+            send.to = node_address(sim, to);
             link_send(sim, route->from, to, &send, once);
         }
     }

@@ -168,7 +168,7 @@ static void entry_rot(struct sim *sim, uint32_t number, uint64_t index, enum rot
         /* Unless a later generation of the ring has overwritten it there. */
         if (sim_disk_holds(other, index, entry->term)) {
             sim_disk_overwrite(disk, page_mark_rotten(disk, first),
-                               other->image + offset_of(disk, first), PAGE_BYTES);
+                               other->image + offset_of(other, first), PAGE_BYTES);
         }
         return;
     case ROT_KINDS:
@@ -177,27 +177,25 @@ static void entry_rot(struct sim *sim, uint32_t number, uint64_t index, enum rot
     ASSERT(false);
 }
 
-static void inject_rot(struct sim *sim)
+bool rot_entry(struct sim *sim, uint32_t number, uint64_t skipped)
 {
-    struct prng *prng = &sim->random_chaos;
-    uint32_t number = (uint32_t)prng_below(prng, sim->swarm.node_count);
     struct sim_node *node = &sim->nodes[number];
-    enum rot_kind kind = (enum rot_kind)prng_below(prng, ROT_KINDS);
-    uint64_t draw = prng_next(prng);
+    enum rot_kind kind = (enum rot_kind)prng_below(&sim->random_chaos, ROT_KINDS);
     if (node->state != SIM_UP || node->commit_index < 2) {
-        return;
+        return false;
     }
     trimmed_clear(node);
     uint64_t start = raft_start(replica_raft(node->replica)).index;
     uint64_t kept = node->commit_index > start ? node->commit_index - start : 1;
-    uint64_t index = start + 1 + draw % kept;
+    uint64_t index = start + 1 + skipped % kept;
     if (!may_rot(sim, number, index)) {
-        return;
+        return false;
     }
     node->rotted = true;
     sim->totals->covers.rot_serving++;
     SIM_TRACE(sim, "node %u: entry %lu is corrupted, kind %d", number + 1, index, (int)kind);
     entry_rot(sim, number, index, kind);
+    return true;
 }
 
 static bool all_logs_are_intact(const struct sim *sim, const uint64_t *passes)
@@ -249,7 +247,8 @@ static void play(struct sim *sim)
     while (sim_faults_go_on(sim)) {
         sim_step(sim);
         if (sim->now_ns >= fault_ns) {
-            inject_rot(sim);
+            uint32_t number = (uint32_t)prng_below(&sim->random_chaos, sim->swarm.node_count);
+            (void)rot_entry(sim, number, prng_next(&sim->random_chaos));
             fault_ns = sim->now_ns + prng_between(&sim->random_chaos, 1, 2 * ROT_GAP_NS);
         }
     }

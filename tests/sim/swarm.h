@@ -93,6 +93,8 @@ struct sim_swarm {
     uint32_t burst_ppm; /* A program appends up to burst_max records at once. */
     uint32_t burst_max;
     uint32_t fetch_ppm; /* A program begins, pauses or resumes a fetch. */
+    uint32_t lock_ppm;  /* A program appends only while it holds the lock. */
+    bool has_strays;    /* mistakes.c starts stray nodes. */
 };
 
 void swarm_draw(struct sim_swarm *swarm, struct prng *prng);

@@ -48,7 +48,9 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(fetched_in_pieces) X(fetched_at_tail) X(fetched_from_chosen) X(fetches_paused)               \
     X(fetches_completed) X(fetches_trimmed) X(frames_too_new)                                      \
     X(requests_spanning) X(request_pieces) X(receipts) X(read_streams) X(read_repairs)             \
-    X(read_frames) X(read_proofs) X(read_blocks)
+    X(read_frames) X(read_proofs) X(read_blocks) X(locks_acquired) X(locks_broken) \
+    X(new_logs) X(old_machines) X(old_founders) X(test_beds) X(test_bed_clients) X(strays_led)     \
+    X(strays_superseded) X(stray_claims) X(programs_misled) X(discards_refused)
 COUNTERS_DECLARE(sim_cover, SIM_COVERS);
 
 /* clang-format on */

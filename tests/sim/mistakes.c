@@ -1,0 +1,226 @@
+/* mistakes.c: the operator of members.c also makes mistakes, and disks are damaged (--mistakes).
+ *
+ * The logs differ in size, segments and retention. One stray node at a time (stray_node.h) runs for
+ * a while, often at first without contact to the members. Pages of committed entries become
+ * corrupt, and the operator may then try --discard-damaged.
+ *
+ * The operator avoids only what docs/GUARANTEES.md lists as beyond any program: it never returns a
+ * quorum to old disks.
+ */
+#include "tests/sim/sim.h"
+
+#include "engine/raft/quorum.h"
+
+#define STRAY_ELECTIONS 40u /* The longest run of a stray node, apart from STRAY_LONG_NS. */
+#define STRAY_LONG_NS   (3ull * IDENTITY_PATIENCE_NS)
+#define EARLY_ENTRIES   8u
+#define DAMAGE_TURNS    24u
+#define DISCARD_TURNS   2u
+
+/* When the stray node stops, or the operator discards its copy. */
+static uint64_t stray_until_ns;
+
+static void prepare(struct sim_swarm *swarm, struct prng *prng)
+{
+    members_mode.prepare(swarm, prng);
+    swarm->has_strays = true;
+    swarm->founder_count = prng_below(prng, 2) == 0 ? 1 : swarm->founder_count;
+    for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
+        swarm->large_segments[i] = prng_below(prng, 6) == 0;
+        swarm->segments[i] = swarm->large_segments[i]
+                                 ? SEGMENTS_MIN
+                                 : SIM_SEGMENTS_MIN + (uint32_t)prng_below(prng, 4);
+        bool differs = swarm->retention_bytes != 0 && prng_below(prng, 4) == 0;
+        swarm->own_retention_bytes[i] = differs ? 2 * swarm->retention_bytes : 0;
+    }
+}
+
+static uint64_t draw(struct sim *sim, uint64_t count)
+{
+    return prng_below(&sim->random_mode, count);
+}
+
+/* ---- Stray nodes. ---- */
+
+static bool is_alone(const struct raft_configuration *members, uint32_t number)
+{
+    return (members->voters | members->outgoing) == set_of((uint8_t)(number + 1));
+}
+
+/* Whether the node's disk has the members that the node uses, and knows that they are committed. */
+static bool can_be_copied(const struct sim *sim, uint32_t number)
+{
+    const struct sim_node *node = &sim->nodes[number];
+    for (uint32_t i = 0; i < node->configuration.member_count; i++) {
+        if (node->configuration.members[i].store == 0) {
+            return false; /* The copy would admit any empty log at that address. */
+        }
+    }
+    return node->state == SIM_UP && !node->damaged && members_include(sim, number) &&
+           node->disk.disk.in_flight == 0 && node->disk.superblock.bootstrapped != 0 &&
+           node->configuration.index == sim->members.applied.core.index &&
+           node->disk.superblock.members.committed_index == node->configuration.index;
+}
+
+static void take_copy(struct sim *sim)
+{
+    struct sim_stray_node *stray = &sim->stray;
+    enum sim_stray_kind kind = (enum sim_stray_kind)draw(sim, SIM_STRAY_KINDS);
+    uint32_t number =
+        (uint32_t)draw(sim, kind == SIM_NEW_LOG ? sim->swarm.founder_count : SIM_NODES_MAX);
+    raft_set voters = sim->members.applied.core.voters;
+    if (set_count(voters) == 1 && draw(sim, 2) == 0) {
+        kind = SIM_OLD_FOUNDER;
+        number = set_first(voters) - 1u;
+    }
+    if (kind == SIM_NEW_LOG) {
+        stray_node_copy(sim, number, kind);
+        stray_node_format(sim);
+        for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
+            stray->listed_ports[i] = i < sim->swarm.founder_count ? SIM_PORT : 0;
+        }
+    } else if (kind == SIM_OLD_MACHINE && can_be_copied(sim, number) &&
+               members_can_lose(sim, number)) {
+        node_crash(sim, number, chaos_down_ns(sim));
+        stray_node_copy(sim, number, kind);
+        sim->nodes[number].port++;
+        members_lose(sim, number);
+    } else if (kind == SIM_OLD_FOUNDER && can_be_copied(sim, number) &&
+               is_alone(&sim->nodes[number].configuration, number)) {
+        stray_node_copy(sim, number, kind);
+    } else if (kind == SIM_TEST_BED && can_be_copied(sim, number)) {
+        stray_node_copy(sim, number, kind);
+        for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
+            stray->listed_ports[i] = stray->listed_ports[i] != 0 ? SIM_TEST_BED_PORT : 0;
+        }
+    }
+}
+
+/* Whether the cluster has other voters by now, and no learner of the copy would still follow it. */
+static bool has_grown(const struct sim *sim)
+{
+    const struct sim_stray_node *stray = &sim->stray;
+    const struct raft_configuration *applied = &sim->members.applied.core;
+    for (raft_set rest = stray->configuration.learners; rest != 0; rest &= rest - 1) {
+        uint32_t number = set_first(rest) - 1u;
+        const struct kept_members *kept = &sim->nodes[number].disk.superblock.members;
+        if (members_has(sim, &stray->configuration, number) &&
+            (kept->committed_index <= stray->configuration.index ||
+             kept->committed_voters == stray->configuration.voters)) {
+            return false;
+        }
+    }
+    return applied->index > stray->configuration.index && !is_alone(applied, stray->number);
+}
+
+static bool may_start(const struct sim *sim)
+{
+    const struct sim_stray_node *stray = &sim->stray;
+    const struct raft_configuration *applied = &sim->members.applied.core;
+    uint32_t place = configuration_place(applied, (uint8_t)(stray->number + 1));
+    switch (stray->kind) {
+    case SIM_OLD_MACHINE:
+        return place < applied->member_count && applied->members[place].store != stray->store;
+    case SIM_OLD_FOUNDER:
+        return has_grown(sim);
+    case SIM_NEW_LOG:
+        return !is_alone(applied, stray->number);
+    case SIM_TEST_BED:
+    case SIM_STRAY_KINDS:
+        break;
+    }
+    return true;
+}
+
+/* The node that has the stray node's address stays down meanwhile. */
+static void start_stray(struct sim *sim)
+{
+    struct sim_cover_counters *covers = &sim->totals->covers;
+    uint64_t *const counters[] = {&covers->new_logs, &covers->old_machines, &covers->old_founders,
+                                  &covers->test_beds};
+    uint32_t number = sim->stray.number;
+    enum sim_node_state state = sim->nodes[number].state;
+    uint64_t run_ns =
+        1 +
+        draw(sim, draw(sim, 4) == 0 ? STRAY_LONG_NS : STRAY_ELECTIONS * sim->swarm.election_max_ns);
+    if (nic_address_equal(stray_node_address(sim), node_address(sim, number)) &&
+        (state == SIM_UP || state == SIM_REPAIRING)) {
+        node_crash(sim, number, chaos_down_ns(sim));
+    }
+    (*counters[sim->stray.kind])++;
+    stray_until_ns = sim->now_ns + run_ns;
+    stray_node_start(sim, draw(sim, 2) == 0 ? 0 : draw(sim, run_ns));
+    for (uint32_t i = 0; i < sim->swarm.client_count; i++) {
+        sim->programs[i].restarts |= draw(sim, 3) == 0;
+    }
+}
+
+static void tend_stray(struct sim *sim)
+{
+    switch (sim->stray.state) {
+    case SIM_NO_STRAY:
+        take_copy(sim);
+        stray_until_ns = sim->now_ns + 2 * STRAY_ELECTIONS * sim->swarm.election_max_ns;
+        return;
+    case SIM_STRAY_OFF:
+        if (may_start(sim) && draw(sim, 4) == 0) {
+            start_stray(sim);
+        }
+        break;
+    case SIM_STRAY_RUNS:
+        break;
+    }
+    if (sim->now_ns >= stray_until_ns) {
+        stray_node_stop(sim);
+    }
+}
+
+/* ---- Damage. ---- */
+
+/* An early entry hides the most, among it the changes of members. */
+static void damage(struct sim *sim)
+{
+    uint32_t number = (uint32_t)draw(sim, SIM_NODES_MAX);
+    struct sim_node *node = &sim->nodes[number];
+    uint64_t skipped = draw(sim, 2) == 0 ? draw(sim, EARLY_ENTRIES) : prng_next(&sim->random_mode);
+    if (node->state != SIM_UP || !members_include(sim, number) || !members_can_lose(sim, number) ||
+        !rot_entry(sim, number, skipped)) {
+        return;
+    }
+    node->damaged = true;
+    node->discards = draw(sim, DISCARD_TURNS) == 0;
+    node_crash(sim, number, chaos_down_ns(sim));
+}
+
+/* ---- The run. ---- */
+
+static void make_mistake(struct sim *sim)
+{
+    tend_stray(sim);
+    if (draw(sim, DAMAGE_TURNS) == 0) {
+        damage(sim);
+    }
+}
+
+/* The stray node goes on running unless a member needs its address. Clients must find a new node
+ * with the id of an old machine, so that node should lead. */
+static void play(struct sim *sim)
+{
+    struct sim_stray_node *stray = &sim->stray;
+    members_operate(sim, make_mistake);
+    if (stray->state == SIM_STRAY_OFF && stray->kind == SIM_OLD_MACHINE && may_start(sim)) {
+        start_stray(sim);
+    }
+    if (stray->kind != SIM_OLD_MACHINE || stray_node_is_at(sim, node_address(sim, stray->number))) {
+        stray_node_stop(sim);
+    }
+    stray->isolated_until_ns = 0;
+    if (stray->state == SIM_STRAY_RUNS && draw(sim, 2) == 0) {
+        struct wire_frame frame = {.header = {.kind = WIRE_TRANSFER},
+                                   .transfer = {.to = (uint8_t)(stray->number + 1)}};
+        scripted_send(sim, 0, sim->clients[0].plain, &frame, SIM_NODES_MAX);
+    }
+    members_settle(sim);
+}
+
+const struct sim_mode mistakes_mode = {.prepare = prepare, .play = play};

@@ -1,0 +1,108 @@
+/* program_lock.c: programs that contend for one lock with the shipped code, each with its own
+ * lease, and append while they hold it.
+ *
+ * The invariant: while a holder may believe that its lease lasts, no other program acquires the
+ * lock. That includes holders that are frozen, killed or cut off.
+ */
+#include "tests/sim/sim.h"
+
+#define LEASE_MIN_NS  100000000u
+#define LEASE_TIMES   8u  /* The longest lease is so many times the shortest. */
+#define RELEASE_TURNS 20u /* A holder releases the lock in one of so many turns. */
+
+void locking_start(struct sim *sim, struct sim_program *program)
+{
+    struct sim_locking *locking = &program->locking;
+    struct prng *prng = &sim->random_client;
+    *locking = (struct sim_locking){.is_used = sim_happens(prng, sim->swarm.lock_ppm)};
+    if (locking->is_used) {
+        locking->lease_ns = prng_between(prng, LEASE_MIN_NS, (uint64_t)LEASE_TIMES * LEASE_MIN_NS);
+    }
+}
+
+/* The lock gives the client a new id for each wait, and for each time that it is held. */
+void locking_note_id(struct sim *sim, struct sim_program *program)
+{
+    uint64_t id = client_id(program->client);
+    if (program->locking.is_used && id != sim->ledger.incarnations[program->incarnation].owner) {
+        program->incarnation = ledger_add_contender(sim, program->nic.endpoint, id);
+        program->writing.sent_session = 0;
+        program->writing.reopen_ns = 0;
+        stray_retire(program);
+    }
+}
+
+static void release(struct sim *sim, struct sim_program *program)
+{
+    if (sim->lock_holder.incarnation == program->incarnation) {
+        sim->lock_holder.until_ns = 0;
+    }
+    lock_release(&program->locking.lock, sim->now_ns);
+    program_wake(sim, program);
+}
+
+static void acquire(struct sim *sim, struct sim_program *program)
+{
+    const struct lock_config config = {
+        .client = program->client,
+        .writer = program->writing.writer,
+        .lease_ns = program->locking.lease_ns,
+        .timeout_ns = program->writing.timeout_ns,
+        .seed = prng_next(&sim->random_client),
+    };
+    lock_acquire(&program->locking.lock, &config, "sim", sim->now_ns);
+    locking_note_id(sim, program);
+    program_wake(sim, program);
+}
+
+bool locking_allows_append(struct sim *sim, struct sim_program *program)
+{
+    struct lock *lock = &program->locking.lock;
+    bool is_flushed = writer_pending(program->writing.writer) == 0;
+    bool is_held = lock_check(lock, sim->now_ns) > 0;
+    bool wants = !sim->calm || program->writing.goal != SIM_NEVER;
+    bool is_done = !wants || (!sim->calm && prng_below(&sim->random_client, RELEASE_TURNS) == 0);
+    if (is_flushed && is_done && (lock->state == LOCK_WAITING ? !wants : lock->owner != 0)) {
+        release(sim, program);
+        return false;
+    }
+    if (is_flushed && wants && !lock_is_active(lock)) {
+        acquire(sim, program);
+    }
+    return is_held && wants;
+}
+
+static void holder_check(struct sim *sim, struct sim_program *program)
+{
+    struct sim_lock_holder *holder = &sim->lock_holder;
+    uint64_t left_ns = lock_check(&program->locking.lock, sim->now_ns);
+    if (left_ns == 0) {
+        return;
+    }
+    if (holder->incarnation != program->incarnation) {
+        if (holder->until_ns > sim->now_ns) {
+            sim_violation(sim, "program %u acquires the lock %lu us before another lease ends",
+                          program->number, (holder->until_ns - sim->now_ns) / 1000);
+        }
+        sim->totals->covers.locks_acquired++;
+        sim->totals->covers.locks_broken += holder->until_ns != 0;
+    }
+    *holder = (struct sim_lock_holder){program->incarnation, sim->now_ns + left_ns};
+}
+
+uint32_t locking_poll(struct sim *sim, struct sim_program *program)
+{
+    struct lock *lock = &program->locking.lock;
+    if (!lock_is_active(lock)) {
+        return 0;
+    }
+    uint32_t work = lock_poll(lock, sim->now_ns);
+    locking_note_id(sim, program);
+    if (!identity_is_misled(sim, program)) {
+        holder_check(sim, program);
+    }
+    if (lock->state == LOCK_IDLE && lock->end == LOCK_END_FULL) {
+        program->writing.goal = SIM_NEVER; /* Only an operator can make room. */
+    }
+    return work;
+}
