@@ -18,6 +18,7 @@
 void follower_new_term(struct raft *r)
 {
     r->verified_index = r->commit_index;
+    r->leader_commit = r->commit_index; /* The last leader may have run on an old disk. */
     r->append_token = 0;
     r->append_session = 0;
     r->append_prev = (struct entry_id){0, 0};
