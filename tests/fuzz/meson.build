@@ -91,7 +91,7 @@ fuzz_with_state = {
 engine_fuzz_sources = base_sources + raft_sources + storage_sources + client_core_sources + engine_sources
 engine_fuzz_sources += net_pure_sources
 engine_fuzz_sources += files(
-  '../../engine/client/epoch_swap.c', '../../engine/client/lock.c', '../../engine/client/thole_lock.c',
+  '../../engine/client/thole_lock.c',
   '../../engine/client/thole_hosts.c',
   '../../engine/client/thole.c', '../../engine/client/thole_fetch.c', '../../engine/client/thole_read.c',
 )

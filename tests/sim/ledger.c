@@ -576,7 +576,8 @@ void ledger_apply(struct sim *sim, const uint8_t *entry)
         sim_violation(sim, "entry %" PRIu64 " has another number of records than its header says",
                       header->index);
     }
+    /* No further request of a burst would have fitted. */
     sim->totals->covers.crowded_entries +=
-        header->session_record_count + sim->swarm.records_max > ENTRY_SESSION_RECORDS_MAX;
+        header->session_record_count > ENTRY_SESSION_RECORDS_MAX / 4 * 3;
     sim->committed[header->index].table_sum = sim->ledger.table_sum;
 }
