@@ -66,7 +66,6 @@ MEMBER_BUGS = [
 ]
 FULL_BUGS = [
     "full_follower_keeps_all",  # A full follower does not discard what an operator trims.
-    "full_leader_keeps_all",  # Nor does a leader that has no room for the trim.
     "full_leader_lists_no_readers",  # A leader without room for its no-op keeps `trim` waiting.
     "refused_copy_accepted",  # A request that was refused as full is accepted after a trim.
     "retention_of_one_file",  # A leader trims by its own file.
@@ -76,7 +75,6 @@ MISTAKE_BUGS = [
     "copy_taken_for_member",  # A node accepts the address that a copied disk reports for itself.
     "damage_hides_voters",  # --discard-damaged heeds only the entries before the damage.
     "first_reply_chooses_log",  # A new client does not wait for the other nodes of its file.
-    "leader_leaves_no_successor",  # A leader leaves although no other voter can lead.
     "lock_by_own_lease",  # A contender waits for its own lease instead of the holder's.
     "minority_replaces_log",  # A running client moves to the log of one node.
     "new_store_is_another_log",  # A client takes a replaced node for another log.

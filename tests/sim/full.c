@@ -2,8 +2,9 @@
  *
  * The logs differ in size and in segments. Once the log holds the retention, which is none, some
  * nodes get files with a short one, so nothing may be trimmed beyond the operator's offset. When
- * the faults have ended, elections may use up the reserve of the full log. Then the operator lists
- * the readers and trims, as `thole trim` does, and the cluster must accept records again.
+ * the faults have ended, elections may use up the reserve of the full log, and the quorum may come
+ * to need a node whose log is too small for what it has missed. Then the operator lists the readers
+ * and trims, as `thole trim` does, and the cluster must accept records again.
  */
 #include "tests/sim/sim.h"
 
@@ -135,12 +136,40 @@ static void rescue(struct sim *sim)
     }
 }
 
+/* `number` SIM_NODES_MAX: all nodes run. */
+static void keep_down(struct sim *sim, uint32_t number)
+{
+    sim->kept_down = number < SIM_NODES_MAX ? 1ull << number : 0;
+    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+        if ((sim->kept_down >> i & 1) != 0 && sim->nodes[i].state == SIM_UP) {
+            node_crash(sim, i, 0);
+        }
+        node_restart(sim, i);
+    }
+}
+
+/* Of three nodes, half of the time the one with the smallest log; else SIM_NODES_MAX. */
+static uint32_t choose_absent(struct sim *sim)
+{
+    uint32_t smallest = 0;
+    if (sim->swarm.node_count != 3 || prng_below(&sim->random_mode, 2) == 0) {
+        return SIM_NODES_MAX;
+    }
+    for (uint32_t i = 1; i < sim->swarm.node_count; i++) {
+        smallest =
+            sim->nodes[i].disk.disk.bytes < sim->nodes[smallest].disk.disk.bytes ? i : smallest;
+    }
+    return smallest;
+}
+
 static void play(struct sim *sim)
 {
     trimmed_offset = 0;
     upgrade_from(sim, 0); /* A node that starts late makes a cluster begin at the first level. */
     suffer_faults(sim);
     chaos_heal(sim);
+    uint32_t absent = upgrade_is_done(sim) ? choose_absent(sim) : SIM_NODES_MAX;
+    keep_down(sim, absent);
     if (upgrade_is_done(sim) && fill(sim)) {
         for (uint32_t i = 0; i < sim->swarm.client_count; i++) {
             program_set_goals(sim, &sim->programs[i]); /* The writers meet the full log. */
@@ -151,8 +180,10 @@ static void play(struct sim *sim)
             send_to_all(sim, (struct wire_frame){.header = {.kind = WIRE_TRANSFER}});
             run_for(sim, sim->swarm.election_max_ns / 2);
         }
+        keep_down(sim, absent < SIM_NODES_MAX ? (absent + 1) % 3 : absent);
         rescue(sim);
     }
+    keep_down(sim, SIM_NODES_MAX);
     sim_prove_liveness(sim);
 }
 

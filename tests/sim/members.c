@@ -284,13 +284,37 @@ static void tend(struct sim *sim, uint32_t number)
     }
 }
 
-static void operate(struct sim *sim)
+static raft_set find_leaders(const struct sim *sim)
 {
     raft_set leaders = 0;
     for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
         bool leads = sim->nodes[i].state == SIM_UP && sim->nodes[i].leads;
         leaders |= leads ? set_of((uint8_t)(i + 1)) : 0;
     }
+    return leaders;
+}
+
+void members_readmit(struct sim *sim, uint32_t number)
+{
+    raft_set leaders = find_leaders(sim);
+    if (leaders == 0) {
+        return;
+    }
+    uint32_t leader = draw_id(sim, leaders) - 1u;
+    const struct raft_configuration *members = &sim->nodes[leader].configuration;
+    struct raft_change change = {RAFT_REMOVE, (uint8_t)(number + 1)};
+    if (!set_has(configuration_members(members), change.node)) {
+        start(sim, number);
+        change = (struct raft_change){RAFT_ADD, change.node, .store = sim->nodes[number].store};
+    } else if (members_has(sim, members, number)) {
+        change.kind = RAFT_PROMOTE;
+    }
+    request(sim, leader, change);
+}
+
+static void operate(struct sim *sim)
+{
+    raft_set leaders = find_leaders(sim);
     tend(sim, draw(sim, SIM_NODES_MAX));
     if (leaders == 0) {
         return;

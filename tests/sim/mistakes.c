@@ -40,6 +40,23 @@ static uint64_t draw(struct sim *sim, uint64_t count)
     return prng_below(&sim->random_mode, count);
 }
 
+/* ---- Damage. ---- */
+
+/* An early entry hides the most, among it the changes of members. */
+static void damage(struct sim *sim)
+{
+    uint32_t number = (uint32_t)draw(sim, SIM_NODES_MAX);
+    struct sim_node *node = &sim->nodes[number];
+    uint64_t skipped = draw(sim, 2) == 0 ? draw(sim, EARLY_ENTRIES) : prng_next(&sim->random_mode);
+    if (node->state != SIM_UP || !members_include(sim, number) || !members_can_lose(sim, number) ||
+        !rot_entry(sim, number, skipped)) {
+        return;
+    }
+    node->damaged = true;
+    node->discards = draw(sim, DISCARD_TURNS) == 0;
+    node_crash(sim, number, chaos_down_ns(sim));
+}
+
 /* ---- Stray nodes. ---- */
 
 static bool is_alone(const struct raft_configuration *members, uint32_t number)
@@ -62,6 +79,11 @@ static bool can_be_copied(const struct sim *sim, uint32_t number)
            node->disk.superblock.members.committed_index == node->configuration.index;
 }
 
+static bool can_copy_founder(const struct sim *sim, uint32_t number)
+{
+    return can_be_copied(sim, number) && is_alone(&sim->nodes[number].configuration, number);
+}
+
 static void take_copy(struct sim *sim)
 {
     struct sim_stray_node *stray = &sim->stray;
@@ -72,6 +94,9 @@ static void take_copy(struct sim *sim)
     if (set_count(voters) == 1 && draw(sim, 2) == 0) {
         kind = SIM_OLD_FOUNDER;
         number = set_first(voters) - 1u;
+    }
+    if (kind == SIM_NEW_LOG && draw(sim, 4) > 0) {
+        return; /* The other kinds are not always possible. */
     }
     if (kind == SIM_NEW_LOG) {
         stray_node_copy(sim, number, kind);
@@ -85,8 +110,7 @@ static void take_copy(struct sim *sim)
         stray_node_copy(sim, number, kind);
         sim->nodes[number].port++;
         members_lose(sim, number);
-    } else if (kind == SIM_OLD_FOUNDER && can_be_copied(sim, number) &&
-               is_alone(&sim->nodes[number].configuration, number)) {
+    } else if (kind == SIM_OLD_FOUNDER && can_copy_founder(sim, number)) {
         stray_node_copy(sim, number, kind);
     } else if (kind == SIM_TEST_BED && can_be_copied(sim, number)) {
         stray_node_copy(sim, number, kind);
@@ -157,39 +181,30 @@ static void start_stray(struct sim *sim)
 
 static void tend_stray(struct sim *sim)
 {
-    switch (sim->stray.state) {
-    case SIM_NO_STRAY:
+    struct sim_stray_node *stray = &sim->stray;
+    if (stray->state == SIM_NO_STRAY) {
         take_copy(sim);
         stray_until_ns = sim->now_ns + 2 * STRAY_ELECTIONS * sim->swarm.election_max_ns;
         return;
-    case SIM_STRAY_OFF:
-        if (may_start(sim) && draw(sim, 4) == 0) {
-            start_stray(sim);
-        }
-        break;
-    case SIM_STRAY_RUNS:
-        break;
+    }
+    bool is_off = stray->state == SIM_STRAY_OFF;
+    if (stray->kind == SIM_OLD_MACHINE) {
+        members_readmit(sim, stray->number);
+    }
+    if (is_off && may_start(sim) && draw(sim, 4) == 0) {
+        start_stray(sim);
+    } else if (is_off && stray->kind == SIM_OLD_FOUNDER && can_copy_founder(sim, stray->number) &&
+               stray->configuration.learners == 0) {
+        stray_node_copy(sim, stray->number, SIM_OLD_FOUNDER); /* It may have learners by now. */
+    } else if (!is_off && stray->kind == SIM_NEW_LOG && stray->next_sequence > EARLY_ENTRIES &&
+               stray->listed_ports[SIM_NODES_MAX - 1] == 0) {
+        stray_node_correct_file(sim); /* Now it answers requests for repairs. */
+    } else if (!is_off && stray->kind == SIM_NEW_LOG && stray->has_led && draw(sim, 4) == 0) {
+        damage(sim);
     }
     if (sim->now_ns >= stray_until_ns) {
         stray_node_stop(sim);
     }
-}
-
-/* ---- Damage. ---- */
-
-/* An early entry hides the most, among it the changes of members. */
-static void damage(struct sim *sim)
-{
-    uint32_t number = (uint32_t)draw(sim, SIM_NODES_MAX);
-    struct sim_node *node = &sim->nodes[number];
-    uint64_t skipped = draw(sim, 2) == 0 ? draw(sim, EARLY_ENTRIES) : prng_next(&sim->random_mode);
-    if (node->state != SIM_UP || !members_include(sim, number) || !members_can_lose(sim, number) ||
-        !rot_entry(sim, number, skipped)) {
-        return;
-    }
-    node->damaged = true;
-    node->discards = draw(sim, DISCARD_TURNS) == 0;
-    node_crash(sim, number, chaos_down_ns(sim));
 }
 
 /* ---- The run. ---- */

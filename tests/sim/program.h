@@ -59,6 +59,7 @@ struct sim_fetching {
 struct sim_locking {
     bool is_used;
     uint64_t lease_ns;
+    uint32_t turns; /* It holds the lock for about so many. */
     struct lock lock;
 };
 

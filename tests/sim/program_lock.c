@@ -6,9 +6,10 @@
  */
 #include "tests/sim/sim.h"
 
-#define LEASE_MIN_NS  100000000u
-#define LEASE_TIMES   8u  /* The longest lease is so many times the shortest. */
-#define RELEASE_TURNS 20u /* A holder releases the lock in one of so many turns. */
+#define SHORT_LEASE_NS 100000000u
+#define LONG_LEASE_NS  1200000000u /* Its holder renews less often than a short one lasts. */
+#define SHORT_TURNS    20u         /* A holder releases the lock in one of so many turns. */
+#define LONG_TURNS     1000u
 
 void locking_start(struct sim *sim, struct sim_program *program)
 {
@@ -16,7 +17,10 @@ void locking_start(struct sim *sim, struct sim_program *program)
     struct prng *prng = &sim->random_client;
     *locking = (struct sim_locking){.is_used = sim_happens(prng, sim->swarm.lock_ppm)};
     if (locking->is_used) {
-        locking->lease_ns = prng_between(prng, LEASE_MIN_NS, (uint64_t)LEASE_TIMES * LEASE_MIN_NS);
+        locking->lease_ns = prng_below(prng, 2) == 0
+                                ? SHORT_LEASE_NS
+                                : prng_between(prng, SHORT_LEASE_NS, LONG_LEASE_NS);
+        locking->turns = prng_below(prng, 2) == 0 ? SHORT_TURNS : LONG_TURNS;
     }
 }
 
@@ -61,7 +65,8 @@ bool locking_allows_append(struct sim *sim, struct sim_program *program)
     bool is_flushed = writer_pending(program->writing.writer) == 0;
     bool is_held = lock_check(lock, sim->now_ns) > 0;
     bool wants = !sim->calm || program->writing.goal != SIM_NEVER;
-    bool is_done = !wants || (!sim->calm && prng_below(&sim->random_client, RELEASE_TURNS) == 0);
+    bool is_done =
+        !wants || (!sim->calm && prng_below(&sim->random_client, program->locking.turns) == 0);
     if (is_flushed && is_done && (lock->state == LOCK_WAITING ? !wants : lock->owner != 0)) {
         release(sim, program);
         return false;

@@ -127,6 +127,19 @@ void stray_node_start(struct sim *sim, uint64_t isolated_ns)
     }
 }
 
+void stray_node_correct_file(struct sim *sim)
+{
+    struct sim_stray_node *stray = &sim->stray;
+    link_drop(sim, &stray->nic);
+    for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
+        stray->listed_ports[i] = i == stray->number ? stray->listed_ports[i] : sim->nodes[i].port;
+    }
+    stray->state = SIM_STRAY_OFF;
+    stray->disk.disk.in_flight = 0;
+    stray->disk.done_count = 0;
+    stray_node_start(sim, 0);
+}
+
 void stray_node_stop(struct sim *sim)
 {
     struct sim_stray_node *stray = &sim->stray;
