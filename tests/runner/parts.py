@@ -69,8 +69,8 @@ PARTS = {
         {GCC: ["unit"], CLANG: ["unit", "compilers"]}),
     "analyzer": Part(11, "clang's static analyzer in its deep mode", {CLANG: ["analyzer"]}),
     "sim": Part(10, "5,000 seeds of the simulator, every corruption, and crash histories"),
-    "modes": Part(7, "thousands of seeds with changes of members, old disks and snapshots"),
-    "mutants": Part(7, "planted bugs that the simulator and the power cuts must find"),
+    "modes": Part(9, "thousands of seeds with changes of members, mistakes and snapshots"),
+    "mutants": Part(10, "planted bugs that the simulator and the power cuts must find"),
     "packages": Part(6, "the Debian packages in a clean Debian; needs root"),
     "vm": Part(6, "clusters in QEMU guests that lose power"),
 }
