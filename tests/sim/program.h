@@ -75,7 +75,7 @@ struct sim_knowledge {
     uint64_t member_heard_ns; /* When a member last named its log, or the client started. */
     uint64_t asked_ns;
     uint32_t silent_rounds; /* How often it has asked since. */
-    bool has_heard_member;
+    uint64_t heard_members; /* Bit = number. */
     uint64_t
         knows_later_voters; /* Nodes (bit = number) whose last report outdates the stray node. */
     bool has_stray_claim;   /* The last report under that node's id was its own. */

@@ -38,7 +38,9 @@ note_member(struct sim *sim, struct sim_program *program, const struct wire_fram
         frame->header.from_store == sim->nodes[number].store && number != sim->stray.number) {
         knowledge->member_heard_ns = sim->now_ns;
         knowledge->silent_rounds = 0;
-        knowledge->has_heard_member = true;
+        knowledge->heard_members |= 1ull << number;
+    } else if (reply->count == 0 || reply->empty) {
+        knowledge->heard_members &= ~(1ull << number); /* It has lost its log since. */
     }
     if (number == sim->stray.number) {
         knowledge->has_stray_claim = false;
@@ -116,7 +118,7 @@ static const char *find_objection(const struct sim *sim, const struct sim_progra
     if (!is_first && !is_majority) {
         return "that is no majority of its file";
     }
-    if (knowledge->has_heard_member && !has_waited) {
+    if (knowledge->heard_members != 0 && !has_waited) {
         return "a member answers";
     }
     bool waits = (knowledge->listed & ~knowledge->answered) != 0 && !has_waited;
