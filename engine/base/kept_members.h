@@ -24,7 +24,7 @@ struct kept_members {
     uint64_t is_superseded;    /* 1: the node was the only voter, and has seen later voters. */
     uint64_t alone_index;      /* Of the one that made the node the only voter; 0: it is not. */
     uint64_t highest_index;    /* Of all configurations that this log has had, ... */
-    uint64_t all_members;      /* ... and the members of all of them. */
+    uint64_t all_voters;       /* ... and the voters of all of them. */
     struct kept_member members[NODES_MAX];
 };
 _Static_assert(sizeof(struct kept_members) == 328, "no padding");

@@ -360,6 +360,8 @@ enum log_standing log_identity_check(struct log_identity *identity, struct log_s
 {
     struct log_claim *claim = &identity->claims[sender.node];
     if (UNLIKELY(claim->store != sender.store || claim->incarnation != sender.incarnation)) {
+        /* Until it answers again, a new client must not choose without it. */
+        identity->waited_ns = identity->number == 0 && claim->has_log ? 0 : identity->waited_ns;
         *claim = (struct log_claim){0};
         identity->own &= ~set_of(sender.node);
         identity->current &= ~set_of(sender.node);

@@ -211,6 +211,10 @@ int replica_log_open(struct replica *r, enum wal_accept accept, struct fault *fa
     if (!members_have_addresses(r, fault)) {
         return -EINVAL;
     }
+    /* No later entry says that the last configuration is committed, but the superblock may. */
+    if (replicated_configuration(&r->replicated)->core.index == r->kept.committed_index) {
+        replica_apply(r, r->kept.committed_index);
+    }
     start_core(r, r->context.now_ns);
     replica_identify(r, wal_store_id(r->wal), wal_incarnation(r->wal));
     r->expected_ns = r->context.now_ns;

@@ -62,16 +62,20 @@ bool replica_leads_alone(const struct replica *r)
            r->fitness != FITNESS_LACKS_SESSIONS && r->fitness != FITNESS_TOO_SMALL;
 }
 
-/* The old disk may have appended configurations of its own, so a claim with other voters need not
- * have a higher index. An uncommitted configuration may be one that this log has lost or truncated,
- * unless it has a voter that was never a member here. */
+/* An old disk may have appended configurations of its own. So a claim with other voters need not
+ * have a higher index than this log's last one. For the same reason the claim of a former voter
+ * that is alone proves nothing. */
 static bool is_superseded_by(const struct replica *r, const struct log_claim *claim)
 {
     const struct kept_members *kept = &r->kept;
-    bool has_other_voters = claim->voters != set_of(r->config.self);
-    return claim->log_id == kept->log_id && kept->alone_index != 0 &&
-           claim->index > (has_other_voters ? kept->alone_index : kept->highest_index) &&
-           (claim->committed || (claim->voters & ~kept->all_members) != 0);
+    if (claim->log_id != kept->log_id || !claim->committed || kept->alone_index == 0) {
+        return false;
+    }
+    if (claim->voters == set_of(r->config.self)) {
+        return claim->index > kept->highest_index;
+    }
+    bool is_former = set_count(claim->voters) == 1 && (claim->voters & kept->all_voters) != 0;
+    return claim->index > kept->alone_index && !is_former;
 }
 
 void replica_check_superseded(struct replica *r, const struct log_claim *claim)
@@ -96,7 +100,7 @@ static void keep_history(struct replica *r)
     const struct raft_configuration *last = &replicated_configuration(&r->replicated)->core;
     struct kept_members *kept = &r->kept;
     kept->highest_index = last->index > kept->highest_index ? last->index : kept->highest_index;
-    kept->all_members |= configuration_members(last);
+    kept->all_voters |= all_voters(last);
     if (kept->committed_voters != set_of(r->config.self) && kept->committed_voters != 0) {
         kept->alone_index = 0;
     }

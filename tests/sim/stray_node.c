@@ -10,6 +10,7 @@
 
 #include <string.h>
 
+#define SIGNS_MAX    3u /* A node drops the reply to a question that was long on its way. */
 #define AGAIN_NS     5000u
 #define RECORD_POLLS 8u   /* A leader gets a record in one of so many polls ... */
 #define RECORDS_MAX  200u /* ... until it has so many. */
@@ -111,7 +112,7 @@ void stray_node_start(struct sim *sim, uint64_t isolated_ns)
     stray->isolated_until_ns = sim->now_ns + isolated_ns;
     stray->next_sequence = 0;
     stray->has_led = false;
-    stray->has_sign = false;
+    stray->signs = 0;
     sim_memory_clear(stray->memory, stray->mem.used_bytes);
     mem_init(&stray->mem, stray->memory, SIM_MEMORY_BYTES);
     link_open(sim, &stray->nic, stray->number, sim->swarm.frame_bytes[stray->number]);
@@ -124,6 +125,7 @@ void stray_node_start(struct sim *sim, uint64_t isolated_ns)
     }
     for (uint32_t i = 0; i < sim->swarm.client_count; i++) {
         sim->programs[i].knowledge.has_stray_claim = false;
+        sim->programs[i].knowledge.knows_later_voters = 0;
     }
 }
 
@@ -181,15 +183,15 @@ void stray_node_poll(struct sim *sim)
 {
     struct sim_stray_node *stray = &sim->stray;
     struct replica_status status;
-    bool had_sign = stray->has_sign;
+    uint32_t signs = stray->signs;
     uint32_t work = replica_poll(stray->replica, sim->now_ns);
     replica_status(stray->replica, &status);
-    if (had_sign && status.role == RAFT_LEADER) {
+    if (signs >= SIGNS_MAX && status.role == RAFT_LEADER) {
         sim_violation(sim, "the old disk of node %u leads although it knows of later voters",
                       stray->number + 1);
     }
     sim->totals->covers.strays_led += status.role == RAFT_LEADER && !stray->has_led;
-    sim->totals->covers.strays_superseded += status.is_superseded && stray->has_sign && !had_sign;
+    sim->totals->covers.strays_superseded += status.is_superseded && signs == 0 && stray->signs > 0;
     uint64_t own_index = raft_configuration(replica_raft(stray->replica))->index;
     stray->highest_index = own_index > stray->highest_index ? own_index : stray->highest_index;
     stray->has_led = stray->has_led || status.role == RAFT_LEADER;
@@ -220,7 +222,10 @@ void stray_node_received(struct sim *sim, const struct sim_frame *frame)
         link_decode_reply(frame, status.incarnation, &decoded) &&
         decoded.header.kind == WIRE_MEMBERS_REPLY &&
         sim->now_ns - frame->sent_ns < sim->swarm.election_min_ns / 4) {
-        sim->stray.has_sign |= stray_node_is_outdated_by(sim, &decoded.members_reply);
+        const struct wire_members_reply *reply = &decoded.members_reply;
+        bool is_ambiguous = set_count(reply->voters | reply->outgoing) == 1 &&
+                            reply->voters != sim->stray.configuration.voters;
+        sim->stray.signs += stray_node_is_outdated_by(sim, reply) && !is_ambiguous;
     }
 }
 

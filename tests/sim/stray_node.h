@@ -45,7 +45,7 @@ struct sim_stray_node {
     /* In this seed an old founder has replicated to a former learner. That has the member's store
      * id, so the receiver can only count a protocol violation. */
     bool has_contradicted;
-    bool has_sign; /* It was given a report of a later configuration. */
+    uint32_t signs; /* Reports of a later configuration that it was given. */
 };
 
 #endif
