@@ -193,6 +193,9 @@ void stray_node_poll(struct sim *sim)
     sim->totals->covers.strays_led += status.role == RAFT_LEADER && !stray->has_led;
     sim->totals->covers.strays_superseded += status.is_superseded && signs == 0 && stray->signs > 0;
     uint64_t own_index = raft_configuration(replica_raft(stray->replica))->index;
+    for (uint32_t i = 0; i < sim->swarm.client_count && own_index > stray->highest_index; i++) {
+        sim->programs[i].knowledge.knows_later_voters = 0; /* Those may not be later any more. */
+    }
     stray->highest_index = own_index > stray->highest_index ? own_index : stray->highest_index;
     stray->has_led = stray->has_led || status.role == RAFT_LEADER;
     if (status.accepts_proposals && stray->next_sequence < RECORDS_MAX &&
