@@ -1,7 +1,7 @@
 /* lease_owner.h: lets the holder of a lock publish its lease, with nodes of any version.
  *
- * The cluster stores the owner of a session's epoch. It does not report it, but tells a client
- * whether it has named the right one (epoch_swap.h). So a holder renews its lease under an owner
+ * The cluster stores the owner of a session's epoch. It never reveals it, but confirms to a
+ * client whether that has named the right one (epoch_swap.h). So a holder renews under an owner
  * that follows from both epochs and the class of the lease, and a contender tries the classes.
  * Clients of different versions share a lock, so the classes and the formula must not change.
  */
