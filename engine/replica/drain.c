@@ -44,6 +44,10 @@ static void send_message(struct replica *r, const struct raft_message *message)
         send_ack(r, message);
         return;
     }
+    if (replica_awaits_report(r, message->to)) {
+        replica_discover(r, message->to, r->addresses[message->to].current);
+        return;
+    }
     static const uint8_t kinds[] = {
         [RAFT_PRE_VOTE] = WIRE_PRE_VOTE, [RAFT_PRE_VOTE_REPLY] = WIRE_PRE_VOTE_REPLY,
         [RAFT_VOTE] = WIRE_VOTE,         [RAFT_VOTE_REPLY] = WIRE_VOTE_REPLY,

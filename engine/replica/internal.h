@@ -89,6 +89,7 @@ struct discovery {
     uint64_t led_ns;           /* When this node last knew a leader, or started. */
     uint64_t round_ns;         /* When the next round of queries is due. */
     uint64_t alone_ns;         /* When the only voter asks the other nodes next. */
+    raft_set unanswered; /* Learners of the only voter that have not answered since it started. */
     uint64_t query_ns[NODE_ID_MAX + 1]; /* When an unknown sender may be queried again. */
 };
 
@@ -364,6 +365,8 @@ bool replica_has_lost_voters(const struct replica *r);
 void replica_check_superseded(struct replica *r, const struct log_claim *claim);
 bool replica_is_committed(const struct replica *r, const struct raft_configuration *configuration);
 bool replica_leads_alone(const struct replica *r);
+/* Whether the node is alone, and must not replicate to this learner before it has its report. */
+bool replica_awaits_report(const struct replica *r, uint8_t learner);
 /* Call this when the last configuration has changed, or may have been committed. */
 void replica_keep_members(struct replica *r);
 /* Whether the log that was just read may give up durable entries. 0, or -EINVAL with `fault` set.

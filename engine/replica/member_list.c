@@ -29,12 +29,14 @@ static struct member_list own_list(const struct replica *r)
     return (struct member_list){&own->core, own, own->log_id, replica_is_committed(r, &own->core)};
 }
 
-/* False: this node knows only the nodes of its file. */
+/* False: this node knows only the nodes of its file. A node that leads alone repeats no report,
+ * because clients would take an old disk for a current one. */
 static bool find_list(const struct replica *r, struct member_list *list)
 {
     const struct raft_report *report = replica_newer_report(r);
     bool has_entries = r->begun && r->log.last.index > 0;
-    if (report != NULL && (r->context.leader == RAFT_NO_NODE || !has_entries)) {
+    bool is_led = r->context.leader != RAFT_NO_NODE || (r->opened && replica_leads_alone(r));
+    if (report != NULL && (!is_led || !has_entries)) {
         *list = (struct member_list){&report->configuration, NULL, r->discovery.log_id,
                                      report->committed};
         return true;
@@ -131,19 +133,25 @@ static void send_list(struct replica *r,
     (void)outbox_flush(&r->outbox); /* The payload is on the stack. */
 }
 
-/* A member may run on an old disk, and only a committed configuration proves that to it. So while
- * the last one is not committed, it also gets the one before. */
-static void
-send_committed(struct replica *r, const struct wire_frame *frame, struct nic_address from)
+/* A member may run on an old disk, and only a committed configuration of this log proves that to
+ * it. So it also gets the newest such one, unless that is `list`. */
+static void send_committed(struct replica *r,
+                           const struct wire_frame *frame,
+                           struct nic_address from,
+                           const struct member_list *list)
 {
-    const struct configuration *before = replicated_configuration_before(&r->replicated);
-    for (uint32_t i = 0; before != NULL && before->log_id != 0 && i < before->core.member_count;
-         i++) {
-        const struct raft_member *member = &before->core.members[i];
+    const struct configuration *own = replicated_configuration(&r->replicated);
+    if (!replica_is_committed(r, &own->core)) {
+        own = replicated_configuration_before(&r->replicated);
+    }
+    if (own == NULL || own == list->own || own->log_id == 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < own->core.member_count; i++) {
+        const struct raft_member *member = &own->core.members[i];
         if (member->store == frame->header.from_store &&
             replica_is_address_of(r, member->id, from)) {
-            send_list(r, frame, from,
-                      &(struct member_list){&before->core, before, before->log_id, true});
+            send_list(r, frame, from, &(struct member_list){&own->core, own, own->log_id, true});
         }
     }
 }
@@ -162,9 +170,8 @@ void replica_answer_members(struct replica *r,
     }
     struct member_list list;
     bool has_list = r->kept.is_superseded == 0 && find_list(r, &list);
-    if (has_list && !list.committed && list.own != NULL &&
-        list.own == replicated_configuration(&r->replicated)) {
-        send_committed(r, frame, from);
+    if (has_list && r->begun) {
+        send_committed(r, frame, from, &list);
     }
     send_list(r, frame, from, has_list ? &list : NULL);
 }

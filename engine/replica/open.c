@@ -230,6 +230,7 @@ int replica_log_open(struct replica *r, enum wal_accept accept, struct fault *fa
     replica_peers_update(r); /* Before `opened`: these addresses are older than the file. */
     r->started_elsewhere = replica_file_differs(r, r->config.self);
     r->opened = true;
+    r->discovery.unanswered = replica_is_alone(r) ? raft_configuration(r->raft)->learners : 0;
     replica_peers_update(r);
     r->context.repairing = false;
     r->context.leader = raft_leader(r->raft);

@@ -62,6 +62,13 @@ bool replica_leads_alone(const struct replica *r)
            r->fitness != FITNESS_LACKS_SESSIONS && r->fitness != FITNESS_TOO_SMALL;
 }
 
+/* A learner may have followed later leaders. One of them may have used the term that an old disk
+ * uses now, and the learner could not distinguish their entries. */
+bool replica_awaits_report(const struct replica *r, uint8_t learner)
+{
+    return UNLIKELY(set_has(r->discovery.unanswered, learner)) && replica_is_alone(r);
+}
+
 /* An old disk may have appended configurations of its own. So a claim with other voters need not
  * have a higher index than this log's last one. For the same reason the claim of a former voter
  * that is alone proves nothing. */

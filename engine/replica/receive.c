@@ -161,7 +161,8 @@ receive_from_node(struct replica *r, const struct wire_frame *frame, struct nic_
         return;
     }
     /* If the sender is right, this node runs on an old disk, and its entries may differ. */
-    if (is_from_rival(frame->header.kind) && replica_leads_alone(r)) {
+    if ((is_from_rival(frame->header.kind) && replica_leads_alone(r)) ||
+        replica_awaits_report(r, frame->header.from)) {
         r->counters.frames_dropped++;
         replica_discover(r, frame->header.from, from);
         return;

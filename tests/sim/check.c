@@ -311,7 +311,7 @@ static void table_check(struct sim *sim, struct sim_node *node, bool always)
     }
     bool contradicted = raft_counters(raft)->protocol_violations != node->violations_excused ||
                         replica_counters(node->replica)->entries_unfit != 0;
-    if (contradicted && !sim->stray.has_contradicted) {
+    if (contradicted) {
         sim_violation(sim, "node %u counted a protocol violation by another node",
                       node->disk.node + 1);
     }

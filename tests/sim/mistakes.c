@@ -235,12 +235,6 @@ static void play(struct sim *sim)
                                    .transfer = {.to = (uint8_t)(stray->number + 1)}};
         scripted_send(sim, 0, sim->clients[0].plain, &frame, SIM_NODES_MAX);
     }
-    /* A node that an old founder has led follows no other one in that term, until it restarts. */
-    for (uint32_t i = 0; i < SIM_NODES_MAX && stray->has_contradicted; i++) {
-        if (sim->nodes[i].state == SIM_UP) {
-            node_crash(sim, i, sim->swarm.election_max_ns);
-        }
-    }
     members_settle(sim);
 }
 

@@ -236,8 +236,6 @@ void stray_node_check_frame(struct sim *sim, const struct sim_frame *frame)
 {
     struct sim_stray_node *stray = &sim->stray;
     uint8_t kind = link_frame_kind(frame);
-    stray->has_contradicted |=
-        frame->from_stray && stray->kind == SIM_OLD_FOUNDER && kind == WIRE_APPEND;
     if (frame->from_stray && stray->kind == SIM_OLD_FOUNDER && kind == WIRE_ACK) {
         sim_violation(sim, "the old disk of node %u was the only voter, and follows node %u",
                       stray->number + 1, frame->to + 1u);

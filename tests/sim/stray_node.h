@@ -42,9 +42,6 @@ struct sim_stray_node {
     uint64_t isolated_until_ns; /* Until then it exchanges no frames with nodes. */
     uint64_t next_sequence;     /* Of the records that its own clients append. */
     bool has_led;
-    /* In this seed an old founder has replicated to a former learner. That has the member's store
-     * id, so the receiver can only count a protocol violation. */
-    bool has_contradicted;
     uint32_t signs; /* Reports of a later configuration that it was given. */
 };
 
