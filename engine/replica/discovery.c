@@ -228,8 +228,8 @@ void replica_discovery_receive(struct replica *r,
     receive_report(r, reply);
     if (replica_knows(r, sender) && replica_is_address_of(r, sender.id, from)) {
         replica_peer_heard(r, sender.id, from);
-        if (r->kept.is_superseded == 0) {
-            r->discovery.unanswered &= ~set_of(sender.id);
-        }
+        const struct log_claim claim =
+            log_claim_of(log_sender_of(&reply->header), &reply->members_reply);
+        replica_note_learner(r, sender.id, &claim);
     }
 }

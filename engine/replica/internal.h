@@ -367,6 +367,7 @@ bool replica_is_committed(const struct replica *r, const struct raft_configurati
 bool replica_leads_alone(const struct replica *r);
 /* Whether the node is alone, and must not replicate to this learner before it has its report. */
 bool replica_awaits_report(const struct replica *r, uint8_t learner);
+void replica_note_learner(struct replica *r, uint8_t learner, const struct log_claim *claim);
 /* Call this when the last configuration has changed, or may have been committed. */
 void replica_keep_members(struct replica *r);
 /* Whether the log that was just read may give up durable entries. 0, or -EINVAL with `fault` set.

@@ -70,19 +70,21 @@ bool replica_awaits_report(const struct replica *r, uint8_t learner)
 }
 
 /* An old disk may have appended configurations of its own. So a claim with other voters need not
- * have a higher index than this log's last one. For the same reason the claim of a former voter
- * that is alone proves nothing. */
-static bool is_superseded_by(const struct replica *r, const struct log_claim *claim)
+ * have a higher index than this log's last one. */
+static bool is_later(const struct replica *r, const struct log_claim *claim)
 {
     const struct kept_members *kept = &r->kept;
-    if (claim->log_id != kept->log_id || !claim->committed || kept->alone_index == 0) {
-        return false;
-    }
-    if (claim->voters == set_of(r->config.self)) {
-        return claim->index > kept->highest_index;
-    }
-    bool is_former = set_count(claim->voters) == 1 && (claim->voters & kept->all_voters) != 0;
-    return claim->index > kept->alone_index && !is_former;
+    bool is_alone = claim->voters == set_of(r->config.self);
+    return claim->log_id == kept->log_id && kept->alone_index != 0 &&
+           claim->index > (is_alone ? kept->highest_index : kept->alone_index);
+}
+
+/* A former voter that is alone may itself run on an old disk, so its claim proves nothing. */
+static bool is_superseded_by(const struct replica *r, const struct log_claim *claim)
+{
+    bool is_former = set_count(claim->voters) == 1 && claim->voters != set_of(r->config.self) &&
+                     (claim->voters & r->kept.all_voters) != 0;
+    return is_later(r, claim) && claim->committed && !is_former;
 }
 
 void replica_check_superseded(struct replica *r, const struct log_claim *claim)
@@ -95,6 +97,15 @@ void replica_check_superseded(struct replica *r, const struct log_claim *claim)
         r->kept.is_superseded = 1;
         wal_set_members(r->wal, &r->kept);
         replica_short_polls_end(r);
+    }
+}
+
+/* A later configuration that stays uncommitted may be one that a crash has taken from this log. */
+void replica_note_learner(struct replica *r, uint8_t learner, const struct log_claim *claim)
+{
+    bool has_waited = r->context.now_ns - r->bootstrap.opened_ns >= IDENTITY_PATIENCE_NS;
+    if (!is_later(r, claim) || (!claim->committed && has_waited)) {
+        r->discovery.unanswered &= ~set_of(learner);
     }
 }
 
@@ -147,6 +158,18 @@ void replica_keep_members(struct replica *r)
 
 /* ---- A damaged log. ---- */
 
+/* A node that catches up passes configurations in which an earlier node with its id was alone. */
+static bool has_predecessor(const struct replica *r)
+{
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        const struct kept_member *member = &r->found.members.members[i];
+        if (member->id == r->config.self && member->store != 0) {
+            return member->store != r->found.store;
+        }
+    }
+    return false;
+}
+
 int replica_check_discard(const struct replica *r, struct fault *fault)
 {
     const struct kept_members *kept = &r->found.members;
@@ -159,7 +182,8 @@ int replica_check_discard(const struct replica *r, struct fault *fault)
             fault, FAULT_USAGE,
             "--discard-damaged is only for a cluster of one node, and the damage hides who the "
             "members are. No record would remain: restore a backup, or format the log");
-    } else if ((voters & ~set_of(r->config.self)) != 0 || kept->is_superseded != 0) {
+    } else if ((voters & ~set_of(r->config.self)) != 0 || kept->is_superseded != 0 ||
+               has_predecessor(r)) {
         fault_set(fault, FAULT_USAGE,
                   "--discard-damaged is only for a cluster of one node, and this log names other "
                   "voters. Start without it: the node gets the damaged entries from them. If they "

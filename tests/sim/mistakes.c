@@ -5,7 +5,7 @@
  * corrupt, and the operator may then try --discard-damaged.
  *
  * The operator avoids only what docs/GUARANTEES.md lists as beyond any program: it never returns a
- * quorum to old disks.
+ * quorum to old disks, and runs no test bed with the copy of an only voter.
  */
 #include "tests/sim/sim.h"
 
@@ -112,7 +112,8 @@ static void take_copy(struct sim *sim)
         members_lose(sim, number);
     } else if (kind == SIM_OLD_FOUNDER && can_copy_founder(sim, number)) {
         stray_node_copy(sim, number, kind);
-    } else if (kind == SIM_TEST_BED && can_be_copied(sim, number)) {
+    } else if (kind == SIM_TEST_BED && can_be_copied(sim, number) &&
+               !is_alone(&sim->nodes[number].configuration, number)) {
         stray_node_copy(sim, number, kind);
         for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
             stray->listed_ports[i] = stray->listed_ports[i] != 0 ? SIM_TEST_BED_PORT : 0;
