@@ -33,25 +33,13 @@ struct nic_frame {
     void *owner; /* The implementation's buffer. */
 };
 
-/* Permission to read a body after tx_burst() returns. `pages` has one counter for each page of
- * memory in which the body lies. A port that reads the body later increments all of them within
- * tx_burst() and decrements them when it has finished; until they are zero, their owner does not
- * write to these pages. The counters must outlive the port. If `pages` is NULL, the port copies the
- * body; it may always do so. */
-struct nic_pin {
-    uint16_t *pages;
-    uint32_t page_count;
-};
-
-/* A frame to send: `head`, followed by `body`. The port copies both before tx_burst() returns,
- * except for a pinned body. */
+/* A frame to send: `head`, followed by `body`. The port copies both before tx_burst() returns. */
 struct nic_send {
     struct nic_address to;
     const uint8_t *head;
     const uint8_t *body; /* NULL when body_bytes is 0. */
     uint32_t head_bytes;
     uint32_t body_bytes;
-    struct nic_pin pin;
     bool is_repeat; /* A retransmission after a suspected loss. It goes alone. */
     /* Never join it with other frames: it tests the path, or no repeat would reveal its loss. */
     bool goes_alone;
@@ -69,6 +57,7 @@ struct nic_accept {
     } words[NIC_ACCEPT_WORDS];
 };
 
+/* tx_external is always 0. It stays for programs that read it. */
 /* clang-format off */
 #define NIC_COUNTERS(X) \
     X(rx_frames) X(rx_bytes) X(tx_frames) X(tx_bytes) X(tx_dropped) X(rx_not_ipv4) X(rx_not_udp) \
@@ -139,23 +128,6 @@ static inline int nic_wait_fd(const struct nic *nic)
 static inline void nic_close(struct nic *nic)
 {
     nic->ops->close(nic);
-}
-
-/* For ports: begin and end to read a pinned body. */
-static inline void nic_pin_raise(const struct nic_pin *pin)
-{
-    for (uint32_t i = 0; i < pin->page_count; i++) {
-        ASSERT(pin->pages[i] < UINT16_MAX);
-        pin->pages[i]++;
-    }
-}
-
-static inline void nic_pin_lower(const struct nic_pin *pin)
-{
-    for (uint32_t i = 0; i < pin->page_count; i++) {
-        ASSERT(pin->pages[i] > 0);
-        pin->pages[i]--;
-    }
 }
 
 static inline bool nic_accepts(const struct nic_accept *accept, const uint8_t *data, uint32_t bytes)

@@ -4,9 +4,6 @@
  * a burst on queue j goes to port j. A ring has many producers, because any thread may send to port
  * i, and one consumer, the thread of port i. Buffers come from the sender's pool, and the
  * receiver's thread returns them to it.
- *
- * The port always copies bodies. The receiver reads the sender's buffer, which must be in one
- * piece, and a pin would end on the receiver's thread.
  */
 #define _GNU_SOURCE /* DPDK's headers need it. */
 #include "net/nic_dpdk.h"

@@ -7,7 +7,6 @@
 #define _GNU_SOURCE /* DPDK's headers need it. */
 #include "net/filter.h"
 #include "net/nic_dpdk_capture.h"
-#include "net/nic_dpdk_chain.h"
 #include "net/nic_dpdk_eal.h"
 #include "net/nic_dpdk_port_data.h"
 
@@ -24,8 +23,7 @@
 #define POOL_CACHE         256u
 #define POOL_OBJECT_EXTRA  128u /* Pool header and padding. */
 #define POOL_OVERHEAD      (4u << 20)
-#define CHAINS_BYTES       (4u << 20) /* An upper bound for the chained buffers. */
-#define XDP_HEADROOM       256u       /* The kernel reserves it before each packet. */
+#define XDP_HEADROOM       256u /* The kernel reserves it before each packet. */
 #define XDP_OBJECT_MAX     4096u
 #define XDP_ROOM_MAX       3840u      /* With more, the padded object would exceed a page. */
 #define DATA_ROOM_MIN      2176u      /* Drivers of cards expect this much. */
@@ -235,14 +233,6 @@ static struct rte_mempool *pool_open(const struct plan *plan)
     return pool;
 }
 
-static uint64_t chains_bytes(const struct nic_port *port)
-{
-    const struct rte_mempool *pool = port->chain_pool;
-    return pool == NULL
-               ? 0
-               : (uint64_t)pool->size * (pool->header_size + pool->elt_size + pool->trailer_size);
-}
-
 static int queues_start(struct nic_port *port, const struct plan *plan)
 {
     struct rte_eth_dev_info info;
@@ -261,8 +251,6 @@ static int queues_start(struct nic_port *port, const struct plan *plan)
         return -EMSGSIZE;
     }
     plain.rxmode.mtu = sets_mtu ? plan->mtu : 0;
-    bool chains = nic_port_chains_choose(port, &info, &plan->config->region);
-    plain.txmode.offloads = chains ? RTE_ETH_TX_OFFLOAD_MULTI_SEGS : 0;
     uint16_t rx_descriptors = PORT_DESCRIPTORS;
     uint16_t tx_descriptors = PORT_DESCRIPTORS;
     result = rte_eth_dev_configure(port->port_id, 1, 1, &plain);
@@ -287,9 +275,6 @@ static int queues_start(struct nic_port *port, const struct plan *plan)
         /* Otherwise many cards drop packets with the tag of a VLAN that they do not know. A driver
          * that cannot do it has no such filter. */
         (void)rte_eth_promiscuous_enable(port->port_id);
-    }
-    if (result == 0 && chains) {
-        nic_port_chains_open(port, plan->number);
     }
     return result;
 }
@@ -398,7 +383,6 @@ void nic_port_free(struct nic_port *port)
     }
     if (port->has_device) {
         (void)rte_eth_dev_close(port->port_id);
-        nic_port_chains_close(port);
         if (port->kind != NIC_PCI) {
             (void)rte_vdev_uninit(port->name);
         }
@@ -464,7 +448,7 @@ static void port_init(struct nic_port *port, const struct plan *plan)
     port->link_up = true;
     memcpy(port->facts.mac, self.mac.bytes, MAC_BYTES);
     port->facts.mtu = plan->mtu;
-    port->facts.memory_bytes = pool_bytes(plan) + chains_bytes(port);
+    port->facts.memory_bytes = pool_bytes(plan);
 }
 
 int nic_dpdk_port_open(struct nic **out, const struct nic_port_config *config, struct fault *fault)
@@ -480,7 +464,7 @@ int nic_dpdk_port_open(struct nic **out, const struct nic_port_config *config, s
     struct eal_arguments arguments = {.count = config->eal_argc, .values = config->eal_argv};
     uint32_t port_count = config->port_count == 0 ? 1 : config->port_count;
     struct eal_needs needs = {
-        .memory_bytes = port_count * (pool_bytes(&plan) + CHAINS_BYTES + POOL_OVERHEAD),
+        .memory_bytes = port_count * (pool_bytes(&plan) + POOL_OVERHEAD),
         .huge_pages = true,
         .pci = config->spec->kind == NIC_PCI ? config->spec->device : NULL,
     };

@@ -1,13 +1,10 @@
 /* nic_dpdk_port.c: sending and receiving through an open Ethernet port. See nic_dpdk_port.h.
  *
  * All traffic uses queue 0. A reply to ARP or ping goes out in the buffer of its request. A frame
- * is copied into one buffer of the port's pool, or sent as a chain if its body is large and pinned
- * and the driver supports that: one buffer has the headers, another one refers to the body. The pin
- * ends when the driver frees the chain.
+ * is copied into one buffer of the port's pool.
  */
 #define _GNU_SOURCE /* DPDK's headers need it; CLOCK_MONOTONIC_COARSE. */
 #include "net/nic_dpdk_capture.h"
-#include "net/nic_dpdk_chain.h"
 #include "net/nic_dpdk_port_data.h"
 
 #include <time.h>
@@ -208,9 +205,6 @@ static uint32_t port_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_
     if (UNLIKELY(port->now_ns - port->link_checked_ns >= PORT_CHECK_NS)) {
         port_check(port);
     }
-    if (UNLIKELY(port->pinned_count > 0)) {
-        nic_port_chains_cleanup(port);
-    }
     uint32_t count = 0;
     uint32_t wanted = frames_max;
     uint32_t received = wanted;
@@ -283,8 +277,7 @@ copy_build(struct nic_port *port, const struct nic_send *send, const struct head
     return buffer;
 }
 
-/* Build the packets of a frame: one buffer or a chain of two. NULL: the frame is dropped and
- * counted. */
+/* NULL: the frame is dropped and counted. */
 static struct rte_mbuf *frame_build(struct nic_port *port, const struct nic_send *send)
 {
     uint32_t payload_bytes = send->head_bytes + send->body_bytes;
@@ -299,10 +292,7 @@ static struct rte_mbuf *frame_build(struct nic_port *port, const struct nic_send
     if (UNLIKELY(!known)) {
         return NULL;
     }
-    bool in_place = port->chain_pool != NULL && send->pin.pages != NULL &&
-                    send->body_bytes >= PORT_EXTERNAL_BYTES;
-    struct rte_mbuf *chain = in_place ? nic_port_chain_build(port, send, &to) : NULL;
-    return chain != NULL ? chain : copy_build(port, send, &to);
+    return copy_build(port, send, &to);
 }
 
 static uint32_t port_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count)
@@ -312,12 +302,10 @@ static uint32_t port_tx_burst(struct nic *nic, const struct nic_send *sends, uin
     struct rte_mbuf *buffers[TX_BURST_MAX];
     uint32_t frame_bytes[TX_BURST_MAX]; /* The burst gives the buffers away. */
     uint32_t made = 0;
-    uint32_t chained = 0; /* Bit N is set if frame N is a chain. */
     for (uint32_t i = 0; i < count; i++) {
         struct rte_mbuf *buffer = frame_build(port, &sends[i]);
         if (buffer != NULL) {
             frame_bytes[made] = buffer->pkt_len - HEADERS_BYTES;
-            chained |= (buffer->nb_segs > 1 ? 1u : 0u) << made;
             buffers[made++] = buffer;
         }
     }
@@ -325,10 +313,9 @@ static uint32_t port_tx_burst(struct nic *nic, const struct nic_send *sends, uin
     ASSERT(sent <= made);
     for (uint32_t i = 0; i < sent; i++) {
         nic->counters.tx_bytes += frame_bytes[i];
-        nic->counters.tx_external += chained >> i & 1u;
-        nic->counters.tx_copied += ~chained >> i & 1u;
     }
     nic->counters.tx_frames += sent;
+    nic->counters.tx_copied += sent;
     nic->counters.tx_dropped += count - sent;
     return sent;
 }
@@ -344,7 +331,7 @@ static void port_close(struct nic *nic)
     ASSERT(port->open);
     ASSERT(port->held_count == 0);
     port->open = false;
-    nic_port_free(port); /* This ends every pin, because the driver frees its buffers. */
+    nic_port_free(port);
 }
 
 const struct nic_ops nic_port_ops = {

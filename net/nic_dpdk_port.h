@@ -1,9 +1,8 @@
 /* nic_dpdk_port.h: a port over one Ethernet device of DPDK: af_packet, af_xdp, tap, a card, or any
  * other driver.
  *
- * The port uses one receive and one transmit queue, and needs no offload. It sends large pinned
- * bodies from where they lie, behind a buffer with the headers, if the driver supports chained
- * buffers and can read memory that is not DPDK's. It copies all other frames into single buffers.
+ * The port uses one receive and one transmit queue, and needs no offload. It copies each frame
+ * into a buffer of its own.
  * The port itself replies to ARP and ping for the node's address (net/endpoint.h), so the kernel
  * must not have that address.
  *
@@ -17,12 +16,6 @@
 #include "net/nic.h"
 #include "net/spec.h"
 
-/* The memory, in whole pages, that holds every pinned body. */
-struct nic_port_region {
-    void *base;
-    uint64_t bytes;
-};
-
 struct nic_port_config {
     const struct nic_spec *spec; /* Any kind except NIC_RING and NIC_UDP. */
     struct nic_address self;
@@ -31,7 +24,6 @@ struct nic_port_config {
     uint64_t fresh_ns;        /* As in endpoint_init(). */
     uint32_t buffers;         /* In the port's pool. 0: as many as the queues need. */
     uint32_t port_count; /* Which this process opens in all; 0: one. EAL reserves memory for all. */
-    struct nic_port_region region;      /* A card needs access to it. */
     const struct capture_file *capture; /* Memory is reserved for it, too; or NULL. */
     uint32_t eal_argc;                  /* The arguments after `--`, for EAL. */
     char *const *eal_argv;
@@ -42,8 +34,6 @@ struct nic_port_facts {
     char driver[32];
     uint8_t mac[6];
     uint32_t mtu;
-    bool chains;           /* The driver supports chained buffers. */
-    const char *fan_out;   /* "external", or "copy" and the reason. */
     uint64_t memory_bytes; /* For buffers, from EAL. */
 };
 

@@ -138,10 +138,6 @@
 #define LOG_RESERVE_BYTES      (4u * ENTRY_BYTES_MAX)
 #define LOG_TRIM_RESERVE_BYTES ENTRY_BYTES_MAX
 
-/* Ports copy frames instead of sending from the log for so long after the log needed a slot that a
- * port was still reading. */
-#define LOG_PIN_PAUSE_NS 10000000u
-
 /* ---- The log on disk ---- */
 
 #define SEGMENT_BYTES_MIN     (256u * 1024u)
@@ -202,14 +198,6 @@
 #define PORT_MTU_DEFAULT 1500u
 #define PORT_MTU_MAX     9000u
 #define PORT_CHECK_NS    100000000u /* Between two checks of a port's link. */
-
-/* A port sends a body of this size or more from where it lies, if it can, and copies a smaller one.
- * Measured cost of a frame, copied and sent in place: 36 and 48 ns at 512 bytes, 49 and 49 ns at
- * 1280, 99 and 49 ns at 3200. */
-#define PORT_EXTERNAL_BYTES 1280u
-#define PORT_HEAD_BYTES_MAX 256u  /* Of the frame before such a body. */
-#define PORT_CHAINS         255u  /* Buffers for such frames if the driver reads them at once. */
-#define PORT_CHAINS_CARD    4095u /* The same if a card reads them later. */
 
 /* At start a port sends ARP probes for its own address, and waits for a conflict after each one. */
 #define PORT_PROBES   2u

@@ -5,9 +5,8 @@
  * disk are adjacent in memory too, except at the ring's end, and one write can cover several.
  *
  * Invariant: the memory of an entry is reused only after the entry is durable on this node, or
- * truncated, and never while a port still reads it: each page of the ring has a count of its
- * readers. All writers get their memory from log_reserve(). For older entries a sparse index of the
- * disk has the first entry that begins in each stride.
+ * truncated. All writers get their memory from log_reserve(). For older entries a sparse index of
+ * the disk has the first entry that begins in each stride.
  *
  * Must not know frames, the meaning of terms, or devices. One thread, no locks.
  */
@@ -43,8 +42,6 @@ struct log_cursor {
 struct log {
     uint8_t *ring;
     uint64_t ring_bytes;
-    uint16_t *pins;            /* How many readers each page has, in the ring and behind it. */
-    uint64_t pinned_waits;     /* How often log_reserve() failed because of a reader. */
     struct log_entry *entries; /* By index & entry_mask. */
     uint64_t entry_mask;
     struct log_cursor *strides; /* By position / stride_bytes % stride_count; index 0: none. */
@@ -68,7 +65,7 @@ void log_begin(struct log *log, const struct log_start *start, uint64_t disk_rin
 
 /* Get the memory of [position, position + bytes), to write an entry there. `position` must not be
  * below end_position. Returns NULL if the entries that the memory holds are not all below
- * `durable_position`, or if a port still reads them. */
+ * `durable_position`. */
 uint8_t *log_reserve(struct log *log, uint64_t position, uint32_t bytes, uint64_t durable_position);
 
 /* Append an entry. Its bytes are in the ring (`resident`), or only on disk. */
@@ -91,11 +88,6 @@ const struct log_entry *log_entry(const struct log *log, uint64_t index);
 /* The bytes of an entry. Returns NULL if they are no longer in memory. */
 const uint8_t *log_bytes(const struct log *log, uint64_t index);
 uint8_t *log_slot(const struct log *log, uint64_t position);
-
-/* The reader counts of the `page_count` pages with [bytes, bytes + byte_count), for a port that
- * reads there after this iteration. Returns NULL if the bytes are not in the ring. */
-uint16_t *
-log_pins(const struct log *log, const uint8_t *bytes, uint32_t byte_count, uint32_t *page_count);
 
 /* Where the log would end if `index` were its last entry. Returns false if the log in memory does
  * not know. */

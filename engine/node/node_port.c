@@ -69,7 +69,6 @@ int node_port_open(struct node *node, struct fault *fault)
         .self = node->config.self->address,
         .accept = cluster_accept(node->config.cluster),
         .frame_bytes_min = node_frame_bytes_min(),
-        .region = {.base = node->mem.base, .bytes = node->mem.bytes},
         .capture = node->config.pcap,
         .eal_argc = node->config.eal_argc,
         .eal_argv = node->config.eal_argv,
@@ -125,12 +124,10 @@ void node_port_print(const struct node *node, FILE *out)
     }
     struct nic_port_facts facts = nic_dpdk_port_facts(node->nic);
     fprintf(out,
-            "port %s:%s driver %s mac %02x:%02x:%02x:%02x:%02x:%02x mtu %u, buffers of %llu KiB, "
-            "chains %s, fan-out %s\n",
+            "port %s:%s driver %s mac %02x:%02x:%02x:%02x:%02x:%02x mtu %u, buffers of %llu KiB\n",
             nic_kind_name(node->config.spec->kind), node->config.spec->device, facts.driver,
             facts.mac[0], facts.mac[1], facts.mac[2], facts.mac[3], facts.mac[4], facts.mac[5],
-            facts.mtu, (unsigned long long)(facts.memory_bytes >> 10), facts.chains ? "yes" : "no",
-            facts.fan_out);
+            facts.mtu, (unsigned long long)(facts.memory_bytes >> 10));
 }
 
 static void print_capture(const struct node *node, const struct capture_report *report, FILE *out)

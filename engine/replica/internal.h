@@ -265,7 +265,6 @@ struct replica {
     struct stall stall;
     uint64_t last_submit_ns;      /* disk->submit_ns at the last poll. */
     uint64_t submit_stalled_ns;   /* A slow submit counts as a stalled disk until then. */
-    uint64_t pins_paused_ns;      /* Ports copy frames until then; see LOG_PIN_PAUSE_NS. */
     uint64_t protocol_violations; /* Counted so far. */
     uint64_t violation_ns;        /* When that number last grew; 0: never. */
     bool working;                 /* See replica_is_working(). */

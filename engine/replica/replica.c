@@ -181,17 +181,6 @@ static uint32_t collect(struct replica *r)
     return work;
 }
 
-/* The log needed a slot that a port is still reading. The port keeps it, but gets no further slots
- * for a while, so that it finishes with those that it has. */
-static void watch_pins(struct replica *r)
-{
-    if (UNLIKELY(r->log.pinned_waits != r->counters.slots_pinned)) {
-        r->counters.slots_pinned = r->log.pinned_waits;
-        r->counters.pins_paused += r->context.now_ns >= r->pins_paused_ns;
-        r->pins_paused_ns = r->context.now_ns + LOG_PIN_PAUSE_NS;
-    }
-}
-
 /* On shutdown a leader waits for its successor, at most one election timeout. */
 static void stop_disk(struct replica *r)
 {
@@ -232,7 +221,6 @@ static uint32_t full_poll(struct replica *r, uint32_t work)
     work += reader_serve(&r->reader, &r->context);
     (void)outbox_flush(&r->outbox);
     stop_disk(r);
-    watch_pins(r);
     replica_start_reads(r);
     work += replica_scrub(r);
     work += replica_submit(r); /* A loop must not sleep while a read waits to be submitted. */
@@ -248,7 +236,6 @@ uint32_t replica_poll(struct replica *r, uint64_t now_ns)
         return 0;
     }
     r->context.now_ns = now_ns;
-    r->context.pins = now_ns >= r->pins_paused_ns;
     if (r->repair.active) {
         return replica_repair_poll(r);
     }

@@ -118,13 +118,7 @@ static uint32_t send_fragment(const struct stream_out *out,
                               uint32_t offset)
 {
     uint32_t next = reassembly_fragment(frame, entry, offset);
-    struct nic_pin pin = {0};
-    /* For the fetch buffer log_pins() returns NULL, so the port copies the payload. The next read
-     * overwrites that buffer. */
-    if (context->pins) {
-        pin.pages = log_pins(context->log, frame->payload, frame->payload_bytes, &pin.page_count);
-    }
-    outbox_put_pinned(context->outbox, out->address, frame, pin);
+    outbox_put(context->outbox, out->address, frame);
     context->counters->fragments_sent++;
     return next;
 }

@@ -23,12 +23,6 @@ struct outbox {
  * next flush. */
 void outbox_put(struct outbox *outbox, struct nic_address to, const struct wire_frame *frame);
 
-/* The same, but the port may read the payload after the flush. `pin` counts such readers. */
-void outbox_put_pinned(struct outbox *outbox,
-                       struct nic_address to,
-                       const struct wire_frame *frame,
-                       struct nic_pin pin);
-
 /* Pass all queued frames to the port. Returns how many. */
 uint32_t outbox_flush(struct outbox *outbox);
 

@@ -39,7 +39,6 @@ struct replica_context {
     uint64_t repair_term;   /* The term of this node meanwhile. */
     bool stopping;          /* The replica accepts nothing new. */
     bool claimed;           /* It accepts no appends: see replica_is_claimed(). */
-    bool pins;              /* Ports may read entries from the log after the burst. */
     bool commits_wait;      /* A leader has had no commit for CATCHUP_COMMIT_WAIT_NS. */
     struct log_start start; /* Of the log on disk. */
     uint64_t durable_position;

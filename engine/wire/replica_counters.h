@@ -5,6 +5,7 @@
 
 #include "engine/base/counter.h"
 
+/* slots_pinned and pins_paused are always 0. They stay for programs that read them. */
 /* clang-format off */
 #define REPLICA_COUNTERS(X) \
     X(entries_sealed) X(entries_taken) X(entries_applied) X(records_applied) X(requests) \

@@ -60,11 +60,6 @@ class FrameSizes(EthernetCase):
             self.assertEqual([node.stop() for node in made.nodes], [0, 0, 0])
             for node in made.nodes:
                 self.assertNotIn("do not reach", node.said())
-            external = spec.startswith("af_packet")
-            self.assertIn("chains yes, fan-out external" if external else
-                          "chains no, fan-out copy, the driver does not support chained buffers",
-                          made[1].said())
-            self.assertEqual("tx_external" in made[1].said(), external)
 
     def test_a_way_that_carries_less_is_found_named_and_used_again_when_mended(self):
         for spec in SPECS:

@@ -88,25 +88,9 @@ void nic_case_connect(const struct nic_cases *cases)
     nic_case_drain(cases);
 }
 
-void nic_case_expect_unpinned(const struct nic_cases *cases, const uint16_t *pages, uint32_t count)
-{
-    for (uint32_t i = 0; i < count; i++) {
-        for (uint32_t try = 0; pages[i] != 0 && try < RECEIVE_TRIES; try++) {
-            for (uint32_t nic = 0; nic < ports(cases); nic++) {
-                struct nic_frame frame;
-                uint32_t received = nic_rx_burst(cases->nics[nic], &frame, 1);
-                nic_rx_release(cases->nics[nic], &frame, received);
-            }
-        }
-        assert_int_equal(pages[i], 0);
-    }
-}
-
-/* Send one frame and check it. Returns whether its body should be sent from where it lies. */
-static bool frame_exchange(const struct nic_cases *cases, uint32_t bytes, bool pinned)
+static void frame_exchange(const struct nic_cases *cases, uint32_t bytes)
 {
     static _Alignas(PAGE_BYTES) uint8_t sent[FRAME_BYTES_MAX];
-    static uint16_t pages[FRAME_BYTES_MAX / PAGE_BYTES];
     struct nic *to = cases->nics[bytes % ports(cases)];
     uint32_t sender = bytes / ports(cases) % ports(cases);
     if (cases->not_to_itself && sender == bytes % ports(cases)) {
@@ -115,14 +99,12 @@ static bool frame_exchange(const struct nic_cases *cases, uint32_t bytes, bool p
     struct nic *from = cases->nics[sender];
     nic_case_fill(sent, bytes, bytes);
     uint32_t head_bytes = bytes < HEAD_BYTES ? bytes : HEAD_BYTES;
-    uint32_t page_count = (bytes + PAGE_BYTES - 1) / PAGE_BYTES;
     struct nic_send send = {
         .to = to->self,
         .head = sent,
         .head_bytes = head_bytes,
         .body = bytes > head_bytes ? sent + head_bytes : NULL,
         .body_bytes = bytes - head_bytes,
-        .pin = {.pages = pinned ? pages : NULL, .page_count = pinned ? page_count : 0},
     };
     assert_int_equal(nic_tx_burst(from, &send, 1), 1);
     struct nic_frame frame;
@@ -132,33 +114,14 @@ static bool frame_exchange(const struct nic_cases *cases, uint32_t bytes, bool p
     assert_true(nic_address_equal(frame.from, from->self));
     nic_rx_release(to, &frame, 1);
     assert_int_equal(nic_rx_burst(to, &frame, 1), 0);
-    nic_case_expect_unpinned(cases, pages, FRAME_BYTES_MAX / PAGE_BYTES);
-    return pinned && (cases->external >> sender & 1u) != 0 &&
-           bytes - head_bytes >= PORT_EXTERNAL_BYTES;
-}
-
-static uint64_t external_sum(const struct nic_cases *cases)
-{
-    uint64_t sum = 0;
-    for (uint32_t i = 0; i < ports(cases); i++) {
-        sum += cases->nics[i]->counters.tx_external;
-    }
-    return sum;
 }
 
 void nic_case_frames_of_every_size_arrive(const struct nic_cases *cases)
 {
     uint32_t bytes_max = cases->nics[0]->frame_bytes_max;
-    uint64_t before = external_sum(cases);
-    uint64_t expected = 0;
     for (uint32_t bytes = 1; bytes <= bytes_max; bytes++) {
-        expected += frame_exchange(cases, bytes, false);
+        frame_exchange(cases, bytes);
     }
-    assert_int_equal(external_sum(cases) - before, expected);
-    for (uint32_t bytes = 1; bytes <= bytes_max; bytes++) {
-        expected += frame_exchange(cases, bytes, true);
-    }
-    assert_int_equal(external_sum(cases) - before, expected);
 }
 
 /* Receive the frames of a burst at one port. Their numbers say which port they are for, and each
@@ -365,53 +328,3 @@ uint64_t nic_case_two_threads_send_to_each_other(const struct nic_cases *cases, 
 }
 
 /* ---- Cost ---- */
-
-static uint64_t now_ns(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
-}
-
-/* The time to send one frame, in the fastest of many bursts of 32, because other processes use the
- * CPU too. The receiver is emptied between bursts. */
-static double send_ns(const struct nic_cases *cases, uint32_t bytes, bool pinned)
-{
-    static _Alignas(PAGE_BYTES) uint8_t body[FRAME_BYTES_MAX];
-    static uint16_t pages[FRAME_BYTES_MAX / PAGE_BYTES];
-    uint8_t head[HEAD_BYTES] = {0};
-    struct nic_send sends[TX_BURST_MAX];
-    for (uint32_t i = 0; i < TX_BURST_MAX; i++) {
-        sends[i] = (struct nic_send){
-            .to = cases->nics[1]->self,
-            .head = head,
-            .head_bytes = HEAD_BYTES,
-            .body = body,
-            .body_bytes = bytes,
-            .pin = {.pages = pinned ? pages : NULL,
-                    .page_count = pinned ? (bytes + PAGE_BYTES - 1) / PAGE_BYTES : 0},
-        };
-    }
-    uint64_t least_ns = UINT64_MAX;
-    for (uint32_t i = 0; i < cases->timed_frames / TX_BURST_MAX; i++) {
-        uint64_t start_ns = now_ns();
-        (void)nic_tx_burst(cases->nics[0], sends, TX_BURST_MAX);
-        uint64_t spent_ns = now_ns() - start_ns;
-        least_ns = spent_ns < least_ns ? spent_ns : least_ns;
-        nic_case_drain(cases);
-    }
-    nic_case_expect_unpinned(cases, pages, FRAME_BYTES_MAX / PAGE_BYTES);
-    return (double)least_ns / TX_BURST_MAX;
-}
-
-void nic_case_print_fan_out(const struct nic_cases *cases, const char *name)
-{
-    static const uint32_t sizes[] = {64, 256, 512, 1024, 1280, 3200, 7900};
-    for (uint32_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
-        if (sizes[i] + HEAD_BYTES <= cases->nics[0]->frame_bytes_max) {
-            print_message("%s send, body of %u bytes: %.0f ns copied, %.0f ns pinned\n", name,
-                          sizes[i], send_ns(cases, sizes[i], false),
-                          send_ns(cases, sizes[i], true));
-        }
-    }
-}

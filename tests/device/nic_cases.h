@@ -15,9 +15,7 @@ struct nic_cases {
     uint32_t count;     /* 2 or NIC_CASES_PORTS; 0 stands for the latter. */
     bool in_order;      /* Frames arrive in order, which the contract does not promise. */
     bool not_to_itself; /* A port cannot send to itself, as on a segment. */
-    uint32_t external;  /* Bit N: port N sends large pinned bodies from where they lie. */
     uint32_t storm_rounds;
-    uint32_t timed_frames;
     void (*thread_enter)(void); /* For each thread of a case; NULL: nothing to do. */
     void (*thread_leave)(void);
 };
@@ -34,10 +32,7 @@ void nic_case_fill(uint8_t *bytes, uint32_t count, uint32_t salt);
  * because the MAC address is still unknown. */
 void nic_case_connect(const struct nic_cases *cases);
 
-/* Check that all pages are unpinned, if necessary after some polls of the ports. */
-void nic_case_expect_unpinned(const struct nic_cases *cases, const uint16_t *pages, uint32_t count);
-
-/* Frames of every size arrive unchanged, with and without a pinned body. */
+/* Frames of every size arrive unchanged. */
 void nic_case_frames_of_every_size_arrive(const struct nic_cases *cases);
 void nic_case_mixed_burst_reaches_each_destination(const struct nic_cases *cases);
 
@@ -48,8 +43,5 @@ void nic_case_port_recovers_from_an_overflow(const struct nic_cases *cases);
 /* Returns the number of frames that were sent and not received. Some may still wait at the
  * ports. */
 uint64_t nic_case_two_threads_send_to_each_other(const struct nic_cases *cases, uint64_t seed);
-
-/* Print the cost of sending copied and pinned bodies, by size. */
-void nic_case_print_fan_out(const struct nic_cases *cases, const char *name);
 
 #endif

@@ -12,7 +12,6 @@
 
 static _Alignas(PAGE_BYTES) uint8_t entry[ENTRY_BYTES_MAX];
 static _Alignas(PAGE_BYTES) uint8_t received[ENTRY_BYTES_MAX];
-static uint16_t pins[ENTRY_PAGES_MAX];
 
 /* Build an entry of `record_count` records. Each has the size of the smallest fragment, so the
  * entry has one fragment more than records. */
@@ -67,7 +66,7 @@ static struct wire_frame frame_for(const struct entry_header *header, uint32_t f
 }
 
 /* Send the entry as a stream does. Returns the number of fragments. */
-static uint32_t entry_send(const struct nic_cases *cases, bool pinned, struct wire_frame *frame)
+static uint32_t entry_send(const struct nic_cases *cases, struct wire_frame *frame)
 {
     static struct outbox outbox;
     outbox = (struct outbox){.nic = cases->nics[0]};
@@ -80,11 +79,7 @@ static uint32_t entry_send(const struct nic_cases *cases, bool pinned, struct wi
         frame->entry.offset = offset;
         frame->payload = entry + NODE_HEADER_BYTES + offset;
         frame->payload_bytes = rest_bytes < fragment_bytes ? rest_bytes : fragment_bytes;
-        uint32_t first = (NODE_HEADER_BYTES + offset) / PAGE_BYTES;
-        uint32_t last = (NODE_HEADER_BYTES + offset + frame->payload_bytes - 1) / PAGE_BYTES;
-        struct nic_pin pin = {.pages = pinned ? &pins[first] : NULL,
-                              .page_count = pinned ? last - first + 1 : 0};
-        outbox_put_pinned(&outbox, cases->nics[1]->self, frame, pin);
+        outbox_put(&outbox, cases->nics[1]->self, frame);
         count++;
     }
     (void)outbox_flush(&outbox);
@@ -120,23 +115,15 @@ static void entry_receive(const struct nic_cases *cases, uint32_t count)
     assert_memory_equal(received, entry, entry_bytes);
 }
 
-void nic_case_entries_arrive_in_any_number_of_fragments(const struct nic_cases *cases, bool pinned)
+void nic_case_entries_arrive_in_any_number_of_fragments(const struct nic_cases *cases)
 {
     uint32_t largest = wire_fragment_bytes(cases->nics[0]->frame_bytes_max);
     uint32_t sizes[] = {FRAGMENT_BYTES_MIN, largest};
-    uint64_t external = cases->nics[0]->counters.tx_external;
-    uint64_t frames = 0;
     for (uint32_t i = 0; i < 2 * FRAGMENTS_MAX; i++) {
         uint32_t record_count = i / 2;
         struct wire_frame frame = frame_for(entry_build(record_count), sizes[i % 2]);
-        uint32_t count = entry_send(cases, pinned, &frame);
+        uint32_t count = entry_send(cases, &frame);
         assert_true(i % 2 == 1 || count == record_count + 1);
         entry_receive(cases, count);
-        nic_case_expect_unpinned(cases, pins, ENTRY_PAGES_MAX);
-        frames += count;
     }
-    external = cases->nics[0]->counters.tx_external - external;
-    print_message("%u frames of entries, %u of them from where they lay\n", (uint32_t)frames,
-                  (uint32_t)external);
-    assert_int_equal(external > 0, pinned && (cases->external & 1u) != 0);
 }

@@ -5,7 +5,7 @@
 
 #include "tests/device/nic_cases.h"
 
-/* Send entries from the first port to the second, with pinned or copied bodies. */
-void nic_case_entries_arrive_in_any_number_of_fragments(const struct nic_cases *cases, bool pinned);
+/* Send entries from the first port to the second. */
+void nic_case_entries_arrive_in_any_number_of_fragments(const struct nic_cases *cases);
 
 #endif

@@ -31,21 +31,9 @@ bool rig_is_vhost(void)
     return strcmp(rig_driver, "vhost") == 0;
 }
 
-bool rig_is_external(void)
-{
-    return !rig_is_xdp();
-}
-
 uint32_t rig_port_count(void)
 {
     return rig_is_vhost() ? 2 : NIC_CASES_PORTS;
-}
-
-uint32_t rig_external_ports(void)
-{
-    /* virtio_user copies its frames. */
-    uint32_t all = rig_is_vhost() ? 1u : (1u << NIC_CASES_PORTS) - 1;
-    return rig_is_external() ? all : 0;
 }
 
 void rig_sleep_1ms(void)
@@ -105,10 +93,8 @@ void rig_open(struct nic_cases *cases, const struct nic_port_config *more)
 {
     *cases = (struct nic_cases){
         .not_to_itself = true,
-        .external = rig_external_ports(),
         .count = rig_is_vhost() ? 2 : 0,
         .storm_rounds = STORM_ROUNDS,
-        .timed_frames = RIG_TIMED_FRAMES,
         .thread_enter = nic_dpdk_thread_enter,
         .thread_leave = nic_dpdk_thread_leave,
     };

@@ -9,12 +9,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define RIG_PORT         7000u /* Of all addresses. */
-#define RIG_TIMED_FRAMES 4000u
-#define RIG_POLL_TRIES   5000u /* Each takes about a millisecond. */
-#define RIG_TEXT_BYTES   1024u
-#define RIG_SEED         1u
-#define RIG_SKIPPED      77 /* The exit code of a skipped test. */
+#define RIG_PORT       7000u /* Of all addresses. */
+#define RIG_POLL_TRIES 5000u /* Each takes about a millisecond. */
+#define RIG_TEXT_BYTES 1024u
+#define RIG_SEED       1u
+#define RIG_SKIPPED    77 /* The exit code of a skipped test. */
 
 /* af_packet, af_xdp, tap or vhost. */
 extern const char *rig_driver;
@@ -24,10 +23,6 @@ bool rig_is_tap(void);
 
 /* vhost and virtio_user: two ports that share memory, without a segment. */
 bool rig_is_vhost(void);
-
-/* Whether large pinned bodies are sent from where they lie, and by which ports (bit N: port N). */
-bool rig_is_external(void);
-uint32_t rig_external_ports(void);
 
 uint32_t rig_port_count(void);
 

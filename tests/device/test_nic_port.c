@@ -40,8 +40,7 @@ static void entries_arrive_in_any_number_of_fragments(void **state)
     (void)state;
     struct nic_cases cases;
     rig_open(&cases, &rig_plain);
-    nic_case_entries_arrive_in_any_number_of_fragments(&cases, false);
-    nic_case_entries_arrive_in_any_number_of_fragments(&cases, true);
+    nic_case_entries_arrive_in_any_number_of_fragments(&cases);
     rig_close(&cases);
 }
 
@@ -73,15 +72,6 @@ static void two_threads_send_to_each_other(void **state)
     rig_open(&cases, &rig_plain);
     uint64_t missing = nic_case_two_threads_send_to_each_other(&cases, RIG_SEED);
     print_message("%llu frames waiting or lost\n", (unsigned long long)missing);
-    rig_close(&cases);
-}
-
-static void fan_out_cost_is_printed(void **state)
-{
-    (void)state;
-    struct nic_cases cases;
-    rig_open(&cases, &rig_plain);
-    nic_case_print_fan_out(&cases, rig_driver);
     rig_close(&cases);
 }
 
@@ -127,63 +117,36 @@ static void port_recovers_from_an_exhausted_pool(void **state)
 /* ---- A fake driver ---- */
 
 /* Replaces the transmit function of port 0, which is the first port of this process. It accepts a
- * part of a burst, or holds the buffers. */
+ * part of a burst. */
 static struct {
     eth_tx_burst_t real;
     uint32_t accepts; /* Packets of a burst. */
-    bool holds;       /* Like a driver whose card reads the buffers later. */
-    uint32_t held_buffer_count;
-    struct rte_mbuf *held_buffers[2 * PORT_CHAINS];
 } fake_driver;
 
 static uint16_t fake_driver_tx(void *queue, struct rte_mbuf **buffers, uint16_t count)
 {
     uint16_t accepted = count < fake_driver.accepts ? count : (uint16_t)fake_driver.accepts;
-    if (!fake_driver.holds) {
-        return fake_driver.real(queue, buffers, accepted);
-    }
-    for (uint16_t i = 0; i < accepted; i++) {
-        assert_in_range(fake_driver.held_buffer_count, 0, 2 * PORT_CHAINS - 1);
-        fake_driver.held_buffers[fake_driver.held_buffer_count++] = buffers[i];
-    }
-    return accepted;
+    return fake_driver.real(queue, buffers, accepted);
 }
 
-static void fake_driver_install(uint32_t accepts, bool holds)
+static void fake_driver_install(uint32_t accepts)
 {
     fake_driver.real = rte_eth_fp_ops[0].tx_pkt_burst;
     fake_driver.accepts = accepts;
-    fake_driver.holds = holds;
     rte_eth_fp_ops[0].tx_pkt_burst = fake_driver_tx;
 }
 
 static void fake_driver_remove(void)
 {
     rte_eth_fp_ops[0].tx_pkt_burst = fake_driver.real;
-    rte_pktmbuf_free_bulk(fake_driver.held_buffers, fake_driver.held_buffer_count);
-    fake_driver.held_buffer_count = 0;
-}
-
-/* A driver that does nothing, to measure the port alone. */
-static uint16_t sink_tx(void *queue, struct rte_mbuf **buffers, uint16_t count)
-{
-    assert_non_null(queue);
-    rte_pktmbuf_free_bulk(buffers, count);
-    return count;
-}
-
-static void sink_install(void)
-{
-    fake_driver_install(0, false);
-    rte_eth_fp_ops[0].tx_pkt_burst = sink_tx;
 }
 
 #define BODY_BYTES 1400u
 
-/* Send a burst from port 0 to port 1. Each body has a page of its own. */
-static uint32_t bodies_send(const struct nic_cases *cases, uint16_t *pages)
+/* Send a burst from port 0 to port 1. */
+static uint32_t bodies_send(const struct nic_cases *cases)
 {
-    static _Alignas(PAGE_BYTES) uint8_t bodies[TX_BURST_MAX][PAGE_BYTES];
+    static uint8_t bodies[TX_BURST_MAX][BODY_BYTES];
     static const uint8_t head = 1;
     struct nic_send sends[TX_BURST_MAX];
     for (uint32_t i = 0; i < TX_BURST_MAX; i++) {
@@ -194,7 +157,6 @@ static uint32_t bodies_send(const struct nic_cases *cases, uint16_t *pages)
             .head_bytes = 1,
             .body = bodies[i],
             .body_bytes = BODY_BYTES,
-            .pin = {.pages = pages == NULL ? NULL : &pages[i], .page_count = pages == NULL ? 0 : 1},
         };
     }
     return nic_tx_burst(cases->nics[0], sends, TX_BURST_MAX);
@@ -203,86 +165,28 @@ static uint32_t bodies_send(const struct nic_cases *cases, uint16_t *pages)
 static void frames_that_the_driver_rejects_are_dropped(void **state)
 {
     (void)state;
-    uint16_t pages[TX_BURST_MAX] = {0};
-    uint16_t *pins[] = {NULL, pages};
     struct nic_cases cases;
     rig_open(&cases, &rig_plain);
     const struct nic_counters *counters = &cases.nics[0]->counters;
-    for (uint32_t kind = 0; kind < 2; kind++) {
-        for (uint32_t accepts = 0; accepts <= TX_BURST_MAX; accepts++) {
-            struct nic_counters before = *counters;
-            fake_driver_install(accepts, false);
-            assert_int_equal(bodies_send(&cases, pins[kind]), accepts);
-            fake_driver_remove();
-            assert_int_equal(counters->tx_frames - before.tx_frames, accepts);
-            assert_int_equal(counters->tx_bytes - before.tx_bytes, accepts * (BODY_BYTES + 1));
-            assert_int_equal(counters->tx_dropped - before.tx_dropped, TX_BURST_MAX - accepts);
-            for (uint32_t i = 0; i < accepts; i++) {
-                uint8_t expected[BODY_BYTES];
-                struct nic_frame frame;
-                nic_case_receive(cases.nics[1], &frame);
-                nic_case_fill(expected, BODY_BYTES, i);
-                assert_int_equal(frame.bytes, BODY_BYTES + 1);
-                assert_memory_equal(frame.data + 1, expected, BODY_BYTES);
-                nic_rx_release(cases.nics[1], &frame, 1);
-            }
-            nic_case_expect_unpinned(&cases, pages, TX_BURST_MAX);
+    for (uint32_t accepts = 0; accepts <= TX_BURST_MAX; accepts++) {
+        struct nic_counters before = *counters;
+        fake_driver_install(accepts);
+        assert_int_equal(bodies_send(&cases), accepts);
+        fake_driver_remove();
+        assert_int_equal(counters->tx_frames - before.tx_frames, accepts);
+        assert_int_equal(counters->tx_bytes - before.tx_bytes, accepts * (BODY_BYTES + 1));
+        assert_int_equal(counters->tx_dropped - before.tx_dropped, TX_BURST_MAX - accepts);
+        for (uint32_t i = 0; i < accepts; i++) {
+            uint8_t expected[BODY_BYTES];
+            struct nic_frame frame;
+            nic_case_receive(cases.nics[1], &frame);
+            nic_case_fill(expected, BODY_BYTES, i);
+            assert_int_equal(frame.bytes, BODY_BYTES + 1);
+            assert_memory_equal(frame.data + 1, expected, BODY_BYTES);
+            nic_rx_release(cases.nics[1], &frame, 1);
         }
     }
     nic_case_mixed_burst_reaches_each_destination(&cases); /* It needs all buffers. */
-    rig_close(&cases);
-}
-
-static void body_is_pinned_until_the_driver_frees_it(void **state)
-{
-    (void)state;
-    uint16_t pages[TX_BURST_MAX] = {0};
-    struct nic_cases cases;
-    rig_open(&cases, &rig_plain);
-    uint16_t held = rig_is_external() ? 1 : 0;
-    fake_driver_install(TX_BURST_MAX, true);
-    assert_int_equal(bodies_send(&cases, pages), TX_BURST_MAX);
-    for (uint32_t i = 0; i < TX_BURST_MAX; i++) {
-        assert_int_equal(pages[i], held);
-    }
-    assert_int_equal(bodies_send(&cases, NULL), TX_BURST_MAX);
-    rte_pktmbuf_free_bulk(fake_driver.held_buffers, TX_BURST_MAX / 2);
-    for (uint32_t i = 0; i < TX_BURST_MAX; i++) {
-        assert_int_equal(pages[i], i < TX_BURST_MAX / 2 ? 0 : held);
-    }
-    fake_driver.held_buffer_count -= TX_BURST_MAX / 2;
-    for (uint32_t i = 0; i < fake_driver.held_buffer_count; i++) {
-        fake_driver.held_buffers[i] = fake_driver.held_buffers[i + TX_BURST_MAX / 2];
-    }
-    fake_driver_remove();
-    nic_case_expect_unpinned(&cases, pages, TX_BURST_MAX);
-    nic_case_mixed_burst_reaches_each_destination(&cases);
-    rig_close(&cases);
-}
-
-static void bodies_are_copied_when_no_chain_is_left(void **state)
-{
-    (void)state;
-    uint16_t pages[TX_BURST_MAX] = {0};
-    struct nic_cases cases;
-    rig_open(&cases, &rig_plain);
-    struct nic_counters before = cases.nics[0]->counters;
-    fake_driver_install(TX_BURST_MAX, true);
-    uint32_t sent = 0;
-    for (uint32_t round = 0; round < 2 * PORT_CHAINS / TX_BURST_MAX; round++) {
-        sent += bodies_send(&cases, pages);
-    }
-    uint64_t external = cases.nics[0]->counters.tx_external - before.tx_external;
-    uint64_t copied = cases.nics[0]->counters.tx_copied - before.tx_copied;
-    print_message("%u frames: %u from where they lay, %u copied\n", sent, (uint32_t)external,
-                  (uint32_t)copied);
-    assert_int_equal(sent, external + copied);
-    assert_true(sent > PORT_CHAINS);
-    assert_true(copied > 0);
-    assert_in_range(external, rig_is_external() ? 1 : 0, rig_is_external() ? PORT_CHAINS / 2 : 0);
-    fake_driver_remove();
-    nic_case_expect_unpinned(&cases, pages, TX_BURST_MAX);
-    nic_case_mixed_burst_reaches_each_destination(&cases);
     rig_close(&cases);
 }
 
@@ -315,7 +219,7 @@ static void larger_mtu_carries_larger_frames(void **state)
     if (rig_is_xdp()) {
         assert_int_not_equal(rig_port_try_open(&nic, 0, ",mtu=3443", &rig_plain, &fault), 0);
     }
-    struct nic_cases cases = {.not_to_itself = true, .external = rig_external_ports()};
+    struct nic_cases cases = {.not_to_itself = true};
     for (uint32_t i = 0; i < NIC_CASES_PORTS; i++) {
         cases.nics[i] = rig_port_open(i, options, &rig_plain);
     }
@@ -323,12 +227,6 @@ static void larger_mtu_carries_larger_frames(void **state)
     assert_int_equal(cases.nics[0]->frame_bytes_max,
                      mtu - 28 < FRAME_BYTES_MAX ? mtu - 28 : FRAME_BYTES_MAX);
     nic_case_frames_of_every_size_arrive(&cases);
-    cases.timed_frames = RIG_TIMED_FRAMES;
-    nic_case_print_fan_out(&cases, rig_driver);
-    sink_install();
-    cases.timed_frames = 100 * RIG_TIMED_FRAMES;
-    nic_case_print_fan_out(&cases, "no driver,");
-    fake_driver_remove();
     rig_close(&cases);
     segment_mtu(PORT_MTU_DEFAULT);
 }
@@ -381,8 +279,6 @@ int main(int argc, char **argv)
         {cmocka_unit_test(frames_of_every_size_arrive), "tap vhost"},
         {cmocka_unit_test(entries_arrive_in_any_number_of_fragments), "tap vhost"},
         {cmocka_unit_test(frames_that_the_driver_rejects_are_dropped), "tap vhost"},
-        {cmocka_unit_test(body_is_pinned_until_the_driver_frees_it), "tap vhost"},
-        {cmocka_unit_test(bodies_are_copied_when_no_chain_is_left), "tap vhost"},
         {cmocka_unit_test(mixed_burst_reaches_each_destination), "tap vhost"},
         {cmocka_unit_test(port_recovers_from_an_overflow), ""},
         {cmocka_unit_test(two_threads_send_to_each_other), "tap"},
@@ -400,7 +296,6 @@ int main(int argc, char **argv)
         {cmocka_unit_test(segment_case_interface_in_use_is_refused_with_a_remedy), ""},
         {cmocka_unit_test(segment_case_address_of_another_host_is_refused), ""},
         {cmocka_unit_test(segment_case_close_restores_the_interface), ""},
-        {cmocka_unit_test(fan_out_cost_is_printed), "tap vhost"},
     };
     int failed = 0;
     for (uint32_t i = 0; i < sizeof(tests) / sizeof(tests[0]); i++) {

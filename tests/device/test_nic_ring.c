@@ -103,8 +103,7 @@ static void entries_arrive_in_any_number_of_fragments(void **state)
     struct nic *nics[ENDPOINTS];
     group_open(nics, 0, 0);
     struct nic_cases cases = cases_for(nics);
-    nic_case_entries_arrive_in_any_number_of_fragments(&cases, false);
-    nic_case_entries_arrive_in_any_number_of_fragments(&cases, true);
+    nic_case_entries_arrive_in_any_number_of_fragments(&cases);
     group_close(nics);
 }
 

@@ -180,8 +180,7 @@ static void entries_arrive_in_any_number_of_fragments(void **state)
     (void)state;
     struct nic_cases cases;
     ports_open(&cases, &plain);
-    nic_case_entries_arrive_in_any_number_of_fragments(&cases, false);
-    nic_case_entries_arrive_in_any_number_of_fragments(&cases, true);
+    nic_case_entries_arrive_in_any_number_of_fragments(&cases);
     ports_close(&cases);
 }
 

@@ -33,7 +33,6 @@ BUGS = [
     "mended_in_new_epoch",  # An entry is put in its place under an epoch that is not durable.
     "older_term_by_counting",  # An entry of an older term is committed by counting.
     "own_disk_before_durable",  # The leader counts its own disk before it is durable there.
-    "pin_ignored",  # A slot is written while a nic still reads it.
     "read_before_own_term",  # A new leader answers reads before it knows what is committed.
     "read_confirmed_at_once",  # A leader answers reads without a round of heartbeats.
     "read_kept_at_step_down",  # Reads that wait are answered when the office is lost.

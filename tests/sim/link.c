@@ -2,8 +2,7 @@
  * (also much later, across restarts), delays, reorders, corrupts and truncates frames, and
  * partitions each direction of a link on its own.
  *
- * A port may read a pinned body at once or much later. Its pages stay pinned until then and must
- * not change. The contents of a frame are checked when it is sent.
+ * The contents of a frame are checked when it is sent.
  *
  * The network never duplicates requests without a session: two copies would rightly become two
  * records.
@@ -308,27 +307,6 @@ static void frame_leave(struct sim *sim, uint32_t slot, bool once)
     frame_plan(sim, slot, delay_ns(sim) + echo_lag_ns(sim, from, to));
 }
 
-/* The port reads the body of the frame later. */
-static void read_later(struct sim *sim, uint32_t slot, const struct nic_send *send)
-{
-    struct sim_frame *frame = &sim->frames[slot];
-    struct sim_node *node = &sim->nodes[frame->from];
-    frame->body = send->body;
-    frame->body_bytes = send->body_bytes;
-    frame->body_crc = crc32c(0, send->body, send->body_bytes);
-    frame->pin = send->pin;
-    nic_pin_raise(&frame->pin);
-    sim->totals->faults.late_read++;
-    queue_push(&sim->queue, &(struct sim_event){
-                                .at_ns = sim->now_ns +
-                                         prng_below(&sim->random_read, sim->swarm.late_read_max_ns),
-                                .kind = SIM_READ,
-                                .target = frame->from,
-                                .slot = slot,
-                                .life = node->life,
-                            });
-}
-
 /* Allocate a frame, still without its bytes. Returns UINT32_MAX if the network is full. */
 static uint32_t frame_begin(struct sim *sim, uint32_t from, uint32_t to, uint32_t byte_count)
 {
@@ -415,25 +393,7 @@ void link_send(struct sim *sim, uint32_t from, uint32_t to, const struct nic_sen
     if (from < sim->swarm.node_count) {
         check_sent(sim, from, to, frame);
     }
-    if (!sim->calm && send->pin.pages != NULL && from < sim->swarm.node_count &&
-        sim_happens(&sim->random_read, sim->swarm.late_read_ppm)) {
-        read_later(sim, slot, send);
-        return;
-    }
     frame_leave(sim, slot, once);
-}
-
-void link_read(struct sim *sim, const struct sim_event *event)
-{
-    struct sim_frame *frame = &sim->frames[event->slot];
-    ASSERT(frame->from == event->target);
-    if (crc32c(0, frame->body, frame->body_bytes) != frame->body_crc) {
-        sim_violation(sim, "node %u changed a buffer that its port was still reading",
-                      frame->from + 1u);
-    }
-    memcpy(frame->data + frame->bytes - frame->body_bytes, frame->body, frame->body_bytes);
-    nic_pin_lower(&frame->pin);
-    frame_leave(sim, event->slot, false);
 }
 
 /* Count a frame that arrives after one which was sent later on the same link. */

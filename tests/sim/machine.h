@@ -21,11 +21,6 @@ struct sim_frame {
     bool late;
     bool copy;      /* A duplicate, or injected by the unknown sender. */
     uint64_t order; /* Number of the frame on its link. */
-    /* A body that the port has not read yet. It lies in the node's memory, so a crash loses it. */
-    const uint8_t *body;
-    uint32_t body_bytes;
-    uint32_t body_crc; /* When the port accepted the frame. */
-    struct nic_pin pin;
     uint8_t data[FRAME_BYTES_MAX];
 };
 

@@ -34,7 +34,7 @@ static const char *const wanted_states[] = {
     "named_evictions", "late_writers", "sent_to_all", "sent_again", "repeats_answered", "gaps",
     "conditions_held", "conditions_failed", "conditions_told", "fenced", "openings_fenced",
     "forgotten", "no_session", "tables_compared", "tables_recovered", "states_compared",
-    "tails_rebuilt", "crowded_entries", "slots_pinned", "frames_grown", "frames_shrunk",
+    "tails_rebuilt", "crowded_entries", "frames_grown", "frames_shrunk",
     "stranger_answers", "frames_foreign", "mendings", "mended", "entries_mended",
     "crash_in_mending", "opened_bounded", "bounds_met", "levels_begun", "levels_raised",
     "levels_refused", "restated", "tables_partial", "snapshots_installed",

@@ -211,9 +211,9 @@ static void roll_back(struct sim *sim, uint32_t number)
 {
     struct sim_swarm drawn = sim->swarm;
     uint32_t *const faults[] = {
-        &sim->swarm.loss_ppm,      &sim->swarm.slow_ppm,      &sim->swarm.corrupt_ppm,
-        &sim->swarm.truncate_ppm,  &sim->swarm.disk_slow_ppm, &sim->swarm.write_error_ppm,
-        &sim->swarm.late_read_ppm, &sim->swarm.operator_ppm,
+        &sim->swarm.loss_ppm,     &sim->swarm.slow_ppm,      &sim->swarm.corrupt_ppm,
+        &sim->swarm.truncate_ppm, &sim->swarm.disk_slow_ppm, &sim->swarm.write_error_ppm,
+        &sim->swarm.operator_ppm,
     };
     for (uint32_t i = 0; i < sizeof faults / sizeof faults[0]; i++) {
         *faults[i] = 0;

@@ -43,8 +43,6 @@ struct sim_swarm {
     uint32_t slow_ppm;
     uint32_t corrupt_ppm;
     uint32_t truncate_ppm;
-    uint32_t late_read_ppm; /* Bodies that the port reads late, while their pages are pinned. */
-    uint64_t late_read_max_ns;
     uint64_t delay_min_ns;
     uint64_t delay_max_ns;
     uint64_t slow_max_ns;

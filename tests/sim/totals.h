@@ -12,7 +12,7 @@
     X(cut_symmetric) X(cut_asymmetric) X(frame_cut) X(rx_overflow) X(disk_slow) X(disk_reorder)    \
     X(disk_stall) X(write_error) X(crash) X(power_cut) X(crash_at_promise) X(crash_in_recovery)    \
     X(write_whole) X(write_absent) X(write_torn) X(rot_up) X(rot_down) X(rot_superblock)           \
-    X(clock_drift) X(freeze) X(echo) X(late_read) X(too_large) X(stranger_garbage)                 \
+    X(clock_drift) X(freeze) X(echo) X(too_large) X(stranger_garbage)                 \
     X(stranger_cluster) X(stranger_replay) X(stranger_forgery) X(stranger_question)           \
     X(program_cut) X(program_freeze)
 COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
@@ -31,7 +31,7 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(repeats_answered) X(gaps) X(conditions_held) X(conditions_failed) X(conditions_told)         \
     X(fenced) X(openings_fenced) X(forgotten) X(no_session) X(tables_compared)                     \
     X(tables_recovered) X(states_compared) X(tails_rebuilt) X(crowded_entries)                     \
-    X(slots_pinned) X(frames_grown) X(frames_shrunk) X(stranger_answers) X(frames_foreign)         \
+    X(frames_grown) X(frames_shrunk) X(stranger_answers) X(frames_foreign)         \
     X(mendings) X(mended) X(entries_mended) X(crash_in_mending) X(mended_by_faulty)                \
     X(mend_denials) X(opened_bounded) X(bounds_met) X(mends_given_up) X(refused_for_state)     \
     X(rot_serving) X(scrub_passes) X(scrub_bad) X(scrub_waited) X(repairs) X(crash_in_repair)      \

@@ -61,86 +61,6 @@ static void append(struct fixture *f, uint32_t pages, uint32_t records, uint64_t
     f->model[header.index] = header;
 }
 
-/* The reader counts of bytes [from, from + bytes) of an entry. */
-static uint16_t *
-pins_of(const struct log *log, uint64_t index, uint32_t from, uint32_t bytes, uint32_t *page_count)
-{
-    const uint8_t *entry = log_bytes(log, index);
-    assert_non_null(entry);
-    uint16_t *pins = log_pins(log, entry + from, bytes, page_count);
-    assert_non_null(pins);
-    return pins;
-}
-
-static bool has_room(struct log *log, uint32_t pages)
-{
-    return log_reserve(log, log->end_position, pages * PAGE_BYTES, log->end_position) != NULL;
-}
-
-static void slot_with_readers_is_not_reused_after_the_ring_wraps(void **state)
-{
-    struct fixture *f = *state;
-    struct log *log = &f->log;
-    append(f, 4, 1, 1);
-    uint32_t page_count = 0;
-    uint16_t *pins = pins_of(log, 1, PAGE_BYTES + 100, PAGE_BYTES, &page_count);
-    assert_int_equal(page_count, 2); /* The second and third page. */
-    assert_ptr_equal(pins, log->pins + 1);
-    pins[1] = 2; /* The third page has two readers. */
-    while (log->end_position + ENTRY_BYTES_MAX <= RING_BYTES) {
-        append(f, ENTRY_PAGES_MAX, 1, 1);
-    }
-    append(f, (uint32_t)((RING_BYTES - log->end_position) / PAGE_BYTES), 1, 1);
-    assert_int_equal(log->end_position, RING_BYTES);
-    assert_int_equal(log->pinned_waits, 0);
-    assert_true(has_room(log, 2)); /* On the first two pages of that entry. */
-    for (uint32_t pages = 3; pages <= ENTRY_PAGES_MAX; pages++) {
-        assert_false(has_room(log, pages));
-    }
-    assert_int_equal(log->pinned_waits, ENTRY_PAGES_MAX - 2);
-    pins[1]--;
-    assert_false(has_room(log, 3));
-    pins[1]--;
-    assert_true(has_room(log, ENTRY_PAGES_MAX));
-}
-
-static void slot_with_readers_is_not_reused_after_a_truncation(void **state)
-{
-    struct fixture *f = *state;
-    struct log *log = &f->log;
-    append(f, 1, 1, 1);
-    append(f, 3, 1, 1);
-    struct log_end end;
-    uint32_t page_count = 0;
-    uint16_t *pins = pins_of(log, 2, 2 * PAGE_BYTES, PAGE_BYTES, &page_count);
-    assert_int_equal(page_count, 1);
-    pins[0] = 1;
-    assert_true(log_end_at(log, 1, &end));
-    log_truncate(log, &end);
-    assert_false(has_room(log, 3));
-    assert_true(has_room(log, 2));
-    pins[0] = 0;
-    append(f, 3, 1, 2);
-}
-
-static void pages_behind_the_ring_have_their_own_counts(void **state)
-{
-    struct fixture *f = *state;
-    struct log *log = &f->log;
-    while (log->end_position + ENTRY_BYTES_MAX < RING_BYTES) {
-        append(f, ENTRY_PAGES_MAX - 1, 1, 1);
-    }
-    append(f, ENTRY_PAGES_MAX, 1, 1); /* It ends behind the ring. */
-    assert_true(log->end_position > RING_BYTES);
-    uint32_t page_count = 0;
-    uint16_t *pins =
-        pins_of(log, log->last.index, (ENTRY_PAGES_MAX - 1) * PAGE_BYTES, PAGE_BYTES, &page_count);
-    pins[0] = 1;
-    assert_true(has_room(log, ENTRY_PAGES_MAX)); /* The first pages of the ring have no readers. */
-    uint8_t elsewhere[8];
-    assert_null(log_pins(log, elsewhere, sizeof elsewhere, &page_count));
-}
-
 static void slots_of_adjacent_entries_are_adjacent_except_at_the_ring_end(void **state)
 {
     struct fixture *f = *state;
@@ -262,12 +182,6 @@ static void offset_of_an_entry_without_records_belongs_to_the_next_one(void **st
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(slot_with_readers_is_not_reused_after_the_ring_wraps, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(slot_with_readers_is_not_reused_after_a_truncation, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(pages_behind_the_ring_have_their_own_counts, setup,
-                                        teardown),
         cmocka_unit_test_setup_teardown(
             slots_of_adjacent_entries_are_adjacent_except_at_the_ring_end, setup, teardown),
         cmocka_unit_test_setup_teardown(reserve_refuses_to_overwrite_entries_that_are_not_durable,
