@@ -16,6 +16,7 @@ engine_sources = files(
   'wire/reassembly.c',
   'replication/catch_up.c',
   'replication/frame_size.c',
+  'replication/path_test.c',
   'replication/stream_in.c',
   'replication/stream_out.c',
   'requests/batcher.c',

@@ -233,6 +233,11 @@ local KINDS = {
         zero(3),
     }, summary = {"offset", "received", "window"}},
     [60] = {"READ_PROOF", "read_proof", {{"proof", 8, {hex = true}}}, summary = {}},
+    [61] = {"PATH", "path", {{"begins", 1}, zero(7)}, payload = "padding", summary = {"begins"}},
+    [62] = {"PATH_REPLY", "path_reply", {
+        {"frame_bytes", 4}, zero(4), {"testing", 8, {set = true}}, {"lossy", 8, {set = true}},
+        {"narrow", 8, {set = true}},
+    }, payload = "padding", summary = {"frame_bytes"}},
 }
 
 -- ---- Fields, from these tables ----

@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
-_Static_assert(HEALTH_NOTES_MAX >= 10 * NODES_MAX + 15, "up to ten notes for each node");
+_Static_assert(HEALTH_NOTES_MAX >= 10 * NODES_MAX + 17, "up to ten notes for each node");
 
 void health_note(struct health *health, const char *format, ...)
 {
@@ -460,6 +460,41 @@ static void note_no_leader(struct health *health)
     }
 }
 
+static bool is_lossy(const struct query_answer *answer)
+{
+    return answer->reachable && answer->is_lossy;
+}
+
+static void
+note_paths(struct health *health, const struct config *config, const struct query_answer *answers)
+{
+    static const char remedy[] = "Raise the MTU of every switch, bridge and card on the way, or "
+                                 "lower that of the nodes and clients";
+    char names[HEALTH_NAMES_BYTES];
+    raft_set lossy = query_select(config, answers, is_lossy);
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        uint8_t id = config->nodes[i].id;
+        raft_set narrow = answers[i].narrow_peers & ~answers[i].lossy_peers;
+        if (answers[i].lossy_peers != 0 && id == health->leader) {
+            health_note(health,
+                        "the path from node %u to %s carries small frames but not full ones. %s",
+                        id, health_name_nodes(answers[i].lossy_peers, names), remedy);
+        }
+        if (narrow != 0 && id == health->leader) {
+            health_warn(
+                health,
+                "the path from node %u to %s carries smaller frames than their ports accept", id,
+                health_name_nodes(narrow, names));
+        }
+    }
+    if (lossy != 0) {
+        health_note(
+            health,
+            "the path between this machine and %s carries small frames but not full ones. %s",
+            health_name_nodes(lossy, names), remedy);
+    }
+}
+
 /* ---- The verdict. ---- */
 
 static void
@@ -520,6 +555,7 @@ void health_judge(struct health *health,
     }
     health_note_strays(health, config, answers);
     judge_voters(health, &voters, voter_answers);
+    note_paths(health, config, answers);
     health->reachable_count +=
         (uint32_t)__builtin_popcountll(query_select(&voters, voter_answers, is_stray));
     health_warn_retention(health, config, answers);

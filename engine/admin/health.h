@@ -10,9 +10,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define HEALTH_NOTES_MAX    175u
+#define HEALTH_NOTES_MAX    177u
 #define HEALTH_NOTE_BYTES   320u
-#define HEALTH_WARNINGS_MAX 10u
+#define HEALTH_WARNINGS_MAX 11u
 
 /* A process younger than this may still be reading its log; it answers after that. */
 #define HEALTH_START_S 60u

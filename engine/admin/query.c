@@ -22,6 +22,7 @@ _Static_assert(WIRE_TRIM_REPLY == WIRE_TRIM + 1, "the same");
 _Static_assert(WIRE_MEMBERS_REPLY == WIRE_MEMBERS + 1, "the same");
 _Static_assert(WIRE_CHANGE_REPLY == WIRE_CHANGE + 1, "the same");
 _Static_assert(WIRE_POSITION_REPLY == WIRE_POSITION + 1, "the same");
+_Static_assert(WIRE_PATH_REPLY == WIRE_PATH + 1, "the same");
 
 int query_open(struct query *query, const struct config *config, struct fault *fault)
 {
@@ -184,6 +185,7 @@ static void send_requests(struct query *query, const struct query_round *round)
             .body = frame.payload_bytes == 0 ? NULL : frame.payload,
             .head_bytes = wire_encode(&frame, heads[count]),
             .body_bytes = frame.payload_bytes,
+            .goes_alone = true,
         };
         count++;
     }
@@ -339,6 +341,19 @@ bool query_trim(struct query *query,
     struct wire_frame frame = {.header = {.kind = WIRE_TRIM}, .trim = request};
     bool replied = query_one(query, node, timeout_ns, &frame);
     *reply = frame.trim_reply;
+    return replied;
+}
+
+bool query_path(struct query *query,
+                uint8_t node,
+                struct wire_path request,
+                uint32_t frame_bytes,
+                struct wire_path_reply *reply)
+{
+    struct wire_frame frame = {.header = {.kind = WIRE_PATH}, .path = request};
+    wire_pad(&frame, frame_bytes);
+    bool replied = query_one(query, node, QUERY_RESEND_NS, &frame);
+    *reply = frame.path_reply;
     return replied;
 }
 

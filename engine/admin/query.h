@@ -114,6 +114,9 @@ struct query_answer {
     uint32_t names_max;   /* ... and how many it can remember; 0: not reported. */
     struct query_late_readers passed;     /* Of a leader: a trim has passed these, ... */
     struct query_late_readers threatened; /* ... and the retention will soon pass these. */
+    bool is_lossy; /* Small frames pass between this machine and the node, and full ones do not. */
+    raft_set lossy_peers;  /* Of a leader: as in struct wire_path_reply, ... */
+    raft_set narrow_peers; /* ... like these. */
     bool lags;     /* Still lacks entries a while after the leader reported them as committed. */
     bool advances; /* It has got entries during that while. */
 
@@ -193,6 +196,14 @@ MUST_USE bool query_trim(struct query *query,
                          struct wire_trim request,
                          uint64_t timeout_ns,
                          struct wire_trim_reply *reply);
+
+/* Send `node` a PATH of at least `frame_bytes`. Returns false without a reply in time. Versions
+ * before 0.3.0 never reply. */
+MUST_USE bool query_path(struct query *query,
+                         uint8_t node,
+                         struct wire_path request,
+                         uint32_t frame_bytes,
+                         struct wire_path_reply *reply);
 
 /* The configuration that one node has reported. */
 struct query_members {

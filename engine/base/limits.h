@@ -97,7 +97,12 @@
 #define STREAM_PROBE_MIN_NS    10000000u
 #define STREAM_PROBE_MAX_NS    1000000000u
 #define STREAM_PROBES_REPORTED 5u /* Failed probes after which the node reports small frames. */
-#define STREAM_SIZE_LOSSES_MAX 4u /* Failed retransmissions after which frames shrink. */
+
+/* A test of a path sends pairs of a small and a full frame. It fails when only the small frames of
+ * so many pairs have arrived. With 20 % loss that happens by chance in 2 of 100,000 tests. */
+#define PATH_PAIRS_LOSSY       8u
+#define PATH_PAIRS_MAX         32u /* That a leader sends, one in each STREAM_PROBE_MIN_NS. */
+#define STREAM_SIZE_LOSSES_MAX 4u  /* Failed retransmissions after which frames shrink. */
 
 /* Catch-up: bytes a second that a leader reads from its disk for one follower. CATCHUP_BURST_NS is
  * the time whose unused rate a read may still use. The rate does not apply when no entry was

@@ -363,6 +363,7 @@ void examine_cluster(struct query *query, struct query_answer answers[NODES_MAX]
     }
     raft_set reachable = query_select(config, answers, query_is_reachable);
     collect_facts(query, answers);
+    examine_paths(query, answers);
     find_lagging(query, answers);
     if (reachable != query_select(config, answers, query_is_reachable)) {
         probe_unreachable(config, answers);

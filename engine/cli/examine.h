@@ -22,4 +22,7 @@ void examine_cluster(struct query *query, struct query_answer answers[NODES_MAX]
 /* Only the facts and the feature levels of these nodes. */
 void examine_facts(struct query *query, raft_set nodes, struct query_answer *answers);
 
+/* Only the paths that lose full frames. It needs the feature levels. */
+void examine_paths(struct query *query, struct query_answer *answers);
+
 #endif

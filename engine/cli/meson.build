@@ -60,6 +60,7 @@ cli_sources = files(
   'doctor_judge.c',
   'doctor_net.c',
   'examine.c',
+  'examine_paths.c',
   'holder.c',
   'job.c',
   'job_lines.c',

@@ -171,6 +171,25 @@ void replica_answer_stats(struct replica *r,
     outbox_put(&r->outbox, from, &reply);
 }
 
+static void answer_path(struct replica *r, const struct wire_frame *frame, struct nic_address from)
+{
+    struct wire_frame reply = replica_reply(r, frame, WIRE_PATH_REPLY);
+    struct wire_path_reply *found = &reply.path_reply;
+    *found = (struct wire_path_reply){.frame_bytes = r->nic->frame_bytes_max,
+                                      .narrow = replica_narrow(r)};
+    for (uint32_t i = 0; i < r->context.peer_count && raft_is_leader(r->raft); i++) {
+        struct stream_out *out = &r->outs[i];
+        if (frame->path.begins) {
+            stream_out_test_path(out, &r->context);
+        }
+        found->testing |= out->active && out->path_test.is_running ? set_of(out->peer) : 0;
+        found->lossy |= out->active && out->path_test.is_lossy ? set_of(out->peer) : 0;
+    }
+    uint32_t bytes = wire_head_bytes(WIRE_PATH) + frame->payload_bytes;
+    wire_pad(&reply, bytes < found->frame_bytes ? bytes : found->frame_bytes);
+    outbox_put(&r->outbox, from, &reply);
+}
+
 void replica_answer(struct replica *r, const struct wire_frame *frame, struct nic_address from)
 {
     switch (frame->header.kind) {
@@ -182,6 +201,9 @@ void replica_answer(struct replica *r, const struct wire_frame *frame, struct ni
         return;
     case WIRE_STATS:
         replica_answer_stats(r, frame, from);
+        return;
+    case WIRE_PATH:
+        answer_path(r, frame, from);
         return;
     case WIRE_UPGRADE:
         replica_answer_upgrade(r, frame, from);

@@ -23,6 +23,7 @@ void frame_size_begin(struct stream_out *out, const struct replica_context *cont
         .probe_sent_ns = context->now_ns,
         .probe_interval_ns = STREAM_PROBE_MIN_NS,
     };
+    out->path_test = (struct path_test){.is_running = false};
     memset(out->fragmentations, 0, STREAM_ENTRIES_MAX * sizeof *out->fragmentations);
 }
 
@@ -87,14 +88,28 @@ void frame_size_check_loss(struct stream_out *out, const struct replica_context 
            size->current_bytes > FRAME_BYTES_USUAL ? FRAME_BYTES_USUAL : ENTRY_FRAME_BYTES_MIN);
 }
 
+void frame_size_send_probe(struct stream_out *out,
+                           const struct replica_context *context,
+                           uint32_t frame_bytes)
+{
+    struct frame_size *size = &out->frame_size;
+    size->probe_number = size->probe_number == UINT8_MAX ? 1 : (uint8_t)(size->probe_number + 1);
+    struct wire_frame frame = {
+        .header = replica_context_header(context, WIRE_PROBE, out->peer),
+        .probe = {.session = out->session, .number = size->probe_number},
+    };
+    frame.header.to_incarnation = out->incarnation;
+    wire_pad(&frame, frame_bytes);
+    outbox_put(context->outbox, out->address, &frame);
+    context->counters->probes_sent++;
+}
+
 uint32_t frame_size_probe(struct stream_out *out, const struct replica_context *context)
 {
-    static const uint8_t padding[FRAME_BYTES_MAX];
     struct frame_size *size = &out->frame_size;
     if (size->target_bytes <= size->current_bytes || context->now_ns < size->next_probe_ns) {
         return 0;
     }
-    size->probe_number = size->probe_number == UINT8_MAX ? 1 : (uint8_t)(size->probe_number + 1);
     size->probed_bytes = size->target_bytes;
     /* Count the last probe as failed only if an ACK arrived well after it. Without an
      * ACK the peer may be slow or down. */
@@ -105,16 +120,7 @@ uint32_t frame_size_probe(struct stream_out *out, const struct replica_context *
     if (size->probe_interval_ns > STREAM_PROBE_MAX_NS) {
         size->probe_interval_ns = STREAM_PROBE_MAX_NS;
     }
-    struct wire_frame frame = {
-        .header = replica_context_header(context, WIRE_PROBE, out->peer),
-        .probe = {.session = out->session, .number = size->probe_number},
-        .payload = padding,
-        .payload_bytes = size->target_bytes - wire_head_bytes(WIRE_PROBE),
-        .goes_alone = true, /* A bridge forwards a run whatever its MTU is. */
-    };
-    frame.header.to_incarnation = out->incarnation;
-    outbox_put(context->outbox, out->address, &frame);
-    context->counters->probes_sent++;
+    frame_size_send_probe(out, context, size->target_bytes);
     return 1;
 }
 

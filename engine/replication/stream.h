@@ -57,6 +57,16 @@ struct frame_size {
     uint64_t lost_bitmap;
 };
 
+/* Whether full frames reach the follower (path_test.c). */
+struct path_test {
+    bool is_running;
+    bool is_lossy;        /* The result of the last test. */
+    uint8_t first_number; /* Of its probes. */
+    uint32_t pair_count;  /* Sent. */
+    uint32_t small_pairs; /* Bit N: the small probe of pair N has arrived. */
+    uint64_t next_ns;     /* When the next pair is due. */
+};
+
 /* The leader's half. */
 struct stream_out {
     uint8_t peer;
@@ -81,6 +91,7 @@ struct stream_out {
     uint64_t poll_interval_ns;
     struct stream_fetch fetch;
     struct frame_size frame_size;
+    struct path_test path_test;
     struct stream_fragmentation *fragmentations; /* STREAM_ENTRIES_MAX, by index. */
 };
 
@@ -143,6 +154,9 @@ void stream_out_fetch_started(struct stream_out *out, const struct replica_conte
 /* Leader: whether the path seems to lose frames of a size that both ports accept: at least
  * STREAM_PROBES_REPORTED probes of that size were lost. */
 bool stream_out_is_narrow(const struct stream_out *out);
+
+/* Leader: begin to test whether full frames reach the follower, unless a test is running. */
+void stream_out_test_path(struct stream_out *out, const struct replica_context *context);
 
 /* Leader: when to call stream_out_send() even if no frame arrives. */
 uint64_t stream_out_deadline_ns(const struct stream_out *out);

@@ -45,6 +45,9 @@ uint64_t stream_out_deadline_ns(const struct stream_out *out)
     }
     /* While the stream awaits a read, an overdue poll waits, too. */
     uint64_t deadline_ns = out->fetch.state == FETCH_WANTED ? out->fetch.due_ns : out->poll_ns;
+    if (UNLIKELY(out->path_test.is_running)) {
+        return out->path_test.next_ns < deadline_ns ? out->path_test.next_ns : deadline_ns;
+    }
     if (out->frame_size.target_bytes > out->frame_size.current_bytes &&
         out->frame_size.next_probe_ns < deadline_ns) {
         deadline_ns = out->frame_size.next_probe_ns;
@@ -208,7 +211,8 @@ uint32_t stream_out_send(struct stream_out *out, const struct replica_context *c
     if (!replication.active) {
         return 0;
     }
-    uint32_t sent = frame_size_probe(out, context);
+    uint32_t sent = UNLIKELY(out->path_test.is_running) ? path_test_send(out, context)
+                                                        : frame_size_probe(out, context);
     bool was_idle = !has_unacknowledged(out, replication.match_index);
     uint64_t first_index = context->log->start.last.index + 1;
     /* A retransmission, a poll and new entries may each need an entry from disk, but there is one
@@ -251,6 +255,9 @@ void stream_out_ack(struct stream_out *out,
         return;
     }
     frame_size_ack(out, context, ack);
+    if (UNLIKELY(out->path_test.is_running)) {
+        path_test_ack(out, ack);
+    }
     uint64_t received = ack->received_index;
     if (received >= out->next_index) {
         /* The follower had these entries already: continue after them. */

@@ -19,6 +19,11 @@ void frame_size_begin_entry(struct stream_out *out, uint64_t index);
 /* The fragment size recorded for an entry. */
 uint32_t frame_size_fragment_bytes(const struct stream_out *out, uint64_t index);
 
+/* Send a probe of this size with the next number. */
+void frame_size_send_probe(struct stream_out *out,
+                           const struct replica_context *context,
+                           uint32_t frame_bytes);
+
 /* Send a probe of the target size if one is due. Returns the number of frames. */
 uint32_t frame_size_probe(struct stream_out *out, const struct replica_context *context);
 
@@ -30,5 +35,11 @@ void frame_size_ack(struct stream_out *out,
 /* Call this before the leader fills the reported gap. Shrinks the frames if it has filled the same
  * gap too often in vain. */
 void frame_size_check_loss(struct stream_out *out, const struct replica_context *context);
+
+/* path_test.c: send a pair of probes if one is due. Returns the number of frames. */
+uint32_t path_test_send(struct stream_out *out, const struct replica_context *context);
+
+/* Process the probe that an ACK of this session confirms. */
+void path_test_ack(struct stream_out *out, const struct wire_ack *ack);
 
 #endif

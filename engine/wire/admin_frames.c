@@ -1,4 +1,4 @@
-/* admin_frames.c: encodes and decodes UPGRADE, TRIM, POSITION and their replies. See
+/* admin_frames.c: encodes and decodes UPGRADE, TRIM, POSITION, PATH and their replies. See
  * admin_frames.h.
  *
  * Wrong bytes in a received frame are reported, never asserted.
@@ -109,6 +109,33 @@ static enum wire_reason position_reply_decode(const struct head_layout *head,
     return WIRE_DROP_ok;
 }
 
+static enum wire_reason path_decode(const struct head_layout *head, struct wire_frame *out)
+{
+    out->path.begins = head->path.begins == 1;
+    return head->path.begins <= 1 &&
+                   wire_all_zero(head->path.reserved, sizeof head->path.reserved) &&
+                   wire_all_zero(out->payload, out->payload_bytes)
+               ? WIRE_DROP_ok
+               : WIRE_DROP_bad_field;
+}
+
+static enum wire_reason path_reply_decode(const struct head_layout *head, struct wire_frame *out)
+{
+    const struct path_reply_layout *fixed = &head->path_reply;
+    if (fixed->frame_bytes < FRAME_BYTES_MIN || fixed->frame_bytes > FRAME_BYTES_MAX ||
+        fixed->reserved != 0 || ((fixed->testing | fixed->lossy | fixed->narrow) & 1) != 0 ||
+        !wire_all_zero(out->payload, out->payload_bytes)) {
+        return WIRE_DROP_bad_field;
+    }
+    out->path_reply = (struct wire_path_reply){
+        .frame_bytes = fixed->frame_bytes,
+        .testing = fixed->testing,
+        .lossy = fixed->lossy,
+        .narrow = fixed->narrow,
+    };
+    return WIRE_DROP_ok;
+}
+
 enum wire_reason wire_admin_decode(const struct head_layout *head, struct wire_frame *out)
 {
     switch (head->header.kind) {
@@ -125,6 +152,10 @@ enum wire_reason wire_admin_decode(const struct head_layout *head, struct wire_f
         return position_decode(head, out);
     case WIRE_POSITION_REPLY:
         return position_reply_decode(head, out);
+    case WIRE_PATH:
+        return path_decode(head, out);
+    case WIRE_PATH_REPLY:
+        return path_reply_decode(head, out);
     default:
         return WIRE_DROP_unknown_kind;
     }
@@ -179,6 +210,15 @@ void wire_admin_encode(const struct wire_frame *frame, struct head_layout *head)
         return;
     case WIRE_POSITION_REPLY:
         position_reply_encode(&frame->position_reply, &head->position_reply);
+        return;
+    case WIRE_PATH:
+        head->path.begins = frame->path.begins ? 1 : 0;
+        return;
+    case WIRE_PATH_REPLY:
+        head->path_reply.frame_bytes = frame->path_reply.frame_bytes;
+        head->path_reply.testing = frame->path_reply.testing;
+        head->path_reply.lossy = frame->path_reply.lossy;
+        head->path_reply.narrow = frame->path_reply.narrow;
         return;
     default:
         ASSERT(false);

@@ -60,6 +60,18 @@ struct wire_trim_reply {
     uint64_t end_offset; /* Of all records, committed or not. */
 };
 
+/* PATH: padded with zeros to the size to test. The reply is padded to the same size. */
+struct wire_path {
+    bool begins; /* A leader also begins to test its paths to the other members. */
+};
+
+struct wire_path_reply {
+    uint32_t frame_bytes; /* The largest frame that the node's port accepts. */
+    raft_set testing;     /* Members whose test is under way. */
+    raft_set lossy;       /* Small frames reached them, and frames for an MTU of 1500 did not. */
+    raft_set narrow;      /* Both ports accept larger frames than the path to them carries. */
+};
+
 /* MEMBERS: request the newest configuration that a node knows. Nodes send it to each other, too. */
 struct wire_members {
     uint8_t address_of; /* Also report the address of this member as typed; 0: of none. */

@@ -450,6 +450,8 @@ enum wire_reason wire_client_decode(const struct head_layout *head, struct wire_
     case WIRE_TRIM_REPLY:
     case WIRE_POSITION:
     case WIRE_POSITION_REPLY:
+    case WIRE_PATH:
+    case WIRE_PATH_REPLY:
         return wire_admin_decode(head, out);
     case WIRE_MEMBERS:
     case WIRE_MEMBERS_REPLY:
@@ -633,6 +635,8 @@ void wire_client_encode(const struct wire_frame *frame, struct head_layout *head
     case WIRE_TRIM_REPLY:
     case WIRE_POSITION:
     case WIRE_POSITION_REPLY:
+    case WIRE_PATH:
+    case WIRE_PATH_REPLY:
         wire_admin_encode(frame, head);
         return;
     case WIRE_MEMBERS:

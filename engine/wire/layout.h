@@ -307,6 +307,19 @@ struct trim_reply_layout {
     uint64_t end_offset;
 };
 
+struct path_layout {
+    uint8_t begins;
+    uint8_t reserved[7];
+};
+
+struct path_reply_layout {
+    uint32_t frame_bytes;
+    uint32_t reserved;
+    uint64_t testing;
+    uint64_t lossy;
+    uint64_t narrow;
+};
+
 struct members_layout {
     uint8_t address_of;
     uint8_t joiner;
@@ -435,6 +448,8 @@ struct head_layout {
         struct receipt_layout receipt;
         struct read_range_layout read_range;
         struct read_proof_layout read_proof;
+        struct path_layout path;
+        struct path_reply_layout path_reply;
     };
 };
 

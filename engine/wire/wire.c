@@ -46,6 +46,8 @@ _Static_assert(sizeof(struct sessions_layout) == 8, "no padding");
 _Static_assert(sizeof(struct sessions_reply_layout) == WIRE_SESSIONS_FIXED_BYTES, "no padding");
 _Static_assert(sizeof(struct end_layout) == 8, "no padding");
 _Static_assert(sizeof(struct trim_layout) == 8, "no padding");
+_Static_assert(sizeof(struct path_layout) == 8, "no padding");
+_Static_assert(sizeof(struct path_reply_layout) == 32, "no padding");
 _Static_assert(sizeof(struct trim_reply_layout) == 24, "no padding");
 _Static_assert(sizeof(struct members_layout) == 8, "no padding");
 _Static_assert(sizeof(struct members_reply_layout) == 48, "no padding");
@@ -105,6 +107,8 @@ static const uint8_t fixed_bytes[] = {
     [WIRE_RECEIPT] = sizeof(struct receipt_layout),
     [WIRE_READ_RANGE] = sizeof(struct read_range_layout),
     [WIRE_READ_PROOF] = sizeof(struct read_proof_layout),
+    [WIRE_PATH] = sizeof(struct path_layout),
+    [WIRE_PATH_REPLY] = sizeof(struct path_reply_layout),
 };
 
 COUNTERS_DEFINE(wire, WIRE_COUNTERS);
@@ -140,7 +144,7 @@ static bool kind_is_client_request(uint8_t kind)
            kind == WIRE_TRANSFER || kind == WIRE_STATS || kind == WIRE_UPGRADE ||
            kind == WIRE_SESSIONS || kind == WIRE_END || kind == WIRE_TRIM || kind == WIRE_MEMBERS ||
            kind == WIRE_CHANGE || kind == WIRE_POSITION || kind == WIRE_LEAVE ||
-           kind == WIRE_READ_RANGE;
+           kind == WIRE_READ_RANGE || kind == WIRE_PATH;
 }
 
 static bool kind_has_payload(uint8_t kind)
@@ -148,7 +152,8 @@ static bool kind_has_payload(uint8_t kind)
     return kind == WIRE_ENTRY || kind == WIRE_REPAIR_ENTRY || kind == WIRE_PROBE ||
            kind == WIRE_REQUEST || kind == WIRE_READ_REPLY || kind == WIRE_STATS_REPLY ||
            kind == WIRE_SESSIONS_REPLY || kind == WIRE_SNAPSHOT || kind == WIRE_MEMBERS_REPLY ||
-           kind == WIRE_CHANGE || kind == WIRE_POSITION_REPLY;
+           kind == WIRE_CHANGE || kind == WIRE_POSITION_REPLY || kind == WIRE_PATH ||
+           kind == WIRE_PATH_REPLY;
 }
 
 static bool crc_covers_payload(uint8_t kind)
@@ -167,6 +172,16 @@ uint32_t wire_head_bytes(enum wire_kind kind)
     ASSERT((uint32_t)kind < sizeof fixed_bytes);
     ASSERT(fixed_bytes[kind] != 0);
     return WIRE_HEADER_BYTES + fixed_bytes[kind];
+}
+
+void wire_pad(struct wire_frame *frame, uint32_t frame_bytes)
+{
+    static const uint8_t zeros[FRAME_BYTES_MAX];
+    uint32_t head_bytes = wire_head_bytes((enum wire_kind)frame->header.kind);
+    ASSERT(frame_bytes <= FRAME_BYTES_MAX);
+    frame->payload = zeros;
+    frame->payload_bytes = frame_bytes > head_bytes ? frame_bytes - head_bytes : 0;
+    frame->goes_alone = true; /* A bridge forwards a run whatever its MTU is. */
 }
 
 uint32_t wire_fragment_bytes(uint32_t frame_bytes_max)

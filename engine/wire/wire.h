@@ -76,6 +76,8 @@ enum wire_kind {
     WIRE_RECEIPT,    /* Which frames of a request have arrived. */
     WIRE_READ_RANGE, /* Client: stream a range of records. */
     WIRE_READ_PROOF, /* The number with which a client proves its address. */
+    WIRE_PATH,       /* Client: test whether full frames arrive. */
+    WIRE_PATH_REPLY,
 };
 
 /* The header of every frame. */
@@ -456,6 +458,8 @@ struct wire_frame {
         struct wire_receipt receipt;
         struct wire_read_range read_range;
         struct wire_read_proof read_proof;
+        struct wire_path path;
+        struct wire_path_reply path_reply;
     };
     const uint8_t *payload;
     uint32_t payload_bytes;
@@ -509,6 +513,9 @@ uint32_t wire_encode(const struct wire_frame *frame, uint8_t *head);
 
 /* The size of the header and the fixed part of a kind. */
 uint32_t wire_head_bytes(enum wire_kind kind);
+
+/* Give a frame that tests a path a payload of zeros, so that it has at least `frame_bytes`. */
+void wire_pad(struct wire_frame *frame, uint32_t frame_bytes);
 
 /* The largest fragment of an entry that fits a frame: a multiple of 8. The frame must have room for
  * FRAGMENT_BYTES_MIN. */

@@ -449,6 +449,15 @@ static void put_client_fixed(const struct wire_frame *frame)
     case WIRE_READ_PROOF:
         put_flow(frame);
         return;
+    case WIRE_PATH:
+        put("path.begins", frame->path.begins);
+        return;
+    case WIRE_PATH_REPLY:
+        put("path_reply.frame_bytes", frame->path_reply.frame_bytes);
+        put("path_reply.testing", frame->path_reply.testing);
+        put("path_reply.lossy", frame->path_reply.lossy);
+        put("path_reply.narrow", frame->path_reply.narrow);
+        return;
     case WIRE_TRIM:
         put("trim.before", frame->trim.before);
         return;

@@ -48,8 +48,30 @@ class FrameSizes(EthernetCase):
         before = {name: self.packets(name) for name in ("n2", "n3")}
         self.append(made, lines)
         self.assertEqual(self.read(made)[-RECORDS:], lines)
-        made.wait_healthy()  # All have everything.
+        made.wait_status(
+            lambda found: len({node.get("commit_index") for node in found["nodes"]}) == 1,
+            "all nodes have everything")
         return {name: self.packets(name) - count for name, count in before.items()}
+
+    def checked(self, made, code):
+        """What `thole status` prints. It must exit like `thole check`, with `code`."""
+        done = thole("check", "-c", made.path, place=made.place)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return thole("status", "-c", made.path, place=made.place).stdout
+
+    def test_check_finds_a_path_without_full_frames_while_idle(self):
+        made = self.wide("af_packet:eth0", [USUAL, USUAL, USUAL])
+        for mtu in [1000, 1400]:
+            self.bridge_mtu("n2", mtu)
+            said = self.checked(made, 1)
+            self.assertIn("from node 1 to node 2 carries small frames but not full ones", said)
+            self.assertIn("between this machine and node 2 carries small frames", said)
+            self.assertNotIn("node 3", said.split("\n", 5)[-1])
+        self.bridge_mtu("n2", USUAL)
+        self.bridge_mtu("n1", 1000)
+        self.assertIn("between this machine and node 1 carries small", self.checked(made, 1))
+        self.bridge_mtu("n1", USUAL)
+        self.assertNotIn("the path", self.checked(made, 0))
 
     def test_each_follower_gets_frames_that_its_port_takes(self):
         for spec in SPECS:
@@ -72,6 +94,7 @@ class FrameSizes(EthernetCase):
             made.wait(lambda: "do not reach node 2" in made[1].said(), "the way is named")
             self.assertNotIn("do not reach node 3", made[1].said())
             self.assertIn("ip link set dev IF mtu", made[1].said())
+            self.assertRegex(self.checked(made, 0), "from node 1 to node 2 carries smaller frames")
             self.bridge_mtu("n2", LARGE)
             made.wait(lambda: self.append_large(made)["n2"] < FEW, "large frames are used again")
             self.assertEqual([node.stop() for node in made.nodes], [0, 0, 0])

@@ -18,7 +18,7 @@ const enum wire_kind frame_kinds[] = {
     WIRE_END,        WIRE_SNAPSHOT,       WIRE_TRIM,         WIRE_TRIM_REPLY,
     WIRE_MEMBERS,    WIRE_MEMBERS_REPLY,  WIRE_CHANGE,       WIRE_CHANGE_REPLY,
     WIRE_POSITION,   WIRE_POSITION_REPLY, WIRE_LEAVE,        WIRE_RECEIPT,
-    WIRE_READ_RANGE, WIRE_READ_PROOF,
+    WIRE_READ_RANGE, WIRE_READ_PROOF,     WIRE_PATH,         WIRE_PATH_REPLY,
 };
 const uint32_t frame_kind_count = sizeof frame_kinds / sizeof frame_kinds[0];
 
@@ -54,7 +54,8 @@ static void header_random(struct prng *prng, enum wire_kind kind, struct wire_fr
                        kind == WIRE_OPEN || kind == WIRE_TRANSFER || kind == WIRE_STATS ||
                        kind == WIRE_UPGRADE || kind == WIRE_SESSIONS || kind == WIRE_END ||
                        kind == WIRE_TRIM || kind == WIRE_MEMBERS || kind == WIRE_CHANGE ||
-                       kind == WIRE_POSITION || kind == WIRE_LEAVE || kind == WIRE_READ_RANGE;
+                       kind == WIRE_POSITION || kind == WIRE_LEAVE || kind == WIRE_READ_RANGE ||
+                       kind == WIRE_PATH;
     bool to_client = kind >= WIRE_REQUEST && !from_client;
     struct wire_header *header = &frame->header;
     header->kind = (uint8_t)kind;
@@ -551,6 +552,21 @@ static void append_random(struct prng *prng, struct raft_message *message, uint6
 }
 
 static void
+path_random(struct prng *prng, enum wire_kind kind, struct wire_frame *frame, uint8_t *payload)
+{
+    frame->payload_bytes = (uint32_t)prng_below(prng, FRAME_BYTES_USUAL - WIRE_HEAD_BYTES_MAX);
+    memset(payload, 0, frame->payload_bytes);
+    if (kind == WIRE_PATH) {
+        frame->path.begins = prng_chance(prng, 500000);
+        return;
+    }
+    frame->path_reply.frame_bytes = (uint32_t)prng_between(prng, FRAME_BYTES_MIN, FRAME_BYTES_MAX);
+    frame->path_reply.testing = prng_next(prng) & ~1ull;
+    frame->path_reply.lossy = prng_next(prng) & ~1ull;
+    frame->path_reply.narrow = prng_next(prng) & ~1ull;
+}
+
+static void
 client_random(struct prng *prng, enum wire_kind kind, struct wire_frame *frame, uint8_t *payload)
 {
     switch (frame->header.kind) {
@@ -595,6 +611,10 @@ client_random(struct prng *prng, enum wire_kind kind, struct wire_frame *frame, 
     case WIRE_READ_RANGE:
     case WIRE_READ_PROOF:
         flow_random(prng, kind, frame);
+        return;
+    case WIRE_PATH:
+    case WIRE_PATH_REPLY:
+        path_random(prng, kind, frame, payload);
         return;
     case WIRE_TRIM:
         frame->trim.before = number(prng, 0, NUMBER_LIMIT - 1);

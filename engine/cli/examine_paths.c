@@ -1,0 +1,69 @@
+/* examine_paths.c: find paths that carry small frames but not full ones: between this machine and
+ * each node, and from the leader to each member. See examine.h.
+ */
+#include "engine/cli/examine.h"
+
+#include "engine/base/clock.h"
+#include "engine/base/level.h"
+
+#define SMALL_TRIES 3u
+#define PAUSE_NS    1000000
+#define TEST_NS     (2ull * PATH_PAIRS_MAX * STREAM_PROBE_MIN_NS) /* To wait for a leader's test. */
+
+static uint32_t smaller_of(uint32_t a, uint32_t b)
+{
+    return a < b ? a : b;
+}
+
+static bool ask_small(struct query *query, uint8_t node, bool begins, struct wire_path_reply *reply)
+{
+    bool replied = false;
+    for (uint32_t i = 0; i < SMALL_TRIES && !replied; i++) {
+        replied = query_path(query, node, (struct wire_path){.begins = begins}, 0, reply);
+    }
+    return replied;
+}
+
+/* A lost full frame counts only if the node answers a small one afterwards. */
+static bool loses_full_frames(struct query *query, uint8_t node, uint32_t port_bytes)
+{
+    uint32_t bytes =
+        smaller_of(FRAME_BYTES_USUAL, smaller_of(port_bytes, query->nic->frame_bytes_max));
+    struct wire_path_reply reply;
+    for (uint32_t i = 0; i < 2 * PATH_PAIRS_LOSSY; i++) {
+        if (query_path(query, node, (struct wire_path){.begins = false}, bytes, &reply) ||
+            !ask_small(query, node, false, &reply)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The reply with the levels is large, so a lossy path may hide that a node knows PATH. */
+static bool may_answer(const struct query_answer *answer)
+{
+    return answer->reachable && !answer->status.faulty && answer->stray == QUERY_NO_STRAY &&
+           (answer->level_known == 0 || answer->level_known > LEVEL_MEMBERS);
+}
+
+void examine_paths(struct query *query, struct query_answer *answers)
+{
+    const struct config *config = query->config;
+    raft_set reachable = query_select(config, answers, query_is_reachable);
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        uint8_t node = config->nodes[i].id;
+        struct wire_path_reply reply;
+        if (!may_answer(&answers[i]) || !ask_small(query, node, true, &reply)) {
+            continue;
+        }
+        answers[i].is_lossy = loses_full_frames(query, node, reply.frame_bytes);
+        uint64_t end_ns = query_waited_ns(query) + TEST_NS;
+        bool replied = true;
+        while (replied && (reply.testing & reachable) != 0 && query_waited_ns(query) < end_ns) {
+            clock_sleep_ns(PAUSE_NS);
+            replied = ask_small(query, node, false, &reply);
+        }
+        answers[i].lossy_peers = replied ? reply.lossy : 0;
+        answers[i].narrow_peers = replied ? reply.narrow : 0;
+    }
+}

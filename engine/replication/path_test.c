@@ -1,0 +1,58 @@
+/* path_test.c: the leader tests, when `thole check` asks, whether full frames reach a follower.
+ *
+ * Heartbeats are small, so an idle cluster would not notice a path that drops larger frames. The
+ * test sends pairs of probes: a small one, then one for an MTU of 1500. An ACK names the last probe
+ * that has arrived. The search for a larger frame size uses the same numbers, and pauses meanwhile.
+ */
+#include "engine/replication/stream_out_internal.h"
+
+_Static_assert(PATH_PAIRS_MAX <= 32, "each pair has a bit in small_pairs");
+
+void stream_out_test_path(struct stream_out *out, const struct replica_context *context)
+{
+    struct frame_size *size = &out->frame_size;
+    if (!out->active || size->target_bytes == 0 || out->path_test.is_running) {
+        return;
+    }
+    size->probed_bytes = 0;
+    out->path_test = (struct path_test){
+        .is_running = true,
+        .first_number = (uint8_t)(size->probe_number % UINT8_MAX + 1),
+        .next_ns = context->now_ns,
+    };
+}
+
+uint32_t path_test_send(struct stream_out *out, const struct replica_context *context)
+{
+    struct path_test *test = &out->path_test;
+    if (context->now_ns < test->next_ns) {
+        return 0;
+    }
+    test->is_lossy = (uint32_t)__builtin_popcount(test->small_pairs) >= PATH_PAIRS_LOSSY;
+    if (test->is_lossy || test->pair_count == PATH_PAIRS_MAX) {
+        test->is_running = false;
+        return 0;
+    }
+    uint32_t target_bytes = out->frame_size.target_bytes;
+    frame_size_send_probe(out, context, FRAME_BYTES_MIN);
+    frame_size_send_probe(out, context,
+                          target_bytes < FRAME_BYTES_USUAL ? target_bytes : FRAME_BYTES_USUAL);
+    test->pair_count++;
+    test->next_ns = context->now_ns + STREAM_PROBE_MIN_NS;
+    return 2;
+}
+
+void path_test_ack(struct stream_out *out, const struct wire_ack *ack)
+{
+    struct path_test *test = &out->path_test;
+    /* The numbers run from 1 to UINT8_MAX. */
+    uint32_t place = ((uint32_t)ack->probe + UINT8_MAX - test->first_number) % UINT8_MAX;
+    if (ack->probe == 0 || place >= 2 * test->pair_count) {
+        return;
+    }
+    if (place % 2 == 0) {
+        test->small_pairs |= 1u << (place / 2);
+    } else {
+        test->is_running = false;
+    }
+}
