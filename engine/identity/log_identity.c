@@ -151,8 +151,11 @@ static bool are_undecided(const struct log_identity *identity, raft_set nodes)
 static raft_set choose_next(const struct log_identity *identity)
 {
     raft_set majority = find_majority(identity);
-    raft_set replaced = log_identity_answering(identity) & ~identity->own & ~identity->elsewhere;
-    bool all_replaced = identity->members != 0 && (identity->members & ~replaced) == 0;
+    raft_set answering = log_identity_answering(identity);
+    raft_set replaced = answering & ~identity->own & ~identity->elsewhere;
+    /* The list may come from a node that lags, and lack a member that answers. */
+    raft_set members = identity->members | (answering & identity->own);
+    bool all_replaced = members != 0 && (members & ~replaced) == 0;
     bool is_over = identity->waited_ns >= IDENTITY_PATIENCE_NS ||
                    (all_replaced && !are_undecided(identity, majority));
     return is_over ? majority : 0;
@@ -262,8 +265,9 @@ static void note_claim(struct log_identity *identity, uint8_t node, const struct
 {
     ASSERT(node >= 1 && node <= NODE_ID_MAX);
     identity->claims[node] = *claim;
+    bool is_later_voter = claim->index > identity->list_index && set_has(claim->voters, node);
     if (find_log(identity, node) == LOG_CURRENT &&
-        log_identity_names(identity, node, claim->store)) {
+        (log_identity_names(identity, node, claim->store) || is_later_voter)) {
         identity->waited_ns = 0;
         /* A cluster cannot have been formatted anew between their replies and this one. */
         for (raft_set rest = find_candidates(identity); rest != 0; rest &= rest - 1) {
