@@ -103,9 +103,16 @@ void replica_check_superseded(struct replica *r, const struct log_claim *claim)
 /* A later configuration that stays uncommitted may be one that a crash has taken from this log. */
 void replica_note_learner(struct replica *r, uint8_t learner, const struct log_claim *claim)
 {
-    bool has_waited = r->context.now_ns - r->bootstrap.opened_ns >= IDENTITY_PATIENCE_NS;
-    if (!is_later(r, claim) || (!claim->committed && has_waited)) {
-        r->discovery.unanswered &= ~set_of(learner);
+    struct discovery *discovery = &r->discovery;
+    uint64_t now_ns = r->context.now_ns;
+    if (!set_has(discovery->unanswered, learner)) {
+        return;
+    }
+    if (is_later(r, claim) && discovery->doubt_end_ns == 0) {
+        discovery->doubt_end_ns = now_ns + IDENTITY_PATIENCE_NS;
+    }
+    if (!is_later(r, claim) || (!claim->committed && now_ns >= discovery->doubt_end_ns)) {
+        discovery->unanswered &= ~set_of(learner);
     }
 }
 

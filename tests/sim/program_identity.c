@@ -78,6 +78,11 @@ void identity_received(struct sim *sim, struct sim_program *program, const struc
     } else if (kind == WIRE_MEMBERS_REPLY) {
         knowledge->has_stray_claim = true;
         sim->totals->covers.stray_claims++;
+        /* The members of the cluster now look outdated, until the program reopens its client. */
+        if (frame->stray_kind == SIM_OLD_FOUNDER && decoded.members_reply.committed &&
+            decoded.members_reply.index > sim->members.applied.core.index) {
+            mislead(sim, program);
+        }
     } else if (frame->from_stray && frame->stray_kind == SIM_OLD_FOUNDER &&
                kind != WIRE_STATUS_REPLY && kind != WIRE_STATS_REPLY &&
                (!knows_stray_is_outdated(knowledge) || sim->stray.state != SIM_STRAY_RUNS)) {
