@@ -6,10 +6,13 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
+#include <linux/nvme_ioctl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #define SYS_BYTES (PATH_MAX + 320u)
@@ -18,10 +21,14 @@
 #define VIRTIO_BLK_F_FLUSH      9u
 #define VIRTIO_BLK_F_CONFIG_WCE 11u
 
+#define NVME_GET_FEATURES 0x0au
+#define NVME_WRITE_CACHE  0x06u /* Bit 0 of this feature: the volatile cache is on. */
+
 enum cache { CACHE_UNKNOWN, CACHE_VOLATILE, CACHE_NOT_VOLATILE };
 
 /* A device between the filesystem and the disks, or a disk. */
 struct layer {
+    const char *root;
     char path[PATH_MAX]; /* In /sys/devices. */
     char stopped_at[DURABILITY_NAME_BYTES];
 };
@@ -101,6 +108,30 @@ static enum cache nvme_cache(const char *disk)
                                                                       : CACHE_UNKNOWN;
 }
 
+/* Whether an NVMe disk says that its volatile cache is off. Only root may ask. */
+static bool nvme_cache_is_off(const struct layer *disk)
+{
+    char path[SYS_BYTES];
+    struct nvme_admin_cmd command = {.opcode = NVME_GET_FEATURES, .cdw10 = NVME_WRITE_CACHE};
+    (void)snprintf(path, sizeof path, "%s/dev/%s", disk->root, base_name(disk->path));
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool is_off =
+        fd >= 0 && ioctl(fd, NVME_IOCTL_ADMIN_CMD, &command) == 0 && (command.result & 1u) == 0;
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return is_off;
+}
+
+/* QEMU's emulated controller always offers a cache and FUA, but completes such a write in its cache
+ * like any other. */
+static bool is_nvme_of_qemu(const struct layer *disk)
+{
+    char model[DURABILITY_NAME_BYTES];
+    read_file(disk->path, "device/model", model);
+    return strcmp(model, "QEMU NVMe Ctrl") == 0;
+}
+
 static enum cache reported_cache(const char *disk)
 {
     static enum cache (*const reports[])(const char *) = {virtio_cache, scsi_cache, nvme_cache};
@@ -161,6 +192,9 @@ disk_means(const struct layer *layer, enum cache kernels_view, bool has_fua)
     case CACHE_VOLATILE:
         break;
     }
+    if (is_nvme_of_qemu(layer)) {
+        return nvme_cache_is_off(layer) ? DURABILITY_WRITE : DURABILITY_NOTHING;
+    }
     if (layer->stopped_at[0] != '\0') {
         return DURABILITY_NOTHING;
     }
@@ -180,10 +214,11 @@ disk_count(struct durability *found, const struct layer *disk, enum durability_m
         (void)snprintf(found->disk, sizeof found->disk, "%.63s", base_name(disk->path));
         (void)snprintf(found->stopped_at, sizeof found->stopped_at, "%s",
                        means == DURABILITY_NOTHING ? disk->stopped_at : "");
+        found->ignores_fua = means == DURABILITY_NOTHING && is_nvme_of_qemu(disk);
     }
 }
 
-static void disks_examine(struct durability *found, const char *path)
+static void disks_examine(struct durability *found, const char *root, const char *path)
 {
     static struct layer layers[DURABILITY_LAYERS_MAX];
     char text[DURABILITY_NAME_BYTES];
@@ -196,6 +231,7 @@ static void disks_examine(struct durability *found, const char *path)
     found->means = DURABILITY_WRITE;
     for (uint32_t i = 0; i < count; i++) {
         struct layer *layer = &layers[i];
+        layer->root = root;
         read_file(layer->path, "queue/write_cache", text);
         enum cache kernels_view = cache_parse(text);
         if (kernels_view == CACHE_NOT_VOLATILE && layer->stopped_at[0] == '\0') {
@@ -244,7 +280,7 @@ void durability_find(struct durability *found,
     char device[SYS_BYTES];
     *found = (struct durability){0};
     (void)snprintf(device, sizeof device, "%s/sys/dev/block/%u:%u", root, major, minor);
-    disks_examine(found, device);
+    disks_examine(found, root, device);
     if (mount == NULL || found->means < DURABILITY_FUA || found->means == DURABILITY_NOTHING) {
         return;
     }
@@ -274,6 +310,16 @@ int durability_check(const struct durability *found,
 {
     if (found->means != DURABILITY_NOTHING || is_protected) {
         return 0;
+    }
+    if (found->ignores_fua) {
+        fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "a write to %.160s may not become durable: %s is QEMU's NVMe, whose volatile "
+            "write cache ignores FUA. Use virtio-blk, or start the guest with `write-cache=off` "
+            "for that device. Only root can see that it is off; for other users then say "
+            "`write_cache = protected` in [storage]",
+            path, found->disk);
+        return -EOPNOTSUPP;
     }
     bool is_overlay = strcmp(found->option, "volatile") == 0;
     char cause[2 * DURABILITY_NAME_BYTES + 64];

@@ -35,6 +35,7 @@ struct durability {
     /* NOTHING: the mount option that prevents flushes; "": none. */
     char option[FILESYSTEM_KIND_BYTES];
     char stopped_at[DURABILITY_NAME_BYTES]; /* NOTHING: the device that passes no flushes on. */
+    bool ignores_fua; /* NOTHING: the kernel relies on FUA, and the disk ignores it. */
 };
 
 /* Examine the device `major`:`minor` and the filesystem mounted from it, or NULL. `root` is put

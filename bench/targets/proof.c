@@ -39,6 +39,8 @@ static bool can_be_durable(struct proof *proof, const struct proof_config *confi
                strstr(device->filesystem, "ramfs") != NULL) {
         deny(proof, "the folder is on %.32s, which is memory; name one on a disk with --dir",
              device->filesystem);
+    } else if (durability->ignores_fua) {
+        deny(proof, "the disk %.32s ignores FUA", durability->disk);
     } else if (durability->means == DURABILITY_NOTHING) {
         deny(proof, "flushes do not reach the disk: %s %.32s stops them",
              durability->option[0] != '\0' ? "the mount option" : "the device",

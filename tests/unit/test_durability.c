@@ -101,6 +101,22 @@ static void write_through_set_by_hand_does_not_make_a_cache_durable(void **state
     }
 }
 
+static void nvme_of_qemu_is_refused_unless_its_cache_is_known_to_be_off(void **state)
+{
+    (void)state;
+    static const char model[] = "QEMU NVMe Ctrl                          \n";
+    struct fault fault = {0};
+    device_put("nvme0n1", 0, "write back\n", "1\n");
+    file_put("nvme0n1", "/device/model", model);
+    assert_int_equal(means(0, NULL), DURABILITY_NOTHING);
+    assert_int_equal(durability_check(&found, "/log", false, &fault), -EOPNOTSUPP);
+    assert_non_null(strstr(fault.text, "write-cache=off"));
+    assert_int_equal(durability_check(&found, "/log", true, &fault), 0);
+    device_put("nvme2n1", 2, "write back\n", "1\n");
+    file_put("nvme2n1", "/device/model", "Another NVMe Ctrl\n");
+    assert_int_equal(means(2, NULL), DURABILITY_FUA);
+}
+
 static void nobarrier_matters_only_with_a_volatile_cache(void **state)
 {
     (void)state;
@@ -186,6 +202,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_kernels_view_counts_where_a_disk_reports_nothing,
                                         root_folder_make, root_folder_remove),
         cmocka_unit_test_setup_teardown(write_through_set_by_hand_does_not_make_a_cache_durable,
+                                        root_folder_make, root_folder_remove),
+        cmocka_unit_test_setup_teardown(nvme_of_qemu_is_refused_unless_its_cache_is_known_to_be_off,
                                         root_folder_make, root_folder_remove),
         cmocka_unit_test_setup_teardown(nobarrier_matters_only_with_a_volatile_cache,
                                         root_folder_make, root_folder_remove),
