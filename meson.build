@@ -7,7 +7,7 @@ project(
 )
 
 # A subproject is always the client library alone, and its warnings are not errors. The library alone is
-# compiled for the compiler's default CPU; the program needs SSE4.2, as DPDK does.
+# compiled for the compiler's default CPU; on x86 the program needs SSE4.2, as DPDK does.
 client_only = get_option('client_only') or meson.is_subproject()
 
 cc = meson.get_compiler('c')
@@ -16,7 +16,8 @@ add_project_arguments(
     client_only ? [] : '-march=x86-64-v2', meson.is_subproject() ? '-Wno-error' : [],
     '-Wconversion', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla', '-Wundef',
     '-Wimplicit-fallthrough', '-Wcast-qual', '-Wno-missing-field-initializers',
-    '-fno-strict-aliasing',
+    '-fno-strict-aliasing', '-fno-math-errno',
+    '-ffp-contract=off', # Fused operations would round differently on other CPUs.
     '-fno-semantic-interposition', # Otherwise gcc inlines no public function of a library into its own file.
   ),
   '-D_POSIX_C_SOURCE=200809L',

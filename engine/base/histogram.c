@@ -9,7 +9,6 @@
 
 #include "engine/base/assert.h"
 
-#include <emmintrin.h>
 #include <float.h>
 #include <inttypes.h>
 #include <string.h>
@@ -149,9 +148,7 @@ static double histogram_mean(const struct histogram *h, double *deviation)
     }
     double mean = h->count == 0 ? 0 : sum / (double)h->count;
     double variance = h->count == 0 ? 0 : squares / (double)h->count - mean * mean;
-    /* sqrt() would require libm. */
-    __m128d packed = _mm_set_sd(variance > 0 ? variance : 0);
-    *deviation = _mm_cvtsd_f64(_mm_sqrt_sd(packed, packed));
+    *deviation = __builtin_sqrt(variance > 0 ? variance : 0); /* One instruction, without libm. */
     return mean;
 }
 

@@ -29,9 +29,10 @@ cp -r engine/cli/install/debian .
 
 version=$(sed -n "s/^  version: '\(.*\)',$/\1/p" meson.build)
 : "${version:?no version in meson.build}"
+release=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
 commit=$(TZ=UTC git log -1 --date=format-local:%Y%m%d%H%M%S --format=%cd.%h --abbrev=12)
 cat >debian/changelog <<CHANGELOG
-thole ($version~git$commit) bookworm; urgency=medium
+thole ($version~git$commit) ${release:-unstable}; urgency=medium
 
   * Built from commit $(git rev-parse HEAD).
 
