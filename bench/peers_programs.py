@@ -22,7 +22,7 @@ MESSAGE_LINES = 30
 # of its symbolic link, so the link is not resolved.
 LAUNCHER = """#!/bin/sh
 root=$(dirname "$0")/root
-export LD_LIBRARY_PATH="$root/usr/lib/x86_64-linux-gnu${{LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}}"
+export LD_LIBRARY_PATH="$root/usr/lib/$(uname -m)-linux-gnu${{LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}}"
 exec "$root/usr/bin/{program}" "$@"
 """
 
@@ -41,6 +41,10 @@ SERVERS = {
 
 class Unavailable(Exception):
     """The machine lacks something. The text says what, and what fixes it."""
+
+
+class NoLibraft(Unavailable):
+    """The driver needs libraft 0.15, and Debian 13 has a later one."""
 
 
 def output_of(*command: str | pathlib.Path, cwd: pathlib.Path = REPOSITORY) -> str:
@@ -85,8 +89,7 @@ def build_thole(with_libraft: bool) -> str:
             output_of("meson", "setup", "--reconfigure", BUILD)
         target = find_driver_target()
         if target is None:
-            raise Unavailable("meson finds no usable libraft; build/meson-logs/meson-log.txt says "
-                              "why. Name the other systems to leave it out")
+            raise NoLibraft("meson finds no libraft 0.15; build/meson-logs/meson-log.txt says why")
         output_of("ninja", "-C", BUILD, target)
     return str(BUILD / "thole")
 
