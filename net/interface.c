@@ -2,10 +2,16 @@
 #define _GNU_SOURCE /* struct ifreq, getifaddrs */
 #include "net/interface.h"
 
+#include "engine/base/host.h"
+
 #include <arpa/inet.h>
+#include <dirent.h>
 #include <errno.h>
 #include <ifaddrs.h>
+#include <linux/ethtool.h>
 #include <linux/if_packet.h>
+#include <linux/if_xdp.h>
+#include <linux/sockios.h>
 #include <net/if.h>
 #include <net/if_arp.h>
 #include <stdio.h>
@@ -30,6 +36,51 @@ int interface_ioctl(const char *name, unsigned long request, struct ifreq *entry
     return result;
 }
 
+bool interface_ethtool(const char *name, void *command)
+{
+    struct ifreq entry = {.ifr_data = command};
+    return interface_ioctl(name, SIOCETHTOOL, &entry) == 0;
+}
+
+/* /sys may belong to another network namespace, so the interface there must have the same index. */
+static void queues_count(struct interface *interface)
+{
+    char path[LINE_BYTES];
+    char index[INTERFACE_TEXT_BYTES];
+    (void)snprintf(path, sizeof path, "/sys/class/net/%s/ifindex", interface->name);
+    bool is_same =
+        host_first_line(path, index, sizeof index) && strtoul(index, NULL, 10) == interface->index;
+    (void)snprintf(path, sizeof path, "/sys/class/net/%s/queues", interface->name);
+    DIR *folder = is_same ? opendir(path) : NULL;
+    const struct dirent *entry = folder == NULL ? NULL : readdir(folder);
+    for (; entry != NULL; entry = readdir(folder)) {
+        interface->rx_queues += strncmp(entry->d_name, "rx-", 3) == 0;
+        interface->tx_queues += strncmp(entry->d_name, "tx-", 3) == 0;
+    }
+    if (folder != NULL) {
+        (void)closedir(folder);
+    }
+}
+
+static void driver_read(struct interface *interface)
+{
+    struct ethtool_drvinfo driver = {.cmd = ETHTOOL_GDRVINFO};
+    if (interface_ethtool(interface->name, &driver)) {
+        (void)snprintf(interface->driver, sizeof(interface->driver), "%.31s", driver.driver);
+        (void)snprintf(interface->bus, sizeof(interface->bus), "%.31s", driver.bus_info);
+    }
+    struct ethtool_channels channels = {.cmd = ETHTOOL_GCHANNELS};
+    if (interface_ethtool(interface->name, &channels)) {
+        interface->rx_queues = channels.rx_count + channels.combined_count;
+        interface->tx_queues = channels.tx_count + channels.combined_count;
+        interface->has_combined_queues = channels.combined_count > 0;
+    } else {
+        queues_count(interface);
+    }
+    interface->rx_queues += interface->rx_queues == 0;
+    interface->tx_queues += interface->tx_queues == 0;
+}
+
 int interface_read(const char *name, struct interface *interface)
 {
     struct ifreq entry = {0};
@@ -50,11 +101,12 @@ int interface_read(const char *name, struct interface *interface)
         return result;
     }
     memcpy(interface->mac.bytes, entry.ifr_hwaddr.sa_data, MAC_BYTES);
-    if (entry.ifr_hwaddr.sa_family != ARPHRD_ETHER) {
-        return -ENOTSUP;
-    }
     interface->index = if_nametoindex(name);
-    return interface->index == 0 ? -ENODEV : 0;
+    if (interface->index == 0) {
+        return -ENODEV;
+    }
+    driver_read(interface);
+    return entry.ifr_hwaddr.sa_family == ARPHRD_ETHER ? 0 : -ENOTSUP;
 }
 
 bool interface_is_running(const char *name)
@@ -179,6 +231,14 @@ uint32_t interface_packets_dropped(int fd)
     struct tpacket_stats stats = {0};
     socklen_t bytes = sizeof(stats);
     return getsockopt(fd, SOL_PACKET, PACKET_STATISTICS, &stats, &bytes) == 0 ? stats.tp_drops : 0;
+}
+
+bool interface_socket_is_zero_copy(int fd)
+{
+    struct xdp_options options = {0};
+    socklen_t bytes = sizeof(options);
+    return getsockopt(fd, SOL_XDP, XDP_OPTIONS, &options, &bytes) == 0 &&
+           (options.flags & XDP_OPTIONS_ZEROCOPY) != 0;
 }
 
 void interface_socket_clear_error(int fd)

@@ -1,8 +1,7 @@
 /* interface.h: the kernel's side of a port: the state of an interface, whether the machine itself
  * uses it, and what this process may do with it.
  *
- * Nothing here binds a device. Only interface_is_running(), which is one system call, is fit for
- * the data path.
+ * Nothing here binds a device. Nothing is fit for the data path.
  */
 #ifndef NET_INTERFACE_H
 #define NET_INTERFACE_H
@@ -13,6 +12,7 @@
 
 #define INTERFACE_FDS_MAX       1024u
 #define INTERFACE_ADDRESS_BYTES 16u
+#define INTERFACE_TEXT_BYTES    32u
 
 struct ifreq;
 
@@ -22,6 +22,11 @@ struct interface {
     uint32_t mtu;
     uint32_t flags; /* IFF_* */
     struct mac mac;
+    char driver[INTERFACE_TEXT_BYTES]; /* Empty if the driver does not say. */
+    char bus[INTERFACE_TEXT_BYTES];    /* Of a card: its PCI address. */
+    uint32_t rx_queues;                /* In use. */
+    uint32_t tx_queues;
+    bool has_combined_queues; /* ethtool counts pairs of queues. */
 };
 
 /* Read the state of an interface. Returns 0, -ENOTSUP if it is not an Ethernet interface, or
@@ -30,6 +35,9 @@ MUST_USE int interface_read(const char *name, struct interface *interface);
 
 /* Call ioctl() for an interface. Returns 0 or -errno. */
 int interface_ioctl(const char *name, unsigned long request, struct ifreq *entry);
+
+/* Send an ETHTOOL_* command. Returns false if the driver refuses it. */
+bool interface_ethtool(const char *name, void *command);
 
 /* Whether a default route of the kernel uses this interface. */
 bool interface_has_default_route(const char *name);
@@ -58,8 +66,9 @@ enum interface_requirement {
     INTERFACE_USE,     /* The machine does not use it itself, or `force` is set. */
     INTERFACE_ADDRESS, /* No interface of the kernel has the node's address. */
     INTERFACE_PINNED,  /* This process may lock the driver's memory; raises its soft limit. */
+    INTERFACE_QUEUES,  /* All packets arrive on the port's queue, or the spec names one. */
 };
-#define INTERFACE_REQUIREMENTS (INTERFACE_PINNED + 1u)
+#define INTERFACE_REQUIREMENTS (INTERFACE_QUEUES + 1u)
 
 /* Check one requirement. Returns 0, or -errno with the reason and a remedy in `fault`. */
 MUST_USE int interface_check_requirement(enum interface_requirement requirement,
@@ -91,10 +100,6 @@ interface_address_check(const struct nic_spec *spec, uint32_t ipv4, struct fault
  * capability. */
 MUST_USE int interface_tap_check(const struct nic_spec *spec, struct fault *fault);
 
-/* Check that a PCI card exists and is bound to a driver that DPDK can use. This changes no
- * binding. */
-MUST_USE int interface_pci_check(const char *bdf, struct fault *fault);
-
 /* Whether the interface is up and has a carrier. */
 bool interface_is_running(const char *name);
 
@@ -115,6 +120,9 @@ int interface_sockets_find_new(const struct interface_sockets *before, int domai
 
 /* Packets that a packet socket dropped since the previous call because its buffer was full. */
 uint32_t interface_packets_dropped(int fd);
+
+/* Whether the card of an AF_XDP socket uses its buffers directly. */
+bool interface_socket_is_zero_copy(int fd);
 
 /* Clear the pending error of a packet socket, for example after its link went down. Until then
  * poll() reports the socket as readable. */

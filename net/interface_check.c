@@ -6,15 +6,12 @@
 #include "engine/base/host.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <linux/capability.h>
 #include <net/if.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
-#include <unistd.h>
 
-#define LINE_BYTES      256u
 #define LIST_INTERFACES "thole net ls"
 #define BPF_BIT         39u /* CAP_BPF, which Linux has since 5.8. */
 
@@ -183,6 +180,35 @@ state_check(const struct nic_spec *spec, struct interface *interface, struct fau
     return 0;
 }
 
+/* A socket of AF_XDP receives from one queue, and a card spreads packets over all of them. */
+static int
+queues_check(const struct nic_spec *spec, const struct interface *interface, struct fault *fault)
+{
+    uint32_t count = interface->rx_queues;
+    if (spec->kind != NIC_AF_XDP || (spec->queue < count && (count == 1 || spec->has_queue))) {
+        return 0;
+    }
+    if (spec->has_queue) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%s has no queue %u: it receives on %u. Choose another `q=`, or add queues with",
+                  spec->device, spec->queue, count);
+    } else {
+        fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "%s spreads packets over %u queues, and af_xdp would get those of only one. Steer "
+            "the node's packets and ARP to one queue and name it with `q=N`, or leave one "
+            "queue with",
+            spec->device, count);
+    }
+    uint32_t wanted = spec->queue + 1;
+    if (interface->has_combined_queues) {
+        fault_remedy(fault, "ethtool -L %s combined %u", spec->device, wanted);
+    } else {
+        fault_remedy(fault, "ethtool -L %s rx %u tx %u", spec->device, wanted, wanted);
+    }
+    return -EINVAL;
+}
+
 int interface_check_requirement(enum interface_requirement requirement,
                                 const struct interface_needs *needs,
                                 struct interface *interface,
@@ -201,8 +227,10 @@ int interface_check_requirement(enum interface_requirement requirement,
         return needs->self.ipv4 == 0 ? 0 : interface_address_check(spec, needs->self.ipv4, fault);
     case INTERFACE_PINNED:
         return pinned_check(spec, needs->pinned_bytes, fault);
+    case INTERFACE_QUEUES:
+        return queues_check(spec, interface, fault);
     }
-    ASSERT(requirement <= INTERFACE_PINNED);
+    ASSERT(requirement < INTERFACE_REQUIREMENTS);
     return -EINVAL;
 }
 
@@ -263,39 +291,4 @@ int interface_tap_check(const struct nic_spec *spec, struct fault *fault)
         return -EPERM;
     }
     return 0;
-}
-
-int interface_pci_check(const char *bdf, struct fault *fault)
-{
-    char path[LINE_BYTES];
-    char driver[PATH_MAX];
-    (void)snprintf(path, sizeof(path), "/sys/bus/pci/devices/%s", bdf);
-    if (access(path, F_OK) != 0) {
-        fault_set(
-            fault, FAULT_ENVIRONMENT,
-            "there is no PCI device %s (an address looks like 0000:03:00.0). List the devices with",
-            bdf);
-        fault_remedy(fault, "dpdk-devbind.py --status");
-        return -ENODEV;
-    }
-    (void)snprintf(path, sizeof(path), "/sys/bus/pci/devices/%s/driver", bdf);
-    ssize_t bytes = readlink(path, driver, sizeof(driver) - 1);
-    driver[bytes < 0 ? 0 : bytes] = '\0';
-    const char *name = strrchr(driver, '/');
-    name = name == NULL ? "no driver" : name + 1;
-    /* mlx5 and mlx4 cards work with their kernel driver. All others need a driver for user
-     * space. */
-    static const char *const drivers[] = {"vfio-pci", "uio_pci_generic", "igb_uio", "mlx5_core",
-                                          "mlx4_core"};
-    for (uint32_t i = 0; i < sizeof(drivers) / sizeof(drivers[0]); i++) {
-        if (strcmp(name, drivers[i]) == 0) {
-            return 0;
-        }
-    }
-    fault_set(fault, FAULT_ENVIRONMENT,
-              "the PCI device %s is bound to %.40s, which DPDK cannot use. If the machine does not "
-              "need the device, bind it to another driver with",
-              bdf, name);
-    fault_remedy(fault, "modprobe vfio-pci && dpdk-devbind.py --bind=vfio-pci %s", bdf);
-    return -EBUSY;
 }

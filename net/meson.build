@@ -37,9 +37,9 @@ else
 endif
 net_lib = static_library(
   'net',
-  'capture_file.c', 'interface.c', 'interface_check.c', 'nic_dpdk.c', 'nic_dpdk_capture.c',
-  'nic_dpdk_drivers.c', 'nic_dpdk_eal.c', 'nic_dpdk_open.c',
-  'nic_dpdk_port.c', 'netlink.c', 'survey.c', 'xdp.c', pcapng_sources,
+  'capture_file.c', 'card.c', 'interface.c', 'interface_check.c', 'nic_dpdk.c', 'nic_dpdk_capture.c',
+  'nic_dpdk_drivers.c', 'nic_dpdk_eal.c', 'nic_dpdk_open.c', 'nic_dpdk_pool.c', 'nic_dpdk_port.c',
+  'nic_dpdk_watch.c', 'netlink.c', 'survey.c', 'xdp.c', pcapng_sources,
   include_directories: root, dependencies: [base, dpdk, kernel], override_options: gnu11,
   c_args: commit_path_args,
 )

@@ -17,7 +17,7 @@
 
 #define ARGUMENTS_MAX        64
 #define CHOSEN_ARGUMENTS_MAX 12
-#define LINE_BYTES           200u
+#define LINE_BYTES           256u
 #define OUTPUT_BYTES         4096
 #define EAL_OVERHEAD_BYTES   (16u << 20) /* For EAL itself and for a port. */
 
@@ -27,6 +27,7 @@ enum eal_state { EAL_NEVER, EAL_RUNNING, EAL_FAILED, EAL_STOPPED };
 static struct {
     enum eal_state state;
     FILE *log;
+    bool shows_log;        /* On stderr. */
     char line[LINE_BYTES]; /* The line that EAL is writing. */
     uint32_t line_bytes;
     char message[LINE_BYTES]; /* The latest complete line. */
@@ -51,6 +52,9 @@ static ssize_t log_write(void *cookie, const char *bytes, size_t count)
 {
     (void)cookie;
     message_read(bytes, count);
+    if (eal.shows_log) {
+        (void)fwrite(bytes, 1, count, stderr);
+    }
     return (ssize_t)count;
 }
 
@@ -70,7 +74,7 @@ static void output_redirect(struct output *output)
 {
     (void)fflush(stdout);
     (void)fflush(stderr);
-    output->file = memfd_create("eal", MFD_CLOEXEC);
+    output->file = eal.shows_log ? -1 : memfd_create("eal", MFD_CLOEXEC);
     output->errors = stderr;
     FILE *file = output->file < 0 ? NULL : fdopen(dup(output->file), "w");
     if (file != NULL) {
@@ -114,100 +118,103 @@ static void output_restore(const struct output *output)
     (void)close(output->file);
 }
 
-/* Whether an argument of the user begins with one of these options. */
-static bool
-has_option(const struct eal_arguments *arguments, const char *const *options, uint32_t count)
+/* Whether an argument of the user begins with one of these options, which spaces separate. */
+static bool has_option(const struct eal_arguments *arguments, const char *options)
 {
-    for (uint32_t i = 0; i < arguments->count; i++) {
-        for (uint32_t j = 0; j < count; j++) {
-            if (strncmp(arguments->values[i], options[j], strlen(options[j])) == 0) {
+    while (*options != '\0') {
+        size_t bytes = strcspn(options, " ");
+        for (uint32_t i = 0; i < arguments->count; i++) {
+            if (strncmp(arguments->values[i], options, bytes) == 0) {
                 return true;
             }
         }
+        options += bytes + (options[bytes] == ' ');
     }
     return false;
 }
 
-/* EAL would print its options and end the process. */
-static bool has_help_option(const struct eal_arguments *arguments)
+static bool sets_pages(const struct eal_arguments *arguments)
 {
-    static const char *const options[] = {"-h", "--help"};
-    return has_option(arguments, options, 2);
+    return has_option(arguments, "--in-memory --no-huge --huge-dir --huge-unlink --legacy-mem "
+                                 "--socket-mem --numa-mem");
 }
 
-static bool sets_lcores(const struct eal_arguments *arguments)
-{
-    static const char *const options[] = {"-l", "-c", "--lcores"};
-    return has_option(arguments, options, 3);
-}
+/* ---- Huge pages and NUMA ---- */
 
-static bool sets_memory(const struct eal_arguments *arguments)
-{
-    static const char *const options[] = {"--in-memory",   "--no-huge",    "--huge-dir",
-                                          "--huge-unlink", "--legacy-mem", "--socket-mem"};
-    return has_option(arguments, options, 6);
-}
-
-/* ---- Huge pages ---- */
-
-static bool has_huge_pages(uint64_t memory_bytes)
+static bool has_huge_pages(const struct eal_needs *needs)
 {
     static const uint32_t pages_kib[] = {2048, 1048576};
     for (uint32_t i = 0; i < 2; i++) {
-        if (host_huge_free(pages_kib[i]) * pages_kib[i] >= memory_bytes >> 10) {
+        uint64_t count = host_huge_free(pages_kib[i]);
+        uint64_t near_count =
+            needs->has_numa_node ? host_numa_huge_free(needs->numa_node, pages_kib[i]) : count;
+        count = near_count < count ? near_count : count;
+        if (count * pages_kib[i] >= (needs->memory_bytes + EAL_OVERHEAD_BYTES) >> 10) {
             return true;
         }
     }
     return false;
 }
 
-/* The first CPU of a set, for EAL's only lcore. */
-static int first_cpu(const cpu_set_t *set)
+/* The CPU of EAL's only lcore. EAL takes its memory from that CPU's NUMA node. */
+static int cpu_choose(const struct eal_needs *needs, const cpu_set_t *allowed)
 {
-    for (uint32_t cpu = 0; cpu < CPU_SETSIZE; cpu++) {
-        if (CPU_ISSET(cpu, set)) {
-            return (int)cpu;
-        }
+    char near[HOST_TEXT_BYTES] = "";
+    int first = -1;
+    if (needs->has_numa_node) {
+        host_numa_cpus(needs->numa_node, near);
     }
-    return 0;
+    for (int cpu = 0; cpu < CPU_SETSIZE; cpu++) {
+        if (CPU_ISSET((size_t)cpu, allowed) && (near[0] == '\0' || host_list_has(near, cpu))) {
+            return cpu;
+        }
+        first = first < 0 && CPU_ISSET((size_t)cpu, allowed) ? cpu : first;
+    }
+    return first < 0 ? 0 : first;
 }
 
 /* Choose the arguments that precede the user's. Returns their number; `text` holds the formatted
- * ones. */
+ * ones. DPDK 25.11 refuses a repeated option, so none is chosen that the user gives. */
 static int arguments_choose(const struct eal_needs *needs,
                             const struct eal_arguments *arguments,
                             int cpu,
-                            char text[2][LINE_BYTES],
+                            char text[3][LINE_BYTES],
                             const char **chosen)
 {
-    int count = 0;
+    bool is_card = needs->pci != NULL;
+    bool chooses_pages = !sets_pages(arguments);
+    bool is_huge = needs->huge_pages && has_huge_pages(needs);
     uint64_t bytes = needs->memory_bytes + EAL_OVERHEAD_BYTES;
     (void)snprintf(text[0], LINE_BYTES, "%llu", (unsigned long long)(bytes >> 20) + 1);
     /* With one lcore EAL starts no worker threads. The threads that poll are not EAL's. */
     (void)snprintf(text[1], LINE_BYTES, "0@%d", cpu);
+    (void)snprintf(text[2], LINE_BYTES, "%s%s", is_card ? needs->pci : "",
+                   is_card ? needs->pci_arguments : "");
+    const struct {
+        bool is_wanted;
+        const char *option;
+        const char *value;
+        const char *replaced_by;
+    } options[] = {
+        {true, "--no-telemetry", NULL, "--no-telemetry --telemetry"},
+        {true, "-m", text[0], "-m --memory-size --socket-mem --numa-mem"},
+        {!is_card, "--no-pci", NULL, "--no-pci"},
+        {!is_card, "--iova-mode=va", NULL, "--iova-mode"},
+        {is_card, "-a", text[2], "-a --allow"},
+        {chooses_pages, is_huge ? "--in-memory" : "--no-huge", NULL, ""},
+        {chooses_pages && !is_huge, "--no-shconf", NULL, "--no-shconf"},
+        {true, "--lcores", text[1], "-l -c --lcores --coremask"},
+    };
+    int count = 0;
     chosen[count++] = "thole";
-    chosen[count++] = "--no-telemetry";
-    chosen[count++] = "-m";
-    chosen[count++] = text[0];
-    if (needs->pci == NULL) {
-        chosen[count++] = "--no-pci";
-        chosen[count++] = "--iova-mode=va";
-    } else {
-        chosen[count++] = "-a";
-        chosen[count++] = needs->pci;
-    }
-    if (!sets_memory(arguments)) {
-        bool huge = needs->huge_pages && has_huge_pages(bytes);
-        chosen[count++] = huge ? "--in-memory" : "--no-huge";
-        if (!huge) {
-            chosen[count++] = "--no-shconf";
+    for (uint32_t i = 0; i < sizeof options / sizeof options[0]; i++) {
+        if (options[i].is_wanted && !has_option(arguments, options[i].replaced_by)) {
+            chosen[count++] = options[i].option;
+            chosen[count] = options[i].value;
+            count += options[i].value != NULL;
         }
     }
-    if (!sets_lcores(arguments)) {
-        chosen[count++] = "--lcores";
-        chosen[count++] = text[1];
-    }
-    ASSERT(count <= CHOSEN_ARGUMENTS_MAX);
+    ASSERT(count < CHOSEN_ARGUMENTS_MAX);
     return count;
 }
 
@@ -218,9 +225,10 @@ static int eal_init_quietly(const struct eal_needs *needs, const struct eal_argu
     int result = sched_getaffinity(0, sizeof(affinity), &affinity);
     bool affinity_known = result == 0;
 
-    char text[2][LINE_BYTES];
+    char text[3][LINE_BYTES];
     const char *chosen[CHOSEN_ARGUMENTS_MAX];
-    int chosen_count = arguments_choose(needs, arguments, first_cpu(&affinity), text, chosen);
+    int chosen_count =
+        arguments_choose(needs, arguments, cpu_choose(needs, &affinity), text, chosen);
 
     /* EAL may reorder and change its arguments. */
     static char copies[ARGUMENTS_MAX][LINE_BYTES];
@@ -276,29 +284,41 @@ static void start_fault(int error, uint64_t mib, const struct eal_arguments *giv
               strerror(error), (unsigned long long)mib, eal_last_message());
 }
 
+static void huge_pages_fault(const struct eal_needs *needs, uint64_t mib, struct fault *fault)
+{
+    char path[LINE_BYTES] = "/proc/sys/vm/nr_hugepages";
+    if (needs->has_numa_node) {
+        (void)snprintf(path, sizeof path,
+                       "/sys/devices/system/node/node%d/hugepages/hugepages-2048kB/nr_hugepages",
+                       needs->numa_node);
+    }
+    fault_set(fault, FAULT_ENVIRONMENT,
+              "a card needs %llu MiB of free huge pages%s, and there are too few. Set some aside "
+              "as root: `echo %llu > %s`",
+              (unsigned long long)mib + 1, needs->has_numa_node ? " on its NUMA node" : "",
+              (unsigned long long)mib / 2 + 8, path);
+}
+
 static int eal_first_start(const struct eal_needs *needs,
                            const struct eal_arguments *arguments,
                            struct fault *fault)
 {
     uint64_t mib = (needs->memory_bytes + EAL_OVERHEAD_BYTES) >> 20;
-    if (needs->pci != NULL && !sets_memory(arguments) &&
-        !has_huge_pages(needs->memory_bytes + EAL_OVERHEAD_BYTES)) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "a card needs %llu MiB of free huge pages, and there are too few. Set some "
-                  "aside as root: `echo %llu > /proc/sys/vm/nr_hugepages`",
-                  (unsigned long long)mib + 1, (unsigned long long)mib / 2 + 8);
+    if (needs->pci != NULL && !sets_pages(arguments) && !has_huge_pages(needs)) {
+        huge_pages_fault(needs, mib, fault);
         return -ENOMEM;
     }
     if (!arguments_fit(arguments)) {
         fault_set(fault, FAULT_USAGE, "too many or too long arguments after `--`");
         return -E2BIG;
     }
-    if (has_help_option(arguments)) {
+    if (has_option(arguments, "-h --help")) { /* EAL would print its options and end the process. */
         fault_set(fault, FAULT_USAGE,
                   "EAL's help is not shown here; its parameters are listed in DPDK's guide "
                   "\"EAL parameters\"");
         return -EINVAL;
     }
+    eal.shows_log = has_option(arguments, "--log-level");
     cookie_io_functions_t functions = {.write = log_write};
     eal.log = fopencookie(NULL, "w", functions);
     if (eal.log != NULL) {

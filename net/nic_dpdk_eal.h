@@ -2,7 +2,7 @@
  * output.
  *
  * EAL writes to stdout, stderr and syslog. This module keeps only the last line, for error
- * messages. Only net/nic_dpdk*.c uses it.
+ * messages, unless the user gives `--log-level`. Only net/nic_dpdk*.c uses it.
  */
 #ifndef NET_NIC_DPDK_EAL_H
 #define NET_NIC_DPDK_EAL_H
@@ -25,6 +25,9 @@ struct eal_needs {
     /* Use huge pages if enough are free. Otherwise EAL uses small pages. */
     bool huge_pages;
     const char *pci; /* The card to use, which needs huge pages. NULL: EAL scans no PCI bus. */
+    const char *pci_arguments; /* For its driver, each behind a comma. */
+    bool has_numa_node;        /* The memory should lie on `numa_node`. */
+    int numa_node;
 };
 
 /* Start EAL without a device or with one card. Only the first call of a process does something. The

@@ -5,41 +5,40 @@
  * earlier steps.
  */
 #define _GNU_SOURCE /* DPDK's headers need it. */
+#include "net/card.h"
 #include "net/filter.h"
 #include "net/nic_dpdk_capture.h"
 #include "net/nic_dpdk_eal.h"
+#include "net/nic_dpdk_pool.h"
 #include "net/nic_dpdk_port_data.h"
 
 #include <errno.h>
+#include <linux/mempolicy.h>
+#include <net/if.h>
 #include <rte_bus_vdev.h>
 #include <rte_errno.h>
 #include <rte_malloc.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <time.h>
+#include <unistd.h>
 
-#define CACHE_LINE         64u
-#define POOL_CACHE         256u
-#define POOL_OBJECT_EXTRA  128u /* Pool header and padding. */
-#define POOL_OVERHEAD      (4u << 20)
-#define XDP_HEADROOM       256u /* The kernel reserves it before each packet. */
-#define XDP_OBJECT_MAX     4096u
-#define XDP_ROOM_MAX       3840u      /* With more, the padded object would exceed a page. */
-#define DATA_ROOM_MIN      2176u      /* Drivers of cards expect this much. */
-#define PACKET_BUFFERS     1023u      /* For af_packet, which copies packets at once. */
-#define PACKET_RING_BYTES  (4u << 20) /* For each direction; others' traffic comes in bursts. */
-#define PACKET_FRAME_EXTRA 128u       /* The kernel's packet header, and padding. */
-#define PCI_EXTRA          16u        /* The virtio driver requires so much beside the packet. */
-#define ARGUMENT_BYTES     256u
-#define IPV4_UDP_BYTES     (IPV4_BYTES + UDP_BYTES)
+#define CACHE_LINE        64u
+#define POOL_OVERHEAD     (4u << 20)
+#define PACKET_RING_BYTES (4u << 20) /* For each direction; others' traffic comes in bursts. */
+#define NAP_NS            1000000u
+#define ARGUMENT_BYTES    256u
+#define IPV4_UDP_BYTES    (IPV4_BYTES + UDP_BYTES)
 
 struct plan {
     const struct nic_port_config *config;
     const struct nic_spec *spec;
     uint32_t mtu;
-    uint32_t data_room;
-    uint32_t buffers;
+    uint32_t mtu_min; /* That the frames need. */
+    struct pool_plan pool;
+    int numa_node;   /* Of the card, or CARD_NO_NODE. */
     uint32_t number; /* Counts the ports of this process. */
     char arguments[ARGUMENT_BYTES];
 };
@@ -49,47 +48,7 @@ static bool has_interface(enum nic_kind kind)
     return kind == NIC_AF_PACKET || kind == NIC_AF_XDP;
 }
 
-static uint32_t round_up(uint32_t value, uint32_t unit)
-{
-    return (value + unit - 1) / unit * unit;
-}
-
 /* ---- Sizes ---- */
-
-/* The frame size of a packet socket. It is a power of two, so that frames fill the socket's
- * blocks. */
-static uint32_t packet_frame_bytes(uint32_t mtu)
-{
-    uint32_t bytes = 2048;
-    while (bytes < mtu + ETHERNET_BYTES + PACKET_FRAME_EXTRA) {
-        bytes *= 2;
-    }
-    return bytes;
-}
-
-/* What a buffer needs besides headroom and MTU. */
-static uint32_t extra_bytes(const struct nic_spec *spec)
-{
-    uint32_t extra = ETHERNET_BYTES + (spec->vlan != 0 ? VLAN_TAG_BYTES : 0);
-    extra += spec->kind == NIC_AF_XDP ? XDP_HEADROOM : 0;
-    return extra + (spec->kind == NIC_PCI ? PCI_EXTRA : 0);
-}
-
-static uint32_t data_room_of(const struct nic_spec *spec, uint32_t mtu)
-{
-    if (spec->kind == NIC_AF_PACKET) {
-        return RTE_PKTMBUF_HEADROOM + packet_frame_bytes(mtu);
-    }
-    uint32_t room = RTE_PKTMBUF_HEADROOM + mtu + extra_bytes(spec);
-    room = round_up(room, CACHE_LINE);
-    return room < DATA_ROOM_MIN ? DATA_ROOM_MIN : room;
-}
-
-static uint64_t pool_bytes(const struct plan *plan)
-{
-    uint64_t object = sizeof(struct rte_mbuf) + plan->data_room + POOL_OBJECT_EXTRA;
-    return plan->buffers * object;
-}
 
 /* Choose MTU and sizes. */
 static int plan_fill(struct plan *plan, const struct interface *interface, struct fault *fault)
@@ -99,51 +58,60 @@ static int plan_fill(struct plan *plan, const struct interface *interface, struc
     uint32_t frame_bytes_min =
         plan->config->frame_bytes_min == 0 ? FRAME_BYTES_MIN : plan->config->frame_bytes_min;
     plan->number = port_number++;
+    plan->mtu_min = frame_bytes_min + IPV4_UDP_BYTES;
+    plan->numa_node = card_numa_node("", spec);
     uint32_t interface_mtu = has_interface(spec->kind) ? interface->mtu : PORT_MTU_MAX;
     int result = interface_mtu_check(spec, interface_mtu, frame_bytes_min, &plan->mtu, fault);
     if (result != 0) {
         return result;
     }
-    if (plan->mtu < frame_bytes_min + IPV4_UDP_BYTES) {
-        fault_set(fault, FAULT_USAGE, "mtu=%u: a node needs at least %u", plan->mtu,
-                  frame_bytes_min + IPV4_UDP_BYTES);
+    if (plan->mtu < plan->mtu_min) {
+        fault_set(fault, FAULT_USAGE, "mtu=%u: a node needs at least %u", plan->mtu, plan->mtu_min);
         return -EMSGSIZE;
     }
-    plan->data_room = data_room_of(spec, plan->mtu);
-    if (spec->kind == NIC_AF_XDP && plan->data_room > XDP_ROOM_MAX) {
+    if (plan->mtu > pool_mtu_max(spec)) {
         fault_set(
             fault, FAULT_USAGE,
             "af_xdp carries packets of at most %u bytes (a page less what the kernel and DPDK "
             "keep), not mtu=%u. Use a smaller one, or af_packet",
-            XDP_ROOM_MAX - RTE_PKTMBUF_HEADROOM - extra_bytes(spec), plan->mtu);
+            pool_mtu_max(spec), plan->mtu);
         return -EMSGSIZE;
     }
-    plan->buffers = plan->config->buffers;
-    if (plan->buffers == 0) {
-        plan->buffers = spec->kind == NIC_AF_PACKET ? PACKET_BUFFERS : PORT_BUFFERS;
-    }
+    plan->pool = pool_plan(spec->kind, plan->mtu, plan->config->buffers);
     return 0;
+}
+
+/* A card must have its memory on its own NUMA node. Other ports only prefer that. */
+static int socket_of(const struct plan *plan)
+{
+    bool is_bound = plan->spec->kind == NIC_PCI && plan->numa_node != CARD_NO_NODE;
+    return is_bound ? plan->numa_node : SOCKET_ID_ANY;
 }
 
 /* ---- The driver ---- */
 
 /* Set the device's name and its arguments. */
-static void device_describe(struct plan *plan, char name[RTE_ETH_NAME_MAX_LEN])
+static void device_describe(struct plan *plan, struct nic_port *port)
 {
+    char *name = port->name;
     const struct nic_spec *spec = plan->spec;
-    uint32_t frame_bytes = packet_frame_bytes(plan->mtu);
+    uint32_t frame_bytes = pool_packet_frame_bytes(plan->mtu);
+    uint32_t page_bytes = (uint32_t)getpagesize(); /* The blocks of a packet socket are pages. */
     switch (spec->kind) {
     case NIC_AF_PACKET:
         (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_af_packet%u", plan->number);
         (void)snprintf(plan->arguments, ARGUMENT_BYTES,
                        "iface=%s,blocksz=%u,framesz=%u,framecnt=%u", spec->device,
-                       frame_bytes < PAGE_BYTES ? PAGE_BYTES : frame_bytes, frame_bytes,
+                       frame_bytes < page_bytes ? page_bytes : frame_bytes, frame_bytes,
                        PACKET_RING_BYTES / frame_bytes);
         return;
     case NIC_AF_XDP:
         (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_af_xdp%u", plan->number);
-        (void)snprintf(plan->arguments, ARGUMENT_BYTES, "iface=%s,start_queue=%u,busy_budget=0",
-                       spec->device, spec->queue);
+        /* Without a budget the driver makes no system call to receive. But it then waits for up to
+         * a second when a zero-copy card lacks buffers. A veth has no such mode. */
+        (void)snprintf(plan->arguments, ARGUMENT_BYTES, "iface=%s,start_queue=%u%s", spec->device,
+                       spec->queue,
+                       strcmp(port->interface.driver, "veth") == 0 ? ",busy_budget=0" : "");
         return;
     case NIC_TAP:
         (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_tap%u", plan->number);
@@ -174,24 +142,38 @@ static const char *probe_remedy(enum nic_kind kind, const char *message)
                "another process in this network namespace has the same number. Start again to "
                "get another one";
     }
+    if (kind == NIC_PCI) {
+        return "Its driver may not be installed (librte-meta-net), or may reject an `arg=`. `-- "
+               "--log-level=debug` shows more";
+    }
     return kind == NIC_AF_XDP ? "The driver of the interface may lack AF_XDP, or its queue is in "
                                 "use: try af_packet"
                               : "See the interface with `ip -d link`";
 }
 
+/* Drivers name the ports of a card in their own ways. Of several ports the first is used. */
+static int card_port_find(const char *bdf, uint16_t *port_id)
+{
+    for (uint16_t id = 0; id < RTE_MAX_ETHPORTS; id++) {
+        struct rte_eth_dev_info info;
+        if (rte_eth_dev_is_valid_port(id) && rte_eth_dev_info_get(id, &info) == 0 &&
+            strcmp(rte_dev_name(info.device), bdf) == 0) {
+            *port_id = id;
+            return 0;
+        }
+    }
+    return -ENODEV;
+}
+
 static int device_probe(struct nic_port *port, struct plan *plan, struct fault *fault)
 {
-    device_describe(plan, port->name);
-    int result = 0;
-    if (port->kind != NIC_PCI) {
-        result = rte_vdev_init(port->name, plan->arguments);
-        port->has_device = result == 0;
-    }
-    if (result == 0) {
+    device_describe(plan, port);
+    bool is_card = port->kind == NIC_PCI;
+    int result = is_card ? card_port_find(port->name, &port->port_id)
+                         : rte_vdev_init(port->name, plan->arguments);
+    port->has_device = result == 0;
+    if (result == 0 && !is_card) {
         result = rte_eth_dev_get_port_by_name(port->name, &port->port_id);
-    }
-    if (result == 0 && port->kind == NIC_PCI) {
-        port->has_device = true;
     }
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "DPDK's driver rejects `%s:%s` (%s). %s. DPDK said: %s",
@@ -201,59 +183,41 @@ static int device_probe(struct nic_port *port, struct plan *plan, struct fault *
     return result;
 }
 
-/* Create a pool of single-segment buffers. AF_XDP registers the pool as one area, so it must be one
- * piece of memory whose objects are packed (NO_IOVA_CONTIG); otherwise the driver registers a part
- * of it and loses packets. A card reads buffers by physical address, so its objects must not be
- * packed. */
-static struct rte_mempool *pool_open(const struct plan *plan)
+/* An existing interface keeps its MTU. Any other port stays within that of its driver. */
+static int mtu_fit(struct plan *plan, const struct rte_eth_dev_info *info, struct fault *fault)
 {
-    char name[24];
-    (void)snprintf(name, sizeof(name), "thole_port%u", plan->number);
-    uint32_t flags = plan->spec->kind == NIC_PCI ? 0 : RTE_MEMPOOL_F_NO_IOVA_CONTIG;
-    uint32_t cache = plan->buffers / 4 < POOL_CACHE ? plan->buffers / 4 : POOL_CACHE;
-    struct rte_mempool *pool = rte_mempool_create_empty(
-        name, plan->buffers, (uint32_t)sizeof(struct rte_mbuf) + plan->data_room, cache,
-        sizeof(struct rte_pktmbuf_pool_private), SOCKET_ID_ANY, flags);
-    if (pool == NULL) {
-        return NULL;
+    const struct nic_spec *spec = plan->spec;
+    if (has_interface(spec->kind) || plan->mtu <= info->max_mtu) {
+        return 0;
     }
-    struct rte_pktmbuf_pool_private private = {.mbuf_data_room_size = (uint16_t)plan->data_room};
-    rte_pktmbuf_pool_init(pool, &private);
-    if (rte_mempool_set_ops_byname(pool, "ring_mp_mc", NULL) != 0 ||
-        rte_mempool_populate_default(pool) < 0) {
-        rte_mempool_free(pool);
-        return NULL;
+    if (spec->mtu == 0 && info->max_mtu >= plan->mtu_min) {
+        plan->mtu = info->max_mtu;
+        return 0;
     }
-    rte_mempool_obj_iter(pool, rte_pktmbuf_init, NULL);
-    uint32_t object = pool->header_size + pool->elt_size + pool->trailer_size;
-    if (plan->spec->kind == NIC_AF_XDP && (pool->nb_mem_chunks != 1 || object > XDP_OBJECT_MAX)) {
-        rte_mempool_free(pool);
-        return NULL;
-    }
-    return pool;
+    fault_set(fault, FAULT_ENVIRONMENT,
+              "`%s:%s` carries packets of at most %u bytes, and the node needs %u",
+              nic_kind_name(spec->kind), spec->device, info->max_mtu,
+              spec->mtu != 0 ? spec->mtu : plan->mtu_min);
+    return -EMSGSIZE;
 }
 
-static int queues_start(struct nic_port *port, const struct plan *plan)
+static int
+queues_start(struct nic_port *port, const struct plan *plan, const struct rte_eth_dev_info *info)
 {
-    struct rte_eth_dev_info info;
-    int result = rte_eth_dev_info_get(port->port_id, &info);
-    if (result != 0) {
-        return result;
-    }
-    (void)snprintf(port->facts.driver, sizeof(port->facts.driver), "%.31s", info.driver_name);
-    if (info.max_rx_queues == 0 || info.max_tx_queues == 0) {
+    if (info->max_rx_queues == 0 || info->max_tx_queues == 0) {
         return -ENOTSUP;
     }
-    struct rte_eth_conf plain = {0};
-    /* An existing interface keeps its MTU. */
-    bool sets_mtu = !has_interface(port->kind) && plan->mtu > RTE_ETHER_MTU;
-    if (sets_mtu && plan->mtu > info.max_mtu) {
-        return -EMSGSIZE;
-    }
-    plain.rxmode.mtu = sets_mtu ? plan->mtu : 0;
+    /* Without a value DPDK configures RTE_ETHER_MTU. */
+    bool sets_mtu =
+        !has_interface(port->kind) && (plan->mtu > RTE_ETHER_MTU || info->max_mtu < RTE_ETHER_MTU);
+    struct rte_eth_conf plain = {
+        .rxmode.mtu = sets_mtu ? plan->mtu : 0,
+        .intr_conf.rmv = (*info->dev_flags & RTE_ETH_DEV_INTR_RMV) != 0,
+    };
+    uint32_t socket = (uint32_t)socket_of(plan);
     uint16_t rx_descriptors = PORT_DESCRIPTORS;
     uint16_t tx_descriptors = PORT_DESCRIPTORS;
-    result = rte_eth_dev_configure(port->port_id, 1, 1, &plain);
+    int result = rte_eth_dev_configure(port->port_id, 1, 1, &plain);
     if (result == 0 && sets_mtu) {
         result = rte_eth_dev_set_mtu(port->port_id, (uint16_t)plan->mtu);
     }
@@ -261,12 +225,10 @@ static int queues_start(struct nic_port *port, const struct plan *plan)
         result = rte_eth_dev_adjust_nb_rx_tx_desc(port->port_id, &rx_descriptors, &tx_descriptors);
     }
     if (result == 0) {
-        result = rte_eth_rx_queue_setup(port->port_id, 0, rx_descriptors, (uint32_t)SOCKET_ID_ANY,
-                                        NULL, port->pool);
+        result = rte_eth_rx_queue_setup(port->port_id, 0, rx_descriptors, socket, NULL, port->pool);
     }
     if (result == 0) {
-        result =
-            rte_eth_tx_queue_setup(port->port_id, 0, tx_descriptors, (uint32_t)SOCKET_ID_ANY, NULL);
+        result = rte_eth_tx_queue_setup(port->port_id, 0, tx_descriptors, socket, NULL);
     }
     if (result == 0) {
         result = rte_eth_dev_start(port->port_id);
@@ -290,15 +252,24 @@ static int device_start(struct nic_port *port, struct plan *plan, struct fault *
     if (result != 0) {
         return result;
     }
-    port->pool = pool_open(plan);
-    result = port->pool == NULL ? -ENOMEM : queues_start(port, plan);
+    struct rte_eth_dev_info info;
+    result = rte_eth_dev_info_get(port->port_id, &info);
+    if (result == 0 && mtu_fit(plan, &info, fault) != 0) {
+        return -EMSGSIZE;
+    }
+    if (result == 0) {
+        (void)snprintf(port->facts.driver, sizeof(port->facts.driver), "%.31s", info.driver_name);
+        port->pool = pool_open(&plan->pool, plan->number, socket_of(plan));
+        result = port->pool == NULL ? -ENOMEM : queues_start(port, plan, &info);
+    }
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot start the port `%s:%s` (%s): it needs %llu MiB of DPDK's memory, one "
                   "queue each way and packets of %u bytes. DPDK said: %s%s%s",
                   nic_kind_name(port->kind), plan->spec->device, strerror(-result),
-                  (unsigned long long)(pool_bytes(plan) >> 20) + 1, plan->mtu + ETHERNET_BYTES,
-                  eal_last_message(), is_xdp ? "; libxdp: " : "", is_xdp ? xdp_last_warning() : "");
+                  (unsigned long long)(pool_bytes(&plan->pool) >> 20) + 1,
+                  plan->mtu + ETHERNET_BYTES, eal_last_message(), is_xdp ? "; libxdp: " : "",
+                  is_xdp ? xdp_last_warning() : "");
         return result;
     }
     port->started = true;
@@ -345,8 +316,8 @@ static struct mac mac_choose(const struct nic_port *port, uint32_t ipv4)
 /* Process packets for a while. Frames are dropped. */
 static void segment_listen(struct nic_port *port, uint64_t nap_ns)
 {
-    struct timespec nap = {.tv_nsec = 1000000};
-    for (uint64_t i = 0; i < nap_ns / 1000000; i++) {
+    struct timespec nap = {.tv_nsec = NAP_NS};
+    for (uint64_t i = 0; i < nap_ns / NAP_NS; i++) {
         struct nic_frame frames[RX_BURST_MAX];
         uint32_t count = nic_rx_burst(&port->nic, frames, RX_BURST_MAX);
         nic_rx_release(&port->nic, frames, count);
@@ -354,8 +325,35 @@ static void segment_listen(struct nic_port *port, uint64_t nap_ns)
     }
 }
 
+static int watch_start(struct nic_port *port, struct fault *fault)
+{
+    const struct watch_target target = {port->port_id, port->kind, port->interface.name,
+                                        port->wait_fd};
+    int result = port_watch_start(&port->watch, &target);
+    if (result != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot start the thread that watches the port: %s",
+                  strerror(-result));
+    }
+    return result;
+}
+
+/* A card's link goes down for seconds when its driver starts or gets an XDP program, and probes
+ * would be lost meanwhile. A port whose link stays down opens all the same. */
+static void link_wait(struct nic_port *port)
+{
+    bool is_expected = port->kind == NIC_PCI || (port->interface.flags & IFF_RUNNING) != 0;
+    segment_listen(port, NAP_NS);
+    for (uint64_t waited_ns = 0;
+         is_expected && port->nic.link_is_down && waited_ns < PORT_LINK_WAIT_NS;
+         waited_ns += NAP_NS) {
+        segment_listen(port, NAP_NS);
+    }
+    port->nic.counters.link_losses = 0;
+}
+
 static int address_claim(struct nic_port *port, struct fault *fault)
 {
+    link_wait(port);
     for (uint32_t i = 0; i < PORT_PROBES; i++) {
         nic_port_send_arp(port, 0, port->nic.self.ipv4);
         segment_listen(port, PORT_PROBE_NS);
@@ -370,6 +368,7 @@ static int address_claim(struct nic_port *port, struct fault *fault)
             ipv4 >> 24, ipv4 >> 16 & 255u, ipv4 >> 8 & 255u, ipv4 & 255u);
         return -EADDRINUSE;
     }
+    port->has_address = true;
     nic_port_send_arp(port, port->nic.self.ipv4, port->nic.self.ipv4);
     return 0;
 }
@@ -378,6 +377,7 @@ static int address_claim(struct nic_port *port, struct fault *fault)
 
 void nic_port_free(struct nic_port *port)
 {
+    port_watch_stop(&port->watch);
     if (port->started) {
         (void)rte_eth_dev_stop(port->port_id);
     }
@@ -397,10 +397,8 @@ void nic_port_free(struct nic_port *port)
 
 uint64_t nic_dpdk_port_pinned_bytes(enum nic_kind kind)
 {
-    const struct nic_spec spec = {.kind = kind};
-    return kind != NIC_AF_XDP
-               ? 0
-               : (uint64_t)PORT_BUFFERS * (data_room_of(&spec, PORT_MTU_DEFAULT) + 2 * CACHE_LINE);
+    const struct pool_plan pool = pool_plan(kind, PORT_MTU_DEFAULT, 0);
+    return kind == NIC_AF_XDP ? pool_bytes(&pool) : 0;
 }
 
 /* Check what must hold before EAL starts. */
@@ -425,9 +423,18 @@ static int requirements_check(const struct nic_port_config *config,
         result = interface_tap_check(spec, fault);
     }
     if (result == 0 && spec->kind == NIC_PCI) {
-        result = interface_pci_check(spec->device, fault);
+        result = card_check("", spec, fault);
     }
     return result == 0 ? plan_fill(plan, interface, fault) : result;
+}
+
+/* Where the kernel has put the first buffer; CARD_NO_NODE: it does not say. */
+static int numa_node_of(const struct rte_mempool *pool)
+{
+    int node = CARD_NO_NODE;
+    void *address = STAILQ_FIRST(&pool->mem_list)->addr;
+    (void)syscall(SYS_get_mempolicy, &node, NULL, 0ul, address, MPOL_F_NODE | MPOL_F_ADDR);
+    return node;
 }
 
 static void port_init(struct nic_port *port, const struct plan *plan)
@@ -445,10 +452,14 @@ static void port_init(struct nic_port *port, const struct plan *plan)
     uint32_t frame_bytes = plan->mtu - IPV4_UDP_BYTES;
     port->nic.frame_bytes_max = frame_bytes < FRAME_BYTES_MAX ? frame_bytes : FRAME_BYTES_MAX;
     port->open = true;
-    port->link_up = true;
     memcpy(port->facts.mac, self.mac.bytes, MAC_BYTES);
     port->facts.mtu = plan->mtu;
-    port->facts.memory_bytes = pool_bytes(plan);
+    port->facts.numa_node =
+        plan->numa_node != CARD_NO_NODE ? numa_node_of(port->pool) : CARD_NO_NODE;
+    port->facts.is_zero_copy =
+        port->kind == NIC_AF_XDP && interface_socket_is_zero_copy(port->wait_fd);
+    port->facts.needs_steering = port->kind == NIC_AF_XDP && port->interface.rx_queues > 1;
+    port->facts.memory_bytes = pool_bytes(&plan->pool);
 }
 
 int nic_dpdk_port_open(struct nic **out, const struct nic_port_config *config, struct fault *fault)
@@ -464,9 +475,12 @@ int nic_dpdk_port_open(struct nic **out, const struct nic_port_config *config, s
     struct eal_arguments arguments = {.count = config->eal_argc, .values = config->eal_argv};
     uint32_t port_count = config->port_count == 0 ? 1 : config->port_count;
     struct eal_needs needs = {
-        .memory_bytes = port_count * (pool_bytes(&plan) + POOL_OVERHEAD),
+        .memory_bytes = port_count * (pool_bytes(&plan.pool) + POOL_OVERHEAD),
         .huge_pages = true,
         .pci = config->spec->kind == NIC_PCI ? config->spec->device : NULL,
+        .pci_arguments = config->spec->arguments,
+        .has_numa_node = plan.numa_node != CARD_NO_NODE,
+        .numa_node = plan.numa_node,
     };
     if (config->capture != NULL) {
         needs.memory_bytes +=
@@ -476,7 +490,7 @@ int nic_dpdk_port_open(struct nic **out, const struct nic_port_config *config, s
     if (result != 0) {
         return result;
     }
-    struct nic_port *port = rte_zmalloc("port", sizeof(*port), CACHE_LINE);
+    struct nic_port *port = rte_zmalloc_socket("port", sizeof(*port), CACHE_LINE, socket_of(&plan));
     if (port == NULL) {
         fault_set(fault, FAULT_ENVIRONMENT, "DPDK has no memory left for a port");
         return -ENOMEM;
@@ -495,6 +509,9 @@ int nic_dpdk_port_open(struct nic **out, const struct nic_port_config *config, s
     }
     if (result == 0) {
         port_init(port, &plan);
+        result = watch_start(port, fault);
+    }
+    if (result == 0) {
         result = address_claim(port, fault);
     }
     if (result != 0) {

@@ -29,44 +29,17 @@ static uint64_t coarse_now_ns(void)
 
 /* ---- The link ---- */
 
-static bool link_is_up(const struct nic_port *port)
+/* Read what the watch has found. A link that comes back may be on another segment, so announce the
+ * address there. */
+static void findings_read(struct nic_port *port)
 {
-    if (port->interface.name[0] != '\0') {
-        return interface_is_running(port->interface.name);
-    }
-    struct rte_eth_link link;
-    return rte_eth_link_get_nowait(port->port_id, &link) == 0 &&
-           link.link_status == RTE_ETH_LINK_UP;
-}
-
-/* Update the count of packets that were lost because no buffer was free, if the driver or the
- * kernel reports it. */
-static void losses_count(struct nic_port *port)
-{
-    struct rte_eth_stats stats;
-    if (port->kind == NIC_AF_PACKET && port->wait_fd >= 0) {
-        port->nic.counters.rx_no_buffer += interface_packets_dropped(port->wait_fd);
-    } else if (rte_eth_stats_get(port->port_id, &stats) == 0) {
-        port->nic.counters.rx_no_buffer = stats.imissed + stats.rx_nombuf;
-    }
-}
-
-/* Check the link, every PORT_CHECK_NS. After it comes back it may be on another segment, so
- * announce the address there. */
-static void port_check(struct nic_port *port)
-{
-    bool first = port->link_checked_ns == 0;
-    port->link_checked_ns = port->now_ns;
-    bool up = link_is_up(port);
-    if (port->wait_fd >= 0) {
-        interface_socket_clear_error(port->wait_fd);
-    }
-    losses_count(port);
-    if (UNLIKELY(up != port->link_up)) {
-        port->link_up = up;
-        port->nic.link_is_down = !up;
-        port->nic.counters.link_losses += !up && !first;
-        if (up) {
+    port->check_count = atomic_load(&port->watch.check_count);
+    port->nic.counters.rx_no_buffer = atomic_load(&port->watch.rx_no_buffer);
+    bool is_down = !atomic_load(&port->watch.is_link_up);
+    if (UNLIKELY(is_down != port->nic.link_is_down)) {
+        port->nic.link_is_down = is_down;
+        port->nic.counters.link_losses += is_down;
+        if (!is_down && port->has_address) {
             nic_port_send_arp(port, port->nic.self.ipv4, port->nic.self.ipv4);
         }
     }
@@ -113,6 +86,8 @@ static uint32_t packets_send(struct nic_port *port, struct rte_mbuf **buffers, u
     }
     uint32_t sent = rte_eth_tx_burst(port->port_id, 0, buffers, (uint16_t)count);
     ASSERT(sent <= count);
+    port_watch_count(&port->watch.offered, count);
+    port_watch_count(&port->watch.accepted, sent);
     if (UNLIKELY(capture != NULL)) {
         nic_dpdk_capture_sent(capture, sent);
     }
@@ -133,7 +108,8 @@ static bool packet_receive(struct nic_port *port,
                            uint32_t *reply_count)
 {
     struct nic_counters *counters = &port->nic.counters;
-    if (UNLIKELY(buffer->nb_segs != 1)) {
+    /* e1000 splits a packet at a power of two, although the first buffer has room for all of it. */
+    if (UNLIKELY(buffer->nb_segs != 1) && rte_pktmbuf_linearize(buffer) != 0) {
         headers_count(counters, HEADERS_LONG); /* Longer than any frame. */
         rte_pktmbuf_free(buffer);
         return false;
@@ -202,8 +178,9 @@ static uint32_t port_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_
     ASSERT(port->open);
     ASSERT(port->held_count == 0);
     port->now_ns = coarse_now_ns();
-    if (UNLIKELY(port->now_ns - port->link_checked_ns >= PORT_CHECK_NS)) {
-        port_check(port);
+    if (UNLIKELY(atomic_load_explicit(&port->watch.check_count, memory_order_relaxed) !=
+                 port->check_count)) {
+        findings_read(port);
     }
     uint32_t count = 0;
     uint32_t wanted = frames_max;
@@ -239,6 +216,11 @@ static struct rte_mbuf *packet_alloc(struct nic_port *port, uint32_t bytes)
 {
     struct rte_mbuf *buffer = rte_pktmbuf_alloc(port->pool);
     if (UNLIKELY(buffer == NULL)) {
+        port->nic.counters.tx_no_buffer++;
+        port_watch_count(&port->watch.offered, 1);
+        if (port->kind == NIC_AF_XDP) { /* Its driver frees sent buffers only within a burst. */
+            (void)rte_eth_tx_burst(port->port_id, 0, &buffer, 0);
+        }
         return NULL;
     }
     ASSERT(buffer->data_off + bytes <= buffer->buf_len);
@@ -251,7 +233,6 @@ void nic_port_send_arp(struct nic_port *port, uint32_t sender_ipv4, uint32_t tar
 {
     struct rte_mbuf *buffer = packet_alloc(port, ETHERNET_PACKET_MIN);
     if (buffer == NULL) {
-        port->nic.counters.tx_no_buffer++;
         return;
     }
     uint8_t *packet = rte_pktmbuf_mtod(buffer, uint8_t *);
@@ -265,7 +246,6 @@ copy_build(struct nic_port *port, const struct nic_send *send, const struct head
     uint32_t payload_bytes = send->head_bytes + send->body_bytes;
     struct rte_mbuf *buffer = packet_alloc(port, HEADERS_BYTES + payload_bytes);
     if (UNLIKELY(buffer == NULL)) {
-        port->nic.counters.tx_no_buffer++;
         return NULL;
     }
     uint8_t *packet = rte_pktmbuf_mtod(buffer, uint8_t *);
@@ -346,4 +326,10 @@ struct nic_port_facts nic_dpdk_port_facts(const struct nic *nic)
 {
     ASSERT(nic->ops == &nic_port_ops);
     return ((const struct nic_port *)(const void *)nic)->facts;
+}
+
+enum nic_port_failure nic_dpdk_port_failure(const struct nic *nic)
+{
+    ASSERT(nic->ops == &nic_port_ops);
+    return atomic_load(&((const struct nic_port *)(const void *)nic)->watch.failure);
 }

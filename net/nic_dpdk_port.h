@@ -35,11 +35,23 @@ struct nic_port_facts {
     uint8_t mac[6];
     uint32_t mtu;
     uint64_t memory_bytes; /* For buffers, from EAL. */
+    int numa_node;         /* On which the buffers lie; CARD_NO_NODE if the card has none. */
+    bool is_zero_copy;     /* AF_XDP: the card reads and writes the buffers itself. */
+    bool needs_steering;   /* The interface has other queues than the port's. */
+};
+
+/* Why a port works only when it is opened again. */
+enum nic_port_failure {
+    NIC_PORT_WORKS,
+    NIC_PORT_MUTE,    /* See tx_progress.h. */
+    NIC_PORT_RESET,   /* The card has asked for a reset. */
+    NIC_PORT_REMOVED, /* The card is gone. */
 };
 
 /* Open the port, check with ARP probes that no other host has the address, and announce it. This
- * blocks for about PORT_PROBES x PORT_PROBE_NS. One thread at a time may use the port. Returns 0,
- * or -errno with `fault` set and nothing left open or changed. */
+ * blocks for about PORT_PROBES x PORT_PROBE_NS, and up to PORT_LINK_WAIT_NS for the link. One
+ * thread at a time may use the port. Returns 0, or -errno with `fault` set and nothing left open or
+ * changed. */
 MUST_USE int
 nic_dpdk_port_open(struct nic **out, const struct nic_port_config *config, struct fault *fault);
 
@@ -49,5 +61,8 @@ uint64_t nic_dpdk_port_pinned_bytes(enum nic_kind kind);
 
 /* The properties of a port that nic_dpdk_port_open() opened. */
 struct nic_port_facts nic_dpdk_port_facts(const struct nic *nic);
+
+/* Any thread may ask this. */
+enum nic_port_failure nic_dpdk_port_failure(const struct nic *nic);
 
 #endif

@@ -6,6 +6,7 @@
 #include "net/endpoint.h"
 #include "net/interface.h"
 #include "net/nic_dpdk_port.h"
+#include "net/nic_dpdk_watch.h"
 #include "net/xdp.h"
 
 #include <rte_ethdev.h>
@@ -17,13 +18,14 @@ struct nic_port {
     struct endpoint endpoint;
     struct rte_mempool *pool;
     uint16_t port_id;
-    uint16_t vlan;       /* The tag of all packets; 0: they have none. */
-    uint32_t held_count; /* Frames that the caller has not released. */
-    uint64_t now_ns;     /* Of the latest receive call, from a coarse clock. */
-    uint64_t link_checked_ns;
-    bool link_up;
+    uint16_t vlan;        /* The tag of all packets; 0: they have none. */
+    uint32_t held_count;  /* Frames that the caller has not released. */
+    uint64_t now_ns;      /* Of the latest receive call, from a coarse clock. */
+    uint32_t check_count; /* Of the watch, when its findings were last read. */
+    bool has_address;     /* No other host has claimed it. */
     bool open;
     int wait_fd; /* Of the driver's socket; -1: none. */
+    struct port_watch watch;
 
     /* For nic_port_free(). If the open fails, only a part of it is set. */
     enum nic_kind kind;

@@ -24,7 +24,7 @@ static const struct {
     [NIC_AF_PACKET] = {"af_packet", true, true, true, false, true},
     [NIC_AF_XDP] = {"af_xdp", true, true, true, true, true},
     [NIC_TAP] = {"tap", true, true, true, false, false},
-    [NIC_PCI] = {"pci", true, false, true, false, false},
+    [NIC_PCI] = {"pci", true, false, true, false, true},
     [NIC_VDEV] = {"vdev", true, false, false, false, false},
 };
 #define KIND_COUNT (sizeof(kinds) / sizeof(kinds[0]))
@@ -88,6 +88,24 @@ static bool segment_option_read(const char *text, size_t bytes, struct nic_spec 
            gateway_read(text + 8, bytes - 8, spec);
 }
 
+static bool is_printable(const char *text, size_t bytes)
+{
+    size_t at = 0;
+    while (at < bytes && text[at] > ' ' && text[at] <= '~') {
+        at++;
+    }
+    return at == bytes;
+}
+
+/* The whole spec fits `arguments`, so these do, too. */
+static bool argument_read(const char *text, size_t bytes, struct nic_spec *spec)
+{
+    char *end = spec->arguments + strlen(spec->arguments);
+    *end = ',';
+    memcpy(end + 1, text, bytes);
+    return is_printable(text, bytes);
+}
+
 static bool option_read(const char *text, size_t bytes, struct nic_spec *spec)
 {
     if (kinds[spec->kind].has_force && bytes == 5 && strncmp(text, "force", 5) == 0) {
@@ -96,7 +114,11 @@ static bool option_read(const char *text, size_t bytes, struct nic_spec *spec)
         return first;
     }
     if (kinds[spec->kind].has_queue && bytes > 2 && strncmp(text, "q=", 2) == 0) {
+        spec->has_queue = true;
         return number_read(text + 2, bytes - 2, &spec->queue) && spec->queue <= QUEUE_MAX;
+    }
+    if (spec->kind == NIC_PCI && bytes > 4 && strncmp(text, "arg=", 4) == 0) {
+        return argument_read(text + 4, bytes - 4, spec);
     }
     return kinds[spec->kind].has_segment && segment_option_read(text, bytes, spec);
 }
@@ -108,10 +130,8 @@ static bool device_read(const char *text, size_t bytes, struct nic_spec *spec)
         (is_interface && bytes >= INTERFACE_NAME_BYTES)) {
         return false;
     }
-    for (size_t i = 0; i < bytes; i++) {
-        if (text[i] <= ' ' || text[i] > '~' || (is_interface && text[i] == '/')) {
-            return false;
-        }
+    if (!is_printable(text, bytes) || (is_interface && memchr(text, '/', bytes) != NULL)) {
+        return false;
     }
     memcpy(spec->device, text, bytes);
     spec->device[bytes] = '\0';

@@ -5,11 +5,11 @@
  *     af_packet:IF[,force]
  *     af_xdp:IF[,q=N][,force]
  *     tap:NAME                   creates the kernel interface NAME; the node is its other end
- *     pci:BDF                    a card that is bound to a driver for user space, e.g. 0000:03:00.0
+ *     pci:BDF[,force][,arg=K=V]  a card that is bound to a driver for user space, e.g. 0000:03:00.0
  *     vdev:RAW                   any driver of DPDK, e.g. net_virtio_user0,path=/tmp/v
  *
  * af_packet, af_xdp, tap and pci also accept mtu=N, vlan=N and gateway=A.B.C.D/N, where the last N
- * is the length of the subnet's prefix.
+ * is the length of the subnet's prefix. `arg` is for the card's driver, and may be repeated.
  */
 #ifndef NET_SPEC_H
 #define NET_SPEC_H
@@ -25,22 +25,23 @@
 #define INTERFACE_NAME_BYTES 16u /* As in the kernel (IFNAMSIZ). */
 
 #define NIC_SPEC_FORM                                                                              \
-    "ring, udp, af_packet:IF[,force], af_xdp:IF[,q=N][,force], tap:NAME, pci:BDF or vdev:RAW. "    \
-    "af_packet, af_xdp, tap and pci also accept ,mtu=N ,vlan=N and ,gateway=A.B.C.D/N. The "       \
-    "device "                                                                                      \
-    "has at most 63 characters"
+    "ring, udp, af_packet:IF[,force], af_xdp:IF[,q=N][,force], tap:NAME, "                         \
+    "pci:BDF[,force][,arg=KEY=VALUE] or vdev:RAW. af_packet, af_xdp, tap and pci also accept "     \
+    ",mtu=N ,vlan=N and ,gateway=A.B.C.D/N. The device has at most 63 characters"
 
 enum nic_kind { NIC_RING, NIC_UDP, NIC_AF_PACKET, NIC_AF_XDP, NIC_TAP, NIC_PCI, NIC_VDEV };
 
 struct nic_spec {
     enum nic_kind kind;
-    char device[NIC_DEVICE_BYTES]; /* The text between the colon and the options. */
-    uint32_t queue;                /* The interface's queue. */
-    uint32_t mtu;                  /* 0: PORT_MTU_DEFAULT. */
-    bool force;                    /* Use the interface although the machine itself uses it. */
-    uint32_t vlan;                 /* The tag of all packets; 0: they have none. */
-    uint32_t gateway_ipv4;         /* 0: every destination is on the segment. */
-    uint32_t prefix_bits;          /* Of the subnet that needs no gateway. */
+    char device[NIC_DEVICE_BYTES];  /* The text between the colon and the options. */
+    uint32_t queue;                 /* The interface's queue. */
+    uint32_t mtu;                   /* 0: PORT_MTU_DEFAULT. */
+    bool force;                     /* Use the interface although the machine itself uses it. */
+    uint32_t vlan;                  /* The tag of all packets; 0: they have none. */
+    uint32_t gateway_ipv4;          /* 0: every destination is on the segment. */
+    uint32_t prefix_bits;           /* Of the subnet that needs no gateway. */
+    bool has_queue;                 /* `queue` was given. */
+    char arguments[NIC_SPEC_BYTES]; /* For a card's driver, each behind a comma. */
 };
 
 /* Returns false if `text` has none of these forms. */

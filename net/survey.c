@@ -9,12 +9,10 @@
 #include <errno.h>
 #include <ifaddrs.h>
 #include <linux/ethtool.h>
-#include <linux/sockios.h>
 #include <net/if.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -32,24 +30,13 @@ static const struct {
 
 /* ---- ethtool ---- */
 
-static bool ethtool_read(const char *name, void *command)
-{
-    struct ifreq entry = {.ifr_data = command};
-    return interface_ioctl(name, SIOCETHTOOL, &entry) == 0;
-}
-
-static void driver_read(struct survey_interface *found)
+static void offloads_read(struct survey_interface *found)
 {
     const char *name = found->interface.name;
-    struct ethtool_drvinfo driver = {.cmd = ETHTOOL_GDRVINFO};
-    if (ethtool_read(name, &driver)) {
-        (void)snprintf(found->driver, sizeof(found->driver), "%.31s", driver.driver);
-        (void)snprintf(found->bus, sizeof(found->bus), "%.31s", driver.bus_info);
-    }
     for (uint32_t i = 0; i < SURVEY_OFFLOADS; i++) {
         struct ethtool_value value = {.cmd = offload_commands[i].command};
         found->offloads[i].name = offload_commands[i].name;
-        found->offloads[i].on = ethtool_read(name, &value) && value.data != 0;
+        found->offloads[i].on = interface_ethtool(name, &value) && value.data != 0;
     }
 }
 
@@ -125,14 +112,10 @@ int survey_interface(const char *name, struct survey_interface *found)
         return result;
     }
     found->is_ethernet = result == 0;
-    found->interface.index = if_nametoindex(name);
-    if (found->interface.index == 0) {
-        return -ENODEV;
-    }
     found->is_up = (found->interface.flags & IFF_UP) != 0;
     found->is_running = interface_is_running(name);
     found->has_default_route = interface_has_default_route(name);
-    driver_read(found);
+    offloads_read(found);
     netlink_link_read(found);
     netlink_xdp_features_read(found);
     addresses_read(found);

@@ -43,11 +43,7 @@ struct survey_interface {
     bool is_up;
     bool is_running; /* It is up and has a carrier. */
     bool has_default_route;
-    char kind[SURVEY_NAME_BYTES];   /* "veth", "bridge", ...; empty for a hardware device. */
-    char driver[SURVEY_NAME_BYTES]; /* Empty if the driver does not say. */
-    char bus[SURVEY_NAME_BYTES];
-    uint32_t rx_queues; /* 0: unknown. */
-    uint32_t tx_queues;
+    char kind[SURVEY_NAME_BYTES]; /* "veth", "bridge", ...; empty for a hardware device. */
     uint32_t address_count;
     char addresses[SURVEY_ADDRESSES_MAX][SURVEY_ADDRESS_BYTES]; /* "10.0.0.1/24" */
     struct xdp_state xdp;

@@ -148,6 +148,25 @@ void host_read(struct host *host)
     read_memory(host);
 }
 
+uint64_t host_numa_huge_free(int node, uint32_t page_kib)
+{
+    char path[HOST_TEXT_BYTES];
+    char text[HOST_TEXT_BYTES];
+    (void)snprintf(path, sizeof path,
+                   "/sys/devices/system/node/node%d/hugepages/hugepages-%ukB/free_hugepages", node,
+                   page_kib);
+    return host_first_line(path, text, sizeof text) ? strtoull(text, NULL, 10) : 0;
+}
+
+void host_numa_cpus(int node, char cpus[HOST_TEXT_BYTES])
+{
+    char path[HOST_TEXT_BYTES];
+    (void)snprintf(path, sizeof path, "/sys/devices/system/node/node%d/cpulist", node);
+    if (!host_first_line(path, cpus, HOST_TEXT_BYTES)) {
+        cpus[0] = '\0';
+    }
+}
+
 uint32_t host_process_cpus(void)
 {
     cpu_set_t all;

@@ -13,10 +13,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define HOST_TEXT_BYTES 160u
-#define HOST_CPUS_MAX   1024u
-#define HOST_LINES_MAX  4096u
-#define HOST_LINE_BYTES 8192u
+#define HOST_TEXT_BYTES     160u
+#define HOST_CPUS_MAX       1024u
+#define HOST_NUMA_NODES_MAX 64u
+#define HOST_LINES_MAX      4096u
+#define HOST_LINE_BYTES     8192u
 
 struct host {
     char cpu[HOST_TEXT_BYTES]; /* The model. */
@@ -51,6 +52,10 @@ uint64_t host_memlock_bytes(void);
 
 /* The number of huge pages of this size that are free and not reserved. */
 uint64_t host_huge_free(uint32_t page_kib);
+
+/* The free huge pages of this size on one NUMA node, and its CPUs as a list; "": it has none. */
+uint64_t host_numa_huge_free(int node, uint32_t page_kib);
+void host_numa_cpus(int node, char cpus[HOST_TEXT_BYTES]);
 
 /* The number of CPUs on which at least one thread of this process may run. At least 1. */
 uint32_t host_process_cpus(void);

@@ -198,15 +198,21 @@
 /* After about so many joined frames, more than any sender has in flight, pauses are short again. */
 #define JOINING_TRUSTED_FRAMES 65536u
 
-#define PORT_BUFFERS     8191u /* Of one Ethernet port: AF_XDP's fill ring alone holds 2048. */
+#define PORT_BUFFERS     8191u /* Of one Ethernet port. vmxnet3 fills two receive rings. */
+#define PORT_XDP_BUFFERS 4607u /* Locked pages. The fill ring alone holds 2048. */
 #define PORT_DESCRIPTORS 2048u /* Of the receive queue, and of the send queue. */
 #define PORT_MTU_DEFAULT 1500u
 #define PORT_MTU_MAX     9000u
 #define PORT_CHECK_NS    100000000u /* Between two checks of a port's link. */
+/* A port has failed if it got packets in so many checks and sent none. The counts of some cards
+ * advance only every two seconds. */
+#define PORT_MUTE_CHECKS 50u
 
 /* At start a port sends ARP probes for its own address, and waits for a conflict after each one. */
 #define PORT_PROBES   2u
 #define PORT_PROBE_NS 60000000u
+/* Before that it waits so long for the link, which a driver resets when it starts. */
+#define PORT_LINK_WAIT_NS 10000000000ull
 
 #define ENDPOINT_ANSWERS_MAX 2000u /* To ARP, and to ping, in each ENDPOINT_ANSWERS_NS. */
 #define ENDPOINT_ANSWERS_NS  100000000u

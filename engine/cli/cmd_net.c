@@ -71,7 +71,7 @@ static const char *kind_text(const struct survey_interface *found)
     if (found->kind[0] != '\0') {
         return found->kind;
     }
-    return found->driver[0] != '\0' ? found->driver : "-";
+    return found->interface.driver[0] != '\0' ? found->interface.driver : "-";
 }
 
 static const char *program_text(const struct xdp_state *xdp)
@@ -94,6 +94,7 @@ static const char *usable_text(const struct survey_port *port)
         [INTERFACE_USE] = "no: in use",
         [INTERFACE_ADDRESS] = "no: address",
         [INTERFACE_PINNED] = "no: memory lock",
+        [INTERFACE_QUEUES] = "no: queues",
         [SURVEY_XDP] = "no: XDP program",
     };
     for (uint32_t i = 0; i < SURVEY_REQUIREMENTS; i++) {
@@ -168,10 +169,11 @@ static json_t *entry_json(const struct net_entry *entry)
     return json_pack(
         "{s:s, s:i, s:o, s:o, s:o, s:s, s:b, s:s, s:i, s:o, s:i, s:i, s:b, s:o, s:o, s:o, s:o}",
         "name", found->interface.name, "index", (int)found->interface.index, "kind",
-        text_or_null(found->kind), "driver", text_or_null(found->driver), "bus",
-        text_or_null(found->bus), "state", state_text(found), "ethernet", (int)found->is_ethernet,
-        "mac", mac_text(&found->interface.mac, mac), "mtu", (int)found->interface.mtu, "addresses",
-        addresses, "rx_queues", (int)found->rx_queues, "tx_queues", (int)found->tx_queues,
+        text_or_null(found->kind), "driver", text_or_null(found->interface.driver), "bus",
+        text_or_null(found->interface.bus), "state", state_text(found), "ethernet",
+        (int)found->is_ethernet, "mac", mac_text(&found->interface.mac, mac), "mtu",
+        (int)found->interface.mtu, "addresses", addresses, "rx_queues",
+        (int)found->interface.rx_queues, "tx_queues", (int)found->interface.tx_queues,
         "default_route", (int)found->has_default_route, "xdp", xdp_json(found), "offloads",
         offloads, "statistics", statistics_json(&found->statistics), "ports", ports);
 }
@@ -207,7 +209,8 @@ static void ls_print(const struct net_entry *entry)
     const struct survey_interface *found = &entry->found;
     char mac[MAC_TEXT_BYTES];
     char queues[MAC_TEXT_BYTES];
-    (void)snprintf(queues, sizeof(queues), "%u/%u", found->rx_queues, found->tx_queues);
+    (void)snprintf(queues, sizeof(queues), "%u/%u", found->interface.rx_queues,
+                   found->interface.tx_queues);
     printf("%-15s  %-10.10s  %-10s  %-17s  %5u  %-7s  %-7s  %-7s  %-23s  %-23s ",
            found->interface.name, kind_text(found), state_text(found),
            mac_text(&found->interface.mac, mac), found->interface.mtu, queues,
@@ -331,14 +334,16 @@ static void show_print(const struct net_entry *entry)
            state_text(found), mac_text(&found->interface.mac, mac), found->interface.mtu,
            found->is_ethernet ? "" : ", no Ethernet",
            found->has_default_route ? ", carries the default route" : "");
-    printf("driver    %s%s%s\n", found->driver[0] == '\0' ? "unknown" : found->driver,
-           found->bus[0] == '\0' ? "" : " at ", found->bus);
+    printf("driver    %s%s%s\n",
+           found->interface.driver[0] == '\0' ? "unknown" : found->interface.driver,
+           found->interface.bus[0] == '\0' ? "" : " at ", found->interface.bus);
     printf("addresses");
     for (uint32_t i = 0; i < found->address_count; i++) {
         printf(" %s", found->addresses[i]);
     }
     printf("%s\n", found->address_count == 0 ? " none" : "");
-    printf("queues    %u to receive, %u to send\n", found->rx_queues, found->tx_queues);
+    printf("queues    %u to receive, %u to send\n", found->interface.rx_queues,
+           found->interface.tx_queues);
     show_xdp(found);
     printf("offloads ");
     for (uint32_t i = 0; i < SURVEY_OFFLOADS; i++) {

@@ -17,6 +17,7 @@
 #include "storage/disk_file.h"
 
 #include <errno.h>
+#include <libgen.h>
 #include <limits.h>
 #include <sched.h>
 #include <signal.h>
@@ -194,6 +195,11 @@ static int check_spec(const struct start_arguments *arguments,
     return 0;
 }
 
+static bool is_service(void)
+{
+    return getenv("NOTIFY_SOCKET") != NULL;
+}
+
 static void fault_no_log(const struct start_arguments *arguments,
                          const struct config_node *self,
                          struct fault *fault)
@@ -202,6 +208,36 @@ static void fault_no_log(const struct start_arguments *arguments,
               "there is no log in %.160s: create it with `thole format -c %.160s --node %u`. If "
               "there was one, its beginning is overwritten: restore a copy instead",
               self->data, arguments->path, self->id);
+}
+
+static bool has_parent(const char *path)
+{
+    char copy[PATH_MAX];
+    (void)snprintf(copy, sizeof copy, "%s", path);
+    return access(dirname(copy), F_OK) == 0;
+}
+
+/* A disk may appear, or be mounted, after the node has started at boot. A service cannot know
+ * whether an empty folder is such a mount point. */
+static void fault_absent_log(const struct start_arguments *arguments,
+                             const struct config_node *self,
+                             struct fault *fault)
+{
+    if (strncmp(self->data, "/dev/", 5) == 0 && strncmp(self->data, "/dev/shm/", 9) != 0 &&
+        access(self->data, F_OK) != 0) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "the disk %.160s of node %u is not there. A service starts again until it is. "
+                  "See the disks with `lsblk`",
+                  self->data, self->id);
+    } else if (is_service() || !has_parent(self->data)) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "there is no log in %.160s: its disk may not be mounted yet. A service starts "
+                  "again until it is. Only if node %u never had a log, create one with `thole "
+                  "format -c %.120s --node %u`",
+                  self->data, self->id, arguments->path, self->id);
+    } else {
+        fault_no_log(arguments, self, fault);
+    }
 }
 
 /* Get the path of the node's log. Returns the code of the fault, which is set if there is no log.
@@ -219,9 +255,9 @@ static int find_log(const struct start_arguments *arguments,
     }
     if (stat(path, &status) != 0 && errno == ENOENT) {
         if (!disk_file_refuse_unfinished(path, fault)) {
-            fault_no_log(arguments, self, fault);
+            fault_absent_log(arguments, self, fault);
         }
-        return FAULT_ENVIRONMENT;
+        return fault->code;
     }
     return 0;
 }
@@ -289,9 +325,10 @@ static void end_stuck(const struct node_config *config)
     _exit(code);
 }
 
-/* Wait for SIGTERM, SIGINT or a failure of the node. Report to the user and the service manager
- * when the node serves. Until then it repairs its log, and extends the time limit of its start. */
-static void wait_for_end(struct node *node, const sigset_t *signals)
+/* Wait for SIGTERM, SIGINT or a failure of the node. Returns false, with `fault` set, if its port
+ * has failed. Report to the user and the service manager when the node serves. Until then it
+ * repairs its log, and extends the time limit of its start. */
+static bool wait_for_end(struct node *node, const sigset_t *signals, struct fault *fault)
 {
     const struct timespec second = {.tv_sec = 1}; /* node_watch() must run that often. */
     bool serves = false;
@@ -312,7 +349,11 @@ static void wait_for_end(struct node *node, const sigset_t *signals)
         node_watch(node);
         node_narrow(node, stderr);
         report_unused(node);
+        if (node_port_has_failed(node, fault)) {
+            return false;
+        }
     } while (number != SIGTERM && number != SIGINT && node_failure(node) == 0);
+    return true;
 }
 
 static const char *discard_flag(enum wal_accept accept)
@@ -349,7 +390,7 @@ static void print_discarded(const struct node *node, enum wal_accept accept)
  * would give up entries that the node has acknowledged since. */
 static void ignore_discard_of_service(struct start_arguments *arguments)
 {
-    if (arguments->accept == WAL_WHOLE || getenv("NOTIFY_SOCKET") == NULL) {
+    if (arguments->accept == WAL_WHOLE || !is_service()) {
         return;
     }
     fprintf(stderr,
@@ -409,10 +450,12 @@ static int find_slow_disk(const struct start_arguments *arguments,
 }
 
 /* Give a cause that may end by itself the exit code after which the service manager tries again: an
- * address that the machine does not have yet, or the lock of an ended process whose disk hangs. */
+ * address that the machine does not have yet, or the lock of an ended process whose disk hangs. A
+ * service may also start before its card or interface is ready. */
 static void adjust_code(int result, struct fault *fault)
 {
-    bool temporary = result == -EADDRNOTAVAIL || result == -ETIMEDOUT;
+    bool temporary = result == -EADDRNOTAVAIL || result == -ETIMEDOUT ||
+                     (is_service() && (result == -ENODEV || result == -ENETDOWN));
     if (temporary && fault->code == FAULT_ENVIRONMENT) {
         fault->code = FAULT_UNAVAILABLE;
     }
@@ -449,9 +492,12 @@ static int serve(struct node *node, const struct node_config *config, struct fau
     if (config->accept != WAL_WHOLE) {
         print_discarded(node, config->accept);
     }
-    wait_for_end(node, &signals);
+    bool port_works = wait_for_end(node, &signals, fault);
     int failure = node_failure(node);
     node_stop(node, stderr);
+    if (!port_works) {
+        return -EIO;
+    }
     if (failure == 0) {
         failure = node_failure(node); /* While stopping. */
     }

@@ -4,6 +4,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/mem.h"
 #include "engine/cli/offline.h"
+#include "net/card.h"
 #include "net/nic_dpdk_drivers.h"
 #include "net/nic_dpdk_port.h"
 #include "net/nic_socket.h"
@@ -70,7 +71,7 @@ static void collect_net(struct doctor_facts *facts)
         result = interface_tap_check(spec, &facts->device);
         break;
     case NIC_PCI:
-        result = interface_pci_check(spec->device, &facts->device);
+        result = card_check("", spec, &facts->device);
         break;
     case NIC_VDEV:
         result = nic_dpdk_driver_check(spec->device, &facts->device);

@@ -91,14 +91,6 @@ static void judge_link(const struct doctor_facts *facts, struct doctor_rows *row
     char mtu[DOCTOR_TEXT_BYTES];
     (void)snprintf(mtu, sizeof(mtu), "%u", found->interface.mtu);
     doctor_add_fault(rows, "MTU", "what the spec and the node's frames need", &facts->mtu, mtu);
-    uint32_t queue = facts->plan.spec.queue;
-    bool missing = found->rx_queues != 0 && queue >= found->rx_queues;
-    row = doctor_add(rows, "queues", missing ? DOCTOR_ERROR : DOCTOR_OK, "the queue of the spec",
-                     "%u receive and %u transmit queues; the spec has q=%u", found->rx_queues,
-                     found->tx_queues, queue);
-    if (missing) {
-        doctor_remedy(row, "sudo ethtool -L %s combined %u", name, queue + 1);
-    }
 }
 
 static void judge_xdp(const struct doctor_facts *facts, struct doctor_rows *rows)
@@ -107,7 +99,8 @@ static void judge_xdp(const struct doctor_facts *facts, struct doctor_rows *rows
     const char *support = survey_xdp_support(found);
     bool native = strncmp(support, "native", 6) == 0;
     doctor_add(rows, "XDP of the driver", native ? DOCTOR_OK : DOCTOR_NOTE, "native",
-               "%s (driver %s)%s", support, found->driver[0] == '\0' ? "unknown" : found->driver,
+               "%s (driver %s)%s", support,
+               found->interface.driver[0] == '\0' ? "unknown" : found->interface.driver,
                native ? "" : ": generic XDP may be slower than af_packet");
     static const char required[] = "none, or one left by thole";
     const struct xdp_state *xdp = &found->xdp;
@@ -136,6 +129,7 @@ static void judge_interface(const struct doctor_facts *facts, struct doctor_rows
                            "unused, or `force` is given"},
         [INTERFACE_ADDRESS] = {"node's address", "not used by the kernel", "not used"},
         [INTERFACE_PINNED] = {"memory of the port", "can be locked", "it can, or need not be"},
+        [INTERFACE_QUEUES] = {"queues", "for af_xdp one, or `q=` in the spec", "as required"},
     };
     uint32_t count = facts->port.exists ? INTERFACE_REQUIREMENTS : INTERFACE_STATE + 1u;
     for (uint32_t i = 0; i < count; i++) {

@@ -11,6 +11,9 @@ void node_port_describe(struct node *node);
 void node_port_print(const struct node *node, FILE *out);
 /* Whether the node uses DPDK: for its port, or for a capture. */
 bool node_has_eal(const struct node *node);
+
+/* Let all memory that is touched from now on lie on the NUMA node of the port's card. */
+void node_port_prefer_memory(const struct node *node);
 /* Close the capture, if there is one, and print how it went. */
 void node_capture_close(struct node *node, FILE *out);
 

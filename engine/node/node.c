@@ -255,6 +255,7 @@ int node_start(struct node *node, const struct node_config *config, FILE *out, s
     struct replica_config replica;
     fill_replica_config(config, &replica);
     add_address_texts(node, &replica);
+    node_port_prefer_memory(node);
     int result = host_watch_start(config->cluster, config->self, out, fault);
     if (result == 0) {
         result = open_memory(node, &replica, fault);

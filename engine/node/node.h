@@ -109,6 +109,9 @@ bool node_is_repairing(const struct node *node);
 /* 0, or the negative errno of the disk that failed: the replica has stopped. */
 int node_failure(const struct node *node);
 
+/* Whether the port works only when it is opened again. If so, `fault` is set. */
+bool node_port_has_failed(const struct node *node, struct fault *fault);
+
 /* Print which peers the largest frames do not reach, each once, and the remedy. */
 void node_narrow(struct node *node, FILE *out);
 

@@ -1,13 +1,19 @@
 /* node_port.c: open the port of a node, describe it, and end its capture. */
+#define _DEFAULT_SOURCE /* syscall() */
 #include "engine/node/internal.h"
 
+#include "engine/base/host.h"
 #include "engine/wire/layout.h"
+#include "net/card.h"
 #include "net/nic_dpdk_capture.h"
 #include "net/nic_dpdk_port.h"
 #include "net/nic_socket.h"
 
+#include <linux/mempolicy.h>
 #include <stddef.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 /* The words with which every frame of this cluster begins. */
 static struct nic_accept cluster_accept(const struct config *cluster)
@@ -57,6 +63,16 @@ static bool is_socket(const struct node *node)
 bool node_has_eal(const struct node *node)
 {
     return !is_socket(node) || node->config.pcap != NULL;
+}
+
+/* Later threads inherit the policy. A kernel without NUMA refuses it, and needs none. */
+void node_port_prefer_memory(const struct node *node)
+{
+    int numa_node = card_numa_node("", node->config.spec);
+    if (numa_node != CARD_NO_NODE) {
+        unsigned long nodes = 1ul << numa_node;
+        (void)syscall(SYS_set_mempolicy, MPOL_PREFERRED, &nodes, HOST_NUMA_NODES_MAX + 1ul);
+    }
 }
 
 int node_port_open(struct node *node, struct fault *fault)
@@ -117,17 +133,72 @@ void node_port_describe(struct node *node)
     add_fact(node, "port.memory_bytes", "", facts.memory_bytes);
 }
 
+static void print_numa(const struct node *node, int buffers_node, FILE *out)
+{
+    char cpus[HOST_TEXT_BYTES];
+    int card_node = card_numa_node("", node->config.spec);
+    host_numa_cpus(card_node, cpus);
+    fprintf(out, "port has its card on NUMA node %d, and its buffers on %d", card_node,
+            buffers_node);
+    if (node->config.cpu >= 0 && cpus[0] != '\0' && !host_list_has(cpus, node->config.cpu)) {
+        fprintf(out, "; --cpu %d is on another one, and slower than any of %s", node->config.cpu,
+                cpus);
+    }
+    fputc('\n', out);
+}
+
+static void print_steering(const struct node *node, FILE *out)
+{
+    const struct nic_spec *spec = node->config.spec;
+    fprintf(out,
+            "port receives only on queue %u of %s. The card must steer the node's packets and ARP "
+            "there: `ethtool -N %s flow-type udp4 dst-port %u action %u; ethtool -N %s flow-type "
+            "ether proto 0x0806 action %u`\n",
+            spec->queue, spec->device, spec->device, node->nic->self.port, spec->queue,
+            spec->device, spec->queue);
+}
+
 void node_port_print(const struct node *node, FILE *out)
 {
     if (is_socket(node)) {
         return;
     }
     struct nic_port_facts facts = nic_dpdk_port_facts(node->nic);
-    fprintf(out,
-            "port %s:%s driver %s mac %02x:%02x:%02x:%02x:%02x:%02x mtu %u, buffers of %llu KiB\n",
-            nic_kind_name(node->config.spec->kind), node->config.spec->device, facts.driver,
-            facts.mac[0], facts.mac[1], facts.mac[2], facts.mac[3], facts.mac[4], facts.mac[5],
-            facts.mtu, (unsigned long long)(facts.memory_bytes >> 10));
+    fprintf(
+        out,
+        "port %s:%s driver %s mac %02x:%02x:%02x:%02x:%02x:%02x mtu %u, buffers of %llu KiB%s\n",
+        nic_kind_name(node->config.spec->kind), node->config.spec->device, facts.driver,
+        facts.mac[0], facts.mac[1], facts.mac[2], facts.mac[3], facts.mac[4], facts.mac[5],
+        facts.mtu, (unsigned long long)(facts.memory_bytes >> 10),
+        facts.is_zero_copy ? ", zero copy" : "");
+    if (facts.numa_node != CARD_NO_NODE) {
+        print_numa(node, facts.numa_node, out);
+    }
+    if (facts.needs_steering) {
+        print_steering(node, out);
+    }
+    if (node->nic->link_is_down) {
+        fprintf(out, "port has no link, so it could not check that its address is free\n");
+    }
+}
+
+bool node_port_has_failed(const struct node *node, struct fault *fault)
+{
+    static const char *const causes[] = {
+        [NIC_PORT_MUTE] = "has sent none of its packets for seconds, although its link is up",
+        [NIC_PORT_RESET] = "has a card that asks for a reset",
+        [NIC_PORT_REMOVED] = "has lost its card",
+    };
+    enum nic_port_failure failure =
+        is_socket(node) ? NIC_PORT_WORKS : nic_dpdk_port_failure(node->nic);
+    if (failure != NIC_PORT_WORKS) {
+        fault_set(fault, FAULT_INTERNAL,
+                  "node %u has stopped: its port `%s:%s` %s. Start it again, as its service does. "
+                  "If that recurs, see the kernel's log (`dmesg`), and add `-- --log-level=info`",
+                  node->config.self->id, nic_kind_name(node->config.spec->kind),
+                  node->config.spec->device, causes[failure]);
+    }
+    return failure != NIC_PORT_WORKS;
 }
 
 static void print_capture(const struct node *node, const struct capture_report *report, FILE *out)

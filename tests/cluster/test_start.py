@@ -24,6 +24,21 @@ class Refused(Light):
         self.assert_exit(done, 3, f"thole format -c {made.path} --node 2")
         self.assertEqual(done.stdout, "")
 
+    def test_a_disk_that_is_not_there_yet_gets_the_code_after_which_a_service_starts_again(self):
+        made = self.cluster()
+        done = subprocess.run([cluster.THOLE, "start", "-c", made.path, "--node", "1"], text=True,
+                              capture_output=True, env={**os.environ, "NOTIFY_SOCKET": "@none"})
+        self.assert_exit(done, 4, "may not be mounted yet")
+        with open(made.path, encoding="utf-8") as file:
+            text = file.read()
+        for data, words in [("/dev/disk/by-id/late", "is not there"),
+                            (f"{made.folder}/mount/thole/n1", "may not be mounted yet")]:
+            with open(made.path, "w", encoding="utf-8") as file:
+                file.write(re.sub(r"(?m)^data *=.*$", f"data = {data}", text, count=1))
+            done = self.start(made)
+            self.assert_exit(done, 4, words)
+            self.assertEqual("thole format" in done.stderr, not data.startswith("/dev"))
+
     def test_a_file_of_zeros_names_the_format_command(self):
         made = self.cluster()
         os.mkdir(made[1].data)

@@ -190,6 +190,70 @@ static void frames_that_the_driver_rejects_are_dropped(void **state)
     rig_close(&cases);
 }
 
+/* ---- The watch ---- */
+
+/* Of DPDK's interface for drivers, whose headers Debian does not install. */
+struct rte_eth_dev;
+extern char rte_eth_devices[];
+int rte_eth_dev_callback_process(struct rte_eth_dev *, enum rte_eth_event_type, void *);
+
+int driver_stats(uint16_t port, struct rte_eth_stats *stats) __asm__("__real_rte_eth_stats_get");
+int counted_stats(uint16_t port, struct rte_eth_stats *stats) __asm__("__wrap_rte_eth_stats_get");
+
+static _Atomic uint32_t stats_calls[2]; /* By other threads, and by the main one. */
+
+int counted_stats(uint16_t port, struct rte_eth_stats *stats)
+{
+    stats_calls[gettid() == getpid()]++;
+    return driver_stats(port, stats);
+}
+
+static void polling_thread_asks_the_driver_for_nothing(void **state)
+{
+    (void)state;
+    struct nic_cases cases;
+    rig_open(&cases, &rig_plain);
+    uint32_t own_calls = stats_calls[1];
+    uint32_t other_calls = stats_calls[0];
+    rig_poll(&cases, 5 * PORT_CHECK_NS / 1000000);
+    assert_int_equal(stats_calls[1], own_calls);
+    assert_true(stats_calls[0] > other_calls || strcmp(rig_driver, "af_packet") == 0);
+    rig_close(&cases);
+}
+
+static void port_that_sends_nothing_fails(void **state)
+{
+    (void)state;
+    struct nic_cases cases;
+    rig_open(&cases, &rig_plain);
+    fake_driver_install(0);
+    uint32_t rounds = 0;
+    while (nic_dpdk_port_failure(cases.nics[0]) == NIC_PORT_WORKS) {
+        assert_in_range(rounds++, 0, 10 * RIG_POLL_TRIES);
+        assert_int_equal(bodies_send(&cases), 0);
+        rig_poll(&cases, 10);
+    }
+    fake_driver_remove();
+    assert_true(rounds >= PORT_MUTE_CHECKS / 2);
+    assert_int_equal(nic_dpdk_port_failure(cases.nics[0]), NIC_PORT_MUTE);
+    assert_int_equal(nic_dpdk_port_failure(cases.nics[1]), NIC_PORT_WORKS);
+    rig_close(&cases);
+}
+
+static void port_whose_card_asks_for_a_reset_fails(void **state)
+{
+    (void)state;
+    struct nic_cases cases;
+    rig_open(&cases, &rig_plain);
+    assert_int_equal(nic_dpdk_port_failure(cases.nics[0]), NIC_PORT_WORKS);
+    (void)rte_eth_dev_callback_process((struct rte_eth_dev *)(void *)rte_eth_devices,
+                                       RTE_ETH_EVENT_INTR_RESET, NULL);
+    assert_int_equal(nic_dpdk_port_failure(cases.nics[0]), NIC_PORT_RESET);
+    rig_close(&cases);
+}
+
+/* ---- Large frames ---- */
+
 /* Set the MTU of both ends of every pair, and with them that of the bridge. */
 static void segment_mtu(uint32_t mtu)
 {
@@ -279,6 +343,9 @@ int main(int argc, char **argv)
         {cmocka_unit_test(frames_of_every_size_arrive), "tap vhost"},
         {cmocka_unit_test(entries_arrive_in_any_number_of_fragments), "tap vhost"},
         {cmocka_unit_test(frames_that_the_driver_rejects_are_dropped), "tap vhost"},
+        {cmocka_unit_test(polling_thread_asks_the_driver_for_nothing), "tap vhost"},
+        {cmocka_unit_test(port_that_sends_nothing_fails), ""},
+        {cmocka_unit_test(port_whose_card_asks_for_a_reset_fails), ""},
         {cmocka_unit_test(mixed_burst_reaches_each_destination), "tap vhost"},
         {cmocka_unit_test(port_recovers_from_an_overflow), ""},
         {cmocka_unit_test(two_threads_send_to_each_other), "tap"},

@@ -102,6 +102,7 @@ unit_tests = {
   'wire_snapshot': [engine],
   'wire_status': [engine],
   'wire_stats': [engine],
+  'net_card': [net],
   'net_endpoint': [net_pure],
   'net_filter': [net_socket],
   'net_headers': [net_pure],

@@ -490,9 +490,13 @@ static void refusals_of_a_start_are_errors_with_their_remedy(void **state)
 {
     (void)state;
     static const char *const names[SURVEY_REQUIREMENTS] = {
-        [INTERFACE_STATE] = "interface",           [INTERFACE_RIGHTS] = "capabilities",
-        [INTERFACE_USE] = "interface in use",      [INTERFACE_ADDRESS] = "node's address",
-        [INTERFACE_PINNED] = "memory of the port", [SURVEY_XDP] = "XDP program",
+        [INTERFACE_STATE] = "interface",
+        [INTERFACE_RIGHTS] = "capabilities",
+        [INTERFACE_USE] = "interface in use",
+        [INTERFACE_ADDRESS] = "node's address",
+        [INTERFACE_PINNED] = "memory of the port",
+        [INTERFACE_QUEUES] = "queues",
+        [SURVEY_XDP] = "XDP program",
     };
     for (uint32_t i = 0; i < SURVEY_REQUIREMENTS; i++) {
         sound();
@@ -520,9 +524,6 @@ static void interface_is_judged(void **state)
     (void)state;
     sound();
     assert_true(nic_spec_parse("af_xdp:eth1,q=2", &facts.plan.spec));
-    expect("queues", DOCTOR_ERROR, "sudo ethtool -L eth1 combined 3");
-    facts.plan.spec.queue = 1;
-    expect("queues", DOCTOR_OK, "");
     refuse(&facts.mtu, "ip link set dev eth1 mtu 9000");
     expect("MTU", DOCTOR_ERROR, "ip link set dev eth1 mtu 9000");
     facts.interface.is_running = false;

@@ -2,6 +2,8 @@
 #include "net/spec.h"
 #include "tests/support/cmocka.h"
 
+#include <string.h>
+
 static void valid_spec_is_parsed(void **state)
 {
     (void)state;
@@ -21,6 +23,8 @@ static void valid_spec_is_parsed(void **state)
         {"tap:thole0,mtu=9000", {NIC_TAP, "thole0", 0, 9000, false}},
         {"pci:0000:03:00.0", {NIC_PCI, "0000:03:00.0", 0, 0, false}},
         {"pci:0000:03:00.0,mtu=576", {NIC_PCI, "0000:03:00.0", 0, 576, false}},
+        {"pci:0000:03:00.0,arg=a=1,force,arg=b",
+         {NIC_PCI, "0000:03:00.0", .force = true, .arguments = ",a=1,b"}},
         {"vdev:net_null0", {NIC_VDEV, "net_null0", 0, 0, false}},
         {"vdev:net_virtio_user0,path=/tmp/v,mtu=9000",
          {NIC_VDEV, "net_virtio_user0,path=/tmp/v,mtu=9000", 0, 0, false}},
@@ -31,6 +35,8 @@ static void valid_spec_is_parsed(void **state)
         assert_int_equal(spec.kind, cases[i].spec.kind);
         assert_string_equal(spec.device, cases[i].spec.device);
         assert_int_equal(spec.queue, cases[i].spec.queue);
+        assert_int_equal(spec.has_queue, strstr(cases[i].text, ",q=") != NULL);
+        assert_string_equal(spec.arguments, cases[i].spec.arguments);
         assert_int_equal(spec.mtu, cases[i].spec.mtu);
         assert_int_equal(spec.force, cases[i].spec.force);
         assert_int_equal(spec.vlan, cases[i].spec.vlan);
@@ -58,6 +64,9 @@ static void invalid_spec_is_rejected(void **state)
         "af_packet:..",
         "af_packet:abcdefghijklmnop",
         "af_packet:eth0,",
+        "af_packet:eth0,arg=a",
+        "pci:0000:03:00.0,arg=",
+        "pci:0000:03:00.0,arg=a b",
         "af_packet:eth0,,force",
         "af_packet:eth0,force,force",
         "af_packet:eth0,q=1",

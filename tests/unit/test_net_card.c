@@ -1,0 +1,112 @@
+/* test_net_card.c: the checks of a PCI card, in folders like those of the kernel, and the rule that
+ * finds a mute port. */
+#include "net/card.h"
+#include "net/tx_progress.h"
+#include "tests/support/cmocka.h"
+#include "tests/support/root_folder.h"
+
+#include <errno.h>
+#include <string.h>
+
+#define BDF  "0000:03:00.0"
+#define CARD "/sys/bus/pci/devices/" BDF
+
+static struct fault fault;
+
+static struct nic_spec spec_of(const char *text)
+{
+    struct nic_spec spec;
+    assert_true(nic_spec_parse(text, &spec));
+    return spec;
+}
+
+static int check(const char *text)
+{
+    const struct nic_spec spec = spec_of(text);
+    return card_check(root_folder, &spec, &fault);
+}
+
+static void card_needs_a_driver_for_user_space(void **state)
+{
+    (void)state;
+    assert_int_equal(check("pci:" BDF), -ENODEV);
+    assert_non_null(strstr(fault.text, "there is no PCI device"));
+    root_folder_link(CARD "/driver", "../../drivers/ixgbe");
+    assert_int_equal(check("pci:" BDF), -ENODEV);
+    assert_non_null(strstr(fault.remedy, "--bind=vfio-pci " BDF));
+    root_folder_link("/sys/bus/pci/devices/0000:04:00.0/driver", "../../drivers/vfio-pci");
+    assert_int_equal(check("pci:0000:04:00.0"), 0);
+}
+
+static void shared_card_is_refused_while_the_machine_uses_it(void **state)
+{
+    (void)state;
+    root_folder_link(CARD "/driver", "../../drivers/mlx5_core");
+    root_folder_put(CARD "/net/absent0/mtu", "1500\n");
+    assert_int_equal(check("pci:" BDF), 0);
+    root_folder_link(CARD "/net/absent0/upper_bond0", "../bond0");
+    assert_int_equal(check("pci:" BDF), -EBUSY);
+    assert_non_null(strstr(fault.text, "as absent0"));
+    assert_int_equal(check("pci:" BDF ",force"), 0);
+}
+
+static void shared_card_with_an_address_is_refused(void **state)
+{
+    (void)state;
+    root_folder_link(CARD "/driver", "../../drivers/mana");
+    root_folder_put(CARD "/net/lo/mtu", "1500\n");
+    assert_int_equal(check("pci:" BDF), -EBUSY);
+}
+
+static void numa_node_is_that_of_the_card(void **state)
+{
+    (void)state;
+    const struct nic_spec spec = spec_of("pci:" BDF);
+    const struct nic_spec socket = spec_of("udp");
+    assert_int_equal(card_numa_node(root_folder, &spec), CARD_NO_NODE);
+    root_folder_put(CARD "/numa_node", "-1\n");
+    assert_int_equal(card_numa_node(root_folder, &spec), CARD_NO_NODE);
+    root_folder_put(CARD "/numa_node", "1\n");
+    assert_int_equal(card_numa_node(root_folder, &spec), 1);
+    assert_int_equal(card_numa_node(root_folder, &socket), CARD_NO_NODE);
+}
+
+/* The checks that a port survives, at most 1000, if its counts grow by `step` in each. */
+static uint32_t checks_survived(uint64_t sent_before, struct tx_sample step)
+{
+    struct tx_progress progress = {.last = {.sent = sent_before}};
+    struct tx_sample sample = {.sent = sent_before, .is_link_up = step.is_link_up};
+    uint32_t count = 0;
+    do {
+        sample.offered += step.offered;
+        sample.accepted += step.accepted;
+        sample.sent += step.sent;
+    } while (++count < 1000 && tx_progress_check(&progress, &sample));
+    return count;
+}
+
+static void port_is_mute_if_it_gets_packets_and_sends_none(void **state)
+{
+    (void)state;
+    assert_int_equal(checks_survived(0, (struct tx_sample){1, 0, 0, true}), PORT_MUTE_CHECKS);
+    /* The ring of a card that has stopped still has room. */
+    assert_int_equal(checks_survived(7, (struct tx_sample){1, 1, 0, true}), PORT_MUTE_CHECKS);
+    assert_int_equal(checks_survived(0, (struct tx_sample){1, 1, 0, true}), 1000); /* No count. */
+    assert_int_equal(checks_survived(7, (struct tx_sample){9, 1, 1, true}), 1000); /* Overload. */
+    assert_int_equal(checks_survived(7, (struct tx_sample){0, 0, 0, true}), 1000); /* Idle. */
+    assert_int_equal(checks_survived(7, (struct tx_sample){1, 0, 0, false}), 1000);
+}
+
+#define IN_FOLDER(test) cmocka_unit_test_setup_teardown(test, root_folder_make, root_folder_remove)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        IN_FOLDER(card_needs_a_driver_for_user_space),
+        IN_FOLDER(shared_card_is_refused_while_the_machine_uses_it),
+        IN_FOLDER(shared_card_with_an_address_is_refused),
+        IN_FOLDER(numa_node_is_that_of_the_card),
+        cmocka_unit_test(port_is_mute_if_it_gets_packets_and_sends_none),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
