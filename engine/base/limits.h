@@ -335,8 +335,8 @@
 #define CLIENT_RETRY_MAX_NS   200000000u
 
 /* The bytes that a writer or a reader keeps in flight (engine/client/window.h). */
-#define WINDOW_FIRST_BYTES (64u * 1024u)
-#define WINDOW_QUEUE_NS    8000000u /* A longer wait in queues shrinks the window. */
+#define WINDOW_FIRST_BYTES (16u * 1024u) /* As in TCP: many may begin at once on one link. */
+#define WINDOW_QUEUE_NS    8000000u      /* A longer wait in queues shrinks the window. */
 
 /* A reader that gets a stream (engine/client/read_stream.h). */
 #define READ_BUFFER_BYTES  (1024u * 1024u) /* For frames that are not delivered yet. */

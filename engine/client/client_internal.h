@@ -55,6 +55,7 @@ struct node_version {
     uint64_t incarnation;
     uint64_t request_ns; /* When the client may ask again. */
     uint64_t admission;  /* Its admission number if it leads; 0: not known. */
+    bool is_doubted;     /* It was silent, and may have restarted with any incarnation. */
     bool is_known;
     bool is_current;    /* It knows the frames of LEVEL_CLIENTS. */
     bool lacks_members; /* It does not answer MEMBERS. */

@@ -70,7 +70,8 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
     /* A node on an old disk has a lower incarnation too, and stays busy until its number is used.
      */
     bool is_busy = header->kind == WIRE_REPLY && frame->reply.status == WIRE_BUSY;
-    if (is_same_store && header->from_incarnation < version->incarnation && !is_busy) {
+    if (is_same_store && header->from_incarnation < version->incarnation && !is_busy &&
+        !version->is_doubted) {
         return; /* A late frame. */
     }
     if (!is_same_store || header->from_incarnation != version->incarnation) {
@@ -85,6 +86,7 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
             wire_item_find(frame->payload, frame->payload_bytes, LEVEL_KNOWN_FACT, &item);
         uint64_t level = has_level ? item.value : LEVEL_FIRST;
         version->is_known = true;
+        version->is_doubted = false;
         version->is_current = level >= LEVEL_CLIENTS && client->config.negotiates;
         version->lacks_members = level < LEVEL_MEMBERS;
     }
@@ -93,5 +95,8 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
 void client_doubt_version(struct client *client, uint8_t node)
 {
     ASSERT(client_has_node(client, node));
-    client->versions[client_place(client, node)] = (struct node_version){0};
+    struct node_version *version = &client->versions[client_place(client, node)];
+    version->is_known = false;
+    version->is_doubted = true;
+    version->request_ns = 0;
 }

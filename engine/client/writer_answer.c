@@ -433,6 +433,9 @@ void writer_receive_reply(void *context, const struct wire_frame *frame, uint64_
     }
     writer->counters.replies++;
     writer->any_reply = true;
+    if (frame->reply.status != WIRE_NOT_LEADER) {
+        writer_note_leader(writer, frame->header.from);
+    }
     if (frame->header.from == client_leader(writer->client)) {
         writer->leader_replied_ns = now_ns;
     }
@@ -465,6 +468,7 @@ void writer_receive_receipt(void *context, const struct wire_frame *frame, uint6
     writer->counters.replies++;
     writer->any_reply = true;
     writer->leader_replied_ns = now_ns;
+    writer_note_leader(writer, frame->header.from);
     if (is_behind_full(writer, place)) {
         mark_full(writer, place, false);
     } else {

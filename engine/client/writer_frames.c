@@ -30,9 +30,12 @@ static bool needs_pieces(const struct writer *writer, const struct writer_reques
 uint64_t writer_sendable_end(const struct writer *writer)
 {
     bool is_first = true;
-    for (uint64_t at = writer->request_head; !writer->pipelines && at < writer->request_tail;
-         at++) {
+    bool may_end = !writer->pipelines || writer->silent_leader != 0;
+    for (uint64_t at = writer->request_head; may_end && at < writer->request_tail; at++) {
         const struct writer_request *request = &writer->requests[at % WRITER_REQUESTS];
+        if (writer->silent_leader != 0 && request->pending > 0) {
+            return at + 1;
+        }
         if (needs_pieces(writer, request)) {
             return is_first ? at + 1 : at;
         }

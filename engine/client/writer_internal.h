@@ -94,8 +94,11 @@ struct writer {
     bool pipelines;    /* The presumed leader accepts pipelined requests. */
     uint64_t pause_ns;
     uint64_t pause_until_ns;
-    uint32_t timeouts;      /* Of the presumed leader, in a row. */
-    uint32_t redirects;     /* In a row. */
+    uint32_t timeouts;  /* Of the presumed leader, in a row. */
+    uint32_t redirects; /* In a row. */
+    /* Not 0: the writer searches for a leader since this one fell silent, with its first request.
+     */
+    uint8_t silent_leader;
     uint8_t ignored_leader; /* It did not answer, so hints to it do not count until ... */
     uint64_t ignored_until_ns;
     uint8_t unknown_leader;
@@ -141,13 +144,16 @@ void writer_progress(struct writer *writer);
 /* The node `from` replied that it does not lead, and named `hint`, or 0. */
 void writer_redirect(struct writer *writer, uint8_t from, uint8_t hint);
 
+/* The node has answered a request as a leader would. This may end the search for one. */
+void writer_note_leader(struct writer *writer, uint8_t node);
+
 /* When writer_send() has work without a further reply. */
 uint64_t writer_send_deadline_ns(const struct writer *writer);
 
 /* ---- writer_frames.c ---- */
 
-/* Requests from this place on must wait, because an older leader gets an earlier one in pieces.
- * UINT64_MAX: none must. */
+/* Requests from this place on must wait, because an older leader gets an earlier one in pieces, or
+ * because the writer searches for a leader. UINT64_MAX: none must. */
 uint64_t writer_sendable_end(const struct writer *writer);
 
 /* Send what the leader lacks of a request. */

@@ -51,13 +51,34 @@ static void repeat_from(struct writer *writer, uint64_t place)
     writer->confirm_ns = 0; /* Another node may be the presumed leader now. */
 }
 
-/* Another node is the presumed leader, and has none of the frames. */
+/* Another node is the presumed leader, and has none of the frames. During a search that is only a
+ * guess, and the silent leader may be behind a long queue, which whole requests would lengthen. */
 static void repeat_all(struct writer *writer)
 {
-    for (uint64_t at = writer->request_head; at < writer->request_tail; at++) {
+    for (uint64_t at = writer->request_head;
+         at < writer->request_tail && writer->silent_leader == 0; at++) {
         writer_repeat_whole(writer_request_at(writer, at));
     }
     repeat_from(writer, writer->request_head);
+}
+
+void writer_note_leader(struct writer *writer, uint8_t node)
+{
+    if (LIKELY(writer->silent_leader == 0)) {
+        return;
+    }
+    if (node == writer->silent_leader) {
+        client_set_leader(writer->client, node);
+        writer->ignored_until_ns = 0;
+        writer->silent_leader = 0;
+    } else if (node == client_leader(writer->client)) {
+        writer->silent_leader = 0;
+        for (uint64_t at = writer->request_head; at < writer->request_tail; at++) {
+            if (writer_request_at(writer, at)->due) {
+                writer_repeat_whole(writer_request_at(writer, at));
+            }
+        }
+    }
 }
 
 void writer_pause(struct writer *writer, uint64_t place)
@@ -115,6 +136,9 @@ static void handle_timeout(struct writer *writer, uint64_t sent_ns)
     }
     writer->timeouts = 0;
     writer->trip.backoff = 0; /* The next node gets the same times as this one. */
+    if (writer->silent_leader == 0 && writer->state == WRITER_OPEN) {
+        writer->silent_leader = client_leader(writer->client);
+    }
     writer->ignored_leader = client_leader(writer->client);
     writer->ignored_until_ns = writer->now_ns + CLIENT_RETRY_MAX_NS;
     client_leader_timed_out(writer->client, writer->ignored_leader, writer->now_ns);
@@ -127,6 +151,7 @@ void writer_begin_open(struct writer *writer, uint32_t epoch)
 {
     writer->state = WRITER_OPENING;
     writer->used_ns = 0;
+    writer->silent_leader = 0;
     writer->opening = (struct writer_opening){
         .epoch = epoch, .token = client_new_token(writer->client), .due = true};
 }

@@ -95,6 +95,7 @@ static struct staging_request *stage(struct batcher *batcher,
     if (!staging_has_head(staged, head)) {
         return NULL;
     }
+    staged->request.address = request->address; /* An answer goes to the last sender. */
     if (staging_put(staging, staged, frame, context->now_ns) &&
         !wire_records_check(staged->bytes, head->request_bytes, head)) {
         staging_remove(staging, staged);

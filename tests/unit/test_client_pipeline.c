@@ -3,6 +3,10 @@
 #include "tests/support/client_world.h"
 #include "tests/support/cmocka.h"
 
+/* After so many records of 4 KiB a window has doubled twice. */
+#define WARM_RECORDS 14u
+#define WARM_BYTES   (4u * WINDOW_FIRST_BYTES)
+
 static struct client_world *open_writers(uint32_t count)
 {
     return client_world_open(world_open(FRAME_BYTES_USUAL, 0), count, 1);
@@ -61,7 +65,8 @@ static void writer_repeats_little_more_than_the_lost_frames(void **state)
     client_world_append(c, 8000, 1024);
     c->loss_ppm = 0;
     assert_true(c->lost_frames > 40);
-    assert_in_range(sum_of(c).frames_repeated, c->lost_frames, 2 * c->lost_frames);
+    /* A lost reply may need no repeat. */
+    assert_in_range(sum_of(c).frames_repeated, c->lost_frames * 9 / 10, 2 * c->lost_frames);
     assert_true(sum_of(c).requests_sent < 8000 / 20); /* The window stays open. */
     assert_log_has(c, 8000);
     client_world_close(c);
@@ -94,12 +99,12 @@ static void leader_holds_requests_while_the_gate_is_closed(void **state)
 {
     (void)state;
     struct client_world *c = open_writers(16);
-    client_world_append(c, 1, 4096);
+    client_world_append(c, WARM_RECORDS, 4096);
     hold_disks(c, true);
     client_world_offer(c, 100, 4096);
     run(c, 200);
     uint64_t accepted = replica_counters(c->w->replica[world_leader(c->w)])->request_records;
-    assert_true(accepted * 4096 < 16 * WINDOW_FIRST_BYTES * 3 / 4);
+    assert_true((accepted - 16 * WARM_RECORDS) * 4096 < 16 * WARM_BYTES * 3 / 4);
     hold_disks(c, false);
     client_world_append(c, 100, 4096);
     assert_int_equal(sum_of(c).busy, 0);
@@ -112,14 +117,36 @@ static void writers_beyond_the_leaders_places_are_told_busy_and_finish(void **st
 {
     (void)state;
     struct client_world *c = open_writers(64);
-    client_world_append(c, 1, 4096);
+    client_world_append(c, WARM_RECORDS, 4096);
     hold_disks(c, true);
-    client_world_offer(c, 24, 4096);
+    client_world_offer(c, WARM_RECORDS + 17, 4096);
     run(c, 300);
     assert_true(sum_of(c).busy > 0);
     hold_disks(c, false);
-    client_world_append(c, 24, 4096);
-    assert_log_has(c, 64 * 24);
+    client_world_append(c, WARM_RECORDS + 17, 4096);
+    assert_log_has(c, 64 * (WARM_RECORDS + 17));
+    client_world_close(c);
+}
+
+/* The writer takes the leader for silent, and tries the other nodes. */
+static void writer_behind_a_long_queue_does_not_send_its_window_again(void **state)
+{
+    (void)state;
+    struct client_world *c = open_writers(1);
+    client_world_append(c, 1000, 1024);
+    const struct link_queue *queue = &c->clients[0].out;
+    c->frames_per_step = 0;
+    client_world_offer(c, 1200, 1024);
+    run(c, 1);
+    uint32_t window_frames = queue->tail - queue->head;
+    assert_true(window_frames > 100);
+    while (sum_of(c).silences < 3 * WRITER_TIMEOUTS_MAX) {
+        run(c, 1);
+    }
+    c->frames_per_step = RX_BURST_MAX;
+    client_world_append(c, 1200, 1024);
+    assert_in_range(sum_of(c).frames_repeated, 1, window_frames / 2);
+    assert_log_has(c, 1200);
     client_world_close(c);
 }
 
@@ -177,6 +204,7 @@ int main(void)
         cmocka_unit_test(writers_whose_frames_interleave_do_not_displace_each_other),
         cmocka_unit_test(leader_holds_requests_while_the_gate_is_closed),
         cmocka_unit_test(writers_beyond_the_leaders_places_are_told_busy_and_finish),
+        cmocka_unit_test(writer_behind_a_long_queue_does_not_send_its_window_again),
         cmocka_unit_test(leader_trims_in_time_while_it_holds_requests),
         cmocka_unit_test(older_leader_gets_large_requests_in_pieces),
     };

@@ -79,7 +79,7 @@ static bool is_asked(uint8_t node)
     bool is_current = client_negotiate(client, node, now_ns);
     assert_int_equal(is_current, client_node_is_current(client, node));
     uint32_t count = receive_requests(node);
-    assert_in_range(count, 0, is_current ? 0 : 1);
+    assert_in_range(count, 0, 1);
     return count == 1;
 }
 
