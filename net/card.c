@@ -50,7 +50,8 @@ interface_use_check(const char *root, const char *bdf, const char *name, struct 
 {
     char holder[INTERFACE_NAME_BYTES];
     char address[INTERFACE_ADDRESS_BYTES];
-    if (!interface_has_default_route(name) && !has_upper_interface(root, bdf, name) &&
+    if (!interface_has_default_route(name) && !interface_has_ipv6(name) &&
+        !has_upper_interface(root, bdf, name) &&
         interface_kernel_address(0, name, holder, address) == 0) {
         return 0;
     }

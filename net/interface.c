@@ -153,6 +153,23 @@ bool interface_has_default_route(const char *name)
     return found;
 }
 
+bool interface_has_ipv6(const char *name)
+{
+    FILE *file = fopen("/proc/net/if_inet6", "re");
+    char line[LINE_BYTES];
+    bool found = false;
+    while (file != NULL && !found && fgets(line, sizeof(line), file) != NULL) {
+        char scope[3];
+        char device[INTERFACE_NAME_BYTES];
+        found = sscanf(line, "%*s %*s %*s %2s %*s %15s", scope, device) == 2 &&
+                strcmp(device, name) == 0 && strcmp(scope, "20") != 0;
+    }
+    if (file != NULL) {
+        (void)fclose(file);
+    }
+    return found;
+}
+
 int interface_kernel_address(uint32_t ipv4,
                              const char *name,
                              char holder[INTERFACE_NAME_BYTES],

@@ -141,6 +141,9 @@ static int use_check(const struct nic_spec *spec, struct fault *fault)
     if (found < 0) {
         return addresses_fault(found, fault);
     }
+    if (found == 0 && spec->kind == NIC_AF_XDP && interface_has_ipv6(spec->device)) {
+        found = snprintf(text, sizeof text, "of IPv6");
+    }
     if (found > 0) {
         fault_set(
             fault, FAULT_ENVIRONMENT,

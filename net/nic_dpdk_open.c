@@ -18,6 +18,7 @@
 #include <rte_bus_vdev.h>
 #include <rte_errno.h>
 #include <rte_malloc.h>
+#include <rte_version.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -28,6 +29,7 @@
 #define CACHE_LINE        64u
 #define POOL_OVERHEAD     (4u << 20)
 #define PACKET_RING_BYTES (4u << 20) /* For each direction; others' traffic comes in bursts. */
+#define GVE_MTU_MAX       4080u      /* DPDK 22.11 receives into one buffer of at most 4 KiB. */
 #define NAP_NS            1000000u
 #define ARGUMENT_BYTES    256u
 #define IPV4_UDP_BYTES    (IPV4_BYTES + UDP_BYTES)
@@ -183,21 +185,52 @@ static int device_probe(struct nic_port *port, struct plan *plan, struct fault *
     return result;
 }
 
+/* Whether the driver shares the card with an interface of the kernel, whose MTU it would change. */
+static bool is_shared(const struct plan *plan, const struct rte_eth_dev_info *info)
+{
+    return plan->spec->kind == NIC_PCI && info->if_index != 0;
+}
+
+static bool is_early_gve(const struct rte_eth_dev_info *info)
+{
+    return RTE_VERSION < RTE_VERSION_NUM(23, 7, 0, 0) && strcmp(info->driver_name, "net_gve") == 0;
+}
+
+static uint32_t driver_mtu_max(const struct plan *plan, const struct rte_eth_dev_info *info)
+{
+    char name[IF_NAMESIZE];
+    struct interface interface;
+    if (is_shared(plan, info) && if_indextoname(info->if_index, name) != NULL &&
+        interface_read(name, &interface) == 0) {
+        return interface.mtu;
+    }
+    return is_early_gve(info) && info->max_mtu > GVE_MTU_MAX ? GVE_MTU_MAX : info->max_mtu;
+}
+
 /* An existing interface keeps its MTU. Any other port stays within that of its driver. */
-static int mtu_fit(struct plan *plan, const struct rte_eth_dev_info *info, struct fault *fault)
+static int driver_fit(struct plan *plan, const struct rte_eth_dev_info *info, struct fault *fault)
 {
     const struct nic_spec *spec = plan->spec;
-    if (has_interface(spec->kind) || plan->mtu <= info->max_mtu) {
+    uint32_t mtu_max = driver_mtu_max(plan, info);
+    /* It offers LRO only with that format, and would crash when it creates the queues. */
+    if (is_early_gve(info) && (info->rx_offload_capa & RTE_ETH_RX_OFFLOAD_TCP_LRO) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "the card %s has queues in the format DQO, which needs DPDK 23.11 or later",
+                  spec->device);
+        return -ENOTSUP;
+    }
+    if (has_interface(spec->kind) || plan->mtu <= mtu_max) {
         return 0;
     }
-    if (spec->mtu == 0 && info->max_mtu >= plan->mtu_min) {
-        plan->mtu = info->max_mtu;
+    if (spec->mtu == 0 && mtu_max >= plan->mtu_min) {
+        plan->mtu = mtu_max;
         return 0;
     }
     fault_set(fault, FAULT_ENVIRONMENT,
-              "`%s:%s` carries packets of at most %u bytes, and the node needs %u",
-              nic_kind_name(spec->kind), spec->device, info->max_mtu,
-              spec->mtu != 0 ? spec->mtu : plan->mtu_min);
+              "`%s:%s` carries packets of at most %u bytes, and the node needs %u%s",
+              nic_kind_name(spec->kind), spec->device, mtu_max,
+              spec->mtu != 0 ? spec->mtu : plan->mtu_min,
+              is_shared(plan, info) ? ". Raise the MTU of its interface with `ip link`" : "");
     return -EMSGSIZE;
 }
 
@@ -218,7 +251,7 @@ queues_start(struct nic_port *port, const struct plan *plan, const struct rte_et
     uint16_t rx_descriptors = PORT_DESCRIPTORS;
     uint16_t tx_descriptors = PORT_DESCRIPTORS;
     int result = rte_eth_dev_configure(port->port_id, 1, 1, &plain);
-    if (result == 0 && sets_mtu) {
+    if (result == 0 && sets_mtu && !is_shared(plan, info)) {
         result = rte_eth_dev_set_mtu(port->port_id, (uint16_t)plan->mtu);
     }
     if (result == 0) {
@@ -254,8 +287,8 @@ static int device_start(struct nic_port *port, struct plan *plan, struct fault *
     }
     struct rte_eth_dev_info info;
     result = rte_eth_dev_info_get(port->port_id, &info);
-    if (result == 0 && mtu_fit(plan, &info, fault) != 0) {
-        return -EMSGSIZE;
+    if (result == 0 && driver_fit(plan, &info, fault) != 0) {
+        return -ENOTSUP;
     }
     if (result == 0) {
         (void)snprintf(port->facts.driver, sizeof(port->facts.driver), "%.31s", info.driver_name);
@@ -327,8 +360,8 @@ static void segment_listen(struct nic_port *port, uint64_t nap_ns)
 
 static int watch_start(struct nic_port *port, struct fault *fault)
 {
-    const struct watch_target target = {port->port_id, port->kind, port->interface.name,
-                                        port->wait_fd};
+    const struct watch_target target = {port->port_id, port->kind, port->facts.driver,
+                                        port->interface.name, port->wait_fd};
     int result = port_watch_start(&port->watch, &target);
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "cannot start the thread that watches the port: %s",

@@ -1,7 +1,7 @@
 /* nic_dpdk_pool.c: see nic_dpdk_pool.h.
  *
  * Most of Intel's drivers, in DPDK and in the kernel, round the size of a receive buffer down to
- * whole KiB. They split or drop a packet that does not fit the result.
+ * whole KiB, and gve to 2 KiB. They split or drop a packet that does not fit the result.
  */
 #define _GNU_SOURCE /* DPDK's headers need it. */
 #include "net/nic_dpdk_pool.h"
@@ -15,8 +15,7 @@
 
 #define CACHE_MAX          256u
 #define OBJECT_EXTRA       128u /* Pool header and padding. */
-#define CARD_UNIT          1024u
-#define CARD_BYTES_MIN     2048u /* Drivers of cards expect this much. */
+#define CARD_UNIT          2048u
 #define CARD_EXTRA         28u   /* Drivers count a CRC, two VLAN tags and virtio's header. */
 #define PACKET_BUFFERS     1023u /* af_packet copies packets at once. */
 #define PACKET_FRAME_EXTRA 128u  /* The kernel's packet header, and padding. */
@@ -49,7 +48,6 @@ uint32_t pool_packet_frame_bytes(uint32_t mtu)
 struct pool_plan pool_plan(enum nic_kind kind, uint32_t mtu, uint32_t count)
 {
     uint32_t bytes = (mtu + ETHERNET_BYTES + CARD_EXTRA + CARD_UNIT - 1) / CARD_UNIT * CARD_UNIT;
-    bytes = bytes < CARD_BYTES_MIN ? CARD_BYTES_MIN : bytes;
     struct pool_plan plan = {kind, PORT_BUFFERS, RTE_PKTMBUF_HEADROOM + bytes};
     if (kind == NIC_AF_PACKET) {
         plan.count = PACKET_BUFFERS;

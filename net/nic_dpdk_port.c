@@ -84,9 +84,11 @@ static uint32_t packets_send(struct nic_port *port, struct rte_mbuf **buffers, u
     if (UNLIKELY(port->vlan != 0)) {
         tags_add(port, buffers, count);
     }
-    uint32_t sent = rte_eth_tx_burst(port->port_id, 0, buffers, (uint16_t)count);
-    ASSERT(sent <= count);
     port_watch_count(&port->watch.offered, count);
+    atomic_store_explicit(&port->watch.is_sending, true, memory_order_relaxed);
+    uint32_t sent = rte_eth_tx_burst(port->port_id, 0, buffers, (uint16_t)count);
+    atomic_store_explicit(&port->watch.is_sending, false, memory_order_relaxed);
+    ASSERT(sent <= count);
     port_watch_count(&port->watch.accepted, sent);
     if (UNLIKELY(capture != NULL)) {
         nic_dpdk_capture_sent(capture, sent);

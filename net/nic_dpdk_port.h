@@ -44,6 +44,7 @@ struct nic_port_facts {
 enum nic_port_failure {
     NIC_PORT_WORKS,
     NIC_PORT_MUTE,    /* See tx_progress.h. */
+    NIC_PORT_BLOCKED, /* The same, and the driver does not return, so nothing can be closed. */
     NIC_PORT_RESET,   /* The card has asked for a reset. */
     NIC_PORT_REMOVED, /* The card is gone. */
 };

@@ -9,6 +9,7 @@
 #include <rte_lcore.h>
 #include <rte_timer.h>
 #include <signal.h>
+#include <string.h>
 #include <time.h>
 
 #define NS_A_SECOND    1000000000L
@@ -32,8 +33,17 @@ static int on_event(uint16_t port_id, enum rte_eth_event_type event, void *conte
     return 0;
 }
 
+static bool is_ena(const struct watch_target *target)
+{
+    return strcmp(target->driver, "net_ena") == 0;
+}
+
+/* ena knows its link only from interrupts, which the port does not request. */
 static bool link_is_up(const struct watch_target *target)
 {
+    if (is_ena(target)) {
+        return true;
+    }
     if (target->interface[0] != '\0') {
         return interface_is_running(target->interface);
     }
@@ -42,11 +52,19 @@ static bool link_is_up(const struct watch_target *target)
            link.link_status == RTE_ETH_LINK_UP;
 }
 
+/* The first cause counts. */
+static void fail(struct port_watch *watch, enum nic_port_failure failure)
+{
+    enum nic_port_failure none = NIC_PORT_WORKS;
+    (void)atomic_compare_exchange_strong(&watch->failure, &none, failure);
+}
+
 static void check(struct port_watch *watch)
 {
     const struct watch_target *target = &watch->target;
     struct tx_sample sample = {
         .offered = atomic_load(&watch->offered),
+        .is_sending = atomic_load(&watch->is_sending),
         .is_link_up = link_is_up(target),
     };
     struct rte_eth_stats stats;
@@ -58,11 +76,15 @@ static void check(struct port_watch *watch)
     } else if (rte_eth_stats_get(target->port_id, &stats) == 0) {
         atomic_store(&watch->rx_no_buffer, stats.imissed + stats.rx_nombuf);
         sample.sent = stats.opackets;
+        /* After a bad receive descriptor ena needs a reset, and raises no event. */
+        if (is_ena(target) && stats.q_errors[0] != 0) {
+            fail(watch, NIC_PORT_RESET);
+        }
     }
     sample.accepted = atomic_load(&watch->accepted);
+    bool is_blocked = sample.is_sending && sample.offered == watch->progress.last.offered;
     if (!tx_progress_check(&watch->progress, &sample)) {
-        enum nic_port_failure none = NIC_PORT_WORKS;
-        (void)atomic_compare_exchange_strong(&watch->failure, &none, NIC_PORT_MUTE);
+        fail(watch, is_blocked ? NIC_PORT_BLOCKED : NIC_PORT_MUTE);
     }
     atomic_store(&watch->is_link_up, sample.is_link_up);
     atomic_fetch_add(&watch->check_count, 1);
@@ -85,16 +107,18 @@ static bool wait_for_check(struct port_watch *watch)
     return sem_clockwait(&watch->stop, CLOCK_MONOTONIC, &until) != 0;
 }
 
-/* The watchdog of ena is a timer of DPDK, which only a registered thread can run. */
+/* The watchdog of ena is a timer of DPDK, which only a registered thread can run. After its first
+ * run it is in the list of this thread. */
 static void *watch_run(void *context)
 {
     struct port_watch *watch = context;
     bool runs_timers = watch->target.kind == NIC_PCI && watch->timer_lcore != LCORE_ID_ANY &&
                        rte_thread_register() == 0;
+    unsigned lists[] = {watch->timer_lcore, rte_lcore_id()};
     while (wait_for_check(watch)) {
         if (runs_timers) {
             /* It fails if no driver uses timers. */
-            (void)rte_timer_alt_manage(DEFAULT_TIMERS, &watch->timer_lcore, 1, timer_run);
+            (void)rte_timer_alt_manage(DEFAULT_TIMERS, lists, 2, timer_run);
         }
         check(watch);
     }

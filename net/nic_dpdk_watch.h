@@ -18,14 +18,16 @@
 struct watch_target {
     uint16_t port_id;
     enum nic_kind kind;
+    const char *driver;    /* Borrowed. */
     const char *interface; /* Borrowed; "": the kernel has none for the port. */
     int socket_fd;         /* Of the driver; -1: none. */
 };
 
 struct port_watch {
-    /* The poll loop writes these two counts of packets. */
+    /* The poll loop writes these. The counts are of packets. */
     _Atomic uint64_t offered;
     _Atomic uint64_t accepted; /* By the driver. */
+    _Atomic bool is_sending;   /* It is in the driver. */
 
     /* The thread writes these, and then counts the check. */
     _Atomic bool is_link_up;

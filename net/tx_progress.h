@@ -18,6 +18,7 @@ struct tx_sample {
     uint64_t accepted; /* By the driver. */
     uint64_t sent;     /* As the driver or the card counts; 0: it does not. */
     bool is_link_up;
+    bool is_sending; /* The driver has not returned yet. That of af_xdp retries without a limit. */
 };
 
 struct tx_progress {
@@ -34,7 +35,7 @@ static inline bool tx_progress_check(struct tx_progress *progress, const struct 
         sample->sent != 0 ? sample->sent != last->sent : sample->accepted != last->accepted;
     if (has_sent || !sample->is_link_up) {
         progress->mute_checks = 0;
-    } else if (sample->offered != last->offered) {
+    } else if (sample->offered != last->offered || sample->is_sending) {
         progress->mute_checks++;
     }
     progress->last = *sample;

@@ -316,13 +316,18 @@ static void fault_stuck(const struct node_config *config, struct fault *fault)
 
 /* End the process at once: the poll loop's thread may never return from the kernel, so nothing can
  * be closed. */
+static void end_at_once(const struct fault *fault)
+{
+    int code = command_fail(fault);
+    messages_end();
+    _exit(code);
+}
+
 static void end_stuck(const struct node_config *config)
 {
     struct fault fault = {0};
     fault_stuck(config, &fault);
-    int code = command_fail(&fault);
-    messages_end();
-    _exit(code);
+    end_at_once(&fault);
 }
 
 /* Wait for SIGTERM, SIGINT or a failure of the node. Returns false, with `fault` set, if its port
@@ -493,6 +498,9 @@ static int serve(struct node *node, const struct node_config *config, struct fau
         print_discarded(node, config->accept);
     }
     bool port_works = wait_for_end(node, &signals, fault);
+    if (!port_works && node_port_is_blocked(node)) {
+        end_at_once(fault);
+    }
     int failure = node_failure(node);
     node_stop(node, stderr);
     if (!port_works) {

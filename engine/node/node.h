@@ -112,6 +112,9 @@ int node_failure(const struct node *node);
 /* Whether the port works only when it is opened again. If so, `fault` is set. */
 bool node_port_has_failed(const struct node *node, struct fault *fault);
 
+/* Whether the port has failed so that node_stop() would never return. */
+bool node_port_is_blocked(const struct node *node);
+
 /* Print which peers the largest frames do not reach, each once, and the remedy. */
 void node_narrow(struct node *node, FILE *out);
 

@@ -182,10 +182,16 @@ void node_port_print(const struct node *node, FILE *out)
     }
 }
 
+bool node_port_is_blocked(const struct node *node)
+{
+    return !is_socket(node) && nic_dpdk_port_failure(node->nic) == NIC_PORT_BLOCKED;
+}
+
 bool node_port_has_failed(const struct node *node, struct fault *fault)
 {
     static const char *const causes[] = {
         [NIC_PORT_MUTE] = "has sent none of its packets for seconds, although its link is up",
+        [NIC_PORT_BLOCKED] = "has been within one call to send for seconds",
         [NIC_PORT_RESET] = "has a card that asks for a reset",
         [NIC_PORT_REMOVED] = "has lost its card",
     };

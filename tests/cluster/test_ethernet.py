@@ -384,6 +384,25 @@ class Manners(EthernetCase):
         self.start_refused(made, "af_xdp:eth0,mtu=9000,force", "mtu 9000")
         self.assertEqual(self.link("n1"), before)
 
+    def test_af_xdp_refuses_several_queues_and_serves_everyone_after_its_remedy(self):
+        made = self.rigged(["n1", "home"], durability="memory")
+        # The hosts' own interfaces may have room for fewer queues.
+        self.ip("n1", "link", "add", "wide", "numrxqueues", "4", "numtxqueues", "4", "type", "veth",
+                "peer", "name", "far", "numrxqueues", "4", "numtxqueues", "4")
+        self.ip("n1", "link", "add", "bridge", "type", "bridge")
+        for name in ["far", "eth0"]:
+            self.ip("n1", "link", "set", "dev", name, "master", "bridge")
+        for name in ["bridge", "far", "wide"]:
+            self.ip("n1", "link", "set", "dev", name, "up")
+        self.start_refused(made, "af_xdp:wide", "4 queues", "ethtool -L wide rx 1 tx 1")
+        self.start_refused(made, "af_xdp:wide,q=4", "no queue 4")
+        self.told(made, "af_xdp:wide", "queues")
+        for command in ["ethtool -L far tx 1", "ethtool -L wide rx 1 tx 1"]:
+            self.assert_exit(made[1].place.run(*command.split(), text=True, capture_output=True), 0)
+        made[1].start("--net", "af_xdp:wide")
+        made.wait_healthy()
+        self.assertEqual([self.append(made, ["a"])[0] for _ in range(16)], list(range(16)))
+
     def test_doctor_and_net_say_beforehand_what_a_start_would_refuse(self):
         made = self.rigged(["n1", "home"], kernel=["n1"], durability="memory")
         os.chmod(made.folder, 0o755)
@@ -500,6 +519,10 @@ class Manners(EthernetCase):
                                  "af_packet:eth0", "--", "--no-such-option", text=True,
                                  stdin=subprocess.DEVNULL, capture_output=True)
         self.assert_exit(done, 2, "no-such-option")
+        self.assertNotIn("EAL: Detected", made[1].said())
+        made[1].start("--net", "af_packet:eth0", "--", "--log-level=info", "--no-pci")
+        made.wait_healthy()
+        self.assertIn("EAL: Detected", made[1].said())
 
 
 if __name__ == "__main__":

@@ -75,7 +75,8 @@ static void numa_node_is_that_of_the_card(void **state)
 static uint32_t checks_survived(uint64_t sent_before, struct tx_sample step)
 {
     struct tx_progress progress = {.last = {.sent = sent_before}};
-    struct tx_sample sample = {.sent = sent_before, .is_link_up = step.is_link_up};
+    struct tx_sample sample = {
+        .sent = sent_before, .is_link_up = step.is_link_up, .is_sending = step.is_sending};
     uint32_t count = 0;
     do {
         sample.offered += step.offered;
@@ -89,6 +90,7 @@ static void port_is_mute_if_it_gets_packets_and_sends_none(void **state)
 {
     (void)state;
     assert_int_equal(checks_survived(0, (struct tx_sample){1, 0, 0, true}), PORT_MUTE_CHECKS);
+    assert_int_equal(checks_survived(7, (struct tx_sample){0, 0, 0, true, true}), PORT_MUTE_CHECKS);
     /* The ring of a card that has stopped still has room. */
     assert_int_equal(checks_survived(7, (struct tx_sample){1, 1, 0, true}), PORT_MUTE_CHECKS);
     assert_int_equal(checks_survived(0, (struct tx_sample){1, 1, 0, true}), 1000); /* No count. */
