@@ -460,15 +460,18 @@ void writer_receive_receipt(void *context, const struct wire_frame *frame, uint6
     writer->now_ns = now_ns;
     writer_check_log(writer);
     uint64_t place = find_token(writer, frame->header.token);
-    if (writer->state != WRITER_OPEN || frame->receipt.session != writer->session ||
-        frame->header.from != client_leader(writer->client) || place == writer->request_tail) {
+    bool is_awaited = writer->state == WRITER_OPEN && frame->receipt.session == writer->session &&
+                      place != writer->request_tail;
+    if (is_awaited) {
+        writer_note_leader(writer, frame->header.from);
+    }
+    if (!is_awaited || frame->header.from != client_leader(writer->client)) {
         writer->counters.replies_surplus++;
         return;
     }
     writer->counters.replies++;
     writer->any_reply = true;
     writer->leader_replied_ns = now_ns;
-    writer_note_leader(writer, frame->header.from);
     if (is_behind_full(writer, place)) {
         mark_full(writer, place, false);
     } else {

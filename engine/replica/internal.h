@@ -89,9 +89,9 @@ struct discovery {
     uint64_t led_ns;           /* When this node last knew a leader, or started. */
     uint64_t round_ns;         /* When the next round of queries is due. */
     uint64_t alone_ns;         /* When the only voter asks the other nodes next. */
-    raft_set unanswered;   /* Learners of the only voter that have not answered since it started. */
-    uint64_t doubt_end_ns; /* A second after one of them first reported later members. */
-    uint64_t query_ns[NODE_ID_MAX + 1]; /* When an unknown sender may be queried again. */
+    raft_set unanswered; /* Learners of the only voter that have not answered since it started. */
+    uint64_t doubt_end_ns[NODE_ID_MAX + 1]; /* A second after one first reported later members. */
+    uint64_t query_ns[NODE_ID_MAX + 1];     /* When an unknown sender may be queried again. */
 };
 
 /* The newest frame with a peer's id that came from another address than the configured one. */

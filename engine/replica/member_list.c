@@ -170,8 +170,8 @@ void replica_answer_members(struct replica *r,
     }
     struct member_list list;
     bool has_list = r->kept.is_superseded == 0 && find_list(r, &list);
+    send_list(r, frame, from, has_list ? &list : NULL);
     if (has_list && r->begun) {
         send_committed(r, frame, from, &list);
     }
-    send_list(r, frame, from, has_list ? &list : NULL);
 }

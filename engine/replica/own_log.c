@@ -63,10 +63,12 @@ bool replica_leads_alone(const struct replica *r)
 }
 
 /* A learner may have followed later leaders. One of them may have used the term that an old disk
- * uses now, and the learner could not distinguish their entries. */
+ * uses now, and the learner could not distinguish their entries. A node with a threshold follows.
+ */
 bool replica_awaits_report(const struct replica *r, uint8_t learner)
 {
-    return UNLIKELY(set_has(r->discovery.unanswered, learner)) && replica_is_alone(r);
+    return UNLIKELY(set_has(r->discovery.unanswered, learner)) && replica_is_alone(r) &&
+           raft_vote_threshold(r->raft).index == 0;
 }
 
 /* An old disk may have appended configurations of its own. So a claim with other voters need not
@@ -100,19 +102,19 @@ void replica_check_superseded(struct replica *r, const struct log_claim *claim)
     }
 }
 
-/* A later configuration that stays uncommitted may be one that a crash has taken from this log. */
+/* A later configuration that stays uncommitted may be one that a crash has taken from this log. The
+ * learner's report of the one before it follows, and must not end the doubt. */
 void replica_note_learner(struct replica *r, uint8_t learner, const struct log_claim *claim)
 {
-    struct discovery *discovery = &r->discovery;
-    uint64_t now_ns = r->context.now_ns;
-    if (!set_has(discovery->unanswered, learner)) {
+    uint64_t *doubt_end_ns = &r->discovery.doubt_end_ns[learner];
+    if (!set_has(r->discovery.unanswered, learner)) {
         return;
     }
-    if (is_later(r, claim) && discovery->doubt_end_ns == 0) {
-        discovery->doubt_end_ns = now_ns + IDENTITY_PATIENCE_NS;
+    if (is_later(r, claim) && *doubt_end_ns == 0) {
+        *doubt_end_ns = r->context.now_ns + IDENTITY_PATIENCE_NS;
     }
-    if (!is_later(r, claim) || (!claim->committed && now_ns >= discovery->doubt_end_ns)) {
-        discovery->unanswered &= ~set_of(learner);
+    if (r->context.now_ns >= *doubt_end_ns && !(is_later(r, claim) && claim->committed)) {
+        r->discovery.unanswered &= ~set_of(learner);
     }
 }
 
