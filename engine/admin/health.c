@@ -465,6 +465,11 @@ static bool is_lossy(const struct query_answer *answer)
     return answer->reachable && answer->is_lossy;
 }
 
+static bool is_narrow(const struct query_answer *answer)
+{
+    return answer->reachable && answer->is_narrow;
+}
+
 static void
 note_paths(struct health *health, const struct config *config, const struct query_answer *answers)
 {
@@ -486,6 +491,13 @@ note_paths(struct health *health, const struct config *config, const struct quer
                 "the path from node %u to %s carries smaller frames than their ports accept", id,
                 health_name_nodes(narrow, names));
         }
+    }
+    raft_set too_small = query_select(config, answers, is_narrow);
+    if (too_small != 0) {
+        health_warn(health,
+                    "this machine has a larger MTU than %s or the path there, so its large appends "
+                    "would be lost: lower it with `ip link` or `ip route`",
+                    health_name_nodes(too_small, names));
     }
     if (lossy != 0) {
         health_note(

@@ -352,7 +352,7 @@ bool query_path(struct query *query,
 {
     struct wire_frame frame = {.header = {.kind = WIRE_PATH}, .path = request};
     wire_pad(&frame, frame_bytes);
-    bool replied = query_one(query, node, QUERY_RESEND_NS, &frame);
+    bool replied = query_one(query, node, QUERY_TIMEOUT_NS, &frame);
     *reply = frame.path_reply;
     return replied;
 }

@@ -114,7 +114,8 @@ struct query_answer {
     uint32_t names_max;   /* ... and how many it can remember; 0: not reported. */
     struct query_late_readers passed;     /* Of a leader: a trim has passed these, ... */
     struct query_late_readers threatened; /* ... and the retention will soon pass these. */
-    bool is_lossy; /* Small frames pass between this machine and the node, and full ones do not. */
+    bool is_lossy;  /* Small frames pass between this machine and the node, and full ones do not. */
+    bool is_narrow; /* Full frames pass, but not the larger ones that this machine sends. */
     raft_set lossy_peers;  /* Of a leader: as in struct wire_path_reply, ... */
     raft_set narrow_peers; /* ... like these. */
     bool lags;     /* Still lacks entries a while after the leader reported them as committed. */

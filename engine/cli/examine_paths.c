@@ -6,7 +6,7 @@
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
 
-#define SMALL_TRIES 3u
+#define LOST_ROUNDS 3u /* Each sends five frames. */
 #define PAUSE_NS    1000000
 #define TEST_NS     (2ull * PATH_PAIRS_MAX * STREAM_PROBE_MIN_NS) /* To wait for a leader's test. */
 
@@ -17,26 +17,31 @@ static uint32_t smaller_of(uint32_t a, uint32_t b)
 
 static bool ask_small(struct query *query, uint8_t node, bool begins, struct wire_path_reply *reply)
 {
-    bool replied = false;
-    for (uint32_t i = 0; i < SMALL_TRIES && !replied; i++) {
-        replied = query_path(query, node, (struct wire_path){.begins = begins}, 0, reply);
-    }
-    return replied;
+    return query_path(query, node, (struct wire_path){.begins = begins}, 0, reply);
 }
 
-/* A lost full frame counts only if the node answers a small one afterwards. */
-static bool loses_full_frames(struct query *query, uint8_t node, uint32_t port_bytes)
+/* A lost frame counts only if the node answers a small one afterwards. */
+static bool loses_frames(struct query *query, uint8_t node, uint32_t bytes)
 {
-    uint32_t bytes =
-        smaller_of(FRAME_BYTES_USUAL, smaller_of(port_bytes, query->nic->frame_bytes_max));
     struct wire_path_reply reply;
-    for (uint32_t i = 0; i < 2 * PATH_PAIRS_LOSSY; i++) {
+    for (uint32_t i = 0; i < LOST_ROUNDS; i++) {
         if (query_path(query, node, (struct wire_path){.begins = false}, bytes, &reply) ||
             !ask_small(query, node, false, &reply)) {
             return false;
         }
     }
     return true;
+}
+
+/* A client sends frames as large as its own MTU allows. */
+static void
+test_own_path(struct query *query, uint8_t node, uint32_t port_bytes, struct query_answer *answer)
+{
+    uint32_t own_bytes = query->nic->frame_bytes_max;
+    uint32_t full_bytes = smaller_of(FRAME_BYTES_USUAL, smaller_of(port_bytes, own_bytes));
+    answer->is_lossy = loses_frames(query, node, full_bytes);
+    answer->is_narrow = !answer->is_lossy && own_bytes > full_bytes &&
+                        (own_bytes > port_bytes || loses_frames(query, node, own_bytes));
 }
 
 /* The reply with the levels is large, so a lossy path may hide that a node knows PATH. */
@@ -56,7 +61,7 @@ void examine_paths(struct query *query, struct query_answer *answers)
         if (!may_answer(&answers[i]) || !ask_small(query, node, true, &reply)) {
             continue;
         }
-        answers[i].is_lossy = loses_full_frames(query, node, reply.frame_bytes);
+        test_own_path(query, node, reply.frame_bytes, &answers[i]);
         uint64_t end_ns = query_waited_ns(query) + TEST_NS;
         bool replied = true;
         while (replied && (reply.testing & reachable) != 0 && query_waited_ns(query) < end_ns) {

@@ -72,6 +72,8 @@ class FrameSizes(EthernetCase):
         self.assertIn("between this machine and node 1 carries small", self.checked(made, 1))
         self.bridge_mtu("n1", USUAL)
         self.assertNotIn("the path", self.checked(made, 0))
+        self.ip("home", "link", "set", "dev", "eth0", "mtu", str(LARGE))
+        self.assertIn("this machine has a larger MTU than nodes 1, 2, 3", self.checked(made, 0))
 
     def test_each_follower_gets_frames_that_its_port_takes(self):
         for spec in SPECS:
