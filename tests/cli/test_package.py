@@ -1,8 +1,4 @@
 """The Debian packages: built from a clean clone, installed in a clean Debian, and used there.
-
-That system lies in a folder beside the build. It is made and entered in namespaces of its own, so
-no mount, process or address of it is left behind, whatever ends the test. Packages come from where
-this machine's apt has them.
 """
 import glob
 import os
@@ -15,24 +11,12 @@ import unittest
 import support
 from support import REPOSITORY
 
-# A command whose mounts and processes end with it.
-APART = ["unshare", "--mount", "--pid", "--fork", "--kill-child"]
+import debian_packages  # support.py has added its folder to the path.
+import debian_root
+from debian_root import APART, run
 
-# Make the folder $0 the root, and run the rest of the arguments there.
-ENTER = """
-set -e
-mount --bind "$0" "$0"
-cd "$0"
-mount -t proc proc proc
-mount -t sysfs sysfs sys
-mount -t devpts devpts dev/pts
-[ "$THOLE_NETWORK" = machine ] || ip link set lo up
-pivot_root . mnt
-umount -l mnt
-exec "$@"
-"""
-
-# The same with systemd: it gets a control group of its own, and ends with the unit test.service.
+# Make the folder $0 the root, and start systemd. It gets a control group of its own, and ends
+# with the unit test.service.
 BOOT = """
 set -e
 echo 0 >"$THOLE_CGROUP/cgroup.procs"
@@ -78,34 +62,16 @@ with thole.Client("/etc/thole/cluster.ini", session="python") as log:
 """
 
 
-def run(*command, timeout=600, **options):
-    done = subprocess.run(command, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          stdin=subprocess.DEVNULL, check=False, timeout=timeout, **options)
-    if done.returncode != 0:
-        raise AssertionError(f"{command}: exit code {done.returncode}: {done.stdout[-5000:]}")
-    return done.stdout
-
-
 def install_packages(group):
     """Install a group of tests/packages.sh on this machine."""
     run("bash", "-c", f'source tests/packages.sh; packages_install "${{{group}[@]}}"',
         cwd=REPOSITORY)
 
 
-def release():
-    with open("/etc/os-release", encoding="utf-8") as file:
-        found = re.search(r"^VERSION_CODENAME=(\w+)$", file.read(), re.MULTILINE)
-    if not found or not shutil.which("apt-get"):
-        raise unittest.SkipTest("this machine has no release of Debian")
-    return found.group(1)
-
-
 class Packages(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        if os.geteuid() != 0:
-            raise unittest.SkipTest("debootstrap, which makes the clean system, needs root")
-        cls.release = release()
+        debian_root.skip_unless_possible()
         install_packages("packages_package_test")
         cls.folder = tempfile.mkdtemp(prefix="thole-cli-", dir=os.getcwd())
         cls.addClassCleanup(shutil.rmtree, cls.folder, True)
@@ -119,28 +85,15 @@ class Packages(unittest.TestCase):
 
     @classmethod
     def make_root(cls):
-        listed = run("apt-get", "indextargets", "--format", "$(REPO_URI) $(RELEASE) $(COMPONENT)",
-                     "Created-By: Packages")
-        sources = [line for line in sorted(set(listed.splitlines()))
-                   if line.split()[1].split("-")[0] == cls.release]
-        mirror = next(line.split()[0] for line in sources if line.split()[1] == cls.release)
-        run(*APART, "--mount-proc", "debootstrap", "--variant=minbase", cls.release, cls.root,
-            mirror, timeout=1800)
-        with open(os.path.join(cls.root, "etc", "apt", "sources.list"), "w",
-                  encoding="ascii") as out:
-            out.writelines(f"deb {line}\n" for line in sources)
+        debian_root.make(cls.root, debian_packages.own_release())
         shutil.copytree(os.path.join(cls.folder, "packages"), os.path.join(cls.root, "packages"))
-        cls.enter("apt-get update && apt-get -o Dpkg::Options::=--force-unsafe-io install -y "
+        cls.enter("apt-get update && apt-get install -y "
                   "/packages/*.deb gcc libc6-dev pkg-config", network="machine")
         cls.enter("useradd --create-home user")
 
     @classmethod
     def enter(cls, script, network="none"):
-        """Run a script of bash as root of the new system; returns what it prints."""
-        own = [] if network == "machine" else ["--net"]
-        return run(*APART, *own, "sh", "-c", ENTER, cls.root, "bash", "-c", script, timeout=1800,
-                   env={**os.environ, "THOLE_NETWORK": network, "DEBIAN_FRONTEND": "noninteractive",
-                        "LC_ALL": "C"})
+        return debian_root.enter(cls.root, script, network)
 
     def boot(self, script):
         """Run a script there as a service of systemd; returns what it prints."""

@@ -72,7 +72,8 @@ PARTS = {
     "modes": Part(9, "thousands of seeds with changes of members, mistakes and snapshots"),
     "mutants": Part(10, "planted bugs that the simulator and the power cuts must find"),
     "packages": Part(6, "the Debian packages in a clean Debian; needs root"),
-    "vm": Part(6, "clusters in QEMU guests that lose power"),
+    "vm": Part(12, "clusters in QEMU guests with emulated cards and disks, which lose power"),
+    "platforms": Part(20, "Debian 13, which needs root, and aarch64 under qemu-user"),
 }
 
 # Suites that say how a test runs, and not in which part.

@@ -13,12 +13,13 @@ ENTRY = struct.Struct("<QQQQ")  # Sector, number of sectors, flags, bytes of a m
 
 
 class Disk:
-    """`slot` is the place of the disk on the guest's PCI bus. The guest finds the disks in their
-    order, as /dev/vda and /dev/vdb."""
+    """`slot` is the place of the disk on the guest's PCI bus. `device` is QEMU's model, with
+    its options."""
 
-    def __init__(self, path, slot, ignores_flushes=False):
+    def __init__(self, path, slot, device="virtio-blk-pci", ignores_flushes=False):
         self.path = path
         self.slot = slot
+        self.device = device
         self.before = path.with_name(path.name + ".before")
         self.requests = path.with_name(path.name + ".requests")
         self.ignores_flushes = ignores_flushes
@@ -34,7 +35,7 @@ class Disk:
                 "-blockdev", f"driver=blklogwrites,node-name={name},file={name}-content,"
                              f"log={name}-log,log-sector-size={SECTOR_BYTES},"
                              f"cache.no-flush={ignores}",
-                "-device", f"virtio-blk-pci,drive={name},addr=0{self.slot}.0,write-cache=on"]
+                "-device", f"{self.device},drive={name},bus=pcie.0,addr=0{self.slot}.0"]
 
     def read_requests(self):
         """Yield what was recorded: the flags, the place on the disk in bytes, and the data. QEMU

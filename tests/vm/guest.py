@@ -1,4 +1,5 @@
 """One guest: a QEMU process, and the commands that it runs in the guest."""
+import contextlib
 import select
 import socket
 import subprocess
@@ -8,9 +9,9 @@ from disk import Disk
 from segment import BOUND
 
 BOOT_SECONDS = 300  # An emulated guest is slow, and other programs may use the CPUs.
-MEMORY_MIB = 512
 FLOOR_DISK_BYTES = 96 << 20  # What `thole floor disk` needs, and a filesystem.
-IOMMU = ["-M", "kernel-irqchip=split", "-device", "intel-iommu,intremap=on"]
+KERNEL_OPTIONS = ("console=ttyS0 quiet panic=-1 mitigations=off tsc=reliable no_timer_check "
+                  "intel_iommu=on")
 
 
 class Guest:
@@ -24,8 +25,9 @@ class Guest:
         self.enter = enter
         self.kernel, self.filesystem = image
         self.accel = options.accel
-        self.has_iommu = options.net == "vfio"
-        self.disk = Disk(folder / name / "log", 4, options.ignore_flushes)
+        self.machine = options.machine
+        self.disk = Disk(folder / name / "log", 4, self.machine.disk_device(),
+                         options.ignore_flushes)
         self.floor_disk = Disk(self.folder / "floor", 5)
         with open(self.floor_disk.path, "wb") as file:
             file.truncate(FLOOR_DISK_BYTES)
@@ -37,13 +39,12 @@ class Guest:
 
     def cards(self):
         arguments = []
-        for card, tap in enumerate(["node", "kernel"]):
-            mac = f"52:54:00:77:0{card}:{self.number:02x}"
-            device = f"virtio-net-pci,netdev={tap},addr=0{card + 2}.0,mac={mac}"
-            if self.has_iommu and tap == "node":
-                device += ",iommu_platform=on,disable-legacy=on"
+        devices = {"node": self.machine.card_device(),
+                   "kernel": "virtio-net-pci,bus=pcie.0,addr=03.0"}
+        for card, (tap, device) in enumerate(devices.items()):
+            mac = f"52:54:00:77:0{card}:{self.number:02x}"  # `init` names the interfaces by it.
             arguments += ["-netdev", f"tap,id={tap},ifname={tap},script=no,downscript=no",
-                          "-device", device]
+                          "-device", f"{device},netdev={tap},mac={mac},romfile="]
         return arguments
 
     def start(self):
@@ -51,11 +52,9 @@ class Guest:
         for name in ["control", "console"]:
             (self.folder / name).unlink(missing_ok=True)
         command = [
-            "qemu-system-x86_64", "-accel", self.accel, "-cpu", "max", "-smp", "1",
-            "-m", str(MEMORY_MIB), "-M", "q35", "-nodefaults", "-no-user-config", "-no-reboot",
-            "-display", "none", "-kernel", self.kernel, "-initrd", self.filesystem,
-            "-append", "console=ttyS0 quiet panic=-1 mitigations=off tsc=reliable intel_iommu=on",
-            *(IOMMU if self.has_iommu else []),
+            *self.machine.emulator(), "-accel", self.accel, *self.machine.board(), "-nodefaults",
+            "-no-user-config", "-no-reboot", "-display", "none", "-kernel", self.kernel,
+            "-initrd", self.filesystem, "-append", KERNEL_OPTIONS,
             *self.serial_port("console", f",logfile={self.folder}/console.txt,logappend=on"),
             *self.serial_port("control", ""), *self.disk.start(),
             *self.floor_disk.start(), *self.cards()]
@@ -89,7 +88,8 @@ class Guest:
         while mark not in self.received:
             self.check(end, f"did not write {mark.decode().strip()!r}")
             if select.select([self.control], [], [], 0.2)[0]:
-                self.received += self.control.recv(65536)
+                with contextlib.suppress(ConnectionResetError):  # check() says why QEMU ended.
+                    self.received += self.control.recv(65536)
         before, _, self.received = self.received.partition(mark)
         return before
 

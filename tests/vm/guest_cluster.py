@@ -7,39 +7,22 @@ from guest import Guest
 from segment import BOUND, Segment
 
 PORT = 7001
-CARD = "0000:00:02.0"  # Of the node. The guest's kernel has eth1.
-LOG_SIZE = "64MiB"
-HEALTHY_WITHIN = "120s"
-HUGE_PAGES = 64  # DPDK's virtio driver needs memory that is physically contiguous.
-
-# How a guest gives the node's card to the port, and the port. docs/VMS.md has the same commands.
-BIND = f"""
-    echo {HUGE_PAGES} >/proc/sys/vm/nr_hugepages
-    modprobe DRIVER
-    echo {CARD} >/sys/bus/pci/devices/{CARD}/driver/unbind
-    echo DRIVER >/sys/bus/pci/devices/{CARD}/driver_override
-    echo {CARD} >/sys/bus/pci/drivers_probe"""
-PREPARE = {
-    "virtio": BIND.replace("DRIVER", "uio_pci_generic"),
-    "vfio": "modprobe vfio_iommu_type1" + BIND.replace("DRIVER", "vfio-pci"),
-    "af_xdp": "ip link set eth0 up",
-    "af_packet": "ip link set eth0 up",
-}
-SPECS = {"virtio": f"pci:{CARD}", "vfio": f"pci:{CARD}", "af_xdp": "af_xdp:eth0",
-         "af_packet": "af_packet:eth0"}
+LOG_SIZE = "128MiB"
+HEALTHY_TRIES = 24
+ENDED = "node ended with code"
 
 
 class GuestCluster:
     def __init__(self, thole, folder, image, options):
         self.thole = thole
         self.folder = folder
-        self.net = options.net
+        self.machine = options.machine
         guests = [f"vm{number}" for number in range(1, options.guests + 1)]
         count = options.guests + options.hosts
         hosts = [f"host{number}" for number in range(options.guests + 1, count + 1)]
         self.names = guests + hosts
         self.processes = {}
-        self.segment = Segment(thole, folder, guests, hosts)
+        self.segment = Segment(thole, folder, guests, hosts, self.machine.mtu)
         self.guests = [Guest(name, folder, self.segment.enter, image, options) for name in guests]
         self.config = folder / "cluster.ini"
         self.config.write_text(self.text(lambda name: folder / name))
@@ -72,19 +55,19 @@ class GuestCluster:
             guest.start()
         for guest in guests:
             guest.wait()
-            guest.write("/etc/cluster.ini", self.text(lambda name: "/dev/vda"))
-            for line in PREPARE[self.net].strip().splitlines():
-                guest.run(line.strip())
-            guest.run(f"ip address add 10.77.0.{100 + guest.number}/24 dev eth1")
-            guest.run("ip link set eth1 up")
+            guest.write("/etc/cluster.ini", self.text(lambda name: self.machine.log_device))
+            for command in self.machine.card_commands():
+                guest.run(command)
+            guest.run(f"ip address add 10.77.0.{100 + guest.number}/24 dev kernel")
+            guest.run(f"ip link set kernel mtu {min(self.machine.mtu, 1500)} up")
 
     def start_nodes(self, guests):
         """Start the nodes of these guests, and those on hosts that do not run yet."""
         # A loop that polls without a pause would take a CPU from the other guests.
         idle = "auto" if os.cpu_count() > len(self.names) else "sleep"
         for guest in guests:
-            guest.run(f"thole start --node {guest.number} --idle {idle} --net {SPECS[self.net]} "
-                      ">/tmp/node.txt 2>&1 &")
+            guest.run(f"(thole start --node {guest.number} --idle {idle} --net {self.machine.spec}"
+                      f"; echo {ENDED} $?) >/tmp/node.txt 2>&1 &")
         for number, name in enumerate(self.names, start=1):
             if name.startswith("host") and name not in self.processes:
                 command = [self.thole, "start", "-c", self.config, "--node", str(number),
@@ -93,11 +76,24 @@ class GuestCluster:
                     self.processes[name] = subprocess.Popen(
                         self.segment.enter(name, *BOUND, *command), stdin=subprocess.DEVNULL,
                         stdout=output, stderr=output)
-        try:
-            self.check(self.client("check", "-c", self.config, "--wait", HEALTHY_WITHIN))
-        except RuntimeError as error:
-            said = "\n".join(f"{name}: {line}" for name, line in self.node_lines())
-            raise RuntimeError(f"{error}{said}") from None
+        self.wait_healthy()
+
+    def wait_healthy(self):
+        for _ in range(HEALTHY_TRIES):
+            done = subprocess.run(self.client("check", "-c", self.config, "--wait", "5s"),
+                                  text=True, capture_output=True)
+            if done.returncode == 0:
+                return
+            if self.has_ended():
+                break
+        raise RuntimeError(f"{done.stdout}{done.stderr}{self.said()}")
+
+    def has_ended(self):
+        """Whether the node of a guest has."""
+        return any(line.startswith(ENDED) for _, line in self.node_lines())
+
+    def said(self):
+        return "\n".join(f"{name}: {line}" for name, line in self.node_lines())
 
     def node_lines(self):
         """Yield what the nodes have printed: the name of a guest or host, and a line."""
@@ -107,12 +103,15 @@ class GuestCluster:
             for line in text.splitlines():
                 yield name, line
 
-    def leading_guest(self):
-        """The guest whose node leads; the last guest if none does."""
-        done = subprocess.run(self.client("status", "-c", self.config, "--json"),
-                              stdout=subprocess.PIPE)
-        leader = json.loads(done.stdout)["leader"]
-        return next((guest for guest in self.guests if guest.number == leader), self.guests[-1])
+    def lead_from(self, guest):
+        self.check(self.client("leader", "transfer", str(guest.number), "-c", self.config))
+        self.wait_healthy()
+
+    def port_counters(self, guest):
+        command = self.client("net", "stat", "-c", self.config, "--node", str(guest.number),
+                              "--json")
+        counters = json.loads(self.check(command))["nodes"][0]["counters"]
+        return {name.removeprefix("port."): value for name, value in counters.items()}
 
     def close(self):
         for guest in self.guests:

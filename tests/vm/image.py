@@ -1,55 +1,31 @@
 """The guest's kernel and its first filesystem, made of Debian's packages and the program's files.
 
 The kernel and busybox are unpacked from their packages, not installed. The filesystem also has the
-program, the libraries and drivers that it needs, and `init` of this folder. Both are kept in a
-folder and made anew when a package, the program or this folder has changed."""
+program, the libraries and drivers that it needs, and `init` of this folder. It is kept in the
+cache, and made anew when the program or this folder has changed."""
 import gzip
 import hashlib
+import lzma
 import os
 import pathlib
+import re
 import shutil
 import stat
-import subprocess
 import tempfile
 
+import debian_packages
+from debian_packages import CACHE, output
+
 HERE = pathlib.Path(__file__).resolve().parent
-PACKAGES = ["linux-image-cloud-amd64", "busybox-static"]
-DRIVERS = pathlib.Path("/usr/lib/x86_64-linux-gnu/dpdk/pmds-23.0")
+DRIVERS = pathlib.Path("/usr/lib/x86_64-linux-gnu/dpdk")
 # Ports of thole, the buses that find their devices, and the pool of their buffers.
-DRIVER_NAMES = ["bus_pci", "bus_vdev", "mempool_ring", "net_virtio", "net_af_xdp", "net_af_packet"]
+DRIVER_NAMES = ["bus_pci", "bus_vdev", "mempool_ring", "net_virtio", "net_e1000", "net_vmxnet3",
+                "net_af_xdp", "net_af_packet"]
 XDP_PROGRAMS = pathlib.Path("/usr/lib/x86_64-linux-gnu/bpf")
+# A kernel may have some of them built in, or lack those of cards.
 MODULES = ["virtio_pci", "virtio_blk", "virtio_net", "uio_pci_generic", "vfio_pci",
-           "vfio_iommu_type1"]
-
-
-def output(*command, **options):
-    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, **options).stdout
-
-
-def packages():
-    """The names of the packages to unpack. The kernel's package only depends on the real one."""
-    depends = output("apt-cache", "depends", PACKAGES[0]).split()
-    return [next(name for name in depends if name.startswith("linux-image-6")), *PACKAGES[1:]]
-
-
-def unpack(names, cache):
-    """Download the packages, unless they are there, and unpack them. Returns the folder."""
-    uris = output("apt-get", "download", "--print-uris", *names).splitlines()
-    key = hashlib.sha256("".join(sorted(uris)).encode()).hexdigest()[:16]
-    folder = cache / f"packages-{key}"
-    if not folder.exists():
-        with tempfile.TemporaryDirectory(dir=cache) as made:
-            subprocess.run(["apt-get", "-qq", "download", *names], check=True, cwd=made,
-                           stderr=subprocess.DEVNULL)
-            root = pathlib.Path(made, "root")
-            for package in pathlib.Path(made).glob("*.deb"):
-                subprocess.run(["dpkg-deb", "-x", package, root], check=True)
-            try:
-                root.rename(folder)
-            except OSError:  # Another run was faster.
-                if not folder.exists():
-                    raise
-    return folder
+           "vfio_iommu_type1", "nvme", "ext4", "e1000e", "igb", "vmxnet3"]
+IMAGES_KEPT = 2
 
 
 def needed_libraries(files):
@@ -61,22 +37,20 @@ def needed_libraries(files):
     return sorted(paths)
 
 
-def copy_modules(packages_root, root):
+def copy_modules(kernel_root, root):
     """The modules that the guest loads, with those that they need, and the order to load them."""
-    source = next((packages_root / "lib/modules").iterdir())
-    busybox = packages_root / "bin/busybox"
-    if not (source / "modules.dep").exists():
-        subprocess.run([busybox, "depmod", "-b", packages_root, source.name], check=True)
-    needs = {}
-    for line in (source / "modules.dep").read_text().splitlines():
-        path, _, others = line.partition(":")
-        needs[pathlib.Path(path).stem.replace("-", "_")] = [path, *others.split()]
-    wanted = {path for name in MODULES for path in needs[name]}
+    source = next(kernel_root.glob("**/lib/modules/*"))
+    paths = {path.name.split(".")[0].replace("-", "_"): path for path in source.rglob("*.ko*")}
     target = root / "lib/modules" / source.name
-    for path in wanted:
-        (target / path).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(source / path, target / path)
-    subprocess.run([busybox, "depmod", "-b", root, source.name], check=True)
+    target.mkdir(parents=True)
+    wanted = [name for name in MODULES if name in paths]
+    for name in wanted:  # The list grows meanwhile.
+        content = paths[name].read_bytes()
+        content = lzma.decompress(content) if paths[name].suffix == ".xz" else content
+        (target / f"{name}.ko").write_bytes(content)
+        needs = re.search(rb"depends=([\w,-]*)\0", content)[1].decode().replace("-", "_")
+        wanted += [other for other in needs.split(",") if other and other not in wanted]
+    output(root / "bin/busybox", "depmod", "-b", root, source.name)
 
 
 def copy_file(path, root):
@@ -94,39 +68,40 @@ def copy_file(path, root):
         shutil.copy(path, target)
 
 
-def fill(root, packages_root, thole):
+def fill(root, kernel_root, thole):
     for folder in ["dev", "proc", "sys", "run", "tmp", "etc", "bin", "usr/lib", "usr/bin"]:
         (root / folder).mkdir(parents=True)
     for link, target in [("lib", "usr/lib"), ("lib64", "usr/lib64"), ("sbin", "bin")]:
         (root / link).symlink_to(target)
     (root / "usr/lib64").mkdir()
-    shutil.copy(packages_root / "bin/busybox", root / "bin/busybox")
+    busybox = debian_packages.unpack(debian_packages.Selection(
+        (debian_packages.own_release(),), ("busybox-static",), whole=False))
+    shutil.copy(next(busybox.glob("**/bin/busybox")), root / "bin/busybox")
     shutil.copy(thole, root / "bin/thole")
     shutil.copy(HERE / "init", root / "init")
     (root / "init").chmod(0o755)
-    drivers = [path for name in DRIVER_NAMES for path in DRIVERS.glob(f"librte_{name}.so*")]
+    drivers = [path for name in DRIVER_NAMES for path in DRIVERS.glob(f"pmds-*/librte_{name}.so*")]
     for path in [*drivers, *XDP_PROGRAMS.glob("*.o"), *needed_libraries([thole, *drivers])]:
         copy_file(path, root)
-    copy_modules(packages_root, root)
+    copy_modules(kernel_root, root)
 
 
-def make(thole, cache, folder):
+def make(thole, selection, folder):
     """Returns the paths of the kernel and of the compressed filesystem. They lie in `folder`,
     because a later run may replace those in the cache."""
-    cache.mkdir(parents=True, exist_ok=True)
-    packages_root = unpack(packages(), cache)
-    kernel = next((packages_root / "boot").glob("vmlinuz-*"))
-    digest = hashlib.sha256(str(packages_root).encode())
+    kernel_root = debian_packages.unpack(selection)
+    kernel = next(path for path in kernel_root.glob("**/vmlinuz*") if path.is_file())
+    digest = hashlib.sha256(str(kernel_root).encode())
     for path in [thole, HERE / "init", HERE / "image.py"]:
         digest.update(pathlib.Path(path).read_bytes())
-    made = cache / f"guest-{digest.hexdigest()[:16]}.cpio.gz"
+    made = CACHE / f"guest-{digest.hexdigest()[:16]}.cpio.gz"
     if not made.exists():
-        for old in cache.glob("guest-*.cpio.gz"):
+        for old in sorted(CACHE.glob("guest-*.cpio.gz"), key=os.path.getmtime)[:1 - IMAGES_KEPT]:
             old.unlink(missing_ok=True)
-        with tempfile.TemporaryDirectory(dir=cache) as scratch:
+        with tempfile.TemporaryDirectory(dir=CACHE) as scratch:
             root = pathlib.Path(scratch, "root")
             root.mkdir()
-            fill(root, packages_root, thole)
+            fill(root, kernel_root, thole)
             write_archive(root, scratch + "/archive")
             os.rename(scratch + "/archive", made)
     return shutil.copy(kernel, folder / "kernel"), shutil.copy(made, folder / "filesystem")

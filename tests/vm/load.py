@@ -4,9 +4,13 @@ import subprocess
 import threading
 import time
 
-from guest_cluster import PORT, SPECS
+from guest_cluster import PORT
 
-RECORDS = 3000
+RECORDS = 4500
+INTERRUPTED_AT = 3000
+RING_PACKETS = 2048  # PORT_DESCRIPTORS
+RING_PASSES = 3
+RECORD_BYTES_MAX = 60000
 BATCH = 20  # Records between two pauses, so that the power is cut while records are under way.
 
 
@@ -24,13 +28,14 @@ def run_json(guest, command):
 def measure_floor(cluster):
     """Yield lines: a durable write, and an echo between two guests over the ports of the nodes."""
     client = cluster.guests[0]
-    client.run("mke2fs /dev/vdb && mount -t ext4 /dev/vdb /floor")
+    device = cluster.machine.floor_device
+    client.run(f"mke2fs {device} && mount -t ext4 {device} /floor")
     found = run_json(client, "thole floor disk --dir /floor --idle yield --duration 1s")
     yield f"durable write of 4 KiB in {client.name}: {percentiles(found['disk'][0]['latency_ns'])}"
     if len(cluster.guests) < 2:
         return
     server = cluster.guests[1]
-    port = f"--net {SPECS[cluster.net]} --idle yield --duration"
+    port = f"--net {cluster.machine.spec} --idle yield --duration"
     addresses = [f"{cluster.segment.addresses[guest.name]}:{PORT}" for guest in [client, server]]
     server.run(f"thole floor net --serve {port} 60s --address {addresses[1]} "
                ">/tmp/floor.txt 2>&1 &")
@@ -50,9 +55,29 @@ def measure_commits(cluster):
            f"{percentiles(found['latency_ns']['response'])}"
 
 
-def append(cluster, name, interrupt):
-    """Append records, and call `interrupt` when a third of them are acknowledged. Returns the
+def record(number, mtu):
+    """Every third one fills more than six packets."""
+    word = f"record {number}."
+    return word * (min(RECORD_BYTES_MAX, 7 * mtu) // len(word) if number % 3 == 0 else 1)
+
+
+def check_rings(cluster, guest):
+    """Returns a line about the packets of a guest's port, which must have passed its rings several
+    times."""
+    counters = cluster.port_counters(guest)
+    line = f"{guest.name} has received {counters['rx_frames']} frames and sent " \
+           f"{counters['tx_frames']}"
+    has_peers = len(cluster.names) > 1
+    if min(counters["rx_frames"], counters["tx_frames" if has_peers else "rx_frames"]) < \
+            RING_PASSES * RING_PACKETS:
+        raise RuntimeError(f"{line}: too few for {RING_PASSES} passes of its rings")
+    return line
+
+
+def append(cluster, interrupt):
+    """Append records, and call `interrupt` when two thirds of them are acknowledged. Returns the
     records by their offset."""
+    mtu = cluster.machine.mtu
     process = subprocess.Popen(cluster.client("append", "-c", cluster.config, "--timeout",
                                               "10s"), text=True,
                                stdin=subprocess.PIPE, stdout=subprocess.PIPE,
@@ -61,7 +86,7 @@ def append(cluster, name, interrupt):
     def write():
         try:
             for number in range(RECORDS):
-                process.stdin.write(f"{name} {number}\n")
+                process.stdin.write(record(number, mtu) + "\n")
                 if number % BATCH == 0:
                     process.stdin.flush()
                     time.sleep(0.01)
@@ -74,14 +99,14 @@ def append(cluster, name, interrupt):
     acknowledged = {}
     interrupted = False
     for line in process.stdout:
-        acknowledged[int(line)] = f"{name} {len(acknowledged)}"
-        if len(acknowledged) == RECORDS // 3:
+        acknowledged[int(line)] = record(len(acknowledged), mtu)
+        if len(acknowledged) == INTERRUPTED_AT:
             interrupt()
             interrupted = True
     process.wait()
     writer.join()
     if not interrupted:
-        raise RuntimeError(f"only {len(acknowledged)} records were acknowledged")
+        raise RuntimeError(f"only {len(acknowledged)} records were acknowledged\n{cluster.said()}")
     return acknowledged
 
 

@@ -2,6 +2,7 @@
 
 Each guest has a host of the lab, whose port is a bridge of two taps: one card for the node, and one
 for the guest's kernel. So `thole lab cut vm1` and the other faults apply to guests, too."""
+import json
 import subprocess
 
 # Ends a program with this one, in whatever way this one ends.
@@ -14,13 +15,13 @@ ip link set eth0 master br0
 ip link set br0 up
 for tap in node kernel; do
     ip tuntap add $tap mode tap
-    ip link set $tap master br0 up
+    ip link set $tap mtu $0 master br0 up
 done
 """
 
 
 class Segment:
-    def __init__(self, thole, folder, guests, hosts):
+    def __init__(self, thole, folder, guests, hosts, mtu):
         """`guests` and `hosts` are names. Clients run on the host `home`."""
         self.thole = str(thole)
         self.folder = folder / "lab"
@@ -33,14 +34,21 @@ class Segment:
             if not self.process.stdout.readline():  # It prints a line when all is there.
                 raise RuntimeError(f"no network: {self.process.stderr.read().strip()}")
             self.addresses = {name: f"10.77.0.{at}" for at, name in enumerate(names, start=1)}
+            switch = json.loads((self.folder / "lab.json").read_text())["switch"]["namespace"]
+            for name in names:
+                self.run(name, "nsenter", f"--net={switch}", "ip", "link", "set", "dev", name,
+                         "mtu", str(mtu))
+                self.run(name, "ip", "link", "set", "eth0", "mtu", str(mtu))
             for guest in guests:
-                done = subprocess.run(self.enter(guest, "sh", "-c", BRIDGE), capture_output=True,
-                                      text=True)
-                if done.returncode != 0:
-                    raise RuntimeError(f"no taps for {guest}: {done.stderr.strip()}")
+                self.run(guest, "sh", "-c", BRIDGE, str(mtu))
         except BaseException:
             self.close()
             raise
+
+    def run(self, name, *command):
+        done = subprocess.run(self.enter(name, *command), capture_output=True, text=True)
+        if done.returncode != 0:
+            raise RuntimeError(f"no network for {name}: {done.stderr.strip()}")
 
     def enter(self, name, *command):
         """The command line that runs `command` on a host."""

@@ -13,7 +13,7 @@ sys.path.insert(0, os.path.join(HERE, "..", "support"))
 import cases  # noqa: E402
 
 THOLE = os.path.abspath(sys.argv.pop(1))
-ALL_READ = re.compile(r"^3000 of them read back", re.M)
+ALL_READ = re.compile(r"^4500 of them read back", re.M)
 
 
 class Guests(unittest.TestCase):
@@ -28,7 +28,14 @@ class Guests(unittest.TestCase):
                                *options], input=typed, text=True, capture_output=True, timeout=800)
         print(done.stdout)
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
-        return done.stdout
+        return done.stdout + done.stderr
+
+    def run_card(self, driver, *options):
+        """One guest, which leads two processes of this machine."""
+        said = self.run_guests("--guests", "1", "--hosts", "2", "--no-measure", *options)
+        self.assertRegex(said, ALL_READ)
+        self.assertIn(f"driver {driver} ", said)
+        return said
 
     def test_virtio(self):
         said = self.run_guests("--net", "virtio", emulated=False)
@@ -36,14 +43,54 @@ class Guests(unittest.TestCase):
         self.assertEqual(said.count("driver net_virtio"), 3)
 
     def test_af_xdp(self):
-        said = self.run_guests("--net", "af_xdp")
+        said = self.run_guests("--net", "af_xdp", "--no-measure")
         self.assertRegex(said, ALL_READ)
         self.assertEqual(said.count("driver net_af_xdp"), 3)
 
     def test_a_guest_and_two_processes(self):
-        said = self.run_guests("--guests", "1", "--hosts", "2", "--net", "vfio")
-        self.assertRegex(said, ALL_READ)
+        said = self.run_card("net_virtio", "--net", "vfio")
         self.assertEqual(re.findall(r"^(\w+): disk ", said, re.M), ["vm1", "host2", "host3"])
+
+    def test_e1000e_with_uio_and_jumbo_frames(self):
+        self.run_card("net_e1000_em", "--card", "e1000e", "--mtu", "9000")
+
+    def test_e1000e_with_vfio(self):
+        self.run_card("net_e1000_em", "--card", "e1000e", "--net", "vfio")
+
+    def test_vmxnet3_with_uio(self):
+        self.run_card("net_vmxnet3", "--card", "vmxnet3")
+
+    def test_vmxnet3_with_vfio(self):
+        self.run_card("net_vmxnet3", "--card", "vmxnet3", "--net", "vfio")
+
+    def test_igb_with_uio_and_jumbo_frames(self):
+        self.run_card("net_e1000_igb", "--card", "igb", "--mtu", "9000")
+
+    def test_igb_with_vfio(self):
+        self.run_card("net_e1000_igb", "--card", "igb", "--net", "vfio")
+
+    def test_igb_with_zero_copy_af_xdp(self):
+        self.assertIn("zero copy", self.run_card("net_af_xdp", "--card", "igb", "--net", "af_xdp"))
+
+    def test_card_with_a_small_mtu_on_another_numa_node(self):
+        said = self.run_card("net_virtio", "--numa", "--mtu", "1460")
+        self.assertIn(" mtu 1460,", said)
+        self.assertIn("its card on NUMA node 1, and its buffers on 1", said)
+
+    def test_node_ends_when_its_card_stops_sending(self):
+        said = self.run_guests("--guests", "1", "--hosts", "2", "--card", "e1000e", "--stop-card",
+                               code=3)
+        self.assertIn("has sent none of its packets", said)
+        self.assertIn("node ended with code 5", said)
+
+    def test_nvme_without_its_cache_loses_nothing(self):
+        said = self.run_guests("--guests", "1", "--no-measure", "--cut", "all", "--disk", "nvme")
+        self.assertRegex(said, r"\n(\d+) records acknowledged\n\1 of them read back")
+
+    def test_nvme_with_its_cache_is_refused(self):
+        said = self.run_guests("--guests", "1", "--no-measure", "--cut", "all", "--disk",
+                               "nvme-cached", code=3)
+        self.assertIn("write-cache=off", said)
 
     def test_shell_is_a_client(self):
         said = self.run_guests("--up", "--guests", "1", "--net", "af_packet",
@@ -51,11 +98,12 @@ class Guests(unittest.TestCase):
         self.assertRegex(said, r"\n0\nhello\n")
 
     def test_power_cut_of_the_only_node(self):
-        said = self.run_guests("--guests", "1", "--cut", "all")
+        said = self.run_guests("--guests", "1", "--no-measure", "--cut", "all")
         self.assertRegex(said, r"\n(\d+) records acknowledged\n\1 of them read back")
 
     def test_disks_that_ignore_flushes_lose_records(self):
-        said = self.run_guests("--guests", "1", "--cut", "all", "--ignore-flushes", code=1)
+        said = self.run_guests("--guests", "1", "--no-measure", "--cut", "all", "--ignore-flushes",
+                               code=1)
         self.assertRegex(said, r"\n[1-9]\d* records acknowledged\n0 of them read back")
 
 

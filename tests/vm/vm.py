@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""A cluster of three nodes in QEMU guests, each on virtio cards and disks.
+"""A cluster of three nodes in QEMU guests, on emulated cards and disks.
 
-It measures the cluster and its floor, appends records, cuts the power of a guest, starts it again
-and reads every acknowledged record back. Exit codes: 0 all were there; 1 some were not; 3 a
-guest or a node did not start.
+It measures the cluster and its floor, appends small and large records, cuts the power of the
+leader's guest, starts it again and reads every acknowledged record back. Exit codes: 0 all were
+there; 1 some were not; 3 a guest or a node did not start, or stopped.
 
 With --up it opens a shell on this machine as a client of the cluster instead. The guests end with
 the shell."""
@@ -21,13 +21,15 @@ import termios
 import time
 import tty
 
-import image
-import load
-from guest_cluster import SPECS, GuestCluster
-
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
-CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache")) / "thole-vm"
+sys.path.insert(0, str(REPOSITORY / "tests/support"))
+import image  # noqa: E402
+import load  # noqa: E402
+import machine  # noqa: E402
+from guest_cluster import GuestCluster  # noqa: E402
+
 EMULATED = "tcg,thread=multi"
+STOP_SECONDS = 120
 LEAVE = b"\x1d"  # Ctrl-]
 
 
@@ -66,22 +68,38 @@ def show_nodes(cluster):
             say(f"{name}: {line}")
 
 
-def run(cluster, cut_all):
+def stop_card(cluster):
+    """Forbid the first guest's card to access memory, and show how its node ends."""
+    start(cluster)
+    cluster.start_nodes(cluster.guests)
+    command_register = f"/sys/bus/pci/devices/{cluster.machine.card_address}/config bs=1 seek=4"
+    cluster.guests[0].run(f"printf '\\003' | dd of={command_register} conv=notrunc")
+    end = time.monotonic() + STOP_SECONDS
+    while not cluster.has_ended() and time.monotonic() < end:
+        time.sleep(1)
+    say(cluster.said())
+    return 3 if cluster.has_ended() else 1
+
+
+def run(cluster, options):
     begun = time.monotonic()
     start(cluster)
-    floor = list(load.measure_floor(cluster))
+    floor = [] if options.no_measure else list(load.measure_floor(cluster))
     cluster.start_nodes(cluster.guests)
     show_nodes(cluster)
-    for line in [*floor, load.measure_commits(cluster)]:
+    leader = cluster.guests[0]
+    cluster.lead_from(leader)
+    for line in [] if options.no_measure else [*floor, load.measure_commits(cluster)]:
         say(line)
-    victims = cluster.guests if cut_all else [cluster.leading_guest()]
+    victims = cluster.guests if options.cut == "all" else [leader]
 
     def cut_power():
+        say(load.check_rings(cluster, leader))
         for guest in victims:
             kept, lost = guest.cut_power()
             say(f"power of {guest.name} cut: its disk kept {kept} writes and lost {lost}")
 
-    acknowledged = load.append(cluster, "record", cut_power)
+    acknowledged = load.append(cluster, cut_power)
     say(f"{len(acknowledged)} records acknowledged")
     cluster.boot(victims)
     cluster.start_nodes(victims)
@@ -139,9 +157,20 @@ def parse():
     parser.add_argument("--guests", type=int, default=3, metavar="N", help="nodes in guests (3)")
     parser.add_argument("--hosts", type=int, default=0, metavar="N",
                         help="more nodes, as processes of this machine (0)")
-    parser.add_argument("--net", choices=list(SPECS), default="virtio",
-                        help="the port of the guests' nodes: DPDK's driver with uio_pci_generic "
-                             "(virtio, the default) or with an IOMMU (vfio), or a socket")
+    parser.add_argument("--card", choices=list(machine.CARDS), default="virtio",
+                        help="the card of the guests' nodes (virtio)")
+    parser.add_argument("--net", choices=machine.NETS, default="uio",
+                        help="their port: DPDK's driver with uio_pci_generic (uio, the default, or "
+                             "virtio) or behind an IOMMU (vfio), or a socket")
+    parser.add_argument("--mtu", type=int, default=machine.USUAL_MTU, metavar="N",
+                        help="of the network (1500)")
+    parser.add_argument("--disk", choices=machine.DISKS, default="virtio",
+                        help="the disk of their logs (virtio). Nodes refuse nvme-cached")
+    parser.add_argument("--numa", action="store_true",
+                        help="guests with two NUMA nodes, and the card on the second")
+    parser.add_argument("--no-measure", action="store_true", help="leave the measurements out")
+    parser.add_argument("--stop-card", action="store_true",
+                        help="only make a card stop sending, and show how its node ends")
     parser.add_argument("--accel", choices=["tcg", "kvm"],
                         help="emulate the CPU, or use KVM (KVM if a guest boots with it)")
     parser.add_argument("--cut", choices=["one", "all"], default="one",
@@ -155,6 +184,10 @@ def parse():
         parser.error("1 to 7 nodes, and at least one guest")
     if not options.thole.is_file():
         parser.error(f"{options.thole} does not exist")
+    if not 1280 <= options.mtu <= 9000:
+        parser.error("--mtu: 1280 to 9000")
+    options.machine = machine.Machine(options.card, options.net, options.disk, options.mtu,
+                                      options.numa)
     return options
 
 
@@ -168,11 +201,13 @@ def main():
     folder = pathlib.Path(tempfile.mkdtemp(prefix="thole-vm-"))
     cluster = None
     try:
-        made = image.make(thole, CACHE, folder)
+        made = image.make(thole, options.machine.kernel(), folder)
         options.accel = {"tcg": EMULATED, "kvm": "kvm", None: None}[options.accel] or \
             choose_accel(made)
         cluster = GuestCluster(thole, folder, made, options)
-        return up(cluster) if options.up else run(cluster, options.cut == "all")
+        if options.up:
+            return up(cluster)
+        return stop_card(cluster) if options.stop_card else run(cluster, options)
     except (OSError, RuntimeError, subprocess.SubprocessError) as error:
         print(f"tests/vm: {error}", file=sys.stderr)
         return 3

@@ -1,0 +1,58 @@
+"""Debian 13, with DPDK 24.11, in a folder beside the build: the quick start, the packages, and a
+guest whose node drives a card. It tests the commit that is checked out.
+
+`test_debian_13.py THOLE [CASE]`"""
+import os
+import shutil
+import stat
+import sys
+import tempfile
+import unittest
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(HERE, "..", "support"))
+import cases  # noqa: E402
+import debian_root  # noqa: E402
+
+sys.argv.pop(1)
+
+
+class Debian13(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        debian_root.skip_unless_possible()
+        cls.root = tempfile.mkdtemp(prefix="thole-debian-13-", dir=os.getcwd())
+        cls.addClassCleanup(shutil.rmtree, cls.root, True)
+        os.chmod(cls.root, 0o755)
+        debian_root.make(cls.root, "trixie")
+        debian_root.run("git", "clone", "--quiet", os.path.join(HERE, "..", ".."),
+                        os.path.join(cls.root, "thole"))
+        cls.demo = cls.enter("./bench/quickstart.sh")
+
+    @classmethod
+    def enter(cls, script):
+        return debian_root.enter(cls.root, f"set -e; cd /thole; {script}", network="machine")
+
+    def test_the_quick_start_is_valid(self):
+        self.assertIn("RESULT: VALID", self.demo)
+        self.assertRegex(self.enter("pkg-config --modversion libdpdk"), r"^24\.11")
+
+    def test_the_packages_build_and_install(self):
+        said = self.enter("engine/cli/install/package.sh /packages; "
+                          "apt-get install -y --no-install-recommends /packages/*.deb; "
+                          "cd /; /usr/bin/thole --version")
+        self.assertRegex(said.splitlines()[-1], r"\d+\.\d+")
+        self.assertEqual(len(os.listdir(os.path.join(self.root, "packages"))), 4)
+
+    def test_a_guest_drives_a_card(self):
+        os.makedirs(os.path.join(self.root, "dev/net"), exist_ok=True)
+        os.mknod(os.path.join(self.root, "dev/net/tun"), stat.S_IFCHR | 0o666,
+                 os.stat("/dev/net/tun").st_rdev)
+        said = self.enter("tests/vm/run.sh --guests 1 --hosts 2 --card e1000e --net vfio "
+                          "--accel tcg --no-measure")
+        self.assertIn("driver net_e1000_em", said)
+        self.assertRegex(said, r"\n(\d+) records acknowledged\n\1 of them read back")
+
+
+if __name__ == "__main__":
+    cases.main()
