@@ -204,6 +204,17 @@ static void late_frame_of_an_earlier_incarnation_changes_nothing(void **state)
     assert_true(client_node_is_current(client, 1));
 }
 
+static void busy_node_with_a_lower_incarnation_is_asked_again(void **state)
+{
+    (void)state;
+    deliver_level(restarted, LEVEL_CLIENTS);
+    deliver(first, (struct wire_frame){
+                       .header = {.kind = WIRE_REPLY},
+                       .reply = {.status = WIRE_BUSY, .first_sequence = 1, .record_count = 1}});
+    assert_false(client_node_is_current(client, 1));
+    assert_true(is_asked(1));
+}
+
 static void silent_leader_is_asked_again(void **state)
 {
     (void)state;
@@ -247,6 +258,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(restarted_node_is_asked_again_at_once, open_client,
                                         close_client),
         cmocka_unit_test_setup_teardown(late_frame_of_an_earlier_incarnation_changes_nothing,
+                                        open_client, close_client),
+        cmocka_unit_test_setup_teardown(busy_node_with_a_lower_incarnation_is_asked_again,
                                         open_client, close_client),
         cmocka_unit_test_setup_teardown(silent_leader_is_asked_again, open_client, close_client),
         cmocka_unit_test_setup_teardown(node_that_the_client_does_not_know_is_not_current,

@@ -208,6 +208,42 @@ static void node_with_an_older_configuration_than_a_committed_one_may_not_lead(v
     assert_false(report(1, OURS));
 }
 
+static void outdated_nodes_are_accepted_on_request_only_if_no_current_one_answers(void **state)
+{
+    (void)state;
+    answer(1, OURS, OURS, OURS);
+    list.index++;
+    assert_true(report(2, OURS));
+    log_identity_accept_outdated(&identity);
+    assert_uses(1, OURS, 0x04);
+    list.index--;
+    answer(2 * ROUNDS, OURS, 0, OURS);
+    assert_uses(1, OURS, 0x04);
+    log_identity_accept_outdated(&identity);
+    assert_uses(1, OURS, 0x0a);
+}
+
+static void old_list_of_a_lagging_node_does_not_hide_a_later_voter(void **state)
+{
+    (void)state;
+    log_identity_init(&identity, 0x02);
+    list.voters = 0x02;
+    (void)report(1, OURS);
+    for (uint32_t i = 0; i < 10 * ROUNDS; i++) {
+        list.voters = 0x06;
+        list.index = 6;
+        list.committed = false;
+        (void)report(2, OURS);
+        list.voters = 0x02;
+        list.index = 5;
+        list.committed = true;
+        list.leader = 1;
+        (void)report(3, OURS);
+        answer(1, THEIRS, 0, 0);
+    }
+    assert_int_equal(identity.log.log_id, OURS);
+}
+
 static void list_that_was_truncated_gives_way_to_one_with_the_leader(void **state)
 {
     (void)state;
@@ -266,6 +302,9 @@ int main(void)
         cmocka_unit_test_setup(replaced_or_restarted_node_counts_after_it_has_named_its_log, begin),
         cmocka_unit_test_setup(node_with_an_older_configuration_than_a_committed_one_may_not_lead,
                                begin),
+        cmocka_unit_test_setup(
+            outdated_nodes_are_accepted_on_request_only_if_no_current_one_answers, begin),
+        cmocka_unit_test_setup(old_list_of_a_lagging_node_does_not_hide_a_later_voter, begin),
         cmocka_unit_test_setup(list_that_was_truncated_gives_way_to_one_with_the_leader, begin),
         cmocka_unit_test_setup(nodes_that_name_no_log_are_known_by_their_stores, begin),
         cmocka_unit_test_setup(upgrade_of_the_nodes_keeps_the_log, begin),

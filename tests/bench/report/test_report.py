@@ -163,6 +163,13 @@ class Report(Case):
             self.assert_says(self.report("run", "-o", path, code=3), f"cannot write {path}")
         self.assert_says(self.report("run", "-o", "missing/new/", code=3), "cannot create")
 
+    def test_a_file_that_is_no_text_is_not_overwritten(self):
+        save(self.path("run"), result())
+        with open(self.path("disk.img"), "wb") as out:
+            out.write(bytes(8192))
+        self.report("run", "-o", self.path("disk.img"), code=2)
+        self.assertEqual(os.path.getsize(self.path("disk.img")), 8192)
+
     @support.part("commands")
     def test_the_log_of_a_node_is_not_overwritten(self):
         save(self.path("run"), result())
