@@ -629,16 +629,6 @@ void wire_client_encode(const struct wire_frame *frame, struct head_layout *head
     case WIRE_STATS_REPLY:
         stats_reply_encode(&frame->stats_reply, &head->stats_reply);
         return;
-    case WIRE_UPGRADE:
-    case WIRE_UPGRADE_REPLY:
-    case WIRE_TRIM:
-    case WIRE_TRIM_REPLY:
-    case WIRE_POSITION:
-    case WIRE_POSITION_REPLY:
-    case WIRE_PATH:
-    case WIRE_PATH_REPLY:
-        wire_admin_encode(frame, head);
-        return;
     case WIRE_MEMBERS:
     case WIRE_MEMBERS_REPLY:
     case WIRE_CHANGE:
@@ -657,6 +647,6 @@ void wire_client_encode(const struct wire_frame *frame, struct head_layout *head
         wire_flow_encode(frame, head);
         return;
     default:
-        ASSERT(false);
+        wire_admin_encode(frame, head);
     }
 }

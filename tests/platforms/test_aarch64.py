@@ -71,7 +71,7 @@ class Aarch64(unittest.TestCase):
 
     def test_the_program_and_the_library_are_for_aarch64(self):
         output("meson", "compile", "-C", BUILD, "./thole:executable", "thole:shared_library")
-        for path in [BUILD / "thole", *BUILD.glob("engine/client/libthole.so")]:
+        for path in [BUILD / "thole", next(BUILD.rglob("libthole.so"))]:
             self.assertIn("AArch64", output("readelf", "--file-header", path))
         self.assertEqual(output(*self.emulator, BUILD / "thole", "--version").split()[:2],
                          output(THOLE, "--version").split()[:2])

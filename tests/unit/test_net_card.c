@@ -99,15 +99,17 @@ static void port_is_mute_if_it_gets_packets_and_sends_none(void **state)
     assert_int_equal(checks_survived(7, (struct tx_sample){1, 0, 0, false}), 1000);
 }
 
-#define IN_FOLDER(test) cmocka_unit_test_setup_teardown(test, root_folder_make, root_folder_remove)
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        IN_FOLDER(card_needs_a_driver_for_user_space),
-        IN_FOLDER(shared_card_is_refused_while_the_machine_uses_it),
-        IN_FOLDER(shared_card_with_an_address_is_refused),
-        IN_FOLDER(numa_node_is_that_of_the_card),
+        cmocka_unit_test_setup_teardown(card_needs_a_driver_for_user_space, root_folder_make,
+                                        root_folder_remove),
+        cmocka_unit_test_setup_teardown(shared_card_is_refused_while_the_machine_uses_it,
+                                        root_folder_make, root_folder_remove),
+        cmocka_unit_test_setup_teardown(shared_card_with_an_address_is_refused, root_folder_make,
+                                        root_folder_remove),
+        cmocka_unit_test_setup_teardown(numa_node_is_that_of_the_card, root_folder_make,
+                                        root_folder_remove),
         cmocka_unit_test(port_is_mute_if_it_gets_packets_and_sends_none),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
