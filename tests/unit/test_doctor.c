@@ -65,8 +65,6 @@ static void sound(void)
                       .is_ethernet = true,
                       .is_up = true,
                       .is_running = true,
-                      .rx_queues = 2,
-                      .tx_queues = 2,
                       .xdp_features_known = true,
                       .xdp_features = SURVEY_XDP_BASIC | SURVEY_XDP_REDIRECT},
         .has_interface = true,
