@@ -4,7 +4,6 @@ import glob
 import os
 import re
 import shutil
-import subprocess
 import tempfile
 import unittest
 
@@ -183,7 +182,8 @@ class Packages(unittest.TestCase):
 
 class Flags(support.Case):
     def test_everything_compiles_with_the_flags_of_debian(self):
-        release()
+        if not shutil.which("apt-get"):
+            self.skipTest("this machine is no Debian")
         install_packages("packages_package")
         lines = run("dpkg-buildflags", "--export=cmdline",
                     env={**os.environ, "DEB_BUILD_MAINT_OPTIONS": "hardening=+all"})
