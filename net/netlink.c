@@ -92,6 +92,8 @@ int netlink_link_parse(const struct nlmsghdr *reply, void *context)
     if (link[IFLA_XDP] != NULL) {
         (void)mnl_attr_parse_nested(link[IFLA_XDP], attribute_enter, xdp);
     }
+    (void)value_copy(link[IFLA_NUM_RX_QUEUES], &found->rx_queues, sizeof(found->rx_queues));
+    (void)value_copy(link[IFLA_NUM_TX_QUEUES], &found->tx_queues, sizeof(found->tx_queues));
     (void)value_copy(link[IFLA_STATS64], &found->statistics, sizeof(found->statistics));
     if (info[IFLA_INFO_KIND] != NULL) {
         (void)snprintf(found->kind, sizeof(found->kind), "%.*s",

@@ -44,6 +44,8 @@ struct survey_interface {
     bool is_running; /* It is up and has a carrier. */
     bool has_default_route;
     char kind[SURVEY_NAME_BYTES]; /* "veth", "bridge", ...; empty for a hardware device. */
+    uint32_t rx_queues;           /* That the interface can have; 0: unknown. */
+    uint32_t tx_queues;
     uint32_t address_count;
     char addresses[SURVEY_ADDRESSES_MAX][SURVEY_ADDRESS_BYTES]; /* "10.0.0.1/24" */
     struct xdp_state xdp;

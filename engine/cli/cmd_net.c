@@ -172,10 +172,10 @@ static json_t *entry_json(const struct net_entry *entry)
         text_or_null(found->kind), "driver", text_or_null(found->interface.driver), "bus",
         text_or_null(found->interface.bus), "state", state_text(found), "ethernet",
         (int)found->is_ethernet, "mac", mac_text(&found->interface.mac, mac), "mtu",
-        (int)found->interface.mtu, "addresses", addresses, "rx_queues",
-        (int)found->interface.rx_queues, "tx_queues", (int)found->interface.tx_queues,
-        "default_route", (int)found->has_default_route, "xdp", xdp_json(found), "offloads",
-        offloads, "statistics", statistics_json(&found->statistics), "ports", ports);
+        (int)found->interface.mtu, "addresses", addresses, "rx_queues", (int)found->rx_queues,
+        "tx_queues", (int)found->tx_queues, "default_route", (int)found->has_default_route, "xdp",
+        xdp_json(found), "offloads", offloads, "statistics", statistics_json(&found->statistics),
+        "ports", ports);
 }
 
 /* ---- thole net ls. ---- */
@@ -209,8 +209,7 @@ static void ls_print(const struct net_entry *entry)
     const struct survey_interface *found = &entry->found;
     char mac[MAC_TEXT_BYTES];
     char queues[MAC_TEXT_BYTES];
-    (void)snprintf(queues, sizeof(queues), "%u/%u", found->interface.rx_queues,
-                   found->interface.tx_queues);
+    (void)snprintf(queues, sizeof(queues), "%u/%u", found->rx_queues, found->tx_queues);
     printf("%-15s  %-10.10s  %-10s  %-17s  %5u  %-7s  %-7s  %-7s  %-23s  %-23s ",
            found->interface.name, kind_text(found), state_text(found),
            mac_text(&found->interface.mac, mac), found->interface.mtu, queues,
@@ -342,8 +341,8 @@ static void show_print(const struct net_entry *entry)
         printf(" %s", found->addresses[i]);
     }
     printf("%s\n", found->address_count == 0 ? " none" : "");
-    printf("queues    %u to receive, %u to send\n", found->interface.rx_queues,
-           found->interface.tx_queues);
+    printf("queues    %u to receive, %u to send; in use: %u and %u\n", found->rx_queues,
+           found->tx_queues, found->interface.rx_queues, found->interface.tx_queues);
     show_xdp(found);
     printf("offloads ");
     for (uint32_t i = 0; i < SURVEY_OFFLOADS; i++) {

@@ -8,13 +8,14 @@
 #include <linux/rtnetlink.h>
 #include <string.h>
 
-#define RX_PACKETS 4u
+#define RX_QUEUES 4u
+#define TX_QUEUES 2u
 
 /* A reply about a veth interface. */
 struct reply {
     _Alignas(struct nlmsghdr) uint8_t bytes[512];
     struct nlmsghdr *message;
-    struct nlattr *statistics;
+    struct nlattr *rx_queues;
     struct nlattr *info;
     struct nlattr *kind;
 };
@@ -24,16 +25,13 @@ static void reply_build(struct reply *reply)
     memset(reply, 0, sizeof(*reply));
     reply->message = mnl_nlmsg_put_header(reply->bytes);
     (void)mnl_nlmsg_put_extra_header(reply->message, sizeof(struct ifinfomsg));
-    reply->statistics = mnl_nlmsg_get_payload_tail(reply->message);
-    const struct survey_statistics statistics = {.rx_packets = RX_PACKETS};
-    mnl_attr_put(reply->message, IFLA_STATS64, sizeof statistics, &statistics);
+    reply->rx_queues = mnl_nlmsg_get_payload_tail(reply->message);
+    mnl_attr_put_u32(reply->message, IFLA_NUM_RX_QUEUES, RX_QUEUES);
     reply->info = mnl_attr_nest_start(reply->message, IFLA_LINKINFO);
     reply->kind = mnl_nlmsg_get_payload_tail(reply->message);
     mnl_attr_put_strz(reply->message, IFLA_INFO_KIND, "veth");
     mnl_attr_nest_end(reply->message, reply->info);
-    struct nlattr *xdp = mnl_attr_nest_start(reply->message, IFLA_XDP);
-    mnl_attr_put_u8(reply->message, IFLA_XDP_ATTACHED, XDP_ATTACHED_DRV);
-    mnl_attr_nest_end(reply->message, xdp);
+    mnl_attr_put_u32(reply->message, IFLA_NUM_TX_QUEUES, TX_QUEUES);
 }
 
 static struct survey_interface reply_parse(const struct reply *reply)
@@ -50,9 +48,10 @@ static void parser_reads_flat_and_nested_attributes(void **state)
     reply_build(&reply);
     assert_int_equal(reply.info->nla_type, IFLA_LINKINFO | NLA_F_NESTED);
     struct survey_interface found = reply_parse(&reply);
-    assert_int_equal(found.statistics.rx_packets, RX_PACKETS);
-    assert_string_equal(found.xdp_mode, "native");
+    assert_int_equal(found.rx_queues, RX_QUEUES);
+    assert_int_equal(found.tx_queues, TX_QUEUES);
     assert_string_equal(found.kind, "veth");
+    assert_null(found.xdp_mode);
 }
 
 static void parser_ends_at_an_attribute_of_impossible_length(void **state)
@@ -64,9 +63,9 @@ static void parser_ends_at_an_attribute_of_impossible_length(void **state)
         reply_build(&reply);
         reply.info->nla_len = lengths[i];
         struct survey_interface found = reply_parse(&reply);
-        assert_int_equal(found.statistics.rx_packets, RX_PACKETS);
+        assert_int_equal(found.rx_queues, RX_QUEUES);
         assert_string_equal(found.kind, "");
-        assert_null(found.xdp_mode);
+        assert_int_equal(found.tx_queues, 0);
     }
 }
 
@@ -78,7 +77,7 @@ static void nested_attribute_cannot_pass_the_end_of_its_parent(void **state)
     reply.kind->nla_len = (uint16_t)(mnl_attr_get_payload_len(reply.info) + 1);
     struct survey_interface found = reply_parse(&reply);
     assert_string_equal(found.kind, "");
-    assert_string_equal(found.xdp_mode, "native");
+    assert_int_equal(found.tx_queues, TX_QUEUES);
 }
 
 static void parser_ignores_a_payload_shorter_than_its_type(void **state)
@@ -86,11 +85,11 @@ static void parser_ignores_a_payload_shorter_than_its_type(void **state)
     (void)state;
     struct reply reply;
     reply_build(&reply);
-    /* The next attribute begins at the same offset, because of the padding. */
-    reply.statistics->nla_len--;
+    reply.rx_queues
+        ->nla_len--; /* The next attribute begins at the same offset, because of the padding. */
     struct survey_interface found = reply_parse(&reply);
-    assert_int_equal(found.statistics.rx_packets, 0);
-    assert_string_equal(found.xdp_mode, "native");
+    assert_int_equal(found.rx_queues, 0);
+    assert_int_equal(found.tx_queues, TX_QUEUES);
 }
 
 static void parser_reads_nothing_behind_a_short_message(void **state)
@@ -99,9 +98,9 @@ static void parser_reads_nothing_behind_a_short_message(void **state)
     struct reply reply;
     reply_build(&reply);
     reply.message->nlmsg_len = sizeof(struct nlmsghdr);
-    assert_int_equal(reply_parse(&reply).statistics.rx_packets, 0);
-    reply.message->nlmsg_len = (uint32_t)((uint8_t *)reply.statistics - reply.bytes) + 3;
-    assert_int_equal(reply_parse(&reply).statistics.rx_packets, 0);
+    assert_int_equal(reply_parse(&reply).rx_queues, 0);
+    reply.message->nlmsg_len = (uint32_t)((uint8_t *)reply.rx_queues - reply.bytes) + 3;
+    assert_int_equal(reply_parse(&reply).rx_queues, 0);
 }
 
 int main(void)
