@@ -5,7 +5,7 @@
 
 #include <math.h>
 
-/* What three durable logs on one disk reach (docs/PERFORMANCE.md), with some room. */
+/* What three durable logs on one disk reach (docs/performance.md), with some room. */
 #define ENTRIES_PER_S 12000.0
 #define BYTES_PER_S   448e6
 

@@ -19,7 +19,7 @@
 #define FOLDER_NAME      "thole-demo-XXXXXX"
 
 /* Without --cpu, choose two of the allowed CPUs. If there are only two, the replicas get the one of
- * the disk's interrupts, where a loop that yields is fastest (docs/IDLE.md). */
+ * the disk's interrupts, where a loop that yields is fastest (docs/operating/cpu.md). */
 static void choose_cpus(const struct options *options, int interrupt_cpu, struct run_config *run)
 {
     struct cluster_local_config *cluster = &run->cluster;

@@ -1,8 +1,9 @@
 /* out_folder.h: the folder that keeps everything about one run (`--out DIR`).
  *
- * docs/BENCHMARK_RESULTS.md lists its files. Other files in the folder are left alone. result.json
- * is written last and appears at once, so a folder that has it is complete and from one run. Until
- * then the folder has OUT_PARTIAL_NAME, which therefore remains of a run that failed or was killed.
+ * docs/benchmarking/results.md lists its files. Other files in the folder are left alone.
+ * result.json is written last and appears at once, so a folder that has it is complete and from one
+ * run. Until then the folder has OUT_PARTIAL_NAME, which therefore remains of a run that failed or
+ * was killed.
  */
 #ifndef BENCH_OUT_FOLDER_H
 #define BENCH_OUT_FOLDER_H

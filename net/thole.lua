@@ -1,4 +1,4 @@
--- thole.lua: shows thole's frames (docs/WIRE.md) in Wireshark and tshark.
+-- thole.lua: shows thole's frames (docs/reference/wire.md) in Wireshark and tshark.
 --
 --     tshark -X lua_script:net/thole.lua -r FILE
 --

@@ -2,8 +2,8 @@
  *
  * A completed write is durable; there is no flush. Requests in flight may complete in any order, so
  * the caller keeps writes disjoint. A failed or short write is reported once and not repeated,
- * because a second success would not prove that the data is durable (docs/STORAGE.md, section 5).
- * Only what the kernel did not execute (-EAGAIN, -EINTR) is submitted again, at most
+ * because a second success would not prove that the data is durable (docs/internals/storage.md,
+ * section 5). Only what the kernel did not execute (-EAGAIN, -EINTR) is submitted again, at most
  * DISK_REPEATS_MAX times. All calls come from one thread, unless a function says otherwise.
  */
 #ifndef STORAGE_DISK_H

@@ -20,9 +20,9 @@
 #define REGION_BYTES_MAX (1ull << 30)
 
 /* Completions run when this thread asks for them, and cause no interrupt between CPUs. This
- * shortens the time from submit to completion from 59 to 45 us (docs/STORAGE.md). With TASKRUN_FLAG
- * the ring's memory shows whether there are any. The ring starts disabled; the thread that enables
- * it, with its first submit, becomes its only issuer. */
+ * shortens the time from submit to completion from 59 to 45 us (docs/internals/storage.md). With
+ * TASKRUN_FLAG the ring's memory shows whether there are any. The ring starts disabled; the thread
+ * that enables it, with its first submit, becomes its only issuer. */
 #define RING_FLAGS                                                                                 \
     (IORING_SETUP_R_DISABLED | IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN |           \
      IORING_SETUP_TASKRUN_FLAG | IORING_SETUP_SUBMIT_ALL)

@@ -5,7 +5,7 @@
  * any node may supply it. The lowest entry that counts above the prefix names its predecessor; the
  * truncation position and the watermark page name the last entry below them. From there the repair
  * goes down: each restored entry names the one below, until the prefix or an intact entry is
- * reached. Then it continues with the next hole (docs/STORAGE.md, section 4).
+ * reached. Then it continues with the next hole (docs/internals/storage.md, section 4).
  *
  * Invariant: only pages that are not intact are written, and epoch and truncation stay. So a crash
  * during the repair removes no evidence, and the log accepts no new entries.

@@ -1,4 +1,4 @@
-/* recover.c: recovery of a log on disk. docs/STORAGE.md, section 3, has the rules.
+/* recover.c: recovery of a log on disk. docs/internals/storage.md, section 3, has the rules.
  *
  * It reads the superblock, the watermark pages and the snapshot at the log's start, and then the
  * entries in order. From these it determines two positions:

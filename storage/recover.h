@@ -2,9 +2,9 @@
  *
  * Recovery determines two positions: T, the end of the longest prefix of whole, chained entries,
  * and D, the highest position below which everything was once durable. From these and from the
- * pages above T it concludes whether the log is clean, torn, suspect or damaged. docs/STORAGE.md,
- * section 3, has the rules and their reasons. The first bad page is not taken for the end of the
- * log, because that rule loses acknowledged entries.
+ * pages above T it concludes whether the log is clean, torn, suspect or damaged.
+ * docs/internals/storage.md, section 3, has the rules and their reasons. The first bad page is not
+ * taken for the end of the log, because that rule loses acknowledged entries.
  */
 #ifndef STORAGE_RECOVER_H
 #define STORAGE_RECOVER_H

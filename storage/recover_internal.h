@@ -1,5 +1,5 @@
 /* recover_internal.h: the state of one recovery, for recover.c, recover_tail.c and
- * recover_verdict.c alone. docs/STORAGE.md, section 3, defines T, D and R.
+ * recover_verdict.c alone. docs/internals/storage.md, section 3, defines T, D and R.
  */
 #ifndef STORAGE_RECOVER_INTERNAL_H
 #define STORAGE_RECOVER_INTERNAL_H

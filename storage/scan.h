@@ -68,7 +68,7 @@ MUST_USE enum scan_result scan_next(struct scan *scan, const uint8_t **entry);
 const uint8_t *scan_pages(struct scan *scan, uint64_t position, uint32_t bytes);
 
 /* The state of a page of the ring, judged without knowing which entry should be there
- * (docs/STORAGE.md, section 3). */
+ * (docs/internals/storage.md, section 3). */
 struct scan_page {
     enum page_state state; /* VALID: written for this position, in any term and epoch. */
     /* An entry begins here, and its headers can be read. The page may be bad all the same. */

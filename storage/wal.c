@@ -159,7 +159,7 @@ static int start_snapshot_repair(struct wal *wal, const struct recovery *found, 
     return snapshot_repair(&log, &found->start, &copies, fault);
 }
 
-/* Do all writes of an opening, in the order that docs/STORAGE.md, section 2, explains. */
+/* Do all writes of an opening, in the order that docs/internals/storage.md, section 2, explains. */
 static int opening_write(struct wal *wal,
                          enum wal_accept accept,
                          const struct recovery *found,

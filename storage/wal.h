@@ -5,7 +5,7 @@
  * and wal_start_durable() return what is durable. Only wal_open() blocks.
  *
  * It must not know Raft: terms and votes are numbers that it stores. It keeps these rules
- * (docs/STORAGE.md, section 2; design D4 to D6):
+ * (docs/internals/storage.md, section 2; design D4 to D6):
  *   - Log writes in flight are disjoint, at most WRITES_MAX, and within WRITE_WINDOW_BYTES.
  *   - The durable watermark is the end of the contiguous prefix of completed writes.
  *   - The two copies of a superblock slot or of a snapshot are written one after the other. An

@@ -17,7 +17,7 @@
 #include <stdint.h>
 
 enum walk_status {
-    /* Entries whose headers can be read. docs/REPAIR.md has the same list for users. */
+    /* Entries whose headers can be read. docs/operating/repair.md has the same list for users. */
     WALK_OK,       /* Whole, and follows the entry before it. */
     WALK_APART,    /* Whole; the entries before it are missing, so whether it follows is unknown. */
     WALK_BROKEN,   /* Whole, but it names another predecessor than the log has. */

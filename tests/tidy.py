@@ -90,10 +90,11 @@ MACROS_ALLOWED = ['SIM_TRACE']
 # What `thole net stat` shows, and where its reader looks it up.
 COUNTERS_TOLD = ['net/nic.h', 'net/capture.h', 'engine/wire/wire.h',
                  'engine/wire/replica_counters.h']
-COUNTERS_MANUAL = 'docs/COUNTERS.md'
+MANUAL_INDEX = 'docs/README.md'
+COUNTERS_MANUAL = 'docs/reference/counters.md'
 COUNTERS_LIST = re.compile(r'#define (\w+_COUNTERS)\(X\)((?:[^\n]*\\\n)*[^\n]*)')
 
-# Words that this project once used in a sense of its own. docs/ARCHITECTURE.md has the terms.
+# Words that this project once used in a sense of its own. docs/concepts/glossary.md has the terms.
 RETIRED = re.compile(
     r'\b([Mm]ender|[Aa]sker|[Ww]hoever|[Nn]obody|[Ss]omebody|[Ee]verybody|[Oo]ffice|[Ss]tranger|'
     r'[Mm]ending|[Ww]eather|[Pp]latter|[Aa]ccused|[Oo]wed|[Ii]ntake)\b')
@@ -493,6 +494,28 @@ def check_paths(tree):
                     tree.find('paths', path, number, f'{match.group(1)} is not there')
 
 
+def anchors_of(text):
+    """As GitHub makes them of the headings."""
+    headings = re.findall(r'^#+ (.*)$', re.sub(r'(?ms)^```.*?^```', '', text), re.M)
+    return {re.sub(r'[^\w\- ]', '', heading.lower()).replace(' ', '-') for heading in headings}
+
+
+def check_links(tree):
+    """Every link of a page leads to a page and a heading, and the index lists every page."""
+    pages = {path: text for path, text in tree.texts if path.endswith('.md')}
+    unlisted = {path for path in pages if path.startswith('docs/')} - {MANUAL_INDEX}
+    for path, text in pages.items():
+        for match in re.finditer(r'\]\(([\w./-]*\.md)?(?:#([\w-]+))?\)', text):
+            target = os.path.normpath(os.path.join(os.path.dirname(path), match[1])) \
+                if match[1] else path
+            if target not in pages or (match[2] and match[2] not in anchors_of(pages[target])):
+                tree.find('links', path, line_of(text, match.start()),
+                          f'{match[0][2:-1]} is not there')
+            unlisted -= {target} if path == MANUAL_INDEX else set()
+    for path in sorted(unlisted) if MANUAL_INDEX in pages else []:
+        tree.find('links', MANUAL_INDEX, 1, f'{path} is not listed')
+
+
 def check_counters(tree):
     """Every counter that a node tells of must have its meaning in the manual."""
     manual = ''.join(text for path, text in tree.texts if path == COUNTERS_MANUAL)
@@ -510,7 +533,7 @@ CHECKS = [check_top_level, check_layers, check_include_gates,
           check_pure_includes, check_pure_calls, check_pure_state, check_allocation,
           check_function_length, check_nesting, check_file_length, check_columns,
           check_white_space, check_macros, check_conditionals, check_contract, check_typedefs,
-          check_words, check_retired_words, check_paths, check_counters]
+          check_words, check_retired_words, check_paths, check_links, check_counters]
 
 
 def run(root):
@@ -547,7 +570,7 @@ GOOD_TREE = {
                '#define N_LIST(X) X(a)\n#define N_NAME(name) N_##name,\n#endif\n',
     'net/nic.h': '/* nic.h: a port. */\n#ifndef NET_NIC_H\n#define NET_NIC_H\n'
                  '#define NIC_COUNTERS(X) \\\n    X(frames) \\\n    X(drops)\n#endif\n',
-    'docs/COUNTERS.md': '| `frames`, `drops` | counted |\n',
+    'docs/reference/counters.md': '| `frames`, `drops` | counted |\n',
     'storage/s.c': '/* s.c: see storage/s.c. */\n#include "engine/base/a.h"\n',
     'bench/cmd.h': '/* cmd.h: commands. */\n#ifndef BENCH_CMD_H\n#define BENCH_CMD_H\n#endif\n',
     'tests/a.c': '/* a.c: a test. */\n#include <cmocka.h>\n',
@@ -599,6 +622,7 @@ FAULTS = [
     ('retired-words', 'storage/s.c', '/* ' + 'Who' + 'ever asks gets it. */\n'),
     ('counters', 'net/nic.h', '#define MORE_COUNTERS(X) X(frames) \\\n    X(losses)\n'),
     ('paths', 'README.md', 'Also read `engine/gone.c`.\n'),
+    ('links', 'README.md', 'See [this](#gone).\n'),
     ('paths', 'storage/s.c', '/* As engine/gone.h says. */\n'),
 ]
 

@@ -1,4 +1,5 @@
-/* libraft_driver.c: the program thole-libraft: libraft behind the line protocol (docs/TARGETS.md).
+/* libraft_driver.c: the program thole-libraft: libraft behind the line protocol
+ * (docs/benchmarking/targets.md).
  *
  * libraft is a library, so it needs a server around it. This process is the leader, and forks the
  * followers, which end with it. The records of one read become one entry, as in thole.

@@ -81,7 +81,8 @@ struct page_mark {
 };
 _Static_assert(sizeof(struct page_mark) == PAGE_MARK_BYTES, "16 bytes on disk and wire");
 
-/* Only appended records have an offset. The others change client sessions (docs/WIRE.md). */
+/* Only appended records have an offset. The others change client sessions (docs/reference/wire.md).
+ */
 enum record_kind {
     RECORD_APPEND,
     RECORD_REGISTER, /* Opens a session. */
@@ -115,7 +116,7 @@ uint32_t entry_pages(uint32_t body_bytes);
 uint32_t entry_body_bytes_max(uint32_t pages);
 
 /* The offset in the entry at which the body ends and the zeros begin. Frames carry the bytes from
- * NODE_HEADER_BYTES up to there, and the last page's mark (docs/WIRE.md). */
+ * NODE_HEADER_BYTES up to there, and the last page's mark (docs/reference/wire.md). */
 uint32_t entry_used_bytes(uint32_t body_bytes);
 
 /* Copy `count` bytes into or out of the body. `body_offset` does not count the page marks. */

@@ -157,7 +157,7 @@
 #define WRITE_BYTES_MAX       (1024u * 1024u)
 
 /* Bytes of log writes in flight. A power cut can leave torn writes only within this window above
- * the end of the log (docs/STORAGE.md). */
+ * the end of the log (docs/internals/storage.md). */
 #define WRITE_WINDOW_BYTES (4u * 1024u * 1024u)
 
 #define WATERMARK_IDLE_NS 1000000u /* Idle time before a watermark page is written. */
@@ -316,7 +316,7 @@
 #define ENTRY_SESSION_RECORDS_MAX 1024u
 #define UNCOMMITTED_CLIENT_MAX    16u
 
-/* ---- What one datagram can cause (docs/PROTOCOL.md, section 11) ---- */
+/* ---- What one datagram can cause (docs/internals/protocol.md, section 11) ---- */
 
 /* REPLYs to one REQUEST: one for each run that the session remembers, and one for each end. */
 #define REQUEST_ANSWERS_MAX (SESSION_RUNS_MAX + 2u)

@@ -65,7 +65,8 @@ static const struct argp dump_argp = {
     .args_doc = "DATA",
     .doc = "Print the entries of a stopped node's log, each with its status and its records. The "
            "command continues after damage: it reports pages in which it recognises no entry, and "
-           "skips to the next page that begins one. docs/REPAIR.md explains each status. The last "
+           "skips to the next page that begins one. docs/operating/repair.md explains each status. "
+           "The last "
            "entries may be uncommitted. The last line sums up the whole log, not only the range. "
            "With --json each line is an object whose `type` is entry, pages or summary. An entry's "
            "`records` have offset, session, sequence, and data, or data_base64 if the bytes are "

@@ -64,7 +64,8 @@ static const struct argp stat_argp = {
     .args_doc = "[-c FILE]",
     .doc = "Show what running nodes have counted since they started: frames and packets of their "
            "ports, and every frame, packet and request that was dropped, by its reason. "
-           "docs/COUNTERS.md explains the names. Exits with 0 when every queried node answers, "
+           "docs/reference/counters.md explains the names. Exits with 0 when every queried node "
+           "answers, "
            "with 4 when none does, and otherwise with 1."
            "\vExample:\n  thole net stat -c cluster.ini",
 };

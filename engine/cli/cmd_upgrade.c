@@ -77,7 +77,7 @@ static const struct argp upgrade_argp = {
            "cannot open the logs of a cluster at the new level, nor join it. Before that every "
            "node can return to the previous version. On a terminal the command asks for a "
            "confirmation; elsewhere it needs --yes. If the cluster is at that level already, "
-           "nothing changes. docs/UPGRADING.md describes an upgrade."
+           "nothing changes. docs/operating/upgrading.md describes an upgrade."
            "\vExit codes: 0 the level is in force; 1 a member does not know the level, the log is "
            "full, the voters differ in `retention`, the member cannot be removed, or the upgrade "
            "was not confirmed; 2 neither a "

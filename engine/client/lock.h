@@ -1,4 +1,4 @@
-/* lock.h: a lock with a lease, built from the epochs of two named sessions (docs/LOCK.md).
+/* lock.h: a lock with a lease, built from the epochs of two named sessions (docs/coding/locks.md).
  *
  *     lock:NAME    even epoch: free; odd: held. The holder appends in that epoch.
  *     lease:NAME   the holder increments this epoch to renew its lease.

@@ -1,10 +1,11 @@
 /* writer.h: appends records through a session: each record at most once, and in order.
  *
- * The writer opens a session (docs/PROTOCOL.md, section 8), numbers the records, and packs them
- * into requests that fill their frames. Up to SESSION_REQUESTS_MAX requests are in flight. The
- * writer repeats a request to the current leader until it is answered or the time limit of a record
- * has passed. A repeated request has the same records and numbers. So a record is in the log once
- * or not at all, and never before an earlier one, even if frames are lost, repeated or late.
+ * The writer opens a session (docs/internals/protocol.md, section 8), numbers the records, and
+ * packs them into requests that fill their frames. Up to SESSION_REQUESTS_MAX requests are in
+ * flight. The writer repeats a request to the current leader until it is answered or the time limit
+ * of a record has passed. A repeated request has the same records and numbers. So a record is in
+ * the log once or not at all, and never before an earlier one, even if frames are lost, repeated or
+ * late.
  *
  * Every accepted record has exactly one outcome. Outcomes are reported in the order in which the
  * records were accepted. The writer never gives a number that it has sent to another record in the

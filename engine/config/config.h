@@ -12,8 +12,8 @@
  *                 scrub_every = 1h          from the start of one pass to the start of the next
  *
  * Only `id` and the nodes' addresses are required, and `data` for a node with a durable log. An
- * unknown, repeated or malformed key or section is refused with its line. docs/CONFIGURATION.md
- * describes every key and the accepted values.
+ * unknown, repeated or malformed key or section is refused with its line.
+ * docs/reference/configuration.md describes every key and the accepted values.
  *
  * This folder must not know flags of commands.
  */
@@ -36,7 +36,7 @@
 
 enum config_durability { CONFIG_DSYNC, CONFIG_MEMORY };
 
-/* In the order of the table in docs/CONFIGURATION.md. */
+/* In the order of the table in docs/reference/configuration.md. */
 enum config_key {
     CONFIG_KEY_ID,
     CONFIG_KEY_ADDRESS,

@@ -1,4 +1,5 @@
-/* idle.h: what a poll loop does after an empty poll: poll again, yield or sleep (docs/IDLE.md).
+/* idle.h: what a poll loop does after an empty poll: poll again, yield or sleep
+ * (docs/operating/cpu.md).
  *
  * A loop that spins is fastest on a CPU of its own. On a shared CPU it delays the kernel thread
  * that completes durable writes by a scheduler tick: 4 ms instead of 80 us. So the user chooses the

@@ -24,8 +24,8 @@
  * and in order, and acknowledges them in APPEND_REPLY.
  *
  * "Section 3.10" is a section of Ongaro's thesis, "Consensus: Bridging Theory and Practice" (2014).
- * docs/RULES.md has the rules that the core keeps, and docs/PROTOCOL.md the differences from the
- * thesis.
+ * docs/internals/rules.md has the rules that the core keeps, and docs/internals/protocol.md the
+ * differences from the thesis.
  */
 #ifndef ENGINE_RAFT_RAFT_H
 #define ENGINE_RAFT_RAFT_H

@@ -1,4 +1,5 @@
-/* entry_requester.h: gets one entry from any peer that has it (docs/PROTOCOL.md, section 10).
+/* entry_requester.h: gets one entry from any peer that has it (docs/internals/protocol.md, section
+ * 10).
  *
  * The caller names the entry by (term, index) and the position where it ends. The requester asks
  * one peer after another, reassembles the fragments, and returns the complete, checked entry. Any

@@ -104,7 +104,7 @@ void repair_refused(struct repair *repair,
                      reply->id.index == log_repair->want.id.index;
     /* A log that ends at the vote threshold or above has every entry that was committed with this
      * node's acknowledgement. If it lacks the wanted entry, this node may drop that entry, too
-     * (docs/STORAGE.md, "Repair"). */
+     * (docs/internals/storage.md, "Repair"). */
     bool has_all = is_wanted && entry_id_compare(last, log_repair->found.vote_threshold) >= 0;
     if (has_all && reply->what == WIRE_REPAIR_TRIMMED) {
         repair->trimmed_by |= 1ull << frame->header.from;

@@ -1,5 +1,5 @@
 /* scrub.h: while a node runs, checks its log on disk in the background and repairs damaged entries
- * (docs/STORAGE.md, "Scrubbing").
+ * (docs/internals/storage.md, "Scrubbing").
  *
  * A pass reads all entries that are both durable and committed, from the start of the log, at a
  * limited rate, and makes the checks of recovery. The bytes of a damaged entry come from memory,

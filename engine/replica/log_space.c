@@ -3,8 +3,8 @@
  *
  * A voter reports in every ACK where its log is full. A voter that is down, far behind or stuck
  * must not stop the others, so its log does not count, nor that of a learner. Without a retention
- * only an operator makes room; then the log of a stuck voter does count. docs/PROTOCOL.md, "Log
- * space", has the rules.
+ * only an operator makes room; then the log of a stuck voter does count.
+ * docs/internals/protocol.md, "Log space", has the rules.
  */
 #include "engine/replica/internal.h"
 

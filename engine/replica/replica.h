@@ -108,7 +108,8 @@ struct replica *replica_create(struct mem *mem,
 /* Recover the log and become a follower. If the log is damaged and there are peers, begin to repair
  * it instead: see replica_repair_progress(). Blocks on the disk.
  *
- * Returns 0, or a negative errno with `fault` set. docs/STORAGE.md says which damage is refused. */
+ * Returns 0, or a negative errno with `fault` set. docs/internals/storage.md says which damage is
+ * refused. */
 MUST_USE int replica_open(struct replica *replica, uint64_t now_ns, struct fault *fault);
 
 /* Run one iteration. Returns how much it did: frames, completions and entries; 0: nothing. The

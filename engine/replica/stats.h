@@ -2,7 +2,7 @@
  * replica and capture.
  *
  * An item of a counter is named after it, with the prefix `port.`, `frames.`, `replica.` or
- * `capture.`; docs/COUNTERS.md explains each. Pure: counters come in, bytes go out.
+ * `capture.`; docs/reference/counters.md explains each. Pure: counters come in, bytes go out.
  */
 #ifndef ENGINE_REPLICA_STATS_H
 #define ENGINE_REPLICA_STATS_H

@@ -1,5 +1,6 @@
 /* stream.h: the transport of log entries from the leader to one follower. A stream handles loss, so
- * that the Raft core receives whole entries in order (design D7, docs/PROTOCOL.md, section 6).
+ * that the Raft core receives whole entries in order (design D7, docs/internals/protocol.md,
+ * section 6).
  *
  * The leader's half fragments entries to the frame size, keeps within a window of entries and the
  * follower's credit, and retransmits what the follower reports as missing, from memory or disk. The

@@ -8,9 +8,9 @@
  * they do not need the leader's own disk.
  *
  * Every complete request is answered: with the offsets of its records, or with the reason why they
- * were not appended (docs/PROTOCOL.md, section 8, also for fragments). The leader decides on
- * arrival, against the end of the log, whether the records of a session are new, repeated or out of
- * order, and whether a condition is met. The reply waits until everything that the decision is
+ * were not appended (docs/internals/protocol.md, section 8, also for fragments). The leader decides
+ * on arrival, against the end of the log, whether the records of a session are new, repeated or out
+ * of order, and whether a condition is met. The reply waits until everything that the decision is
  * based on has committed (design D9). A leader that loses leadership drops the pending replies: a
  * client with a session repeats its request, others count it as unknown.
  *

@@ -1,8 +1,8 @@
 /* reader.h: answers reads of committed records, from memory or disk, on any replica.
  *
  * A READ gets one frame (rule N10). A READ_RANGE opens a stream of frames, as many as the client
- * gives credit for, once the client has proved its address (docs/PROTOCOL.md, "Reads"). The records
- * are committed, but the node may not know the newest ones.
+ * gives credit for, once the client has proved its address (docs/internals/protocol.md, "Reads").
+ * The records are committed, but the node may not know the newest ones.
  *
  * Commits come first: streams send only in reader_serve(), in turns, and at most
  * READ_FRAMES_PER_POLL frames in one call.

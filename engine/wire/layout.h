@@ -1,8 +1,8 @@
 /* layout.h: the layout of headers and fixed parts. Only the codec in this folder includes it.
  *
- * The structs are the layout (docs/WIRE.md). Every integer is aligned to its size, so the compiler
- * adds no padding. The codec copies the head of a frame before it reads it, because devices do not
- * align frames.
+ * The structs are the layout (docs/reference/wire.md). Every integer is aligned to its size, so the
+ * compiler adds no padding. The codec copies the head of a frame before it reads it, because
+ * devices do not align frames.
  */
 #ifndef ENGINE_WIRE_LAYOUT_H
 #define ENGINE_WIRE_LAYOUT_H

@@ -1,4 +1,4 @@
-/* reassembly.h: splits an entry into fragments and reassembles it (docs/WIRE.md, ENTRY).
+/* reassembly.h: splits an entry into fragments and reassembles it (docs/reference/wire.md, ENTRY).
  *
  * A sender describes the entry, and then makes one fragment after another. A receiver copies
  * fragments, in any order, to their place in the entry. When all have arrived, it checks every

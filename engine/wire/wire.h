@@ -2,8 +2,8 @@
  *
  * wire_decode() makes every check, once. All other code only asserts what it guarantees. It drops
  * bad frames without a reply, and counts them by reason. Integers are little endian, and
- * docs/WIRE.md has the layout of every frame. Each header reserves room for an authentication tag
- * (design D17), which must be zero.
+ * docs/reference/wire.md has the layout of every frame. Each header reserves room for an
+ * authentication tag (design D17), which must be zero.
  *
  *     frame = header (WIRE_HEADER_BYTES) | fixed part of its kind | payload
  *
@@ -185,7 +185,8 @@ static inline uint32_t wire_snapshot_piece_bytes(const struct wire_snapshot *sna
  * entry (struct record_header, bytes, padding), which the leader copies unchanged. The sequence
  * numbers are consecutive from first_sequence, and those of a session begin at 1. header.token
  * identifies the request for reassembly. With `pipelined`, header.term may be an admission number:
- * then only the leader that has this number accepts new records (docs/PROTOCOL.md, section 8). */
+ * then only the leader that has this number accepts new records (docs/internals/protocol.md,
+ * section 8). */
 struct wire_request {
     uint64_t session; /* 0: none, so that a repeated request is appended again. */
     uint64_t first_sequence;

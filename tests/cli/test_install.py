@@ -232,7 +232,7 @@ class Installed(Installation):
         for page in installed("thole*.[15]"):
             with open(page, encoding="utf-8") as file:
                 self.assertRegex(file.read(), rf'\n\.TH .* "thole {re.escape(VERSION)}" ', page)
-        with open(os.path.join(support.REPOSITORY, "docs", "CHANGELOG.md"),
+        with open(os.path.join(support.REPOSITORY, "docs", "reference", "changelog.md"),
                   encoding="utf-8") as file:
             self.assertEqual(re.search(r"^## (\d\S*)$", file.read(), re.M)[1], VERSION)
 

@@ -1,4 +1,4 @@
-"""Every command in the README and in docs/CLUSTER.md runs as it stands.
+"""Every command in the README and in docs/start.md runs as it stands.
 
 The blocks marked `sh` are run in order in one scratch folder, with the program under test in the
 place of `build/thole`; the block marked `ini` stands there as cluster.ini, as the manual says, with
@@ -17,7 +17,7 @@ import unittest
 import support
 from support import Case, REPOSITORY
 
-PAGES = ["README.md", os.path.join("docs", "CLUSTER.md")]
+PAGES = ["README.md", os.path.join("docs", "start.md")]
 ELSEWHERE = re.compile(r"^(sudo|apt|git|cd|meson|ninja|ssh)\b")
 
 

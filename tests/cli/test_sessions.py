@@ -1,7 +1,8 @@
 """`thole sessions` and the warnings of `thole check` about session names, against nodes of this
 file, which answer as it tells them to.
 
-They speak docs/WIRE.md. What real nodes answer is tested in tests/cluster/test_sessions.py.
+They speak docs/reference/wire.md. What real nodes answer is tested in
+tests/cluster/test_sessions.py.
 """
 import socket
 import struct

@@ -1,5 +1,5 @@
-"""The page "A machine died: what do I type?" of docs/OPERATING.md, and the recipe "A larger log" of
-docs/MEMBERS.md, run as they are written.
+"""The page "A machine died: what do I type?" of docs/operating/cluster.md, and the recipe
+"A larger log" of docs/operating/members.md, run as they are written.
 
 Only the addresses are replaced, by ports of loopback. All machines share one folder.
 """
@@ -13,7 +13,7 @@ import changing
 import cluster
 from cluster import thole
 
-PAGE = os.path.join(cluster.REPOSITORY, "docs", "OPERATING.md")
+PAGE = os.path.join(cluster.REPOSITORY, "docs", "operating", "cluster.md")
 RECORDS = [b"record %d" % number for number in range(100)]
 
 
@@ -131,7 +131,7 @@ class MachineDiedLong(Page):
 class LargerLog(changing.Light):
     def enlarge(self, made, node):
         """Run the recipe for a node, in the shell that has started it. Returns the exit code."""
-        with open(os.path.join(cluster.REPOSITORY, "docs", "MEMBERS.md"), encoding="utf-8") as file:
+        with open(os.path.join(os.path.dirname(PAGE), "members.md"), encoding="utf-8") as file:
             recipe = file.read().split("## A larger log")[1].split("```")[1].removeprefix("sh")
         recipe = recipe.replace("1 1=10.0.0.1:7001", f"{node.number} {node.argument} --wait 1s")
         self.assertEqual(node.stop(), 0)

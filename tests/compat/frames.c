@@ -22,7 +22,7 @@ struct packet_head {
     uint32_t whole_bytes;
 };
 
-/* Copy a field of the frame header. docs/WIRE.md, section 1, has the offsets. */
+/* Copy a field of the frame header. docs/reference/wire.md, section 1, has the offsets. */
 static void copy_field(const uint8_t *frame, uint32_t at, void *field, uint32_t bytes)
 {
     memcpy(field, frame + at, bytes);

@@ -62,7 +62,8 @@ def command(made, *arguments):
 
 
 def request_level(made, level):
-    """Send the leader an UPGRADE (docs/WIRE.md). `thole upgrade` asks only for the newest level."""
+    """Send the leader an UPGRADE (docs/reference/wire.md). `thole upgrade` asks only for the newest
+    level."""
     frame = bytearray(struct.pack("<4sHBxBBHIIIQQQQQQ16xI4x", b"THOF", 1, UPGRADE, 0, 0, 0, 96, 0,
                                   0, int(made.id, 16), 1, 1, 0, 0, 1, level))
     struct.pack_into("<I", frame, 16, crc32c(frame))

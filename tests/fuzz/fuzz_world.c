@@ -14,7 +14,7 @@
 #define PEER_DISK_BYTES   (16ull << 20)
 #define FRAME_MAX         1472u
 #define STEPS_MAX         20000u
-#define KIND_AT           6u  /* Of `kind` in the frame header: docs/WIRE.md. */
+#define KIND_AT           6u  /* Of `kind` in the frame header: docs/reference/wire.md. */
 #define TO_INCARNATION_AT 48u /* Of `to_incarnation` in the frame header. */
 #define PORT              7000u
 #define RETENTION_BYTES   (3ull * SEGMENT_BYTES_MIN)

@@ -19,7 +19,7 @@ part it runs `default`, which must pass before a change is done."""
 RESULTS = """\
 Each result is printed when it is known. Failures follow once more, then the five slowest tests, and
 last `N passed, N failed, N skipped`. The exit code is 1 if anything failed, 2 for a wrong argument,
-and 3 if packages cannot be installed. docs/TESTING.md has the details."""
+and 3 if packages cannot be installed. docs/internals/testing.md has the details."""
 
 
 def parts_table():

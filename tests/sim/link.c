@@ -14,7 +14,7 @@
 #include <string.h>
 
 #define ADDRESS_BASE 0x0a000001u
-#define KIND_OFFSET  6u /* Of `kind` in the frame header: docs/WIRE.md. */
+#define KIND_OFFSET  6u /* Of `kind` in the frame header: docs/reference/wire.md. */
 
 struct nic_address link_address(uint32_t endpoint)
 {

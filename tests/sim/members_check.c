@@ -1,5 +1,5 @@
-/* members_check.c: the invariants of configurations (docs/RULES.md, section I) and of the positions
- * of readers.
+/* members_check.c: the invariants of configurations (docs/internals/rules.md, section I) and of the
+ * positions of readers.
  *
  * Every configuration is noted when its leader creates it. From these notes and the terms of a
  * node's entries follows which one that node must use.

@@ -4,8 +4,8 @@
  * a while, often at first without contact to the members. Pages of committed entries become
  * corrupt, and the operator may then try --discard-damaged.
  *
- * The operator avoids only what docs/GUARANTEES.md lists as beyond any program: it never returns a
- * quorum to old disks, and runs no test bed with the copy of an only voter.
+ * The operator avoids only what docs/concepts/guarantees.md lists as beyond any program: it never
+ * returns a quorum to old disks, and runs no test bed with the copy of an only voter.
  */
 #include "tests/sim/sim.h"
 

@@ -6,7 +6,8 @@
 
 #include <string.h>
 
-#define TO_INCARNATION_OFFSET 48u /* Of `to_incarnation` in the frame header: docs/WIRE.md. */
+#define TO_INCARNATION_OFFSET                                                                      \
+    48u /* Of `to_incarnation` in the frame header: docs/reference/wire.md. */
 
 /* ---- Frames. ---- */
 

@@ -136,7 +136,8 @@ captured_create(struct sim *sim, const struct sim_captured *captured, uint64_t k
         faults->stranger_question += may_repeat(captured);
         return may_repeat(captured) ? captured->bytes : 0;
     }
-    /* A host that can forge a list of members can also change the members: docs/PROTOCOL.md. */
+    /* A host that can forge a list of members can also change the members:
+     * docs/internals/protocol.md. */
     kind = captured->data[KIND_OFFSET] == WIRE_MEMBERS_REPLY ? 1 : kind;
     faults->stranger_replay += kind == 1;
     faults->stranger_forgery += kind != 1;

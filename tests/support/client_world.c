@@ -154,7 +154,7 @@ static void carry_to_clients(struct client_world *c, struct nic *port)
     struct nic_frame received;
     while (nic_rx_burst(port, &received, 1) == 1) {
         uint64_t id;
-        memcpy(&id, received.data + 48, sizeof id); /* to_incarnation: docs/WIRE.md. */
+        memcpy(&id, received.data + 48, sizeof id); /* to_incarnation: docs/reference/wire.md. */
         bool arrives = id - FIRST_ID < c->client_count && !is_lost(c);
         struct link_frame *frame = arrives ? queue_push(&c->clients[id - FIRST_ID].in) : NULL;
         if (frame != NULL) {

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* The example of docs/CLUSTER.md. */
+/* The example of docs/start.md. */
 #define EXAMPLE                                                                                    \
     "[cluster]\n"                                                                                  \
     "id = 9f3c0a4e5b6d7788\n"                                                                      \

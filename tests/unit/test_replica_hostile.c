@@ -1,5 +1,6 @@
 /* test_replica_hostile.c: how many frames a node sends because of one frame that it receives, valid
- * or not (docs/PROTOCOL.md). The time stands still while the tests count, so timers send nothing.
+ * or not (docs/internals/protocol.md). The time stands still while the tests count, so timers send
+ * nothing.
  */
 #include "engine/log/replicated_state.h"
 #include "engine/wire/reassembly.h"

@@ -90,7 +90,7 @@ class Machine:
                 f"write-cache={cache}")
 
     def card_commands(self):
-        """How the guest gives the card to the port. docs/VMS.md has the same commands."""
+        """How the guest gives the card to the port, as in docs/operating/virtual-machines.md."""
         if self.net not in PCI_DRIVERS:
             return [f"ip link set node mtu {self.mtu} up"]
         driver = PCI_DRIVERS[self.net]

@@ -20,7 +20,7 @@ endforeach
 installed_targets += custom_target(
   'manual',
   command: [find_program('manual.py'), thole, meson.project_version(), '@INPUT@', '@OUTPUT@'],
-  input: '../../../docs/CONFIGURATION.md', output: ['man1', 'man5'],
+  input: '../../../docs/reference/configuration.md', output: ['man1', 'man5'],
   install: true, install_dir: get_option('mandir'), install_tag: 'man',
 )
 
