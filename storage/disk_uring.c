@@ -20,7 +20,7 @@
 #define REGION_BYTES_MAX (1ull << 30)
 
 /* Completions run when this thread asks for them, and cause no interrupt between CPUs. This
- * shortens the time from submit to completion from 59 to 45 us (docs/internals/storage.md). With
+ * shortens the time from submit to completion from 59 to 45 us. With
  * TASKRUN_FLAG the ring's memory shows whether there are any. The ring starts disabled; the thread
  * that enables it, with its first submit, becomes its only issuer. */
 #define RING_FLAGS                                                                                 \

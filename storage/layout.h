@@ -9,8 +9,7 @@
  *
  * All integers are little endian. Each of these pages begins with a magic and a version, and ends
  * with the CRC-32C of the bytes before it. Every later version keeps this frame, so that an older
- * program can name the version that it cannot read. docs/internals/storage.md, section 1, has the
- * tables.
+ * program can name the version that it cannot read. docs/reference/disk-format.md has the tables.
  */
 #ifndef STORAGE_LAYOUT_H
 #define STORAGE_LAYOUT_H

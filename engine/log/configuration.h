@@ -1,5 +1,5 @@
 /* configuration.h: the replicated configuration of a cluster, and its bytes in entries and
- * snapshots (docs/internals/storage.md, section 1).
+ * snapshots (docs/reference/disk-format.md).
  *
  * The core knows only ids, roles and store ids. This adds what it must not know: the addresses and
  * the retention.

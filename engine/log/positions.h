@@ -1,5 +1,5 @@
 /* positions.h: the positions that readers have stored under their names, and their bytes in entries
- * and snapshots (docs/internals/storage.md, section 1).
+ * and snapshots (docs/reference/disk-format.md).
  *
  * The table is small, so every entry that changes it has all of it.
  */

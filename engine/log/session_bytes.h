@@ -1,6 +1,6 @@
 /* session_bytes.h: encodes sessions, for records of the log and for snapshots.
  *
- * docs/internals/storage.md, section 1, has the layout of a session, and docs/reference/wire.md,
+ * docs/reference/disk-format.md has the layout of a session, and docs/reference/wire.md,
  * section 4, that of the records that change one. Must not know the table of sessions.
  */
 #ifndef ENGINE_LOG_SESSION_BYTES_H

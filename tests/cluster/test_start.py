@@ -11,7 +11,7 @@ import cluster
 from cluster import Case, Light, thole
 from sick import stopped_in
 
-SUPERBLOCK_SLOT_COPIES = [0, 128 << 10]  # Both copies of slot 0 (docs/internals/storage.md).
+SUPERBLOCK_SLOT_COPIES = [0, 128 << 10]  # Both copies of slot 0 (docs/reference/disk-format.md).
 
 
 class Refused(Light):

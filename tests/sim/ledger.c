@@ -186,7 +186,7 @@ static uint8_t *put(uint8_t *to, const void *from, uint32_t bytes)
     return to + bytes;
 }
 
-/* A session as every replica stores it (docs/internals/storage.md, section 1). */
+/* A session as every replica stores it (docs/reference/disk-format.md). */
 static uint32_t stream_encode(const struct sim *sim,
                               const struct sim_stream *stream,
                               uint8_t bytes[SESSION_BYTES_MAX])
