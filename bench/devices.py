@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""devices.py: what each device costs, measured in one run: the table of docs/operating/network.md.
+"""devices.py: what each device costs, measured in one run.
 
 Usage: bench/devices.py [--thole PATH] [--repeats 3] [--duration 2s] [--dir DIR] [--json]
 

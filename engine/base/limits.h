@@ -1,6 +1,6 @@
-/* limits.h: every compile-time limit of the system, and how the limits depend on each other.
+/* limits.h: the compile-time limits that modules share, and how they depend on each other.
  *
- * Every queue, table, loop and retry is limited by a number in this file. Values that are chosen at
+ * A limit that only one module needs stands in that module. Values that are chosen at
  * start (log size, memory, rates) have their range here. A static assertion ties each limit to
  * those that it depends on, so a bad change fails the build and not a running cluster.
  *
