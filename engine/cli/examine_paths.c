@@ -51,24 +51,37 @@ static bool may_answer(const struct query_answer *answer)
            (answer->level_known == 0 || answer->level_known > LEVEL_MEMBERS);
 }
 
+/* Returns false if the node has stopped answering PATH. */
+static bool
+test_paths(struct query *query, uint8_t node, raft_set reachable, struct query_answer *answer)
+{
+    struct wire_path_reply reply;
+    if (!ask_small(query, node, true, &reply)) {
+        return false;
+    }
+    test_own_path(query, node, reply.frame_bytes, answer);
+    uint64_t end_ns = query_waited_ns(query) + TEST_NS;
+    while (ask_small(query, node, false, &reply)) {
+        if ((reply.testing & reachable) == 0 || query_waited_ns(query) >= end_ns) {
+            answer->lossy_peers = reply.lossy;
+            answer->narrow_peers = reply.narrow;
+            return true;
+        }
+        clock_sleep_ns(PAUSE_NS);
+    }
+    return false;
+}
+
+/* A large reply can silence a node: a packet socket repeats for ever what a veth refuses. */
 void examine_paths(struct query *query, struct query_answer *answers)
 {
     const struct config *config = query->config;
     raft_set reachable = query_select(config, answers, query_is_reachable);
     for (uint32_t i = 0; i < config->node_count; i++) {
         uint8_t node = config->nodes[i].id;
-        struct wire_path_reply reply;
-        if (!may_answer(&answers[i]) || !ask_small(query, node, true, &reply)) {
-            continue;
+        if (may_answer(&answers[i]) && !test_paths(query, node, reachable, &answers[i])) {
+            answers[i].reachable =
+                query_status_again(query, 1ull << node, QUERY_TIMEOUT_NS, answers) != 0;
         }
-        test_own_path(query, node, reply.frame_bytes, &answers[i]);
-        uint64_t end_ns = query_waited_ns(query) + TEST_NS;
-        bool replied = true;
-        while (replied && (reply.testing & reachable) != 0 && query_waited_ns(query) < end_ns) {
-            clock_sleep_ns(PAUSE_NS);
-            replied = ask_small(query, node, false, &reply);
-        }
-        answers[i].lossy_peers = replied ? reply.lossy : 0;
-        answers[i].narrow_peers = replied ? reply.narrow : 0;
     }
 }

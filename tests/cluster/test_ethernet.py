@@ -396,7 +396,7 @@ class Manners(EthernetCase):
             self.ip("n1", "link", "set", "dev", name, "up")
         self.start_refused(made, "af_xdp:wide", "4 queues", "ethtool -L wide rx 1 tx 1")
         self.start_refused(made, "af_xdp:wide,q=4", "no queue 4")
-        self.told(made, "af_xdp:wide", "queues")
+        self.assertEqual(self.errors(made, "af_xdp:wide"), {"queues": "ethtool -L wide rx 1 tx 1"})
         for command in ["ethtool -L far tx 1", "ethtool -L wide rx 1 tx 1"]:
             self.assert_exit(made[1].place.run(*command.split(), text=True, capture_output=True), 0)
         made[1].start("--net", "af_xdp:wide")

@@ -60,7 +60,7 @@ class FrameSizes(EthernetCase):
         return thole("status", "-c", made.path, place=made.place).stdout
 
     def test_check_finds_a_path_without_full_frames_while_idle(self):
-        made = self.wide("af_packet:eth0", [USUAL, USUAL, USUAL])
+        made = self.wide("af_xdp:eth0", [USUAL, USUAL, USUAL])
         for mtu in [1000, 1400]:
             self.bridge_mtu("n2", mtu)
             said = self.checked(made, 1)
@@ -74,6 +74,11 @@ class FrameSizes(EthernetCase):
         self.assertNotIn("the path", self.checked(made, 0))
         self.ip("home", "link", "set", "dev", "eth0", "mtu", str(LARGE))
         self.assertIn("this machine has a larger MTU than nodes 1, 2, 3", self.checked(made, 0))
+
+    def test_check_fails_when_a_refused_reply_silences_a_node(self):
+        made = self.wide("af_packet:eth0", [USUAL, USUAL, USUAL])
+        self.bridge_mtu("n2", 1000)
+        self.assertIn("node 2", self.checked(made, 1).splitlines()[-1])
 
     def test_each_follower_gets_frames_that_its_port_takes(self):
         for spec in SPECS:
