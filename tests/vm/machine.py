@@ -21,7 +21,7 @@ NUMA = ["-object", "memory-backend-ram,id=ram0,size={half}M",
         "-object", "memory-backend-ram,id=ram1,size={half}M",
         "-numa", "node,nodeid=0,cpus=0,memdev=ram0", "-numa", "node,nodeid=1,cpus=1,memdev=ram1",
         "-device", "pxb-pcie,id=far,bus_nr=128,numa_node=1,bus=pcie.0,addr=08.0",
-        "-device", "pcie-root-port,id=port,bus=far,chassis=1"]
+        "-device", "pcie-root-port,id=socket,bus=far,chassis=1"]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -75,7 +75,7 @@ class Machine:
                 "-m", memory_mib, *(IOMMU if self.net == "vfio" else []), *numa]
 
     def card_device(self):
-        device = CARDS[self.card] + (",bus=port" if self.has_numa else ",bus=pcie.0,addr=02.0")
+        device = CARDS[self.card] + (",bus=socket" if self.has_numa else ",bus=pcie.0,addr=02.0")
         if self.card == "virtio" and self.net == "vfio":
             device += ",iommu_platform=on,disable-legacy=on"
         if self.card == "virtio" and self.mtu != USUAL_MTU:
