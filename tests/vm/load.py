@@ -11,6 +11,7 @@ INTERRUPTED_AT = 3000
 RING_PACKETS = 2048  # PORT_DESCRIPTORS
 RING_PASSES = 3
 RECORD_BYTES_MAX = 60000
+AHEAD = 100  # Of the acknowledged records, so that none times out in a slow guest.
 BATCH = 20  # Records between two pauses, so that the power is cut while records are under way.
 
 
@@ -81,7 +82,8 @@ def append(cluster, interrupt):
     process = subprocess.Popen(cluster.client("append", "-c", cluster.config, "--timeout",
                                               "10s"), text=True,
                                stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                               stderr=subprocess.DEVNULL)
+                               stderr=subprocess.PIPE)
+    acknowledged = {}
 
     def write():
         try:
@@ -90,23 +92,26 @@ def append(cluster, interrupt):
                 if number % BATCH == 0:
                     process.stdin.flush()
                     time.sleep(0.01)
+                    while number - len(acknowledged) > AHEAD and process.poll() is None:
+                        time.sleep(0.01)
             process.stdin.close()
         except BrokenPipeError:
             pass  # The client has given up, because too many nodes are down.
 
     writer = threading.Thread(target=write)
     writer.start()
-    acknowledged = {}
     interrupted = False
     for line in process.stdout:
         acknowledged[int(line)] = record(len(acknowledged), mtu)
         if len(acknowledged) == INTERRUPTED_AT:
             interrupt()
             interrupted = True
+    said = process.stderr.read()
     process.wait()
     writer.join()
     if not interrupted:
-        raise RuntimeError(f"only {len(acknowledged)} records were acknowledged\n{cluster.said()}")
+        raise RuntimeError(f"only {len(acknowledged)} records were acknowledged: {said}"
+                           f"{cluster.said()}")
     return acknowledged
 
 
