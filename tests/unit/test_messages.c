@@ -91,6 +91,10 @@ static void last_message_before_an_abort_arrives(void **state)
     pid_t pid;
     int fd = child_start(print_and_abort, &pid);
     read_all(fd);
+    char *of_emulator = strstr(text, "qemu: uncaught target signal"); /* Under qemu-user. */
+    if (of_emulator != NULL) {
+        *of_emulator = '\0';
+    }
     assert_string_equal(text, "the reason\n");
     int status = child_end(pid);
     assert_true(WIFSIGNALED(status));
