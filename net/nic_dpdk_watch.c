@@ -52,6 +52,15 @@ static bool link_is_up(const struct watch_target *target)
            link.link_status == RTE_ETH_LINK_UP;
 }
 
+/* After a bad receive descriptor ena needs a reset, and raises no event. */
+static bool has_receive_errors(const struct port_watch *watch)
+{
+    uint64_t count = 0;
+    return rte_eth_xstats_get_by_id(watch->target.port_id, &watch->error_count_id, &count, 1) ==
+               1 &&
+           count != 0;
+}
+
 /* The first cause counts. */
 static void fail(struct port_watch *watch, enum nic_port_failure failure)
 {
@@ -76,10 +85,9 @@ static void check(struct port_watch *watch)
     } else if (rte_eth_stats_get(target->port_id, &stats) == 0) {
         atomic_store(&watch->rx_no_buffer, stats.imissed + stats.rx_nombuf);
         sample.sent = stats.opackets;
-        /* After a bad receive descriptor ena needs a reset, and raises no event. */
-        if (is_ena(target) && stats.q_errors[0] != 0) {
-            fail(watch, NIC_PORT_RESET);
-        }
+    }
+    if (watch->has_error_count && has_receive_errors(watch)) {
+        fail(watch, NIC_PORT_RESET);
     }
     sample.accepted = atomic_load(&watch->accepted);
     bool is_blocked = sample.is_sending && sample.offered == watch->progress.last.offered;
@@ -154,6 +162,9 @@ int port_watch_start(struct port_watch *watch, const struct watch_target *target
 {
     watch->target = *target;
     watch->timer_lcore = rte_lcore_id();
+    watch->has_error_count =
+        is_ena(target) &&
+        rte_eth_xstats_get_id_by_name(target->port_id, "rx_q0_errors", &watch->error_count_id) == 0;
     int result = sem_init(&watch->stop, 0, 0);
     ASSERT(result == 0);
     for (uint32_t i = 0; i < FATAL_EVENTS && result == 0; i++) {

@@ -37,7 +37,9 @@ struct port_watch {
 
     struct watch_target target;
     struct tx_progress progress;
-    unsigned timer_lcore; /* Where the driver has armed its timers. */
+    bool has_error_count;
+    uint64_t error_count_id; /* Among the port's extended statistics. */
+    unsigned timer_lcore;    /* Where the driver has armed its timers. */
     sem_t stop;
     pthread_t thread;
     bool is_running;
