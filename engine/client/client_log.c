@@ -94,9 +94,11 @@ void client_refresh(struct client *client, uint64_t now_ns)
         return;
     }
     claims->refresh_ns = now_ns + MEMBERS_REFRESH_NS;
-    /* A client that sends no request would never replace a leader that is silent or removed. */
+    /* A client that sends no request would never replace a leader that is silent or removed. One
+     * that reads from a chosen node would never find it at a new address. */
     uint8_t leader = client_leader(client);
-    if (client_ready_ns(client) != 0 || set_has(claims->pending, leader) ||
+    bool may_have_moved = (client->log.elsewhere & ~client->members.retired) != 0;
+    if (may_have_moved || client_ready_ns(client) != 0 || set_has(claims->pending, leader) ||
         client->log.claims[leader].leader == 0 || !client_is_member(client, leader)) {
         client_search(client, now_ns);
     } else {

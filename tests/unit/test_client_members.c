@@ -190,6 +190,29 @@ static void client_follows_a_node_that_is_silent_and_answers_at_the_reported_add
     assert_true(is_at(3, 5));
 }
 
+static void client_looks_for_a_follower_that_has_moved_while_the_leader_answers(void **state)
+{
+    (void)state;
+    reply(3, 3);
+    hosts[3] = 5;
+    list.leader = 1;
+    reply(1, 1);
+    client_set_leader(client, 1);
+    for (uint32_t i = 0; i < 2; i++) {
+        now_ns += MEMBERS_REFRESH_NS;
+        (void)client_poll(client, now_ns);
+        assert_int_not_equal(receive_requests(1), 0);
+        reply(1, 1);
+    }
+    assert_int_equal(receive_requests(5), 1u << 3);
+    reply(3, 5);
+    assert_true(is_at(3, 5));
+    (void)receive_requests(2);
+    now_ns += MEMBERS_REFRESH_NS;
+    (void)client_poll(client, now_ns);
+    assert_int_equal(receive_requests(2), 0); /* The search has ended. */
+}
+
 static void client_keeps_a_forwarded_port_also_while_the_node_is_silent(void **state)
 {
     (void)state;
@@ -316,6 +339,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             client_follows_a_node_that_is_silent_and_answers_at_the_reported_address,
             open_confirmed, close_client),
+        cmocka_unit_test_setup_teardown(
+            client_looks_for_a_follower_that_has_moved_while_the_leader_answers, open_confirmed,
+            close_client),
         cmocka_unit_test_setup_teardown(client_keeps_a_forwarded_port_also_while_the_node_is_silent,
                                         open_confirmed, close_client),
         cmocka_unit_test_setup_teardown(client_does_not_presume_a_removed_node_to_lead,
