@@ -12,12 +12,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #define CLIENTS_MAX 1024u
 #define NS_PER_MS   1000000u
 #define CONNECT_MS  10000
 #define TAIL_BYTES  256u
 #define GRACE_NS    100000000u /* A reader keeps up if it has all records so soon after the load. */
+
+/* The shortest round over all tailing readers. A round looks at each of them, so one round for each
+ * datagram would take the CPU time that the nodes need. */
+#define TAIL_ROUND_NS 1000000u
 
 static const char usage[] =
     "usage: library-load CLUSTER.INI MILLISECONDS write WRITERS BYTES RECORDS\n"
@@ -173,6 +178,14 @@ static uint64_t readers_with(uint64_t records)
     return count;
 }
 
+static void sleep_until(uint64_t end_ns)
+{
+    uint64_t now_ns = clock_now_ns();
+    if (now_ns < end_ns) {
+        (void)nanosleep(&(struct timespec){.tv_nsec = (long)(end_ns - now_ns)}, NULL);
+    }
+}
+
 /* Every reader first receives one record, so that all follow the log when the load begins. */
 static void run_tails(const char *path, uint64_t length_ns, uint64_t readers, uint64_t rate_per_s)
 {
@@ -196,6 +209,7 @@ static void run_tails(const char *path, uint64_t length_ns, uint64_t readers, ui
         uint64_t due = 1 + rate_per_s * elapsed_ns / CLOCK_NS_PER_S;
         append_until(writer, due < total ? due : total, TAIL_BYTES);
         poll_members();
+        sleep_until(begin_ns + elapsed_ns + TAIL_ROUND_NS);
         late_ns = elapsed_ns > length_ns ? elapsed_ns - length_ns : 0;
     }
     printf("{\"kept_up\": %" PRIu64 ", \"late_ns\": %" PRIu64 "}\n", readers_with(total), late_ns);
