@@ -186,6 +186,9 @@ bool client_version_is_open(const struct client *client);
  * answers `busy` with the right one. */
 uint64_t client_admission(const struct client *client);
 
+/* Whether the presumed leader may want an admission number that its STATUS has yet to tell. */
+bool client_lacks_admission(const struct client *client);
+
 /* Change the address of a node. */
 void client_set_address(struct client *client, uint8_t node, struct nic_address address);
 

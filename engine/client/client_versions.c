@@ -47,6 +47,12 @@ uint64_t client_admission(const struct client *client)
     return admission != 0 ? admission : 1;
 }
 
+bool client_lacks_admission(const struct client *client)
+{
+    const struct node_version *version = &client->versions[client->leader_place];
+    return client_version_is_open(client) || (version->is_current && version->admission == 0);
+}
+
 static void note_admission(struct node_version *version, const struct wire_frame *frame)
 {
     if (frame->header.kind == WIRE_STATUS_REPLY) {

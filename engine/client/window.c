@@ -69,7 +69,14 @@ static bool shows_queue(const struct window *window)
            window->shortest_ns > TRIP_MAX_NS;
 }
 
-static void end_round(struct window *window, uint64_t now_ns)
+/* The shortest round trip of a round is that of the window before. Only the last one shows whether
+ * the latest doubling has begun to fill a queue. */
+static bool may_double(const struct window *window, uint64_t last_ns)
+{
+    return window->doubles && last_ns <= 2 * window->base_ns + WINDOW_QUEUE_NS;
+}
+
+static void end_round(struct window *window, uint64_t last_ns, uint64_t now_ns)
 {
     /* With a small window the delay is not this sender's: the disk or the path is slower. */
     bool is_small = window->bytes <= DELAYED_BYTES_MIN || window->bytes == window->bytes_min;
@@ -82,7 +89,7 @@ static void end_round(struct window *window, uint64_t now_ns)
     } else if (!is_small && shows_queue(window)) {
         shrink(window, bytes - bytes / 4, now_ns);
     } else if (window->was_full) {
-        uint32_t step = window->doubles ? bytes : bytes / 8;
+        uint32_t step = may_double(window, last_ns) ? bytes : bytes / 8;
         resize(window, (uint64_t)bytes + (step > window->bytes_min ? step : window->bytes_min));
     }
     begin_round(window, now_ns);
@@ -95,7 +102,7 @@ void window_answered(struct window *window, uint64_t sent_ns, uint64_t now_ns)
         window->shortest_ns = now_ns - sent_ns;
     }
     if (sent_ns >= window->round_ns) {
-        end_round(window, now_ns);
+        end_round(window, now_ns - sent_ns, now_ns);
     }
 }
 

@@ -2,8 +2,8 @@
  *
  * A round lasts until something is answered that was sent after the round began. After each round
  * the window shrinks if round trips show a queue or more than a few percent of the frames are lost.
- * Otherwise it grows if it limited the sender: it doubles until the first shrink, and then grows by
- * an eighth. Must not know frames or sessions.
+ * Otherwise it grows by an eighth if it limited the sender. Before the first shrink it doubles
+ * instead, unless round trips begin to rise. Must not know frames or sessions.
  */
 #ifndef ENGINE_CLIENT_WINDOW_H
 #define ENGINE_CLIENT_WINDOW_H

@@ -372,7 +372,10 @@ receive_refusal(struct writer *writer, const struct span *span, const struct wir
         return;
     }
     if (status == WIRE_BUSY) {
-        window_congested(&writer->window, request->sent_ns, writer->now_ns);
+        /* With an admission number, the reply is about a new leader or a full log, not a queue. */
+        if (reply->detail == 0) {
+            window_congested(&writer->window, request->sent_ns, writer->now_ns);
+        }
         writer_repeat_whole(request);
     }
     if (writer->now_ns < writer->pause_until_ns) {

@@ -34,6 +34,7 @@ struct writer_request {
     uint64_t piece_token;
     uint64_t admission; /* The highest number that it was sent with. */
     uint32_t sends;
+    uint32_t timeouts;   /* Other than those after a known loss. */
     bool has_plain_copy; /* It was sent without an admission number. */
     bool is_refused;     /* The log was full, and no copy of the request can commit. */
     bool due;            /* It must be sent, now or after the pause. */

@@ -170,8 +170,8 @@ static uint32_t send_open(struct writer *writer)
         return 0;
     }
     (void)client_negotiate(writer->client, 0, writer->now_ns); /* For the first request. */
-    if (client_version_is_open(writer->client)) {
-        client_request_leader_status(writer->client); /* For its admission number. */
+    if (client_lacks_admission(writer->client)) {
+        client_request_leader_status(writer->client);
     }
     /* Find out whether the log is full or the cluster remembers no further name. This comes first,
      * so that the reply arrives before another refusal. */
@@ -359,12 +359,15 @@ static void check_timeouts(struct writer *writer)
         if (!request->has_loss && request->sent_ns < oldest_ns) {
             oldest_ns = request->sent_ns;
         }
+        /* The first timeout only causes a probe, because a commit may just be slow (RFC 8985). */
+        if (!request->has_loss && ++request->timeouts > 1) {
+            window_congested(&writer->window, request->sent_ns, writer->now_ns);
+        }
         request->due = true;
         request->has_loss = false;
         request->timed_out = true;
     }
     if (oldest_ns != UINT64_MAX) {
-        window_congested(&writer->window, oldest_ns, writer->now_ns);
         handle_timeout(writer, oldest_ns);
     }
 }

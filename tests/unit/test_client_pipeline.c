@@ -179,6 +179,73 @@ static void transfer(struct client_world *c, uint32_t to)
     }
 }
 
+/* The frames that the one writer sends without an answer, after it has committed `count` records.
+ */
+static uint32_t window_frames(struct client_world *c, uint64_t count)
+{
+    const struct link_queue *queue = &c->clients[0].out;
+    run(c, 10);
+    c->frames_per_step = 0;
+    client_world_offer(c, count + 200, 1024);
+    run(c, 1);
+    return queue->tail - queue->head;
+}
+
+/* The window after the disks have held one record until the writer has probed so often. */
+static uint32_t window_frames_after_probes(uint64_t probes)
+{
+    struct client_world *c = open_writers(1);
+    client_world_append(c, WARM_RECORDS, 4096);
+    hold_disks(c, true);
+    client_world_offer(c, WARM_RECORDS + 1, 1024);
+    while (sum_of(c).frames_repeated < probes) {
+        run(c, 1);
+    }
+    hold_disks(c, false);
+    client_world_append(c, WARM_RECORDS + 1, 1024);
+    uint32_t frames = window_frames(c, WARM_RECORDS + 1);
+    client_world_close(c);
+    return frames;
+}
+
+static void window_halves_only_if_a_probe_times_out_too(void **state)
+{
+    (void)state;
+    uint32_t frames = window_frames_after_probes(0);
+    /* The long round trip alone costs a quarter. */
+    assert_in_range(window_frames_after_probes(1), frames * 2 / 3, frames);
+    assert_in_range(window_frames_after_probes(2), 1, frames / 2 + 1);
+}
+
+static void admission_number_of_a_new_leader_does_not_shrink_the_window(void **state)
+{
+    (void)state;
+    struct client_world *c = open_writers(1);
+    client_world_append(c, WARM_RECORDS, 4096);
+    uint32_t leader = world_leader(c->w);
+    transfer(c, (leader + 1) % WORLD_NODES);
+    transfer(c, leader);
+    client_world_append(c, WARM_RECORDS + 1, 1024);
+    assert_true(sum_of(c).busy > 0);
+    assert_int_equal(window_frames(c, WARM_RECORDS + 1), window_frames_after_probes(0));
+    client_world_close(c);
+}
+
+static void writer_that_knows_the_versions_learns_the_admission_number_in_time(void **state)
+{
+    (void)state;
+    struct client_world *c = open_writers(1);
+    for (uint8_t id = 1; id <= WORLD_NODES; id++) {
+        while (!client_negotiate(c->clients[0].client, id, c->w->now_ns)) {
+            run(c, 1);
+            (void)client_poll(c->clients[0].client, c->w->now_ns);
+        }
+    }
+    client_world_append(c, 100, 1024);
+    assert_int_equal(sum_of(c).busy, 0);
+    client_world_close(c);
+}
+
 static void older_leader_gets_large_requests_in_pieces(void **state)
 {
     (void)state;
@@ -206,6 +273,9 @@ int main(void)
         cmocka_unit_test(writers_beyond_the_leaders_places_are_told_busy_and_finish),
         cmocka_unit_test(writer_behind_a_long_queue_does_not_send_its_window_again),
         cmocka_unit_test(leader_trims_in_time_while_it_holds_requests),
+        cmocka_unit_test(window_halves_only_if_a_probe_times_out_too),
+        cmocka_unit_test(admission_number_of_a_new_leader_does_not_shrink_the_window),
+        cmocka_unit_test(writer_that_knows_the_versions_learns_the_admission_number_in_time),
         cmocka_unit_test(older_leader_gets_large_requests_in_pieces),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

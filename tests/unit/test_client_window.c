@@ -224,6 +224,20 @@ static void window_grows_by_an_eighth_after_it_has_shrunk(void **state)
     assert_int_equal(window.bytes, WINDOW_FIRST_BYTES / 2 + WINDOW_FIRST_BYTES / 16);
 }
 
+static void window_does_not_double_while_round_trips_rise(void **state)
+{
+    (void)state;
+    struct window window;
+    window_init(&window, KIB, BYTES_MAX);
+    window.was_full = true;
+    window_answered(&window, 0, 20 * MS);
+    assert_int_equal(window.bytes, 2 * WINDOW_FIRST_BYTES);
+    window.was_full = true;
+    window_answered(&window, 1 * MS, 40 * MS);
+    window_answered(&window, 20 * MS, 80 * MS);
+    assert_int_equal(window.bytes, 2 * WINDOW_FIRST_BYTES + WINDOW_FIRST_BYTES / 4);
+}
+
 /* ---- The round trip. ---- */
 
 static void add_round_trips(struct round_trip *trip, uint64_t took_ns, uint32_t count)
@@ -302,6 +316,7 @@ int main(void)
         cmocka_unit_test(window_follows_a_lasting_change_of_the_delay),
         cmocka_unit_test(congestion_halves_the_window_once_for_all_that_was_in_flight),
         cmocka_unit_test(window_grows_by_an_eighth_after_it_has_shrunk),
+        cmocka_unit_test(window_does_not_double_while_round_trips_rise),
         cmocka_unit_test(timeout_follows_the_formula_of_tcp),
         cmocka_unit_test(timeout_lies_above_jitter_and_follows_a_change),
         cmocka_unit_test(pause_of_the_client_is_soon_forgotten),
