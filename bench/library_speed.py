@@ -29,6 +29,9 @@ TAIL_READERS, TAIL_RATE = 100, 10000
 ONE_WAY_NS = 500000
 ENDLESS = 1 << 40  # Records.
 PATIENCE_S = 120
+# Many clients free a gigabyte when they end. A virtual machine may return it to its host two
+# seconds later, and its disk may stall meanwhile.
+SETTLE_S = 3
 MIB = 1 << 20
 
 Figures = dict[str, float]
@@ -194,6 +197,7 @@ def tailing_readers(cluster: Cluster) -> Figures:
 def shared_link(cluster: Cluster) -> Figures:
     figures = {}
     for size in [1024, 4096]:
+        time.sleep(SETTLE_S)
         with shaped_link():
             rate = cluster.write(cluster.near, LINK_WRITERS, size)
         figures[f"{size // 1024} KiB, share of the link"] = rate * 8 / LINK_MBIT
