@@ -71,10 +71,9 @@ endif
 subdir('engine/raft')
 subdir('engine')
 subdir('bench')
-subdir('engine/lab')
-subdir('engine/cli')
+subdir('engine/tools')
 thole = executable(
-  'thole', program_sources, cli_sources, lab_sources, build_source,
+  'thole', node_sources, tool_sources, build_source,
   include_directories: root, dependencies: [bench, engine, storage, net, jansson, libcrypto],
   link_with: thole_objects, link_args: commit_path_link_args, install: true,
 )
@@ -92,7 +91,7 @@ if libraft.found() and libuv.found()
   )
 endif
 
-subdir('engine/cli/install')
+subdir('engine/package')
 if get_option('tests')
   subdir('tests')
 endif

@@ -1,8 +1,8 @@
-/* bench.h: the benchmark's subcommands, as engine/main.c lists them. */
+/* bench.h: the benchmark's subcommands, as engine/tools/main.c lists them. */
 #ifndef BENCH_BENCH_H
 #define BENCH_BENCH_H
 
-#include "engine/admin/command.h"
+#include "engine/tools/common/command.h"
 
 extern const struct command command_demo;
 extern const struct command command_bench_run;

@@ -1,18 +1,21 @@
 # The benchmark: its commands, the load, the floor and the verifier. Only floor_disk needs liburing.
 bench_uring_lib = static_library(
-  'bench_uring', 'floor_disk.c',
+  'bench_uring', 'floor/floor_disk.c',
   include_directories: root, dependencies: [base, uring], override_options: gnu11,
 )
 bench_sources = files(
-  'cards.c', 'cluster_local.c', 'cmd_bench.c', 'cmd_demo.c', 'cmd_floor.c', 'cost.c',
-  'cost_cluster.c', 'echo.c', 'floor.c', 'floor_client.c', 'floor_frame.c', 'floor_nodes.c', 'floor_port.c',
-  'floor_report.c', 'floor_writes.c', 'hlog.c', 'intervals.c', 'load.c', 'log_file.c', 'options.c',
-  'options_cluster.c', 'options_local.c', 'out_folder.c', 'pauses.c', 'ports.c', 'report.c', 'result.c',
-  'result_json.c', 'run.c', 'run_cluster.c', 'verify.c', 'watcher.c',
-)
-bench_sources += files(
-  'backlog.c', 'client_sender.c', 'driver.c', 'floor_run.c', 'load_loop.c', 'log_client.c', 'log_size.c',
-  'options_bench.c', 'options_value.c', 'phases.c', 'record_payload.c', 'ticker.c', 'verifier.c', 'verify_logs.c',
+  'floor/cmd_floor.c', 'floor/echo.c', 'floor/floor.c', 'floor/floor_client.c', 'floor/floor_frame.c',
+  'floor/floor_nodes.c', 'floor/floor_port.c', 'floor/floor_report.c', 'floor/floor_run.c',
+  'floor/floor_writes.c',
+  'load/backlog.c', 'load/client_sender.c', 'load/load.c', 'load/load_loop.c', 'load/record_payload.c',
+  'load/ticker.c',
+  'options/cmd_bench.c', 'options/cmd_demo.c', 'options/options.c', 'options/options_bench.c',
+  'options/options_cluster.c', 'options/options_local.c', 'options/options_value.c',
+  'result/hlog.c', 'result/intervals.c', 'result/pauses.c', 'result/report.c', 'result/result.c',
+  'result/result_json.c',
+  'run/cards.c', 'run/cluster_local.c', 'run/cost.c', 'run/cost_cluster.c', 'run/driver.c', 'run/log_size.c',
+  'run/out_folder.c', 'run/phases.c', 'run/ports.c', 'run/run.c', 'run/run_cluster.c', 'run/watcher.c',
+  'verify/log_client.c', 'verify/log_file.c', 'verify/verifier.c', 'verify/verify.c', 'verify/verify_logs.c',
 )
 bench_dependencies = [engine, storage, net, jansson, libcrypto, dependency('zlib'), cc.find_library('m')]
 

@@ -3,7 +3,7 @@
  * The port calls its capture on the thread that polls. The capture copies and returns at once; if
  * it cannot copy a packet, it counts it and never makes the port wait. This interface is for ports
  * that see frames only, such as kernel sockets: the capture adds headers to them. DPDK ports pass
- * whole packets, through net/nic_dpdk_capture.h.
+ * whole packets, through net/dpdk/nic_dpdk_capture.h.
  */
 #ifndef NET_CAPTURE_H
 #define NET_CAPTURE_H

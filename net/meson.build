@@ -1,6 +1,8 @@
 # The nic seam and its ports. DPDK's headers need GNU extensions; the pure code stays strict.
 net_pure_sources = files(
-  'arp.c', 'capture.c', 'endpoint.c', 'headers.c', 'icmp.c', 'joining.c', 'neighbours.c', 'spec.c',
+  'capture.c', 'spec.c',
+  'ethernet/arp.c', 'ethernet/endpoint.c', 'ethernet/headers.c', 'ethernet/icmp.c', 'ethernet/neighbours.c',
+  'udp/joining.c',
 )
 net_pure_lib = static_library(
   'net_pure', net_pure_sources, include_directories: root, dependencies: base, c_args: commit_path_args,
@@ -10,7 +12,7 @@ net_pure = declare_dependency(link_with: net_pure_lib, include_directories: root
 # Without DPDK, for a client that needs a kernel socket alone.
 net_socket_lib = static_library(
   'net_socket',
-  'filter.c', 'nic_socket.c', 'nic_socket_receive.c', 'nic_socket_send.c',
+  'kernel/filter.c', 'udp/nic_socket.c', 'udp/nic_socket_receive.c', 'udp/nic_socket_send.c',
   include_directories: root, dependencies: base, override_options: gnu11,
 )
 net_socket = declare_dependency(
@@ -29,17 +31,18 @@ if dpdk.version().version_compare('>=23.03') and dpdk.version().version_compare(
   error('DPDK 23.03 and 23.07 are not supported. Use 22.11 or 23.11 and later')
 endif
 if dpdk.version().version_compare('<23.03')
-  pcapng_sources = ['nic_dpdk_pcapng_22.c']
+  pcapng_sources = ['dpdk/nic_dpdk_pcapng_22.c']
 elif dpdk.version().version_compare('<25.11')
-  pcapng_sources = ['nic_dpdk_pcapng_23.c', 'nic_dpdk_pcapng_port_23.c']
+  pcapng_sources = ['dpdk/nic_dpdk_pcapng_23.c', 'dpdk/nic_dpdk_pcapng_port_23.c']
 else
-  pcapng_sources = ['nic_dpdk_pcapng_23.c', 'nic_dpdk_pcapng_port_25.c']
+  pcapng_sources = ['dpdk/nic_dpdk_pcapng_23.c', 'dpdk/nic_dpdk_pcapng_port_25.c']
 endif
 net_lib = static_library(
   'net',
-  'capture_file.c', 'card.c', 'interface.c', 'interface_check.c', 'nic_dpdk.c', 'nic_dpdk_capture.c',
-  'nic_dpdk_drivers.c', 'nic_dpdk_eal.c', 'nic_dpdk_open.c', 'nic_dpdk_pool.c', 'nic_dpdk_port.c',
-  'nic_dpdk_watch.c', 'netlink.c', 'survey.c', 'xdp.c', pcapng_sources,
+  'dpdk/nic_dpdk.c', 'dpdk/nic_dpdk_capture.c', 'dpdk/nic_dpdk_drivers.c', 'dpdk/nic_dpdk_eal.c',
+  'dpdk/nic_dpdk_open.c', 'dpdk/nic_dpdk_pool.c', 'dpdk/nic_dpdk_port.c', 'dpdk/nic_dpdk_watch.c',
+  'kernel/capture_file.c', 'kernel/card.c', 'kernel/interface.c', 'kernel/interface_check.c', 'kernel/netlink.c',
+  'kernel/survey.c', 'kernel/xdp.c', pcapng_sources,
   include_directories: root, dependencies: [base, dpdk, kernel], override_options: gnu11,
   c_args: commit_path_args,
 )

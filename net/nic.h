@@ -3,7 +3,7 @@
  * A frame is the payload of one UDP datagram. The network may lose, repeat, delay or reorder
  * frames, but never truncates one silently; a simulated port can do the same. Calls work on bursts,
  * so that an indirect call is paid once a burst. Ports know nothing of Raft, and only
- * net/nic_dpdk*.c includes DPDK's headers.
+ * net/dpdk/ includes DPDK's headers.
  */
 #ifndef NET_NIC_H
 #define NET_NIC_H

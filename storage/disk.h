@@ -51,7 +51,7 @@ struct disk {
     uint32_t in_flight; /* Maintained by the inline functions below. */
     bool durable;       /* False for disks in memory. */
     bool registered;    /* Buffers are registered with the kernel. */
-    bool posix;         /* It does without io_uring (storage/disk_posix.h). */
+    bool posix;         /* It does without io_uring (storage/disks/disk_posix.h). */
     /* disk_transfer() waited DISK_DEAD_NS in vain. The disk gets no more requests. */
     bool hangs;
     _Atomic bool cancelled;           /* By disk_cancel(). */
@@ -99,7 +99,7 @@ static inline int disk_wait_fd(const struct disk *disk)
     return disk->ops->wait_fd(disk);
 }
 
-/* Whether writes are delayed on purpose (storage/disk_slow.h). */
+/* Whether writes are delayed on purpose (storage/disks/disk_slow.h). */
 static inline bool disk_is_slowed(const struct disk *disk)
 {
     return disk->delay_ns != NULL && atomic_load_explicit(disk->delay_ns, memory_order_relaxed) > 0;

@@ -1,9 +1,12 @@
 # Disks behind one interface, and the log on them. Only the io_uring disk needs liburing; the posix disk has a
 # thread.
 storage_sources = files(
-  'disk.c', 'disk_memory.c', 'disk_slow.c', 'disk_slow_settings.c', 'format.c', 'log_repair.c', 'recover.c',
-  'recover_tail.c', 'recover_verdict.c', 'remains.c', 'scan.c', 'segment.c', 'snapshot.c', 'superblock.c', 'wal.c',
-  'wal_read.c', 'wal_repair.c', 'wal_snapshot.c', 'wal_update.c', 'walk.c',
+  'disk.c',
+  'disks/disk_memory.c', 'disks/disk_slow.c', 'disks/disk_slow_settings.c',
+  'layout/format.c', 'layout/segment.c', 'layout/snapshot.c', 'layout/superblock.c',
+  'recovery/log_repair.c', 'recovery/recover.c', 'recovery/recover_tail.c', 'recovery/recover_verdict.c',
+  'recovery/remains.c', 'recovery/scan.c',
+  'wal/wal.c', 'wal/wal_read.c', 'wal/wal_repair.c', 'wal/wal_snapshot.c', 'wal/wal_update.c', 'wal/walk.c',
 )
 storage_lib = static_library(
   'storage', storage_sources, include_directories: root, dependencies: base, c_args: commit_path_args,
@@ -14,8 +17,9 @@ endif
 
 storage_uring_lib = static_library(
   'storage_uring',
-  'disk_content.c', 'disk_file.c', 'disk_lock.c', 'disk_posix.c', 'disk_survey.c', 'disk_uring.c',
-  'durability.c', 'filesystem.c',
+  'disks/disk_posix.c', 'disks/disk_uring.c',
+  'kernel/disk_content.c', 'kernel/disk_file.c', 'kernel/disk_lock.c', 'kernel/disk_survey.c', 'kernel/durability.c',
+  'kernel/filesystem.c',
   include_directories: root, dependencies: [base, uring, threads], override_options: gnu11,
 )
 storage = declare_dependency(

@@ -20,52 +20,64 @@ FUNCTION_LINES_MAX = 70
 FILE_LINES_MAX = 1000
 FILE_LINES_LONG = 600  # Said, not a finding.
 NESTING_MAX = 4
+FOLDER_FILES_MAX = 30  # In the product.
 
-FOLDERS = ['engine', 'net', 'storage', 'bench', 'tests', 'docs']
+PRODUCT = ['engine', 'net', 'storage', 'bench']
+FOLDERS = PRODUCT + ['tests', 'docs']
 TOP_LEVEL = FOLDERS + ['meson.build', 'meson_options.txt', 'README.md', 'LICENSE']
 TOP_LEVEL_MADE = ['build*', 'thole-*', '.*']  # What builds and runs leave behind; dotfiles.
 
 # Who may include which device library, and who must include it nowhere else.
 INCLUDE_GATES = [
-    (r'rte_\w+\.h$', ['net/nic_dpdk*.c', 'net/*dpdk*.h', 'tests/device/test_nic_*.c']),
-    (r'liburing', ['storage/disk_uring.c', 'bench/floor_disk.c']),
+    (r'rte_\w+\.h$', ['net/dpdk/*', 'tests/device/test_nic_*.c']),
+    (r'liburing', ['storage/disks/disk_uring.c', 'bench/floor/floor_disk.c']),
     (r'cmocka', ['tests/*']),
     (r'isa-l', ['engine/base/crc.c']),
-    (r'^(bpf|xdp)/', ['net/xdp.c']),
-    (r'^libmnl/', ['net/netlink.c', 'tests/unit/test_net_netlink.c']),
+    (r'^(bpf|xdp)/', ['net/kernel/xdp.c']),
+    (r'^libmnl/', ['net/kernel/netlink.c', 'tests/unit/test_net_netlink.c']),
 ]
 
-# What the files of each folder may include of the project, apart from their own folder and
-# engine/base/. A folder uses only folders that stand above it here, so there are no cycles.
+# What the files of each layer may include of the project, apart from their own layer and
+# engine/base/. A layer is a folder with the folders below it that have no entry of their own. It
+# uses only layers that stand above it here, so there are no cycles, and the engine uses no tool.
+REPLICA_PARTS_USE = ['engine/raft', 'engine/log', 'engine/wire', 'engine/context']
+TOOLS_USE = ['engine/os', 'net', 'storage', 'engine/raft', 'engine/config', 'engine/log',
+             'engine/wire', 'engine/identity', 'engine/client', 'engine/node']
+COMMANDS_USE = [*TOOLS_USE, 'engine/tools/common', 'engine/tools/cluster']
 FOLDER_USES = {
     'engine/base': [],
-    'net': [],
-    'storage': [],
+    'engine/os': [],
+    'net': ['engine/os'],
+    'storage': ['engine/os'],
     'engine/raft': [],
     'engine/config': ['net', 'storage'],
     'engine/log': ['engine/raft', 'storage'],
     'engine/wire': ['engine/raft', 'engine/log', 'net'],
     'engine/identity': ['engine/config', 'engine/raft/quorum.h', 'engine/wire'],
     'engine/client': ['engine/config', 'engine/raft/quorum.h', 'engine/wire', 'engine/identity',
-                      'net/nic.h', 'net/nic_socket.h'],
-    'engine/replication': ['engine/raft', 'engine/log', 'engine/wire'],
-    'engine/requests': ['engine/raft', 'engine/log', 'engine/wire'],
-    'engine/repair': ['engine/raft', 'engine/log', 'engine/wire', 'storage'],
-    'engine/replica': ['engine/raft', 'engine/log', 'engine/wire', 'engine/identity',
-                       'engine/replication', 'engine/requests', 'engine/repair',
-                       'engine/config/config.h', 'net', 'storage'],
-    'engine/node': ['engine/config', 'engine/wire', 'engine/replica', 'net', 'storage'],
-    'engine/admin': ['engine/config', 'engine/wire', 'engine/identity', 'engine/client',
-                     'net', 'storage'],
-    'engine/lab': ['engine/config', 'engine/admin', 'net'],
-    'engine/cli': ['engine/raft', 'engine/config', 'engine/log', 'engine/client', 'engine/node',
-                   'engine/admin', 'engine/lab', 'net', 'storage'],
-    'bench': ['engine/config', 'engine/wire', 'engine/client', 'engine/replica', 'engine/node',
-              'engine/admin', 'net', 'storage'],
-    'engine': ['engine/admin', 'bench'],
+                      'net/nic.h', 'net/udp/nic_socket.h'],
+    'engine/context': ['engine/raft', 'engine/log', 'engine/wire'],
+    'engine/replication': REPLICA_PARTS_USE,
+    'engine/requests': REPLICA_PARTS_USE,
+    'engine/repair': [*REPLICA_PARTS_USE, 'storage'],
+    'engine/replica': [*REPLICA_PARTS_USE, 'engine/identity', 'engine/replication',
+                       'engine/requests', 'engine/repair', 'engine/config/config.h', 'net',
+                       'storage'],
+    'engine/node': ['engine/os', 'engine/config', 'engine/wire', 'engine/replica', 'net',
+                    'storage'],
+    'engine/tools/common': TOOLS_USE,
+    'engine/tools/cluster': [*TOOLS_USE, 'engine/tools/common'],
+    'engine/tools/start': COMMANDS_USE,
+    'engine/tools/records': COMMANDS_USE,
+    'engine/tools/admin': [*COMMANDS_USE, 'engine/tools/records'],
+    'engine/tools/inspect': COMMANDS_USE,
+    'engine/tools/backup': [*COMMANDS_USE, 'engine/tools/records', 'engine/tools/inspect'],
+    'engine/tools/doctor': [*COMMANDS_USE, 'engine/tools/inspect'],
+    'engine/tools/lab': COMMANDS_USE,
+    'bench': [*COMMANDS_USE, 'engine/replica'],
+    'engine/tools': ['engine/tools/common', 'bench'],
     'tests': ['engine', 'net', 'storage', 'bench', 'tests'],
 }
-WHOLE_LAYERS = ['bench', 'tests']  # Each is one layer together with the folders below it.
 INSTALLED_HEADER = 'engine/client/thole.h'  # It includes nothing of the project.
 
 PURE_FOLDER = 'engine/raft/'
@@ -77,8 +89,8 @@ ALLOCATION = r'malloc|calloc|realloc|reallocarray|free|strdup|strndup|aligned_al
              r'posix_memalign|asprintf|vasprintf|alloca'
 ALLOCATION_FOLDERS = ('engine/', 'net/', 'storage/')
 # Start-up code, which runs before the memory is sealed.
-ALLOCATION_ALLOWED = ['engine/base/mem.c', 'engine/main.c', 'engine/config/*', 'engine/admin/*',
-                      'engine/cli/*', 'net/nic_dpdk*', 'storage/disk_file.c', 'storage/format.c']
+ALLOCATION_ALLOWED = ['engine/base/mem.c', 'engine/tools/*', 'engine/config/*',
+                      'net/dpdk/*', 'storage/kernel/disk_file.c', 'storage/layout/format.c']
 
 # What a header does for C++ alone.
 CONDITIONALS_ALLOWED = {'engine/client/thole.h': '__cplusplus'}
@@ -89,7 +101,7 @@ MACROS_ALLOWED = ['SIM_TRACE']
 
 # What `thole net stat` shows, and where its reader looks it up.
 COUNTERS_TOLD = ['net/nic.h', 'net/capture.h', 'engine/wire/wire.h',
-                 'engine/wire/replica_counters.h']
+                 'engine/context/replica_counters.h']
 MANUAL_INDEX = 'docs/README.md'
 COUNTERS_MANUAL = 'docs/reference/counters.md'
 COUNTERS_LIST = re.compile(r'#define (\w+_COUNTERS)\(X\)((?:[^\n]*\\\n)*[^\n]*)')
@@ -189,6 +201,15 @@ def check_top_level(tree):
             tree.find('top-level', name, 1, 'the top level is closed: ' + ' '.join(TOP_LEVEL))
 
 
+def check_folder_size(tree):
+    for top in PRODUCT:
+        for folder, _, files in os.walk(os.path.join(tree.root, top)):
+            if len(files) > FOLDER_FILES_MAX and '__pycache__' not in folder:
+                tree.find('folder-size', os.path.relpath(os.path.join(folder, max(files)),
+                                                         tree.root),
+                          1, f'{len(files)} files in its folder, at most {FOLDER_FILES_MAX}')
+
+
 def includes_of(source):
     for number, line in enumerate(source.lines, 1):
         match = INCLUDE.match(line)
@@ -198,9 +219,8 @@ def includes_of(source):
 
 def folder_of(path):
     """The entry of FOLDER_USES that a path belongs to; None for a folder without one."""
-    folder = os.path.dirname(path)
-    top = folder.split('/')[0]
-    return top if top in WHOLE_LAYERS else folder if folder in FOLDER_USES else None
+    return max((folder for folder in FOLDER_USES if path.startswith(folder + '/')),
+               key=len, default=None)
 
 
 def may_include(path, name):
@@ -215,8 +235,7 @@ def check_layers(tree):
     above = []
     for folder, used in FOLDER_USES.items():
         for name in used:
-            if folder != 'tests' and (os.path.dirname(name) if name.endswith('.h') else name) \
-                    not in above:
+            if folder != 'tests' and folder_of(name + '/') not in above:
                 tree.find('layers', 'tests/tidy.py', 1, f'{folder} uses {name}, which is below it')
         above.append(folder)
     for source in tree.sources:
@@ -529,7 +548,7 @@ def check_counters(tree):
                     tree.find('counters', source.path, line, f'{COUNTERS_MANUAL} has no `{name}`')
 
 
-CHECKS = [check_top_level, check_layers, check_include_gates,
+CHECKS = [check_top_level, check_folder_size, check_layers, check_include_gates,
           check_pure_includes, check_pure_calls, check_pure_state, check_allocation,
           check_function_length, check_nesting, check_file_length, check_columns,
           check_white_space, check_macros, check_conditionals, check_contract, check_typedefs,
@@ -554,7 +573,7 @@ GOOD_TREE = {
                           'static const char *const names[] = {"x", "free("};\n\n'
                           'static int add(int a)\n{\n    static const int one = 1;\n'
                           '    return a + one;\n}\n',
-    'engine/main.c': '/* main.c: lists bench\'s commands. */\n#include "bench/cmd.h"\n',
+    'engine/tools/main.c': '/* main.c: lists bench\'s commands. */\n#include "bench/cmd.h"\n',
     'engine/replication/stream.h': '/* stream.h: a peer. */\n'
                                    '#ifndef ENGINE_REPLICATION_STREAM_H\n'
                                    '#define ENGINE_REPLICATION_STREAM_H\n'
@@ -565,7 +584,7 @@ GOOD_TREE = {
     'engine/client/thole.h': '/* thole.h: the public header. */\n'
                              '#ifndef ENGINE_CLIENT_THOLE_H\n#define ENGINE_CLIENT_THOLE_H\n'
                              '#ifdef __cplusplus\nextern "C" {\n#endif\n#endif\n',
-    'engine/client/client.c': '/* client.c: requests. */\n#include "net/nic.h"\n',
+    'engine/client/protocol/client.c': '/* client.c: requests. */\n#include "net/nic.h"\n',
     'net/n.h': '/* n.h: frames. */\n#ifndef NET_N_H\n#define NET_N_H\n'
                '#define N_LIST(X) X(a)\n#define N_NAME(name) N_##name,\n#endif\n',
     'net/nic.h': '/* nic.h: a port. */\n#ifndef NET_NIC_H\n#define NET_NIC_H\n'
@@ -574,14 +593,17 @@ GOOD_TREE = {
     'storage/s.c': '/* s.c: see storage/s.c. */\n#include "engine/base/a.h"\n',
     'bench/cmd.h': '/* cmd.h: commands. */\n#ifndef BENCH_CMD_H\n#define BENCH_CMD_H\n#endif\n',
     'tests/a.c': '/* a.c: a test. */\n#include <cmocka.h>\n',
+    **{f'bench/full/{number}.ini': '' for number in range(FOLDER_FILES_MAX)},
 }
 
 FAULTS = [
     ('top-level', 'stray.txt', 'a file\n'),
+    ('folder-size', 'bench/full/more.ini', ''),
+    ('layers', 'engine/node/node.c', '#include "engine/tools/common/command.h"\n'),
     ('layers', 'engine/raft/core.c', '#include "net/n.h"\n'),
     ('layers', 'engine/client/thole.h', '#include "engine/base/a.h"\n'),
-    ('layers', 'engine/client/client.c', '#include "engine/replica/replica.h"\n'),
-    ('layers', 'engine/client/client.c', '#include "net/nic_dpdk.h"\n'),
+    ('layers', 'engine/client/protocol/client.c', '#include "engine/replica/replica.h"\n'),
+    ('layers', 'engine/client/protocol/client.c', '#include "net/dpdk/nic_dpdk.h"\n'),
     ('layers', 'net/n.h', '#include "storage/s.h"\n'),
     ('layers', 'storage/s.c', '#include "engine/raft/raft.h"\n'),
     ('layers', 'engine/base/a.h', '#include "net/n.h"\n'),
@@ -591,12 +613,12 @@ FAULTS = [
     ('layers', 'engine/log/log.c', '/* log.c: x. */\n#include "engine/replication/stream.h"\n'),
     ('layers', 'engine/replication/stream.h', '#include "engine/replica/replica.h"\n'),
     ('layers', 'engine/replica/drain.c', '#include "engine/node/poll_loop.h"\n'),
-    ('layers', 'bench/part/a.c', '/* a.c: x. */\n#include "engine/cli/job.h"\n'),
+    ('layers', 'bench/part/a.c', '/* a.c: x. */\n#include "engine/tools/records/job.h"\n'),
     ('layers', 'engine/replica/drain.c', '#include "bench/part/a.h"\n'),
     ('layers', 'engine/new/a.c', '/* a.c: a folder without an entry. */\n'),
     ('include-gates', 'storage/s.c', '#include <rte_ethdev.h>\n'),
     ('include-gates', 'net/n.h', '#include <liburing.h>\n'),
-    ('include-gates', 'engine/main.c', '#include <cmocka.h>\n'),
+    ('include-gates', 'engine/tools/main.c', '#include <cmocka.h>\n'),
     ('pure-includes', 'engine/raft/core.c', '#include <stdio.h>\n'),
     ('pure-calls', 'engine/raft/core.c', 'int f(void)\n{\n    return rand();\n}\n'),
     ('pure-state', 'engine/raft/core.c', 'static int counter;\n'),

@@ -1,8 +1,8 @@
 /* condition.c: see condition.h. */
 #include "bench/compare/condition.h"
 
-#include "engine/base/ascii.h"
-#include "engine/base/units.h"
+#include "engine/base/text/ascii.h"
+#include "engine/base/text/units.h"
 
 #include <math.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* input.c: see input.h. */
 #include "bench/compare/input.h"
 
-#include "engine/admin/payload.h"
 #include "engine/config/text.h"
+#include "engine/tools/common/payload.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #include "bench/compare/print.h"
 
 #include "bench/compare/input.h"
-#include "engine/admin/payload.h"
+#include "engine/tools/common/payload.h"
 
 #include <math.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/entry.h"
-#include "engine/base/units.h"
+#include "engine/base/text/units.h"
 
 #include <errno.h>
 #include <poll.h>

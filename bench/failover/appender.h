@@ -7,7 +7,7 @@
 #define BENCH_FAILOVER_APPENDER_H
 
 #include "bench/failover/ledger.h"
-#include "bench/load.h"
+#include "bench/load/load.h"
 #include "engine/base/fault.h"
 
 #include <signal.h>

@@ -1,12 +1,12 @@
 /* cmd_failover.c: `thole bench failover`: the time without commits when the leader fails. */
 #include "bench/bench.h"
-#include "bench/cluster_local.h"
 #include "bench/failover/failover.h"
 #include "bench/failover/summary.h"
-#include "bench/options.h"
-#include "bench/out_folder.h"
+#include "bench/options/options.h"
+#include "bench/run/cluster_local.h"
+#include "bench/run/out_folder.h"
 #include "engine/base/clock.h"
-#include "engine/base/units.h"
+#include "engine/base/text/units.h"
 
 #include <errno.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* ledger.c: see ledger.h. */
 #include "bench/failover/ledger.h"
 
-#include "bench/record_payload.h"
+#include "bench/load/record_payload.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,14 +2,14 @@
  *
  * The kernel drops every datagram from or to the node's port at the socket that would receive it,
  * so a sender gets no error. For that, a rule is put in front of the filter of each socket
- * (net/filter.h). A process may copy the sockets of its children, so this needs no privilege,
- * namespace or other program, and takes effect at once. The nodes do not take part.
+ * (net/kernel/filter.h). A process may copy the sockets of its children, so this needs no
+ * privilege, namespace or other program, and takes effect at once. The nodes do not take part.
  */
 #ifndef BENCH_FAILOVER_PARTITION_H
 #define BENCH_FAILOVER_PARTITION_H
 
 #include "bench/processes/node_processes.h"
-#include "net/filter.h"
+#include "net/kernel/filter.h"
 
 struct partition_socket {
     int descriptor;       /* A copy, which the partition owns. */

@@ -1,9 +1,9 @@
 /* summary.c: see summary.h. */
 #include "bench/failover/summary.h"
 
-#include "bench/ports.h"
-#include "engine/admin/command.h"
-#include "engine/base/units.h"
+#include "bench/run/ports.h"
+#include "engine/base/text/units.h"
+#include "engine/tools/common/command.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

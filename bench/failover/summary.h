@@ -6,7 +6,7 @@
 #define BENCH_FAILOVER_SUMMARY_H
 
 #include "bench/failover/failover.h"
-#include "bench/result.h"
+#include "bench/result/result.h"
 
 #include <jansson.h>
 #include <stdio.h>

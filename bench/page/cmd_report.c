@@ -6,8 +6,8 @@
 #include "bench/compare/input.h"
 #include "bench/page/html.h"
 #include "bench/page/page_data.h"
-#include "engine/admin/payload.h"
-#include "storage/disk_content.h"
+#include "engine/tools/common/payload.h"
+#include "storage/kernel/disk_content.h"
 
 #include <errno.h>
 #include <limits.h>

@@ -3,7 +3,7 @@
 
 #include "bench/compare/input.h"
 #include "bench/page/run_files.h"
-#include "engine/admin/command.h"
+#include "engine/tools/common/command.h"
 
 #include <math.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* grpc.c: see grpc.h. */
 #include "bench/peer_clients/grpc.h"
 
-#include "engine/base/units.h"
+#include "engine/base/text/units.h"
 
 #include <arpa/inet.h>
 #include <nghttp2/nghttp2.h>

@@ -2,11 +2,11 @@
 #include "bench/processes/node_processes.h"
 
 #include "bench/processes/free_ports.h"
-#include "engine/admin/command.h"
-#include "engine/admin/create_log.h"
-#include "engine/admin/query.h"
 #include "engine/base/clock.h"
-#include "engine/base/units.h"
+#include "engine/base/text/units.h"
+#include "engine/tools/cluster/query.h"
+#include "engine/tools/common/command.h"
+#include "engine/tools/common/create_log.h"
 
 #include <errno.h>
 #include <inttypes.h>

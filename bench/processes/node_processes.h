@@ -9,9 +9,9 @@
 
 #include "bench/processes/child.h"
 #include "bench/processes/run_folder.h"
-#include "engine/admin/health.h"
 #include "engine/config/config.h"
 #include "engine/node/idle.h"
+#include "engine/tools/cluster/health.h"
 
 #include <signal.h>
 

@@ -2,7 +2,7 @@
 #include "bench/processes/processes_run.h"
 
 #include "bench/processes/node_processes.h"
-#include "engine/admin/command.h"
+#include "engine/tools/common/command.h"
 
 #include <string.h>
 

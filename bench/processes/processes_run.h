@@ -2,7 +2,7 @@
 #ifndef BENCH_PROCESSES_PROCESSES_RUN_H
 #define BENCH_PROCESSES_PROCESSES_RUN_H
 
-#include "bench/options.h"
+#include "bench/options/options.h"
 
 /* Carry out the run, print the result, and return the exit code. */
 int processes_run(const struct options *options);

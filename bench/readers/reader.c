@@ -2,7 +2,7 @@
 #define _GNU_SOURCE /* pthread_setname_np */
 #include "bench/readers/reader.h"
 
-#include "bench/record_payload.h"
+#include "bench/load/record_payload.h"
 #include "engine/base/assert.h"
 #include "engine/base/clock.h"
 

@@ -8,9 +8,9 @@
 #ifndef BENCH_READERS_READER_H
 #define BENCH_READERS_READER_H
 
-#include "bench/log_client.h"
 #include "bench/readers/tally.h"
-#include "bench/result.h"
+#include "bench/result/result.h"
+#include "bench/verify/log_client.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -9,8 +9,8 @@
 #ifndef BENCH_READERS_READERS_H
 #define BENCH_READERS_READERS_H
 
-#include "bench/load.h"
-#include "bench/result.h"
+#include "bench/load/load.h"
+#include "bench/result/result.h"
 #include "engine/base/fault.h"
 #include "engine/config/config.h"
 

@@ -1,8 +1,8 @@
 /* objective.c: see objective.h. */
 #include "bench/sweep/objective.h"
 
-#include "bench/options_value.h"
-#include "engine/base/units.h"
+#include "bench/options/options_value.h"
+#include "engine/base/text/units.h"
 
 #include <inttypes.h>
 #include <math.h>

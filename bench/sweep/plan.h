@@ -6,10 +6,10 @@
 #ifndef BENCH_SWEEP_PLAN_H
 #define BENCH_SWEEP_PLAN_H
 
-#include "bench/options_bench.h"
+#include "bench/options/options_bench.h"
 #include "bench/sweep/objective.h"
 #include "bench/sweep/search.h"
-#include "engine/base/units.h"
+#include "engine/base/text/units.h"
 
 #define PLAN_VALUES_MAX   64u   /* Of one list. */
 #define PLAN_RUNS_MAX     1000u /* Points times --repeat. */

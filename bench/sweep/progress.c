@@ -1,8 +1,8 @@
 /* progress.c: see progress.h. */
 #include "bench/sweep/progress.h"
 
-#include "engine/admin/command.h"
 #include "engine/base/clock.h"
+#include "engine/tools/common/command.h"
 
 #include <inttypes.h>
 #include <stdio.h>

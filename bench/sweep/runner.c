@@ -2,7 +2,7 @@
 #define _GNU_SOURCE /* memfd_create(), pipe2(), asprintf() */
 #include "bench/sweep/runner.h"
 
-#include "bench/options_bench.h"
+#include "bench/options/options_bench.h"
 #include "bench/processes/child.h"
 #include "bench/processes/run_folder.h"
 #include "engine/base/clock.h"

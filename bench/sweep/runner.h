@@ -6,7 +6,7 @@
 #ifndef BENCH_SWEEP_RUNNER_H
 #define BENCH_SWEEP_RUNNER_H
 
-#include "bench/options.h"
+#include "bench/options/options.h"
 #include "bench/sweep/progress.h"
 
 struct runner {

@@ -4,9 +4,9 @@
  */
 #include "bench/sweep/sweep.h"
 
-#include "bench/out_folder.h"
-#include "engine/admin/command.h"
-#include "engine/admin/payload.h"
+#include "bench/run/out_folder.h"
+#include "engine/tools/common/command.h"
+#include "engine/tools/common/payload.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,11 +1,11 @@
 /* sweep.c: see sweep.h. */
 #include "bench/sweep/sweep.h"
 
-#include "bench/out_folder.h"
+#include "bench/run/out_folder.h"
 #include "bench/sweep/runner.h"
-#include "engine/admin/command.h"
-#include "engine/admin/payload.h"
 #include "engine/base/clock.h"
+#include "engine/tools/common/command.h"
+#include "engine/tools/common/payload.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* table.c: prints a sweep for people: what its runs share, a line for each row, and the answer. */
 #include "bench/sweep/sweep.h"
 
-#include "engine/admin/payload.h"
+#include "engine/tools/common/payload.h"
 
 #include <math.h>
 #include <stdio.h>

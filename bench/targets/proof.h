@@ -7,7 +7,7 @@
 #ifndef BENCH_TARGETS_PROOF_H
 #define BENCH_TARGETS_PROOF_H
 
-#include "bench/result.h"
+#include "bench/result/result.h"
 #include "bench/targets/target_sender.h"
 
 #define PROOF_RECORDS 48u

@@ -1,7 +1,7 @@
 /* target_flags.c: see target_flags.h. */
 #include "bench/targets/target_flags.h"
 
-#include "engine/base/ascii.h"
+#include "engine/base/text/ascii.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 #ifndef BENCH_TARGETS_TARGET_FLAGS_H
 #define BENCH_TARGETS_TARGET_FLAGS_H
 
-#include "bench/options.h"
+#include "bench/options/options.h"
 #include "bench/targets/target.h"
 
 struct target_choice {

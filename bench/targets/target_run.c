@@ -1,6 +1,6 @@
 /* target_run.c: see target_run.h.
  *
- *     start | the phases of bench/phases.h | proof of durability | count | stop
+ *     start | the phases of bench/run/phases.h | proof of durability | count | stop
  *
  * The servers start before this thread becomes the client, so that they inherit neither its CPU nor
  * its short time slices.
@@ -8,15 +8,15 @@
 #define _GNU_SOURCE /* CPU sets. */
 #include "bench/targets/target_run.h"
 
-#include "bench/phases.h"
-#include "bench/ports.h"
 #include "bench/processes/run_folder.h"
+#include "bench/run/phases.h"
+#include "bench/run/ports.h"
 #include "bench/targets/proof.h"
 #include "bench/targets/target_flags.h"
 #include "bench/targets/tcp_meter.h"
-#include "engine/admin/command.h"
 #include "engine/config/config.h"
 #include "engine/node/polling_thread.h"
+#include "engine/tools/common/command.h"
 
 #include <sched.h>
 

@@ -2,7 +2,7 @@
 #ifndef BENCH_TARGETS_TARGET_RUN_H
 #define BENCH_TARGETS_TARGET_RUN_H
 
-#include "bench/options.h"
+#include "bench/options/options.h"
 
 /* Carry out the run against options->target, print the result, and return the exit code. */
 int target_run(const struct options *options);

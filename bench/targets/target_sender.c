@@ -1,7 +1,7 @@
 /* target_sender.c: see target_sender.h. */
 #include "bench/targets/target_sender.h"
 
-#include "bench/record_payload.h"
+#include "bench/load/record_payload.h"
 #include "engine/base/clock.h"
 
 #include <inttypes.h>

@@ -1,4 +1,5 @@
-/* target_sender.h: the sender to another system (bench/sender.h), over the client of its target.
+/* target_sender.h: the sender to another system (bench/load/sender.h), over the client of its
+ * target.
  *
  * It also notices a server that has ended, is silent, or answers wrongly. This module must not know
  * which system it sends to. One thread.
@@ -6,7 +7,7 @@
 #ifndef BENCH_TARGETS_TARGET_SENDER_H
 #define BENCH_TARGETS_TARGET_SENDER_H
 
-#include "bench/sender.h"
+#include "bench/load/sender.h"
 #include "bench/targets/servers.h"
 #include "bench/targets/target.h"
 

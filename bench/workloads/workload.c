@@ -1,8 +1,8 @@
 /* workload.c: see workload.h. */
 #include "bench/workloads/workload.h"
 
-#include "bench/options_value.h"
-#include "engine/base/ascii.h"
+#include "bench/options/options_value.h"
+#include "engine/base/text/ascii.h"
 #include "engine/config/text.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* fitness.h: why a node must not lead (engine/replica/health.c). */
+/* fitness.h: why a node must not lead (engine/replica/status/health.c). */
 #ifndef ENGINE_BASE_FITNESS_H
 #define ENGINE_BASE_FITNESS_H
 

@@ -51,7 +51,7 @@
 
 #define EFFECTS_BATCH_MAX 64u /* Effects that a replica gets from one raft_drain(). */
 
-/* ---- The lab (engine/lab/lab.h) ---- */
+/* ---- The lab (engine/tools/lab/lab.h) ---- */
 
 #define LAB_HOSTS_MAX  32u
 #define LAB_TEXT_BYTES 262144u /* Input, and output, of one tool that the lab runs. */
@@ -186,11 +186,12 @@
 #define NIC_BUFFERS        3071u /* Of one endpoint: a third is left when two rings are full. */
 #define NIC_SOCKET_BYTES   (4u * 1024u * 1024u) /* Requested for each buffer of a kernel socket. */
 
-/* Buffers for received runs (net/nic_socket.h). The library's count towards its memory_bytes. */
+/* Buffers for received runs (net/udp/nic_socket.h). The library's count towards its memory_bytes.
+ */
 #define NIC_RUN_BUFFERS         32u
 #define NIC_RUN_BUFFERS_LIBRARY 4u
 
-/* When a kernel socket joins frames (net/joining.h). */
+/* When a kernel socket joins frames (net/udp/joining.h). */
 #define JOINING_DESTINATIONS  64u
 #define JOINING_RECENT_FRAMES 256u  /* The joined frames with which repeats are compared. */
 #define JOINING_PAUSE_FRAMES  4096u /* The first pause. */
@@ -330,15 +331,15 @@
 #define CLIENT_OFFSET_MAX      0x7fffffffffffffffull /* A READ from here finds no record. */
 
 /* A client repeats a request after CLIENT_RETRY_FIRST_NS. When it has measured a round trip, it
- * derives the time from that (engine/client/round_trip.h). */
+ * derives the time from that (engine/client/protocol/round_trip.h). */
 #define CLIENT_RETRY_FIRST_NS 50000000u
 #define CLIENT_RETRY_MAX_NS   200000000u
 
-/* The bytes that a writer or a reader keeps in flight (engine/client/window.h). */
+/* The bytes that a writer or a reader keeps in flight (engine/client/protocol/window.h). */
 #define WINDOW_FIRST_BYTES (16u * 1024u) /* As in TCP: many may begin at once on one link. */
 #define WINDOW_QUEUE_NS    8000000u      /* A longer wait in queues shrinks the window. */
 
-/* A reader that gets a stream (engine/client/read_stream.h). */
+/* A reader that gets a stream (engine/client/reader/read_stream.h). */
 #define READ_BUFFER_BYTES  (1024u * 1024u) /* For frames that are not delivered yet. */
 #define FETCH_RETRY_MIN_NS 2000000u
 #define FETCH_REPAIRS_MAX  16u /* Holes that one poll requests again. */
@@ -352,15 +353,15 @@
 #define IDENTITY_WAIT_MAX_NS 250000000u  /* The most that one round of requests adds to it. */
 #define IDENTITY_WINDOW_NS   100000000u  /* A node cannot begin another log in this time. */
 
-/* How often a client requests the members (engine/client/client_log.c): from all nodes while it
- * looks for the leader, and else from the leader. After some rounds without a reply the library
- * looks up its host names again, with a pause between two lookups. */
+/* How often a client requests the members (engine/client/protocol/client_log.c): from all nodes
+ * while it looks for the leader, and else from the leader. After some rounds without a reply the
+ * library looks up its host names again, with a pause between two lookups. */
 #define MEMBERS_SEARCH_NS     50000000u
 #define MEMBERS_REFRESH_NS    250000000u
 #define MEMBERS_SILENT_ROUNDS 1u
 #define MEMBERS_LOOKUP_NS     1000000000u
 
-/* A writer appends through a session (engine/client/writer.h). */
+/* A writer appends through a session (engine/client/writer/writer.h). */
 #define WRITER_RECORDS_MAX      65536u                /* Records without an outcome. */
 #define WRITER_BYTES_MAX        (64u * 1024u * 1024u) /* Of these records. */
 #define WRITER_WINDOW_BYTES_MIN 4096u /* In flight, unless one record alone has more. */

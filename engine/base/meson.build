@@ -1,6 +1,7 @@
 base_sources = files(
-  'ascii.c', 'assert.c', 'cpu_times.c', 'crc.c', 'entry.c', 'fault.c', 'histogram.c', 'host.c',
-  'mem.c', 'prng.c', 'quota.c', 'ring.c', 'siphash.c', 'units.c',
+  'assert.c', 'crc.c', 'entry.c', 'fault.c', 'histogram.c', 'mem.c', 'prng.c', 'ring.c', 'siphash.c',
+  '../os/cpu_times.c', '../os/host.c', '../os/quota.c',
+  'text/ascii.c', 'text/units.c',
 )
 base_lib = static_library(
   'base', base_sources, include_directories: root, dependencies: isal, c_args: commit_path_args,

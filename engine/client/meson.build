@@ -1,15 +1,18 @@
 # The client, its configuration and the frame codec, for the engine and for the public library. They
 # need neither DPDK nor liburing.
 client_core_sources = files(
-  'client.c', 'client_leader.c', 'client_log.c', 'client_members.c', 'fetch.c',
-  'survey.c', 'unavailable.c', 'wait_limit.c', 'writer.c', 'writer_answer.c', 'writer_queue.c',
-  'writer_frames.c', 'writer_send.c', 'client_versions.c', 'read_buffer.c', 'read_stream.c',
-  'round_trip.c', 'window.c', 'writer_leave.c', 'epoch_swap.c', 'lease_owner.c', 'lock.c',
   '../config/config.c', '../config/host_names.c', '../config/keys.c', '../config/log_size.c',
   '../config/text.c',
   '../identity/log_identity.c',
-  '../wire/wire.c', '../wire/client_frames.c', '../wire/fixed_parts.c', '../wire/items.c',
-  '../wire/admin_frames.c', '../wire/flow_frames.c', '../wire/member_frames.c', '../wire/sessions.c',
+  '../wire/admin_frames.c', '../wire/client_frames.c', '../wire/fixed_parts.c', '../wire/flow_frames.c',
+  '../wire/items.c', '../wire/member_frames.c', '../wire/sessions.c', '../wire/wire.c',
+  'lock/epoch_swap.c', 'lock/lease_owner.c', 'lock/lock.c',
+  'protocol/client.c', 'protocol/client_leader.c', 'protocol/client_log.c', 'protocol/client_members.c',
+  'protocol/client_versions.c', 'protocol/round_trip.c', 'protocol/survey.c', 'protocol/unavailable.c',
+  'protocol/wait_limit.c', 'protocol/window.c',
+  'reader/fetch.c', 'reader/read_buffer.c', 'reader/read_stream.c',
+  'writer/writer.c', 'writer/writer_answer.c', 'writer/writer_frames.c', 'writer/writer_leave.c',
+  'writer/writer_queue.c', 'writer/writer_send.c',
 )
 client_core_lib = static_library(
   'client_core', client_core_sources, c_args: commit_path_args,

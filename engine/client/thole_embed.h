@@ -6,10 +6,10 @@
 #define ENGINE_CLIENT_THOLE_EMBED_H
 
 #include "engine/base/fault.h"
-#include "engine/client/client.h"
-#include "engine/client/fetch.h"
+#include "engine/client/protocol/client.h"
+#include "engine/client/reader/fetch.h"
 #include "engine/client/thole.h"
-#include "engine/client/writer.h"
+#include "engine/client/writer/writer.h"
 #include "engine/config/config.h"
 
 #include <poll.h>

@@ -8,13 +8,13 @@
 
 #include "engine/base/fault.h"
 #include "engine/base/mem.h"
-#include "engine/client/client.h"
-#include "engine/client/fetch.h"
-#include "engine/client/lock.h"
-#include "engine/client/survey.h"
+#include "engine/client/lock/lock.h"
+#include "engine/client/protocol/client.h"
+#include "engine/client/protocol/survey.h"
+#include "engine/client/protocol/unavailable.h"
+#include "engine/client/reader/fetch.h"
 #include "engine/client/thole_embed.h"
-#include "engine/client/unavailable.h"
-#include "engine/client/writer.h"
+#include "engine/client/writer/writer.h"
 #include "engine/config/config.h"
 
 #include <sys/types.h>

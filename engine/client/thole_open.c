@@ -2,9 +2,9 @@
 #define _DEFAULT_SOURCE /* getrandom() */
 #include "engine/client/thole_internal.h"
 
-#include "engine/base/ascii.h"
+#include "engine/base/text/ascii.h"
 #include "engine/config/host_names.h"
-#include "net/nic_socket.h"
+#include "net/udp/nic_socket.h"
 
 #include <errno.h>
 #include <stdio.h>

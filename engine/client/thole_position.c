@@ -2,7 +2,7 @@
 #include "engine/client/thole_internal.h"
 
 #include "engine/base/clock.h"
-#include "engine/client/wait_limit.h"
+#include "engine/client/protocol/wait_limit.h"
 
 #include <errno.h>
 

@@ -6,7 +6,7 @@
  */
 #include "engine/config/config.h"
 
-#include "engine/base/units.h"
+#include "engine/base/text/units.h"
 #include "engine/config/host_names.h"
 #include "engine/config/keys.h"
 #include "engine/config/log_size.h"

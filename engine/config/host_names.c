@@ -1,8 +1,8 @@
 /* host_names.c: see host_names.h. */
 #include "engine/config/host_names.h"
 
-#include "engine/base/ascii.h"
 #include "engine/base/clock.h"
+#include "engine/base/text/ascii.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -1,8 +1,8 @@
 /* keys.c: see keys.h. */
 #include "engine/config/keys.h"
 
-#include "engine/base/ascii.h"
-#include "engine/base/units.h"
+#include "engine/base/text/ascii.h"
+#include "engine/base/text/units.h"
 #include "engine/config/host_names.h"
 #include "net/spec.h"
 

@@ -1,8 +1,8 @@
 /* log_size.c: see log_size.h. */
 #include "engine/config/log_size.h"
 
-#include "engine/base/units.h"
-#include "storage/segment.h"
+#include "engine/base/text/units.h"
+#include "storage/layout/segment.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* text.c: see text.h. */
 #include "engine/config/text.h"
 
-#include "engine/base/ascii.h"
+#include "engine/base/text/ascii.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
 /* configuration.c: see configuration.h. */
 #include "engine/log/configuration.h"
 
-#include "engine/base/ascii.h"
 #include "engine/base/entry.h"
+#include "engine/base/text/ascii.h"
 #include "engine/raft/quorum.h"
 
 #include <string.h>

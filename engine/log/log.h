@@ -16,7 +16,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/entry.h"
 #include "engine/base/mem.h"
-#include "storage/recover.h"
+#include "storage/recovery/recover.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -19,7 +19,7 @@
 #include "engine/log/positions.h"
 #include "engine/log/session.h"
 #include "engine/raft/raft.h"
-#include "storage/recover.h"
+#include "storage/recovery/recover.h"
 
 #include <stdbool.h>
 #include <stdint.h>

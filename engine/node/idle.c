@@ -2,9 +2,9 @@
 #define _GNU_SOURCE /* ppoll, CPU sets */
 #include "engine/node/idle.h"
 
-#include "engine/base/host.h"
-#include "engine/base/quota.h"
 #include "engine/node/polling_thread.h"
+#include "engine/os/host.h"
+#include "engine/os/quota.h"
 
 #include <sched.h>
 #include <stdatomic.h>

@@ -9,10 +9,10 @@
 #include "engine/config/host_watch.h"
 #include "engine/node/polling_thread.h"
 #include "engine/wire/wire.h"
-#include "net/nic_dpdk.h"
-#include "net/nic_dpdk_capture.h"
-#include "net/nic_socket.h"
-#include "storage/disk_survey.h"
+#include "net/dpdk/nic_dpdk.h"
+#include "net/dpdk/nic_dpdk_capture.h"
+#include "net/udp/nic_socket.h"
+#include "storage/kernel/disk_survey.h"
 
 #include <string.h>
 

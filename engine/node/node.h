@@ -11,10 +11,10 @@
 #include "engine/node/poll_loop.h"
 #include "engine/replica/replica.h"
 #include "net/capture.h"
-#include "net/capture_file.h"
+#include "net/kernel/capture_file.h"
 #include "net/nic.h"
 #include "storage/disk.h"
-#include "storage/disk_slow.h"
+#include "storage/disks/disk_slow.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>

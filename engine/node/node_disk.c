@@ -2,13 +2,13 @@
 #include "engine/node/internal.h"
 
 #include "engine/base/clock.h"
-#include "engine/base/host.h"
-#include "net/nic_dpdk_port.h"
-#include "storage/disk_memory.h"
-#include "storage/disk_posix.h"
-#include "storage/disk_survey.h"
-#include "storage/disk_uring.h"
-#include "storage/format.h"
+#include "engine/os/host.h"
+#include "net/dpdk/nic_dpdk_port.h"
+#include "storage/disks/disk_memory.h"
+#include "storage/disks/disk_posix.h"
+#include "storage/disks/disk_uring.h"
+#include "storage/kernel/disk_survey.h"
+#include "storage/layout/format.h"
 
 #include <string.h>
 

@@ -2,12 +2,12 @@
 #define _DEFAULT_SOURCE /* syscall() */
 #include "engine/node/internal.h"
 
-#include "engine/base/host.h"
+#include "engine/os/host.h"
 #include "engine/wire/layout.h"
-#include "net/card.h"
-#include "net/nic_dpdk_capture.h"
-#include "net/nic_dpdk_port.h"
-#include "net/nic_socket.h"
+#include "net/dpdk/nic_dpdk_capture.h"
+#include "net/dpdk/nic_dpdk_port.h"
+#include "net/kernel/card.h"
+#include "net/udp/nic_socket.h"
 
 #include <linux/mempolicy.h>
 #include <stddef.h>

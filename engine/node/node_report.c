@@ -3,8 +3,8 @@
  */
 #include "engine/node/internal.h"
 
-#include "engine/base/units.h"
-#include "storage/segment.h"
+#include "engine/base/text/units.h"
+#include "storage/layout/segment.h"
 
 #define MISSING_REPORT_NS 1000000000u /* Between two reports of silent voters. */
 

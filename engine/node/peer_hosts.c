@@ -2,7 +2,7 @@
 #include "engine/node/peer_hosts.h"
 
 #include "engine/config/host_watch.h"
-#include "engine/replica/peer_address.h"
+#include "engine/replica/members/peer_address.h"
 
 #define POLL_NS 500000000u
 

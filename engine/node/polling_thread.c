@@ -2,7 +2,7 @@
 #define _GNU_SOURCE /* CPU sets, gettid(), syscall() */
 #include "engine/node/polling_thread.h"
 
-#include "engine/base/cpu_times.h"
+#include "engine/os/cpu_times.h"
 
 #include <sched.h>
 #include <sys/prctl.h>

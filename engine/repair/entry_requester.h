@@ -12,9 +12,9 @@
 #define ENGINE_REPAIR_ENTRY_REQUESTER_H
 
 #include "engine/base/mem.h"
+#include "engine/context/replica_context.h"
 #include "engine/wire/reassembly.h"
-#include "engine/wire/replica_context.h"
-#include "storage/log_repair.h"
+#include "storage/recovery/log_repair.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,7 +1,7 @@
 /* repair.h: gets damaged entries of this node's log from its peers, and answers their requests.
  *
  * Requests of this node: while the log is being repaired, the replica runs no core.
- * storage/log_repair.h says which entry is needed next, and writes it when
+ * storage/recovery/log_repair.h says which entry is needed next, and writes it when
  * engine/repair/entry_requester.h has received it.
  *
  * Requests of other nodes: every node answers them, also a follower or one that repairs its own
@@ -16,7 +16,7 @@
 #include "engine/log/damaged_ranges.h"
 #include "engine/log/log.h"
 #include "engine/repair/entry_requester.h"
-#include "storage/log_repair.h"
+#include "storage/recovery/log_repair.h"
 
 #include <stdbool.h>
 #include <stdint.h>

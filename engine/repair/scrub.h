@@ -21,7 +21,7 @@
 #include "engine/log/log.h"
 #include "engine/raft/raft.h"
 #include "engine/repair/entry_requester.h"
-#include "storage/scan.h"
+#include "storage/recovery/scan.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -14,12 +14,12 @@
 #include "engine/base/fault.h"
 #include "engine/base/histogram.h"
 #include "engine/base/mem.h"
+#include "engine/context/replica_counters.h"
 #include "engine/raft/raft.h"
-#include "engine/wire/replica_counters.h"
 #include "engine/wire/wire.h"
 #include "net/nic.h"
 #include "storage/disk.h"
-#include "storage/wal.h"
+#include "storage/wal/wal.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -13,12 +13,12 @@
 #ifndef ENGINE_REPLICATION_STREAM_H
 #define ENGINE_REPLICATION_STREAM_H
 
+#include "engine/context/replica_context.h"
 #include "engine/log/damaged_ranges.h"
 #include "engine/log/log.h"
 #include "engine/raft/raft.h"
 #include "engine/wire/outbox.h"
 #include "engine/wire/reassembly.h"
-#include "engine/wire/replica_context.h"
 #include "engine/wire/wire.h"
 
 #include <stdbool.h>

@@ -20,13 +20,13 @@
 #define ENGINE_REQUESTS_BATCHER_H
 
 #include "engine/base/level.h"
+#include "engine/context/replica_context.h"
 #include "engine/log/log.h"
 #include "engine/log/session_idle.h"
 #include "engine/log/session_restate.h"
 #include "engine/raft/raft.h"
 #include "engine/requests/staging.h"
 #include "engine/wire/outbox.h"
-#include "engine/wire/replica_context.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -13,8 +13,8 @@
 #ifndef ENGINE_REQUESTS_READ_CACHE_H
 #define ENGINE_REQUESTS_READ_CACHE_H
 
+#include "engine/context/replica_context.h"
 #include "engine/requests/offset_search.h"
-#include "engine/wire/replica_context.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -2,7 +2,7 @@
  *
  * Wrong bytes in a received frame are reported, never asserted.
  */
-#include "engine/base/ascii.h"
+#include "engine/base/text/ascii.h"
 #include "engine/raft/quorum.h"
 #include "engine/wire/layout.h"
 

@@ -8,7 +8,7 @@
  * wire_encode() got, and records, items and entries in the order of their bytes. The same seed
  * gives the same frames.
  */
-#include "net/headers.h"
+#include "net/ethernet/headers.h"
 #include "tests/cli/wire_fields.h"
 #include "tests/cli/wire_member_fields.h"
 #include "tests/support/frames.h"

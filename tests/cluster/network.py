@@ -3,8 +3,8 @@
 Each host has a network namespace of its own, joined by a veth pair to the bridge of a switch's
 namespace, where the faults live and hit sockets of every kind in the hosts alike (what a packet
 socket or an XDP program sees comes before any filter in the host itself). `thole lab` makes all of
-it (engine/lab/lab.h) and takes it away; what is here keeps it for as long as a test lives, and runs
-programs in its hosts.
+it (engine/tools/lab/lab.h) and takes it away; what is here keeps it for as long as a test
+lives, and runs programs in its hosts.
 """
 import glob
 import json

@@ -30,7 +30,7 @@ def stopped_in(case, made, path, *arguments):
 
 
 class SlowDisk:
-    """The numbers of one node's slow disk (storage/disk_slow.h), changed while it runs."""
+    """The numbers of one node's slow disk (storage/disks/disk_slow.h), changed while it runs."""
 
     def __init__(self, node):
         self.path = os.path.join(node.cluster.folder, f"slow{node.number}")

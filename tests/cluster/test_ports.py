@@ -268,7 +268,7 @@ class Echo(PortsCase):
 
     def answers(self, server):
         """What comes back for one frame of the floor among others that are none."""
-        magic, echo, reply = b"THFL", 5, 6  # bench/floor_frame.h
+        magic, echo, reply = b"THFL", 5, 6  # bench/floor/floor_frame.h
         frame = magic + bytes([echo, 1]) + bytes(2) + (7).to_bytes(8, "little") + bytes(84)
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as own:
             own.settimeout(cluster.PATIENCE_S)

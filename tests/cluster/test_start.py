@@ -241,7 +241,7 @@ class End(Light):
     def test_the_command_of_the_service_tells_its_manager_when_it_serves(self):
         made = self.cluster(1)
         made.format()
-        service = os.path.join(cluster.REPOSITORY, "engine/cli/install/node.service.in")
+        service = os.path.join(cluster.REPOSITORY, "engine/package/node.service.in")
         with open(service, encoding="utf-8") as file:
             command = re.search(r"^ExecStart=@bindir@/thole (.*)$", file.read(), re.M).group(1)
         command = command.replace("/etc/thole/cluster.ini", made.path).replace("%i", "1")

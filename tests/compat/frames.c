@@ -7,7 +7,7 @@
  * zero then; zero must keep its old meaning.
  */
 #include "tests/support/frames.h"
-#include "net/headers.h"
+#include "net/ethernet/headers.h"
 
 #include <inttypes.h>
 #include <stdio.h>

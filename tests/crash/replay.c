@@ -13,8 +13,8 @@
  * Prints one JSON object, and the first violations on stderr. Exits with 1 if there are any.
  */
 #include "engine/base/entry.h"
-#include "storage/segment.h"
-#include "storage/wal.h"
+#include "storage/layout/segment.h"
+#include "storage/wal/wal.h"
 #include "tests/crash/load.h"
 #include "tests/crash/recorded_disk.h"
 #include "tests/crash/verdict.h"

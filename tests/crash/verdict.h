@@ -9,7 +9,7 @@
 #ifndef TESTS_CRASH_VERDICT_H
 #define TESTS_CRASH_VERDICT_H
 
-#include "storage/recover.h"
+#include "storage/recovery/recover.h"
 #include "tests/crash/journal.h"
 #include "tests/support/disk_model.h"
 

@@ -1,11 +1,11 @@
-/* floor_probe.c: measures bench/floor_disk.c alone, for a comparison with fio.
+/* floor_probe.c: measures bench/floor/floor_disk.c alone, for a comparison with fio.
  *
  * floor_probe PATH DEPTH BYTES SECONDS -> {"writes": N, "mean_ns": N}
  *
  * PATH must be written in its whole length. As with fio, DEPTH writes are in flight, each from a
  * buffer of its own, and the thread sleeps between completions.
  */
-#include "bench/floor_disk.h"
+#include "bench/floor/floor_disk.h"
 #include "engine/base/clock.h"
 
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 /* nic_rig.c: see nic_rig.h. */
 #include "tests/device/nic_rig.h"
 
-#include "net/nic_dpdk.h"
+#include "net/dpdk/nic_dpdk.h"
 #include "tests/device/segment.h"
 #include "tests/support/cmocka.h"
 

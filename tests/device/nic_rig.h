@@ -3,7 +3,7 @@
 #ifndef TESTS_DEVICE_NIC_RIG_H
 #define TESTS_DEVICE_NIC_RIG_H
 
-#include "net/nic_dpdk_port.h"
+#include "net/dpdk/nic_dpdk_port.h"
 #include "tests/device/nic_cases.h"
 
 #include <stdbool.h>

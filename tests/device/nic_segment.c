@@ -2,8 +2,8 @@
  * net/nic.h: lost links, new MAC addresses, traffic with the kernel, foreign packets, and
  * refused interfaces. */
 #define _GNU_SOURCE
-#include "net/arp.h"
-#include "net/nic_dpdk.h"
+#include "net/dpdk/nic_dpdk.h"
+#include "net/ethernet/arp.h"
 #include "tests/device/nic_rig.h"
 #include "tests/device/segment.h"
 

@@ -2,7 +2,7 @@
 #define _DEFAULT_SOURCE /* popen */
 #include "tests/device/segment.h"
 
-#include "bench/cards.h"
+#include "bench/run/cards.h"
 
 #include <linux/if_packet.h>
 #include <net/if.h>

@@ -7,10 +7,10 @@
 #define _GNU_SOURCE
 #include "engine/base/limits.h"
 #include "engine/base/prng.h"
-#include "storage/disk_lock.h"
-#include "storage/disk_memory.h"
-#include "storage/disk_posix.h"
-#include "storage/disk_uring.h"
+#include "storage/disks/disk_memory.h"
+#include "storage/disks/disk_posix.h"
+#include "storage/disks/disk_uring.h"
+#include "storage/kernel/disk_lock.h"
 #include "tests/support/cmocka.h"
 
 #include <errno.h>

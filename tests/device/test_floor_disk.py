@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""bench/floor_disk.c is within 10 % of fio: same file, flags, depth, size, CPU and way of waiting.
+"""The disk's floor is within 10 % of fio: same file, flags, depth, size, CPU and way of waiting.
 
 Rounds alternate (fio, floor, floor, fio, ...), so that both meet the same disk; the figure is the
 median of the rounds' ratios. On a machine with other work one series can be off: then two more are

@@ -4,9 +4,9 @@
  * The port is a kernel socket without a descriptor: the capture only needs its address.
  */
 #define _GNU_SOURCE
-#include "net/headers.h"
-#include "net/nic_dpdk.h"
-#include "net/nic_dpdk_capture.h"
+#include "net/dpdk/nic_dpdk.h"
+#include "net/dpdk/nic_dpdk_capture.h"
+#include "net/ethernet/headers.h"
 #include "tests/support/cmocka.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* test_nic_eal.c: EAL prints nothing, and its errors are explained. Each test runs in a child
  * process, because a process can start EAL only once. */
 #define _GNU_SOURCE
-#include "net/nic_dpdk.h"
+#include "net/dpdk/nic_dpdk.h"
 #include "tests/support/cmocka.h"
 
 #include <grp.h>

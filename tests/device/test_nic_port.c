@@ -7,7 +7,7 @@
  * drops, and delivers frames late, at the next signal.
  */
 #define _GNU_SOURCE
-#include "net/nic_dpdk.h"
+#include "net/dpdk/nic_dpdk.h"
 #include "tests/device/nic_entries.h"
 #include "tests/device/nic_rig.h"
 #include "tests/device/segment.h"

@@ -6,7 +6,7 @@
  * process, those with an interface in a network namespace of their own.
  */
 #define _GNU_SOURCE
-#include "net/nic_socket.h"
+#include "net/udp/nic_socket.h"
 #include "tests/device/nic_cases.h"
 #include "tests/device/nic_entries.h"
 #include "tests/support/cmocka.h"

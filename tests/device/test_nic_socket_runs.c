@@ -5,8 +5,8 @@
  */
 #define _GNU_SOURCE
 #include "net/capture.h"
-#include "net/joining.h"
-#include "net/nic_socket.h"
+#include "net/udp/joining.h"
+#include "net/udp/nic_socket.h"
 #include "tests/support/cmocka.h"
 
 #include <errno.h>

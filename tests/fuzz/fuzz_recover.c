@@ -8,9 +8,9 @@
  * clean and has the same end.
  */
 #include "engine/base/crc.h"
-#include "storage/format.h"
-#include "storage/superblock.h"
-#include "storage/wal.h"
+#include "storage/layout/format.h"
+#include "storage/layout/superblock.h"
+#include "storage/wal/wal.h"
 #include "tests/fuzz/checkpoint.h"
 #include "tests/fuzz/program.h"
 #include "tests/support/disk_model.h"

@@ -3,8 +3,8 @@
 #include "tests/fuzz/fuzz_world.h"
 
 #include "engine/raft/raft.h"
-#include "storage/disk_memory.h"
-#include "storage/format.h"
+#include "storage/disks/disk_memory.h"
+#include "storage/layout/format.h"
 #include "tests/support/loop_nic.h"
 
 #include <stdlib.h>

@@ -8,23 +8,23 @@
 fuzz_targets = {
   'backup': [
     files(
-      '../../engine/base/crc.c', '../../engine/base/fault.c', '../../engine/cli/backup_file.c',
+      '../../engine/base/crc.c', '../../engine/base/fault.c', '../../engine/tools/backup/backup_file.c',
     ),
     [isal],
   ],
   'config': [
     files(
-      '../../engine/base/crc.c', '../../engine/base/fault.c', '../../engine/base/ascii.c',
-      '../../engine/base/units.c', '../../engine/config/config.c', '../../engine/config/keys.c',
+      '../../engine/base/crc.c', '../../engine/base/fault.c', '../../engine/base/text/ascii.c',
+      '../../engine/base/text/units.c', '../../engine/config/config.c', '../../engine/config/keys.c',
       '../../engine/config/host_names.c', '../../engine/config/log_size.c', '../../engine/config/text.c',
       '../../net/spec.c', '../../storage/disk.c',
-      '../../storage/segment.c', '../../storage/superblock.c',
+      '../../storage/layout/segment.c', '../../storage/layout/superblock.c',
     ),
     [isal],
   ],
   'wire': [
     files(
-      '../../engine/base/ascii.c', '../../engine/base/crc.c', '../../engine/base/entry.c',
+      '../../engine/base/text/ascii.c', '../../engine/base/crc.c', '../../engine/base/entry.c',
       '../../engine/wire/wire.c', '../../engine/wire/client_frames.c', '../../engine/wire/fixed_parts.c',
       '../../engine/wire/admin_frames.c', '../../engine/wire/flow_frames.c', '../../engine/wire/member_frames.c',
       '../../engine/wire/items.c', '../../engine/wire/sessions.c', '../support/frames.c',
@@ -47,7 +47,7 @@ replay_lib = static_library(
 )
 # The name of each target, its sources beside fuzz_NAME.c, and arguments for a run of a few seconds.
 foreach name, parts : {
-  'backup': [files('../../engine/cli/backup_file.c'), []],
+  'backup': [files('../../engine/tools/backup/backup_file.c'), []],
   'config': [[], []],
   'wire': [[], []],
   'replica': ['fuzz_world.c', ['--rounds', '1']],

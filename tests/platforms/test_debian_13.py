@@ -38,7 +38,7 @@ class Debian13(unittest.TestCase):
         self.assertRegex(self.enter("pkg-config --modversion libdpdk"), r"^24\.11")
 
     def test_the_packages_build_and_install(self):
-        said = self.enter("engine/cli/install/package.sh /packages; "
+        said = self.enter("engine/package/package.sh /packages; "
                           "apt-get install -y --no-install-recommends /packages/*.deb; "
                           "cd /; /usr/bin/thole --version")
         self.assertRegex(said.splitlines()[-1], r"\d+\.\d+")

@@ -2,8 +2,8 @@
 #ifndef TESTS_SIM_BOUNDS_H
 #define TESTS_SIM_BOUNDS_H
 
-#include "storage/layout.h"
-#include "storage/segment.h"
+#include "storage/layout/layout.h"
+#include "storage/layout/segment.h"
 #include "tests/sim/ledger.h"
 
 #define SIM_NODES_MAX   7u

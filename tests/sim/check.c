@@ -10,8 +10,8 @@
 #include "engine/base/crc.h"
 #include "engine/base/entry.h"
 #include "engine/log/replicated_state.h"
-#include "storage/recover.h"
-#include "storage/superblock.h"
+#include "storage/layout/superblock.h"
+#include "storage/recovery/recover.h"
 
 #include <string.h>
 

@@ -14,8 +14,8 @@
 
 #include "engine/base/entry.h"
 #include "engine/log/replicated_state.h"
-#include "storage/layout.h"
-#include "storage/snapshot.h"
+#include "storage/layout/layout.h"
+#include "storage/layout/snapshot.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -13,8 +13,8 @@
 #include "engine/base/crc.h"
 #include "engine/base/entry.h"
 #include "engine/log/replicated_state.h"
-#include "storage/scan.h"
-#include "storage/superblock.h"
+#include "storage/layout/superblock.h"
+#include "storage/recovery/scan.h"
 
 #include <errno.h>
 #include <string.h>

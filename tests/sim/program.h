@@ -2,9 +2,9 @@
 #ifndef TESTS_SIM_PROGRAM_H
 #define TESTS_SIM_PROGRAM_H
 
-#include "engine/client/fetch.h"
-#include "engine/client/lock.h"
-#include "engine/client/writer.h"
+#include "engine/client/lock/lock.h"
+#include "engine/client/reader/fetch.h"
+#include "engine/client/writer/writer.h"
 #include "tests/sim/machine.h"
 
 #define SIM_PENDING_MAX    4096u /* Records of one writer without an outcome. */

@@ -2,7 +2,7 @@
 #include "tests/support/client_world.h"
 
 #include "engine/base/level.h"
-#include "engine/client/fetch.h"
+#include "engine/client/reader/fetch.h"
 #include "tests/support/cmocka.h"
 
 #include <stdlib.h>

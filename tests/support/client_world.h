@@ -3,7 +3,7 @@
 #ifndef TESTS_SUPPORT_CLIENT_WORLD_H
 #define TESTS_SUPPORT_CLIENT_WORLD_H
 
-#include "engine/client/writer.h"
+#include "engine/client/writer/writer.h"
 #include "tests/support/replica_world.h"
 
 #define LINK_QUEUE_FRAMES 1024u

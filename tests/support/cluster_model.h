@@ -7,7 +7,7 @@
 #define TESTS_SUPPORT_CLUSTER_MODEL_H
 
 #include "engine/base/prng.h"
-#include "engine/client/client.h"
+#include "engine/client/protocol/client.h"
 
 #define MODEL_CLUSTER 0x9f3cu
 #define MODEL_CLIENT  0x77u

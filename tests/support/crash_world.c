@@ -2,9 +2,9 @@
 #include "tests/support/crash_world.h"
 
 #include "engine/base/crc.h"
-#include "storage/format.h"
-#include "storage/snapshot.h"
-#include "storage/superblock.h"
+#include "storage/layout/format.h"
+#include "storage/layout/snapshot.h"
+#include "storage/layout/superblock.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -4,16 +4,16 @@
  * The ring is small: 5 segments of 8 pages, with entries of 1 to 4 pages and several writes in
  * flight. Leaders obey Log Matching and keep what is committed. Entries arrive, conflict, are
  * truncated, become durable in any order, are acknowledged, committed and trimmed, all through
- * storage/wal.h. The world knows what the log must hold, but judges nothing.
+ * storage/wal/wal.h. The world knows what the log must hold, but judges nothing.
  */
 #ifndef TESTS_SUPPORT_CRASH_WORLD_H
 #define TESTS_SUPPORT_CRASH_WORLD_H
 
 #include "engine/base/mem.h"
 #include "engine/base/prng.h"
-#include "storage/layout.h"
-#include "storage/segment.h"
-#include "storage/wal.h"
+#include "storage/layout/layout.h"
+#include "storage/layout/segment.h"
+#include "storage/wal/wal.h"
 #include "tests/support/disk_model.h"
 
 #include <stdbool.h>

@@ -1,7 +1,7 @@
 /* log_fixture.c: see log_fixture.h. */
 #include "tests/support/log_fixture.h"
 
-#include "storage/format.h"
+#include "storage/layout/format.h"
 
 #include <stdlib.h>
 #include <string.h>

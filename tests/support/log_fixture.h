@@ -1,15 +1,15 @@
 /* log_fixture.h: a small log on a simulated disk, for the unit tests of storage/.
  *
  * The ring has five segments of eight pages, and the window eight pages. log_append() writes
- * entries through storage/wal.h. While the disk is automatic, log_settle() makes all writes
+ * entries through storage/wal/wal.h. While the disk is automatic, log_settle() makes all writes
  * durable.
  */
 #ifndef TESTS_SUPPORT_LOG_FIXTURE_H
 #define TESTS_SUPPORT_LOG_FIXTURE_H
 
 #include "engine/base/mem.h"
-#include "storage/segment.h"
-#include "storage/wal.h"
+#include "storage/layout/segment.h"
+#include "storage/wal/wal.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/disk_model.h"
 

@@ -2,7 +2,7 @@
 #ifndef TESTS_SUPPORT_LOG_SPACE_H
 #define TESTS_SUPPORT_LOG_SPACE_H
 
-#include "storage/segment.h"
+#include "storage/layout/segment.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
 

@@ -1,7 +1,7 @@
 /* replica_world.c: see replica_world.h. */
 #include "tests/support/replica_world.h"
 
-#include "storage/format.h"
+#include "storage/layout/format.h"
 #include "tests/support/cmocka.h"
 
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 #define TESTS_SUPPORT_REPLICA_WORLD_H
 
 #include "engine/replica/replica.h"
-#include "storage/disk_memory.h"
+#include "storage/disks/disk_memory.h"
 #include "tests/support/loop_nic.h"
 
 #define WORLD_NODES      3u

@@ -8,7 +8,7 @@
 #define TESTS_SUPPORT_SESSION_MODEL_H
 
 #include "engine/base/prng.h"
-#include "engine/client/client.h"
+#include "engine/client/protocol/client.h"
 
 #include "tests/support/loop_nic.h"
 

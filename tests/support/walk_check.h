@@ -2,7 +2,7 @@
 #ifndef TESTS_SUPPORT_WALK_CHECK_H
 #define TESTS_SUPPORT_WALK_CHECK_H
 
-#include "storage/walk.h"
+#include "storage/wal/walk.h"
 
 /* Check that the items cover the log without a gap up to the end of the window, that prefix and bad
  * pages are those of recovery, and that missing durable entries are shown as damage. Returns NULL,

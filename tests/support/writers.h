@@ -2,7 +2,7 @@
 #ifndef TESTS_SUPPORT_WRITERS_H
 #define TESTS_SUPPORT_WRITERS_H
 
-#include "engine/client/writer.h"
+#include "engine/client/writer/writer.h"
 #include "tests/support/session_model.h"
 
 #define WRITERS_STEP_NS     100000u

@@ -6,14 +6,14 @@ unit_shared_lib = static_library(
   'unit_shared', 'test_raft_core.c', 'test_wire_frames.c', include_directories: root,
 )
 doctor_sources = files(
-  '../../engine/cli/doctor_disk.c', '../../engine/cli/doctor_judge.c',
-  '../../engine/cli/doctor_net.c',
+  '../../engine/tools/doctor/doctor_disk.c', '../../engine/tools/doctor/doctor_judge.c',
+  '../../engine/tools/doctor/doctor_net.c',
 )
 health_sources = files(
-  '../../engine/admin/health.c', '../../engine/admin/health_address.c',
-  '../../engine/admin/health_members.c', '../../engine/admin/health_retention.c',
+  '../../engine/tools/cluster/health.c', '../../engine/tools/cluster/health_address.c',
+  '../../engine/tools/cluster/health_members.c', '../../engine/tools/cluster/health_retention.c',
 )
-backup_sources = files('../../engine/cli/backup_file.c', '../../engine/cli/restore_id.c')
+backup_sources = files('../../engine/tools/backup/backup_file.c', '../../engine/tools/backup/restore_id.c')
 reader_fixture = declare_dependency(sources: files('../support/reader_fixture.c'))
 # A test that says how long its thread waited for a CPU.
 waits_known = declare_dependency(link_args: ['-Wl,--wrap=polling_thread_waited'])
@@ -33,7 +33,7 @@ unit_tests = {
   'base_siphash': [base],
   'base_units': [base],
   'bench_pauses': [bench],
-  'bench_result': [bench, declare_dependency(sources: files('../../engine/admin/payload.c'))],
+  'bench_result': [bench, declare_dependency(sources: files('../../engine/tools/common/payload.c'))],
   'bench_verify': [bench],
   'cpu_budget': [engine],
   'client': [engine],
@@ -83,7 +83,7 @@ unit_tests = {
   'idle': [engine, waits_known],
   'polling_thread': [engine, cpus_known],
   'outbox': [engine],
-  'messages': [base, threads, declare_dependency(sources: files('../../engine/cli/messages.c'))],
+  'messages': [base, threads, declare_dependency(sources: files('../../engine/tools/start/messages.c'))],
   'retention': [engine],
   'session': [engine],
   'session_restate': [engine],

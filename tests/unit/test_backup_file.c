@@ -1,9 +1,9 @@
 /* test_backup_file.c: the file format of a backup: checks cover every byte and the end of the file,
  * and a refusal names the position of the damage. Also the id of a restore. */
-#include "engine/cli/backup_file.h"
+#include "engine/tools/backup/backup_file.h"
 
 #include "engine/base/crc.h"
-#include "engine/cli/restore_id.h"
+#include "engine/tools/backup/restore_id.h"
 #include "tests/support/cmocka.h"
 
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* test_base_host.c: lists of CPUs as the kernel writes them, and facts of this machine. */
-#include "engine/base/host.h"
+#include "engine/os/host.h"
 
 #include "tests/support/cmocka.h"
 

@@ -1,5 +1,5 @@
 /* test_base_quota.c: the strictest CPU quota of a process, from files like those of the kernel. */
-#include "engine/base/quota.h"
+#include "engine/os/quota.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/root_folder.h"
 

@@ -1,5 +1,5 @@
 /* test_base_units.c: durations, sizes and rates as people write them. */
-#include "engine/base/units.h"
+#include "engine/base/text/units.h"
 
 #include "tests/support/cmocka.h"
 

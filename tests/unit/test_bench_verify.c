@@ -1,7 +1,7 @@
 /* test_bench_verify.c: the verifier finds lost, repeated, reordered and damaged records. */
-#include "bench/record_payload.h"
-#include "bench/verify.h"
-#include "storage/disk_memory.h"
+#include "bench/load/record_payload.h"
+#include "bench/verify/verify.h"
+#include "storage/disks/disk_memory.h"
 #include "tests/support/cmocka.h"
 
 #include <stdlib.h>

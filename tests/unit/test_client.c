@@ -1,5 +1,5 @@
 /* test_client.c: which replies a client accepts, and whom it presumes to lead. */
-#include "engine/client/client.h"
+#include "engine/client/protocol/client.h"
 
 #include "tests/support/cmocka.h"
 

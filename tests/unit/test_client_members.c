@@ -1,5 +1,5 @@
 /* test_client_members.c: a client learns the members and their addresses from the nodes. */
-#include "engine/client/client.h"
+#include "engine/client/protocol/client.h"
 
 #include "engine/base/level.h"
 #include "tests/support/cmocka.h"

@@ -1,5 +1,5 @@
 /* test_client_survey.c: a survey requests the status of each node until it has a reply. */
-#include "engine/client/survey.h"
+#include "engine/client/protocol/survey.h"
 
 #include "tests/support/cmocka.h"
 #include "tests/support/loop_nic.h"

@@ -1,5 +1,5 @@
 /* test_client_versions.c: a client finds out which nodes know the frames of LEVEL_CLIENTS. */
-#include "engine/client/client.h"
+#include "engine/client/protocol/client.h"
 
 #include "engine/base/level.h"
 #include "tests/support/cmocka.h"

@@ -1,5 +1,5 @@
 /* test_client_wait_limit.c: a limit counts waiting time, but only a part of an absence. */
-#include "engine/client/wait_limit.h"
+#include "engine/client/protocol/wait_limit.h"
 
 #include "engine/base/prng.h"
 #include "tests/support/cmocka.h"

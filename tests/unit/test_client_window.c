@@ -2,11 +2,11 @@
  *
  * The path is one link with an unbounded queue, and then a fixed delay. All times are the model's.
  */
-#include "engine/client/window.h"
+#include "engine/client/protocol/window.h"
 
 #include "engine/base/limits.h"
 #include "engine/base/prng.h"
-#include "engine/client/round_trip.h"
+#include "engine/client/protocol/round_trip.h"
 #include "tests/support/cmocka.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* test_client_writer.c: records are appended once and in order, and their outcomes are correct. */
-#include "engine/client/wait_limit.h"
+#include "engine/client/protocol/wait_limit.h"
 
 #include "tests/support/cmocka.h"
 #include "tests/support/writers.h"

@@ -1,7 +1,7 @@
 /* test_disk_slow.c: delayed writes, in front of a simulated disk. */
 #include "engine/base/clock.h"
 #include "engine/base/mem.h"
-#include "storage/disk_slow.h"
+#include "storage/disks/disk_slow.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/disk_model.h"
 

@@ -1,5 +1,5 @@
 /* test_doctor.c: from facts about a machine to the rows of `thole doctor`. */
-#include "engine/cli/doctor.h"
+#include "engine/tools/doctor/doctor.h"
 
 #include "tests/support/cmocka.h"
 

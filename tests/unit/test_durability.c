@@ -1,5 +1,5 @@
 /* test_durability.c: what makes a write durable, read from folders like those of the kernel. */
-#include "storage/durability.h"
+#include "storage/kernel/durability.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/root_folder.h"
 

@@ -1,6 +1,6 @@
 /* test_health.c: what the answers of the nodes mean for the cluster. */
-#include "engine/admin/health.h"
 #include "engine/base/fitness.h"
+#include "engine/tools/cluster/health.h"
 
 #include "tests/support/cmocka.h"
 

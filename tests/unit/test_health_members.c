@@ -1,5 +1,5 @@
 /* test_health_members.c: the health of a cluster whose replicated configuration decides. */
-#include "engine/admin/health.h"
+#include "engine/tools/cluster/health.h"
 
 #include "tests/support/cmocka.h"
 

@@ -1,7 +1,7 @@
 /* test_health_retention.c: which differences of retentions and sizes would delete records. */
-#include "engine/admin/health_retention.h"
 #include "engine/base/level.h"
 #include "engine/raft/quorum.h"
+#include "engine/tools/cluster/health_retention.h"
 #include "tests/support/cmocka.h"
 
 #include <string.h>

@@ -1,7 +1,7 @@
 /* test_messages.c: stderr through a queue. Each test starts a child process and reads its stderr
  * from a pipe. */
 #define _GNU_SOURCE /* F_SETPIPE_SZ */
-#include "engine/cli/messages.h"
+#include "engine/tools/start/messages.h"
 
 #include "tests/support/cmocka.h"
 

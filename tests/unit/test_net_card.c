@@ -1,7 +1,7 @@
 /* test_net_card.c: the checks of a PCI card, in folders like those of the kernel, and the rule that
  * finds a mute port. */
-#include "net/card.h"
-#include "net/tx_progress.h"
+#include "net/dpdk/tx_progress.h"
+#include "net/kernel/card.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/root_folder.h"
 

@@ -1,8 +1,8 @@
 /* test_net_endpoint.c: which packets an endpoint answers, what it learns from them, and how it
  * counts the others. */
-#include "net/arp.h"
-#include "net/endpoint.h"
-#include "net/icmp.h"
+#include "net/ethernet/arp.h"
+#include "net/ethernet/endpoint.h"
+#include "net/ethernet/icmp.h"
 
 #include "engine/base/prng.h"
 #include "tests/support/cmocka.h"

@@ -1,8 +1,8 @@
 /* test_net_filter.c: the filters drop only what the port would drop. The kernel runs them on a pair
  * of UNIX sockets, where a filter sees the bytes as they were sent. */
-#include "net/arp.h"
-#include "net/endpoint.h"
-#include "net/filter.h"
+#include "net/ethernet/arp.h"
+#include "net/ethernet/endpoint.h"
+#include "net/kernel/filter.h"
 
 #include "engine/base/prng.h"
 #include "tests/support/cmocka.h"

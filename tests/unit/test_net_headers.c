@@ -1,6 +1,6 @@
 /* test_net_headers.c: headers_check() accepts what headers_build() builds, and rejects every wrong
  * field with its reason. */
-#include "net/headers.h"
+#include "net/ethernet/headers.h"
 #include "tests/support/cmocka.h"
 
 #include <stdlib.h>

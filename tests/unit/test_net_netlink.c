@@ -1,6 +1,6 @@
 /* test_net_netlink.c: the parser of the kernel's replies, with valid and invalid attribute
  * lengths. */
-#include "net/netlink.h"
+#include "net/kernel/netlink.h"
 #include "tests/support/cmocka.h"
 
 #include <libmnl/libmnl.h>

@@ -1,6 +1,6 @@
 /* test_replica_addresses.c: when a leader replaces a host name in the log by the address of its
  * file. The tests stand in for the thread that looks up the names. */
-#include "engine/replica/peer_address.h"
+#include "engine/replica/members/peer_address.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
 

@@ -1,6 +1,6 @@
 /* test_replica_leadership.c: when a leader steps down or transfers leadership: stalled disks,
  * requests of operators, clean stops. */
-#include "engine/replica/disk_stall.h"
+#include "engine/replica/status/disk_stall.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
 

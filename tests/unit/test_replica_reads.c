@@ -1,6 +1,6 @@
 /* test_replica_reads.c: streams of records from whole replicas: with their disks, commits, trims
  * and the scrubber. */
-#include "storage/segment.h"
+#include "storage/layout/segment.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
 

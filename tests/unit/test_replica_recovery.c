@@ -1,6 +1,6 @@
 /* test_replica_recovery.c: after a restart a majority elects a leader if its logs hold every
  * acknowledged entry, whatever else is on the disks. */
-#include "storage/segment.h"
+#include "storage/layout/segment.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
 

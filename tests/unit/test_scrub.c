@@ -2,7 +2,7 @@
  * tests/sim/rot.c has random damage. */
 #include "engine/log/damaged_ranges.h"
 #include "engine/repair/scrub.h"
-#include "storage/snapshot.h"
+#include "storage/layout/snapshot.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/replica_world.h"
 

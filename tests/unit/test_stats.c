@@ -1,5 +1,5 @@
 /* test_stats.c: a node reports every counter once, by its name. */
-#include "engine/replica/stats.h"
+#include "engine/replica/status/stats.h"
 
 #include "net/capture.h"
 #include "tests/support/cmocka.h"

@@ -22,8 +22,8 @@
  *
  * A mix of faults must show what it is for within 1,000 histories.
  */
-#include "storage/log_repair.h"
-#include "storage/superblock.h"
+#include "storage/layout/superblock.h"
+#include "storage/recovery/log_repair.h"
 #include "tests/support/crash_world.h"
 #include "tests/support/walk_check.h"
 

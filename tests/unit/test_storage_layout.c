@@ -1,8 +1,8 @@
 /* test_storage_layout.c: the geometry of the ring, formatting, superblock copies, snapshots. */
 #include "engine/base/crc.h"
-#include "storage/format.h"
-#include "storage/snapshot.h"
-#include "storage/superblock.h"
+#include "storage/layout/format.h"
+#include "storage/layout/snapshot.h"
+#include "storage/layout/superblock.h"
 #include "tests/support/log_fixture.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* test_storage_recover.c: how recovery judges logs with a single fault, and what a scan returns. */
-#include "storage/scan.h"
-#include "storage/snapshot.h"
-#include "storage/superblock.h"
+#include "storage/layout/snapshot.h"
+#include "storage/layout/superblock.h"
+#include "storage/recovery/scan.h"
 #include "tests/support/log_fixture.h"
 
 #include <errno.h>

@@ -1,8 +1,8 @@
 /* test_storage_remains.c: how entries are found on a disk without superblocks. */
-#include "storage/layout.h"
-#include "storage/remains.h"
-#include "storage/snapshot.h"
-#include "storage/superblock.h"
+#include "storage/layout/layout.h"
+#include "storage/layout/snapshot.h"
+#include "storage/layout/superblock.h"
+#include "storage/recovery/remains.h"
 #include "tests/support/log_fixture.h"
 
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* test_storage_repair.c: repairs of single pages in a running log. */
-#include "storage/scan.h"
+#include "storage/recovery/scan.h"
 #include "tests/support/log_fixture.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* test_storage_snapshot.c: repair of the start's snapshot, at an opening and while the log is
  * open; reading it, and installing that of another node. */
-#include "storage/snapshot.h"
-#include "storage/superblock.h"
+#include "storage/layout/snapshot.h"
+#include "storage/layout/superblock.h"
 #include "tests/support/log_fixture.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* test_storage_wal.c: writes, superblock updates, truncations, new starts and reads of a running
  * log. */
-#include "storage/snapshot.h"
-#include "storage/superblock.h"
+#include "storage/layout/snapshot.h"
+#include "storage/layout/superblock.h"
 #include "tests/support/log_fixture.h"
 
 #include <errno.h>

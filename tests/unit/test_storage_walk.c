@@ -1,5 +1,5 @@
 /* test_storage_walk.c: a walk continues after any damage, names it, and agrees with recovery. */
-#include "storage/superblock.h"
+#include "storage/layout/superblock.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/walk_check.h"
 

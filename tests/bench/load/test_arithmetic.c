@@ -4,8 +4,8 @@
  * Each seed draws a load, and a system with a delay, a capacity, stalls, refusals and losses. The
  * expected figures come from a recurrence and a sorted list, without loop or histogram.
  */
-#include "bench/load_loop.h"
-#include "bench/result.h"
+#include "bench/load/load_loop.h"
+#include "bench/result/result.h"
 #include "bench/sweep/search.h"
 #include "tests/support/cmocka.h"
 

@@ -1,6 +1,6 @@
 /* test_load.c: the schedule of the load, its records under way, and its counts. */
-#include "bench/load.h"
-#include "bench/log_size.h"
+#include "bench/load/load.h"
+#include "bench/run/log_size.h"
 #include "tests/support/cmocka.h"
 
 #include <math.h>

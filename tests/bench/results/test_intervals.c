@@ -1,5 +1,5 @@
 /* test_intervals.c: the interval to which a load assigns each answer and each pause. */
-#include "bench/load.h"
+#include "bench/load/load.h"
 #include "tests/support/cmocka.h"
 
 #define MS     1000000ull

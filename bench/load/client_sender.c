@@ -1,0 +1,246 @@
+/* client_sender.c: see client_sender.h. */
+#include "bench/load/client_sender.h"
+
+#include "bench/load/record_payload.h"
+#include "engine/base/clock.h"
+#include "engine/base/entry.h"
+
+#include <errno.h>
+
+#define BURST         256u /* Records that are appended, or outcomes that are received, at once. */
+#define CHECK_NS      250000000u
+#define LIBRARY_BYTES (16u * 1024u * 1024u) /* The library's default. */
+#define STATE_BYTES   256u                  /* Above what the library keeps for each record. */
+
+_Static_assert(LOAD_OUTSTANDING_MAX <= WRITER_RECORDS_MAX, "one writer accepts every load");
+
+/* ---- Appending. ---- */
+
+static bool has_waiting(const struct client_sender *sender)
+{
+    return sender->next_number < sender->load->next_sequence && !sender->is_blocked;
+}
+
+/* Offer the writer the next waiting records. Returns how many it accepted. */
+static uint32_t append_burst(struct client_sender *sender, uint64_t now_ns)
+{
+    struct client_record records[BURST];
+    uint64_t tags[BURST];
+    uint32_t bytes = sender->config.record_bytes;
+    uint64_t waiting = sender->load->next_sequence - sender->next_number;
+    uint32_t count = 0;
+    for (; count < waiting && count < BURST && (count + 1) * bytes <= RECORD_BYTES_MAX; count++) {
+        uint8_t *payload = sender->payloads + (size_t)count * bytes;
+        tags[count] = sender->next_number + count;
+        record_payload_fill(sender->config.payload_seed, tags[count], payload, bytes);
+        records[count] = (struct client_record){.payload = payload, .bytes = bytes};
+    }
+    struct thole_burst burst = {.records = records, .tags = tags, .count = count};
+    int result = thole_append_burst(sender->client, now_ns, &burst);
+    ASSERT(result > 0 || result == -EAGAIN || result == -ESHUTDOWN);
+    uint32_t accepted = result > 0 ? (uint32_t)result : 0;
+    sender->next_number += accepted;
+    sender->is_blocked = accepted < count && thole_pending(sender->client) > 0;
+    return accepted;
+}
+
+static uint32_t append_waiting(struct client_sender *sender, uint64_t now_ns)
+{
+    bool is_fresh = has_waiting(sender) && thole_pending(sender->client) == 0;
+    sender->progress_ns = is_fresh ? now_ns : sender->progress_ns;
+    if (is_fresh && writer_is_stopped(thole_writer(sender->client))) {
+        int result = thole_reopen(sender->client);
+        ASSERT(result == 0);
+    }
+    uint32_t sum = 0;
+    for (uint32_t accepted = 1; accepted > 0 && has_waiting(sender); sum += accepted) {
+        accepted = append_burst(sender, now_ns);
+    }
+    return sum;
+}
+
+/* The poll that follows appends the records. */
+static void send_records(void *context, uint64_t first_number, uint32_t count, uint64_t now_ns)
+{
+    struct client_sender *sender = context;
+    (void)now_ns;
+    if (sender->config.readers != NULL) {
+        readers_sending(sender->config.readers, sender->load, first_number, count);
+    }
+}
+
+/* ---- Outcomes. ---- */
+
+static enum wire_status refusal_of(enum thole_reason reason)
+{
+    switch (reason) {
+    case THOLE_FULL:
+        return WIRE_FULL;
+    case THOLE_FENCED:
+        return WIRE_FENCED;
+    case THOLE_EXPIRED:
+        return WIRE_NO_SESSION;
+    case THOLE_NONE:
+    case THOLE_TIMED_OUT:
+    case THOLE_CONDITION:
+    case THOLE_GAP:
+        break;
+    }
+    ASSERT(false); /* The sender sets neither conditions nor sequence numbers. */
+    return WIRE_OK;
+}
+
+static int report_committed(struct client_sender *sender,
+                            const struct thole_completion *first,
+                            uint32_t count,
+                            uint64_t now_ns,
+                            struct fault *fault)
+{
+    const struct client_sender_config *config = &sender->config;
+    struct verify_acks acks = {first->tag, first->offset, count};
+    bool is_checked = config->verifier != NULL || config->readers != NULL;
+    if (is_checked && config->record_bytes < RECORD_PAYLOAD_NUMBERED_BYTES &&
+        first->sequence != first->tag + 1) {
+        fault_set(fault, FAULT_FAILED,
+                  "the load continues in a second session, for example after a full log, in which "
+                  "such short records cannot be verified: give a --size of %u or more",
+                  RECORD_PAYLOAD_NUMBERED_BYTES);
+        return fault->code;
+    }
+    load_answered(sender->load, first->tag, count, WIRE_OK, now_ns);
+    sender->progress_ns = now_ns;
+    if (first->offset == THOLE_NO_OFFSET) {
+        fault_set(fault, FAULT_FAILED, "the cluster acknowledged a record without its offset");
+        return fault->code;
+    }
+    if (config->readers != NULL) {
+        readers_acked(config->readers, &acks);
+    }
+    if (config->verifier != NULL) {
+        verifier_acked(config->verifier, &acks);
+    }
+    return 0;
+}
+
+/* Report `count` records with the outcome of `first`. Returns 0, or the code of `fault`. */
+static int report(struct client_sender *sender,
+                  const struct thole_completion *first,
+                  uint32_t count,
+                  uint64_t now_ns,
+                  struct fault *fault)
+{
+    if (first->outcome == THOLE_COMMITTED) {
+        return report_committed(sender, first, count, now_ns, fault);
+    }
+    if (first->outcome == THOLE_REFUSED && first->reason != THOLE_TIMED_OUT) {
+        load_answered(sender->load, first->tag, count, refusal_of(first->reason), now_ns);
+        return 0;
+    }
+    /* A record also times out behind a long queue, in a cluster that is only slow. */
+    if (first->reason == THOLE_TIMED_OUT && now_ns - sender->progress_ns > SENDER_PATIENCE_NS / 2) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "no node takes appends: no leader has committed a record within %llu s; `thole "
+                  "status` shows why",
+                  SENDER_PATIENCE_NS / CLOCK_NS_PER_S);
+        return fault->code;
+    }
+    load_unanswered(sender->load, first->tag, count, now_ns);
+    if (sender->config.readers != NULL) {
+        readers_unanswered(sender->config.readers, count);
+    }
+    return 0;
+}
+
+static bool continues(const struct thole_completion *before, const struct thole_completion *next)
+{
+    return next->outcome == before->outcome && next->reason == before->reason &&
+           (next->outcome != THOLE_COMMITTED || next->offset == before->offset + 1);
+}
+
+/* Returns the number of outcomes, or -1 with `fault` set. */
+static int receive_outcomes(struct client_sender *sender, struct fault *fault)
+{
+    struct thole_completion done[BURST];
+    uint32_t sum = 0;
+    for (uint32_t count = 0; (count = thole_next(sender->client, done, BURST)) > 0; sum += count) {
+        uint64_t now_ns = clock_now_ns();
+        sender->is_blocked = false;
+        for (uint32_t first = 0, end = 1; first < count; first = end++) {
+            while (end < count && continues(&done[end - 1], &done[end])) {
+                end++;
+            }
+            if (report(sender, &done[first], end - first, now_ns, fault) != 0) {
+                return -1;
+            }
+        }
+    }
+    return (int)sum;
+}
+
+/* ---- The sender. ---- */
+
+static int poll_writer(void *context, struct load *load, uint64_t now_ns, struct fault *fault)
+{
+    struct client_sender *sender = context;
+    const struct client_sender_config *config = &sender->config;
+    if (config->check != NULL && now_ns >= sender->check_ns) {
+        sender->check_ns = now_ns + CHECK_NS;
+        if (config->check(config->context, fault) != 0) {
+            return -1;
+        }
+    }
+    uint32_t work = append_waiting(sender, now_ns);
+    work += thole_step(sender->client, now_ns);
+    int outcomes = receive_outcomes(sender, fault);
+    if (config->verifier != NULL) {
+        verifier_follow(config->verifier, load);
+    }
+    return outcomes < 0 ? -1 : (int)work + outcomes;
+}
+
+static uint64_t deadline_ns(void *context)
+{
+    const struct client_sender *sender = context;
+    return has_waiting(sender) ? 0 : thole_deadline_ns(sender->client);
+}
+
+int client_sender_open(struct client_sender *sender,
+                       const struct client_sender_config *config,
+                       struct load *load,
+                       struct sender *out,
+                       struct fault *fault)
+{
+    sender->config = *config;
+    sender->load = load;
+    uint32_t records_max = load->config.outstanding_max;
+    uint64_t record_bytes = record_body_bytes(config->record_bytes) + STATE_BYTES;
+    struct thole_options options = {.memory_bytes = LIBRARY_BYTES + records_max * record_bytes,
+                                    .timeout_ns = SENDER_PATIENCE_NS,
+                                    .records_max = records_max};
+    struct thole_setup setup = {.port = &config->port};
+    if (thole_open_with(&options, &setup, &sender->client, fault) != 0) {
+        return fault->code;
+    }
+    *out = (struct sender){.context = sender,
+                           .descriptor = nic_wait_fd(config->port.nic),
+                           .send = send_records,
+                           .poll = poll_writer,
+                           .deadline_ns = deadline_ns};
+    return 0;
+}
+
+void client_sender_close(struct client_sender *sender)
+{
+    thole_close(sender->client);
+    sender->client = NULL;
+}
+
+void client_sender_set_leader(struct client_sender *sender, uint8_t leader)
+{
+    client_set_leader(thole_core(sender->client), leader);
+}
+
+const struct mem *client_sender_memory(const struct client_sender *sender)
+{
+    return thole_memory(sender->client);
+}

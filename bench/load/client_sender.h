@@ -1,0 +1,53 @@
+/* client_sender.h: the sender to thole: one writer of the library, with a session without a name.
+ *
+ * The writer repeats requests and finds the leader, so the load sees only the final outcome of each
+ * record. Records for which the writer has no room wait here, and the time in both places counts as
+ * response time. A writer that has stopped is reopened for the next record.
+ */
+#ifndef BENCH_LOAD_CLIENT_SENDER_H
+#define BENCH_LOAD_CLIENT_SENDER_H
+
+#include "bench/load/sender.h"
+#include "bench/readers/readers.h"
+#include "bench/verify/verifier.h"
+#include "engine/client/thole_embed.h"
+
+struct client_sender_config {
+    struct thole_port port;
+    uint64_t payload_seed;
+    uint32_t record_bytes;
+    struct verifier *verifier; /* Receives the acknowledgements, as the next; NULL: none. */
+    struct readers *readers;
+    /* Called four times a second, if it is set. A fault ends the load. */
+    int (*check)(void *context, struct fault *fault);
+    void *context;
+};
+
+/* It begins with all members zero. */
+struct client_sender {
+    struct client_sender_config config;
+    struct thole *client;
+    struct load *load;
+    uint64_t next_number; /* The load's records from this one on wait for room in the writer. */
+    bool is_blocked;      /* The writer accepts no record before its next outcome. */
+    uint64_t progress_ns; /* Of the last commit, or of the first append after a time without any. */
+    uint64_t check_ns;
+    uint8_t payloads[RECORD_BYTES_MAX];
+};
+
+/* Open the library's client for `load`, and fill in its sender. Returns 0, or an enum fault_code
+ * with `fault` set. The caller calls client_sender_close() in both cases. */
+MUST_USE int client_sender_open(struct client_sender *sender,
+                                const struct client_sender_config *config,
+                                struct load *load,
+                                struct sender *out,
+                                struct fault *fault);
+void client_sender_close(struct client_sender *sender);
+
+/* Send to this node first. */
+void client_sender_set_leader(struct client_sender *sender, uint8_t leader);
+
+/* Return the memory of the library's client. */
+const struct mem *client_sender_memory(const struct client_sender *sender);
+
+#endif

@@ -1,0 +1,382 @@
+/* load.c: see load.h.
+ *
+ * Invariant: `outstanding` of the records [first, end) are open. New records go to the end. When
+ * that reaches `capacity`, the open ones move to the front, so a record that stays unanswered holds
+ * up no other one.
+ */
+#include "bench/load/load.h"
+
+#include "engine/base/assert.h"
+
+#include <math.h>
+
+#define CAPACITY_FACTOR   4u /* Of outstanding_max, so that the records seldom move. */
+#define HISTOGRAMS        8u
+#define UNSENT_GROUPS_MAX 65536u /* More unsent records are counted in groups. */
+
+static uint32_t capacity_of(const struct load_config *config)
+{
+    ASSERT(config->outstanding_max > 0);
+    ASSERT(config->outstanding_max <= LOAD_OUTSTANDING_MAX);
+    return config->outstanding_max * CAPACITY_FACTOR;
+}
+
+uint64_t load_memory_bytes(const struct load_config *config)
+{
+    return (uint64_t)capacity_of(config) * sizeof(struct load_record) +
+           HISTOGRAMS * sizeof(struct histogram) + intervals_memory_bytes(config->duration_ns) +
+           4 * PAGE_BYTES;
+}
+
+void load_init(struct load *load, struct mem *mem, const struct load_config *config)
+{
+    ASSERT(config->closed || config->rate_per_s > 0);
+    ASSERT(config->closed || config->rate_per_s <= LOAD_RATE_MAX);
+    *load = (struct load){.config = *config, .capacity = capacity_of(config)};
+    load->records =
+        mem_alloc(mem, "load: records under way", load->capacity, sizeof(struct load_record), 64);
+    struct histogram *histograms =
+        mem_alloc(mem, "load: histograms", HISTOGRAMS, sizeof(struct histogram), 64);
+    load->response = &histograms[0];
+    load->service = &histograms[1];
+    load->delay = &histograms[2];
+    load->outside = &histograms[3];
+    load->effect.delay_measured = &histograms[4];
+    load->effect.delay_corrected = &histograms[5];
+    load->effect.response_measured = &histograms[6];
+    load->effect.response_corrected = &histograms[7];
+    intervals_init(&load->intervals, mem, config->duration_ns);
+    load->effect.intervals = &load->intervals;
+    prng_init(&load->prng, config->seed);
+}
+
+/* ---- The schedule. ---- */
+
+void load_begin(struct load *load, uint64_t now_ns, uint64_t length_ns)
+{
+    ASSERT(load->outstanding == 0);
+    double count = ceil(load->config.rate_per_s * (double)length_ns / 1e9);
+    load->begin_ns = now_ns;
+    load->length_ns = length_ns;
+    load->end_ns = length_ns < UINT64_MAX - now_ns ? now_ns + length_ns : UINT64_MAX;
+    load->next_due_ns = 0;
+    load->left = length_ns == LOAD_ENDLESS ? UINT64_MAX : (uint64_t)count;
+    load->unblocked_ns = now_ns;
+    load->blocked = false;
+    backlog_begin(&load->backlog, now_ns, length_ns);
+    intervals_restart(&load->intervals, now_ns);
+}
+
+/* Return the time from the record that was due last to the next one of the `left` ones. */
+static double next_gap_ns(struct load *load)
+{
+    double mean_ns = 1e9 / load->config.rate_per_s;
+    if (load->config.uniform) {
+        return mean_ns;
+    }
+    /* In (0, 1], so that the logarithm is finite. */
+    double uniform = (double)((prng_next(&load->prng) >> 11) + 1) * 0x1p-53;
+    if (load->length_ns == LOAD_ENDLESS) {
+        return -log(uniform) * mean_ns;
+    }
+    /* The earliest of `left` times that are distributed uniformly over the rest of the schedule. */
+    double rest_ns = (double)load->length_ns - load->next_due_ns;
+    return -expm1(log(uniform) / (double)load->left) * rest_ns;
+}
+
+/* Rounding never moves a record beyond the end of the schedule. */
+static uint64_t next_due_ns(const struct load *load)
+{
+    uint64_t since_ns = (uint64_t)load->next_due_ns;
+    return load->begin_ns + (since_ns < load->length_ns ? since_ns : load->length_ns - 1);
+}
+
+/* Return when the next record of an open loop is due, and go on to the one after it. */
+static uint64_t pop_due_ns(struct load *load)
+{
+    uint64_t due_ns = next_due_ns(load);
+    ASSERT(load->left > 0);
+    if (--load->left > 0) {
+        load->next_due_ns += next_gap_ns(load);
+    }
+    return due_ns;
+}
+
+static bool has_next(const struct load *load)
+{
+    return !load->config.closed && load->left > 0 && next_due_ns(load) < load->end_ns;
+}
+
+bool load_is_due(const struct load *load, uint64_t now_ns)
+{
+    return load->config.closed ? now_ns < load->end_ns
+                               : has_next(load) && next_due_ns(load) <= now_ns;
+}
+
+uint64_t load_deadline_ns(const struct load *load)
+{
+    bool has_room = load->outstanding < load->config.outstanding_max;
+    return has_room && has_next(load) ? next_due_ns(load) : UINT64_MAX;
+}
+
+void load_stop(struct load *load, uint64_t now_ns)
+{
+    load->end_ns = now_ns < load->end_ns ? now_ns : load->end_ns;
+}
+
+/* ---- Records under way. ---- */
+
+static void move_to_front(struct load *load)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = load->first; i < load->end; i++) {
+        if (load->records[i].open) {
+            load->records[kept++] = load->records[i];
+        }
+    }
+    ASSERT(kept == load->outstanding);
+    load->first = 0;
+    load->end = kept;
+}
+
+static struct load_record *find(const struct load *load, uint64_t sequence)
+{
+    uint32_t low = load->first;
+    uint32_t high = load->end;
+    if (low == high || sequence < load->records[low].sequence) {
+        return NULL;
+    }
+    /* The record is at this place, unless move_to_front() has removed earlier ones. */
+    uint64_t guess = low + (sequence - load->records[low].sequence);
+    uint32_t place = guess >= low && guess < high ? (uint32_t)guess : high - 1;
+    while (load->records[place].sequence != sequence) {
+        if (load->records[place].sequence < sequence) {
+            low = place + 1;
+        } else {
+            high = place;
+        }
+        if (low == high) {
+            return NULL;
+        }
+        place = low + (high - low) / 2;
+    }
+    return load->records[place].open ? &load->records[place] : NULL;
+}
+
+const struct load_record *load_find(const struct load *load, uint64_t sequence)
+{
+    return find(load, sequence);
+}
+
+static void close_record(struct load *load, struct load_record *record)
+{
+    ASSERT(record->open);
+    record->open = false;
+    load->outstanding--;
+    while (load->first < load->end && !load->records[load->first].open) {
+        load->first++;
+    }
+}
+
+/* ---- Sending. ---- */
+
+static void open_record(struct load *load, uint64_t now_ns)
+{
+    if (load->end == load->capacity) {
+        move_to_front(load);
+    }
+    uint64_t due_ns = load->config.closed ? now_ns : pop_due_ns(load);
+    load->records[load->end++] = (struct load_record){
+        .sequence = load->next_sequence++, .due_ns = due_ns, .sent_ns = now_ns, .open = true};
+    load->outstanding++;
+}
+
+/* Count the last `count` records, which were sent at `now_ns`. */
+static void count_sent(struct load *load, uint32_t count, uint64_t now_ns)
+{
+    for (uint32_t i = load->end - count; i < load->end; i++) {
+        uint64_t due_ns = load->records[i].due_ns;
+        uint64_t possible_ns = due_ns > load->unblocked_ns ? due_ns : load->unblocked_ns;
+        histogram_record(load->delay, now_ns - possible_ns);
+        if (now_ns - possible_ns >= PAUSES_GAP_MIN_NS && load->pauses != NULL) {
+            pauses_sent(load->pauses, possible_ns, now_ns);
+        }
+    }
+    load->counts.sent += count;
+    load->counts.scheduled += count;
+}
+
+uint32_t load_step(struct load *load, uint64_t now_ns, load_send send, void *context)
+{
+    ASSERT(load->outstanding <= load->config.outstanding_max);
+    uint32_t allowed = load->config.outstanding_max - load->outstanding;
+    if (allowed > 0 && load->blocked) {
+        load->blocked = false;
+        load->unblocked_ns = now_ns;
+    }
+    uint32_t count = 0;
+    while (count < allowed && load_is_due(load, now_ns)) {
+        open_record(load, now_ns);
+        count++;
+    }
+    load->blocked = load->blocked || (count == allowed && !load->config.closed);
+    if (count > 0) {
+        send(context, load->next_sequence - count, count, now_ns);
+        count_sent(load, count, now_ns);
+    }
+    return count;
+}
+
+/* ---- Answers. ---- */
+
+/* Records that were due together. In a closed loop these are many. */
+struct group {
+    uint64_t due_ns;
+    uint32_t count;
+};
+
+static void count_responses(struct load *load, struct group group, uint64_t now_ns)
+{
+    if (group.count == 0) {
+        return;
+    }
+    ASSERT(now_ns >= group.due_ns);
+    uint64_t response_ns = now_ns - group.due_ns;
+    histogram_record_many(load->response, response_ns, group.count);
+    if (load->recent != NULL) {
+        histogram_record_many(load->recent, response_ns, group.count);
+    }
+    backlog_record(&load->backlog, group.due_ns, now_ns, group.count);
+    intervals_add_responses(&load->intervals, now_ns, response_ns, group.count);
+    if (load->pauses != NULL && response_ns >= PAUSES_MIN_NS) {
+        pauses_answered(load->pauses, group.due_ns, now_ns, group.count);
+    }
+}
+
+void load_answered(struct load *load,
+                   uint64_t first_sequence,
+                   uint32_t count,
+                   enum wire_status status,
+                   uint64_t now_ns)
+{
+    ASSERT(status < WIRE_STATUS_COUNT);
+    struct group group = {0};
+    uint32_t answered = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct load_record *record = find(load, first_sequence + i);
+        if (record == NULL) {
+            load->counts.late++;
+            continue;
+        }
+        close_record(load, record);
+        answered++;
+        if (status != WIRE_OK) {
+            continue;
+        }
+        ASSERT(now_ns >= record->sent_ns);
+        histogram_record(load->service, now_ns - record->sent_ns);
+        if (record->due_ns != group.due_ns) {
+            count_responses(load, group, now_ns);
+            group = (struct group){.due_ns = record->due_ns};
+        }
+        group.count++;
+    }
+    count_responses(load, group, now_ns);
+    if (status == WIRE_OK) {
+        load->counts.acked += answered;
+        load->counts.acked_in_run += now_ns <= load->end_ns ? answered : 0;
+        intervals_add_counts(&load->intervals, now_ns, (struct interval_counts){.acked = answered});
+    } else {
+        load->counts.refused[status] += answered;
+        intervals_add_counts(&load->intervals, now_ns,
+                             (struct interval_counts){.refused = answered});
+    }
+}
+
+static void give_up(struct load *load, struct group group, uint64_t now_ns)
+{
+    count_responses(load, group, now_ns);
+    intervals_add_counts(&load->intervals, now_ns,
+                         (struct interval_counts){.unanswered = group.count});
+}
+
+void load_unanswered(struct load *load, uint64_t first_sequence, uint32_t count, uint64_t now_ns)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        struct load_record *record = find(load, first_sequence + i);
+        if (record != NULL) {
+            close_record(load, record);
+            give_up(load, (struct group){record->due_ns, 1}, now_ns);
+            load->counts.unanswered++;
+        }
+    }
+}
+
+void load_abandon(struct load *load, uint64_t now_ns)
+{
+    while (load->outstanding > 0) {
+        load_unanswered(load, load_oldest(load)->sequence, 1, now_ns);
+    }
+}
+
+/* ---- The end. ---- */
+
+/* A rate far above the capacity leaves billions of records. Those are counted in evenly spaced
+ * groups, each with the wait of its last record. */
+static void give_up_unsent(struct load *load, uint64_t now_ns)
+{
+    double behind_ns = (double)(load->end_ns - load->begin_ns) - load->next_due_ns;
+    double group_count = fmin(behind_ns * load->config.rate_per_s / 1e9 / UNSENT_GROUPS_MAX,
+                              (double)(UINT32_MAX - 1));
+    uint64_t skipped_max = group_count > 0 ? (uint64_t)group_count : 0;
+    while (has_next(load)) {
+        uint64_t skipped = skipped_max < load->left ? skipped_max : load->left - 1;
+        double rest_ns = (double)load->length_ns - load->next_due_ns;
+        load->next_due_ns += rest_ns * (double)skipped / (double)load->left;
+        load->left -= skipped;
+        uint64_t due_ns = pop_due_ns(load);
+        struct group group = {due_ns < now_ns ? due_ns : now_ns, (uint32_t)skipped + 1};
+        give_up(load, group, now_ns);
+        load->counts.scheduled += group.count;
+        load->counts.unsent += group.count;
+    }
+}
+
+void load_finish(struct load *load, uint64_t now_ns)
+{
+    ASSERT(now_ns >= load->end_ns);
+    load_abandon(load, now_ns);
+    if (!load->config.closed) {
+        give_up_unsent(load, now_ns);
+    }
+    intervals_finish(&load->intervals, now_ns);
+}
+
+void load_forget(struct load *load)
+{
+    ASSERT(load->outstanding == 0);
+    load->counts = (struct load_counts){0};
+    histogram_reset(load->response);
+    histogram_reset(load->service);
+    histogram_reset(load->delay);
+    load->effect.sum = (struct pauses_sum){0};
+    histogram_reset(load->effect.delay_measured);
+    histogram_reset(load->effect.delay_corrected);
+    histogram_reset(load->effect.response_measured);
+    histogram_reset(load->effect.response_corrected);
+    intervals_restart(&load->intervals, load->begin_ns);
+}
+
+void load_remove_pauses(struct load *load)
+{
+    pauses_correct(&load->effect, load->delay, load->response, load->outside);
+}
+
+uint64_t load_refused_count(const struct load_counts *counts)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < WIRE_STATUS_COUNT; i++) {
+        sum += counts->refused[i];
+    }
+    return sum;
+}

@@ -1,0 +1,145 @@
+/* load.h: the load of a benchmark: when each record is due, and how it was answered.
+ *
+ * In an open loop a seeded schedule fixes when each record is due, whatever happened to the records
+ * before it. The response counts from then, so a stall shows in every record that it delayed. In a
+ * closed loop a number of clients have one record each under way.
+ *
+ * Invariant: after load_finish() every record that was due is acknowledged, refused, unanswered or
+ * unsent. All but the refused ones are in `response`, the last two with the time that they waited.
+ *
+ * All times are of the caller's one monotonic clock. The load must not know frames or sockets: it
+ * calls a function to send, and its caller reports the answers. One thread.
+ */
+#ifndef BENCH_LOAD_LOAD_H
+#define BENCH_LOAD_LOAD_H
+
+#include "bench/load/backlog.h"
+#include "bench/result/intervals.h"
+#include "bench/result/pauses.h"
+#include "engine/base/histogram.h"
+#include "engine/base/limits.h"
+#include "engine/base/mem.h"
+#include "engine/base/prng.h"
+#include "engine/wire/wire.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define LOAD_RATE_MAX 100000000.0 /* Records a second. */
+#define LOAD_ENDLESS  UINT64_MAX  /* As a length: until load_stop(). */
+
+struct load_config {
+    bool closed;
+    bool uniform;             /* Open loop: equal gaps instead of Poisson arrivals. */
+    double rate_per_s;        /* Open loop. */
+    uint32_t outstanding_max; /* Records under way at once; in a closed loop, its clients. */
+    uint64_t seed;
+    uint64_t duration_ns; /* As planned, without the warm-up; 0: keep no intervals. */
+};
+
+/* Sends all records [first_sequence, first_sequence + count). */
+typedef void (*load_send)(void *context, uint64_t first_sequence, uint32_t count, uint64_t now_ns);
+
+struct load_counts {
+    uint64_t scheduled; /* Due while the load ran; in a closed loop, sent. */
+    uint64_t sent;
+    uint64_t acked;
+    uint64_t acked_in_run;               /* Those that were acknowledged by the end of the load. */
+    uint64_t refused[WIRE_STATUS_COUNT]; /* By status; [WIRE_OK] stays 0. */
+    uint64_t unanswered;                 /* Sent, and given up. */
+    uint64_t unsent;                     /* Due, and given up before there was room to send them. */
+    uint64_t late;                       /* Answers to records that were not under way. */
+};
+
+struct load_record {
+    uint64_t sequence;
+    uint64_t due_ns;
+    uint64_t sent_ns;
+    bool open;
+};
+
+struct load {
+    struct load_config config;
+    struct prng prng;
+    struct load_record *records; /* Those of [first, end) are in the order of their sequences. */
+    uint32_t capacity;
+    uint32_t first; /* Place of the oldest record under way; `end` if there is none. */
+    uint32_t end;
+    uint32_t outstanding;
+    uint64_t next_sequence; /* Sequences begin at 0, and none is used twice. */
+    uint64_t begin_ns;
+    uint64_t length_ns;    /* As planned, or LOAD_ENDLESS. */
+    uint64_t end_ns;       /* No record becomes due from then on. */
+    double next_due_ns;    /* Since `begin_ns`. */
+    uint64_t left;         /* Records of the schedule that are not sent yet. */
+    uint64_t unblocked_ns; /* When there was room for another record again. */
+    bool blocked;          /* A lack of room delays records. */
+    struct load_counts counts;
+    struct backlog backlog;
+    struct intervals intervals;
+    struct histogram *response;  /* From the due time to the answer. */
+    struct histogram *service;   /* From the send to the acknowledgement. */
+    struct histogram *delay;     /* From the due time, once there is room, to the send. */
+    struct histogram *outside;   /* Responses without what pauses explain. */
+    struct histogram *recent;    /* The caller's, which also gets the responses; NULL: none. */
+    struct pauses *pauses;       /* Receives slow records; NULL: pauses are not watched for. */
+    struct pauses_effect effect; /* Of pauses on this load. */
+};
+
+uint64_t load_memory_bytes(const struct load_config *config);
+void load_init(struct load *load, struct mem *mem, const struct load_config *config);
+
+/* Begin a schedule of this length. No record is under way. Counts and histograms add to those of
+ * earlier schedules; the intervals and the backlog begin anew.
+ *
+ * An open loop has exactly rate x length records, rounded up, so that no seed offers less than the
+ * rate. Its random arrivals are those of a Poisson process with that number of events. */
+void load_begin(struct load *load, uint64_t now_ns, uint64_t length_ns);
+
+/* Send the records that are due, as far as outstanding_max allows. Returns their number. */
+uint32_t load_step(struct load *load, uint64_t now_ns, load_send send, void *context);
+
+/* Report the answer to records of one request. Records that are not under way count as late. */
+void load_answered(struct load *load,
+                   uint64_t first_sequence,
+                   uint32_t count,
+                   enum wire_status status,
+                   uint64_t now_ns);
+
+/* Give up records of one request. */
+void load_unanswered(struct load *load, uint64_t first_sequence, uint32_t count, uint64_t now_ns);
+
+/* Give up all records under way. */
+void load_abandon(struct load *load, uint64_t now_ns);
+
+/* Return when the next record is due, or UINT64_MAX if none is left, or if it has to wait for an
+ * answer to another one. */
+uint64_t load_deadline_ns(const struct load *load);
+
+/* Whether a record is due and not sent. */
+bool load_is_due(const struct load *load, uint64_t now_ns);
+
+/* Return a record that is under way, or NULL. Valid until the next load_step(). */
+const struct load_record *load_find(const struct load *load, uint64_t sequence);
+
+static inline const struct load_record *load_oldest(const struct load *load)
+{
+    return load->first < load->end ? &load->records[load->first] : NULL;
+}
+
+/* End the schedule before its planned end. Answers may still arrive. */
+void load_stop(struct load *load, uint64_t now_ns);
+
+/* Give up the records that are under way, and those that were due and not sent. The schedule has
+ * ended. */
+void load_finish(struct load *load, uint64_t now_ns);
+
+/* Reset counts and histograms, as after a warm-up. */
+void load_forget(struct load *load);
+
+/* Take the pauses out of `delay`, and fill `outside`. Once, at the end. */
+void load_remove_pauses(struct load *load);
+
+uint64_t load_refused_count(const struct load_counts *counts);
+
+#endif

@@ -1,0 +1,53 @@
+/* load_loop.c: see load_loop.h. */
+#include "bench/load/load_loop.h"
+
+static uint64_t earlier(uint64_t a_ns, uint64_t b_ns)
+{
+    return a_ns < b_ns ? a_ns : b_ns;
+}
+
+static uint64_t deadline_ns(const struct load_plan *plan, bool sends, uint64_t now_ns)
+{
+    const struct load *load = plan->load;
+    uint64_t until_ns = now_ns + LOAD_LOOP_WAIT_NS;
+    if (now_ns < load->end_ns) {
+        until_ns = earlier(until_ns, load->end_ns);
+    }
+    if (plan->sender.deadline_ns != NULL) {
+        uint64_t timer_ns = plan->sender.deadline_ns(plan->sender.context);
+        until_ns = earlier(until_ns, timer_ns > now_ns ? timer_ns : now_ns);
+    }
+    return sends ? earlier(until_ns, load_deadline_ns(load)) : until_ns;
+}
+
+int load_loop_run(const struct load_plan *plan,
+                  const struct load_host *host,
+                  uint64_t *now_ns,
+                  struct fault *fault)
+{
+    const struct sender *sender = &plan->sender;
+    struct load *load = plan->load;
+    load_begin(load, *now_ns, plan->length_ns);
+    uint64_t give_up_ns = UINT64_MAX;
+    while (*now_ns < give_up_ns) {
+        if (*host->interrupted != 0 && give_up_ns == UINT64_MAX) {
+            load_stop(load, *now_ns);
+            give_up_ns = *now_ns + LOAD_LOOP_INTERRUPTED_NS;
+        }
+        bool has_ended = *now_ns >= load->end_ns;
+        bool sends = !has_ended ||
+                     (*now_ns - load->end_ns < plan->catch_up_ns && load_is_due(load, *now_ns));
+        if (!sends && load->outstanding == 0) {
+            break;
+        }
+        uint32_t sent = sends ? load_step(load, *now_ns, sender->send, sender->context) : 0;
+        int polled = sender->poll(sender->context, load, *now_ns, fault);
+        if (polled < 0) {
+            return fault->code;
+        }
+        *now_ns = host->wait(host->context, *now_ns, sent + (uint32_t)polled,
+                             deadline_ns(plan, sends, *now_ns));
+    }
+    load_finish(load, *now_ns);
+    return 0;
+}

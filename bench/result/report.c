@@ -1,0 +1,473 @@
+/* report.c: the report for people. It ends with the verdicts. That of `demo` fits on a screen of
+ * 40 lines; the others also have two headline numbers and the costs. */
+#include "bench/result/result.h"
+
+#include "engine/base/assert.h"
+#include "engine/base/text/units.h"
+#include "engine/tools/common/payload.h"
+
+#include <inttypes.h>
+#include <math.h>
+#include <string.h>
+
+#define BOLD   "\033[1m"
+#define RED    "\033[1;31m"
+#define GREEN  "\033[1;32m"
+#define YELLOW "\033[1;33m"
+#define PLAIN  "\033[0m"
+
+#define LATE_SHARE_MIN 0.01 /* A few answers come after the end of every load. */
+
+enum cost_unit { COST_NS, COST_BYTES, COST_TIMES };
+
+static const char *const stage_titles[STAGE_COUNT] = {
+    [STAGE_RECEIVE] = "received -> sealed",
+    [STAGE_SUBMIT] = "sealed -> submitted",
+    [STAGE_LOCAL_DURABLE] = "submitted -> durable",
+    [STAGE_FOLLOWER_DURABLE] = "submitted -> first ack",
+    [STAGE_QUORUM] = "submitted -> committed",
+    [STAGE_REPLY] = "committed -> reply sent",
+};
+
+const char *result_cpu_text(int cpu, char text[RESULT_CPU_BYTES])
+{
+    (void)snprintf(text, RESULT_CPU_BYTES, cpu < 0 ? "any CPU" : "CPU %d", cpu);
+    return text;
+}
+
+static const char *color(bool colors, const char *escape)
+{
+    return colors ? escape : "";
+}
+
+static void print_row(FILE *out, const char *title, const struct histogram *h)
+{
+    fprintf(out, "  %-24s", title);
+    for (uint32_t i = 0; i < RESULT_PERCENTILES; i++) {
+        if (h == NULL || !histogram_supports(h, result_percentiles[i].at)) {
+            fprintf(out, " %8s", "-");
+        } else {
+            fprintf(out, " %8.1f", (double)histogram_percentile(h, result_percentiles[i].at) / 1e3);
+        }
+    }
+    if (h != NULL && h->count > 0) {
+        fprintf(out, " %8.1f", (double)h->max / 1e3);
+    }
+    fputc('\n', out);
+}
+
+static void print_head(FILE *out, const char *title)
+{
+    fprintf(out, "\n%-26s %8s %8s %8s %8s %8s %8s\n", title, "p50", "p90", "p99", "p99.9", "p99.99",
+            "max");
+}
+
+/* Print an option of some nodes that changes the result. */
+static void print_nodes(FILE *out, bool colors, const char *what, raft_set nodes)
+{
+    if (nodes == 0) {
+        return;
+    }
+    fprintf(out, "%s%s", color(colors, RED), what);
+    for (uint32_t id = 1; id <= NODE_ID_MAX; id++) {
+        if ((nodes >> id & 1) != 0) {
+            fprintf(out, " %u", id);
+        }
+    }
+    fprintf(out, "%s\n", color(colors, PLAIN));
+}
+
+/* Print text that a user or another program chose, if there is any. */
+static void print_text(FILE *out, const char *before, const char *text, const char *after)
+{
+    if (text != NULL && text[0] != '\0') {
+        fputs(before, out);
+        payload_print_name(out, text);
+        fputs(after, out);
+    }
+}
+
+static void print_headline(const struct result *result, FILE *out, bool colors)
+{
+    fputs(color(colors, BOLD), out);
+    print_text(out, "", result->config.name, ": ");
+    fprintf(out, "%.0f records/s, ", result_achieved_per_s(result));
+    if (histogram_supports(result->response, 99)) {
+        fprintf(out, "p99 %.1f us", (double)histogram_percentile(result->response, 99) / 1e3);
+    } else {
+        fprintf(out, "too few for a p99");
+    }
+    const char *doubt = result->latency_why[0] != '\0' ? " (latency not trusted)" : "";
+    fprintf(out, ", %s", result->config.durable ? "durable" : "NOT DURABLE");
+    if (result_refused_share(result) > 0) {
+        fprintf(out, ", %.3g %% refused", 100 * result_refused_share(result));
+    }
+    fprintf(out, "%s%s\n\n", result->reason_count > 0 ? " (invalid run)" : doubt,
+            color(colors, PLAIN));
+}
+
+static void print_load(const struct result *result, FILE *out)
+{
+    const struct result_config *config = &result->config;
+    if (config->target != NULL) {
+        print_text(out, "", config->target, "");
+        print_text(out, " ", config->target_version, "");
+        fputs(": ", out);
+    }
+    fprintf(out, "%u replica%s", config->nodes, config->nodes == 1 ? "" : "s");
+    print_text(out, " over ", config->net, "");
+    if (config->mtu != 0) {
+        fprintf(out, " (MTU %u)", config->mtu);
+    } else if (config->net != NULL) {
+        fputs(" (no MTU)", out);
+    }
+    fprintf(out, ", %u bytes a record, ", config->size_bytes);
+    if (config->closed) {
+        fprintf(out, "closed loop, %u under way", config->outstanding);
+    } else {
+        fprintf(out, "open loop, %.0f/s (%s)", config->rate_per_s, config->arrivals);
+    }
+    fprintf(out, ", %.1f s\n", result->load_s);
+}
+
+static void print_durability(const struct result *result, FILE *out, bool colors)
+{
+    const struct result_config *config = &result->config;
+    if (config->target != NULL) {
+        print_text(out, "settings: ", config->target_settings, "\n");
+    } else if (config->durable) {
+        fprintf(out, "durability dsync: acknowledged when on stable storage at a quorum%s\n",
+                config->registered || result->stages == NULL
+                    ? ""
+                    : " (buffers not registered: RLIMIT_MEMLOCK is too low)");
+    }
+    if (config->durable) {
+        print_text(out, "durable: ", result->durability_text, "\n");
+        return;
+    }
+    const char *why = config->target != NULL
+                          ? "a crash may lose acknowledged records"
+                          : "durability memory, a crash loses acknowledged records";
+    fputs(color(colors, RED), out);
+    print_text(out,
+               "NOT DURABLE: ", result->durability_text[0] != '\0' ? result->durability_text : why,
+               "");
+    fprintf(out, "%s\n", color(colors, PLAIN));
+}
+
+static void print_placement(const struct result *result, FILE *out)
+{
+    const struct result_config *config = &result->config;
+    int interrupt_cpu = result->machine.device.interrupt_cpu;
+    if (result->stages == NULL) {
+        char cpu[RESULT_CPU_BYTES];
+        fprintf(out, "replicas are processes of their own, client on %s",
+                result_cpu_text(config->client_cpu, cpu));
+    } else if (config->shares_cpu) {
+        fprintf(out,
+                "replicas and client on CPU %d (CPU time is limited), disk interrupts on CPU %d",
+                config->replicas_cpu, interrupt_cpu);
+    } else {
+        fprintf(out, "replicas on CPU %d, client on CPU %d, disk interrupts on CPU %d",
+                config->replicas_cpu, config->client_cpu, interrupt_cpu);
+    }
+    print_text(out, ", idle ", config->idle_words, "");
+    fputc('\n', out);
+}
+
+static void print_origin(const struct result *result, FILE *out)
+{
+    char date[RESULT_DATE_BYTES];
+    fputs(result_date_text(result, date), out);
+    if (result->cluster.id != 0) {
+        fprintf(out, ", cluster %016" PRIx64, result->cluster.id);
+        print_text(out, " of ", result->cluster.path, "");
+    }
+    fputc('\n', out);
+}
+
+static void print_config(const struct result *result, FILE *out, bool colors)
+{
+    const struct host *host = &result->machine.host;
+    print_load(result, out);
+    print_durability(result, out, colors);
+    print_nodes(out, colors, "SLOW DISK on request, of node", result->config.slowed);
+    print_nodes(out, colors, "DEGRADED on request: no io_uring (--io posix), of node",
+                result->config.posix);
+    print_placement(result, out);
+    char disk[RESULT_DISK_BYTES];
+    fprintf(out, "%s, %u CPUs, Linux %s\n%s\n", host->cpu, host->cpu_count, host->kernel,
+            result_disk_text(&result->machine.device, disk));
+}
+
+static void print_ratios(const struct result *result, FILE *out, bool outside)
+{
+    static const double percentiles[] = {50, 99};
+    for (uint32_t i = 0; i < 2; i++) {
+        double ratio = 0;
+        if (result_ratio(result, percentiles[i], outside, &ratio)) {
+            fprintf(out, " p%g %.2f", percentiles[i], ratio);
+        } else {
+            fprintf(out, " p%g -", percentiles[i]);
+        }
+    }
+}
+
+static void print_latencies(const struct result *result, FILE *out)
+{
+    print_head(out, "latency, us");
+    print_row(out, "response, from due time", result->response);
+    if (result->pauses.count > 0) {
+        print_row(out, "... outside pauses", result->outside);
+    }
+    print_row(out, "service, from the send", result->service);
+    print_row(out, "delay of the sender", result->delay);
+    if (result->readers.tail_count > 0) {
+        print_row(out, "arrival at tail -f", result->readers.tail_latency);
+    }
+    if (result->stages != NULL) {
+        print_head(out, "stages of a commit, us");
+    }
+    for (uint32_t i = 0; i < STAGE_COUNT && result->stages != NULL; i++) {
+        print_row(out, stage_titles[i], &result->stages[i]);
+    }
+}
+
+static void print_floor(const struct result *result, FILE *out)
+{
+    const struct result_floors *floors = &result->floors;
+    const struct {
+        const char *title;
+        const struct histogram *latency;
+    } rows[] = {
+        {"commit without engine", floors->commit},
+        {"... outside pauses", result->floor_pauses.count > 0 ? floors->commit_outside : NULL},
+        {"one durable write", floors->disk},
+        {"client echo", floors->client_echo},
+        {"peer echo", floors->peer_echo},
+    };
+    print_text(out, "\nno floor: ", result->floors_why, "\n");
+    uint32_t printed = 0;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        if (rows[i].latency == NULL) {
+            continue;
+        }
+        if (printed++ == 0) {
+            print_head(out, "floor of the same run, us");
+        }
+        print_row(out, rows[i].title, rows[i].latency);
+    }
+    if (floors->commit == NULL) {
+        return;
+    }
+    fprintf(out, "\nresponse / floor:");
+    print_ratios(result, out, false);
+    if (result->pauses.count > 0) {
+        fprintf(out, "; outside pauses:");
+        print_ratios(result, out, true);
+    }
+    fputc('\n', out);
+}
+
+static void print_counts(const struct result *result, FILE *out)
+{
+    const struct load_counts *counts = &result->counts;
+    fprintf(out, "\nacknowledged %" PRIu64 " of %" PRIu64 " records: %.0f records/s, %.1f MB/s",
+            counts->acked, counts->scheduled, result_achieved_per_s(result),
+            result_achieved_per_s(result) * result->config.size_bytes / 1e6);
+    if ((double)(counts->acked - counts->acked_in_run) > LATE_SHARE_MIN * (double)counts->acked) {
+        fprintf(out, "; %" PRIu64 " after the load", counts->acked - counts->acked_in_run);
+    }
+    fputc('\n', out);
+    for (uint32_t i = 1; i < WIRE_STATUS_COUNT; i++) {
+        if (counts->refused[i] > 0) {
+            fprintf(out, "refused, %s: %" PRIu64 " (%.3g %%)\n",
+                    wire_status_name((enum wire_status)i), counts->refused[i],
+                    100.0 * (double)counts->refused[i] / (double)counts->scheduled);
+        }
+    }
+    if (counts->unanswered + counts->unsent > 0) {
+        fprintf(out,
+                "unanswered: %" PRIu64 ", never sent: %" PRIu64
+                "; the response has the time that they waited\n",
+                counts->unanswered, counts->unsent);
+    }
+    if (result->writes > 0) {
+        fprintf(out, "log writes: %" PRIu64 ", mean %.1f KiB, %.1f in flight\n", result->writes,
+                (double)result->write_pages * 4.0 / (double)result->writes,
+                result->writes_in_flight);
+    }
+}
+
+/* One line of costs. Those that are unknown are left out, and so is a line without any. */
+struct cost_line {
+    const struct result *result;
+    FILE *out;
+    const char *title; /* NULL once it is printed. */
+};
+
+static void
+print_cost(struct cost_line *line, const char *name, struct cost_count total, enum cost_unit unit)
+{
+    double value = 0;
+    if (!result_per_record(line->result, total, &value)) {
+        return;
+    }
+    char text[UNITS_TEXT_BYTES];
+    switch (unit) {
+    case COST_NS:
+        (void)units_format_duration((uint64_t)llround(value), text);
+        break;
+    case COST_BYTES:
+        (void)units_format_size((uint64_t)llround(value), text);
+        break;
+    case COST_TIMES:
+        (void)snprintf(text, sizeof(text), value > 0 && value < 0.01 ? "%.5f" : "%.3g", value);
+        break;
+    }
+    fprintf(line->out, "%s%s %s", line->title != NULL ? line->title : ", ", name, text);
+    line->title = NULL;
+}
+
+static void print_costs(const struct result *result, FILE *out)
+{
+    const struct result_cost *cost = &result->cost;
+    struct cost_line line = {result, out, "CPU per record: "};
+    print_cost(&line, "leader", cost->leader_cpu_ns, COST_NS);
+    print_cost(&line, "follower", cost->follower_cpu_ns, COST_NS);
+    print_cost(&line, cost->leader_cpu_ns.known ? "all" : "all replicas", cost->servers_cpu_ns,
+               COST_NS);
+    print_cost(&line, "client", cost->client_cpu_ns, COST_NS);
+    fputs(line.title == NULL ? "\n" : "", out);
+    line.title = "I/O per record: ";
+    print_cost(&line, "disks", cost->disk_bytes, COST_BYTES);
+    print_cost(&line, "wire", cost->wire_bytes, COST_BYTES);
+    print_cost(&line, "flushes", cost->flushes, COST_TIMES);
+    fputs(line.title == NULL ? "\n" : "", out);
+}
+
+static void print_readers(const struct result_readers *readers, FILE *out)
+{
+    const struct result_catch_up *catch_up = &readers->catch_up;
+    if (catch_up->ran) {
+        char time[UNITS_TEXT_BYTES];
+        fprintf(out, "catch-up from %" PRIu64 " records behind: %.0f records/s, ",
+                catch_up->backlog, result_catch_up_per_s(catch_up));
+        if (catch_up->reached_end) {
+            fprintf(out, "at the end after %s\n", units_format_duration(catch_up->read_ns, time));
+        } else {
+            fprintf(out, "still %" PRIu64 " behind when the load ended\n", catch_up->behind);
+        }
+    }
+    if (catch_up->trimmed > 0) {
+        fprintf(out, "catch-up: %" PRIu64 " records were trimmed before it read them\n",
+                catch_up->trimmed);
+    }
+    uint32_t count = readers->tail_count + catch_up->ran;
+    if (count > 0) {
+        fprintf(out,
+                "readers: %" PRIu64 " received, %" PRIu64 " missed, %" PRIu64 " doubled, %" PRIu64
+                " out of order\n",
+                readers->received, readers->missed, readers->duplicated, readers->out_of_order);
+    }
+    if (readers->compared < count) {
+        fprintf(out, "readers: %u of %u checked for order only\n", count - readers->compared,
+                count);
+    }
+}
+
+static void print_verify(const struct result *result, FILE *out)
+{
+    const struct verify_result *verify = &result->verify;
+    if (!result->verified) {
+        const char *why =
+            result->config.durable ? "the log could not be read" : "memory mode keeps no files";
+        fprintf(out, "not verified: %s\n",
+                result->config.target != NULL ? "the system did not count its records" : why);
+        return;
+    }
+    if (result->only_counted) {
+        fprintf(out,
+                "count: %" PRIu64 " acknowledged, %" PRIu64 " in the system, %" PRIu64
+                " lost, %" PRIu64 " doubled\n",
+                verify->acked, verify->records, verify->lost, verify->duplicated);
+        return;
+    }
+    fprintf(out,
+            "%s: %" PRIu64 " acknowledged, %" PRIu64 " lost, %" PRIu64 " doubled, %" PRIu64
+            " out of order, %" PRIu64 " damaged\n",
+            result->verify_by, verify->acked, verify->lost, verify->duplicated,
+            verify->out_of_order, verify->damaged);
+    if (verify->unread > 0) {
+        fprintf(out, "NOT VERIFIED: %" PRIu64 " of them left the log before they were read\n",
+                verify->unread);
+    }
+    if (result->verified_beside_load) {
+        fprintf(out, "the verifier read beside the load, which can slow it: give a larger log\n");
+    }
+}
+
+static void print_pauses(const struct result *result, FILE *out)
+{
+    const struct pauses_sum *pauses = &result->pauses;
+    if (pauses->count == 0) {
+        fprintf(out, "pauses of the machine: none%s\n",
+                result->stages != NULL ? "" : " that held up the client");
+        return;
+    }
+    uint32_t first = RESULT_PERCENTILES; /* The first percentile that includes pauses. */
+    bool all_above = true;
+    for (uint32_t i = 0; i < RESULT_PERCENTILES; i++) {
+        double at = result_percentiles[i].at;
+        bool included = result_includes_pauses(result, at);
+        first = included && first == RESULT_PERCENTILES ? i : first;
+        all_above = all_above && (included || first == RESULT_PERCENTILES ||
+                                  !histogram_supports(result->response, at));
+    }
+    fprintf(out, "pauses of the machine: %" PRIu64 ", longest %.1f ms, %.1f %% of the time; ",
+            pauses->count, (double)pauses->longest_ns / 1e6, 100 * pauses_share(pauses));
+    if (first == RESULT_PERCENTILES) {
+        fprintf(out, "in no percentile\n");
+    } else {
+        fprintf(out, "in p%g and %s\n", result_percentiles[first].at,
+                all_above ? "up" : "some above");
+    }
+}
+
+int result_print_report(const struct result *result, FILE *out, bool colors)
+{
+    const char *plain = color(colors, PLAIN);
+    bool is_brief = strcmp(result->config.command, "demo") == 0;
+    if (!is_brief) {
+        print_headline(result, out, colors);
+        print_origin(result, out);
+    }
+    print_config(result, out, colors);
+    print_latencies(result, out);
+    print_floor(result, out);
+    print_counts(result, out);
+    if (!is_brief) {
+        print_costs(result, out);
+    }
+    print_verify(result, out);
+    print_readers(&result->readers, out);
+    print_pauses(result, out);
+    if (result->latency_why[0] != '\0') {
+        fprintf(out, "\n%sLATENCY: NOT TRUSTED: %s%s\n", color(colors, YELLOW), result->latency_why,
+                plain);
+    } else {
+        fprintf(out, "\n%sLATENCY: TRUSTED up to p99%s\n", color(colors, GREEN), plain);
+    }
+    if (result->reason_count == 0) {
+        fprintf(out, "%sRESULT: VALID%s%s%s\n", color(colors, GREEN),
+                result->verify.unread > 0 ? " (not all records were verified)" : "",
+                result_code(result) == 0 ? "" : ", but --strict requires trusted latencies", plain);
+        return result_code(result);
+    }
+    fprintf(out, "%sRESULT: INVALID: ", color(colors, RED));
+    for (uint32_t i = 0; i < result->reason_count; i++) {
+        print_text(out, i > 0 ? "; " : "", result->reasons[i], "");
+    }
+    fprintf(out, "%s\n", plain);
+    return FAULT_FAILED;
+}

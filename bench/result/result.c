@@ -1,0 +1,283 @@
+/* result.c: the verdicts on a run. result_json.c and report.c print them. */
+#include "bench/result/result.h"
+
+#include "engine/base/assert.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <sys/resource.h>
+#include <time.h>
+
+/* The rules of validity, as in docs/benchmarking/run.md. */
+#define ACKED_MIN        0.99 /* Of the scheduled records. */
+#define DELAY_RATIO_MAX  0.10 /* Delay p99 of the sender to response p99. */
+#define DELAY_P99_MAX_NS 1000000u
+#define RATE_LOAD_MIN_S  0.5 /* A shorter load can fall into one pause of the machine. */
+
+/* A percentile includes pauses if it is higher than the same percentile without them by this ratio.
+ */
+#define PAUSED_RATIO 1.10
+
+const struct result_percentile result_percentiles[RESULT_PERCENTILES] = {
+    {"p50", 50}, {"p90", 90}, {"p99", 99}, {"p99_9", 99.9}, {"p99_99", 99.99}};
+
+void result_take_load(struct result *result, struct load *load)
+{
+    load_remove_pauses(load);
+    result->load_s = (double)(load->end_ns - load->begin_ns) / 1e9;
+    result->backlog_grows =
+        !load->config.closed &&
+        (load->counts.unsent > 0 || backlog_grows(&load->backlog, load->config.rate_per_s));
+    result->counts = load->counts;
+    result->intervals = load->intervals.slots != NULL ? &load->intervals : NULL;
+    result->response = load->response;
+    result->outside = load->outside;
+    result->service = load->service;
+    result->delay = load->delay;
+    result->pauses = load->effect.sum;
+}
+
+void result_verify_count(struct result *result, struct result_count count)
+{
+    result->verified = true;
+    result->only_counted = true;
+    result->verify_by = "count";
+    result->verify = (struct verify_result){
+        .acked = count.acked,
+        .records = count.held,
+        .lost = count.held < count.acked ? count.acked - count.held : 0,
+        .duplicated = count.held > count.sent ? count.held - count.sent : 0,
+    };
+}
+
+double result_refused_share(const struct result *result)
+{
+    const struct load_counts *counts = &result->counts;
+    return counts->scheduled > 0 ? (double)load_refused_count(counts) / (double)counts->scheduled
+                                 : 0;
+}
+
+/* ---- Verdicts. ---- */
+
+void result_invalid(struct result *result, const char *format, ...)
+{
+    if (result->reason_count == RESULT_REASONS_MAX) {
+        return;
+    }
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(result->reasons[result->reason_count++], RESULT_TEXT_BYTES, format, arguments);
+    va_end(arguments);
+}
+
+static void judge_schedule(struct result *result)
+{
+    const struct load_counts *counts = &result->counts;
+    if (result->backlog_grows) {
+        result_invalid(result, "the backlog grows: %.0f records/s were due, and %.0f acknowledged",
+                       result_per_s(result, counts->scheduled), result_achieved_per_s(result));
+    }
+    if ((double)counts->acked < ACKED_MIN * (double)counts->scheduled) {
+        result_invalid(result,
+                       "%.2f %% of the scheduled sends were made and acknowledged, below %g %%: "
+                       "%" PRIu64 " refused, %" PRIu64 " without an answer",
+                       100.0 * (double)counts->acked / (double)counts->scheduled, 100.0 * ACKED_MIN,
+                       load_refused_count(counts), counts->unanswered + counts->unsent);
+    }
+}
+
+static void judge_load(struct result *result)
+{
+    const struct load_counts *counts = &result->counts;
+    if (counts->refused[WIRE_FULL] > 0) {
+        result_invalid(result,
+                       "the log was full for %" PRIu64 " of %" PRIu64
+                       " records: give it a retention that leaves room, or a larger size",
+                       counts->refused[WIRE_FULL], counts->scheduled);
+    }
+    if (counts->acked == 0) {
+        result_invalid(result, "no record was acknowledged");
+        return;
+    }
+    if (counts->acked_in_run == 0 && result->load_s >= RATE_LOAD_MIN_S) {
+        result_invalid(result, "no record was acknowledged before the load ended: give a "
+                               "--duration far above the latency");
+    }
+    if (result->config.closed) {
+        if (counts->unanswered > 0) {
+            result_invalid(result,
+                           "%" PRIu64 " of %" PRIu64 " sends of a closed loop were not answered",
+                           counts->unanswered, counts->sent);
+        }
+        return;
+    }
+    judge_schedule(result);
+    uint64_t delay_ns = histogram_percentile(result->delay, 99);
+    uint64_t response_ns = histogram_percentile(result->response, 99);
+    if ((double)delay_ns > DELAY_RATIO_MAX * (double)response_ns) {
+        result_invalid(result,
+                       "the sender's own delay p99, %.1f us, is above %g %% of response p99",
+                       (double)delay_ns / 1e3, 100.0 * DELAY_RATIO_MAX);
+    }
+    if (delay_ns > DELAY_P99_MAX_NS) {
+        result_invalid(result, "the sender's own delay p99, %.1f us, is above 1 ms",
+                       (double)delay_ns / 1e3);
+    }
+}
+
+static void judge_records(struct result *result)
+{
+    const struct verify_result *verify = &result->verify;
+    if (!result->verified) {
+        return;
+    }
+    if (result->only_counted && (verify->lost > 0 || verify->duplicated > 0)) {
+        result_invalid(
+            result, "the system counts %" PRIu64 " records: %" PRIu64 " lost, %" PRIu64 " doubled",
+            verify->records, verify->lost, verify->duplicated);
+    } else if (verify->lost > 0 || verify->duplicated > 0 || verify->out_of_order > 0 ||
+               verify->damaged > 0) {
+        result_invalid(result,
+                       "the %s: %" PRIu64 " lost, %" PRIu64 " doubled, %" PRIu64
+                       " out of order, %" PRIu64 " damaged",
+                       result->verify_by, verify->lost, verify->duplicated, verify->out_of_order,
+                       verify->damaged);
+    }
+    if (verify->why != NULL) {
+        result_invalid(result, "the %s: %s", result->verify_by, verify->why);
+    }
+}
+
+static void judge_readers(struct result *result)
+{
+    const struct result_readers *readers = &result->readers;
+    if (readers->missed > 0 || readers->duplicated > 0 || readers->out_of_order > 0) {
+        result_invalid(result,
+                       "the readers: %" PRIu64 " missed, %" PRIu64 " doubled, %" PRIu64
+                       " out of order",
+                       readers->missed, readers->duplicated, readers->out_of_order);
+    }
+    if (readers->misplaced > 0) {
+        result_invalid(result, "%u readers got records at other offsets than were acknowledged",
+                       readers->misplaced);
+    }
+    if (readers->trimmed > 0) {
+        result_invalid(result,
+                       "%" PRIu64 " records were trimmed before a tail reader got them: lower the "
+                       "rate or raise the retention",
+                       readers->trimmed);
+    }
+    if (readers->untimed > 0) {
+        result_invalid(result,
+                       "a tail reader was too far behind to measure the latency of %" PRIu64
+                       " records: lower the rate",
+                       readers->untimed);
+    }
+}
+
+bool result_includes_pauses(const struct result *result, double at)
+{
+    if (!histogram_supports(result->response, at)) {
+        return false;
+    }
+    return !histogram_supports(result->outside, at) ||
+           (double)histogram_percentile(result->response, at) >
+               PAUSED_RATIO * (double)histogram_percentile(result->outside, at);
+}
+
+static void judge_latencies(struct result *result)
+{
+    result->latency_why[0] = '\0';
+    if (result->reason_count > 0) {
+        (void)snprintf(result->latency_why, sizeof(result->latency_why), "the run is invalid");
+        return;
+    }
+    uint32_t number = 0;
+    while (number < RESULT_TRUSTED &&
+           !result_includes_pauses(result, result_percentiles[number].at)) {
+        number++;
+    }
+    if (number == RESULT_TRUSTED) {
+        return;
+    }
+    double at = result_percentiles[number].at;
+    char outside[RESULT_TEXT_BYTES] =
+        "too few records were outside pauses to measure it without them";
+    if (histogram_supports(result->outside, at)) {
+        (void)snprintf(outside, sizeof(outside), "%.1f us without",
+                       (double)histogram_percentile(result->outside, at) / 1e3);
+    }
+    (void)snprintf(result->latency_why, sizeof(result->latency_why),
+                   "p%g is %.1f us with pauses, and %s", at,
+                   (double)histogram_percentile(result->response, at) / 1e3, outside);
+}
+
+void result_judge(struct result *result)
+{
+    judge_load(result);
+    judge_records(result);
+    judge_readers(result);
+    judge_latencies(result);
+}
+
+int result_code(const struct result *result)
+{
+    bool untrusted = result->strict && result->latency_why[0] != '\0';
+    return result->reason_count == 0 && !untrusted ? 0 : FAULT_FAILED;
+}
+
+bool result_per_record(const struct result *result, struct cost_count total, double *value)
+{
+    if (!total.known || result->counts.acked == 0) {
+        return false;
+    }
+    *value = (double)total.value / (double)result->counts.acked;
+    return true;
+}
+
+bool result_ratio(const struct result *result, double at, bool outside, double *ratio)
+{
+    const struct histogram *response = outside ? result->outside : result->response;
+    const struct histogram *floor = outside ? result->floors.commit_outside : result->floors.commit;
+    if (floor == NULL || !histogram_supports(floor, at) || !histogram_supports(response, at) ||
+        histogram_percentile(floor, at) == 0) {
+        return false;
+    }
+    *ratio = (double)histogram_percentile(response, at) / (double)histogram_percentile(floor, at);
+    return true;
+}
+
+/* ---- The machine. ---- */
+
+void result_machine(struct result_machine *machine, const char *folder)
+{
+    struct rlimit limit;
+    host_read(&machine->host);
+    disk_device_read(&machine->device, folder);
+    bool limited = getrlimit(RLIMIT_MEMLOCK, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
+    machine->memlock_bytes = limited ? limit.rlim_cur : UINT64_MAX;
+}
+
+const char *result_date_text(const struct result *result, char text[RESULT_DATE_BYTES])
+{
+    time_t seconds = (time_t)result->began_s;
+    struct tm date = {0};
+    (void)gmtime_r(&seconds, &date);
+    (void)strftime(text, RESULT_DATE_BYTES, "%Y-%m-%dT%H:%M:%SZ", &date);
+    return text;
+}
+
+const char *result_disk_text(const struct disk_device *device, char text[RESULT_DISK_BYTES])
+{
+    static const char *const fua[] = {"", ", without FUA", ", with FUA"};
+    ASSERT(device->fua >= -1);
+    ASSERT(device->fua <= 1);
+    (void)snprintf(text, RESULT_DISK_BYTES, "%s on %s, blocks of %u bytes, write cache: %s%s%s",
+                   device->filesystem[0] == '\0' ? "no filesystem" : device->filesystem,
+                   device->name[0] == '\0' ? "no device that the kernel shows" : device->name,
+                   device->logical_bytes,
+                   device->write_cache[0] == '\0' ? "unknown" : device->write_cache,
+                   fua[device->fua + 1],
+                   device->durability.means == DURABILITY_NOTHING ? ", never flushed" : "");
+    return text;
+}

@@ -1,0 +1,250 @@
+/* result.h: the result of a run: its verdicts, the JSON object and the report for people.
+ *
+ * Other tools rely on the fields of the object (tests/cli/test_contract.py). A percentile with
+ * fewer than ten samples beyond it is null. Nothing is measured here.
+ */
+#ifndef BENCH_RESULT_RESULT_H
+#define BENCH_RESULT_RESULT_H
+
+#include "bench/load/load.h"
+#include "bench/result/pauses.h"
+#include "bench/run/cost.h"
+#include "bench/verify/verify.h"
+#include "engine/base/histogram.h"
+#include "engine/os/host.h"
+#include "engine/replica/replica.h"
+#include "net/nic.h"
+#include "storage/kernel/disk_survey.h"
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#define RESULT_REASONS_MAX 16u
+#define RESULT_TEXT_BYTES  160u
+
+/* The percentiles of a latency. Those up to p99 can make it untrusted. */
+#define RESULT_PERCENTILES 5u
+#define RESULT_TRUSTED     3u
+struct result_percentile {
+    const char *key; /* In the JSON object. */
+    double at;
+};
+extern const struct result_percentile result_percentiles[RESULT_PERCENTILES];
+
+struct result_machine {
+    struct host host;
+    struct disk_device device; /* Below the logs. */
+    uint64_t memlock_bytes;    /* RLIMIT_MEMLOCK; UINT64_MAX: unlimited. */
+};
+
+/* A text that does not apply to another system (`net`, `idle`, `client`) may be NULL. Texts from
+ * users and other programs may hold any bytes. */
+struct result_config {
+    const char *command;
+    char *const *command_line;   /* Its words, then NULL; NULL: unknown. */
+    const char *name;            /* Of --name; NULL: none. */
+    const char *target;          /* "etcd", "redis", ...; NULL: thole. */
+    const char *target_version;  /* NULL: unknown, or that of this program for thole. */
+    const char *target_settings; /* What an acknowledgement means there; NULL: not stated. */
+    uint32_t nodes;
+    uint32_t size_bytes;
+    bool durable;
+    const char *net;
+    uint32_t mtu;           /* Between client and servers; 0: there is none, or it is unknown. */
+    const char *idle;       /* The mode, and what it chose: "auto (yield)". */
+    const char *idle_words; /* The same for people, with what else `auto` may do. */
+    bool closed;
+    bool rate_max; /* `--rate max`: a closed loop of --outstanding. */
+    const char *arrivals;
+    const char *client;
+    double rate_per_s;
+    uint32_t outstanding;
+    double duration_s;
+    double warmup_s;
+    uint64_t log_bytes;
+    uint64_t retention_bytes;
+    uint64_t seed;
+    int replicas_cpu; /* -1: not pinned. */
+    int client_cpu;
+    bool shares_cpu;        /* CPU time is limited, so replicas and client share a CPU. */
+    bool registered;        /* The disks' buffers are registered with the kernel. */
+    uint64_t slow_delay_ns; /* Of this run's --slow-disk; 0: none. */
+    uint64_t slow_share;    /* Of the writes, in millionths. */
+    raft_set slowed;        /* Nodes with a disk that is slowed on request. */
+    raft_set posix;         /* Nodes with a disk that does without io_uring on request. */
+    uint8_t leader; /* Of a running cluster, at the end; 0: the cluster was in this process. */
+};
+
+/* NULL: not measured. Each part may be missing on its own. */
+struct result_floors {
+    const struct histogram *disk;
+    const struct histogram *client_echo;
+    const struct histogram *peer_echo;
+    const struct histogram *commit;
+    const struct histogram *commit_outside; /* Rounds without what pauses explain. */
+    uint32_t write_pages;                   /* Of one write. */
+};
+
+/* A reader that began at the start of the log during the load. */
+struct result_catch_up {
+    bool ran;
+    bool reached_end;  /* While the load ran. */
+    uint64_t began_ns; /* In the time of the load. */
+    uint64_t backlog;  /* Records in the log when it began. */
+    uint64_t records;  /* Read until it reached the end, or until the load ended. */
+    uint64_t read_ns;  /* How long that took. */
+    uint64_t trimmed;  /* Records that a trim removed meanwhile, before it could read them. */
+    uint64_t behind;   /* Records that it lacked when the load ended, unless it reached the end. */
+};
+
+struct result_readers {
+    uint32_t tail_count;                  /* Readers that followed the end of the log. */
+    const struct histogram *tail_latency; /* From a record's due time to its arrival at each. */
+    struct result_catch_up catch_up;
+    uint32_t compared;  /* Readers whose records were compared with the acknowledgements. */
+    uint32_t misplaced; /* Those of them that got records at other offsets than acknowledged. */
+    uint64_t trimmed;   /* Records that a trim removed before a tail reader got them. */
+    uint64_t untimed;   /* Records that reached a tail reader after their due time was forgotten. */
+    /* Sums over all readers, of the records of this run with its warm-up: */
+    uint64_t received;
+    uint64_t missed;
+    uint64_t duplicated;
+    uint64_t out_of_order;
+};
+
+/* The cluster of thole that a run measured. */
+struct result_cluster {
+    uint64_t id;         /* 0: the run measured another system. */
+    const char *path;    /* Of the user's configuration file; NULL: the run started the nodes. */
+    uint32_t node_count; /* Of the addresses. */
+    struct nic_address addresses[VOTERS_MAX];
+};
+
+struct result {
+    struct result_config config;
+    struct result_cluster cluster;
+    struct result_machine machine;
+    struct load_counts counts;
+    double load_s;                     /* Length of the measured load's schedule. */
+    bool backlog_grows;                /* An open loop offered more than the system served. */
+    double began_s;                    /* In seconds since 1970. */
+    const struct intervals *intervals; /* NULL: none were kept. */
+    const struct histogram *response;
+    const struct histogram *outside; /* Responses without what pauses explain. */
+    const struct histogram *service;
+    const struct histogram *delay; /* Without pauses. */
+    /* STAGE_COUNT of them, for all replicas together. NULL if the replicas are in other processes;
+     * then their writes and buffers are unknown, too. */
+    const struct histogram *stages;
+    struct result_floors floors;
+    char floors_why[RESULT_TEXT_BYTES]; /* Why a running cluster has no floor; empty: it has one. */
+    bool verified;                      /* False: nothing was read. */
+    const char *verify_by;
+    struct verify_result verify;
+    bool verified_beside_load; /* The log was too small to be read after the load. */
+    bool only_counted; /* `verify` is from result_verify_count(): order and bytes are unknown. */
+    /* How the run showed that acknowledged records are durable, or failed to. The caller owns the
+     * object; NULL: no proof was tried. The report prints the text after "durable: ", or without
+     * config.durable after "NOT DURABLE: ". */
+    json_t *durability_proof;
+    char durability_text[RESULT_TEXT_BYTES];
+    struct result_cost cost;
+    struct result_readers readers;
+    uint64_t writes; /* Of all replicas during the load. */
+    uint64_t write_pages;
+    double writes_in_flight;  /* Mean. */
+    struct pauses_sum pauses; /* During the load. */
+    struct pauses_sum floor_pauses;
+    bool waits_known; /* The kernel counts waits for a CPU. */
+    bool strict;      /* Untrusted latencies fail the run. */
+    char latency_why[2 *
+                     RESULT_TEXT_BYTES]; /* Why the latencies are not trusted; empty: they are. */
+    uint32_t reason_count;
+    char reasons[RESULT_REASONS_MAX][RESULT_TEXT_BYTES]; /* Why the run is invalid. */
+};
+
+/* Fill in the counts, length, histograms, intervals and pauses of a finished load. They live as
+ * long as the load. */
+void result_take_load(struct result *result, struct load *load);
+
+/* For a system whose records are not read. All three include the warm-up. */
+struct result_count {
+    uint64_t held; /* As the system counts them. */
+    uint64_t acked;
+    uint64_t sent;
+};
+
+/* Verify by counting: fewer held than acknowledged are lost, more than sent are doubled. */
+void result_verify_count(struct result *result, struct result_count count);
+
+/* Add a reason why the run is invalid. */
+void result_invalid(struct result *result, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* Return a count of the load as a rate. */
+static inline double result_per_s(const struct result *result, uint64_t count)
+{
+    return result->load_s > 0 ? (double)count / result->load_s : 0;
+}
+
+/* Return the records a second that were acknowledged before the load ended. */
+static inline double result_achieved_per_s(const struct result *result)
+{
+    return result_per_s(result, result->counts.acked_in_run);
+}
+
+/* Return the share of the scheduled records that the system refused, 0 to 1. */
+double result_refused_share(const struct result *result);
+
+/* Divide a total of the load by its acknowledged records. Returns false if that is unknown. */
+MUST_USE bool
+result_per_record(const struct result *result, struct cost_count total, double *value);
+
+static inline double result_catch_up_per_s(const struct result_catch_up *catch_up)
+{
+    return catch_up->read_ns > 0 ? (double)catch_up->records * 1e9 / (double)catch_up->read_ns : 0;
+}
+
+/* Divide the response by the floor of a commit, at one percentile; if `outside`, both without
+ * pauses. Returns false if one of them is unknown. */
+MUST_USE bool result_ratio(const struct result *result, double at, bool outside, double *ratio);
+
+/* Whether pauses raised this percentile of the response. */
+bool result_includes_pauses(const struct result *result, double at);
+
+/* Judge the run and its latencies. */
+void result_judge(struct result *result);
+
+/* Return the exit code of a judged result: 0 or FAULT_FAILED. */
+int result_code(const struct result *result);
+
+/* Read the facts of this machine, and of the disk below `folder`. */
+void result_machine(struct result_machine *machine, const char *folder);
+
+/* Write when the load began, as "2026-12-26T20:04:01Z". Returns `text`. */
+#define RESULT_DATE_BYTES 32u
+const char *result_date_text(const struct result *result, char text[RESULT_DATE_BYTES]);
+
+/* Describe the disk in a few words. */
+#define RESULT_DISK_BYTES (4u * RESULT_TEXT_BYTES)
+const char *result_disk_text(const struct disk_device *device, char text[RESULT_DISK_BYTES]);
+
+/* "CPU 1", or "any CPU" for -1. */
+#define RESULT_CPU_BYTES 16u
+const char *result_cpu_text(int cpu, char text[RESULT_CPU_BYTES]);
+
+/* Return the JSON object of a judged result. The caller owns it. */
+json_t *result_json(const struct result *result);
+
+/* Return parts of the object that `thole floor` prints too. The caller owns them. */
+json_t *result_latency_json(const struct histogram *h);
+json_t *result_env_json(const struct result_machine *machine);
+
+/* Print the JSON object, or the report. Both return result_code(), the first also FAULT_INTERNAL.
+ */
+MUST_USE int result_print_json(const struct result *result, FILE *out);
+MUST_USE int result_print_report(const struct result *result, FILE *out, bool colors);
+
+#endif

@@ -1,0 +1,382 @@
+/* result_json.c: the JSON object of a run. Released keys keep their names and meanings. */
+#include "bench/result/result.h"
+
+#include "engine/base/assert.h"
+#include "engine/tools/common/command.h"
+#include "engine/tools/common/payload.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+static const char *const stage_keys[STAGE_COUNT] = {
+    [STAGE_RECEIVE] = "receive",
+    [STAGE_SUBMIT] = "submit",
+    [STAGE_LOCAL_DURABLE] = "local_durable",
+    [STAGE_FOLLOWER_DURABLE] = "follower_durable",
+    [STAGE_QUORUM] = "quorum",
+    [STAGE_REPLY] = "reply",
+};
+
+static json_t *integer(uint64_t value)
+{
+    return json_integer((json_int_t)value);
+}
+
+static json_t *or_null(bool known, json_t *value)
+{
+    if (known) {
+        return value;
+    }
+    json_decref(value);
+    return json_null();
+}
+
+/* JSON holds only UTF-8. Other text becomes what the report prints, with \xNN for such bytes. */
+static json_t *string(const char *value)
+{
+    json_t *valid = json_string(value);
+    if (valid != NULL) {
+        return valid;
+    }
+    char *escaped = NULL;
+    size_t bytes = 0;
+    FILE *stream = open_memstream(&escaped, &bytes);
+    if (stream != NULL) {
+        payload_print_name(stream, value);
+        valid = fclose(stream) == 0 ? json_string(escaped) : NULL;
+        free(escaped);
+    }
+    return valid != NULL ? valid : json_null();
+}
+
+static json_t *text(const char *value)
+{
+    return value != NULL && value[0] != '\0' ? string(value) : json_null();
+}
+
+static json_t *percentile(const struct histogram *histogram, double at)
+{
+    if (histogram == NULL || !histogram_supports(histogram, at)) {
+        return json_null();
+    }
+    return integer(histogram_percentile(histogram, at));
+}
+
+json_t *result_latency_json(const struct histogram *h)
+{
+    json_t *object = json_object();
+    for (uint32_t i = 0; i < RESULT_PERCENTILES; i++) {
+        json_object_set_new(object, result_percentiles[i].key,
+                            percentile(h, result_percentiles[i].at));
+    }
+    json_object_set_new(object, "max", or_null(h->count > 0, integer(h->max)));
+    json_object_set_new(object, "count", integer(h->count));
+    return object;
+}
+
+static json_t *nodes_json(raft_set nodes)
+{
+    json_t *array = json_array();
+    for (uint32_t id = 1; id <= NODE_ID_MAX; id++) {
+        if ((nodes >> id & 1) != 0) {
+            json_array_append_new(array, json_integer(id));
+        }
+    }
+    return array;
+}
+
+static json_t *slow_disk_json(const struct result_config *config)
+{
+    if (config->slow_delay_ns == 0) {
+        return json_null();
+    }
+    return json_pack("{s:o, s:f}", "delay_ns", integer(config->slow_delay_ns), "share_percent",
+                     (double)config->slow_share / 1e4);
+}
+
+static json_t *config_json(const struct result *result)
+{
+    const struct result_config *config = &result->config;
+    bool here = result->stages != NULL;
+    int interrupt_cpu = result->machine.device.interrupt_cpu;
+    json_t *object = json_pack(
+        "{s:s, s:i, s:i, s:s, s:o, s:o, s:s, s:o, s:o}", "command", config->command, "nodes",
+        (int)config->nodes, "size_bytes", (int)config->size_bytes, "durability",
+        config->durable ? "dsync" : "memory", "net", text(config->net), "idle", text(config->idle),
+        "load", config->closed ? "closed" : "open", "client", text(config->client),
+        "cpu_time_limited", or_null(here, json_boolean(config->shares_cpu)));
+    bool is_thole = config->target == NULL;
+    json_object_set_new(object, "target", string(is_thole ? "thole" : config->target));
+    json_object_set_new(object, "target_version",
+                        text(is_thole ? build_version : config->target_version));
+    json_object_set_new(object, "target_settings", text(config->target_settings));
+    json_object_set_new(object, "mtu", or_null(config->mtu != 0, json_integer(config->mtu)));
+    json_object_set_new(object, "slow_disk", slow_disk_json(config));
+    if (config->leader != 0) {
+        json_object_set_new(object, "leader", json_integer(config->leader));
+    }
+    json_t *more = json_pack(
+        "{s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o, s:i, s:f, s:f, s:o, s:o, s:o, s:o}", "slow_disks",
+        nodes_json(config->slowed), "posix_disks", nodes_json(config->posix), "replicas_cpu",
+        or_null(config->replicas_cpu >= 0, json_integer(config->replicas_cpu)), "client_cpu",
+        or_null(config->client_cpu >= 0, json_integer(config->client_cpu)), "disk_irq_cpu",
+        or_null(interrupt_cpu >= 0, json_integer(interrupt_cpu)), "rate_per_s",
+        or_null(!config->closed, json_real(config->rate_per_s)), "rate_max", config->rate_max,
+        "arrivals", or_null(!config->closed, json_string(config->arrivals)), "outstanding",
+        (int)config->outstanding, "duration_s", config->duration_s, "warmup_s", config->warmup_s,
+        "log_size_bytes", or_null(is_thole, integer(config->log_bytes)), "retention_bytes",
+        or_null(is_thole, integer(config->retention_bytes)), "seed", integer(config->seed),
+        "registered_buffers", or_null(here, json_boolean(config->registered)));
+    json_object_update(object, more);
+    json_decref(more);
+    return object;
+}
+
+json_t *result_env_json(const struct result_machine *machine)
+{
+    const struct disk_device *device = &machine->device;
+    return json_pack(
+        "{s:o, s:i, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:s, s:s, s:s, s:s}", "cpu",
+        text(machine->host.cpu), "cpus", (int)machine->host.cpu_count, "kernel",
+        text(machine->host.kernel), "filesystem", text(device->filesystem), "device",
+        text(device->name), "write_cache", text(device->write_cache), "durable_by",
+        text(durability_name(device->durability.means)), "fua",
+        or_null(device->fua >= 0, json_boolean(device->fua == 1)), "logical_block_bytes",
+        or_null(device->logical_bytes > 0, json_integer(device->logical_bytes)), "memlock_bytes",
+        or_null(machine->memlock_bytes != UINT64_MAX, integer(machine->memlock_bytes)), "commit",
+        build_commit, "dpdk", build_dpdk_version, "liburing", build_liburing_version, "build_type",
+        build_type);
+}
+
+static json_t *stages_json(const struct result *result)
+{
+    if (result->stages == NULL) {
+        return json_null();
+    }
+    json_t *object = json_object();
+    for (uint32_t i = 0; i < STAGE_COUNT; i++) {
+        json_object_set_new(object, stage_keys[i], result_latency_json(&result->stages[i]));
+    }
+    return object;
+}
+
+static json_t *floors_json(const struct result *result)
+{
+    const struct result_floors *floors = &result->floors;
+    if (result->floors_why[0] != '\0') {
+        return json_null();
+    }
+    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:i}", "disk_p50",
+                     percentile(floors->disk, 50), "client_echo_p50",
+                     percentile(floors->client_echo, 50), "peer_echo_p50",
+                     percentile(floors->peer_echo, 50), "commit_p50",
+                     percentile(floors->commit, 50), "commit_p99", percentile(floors->commit, 99),
+                     "commit_outside_pauses_p50", percentile(floors->commit_outside, 50),
+                     "commit_outside_pauses_p99", percentile(floors->commit_outside, 99),
+                     "commit_count", integer(floors->commit != NULL ? floors->commit->count : 0),
+                     "write_pages", (int)floors->write_pages);
+}
+
+static json_t *ratio_json(const struct result *result, bool outside)
+{
+    double p50 = 0;
+    double p99 = 0;
+    bool p50_known = result_ratio(result, 50, outside, &p50);
+    bool p99_known = result_ratio(result, 99, outside, &p99);
+    return json_pack("{s:o, s:o}", "p50", or_null(p50_known, json_real(p50)), "p99",
+                     or_null(p99_known, json_real(p99)));
+}
+
+static json_t *verify_json(const struct result *result)
+{
+    if (!result->verified) {
+        return json_null();
+    }
+    const struct verify_result *verify = &result->verify;
+    bool read = !result->only_counted;
+    return json_pack(
+        "{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b}", "by", result->verify_by,
+        "foreign", or_null(read, integer(verify->foreign)), "acked", integer(verify->acked), "lost",
+        integer(verify->lost), "duplicated", integer(verify->duplicated), "out_of_order",
+        or_null(read, integer(verify->out_of_order)), "damaged",
+        or_null(read, integer(verify->damaged)), "records", integer(verify->records), "bytes_read",
+        or_null(read, integer(verify->bytes_read)), "unread",
+        or_null(read, integer(verify->unread)), "beside_load", result->verified_beside_load);
+}
+
+static json_t *counts_json(const struct load_counts *counts)
+{
+    json_t *refused = json_object();
+    for (uint32_t i = 1; i < WIRE_STATUS_COUNT; i++) {
+        char key[RESULT_TEXT_BYTES]; /* The name of the status with underscores. */
+        snprintf(key, sizeof(key), "%s", wire_status_name((enum wire_status)i));
+        for (char *space = strchr(key, ' '); space != NULL; space = strchr(space, ' ')) {
+            *space = '_';
+        }
+        json_object_set_new(refused, key, integer(counts->refused[i]));
+    }
+    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "scheduled",
+                     integer(counts->scheduled), "sent", integer(counts->sent), "acked",
+                     integer(counts->acked), "acked_in_run", integer(counts->acked_in_run),
+                     "unsent", integer(counts->unsent), "unanswered", integer(counts->unanswered),
+                     "late", integer(counts->late), "refused", refused);
+}
+
+static json_t *writes_json(const struct result *result)
+{
+    if (result->stages == NULL) {
+        return json_null();
+    }
+    bool any = result->writes > 0;
+    double mean_pages = any ? (double)result->write_pages / (double)result->writes : 0;
+    return json_pack("{s:o, s:o, s:o}", "count", integer(result->writes), "mean_pages",
+                     or_null(any, json_real(mean_pages)), "mean_in_flight",
+                     or_null(any, json_real(result->writes_in_flight)));
+}
+
+static json_t *pauses_sum_json(const struct pauses_sum *sum)
+{
+    return json_pack("{s:o, s:o, s:o, s:f}", "count", integer(sum->count), "longest_ns",
+                     integer(sum->longest_ns), "total_ns", integer(sum->total_ns), "share",
+                     pauses_share(sum));
+}
+
+static json_t *pauses_json(const struct result *result)
+{
+    json_t *object = pauses_sum_json(&result->pauses);
+    json_t *included = json_array();
+    for (uint32_t i = 0; i < RESULT_PERCENTILES; i++) {
+        if (result_includes_pauses(result, result_percentiles[i].at)) {
+            json_array_append_new(included, json_string(result_percentiles[i].key));
+        }
+    }
+    json_object_set_new(object, "included_in", included);
+    json_object_set_new(object, "replicas_watched", json_boolean(result->stages != NULL));
+    json_object_set_new(object, "cpu_waits_known", json_boolean(result->waits_known));
+    json_object_set_new(object, "floor", pauses_sum_json(&result->floor_pauses));
+    return object;
+}
+
+static json_t *per_record(const struct result *result, struct cost_count total)
+{
+    double value = 0;
+    return result_per_record(result, total, &value) ? json_real(value) : json_null();
+}
+
+static json_t *cost_json(const struct result *result)
+{
+    const struct result_cost *cost = &result->cost;
+    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "leader_cpu_ns",
+                     per_record(result, cost->leader_cpu_ns), "follower_cpu_ns",
+                     per_record(result, cost->follower_cpu_ns), "servers_cpu_ns",
+                     per_record(result, cost->servers_cpu_ns), "client_cpu_ns",
+                     per_record(result, cost->client_cpu_ns), "disk_bytes",
+                     per_record(result, cost->disk_bytes), "wire_bytes",
+                     per_record(result, cost->wire_bytes), "flushes",
+                     per_record(result, cost->flushes));
+}
+
+static json_t *catch_up_json(const struct result_catch_up *catch_up)
+{
+    if (!catch_up->ran) {
+        return json_null();
+    }
+    return json_pack("{s:f, s:o, s:o, s:o, s:f, s:b, s:o, s:o}", "start_s",
+                     (double)catch_up->began_ns / 1e9, "trimmed", integer(catch_up->trimmed),
+                     "backlog", integer(catch_up->backlog), "records", integer(catch_up->records),
+                     "records_per_s", result_catch_up_per_s(catch_up), "reached_end",
+                     catch_up->reached_end, "reached_end_after_ns",
+                     or_null(catch_up->reached_end, integer(catch_up->read_ns)), "behind",
+                     integer(catch_up->behind));
+}
+
+static json_t *readers_json(const struct result_readers *readers)
+{
+    if (readers->tail_count == 0 && !readers->catch_up.ran) {
+        return json_null();
+    }
+    return json_pack(
+        "{s:i, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "tail_count", (int)readers->tail_count,
+        "tail_latency_ns",
+        readers->tail_count > 0 ? result_latency_json(readers->tail_latency) : json_null(),
+        "catch_up", catch_up_json(&readers->catch_up), "received", integer(readers->received),
+        "missed", integer(readers->missed), "duplicated", integer(readers->duplicated),
+        "out_of_order", integer(readers->out_of_order), "compared", integer(readers->compared));
+}
+
+static json_t *cluster_json(const struct result_cluster *cluster)
+{
+    if (cluster->id == 0) {
+        return json_null();
+    }
+    json_t *addresses = json_array();
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        char address[NIC_ADDRESS_BYTES];
+        json_array_append_new(addresses,
+                              json_string(nic_address_text(cluster->addresses[i], address)));
+    }
+    return json_pack("{s:o, s:o, s:o}", "id", json_sprintf("%016" PRIx64, cluster->id), "file",
+                     text(cluster->path), "addresses", addresses);
+}
+
+static json_t *command_line_json(char *const *words)
+{
+    json_t *array = json_array();
+    for (uint32_t i = 0; words != NULL && words[i] != NULL; i++) {
+        json_array_append_new(array, string(words[i]));
+    }
+    return array;
+}
+
+json_t *result_json(const struct result *result)
+{
+    json_t *reasons = json_array();
+    for (uint32_t i = 0; i < result->reason_count; i++) {
+        json_array_append_new(reasons, string(result->reasons[i]));
+    }
+    json_t *object = json_pack(
+        "{s:s, s:{s:s, s:s}, s:o, s:b, s:b, s:o, s:o, s:f, s:{s:o, s:o, s:o, s:o}}", "schema",
+        "thole-result-1", "tool", "version", build_version, "commit", build_commit, "config",
+        config_json(result), "durable", result->config.durable, "valid", result->reason_count == 0,
+        "invalid_reasons", reasons, "offered_per_s",
+        or_null(!result->config.closed, json_real(result_per_s(result, result->counts.scheduled))),
+        "achieved_per_s", result_achieved_per_s(result), "latency_ns", "response",
+        result_latency_json(result->response), "response_outside_pauses",
+        result_latency_json(result->outside), "service", result_latency_json(result->service),
+        "delay", result_latency_json(result->delay));
+    ASSERT(object != NULL);
+    char date[RESULT_DATE_BYTES];
+    json_object_set_new(object, "date", json_string(result_date_text(result, date)));
+    json_object_set_new(object, "cluster", cluster_json(&result->cluster));
+    json_object_set_new(object, "refused_share", json_real(result_refused_share(result)));
+    json_object_set_new(object, "backlog_grows", json_boolean(result->backlog_grows));
+    json_object_set_new(object, "latency_trusted", json_boolean(result->latency_why[0] == '\0'));
+    json_object_set_new(object, "latency_why", text(result->latency_why));
+    json_object_set_new(object, "pauses", pauses_json(result));
+    json_object_set_new(object, "stages_ns", stages_json(result));
+    json_object_set_new(object, "floors_ns", floors_json(result));
+    json_object_set_new(object, "floors_why", text(result->floors_why));
+    json_object_set_new(object, "ratio_to_floor", ratio_json(result, false));
+    json_object_set_new(object, "ratio_to_floor_outside_pauses", ratio_json(result, true));
+    json_object_set_new(object, "verify", verify_json(result));
+    json_object_set_new(object, "counts", counts_json(&result->counts));
+    json_object_set_new(object, "writes", writes_json(result));
+    json_object_set_new(object, "env", result_env_json(&result->machine));
+    json_object_set_new(object, "name", text(result->config.name));
+    json_object_set_new(object, "command_line", command_line_json(result->config.command_line));
+    json_object_set(object, "durability_proof",
+                    result->durability_proof != NULL ? result->durability_proof : json_null());
+    json_object_set_new(object, "cost_per_record", cost_json(result));
+    json_object_set_new(object, "readers", readers_json(&result->readers));
+    return object;
+}
+
+int result_print_json(const struct result *result, FILE *out)
+{
+    json_t *object = result_json(result);
+    int printed = json_dumpf(object, out, JSON_INDENT(2) | JSON_REAL_PRECISION(9));
+    json_decref(object);
+    fputc('\n', out);
+    return printed == 0 ? result_code(result) : FAULT_INTERNAL;
+}

@@ -1,0 +1,341 @@
+/* run.c: see run.h.
+ *
+ * Invariant: this thread reads a replica (status, profile) only while the replicas are stopped, and
+ * it stops them only when the client has nothing under way.
+ */
+#include "bench/run/run.h"
+
+#include "bench/load/client_sender.h"
+#include "bench/run/phases.h"
+#include "engine/base/assert.h"
+#include "engine/base/clock.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define ELECTION_WAIT_NS 10000000000u /* Longest wait for a first leader. */
+#define NAP_NS           1000000u
+
+/* What has grown since the start of the process. */
+struct totals {
+    struct replica_write_profile writes;
+    uint64_t wire_bytes;
+    struct cost_count watcher_cpu_ns;
+    struct cost_count verifier_cpu_ns;
+};
+
+struct run {
+    struct run_config config;
+    struct cluster_local cluster;
+    struct phases phases;
+    struct client_sender sender;
+    struct verifier *verifier; /* NULL: the logs are in memory. */
+    struct histogram *stages;  /* STAGE_COUNT of them. */
+    struct totals before;      /* The last load, as the next. */
+    struct totals after;
+};
+
+/* The replicas are stopped. */
+static struct totals totals_of(struct run *run)
+{
+    struct totals sum = {
+        .watcher_cpu_ns = cost_thread_ns(run->phases.driver.watcher.thread),
+        .verifier_cpu_ns = run->verifier != NULL ? verifier_cpu_ns(run->verifier)
+                                                 : (struct cost_count){.known = true},
+    };
+    for (uint32_t i = 0; i < run->config.cluster.node_count; i++) {
+        struct replica_write_profile one = replica_write_profile(run->cluster.nodes[i].replica);
+        sum.writes.writes += one.writes;
+        sum.writes.pages += one.pages;
+        sum.writes.in_flight_sum += one.in_flight_sum;
+    }
+    for (uint32_t i = 0; i < run->cluster.ports.count; i++) {
+        sum.wire_bytes += run->cluster.ports.nics[i]->counters.rx_bytes;
+    }
+    return sum;
+}
+
+/* A replica whose disk failed ends the run, even if the others still have a quorum. */
+static int check_replicas(void *context, struct fault *fault)
+{
+    struct run *run = context;
+    for (uint32_t i = 0; i < run->config.cluster.node_count; i++) {
+        int failed = atomic_load(&run->cluster.nodes[i].progress.failed);
+        if (failed != 0) {
+            fault_set(fault, FAULT_INTERNAL, "replica %u stopped: its disk failed: %s", i + 1,
+                      strerror(-failed));
+            return fault->code;
+        }
+    }
+    return 0;
+}
+
+/* ---- Around each load. ---- */
+
+static void before_load(void *context, uint64_t length_ns, bool measured)
+{
+    struct run *run = context;
+    for (uint32_t i = 0; i < run->config.cluster.node_count; i++) {
+        replica_trace_stages(run->cluster.nodes[i].replica, measured);
+    }
+    if (run->verifier != NULL) {
+        verifier_watch(run->verifier, length_ns);
+    }
+    run->before = totals_of(run);
+    cluster_local_run_replicas(&run->cluster);
+}
+
+static int after_load(void *context, bool measured, struct fault *fault)
+{
+    struct run *run = context;
+    (void)measured;
+    cluster_local_pause(&run->cluster);
+    run->after = totals_of(run);
+    if (run->verifier != NULL) { /* The followers must run to learn the last commit. */
+        cluster_local_run_replicas(&run->cluster);
+        verifier_read_all(run->verifier);
+        cluster_local_pause(&run->cluster);
+    }
+    return check_replicas(run, fault);
+}
+
+static uint32_t write_pages(void *context)
+{
+    const struct run *run = context;
+    uint64_t writes = run->after.writes.writes - run->before.writes.writes;
+    uint64_t pages = run->after.writes.pages - run->before.writes.pages;
+    uint64_t mean = writes > 0 ? (pages + writes / 2) / writes : 1;
+    return mean < 1 ? 1 : mean > ENTRY_PAGES_MAX ? ENTRY_PAGES_MAX : (uint32_t)mean;
+}
+
+/* ---- Opening. ---- */
+
+static int find_leader(struct run *run, struct fault *fault)
+{
+    const struct driver *driver = &run->phases.driver;
+    uint64_t begin_ns = clock_now_ns();
+    int leader = -1;
+    cluster_local_run_replicas(&run->cluster);
+    while (leader < 0 && clock_now_ns() - begin_ns < ELECTION_WAIT_NS &&
+           !driver_is_interrupted(driver)) {
+        clock_sleep_ns(NAP_NS);
+        leader = cluster_local_leader(&run->cluster);
+    }
+    cluster_local_pause(&run->cluster);
+    if (driver_is_interrupted(driver)) {
+        return 0; /* The run has no load, and its result says so. */
+    }
+    if (leader < 0) {
+        if (check_replicas(run, fault) == 0) {
+            fault_set(fault, FAULT_UNAVAILABLE,
+                      "no leader was elected within 10 s: is the machine overloaded, or was this "
+                      "process stopped? `thole floor disk` shows how slow the disk is");
+        }
+        return fault->code;
+    }
+    client_sender_set_leader(&run->sender, run->cluster.addresses[leader].id);
+    return 0;
+}
+
+static void get_status(void *context, uint64_t timeout_ns, struct query_answer answers[NODES_MAX])
+{
+    struct run *run = context;
+    (void)timeout_ns;
+    for (uint32_t i = 0; i < run->config.cluster.node_count; i++) {
+        struct cluster_progress *progress = &run->cluster.nodes[i].progress;
+        answers[i].reachable = atomic_load(&progress->failed) == 0;
+        answers[i].status.end_offset = atomic_load(&progress->end_offset);
+        answers[i].status.commit_index = atomic_load(&progress->commit_index);
+        answers[i].status.durable_index = atomic_load(&progress->durable_index);
+    }
+}
+
+static int
+open_verifier(struct run *run, const volatile sig_atomic_t *interrupted, struct fault *fault)
+{
+    const struct run_config *config = &run->config;
+    struct verify_logs_config logs = {
+        .verify = {.node_count = config->cluster.node_count,
+                   .cluster = run->cluster.cluster,
+                   .payload_seed = config->load.seed,
+                   .record_bytes = config->record_bytes},
+        .retention_bytes = config->cluster.retention_bytes,
+        .status = get_status,
+        .context = run,
+        .interrupted = interrupted,
+    };
+    for (uint32_t i = 0; i < config->cluster.node_count; i++) {
+        logs.nodes[i].id = run->cluster.addresses[i].id;
+        memcpy(logs.nodes[i].path, run->cluster.nodes[i].path, PATH_MAX);
+    }
+    return config->cluster.durable ? verifier_open(&run->verifier, &logs, fault) : 0;
+}
+
+static int open_client(struct run *run,
+                       const volatile sig_atomic_t *interrupted,
+                       struct sender *sender,
+                       struct fault *fault)
+{
+    const struct run_config *config = &run->config;
+    uint32_t node_count = config->cluster.node_count;
+    struct client_sender_config client = {
+        .port = {.nic = run->cluster.ports.nics[node_count],
+                 .cluster = run->cluster.cluster,
+                 .group = CLUSTER_GROUP,
+                 .node_count = node_count},
+        .payload_seed = config->load.seed,
+        .record_bytes = config->record_bytes,
+        .verifier = run->verifier,
+        .check = check_replicas,
+        .context = run,
+    };
+    for (uint32_t i = 0; i < node_count; i++) {
+        client.port.nodes[i].id = run->cluster.addresses[i].id;
+        client.port.nodes[i].address = run->cluster.addresses[i].address;
+    }
+    struct phases_config phases = {
+        .driver = {.idle = config->cluster.idle,
+                   .cpu = config->client_cpu,
+                   .common_cpu = config->cluster.common_cpu,
+                   .exclusive_cpu = config->client_exclusive,
+                   .shares_cpu =
+                       config->client_cpu >= 0 && config->client_cpu == config->cluster.cpu,
+                   .interrupted = interrupted},
+        .load = config->load,
+        .warmup_ns = config->warmup_ns,
+        .record_bytes = config->record_bytes,
+        .nic = client.port.nic,
+        .more_bytes = STAGE_COUNT * sizeof(struct histogram),
+    };
+    run->phases.floor.local = config->cluster.floors ? &run->cluster : NULL;
+    if (phases_open(&run->phases, &phases, fault) != 0 ||
+        client_sender_open(&run->sender, &client, &run->phases.load, sender, fault) != 0) {
+        return fault->code;
+    }
+    struct mem *mem = &run->phases.mem;
+    run->stages = mem_alloc(mem, "stages", STAGE_COUNT, sizeof(struct histogram), 64);
+    pid_t process = getpid();
+    cost_meter_init(&run->phases.meter, &process, 1,
+                    config->cluster.durable ? config->cluster.folder : NULL);
+    return 0;
+}
+
+static void print_memory(const struct run *run)
+{
+    uint64_t total_bytes =
+        cluster_local_memory_bytes(&run->cluster) + run->phases.mem.bytes + sizeof(struct run);
+    fprintf(stderr, "client:\n");
+    mem_print(&run->phases.mem, stderr);
+    fprintf(stderr, "library:\n");
+    mem_print(client_sender_memory(&run->sender), stderr);
+    total_bytes += client_sender_memory(&run->sender)->bytes;
+    if (run->verifier != NULL) {
+        fprintf(stderr, "verifier:\n");
+        mem_print(verifier_memory(run->verifier), stderr);
+        total_bytes += verifier_memory(run->verifier)->bytes;
+    }
+    fprintf(stderr, "%-32s %10s   %10s   %14" PRIu64 "\n", "memory of the whole run", "", "",
+            total_bytes);
+}
+
+struct run *run_open(void)
+{
+    struct run *run = aligned_alloc(_Alignof(struct run), sizeof(struct run));
+    return run != NULL ? memset(run, 0, sizeof(*run)) : NULL;
+}
+
+/* ---- The result. ---- */
+
+/* The replicas share one thread, so leader and followers cannot be told apart. Together they have
+ * the CPU time of this process, with the kernel's workers for io_uring, less that of the
+ * benchmark's own threads. */
+static struct result_cost measured_cost(const struct run *run)
+{
+    struct result_cost cost = cost_meter_result(&run->phases.meter, COST_NO_LEADER);
+    struct cost_count process_ns = cost.servers_cpu_ns;
+    struct cost_count own_ns = cost.client_cpu_ns;
+    cost_add_growth(&own_ns, run->before.watcher_cpu_ns, run->after.watcher_cpu_ns);
+    cost_add_growth(&own_ns, run->before.verifier_cpu_ns, run->after.verifier_cpu_ns);
+    cost.servers_cpu_ns.value = 0;
+    cost_add_growth(&cost.servers_cpu_ns, own_ns, process_ns);
+    cost.wire_bytes = (struct cost_count){true, run->after.wire_bytes - run->before.wire_bytes};
+    return cost;
+}
+
+static void fill_result(struct run *run, struct result *result)
+{
+    struct cluster_local *cluster = &run->cluster;
+    uint32_t node_count = run->config.cluster.node_count;
+    phases_result(&run->phases, result);
+    result->cluster = (struct result_cluster){.id = cluster->cluster, .node_count = node_count};
+    result->config.mtu = ports_mtu(&cluster->ports);
+    result->config.durable = run->config.cluster.durable;
+    for (uint32_t i = 0; i < node_count; i++) {
+        struct replica *replica = cluster->nodes[i].replica;
+        const struct histogram *stages = replica_stages(replica);
+        struct replica_status status;
+        replica_status(replica, &status);
+        result->cluster.addresses[i] = cluster->addresses[i].address;
+        result->config.durable = result->config.durable && status.durable;
+        for (uint32_t j = 0; j < STAGE_COUNT; j++) {
+            histogram_add(&run->stages[j], &stages[j]);
+        }
+    }
+    const struct idle *idle = &run->phases.driver.idle;
+    result->stages = run->stages;
+    result->config.registered = cluster_local_is_registered(cluster);
+    result->config.shares_cpu = idle_is_sharing(idle);
+    result->config.client_cpu =
+        result->config.shares_cpu ? idle->common_cpu : run->config.client_cpu;
+    uint64_t in_flight_sum = run->after.writes.in_flight_sum - run->before.writes.in_flight_sum;
+    result->writes = run->after.writes.writes - run->before.writes.writes;
+    result->write_pages = run->after.writes.pages - run->before.writes.pages;
+    result->writes_in_flight =
+        result->writes > 0 ? (double)in_flight_sum / (double)result->writes : 0;
+    result->cost = measured_cost(run);
+    if (run->verifier != NULL) {
+        verifier_finish(run->verifier, result);
+    }
+}
+
+int run_execute(struct run *run,
+                const struct run_config *config,
+                const volatile sig_atomic_t *interrupted,
+                struct result *result,
+                struct fault *fault)
+{
+    ASSERT(config->load.duration_ns > 0);
+    run->config = *config;
+    struct phases_system system = {.context = run,
+                                   .before_load = before_load,
+                                   .after_load = after_load,
+                                   .write_pages = write_pages};
+    FILE *memory_out = config->verbose ? stderr : NULL;
+    if (cluster_local_open(&run->cluster, &config->cluster, memory_out, fault) != 0 ||
+        open_verifier(run, interrupted, fault) != 0 ||
+        open_client(run, interrupted, &system.sender, fault) != 0) {
+        return fault->code;
+    }
+    if (config->verbose) {
+        print_memory(run);
+    }
+    if (find_leader(run, fault) != 0 ||
+        phases_run(&run->phases, &system, run->cluster.nodes[0].thread, fault) != 0) {
+        return fault->code;
+    }
+    fill_result(run, result);
+    return 0;
+}
+
+void run_close(struct run *run)
+{
+    verifier_close(run->verifier);
+    client_sender_close(&run->sender);
+    phases_close(&run->phases);
+    if (run->cluster.config.node_count > 0) {
+        cluster_local_close(&run->cluster, !run->config.keep_files);
+    }
+    free(run);
+}

@@ -1,0 +1,81 @@
+/* log_client.c: see log_client.h. */
+#include "bench/verify/log_client.h"
+
+#include "engine/base/clock.h"
+#include "engine/tools/common/create_log.h"
+
+#include <poll.h>
+#include <string.h>
+
+#define MS_NS       1000000u
+#define WAIT_MAX_NS 50000000u /* Then the caller can look whether it should stop. */
+
+int log_client_open_port(struct ports *ports,
+                         const struct config *cluster,
+                         struct thole_port *out,
+                         struct fault *fault)
+{
+    struct nic_address addresses[NODES_MAX];
+    struct ports_one port = {.peers = addresses,
+                             .peer_count = cluster->node_count,
+                             .frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN};
+    *out = (struct thole_port){.cluster = cluster->cluster, .node_count = cluster->node_count};
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        addresses[i] = cluster->nodes[i].address;
+        out->nodes[i] = (struct client_node){cluster->nodes[i].id, addresses[i]};
+    }
+    if (ports_open_one(ports, &port, fault) != 0) {
+        return fault->code;
+    }
+    out->nic = ports->nics[0];
+    return 0;
+}
+
+int log_client_open(struct log_client *log,
+                    const struct log_client_config *config,
+                    struct fault *fault)
+{
+    struct thole_port port;
+    if (log_client_open_port(&log->ports, config->cluster, &port, fault) != 0) {
+        return fault->code;
+    }
+    struct client_config reads = {.cluster = port.cluster,
+                                  .id = random_id(),
+                                  .node_count = port.node_count,
+                                  .read_timeout_ns = CLIENT_READ_TIMEOUT_NS,
+                                  .seed = random_id(),
+                                  .watches_log = true,
+                                  .negotiates = true};
+    memcpy(reads.nodes, port.nodes, sizeof(port.nodes));
+    if (mem_open(&log->mem, client_memory_bytes() + fetch_memory_bytes() + config->more_bytes +
+                                2ull * PAGE_BYTES) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "no memory for a client that reads the log");
+        return fault->code;
+    }
+    struct client *client = client_init(&log->mem, &reads, log->ports.nics[0]);
+    client_set_leader(client, config->leader);
+    fetch_init(&log->fetch, &log->mem, client, &config->fetch, clock_now_ns());
+    return 0;
+}
+
+void log_client_poll(struct log_client *log)
+{
+    uint64_t now_ns = clock_now_ns();
+    if (fetch_poll(&log->fetch, now_ns) > 0 || fetch_is_done(&log->fetch)) {
+        return;
+    }
+    uint64_t deadline_ns = fetch_deadline_ns(&log->fetch);
+    if (deadline_ns > now_ns) {
+        struct pollfd wanted = {.fd = nic_wait_fd(log->ports.nics[0]), .events = POLLIN};
+        uint64_t wait_ns = deadline_ns - now_ns < WAIT_MAX_NS ? deadline_ns - now_ns : WAIT_MAX_NS;
+        (void)poll(&wanted, 1, (int)((wait_ns + MS_NS - 1) / MS_NS));
+    }
+}
+
+void log_client_close(struct log_client *log)
+{
+    ports_close(&log->ports);
+    if (log->mem.base != NULL) {
+        mem_close(&log->mem);
+    }
+}

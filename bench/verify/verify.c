@@ -1,0 +1,416 @@
+/* verify.c: see verify.h.
+ *
+ * Invariant: the runs [first_run, next_run) are in the order of their offsets and do not overlap.
+ * The scan of every file has passed all runs below first_run.
+ */
+#include "bench/verify/verify.h"
+
+#include "bench/load/record_payload.h"
+#include "engine/base/assert.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+uint64_t verify_memory_bytes(uint32_t node_count)
+{
+    ASSERT(node_count <= VOTERS_MAX);
+    uint64_t each = RECOVER_BUFFER_BYTES + RECORD_BYTES_MAX + VERIFY_WINDOW / 8 + 4 * PAGE_BYTES;
+    return node_count * each + VERIFY_RUNS_MAX * sizeof(struct verify_run) + RECORD_BYTES_MAX +
+           4 * PAGE_BYTES;
+}
+
+static void
+init_scan(struct verify *verify, struct mem *mem, uint32_t number, const struct verify_log *log)
+{
+    struct verify_node *node = &verify->nodes[number];
+    uint8_t *buffer = mem_alloc(mem, "verify: read buffer", 1, RECOVER_BUFFER_BYTES, PAGE_BYTES);
+    struct scan_log scan = {
+        .disk = log->disk,
+        .geometry = log->geometry,
+        .cluster = verify->config.cluster,
+        .store = log->store,
+        .epoch = UINT64_MAX, /* In a live log every epoch counts. */
+        .truncate_position = UINT64_MAX,
+        .limit = log->geometry.ring_bytes,
+        .chunk_bytes = VERIFY_CHUNK_BYTES,
+    };
+    scan_init(&node->scan, &scan, buffer, log->from.position, log->from.last);
+    node->next_offset = log->from.offset;
+}
+
+void verify_init(struct verify *verify,
+                 struct mem *mem,
+                 const struct verify_config *config,
+                 const struct verify_log *logs)
+{
+    ASSERT(config->node_count > 0);
+    ASSERT(config->node_count <= (logs != NULL ? VOTERS_MAX : 1));
+    ASSERT(config->record_bytes <= RECORD_BYTES_MAX);
+    *verify = (struct verify){.config = *config};
+    verify->runs = mem_alloc(mem, "verify: runs of acknowledgements", VERIFY_RUNS_MAX,
+                             sizeof(struct verify_run), 64);
+    verify->expected = mem_alloc(mem, "verify: expected record", 1, RECORD_BYTES_MAX, 64);
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        struct verify_node *node = &verify->nodes[i];
+        node->payload = mem_alloc(mem, "verify: one record", 1, RECORD_BYTES_MAX, 64);
+        node->seen = mem_alloc(mem, "verify: sequences seen", 1, VERIFY_WINDOW / 8, 64);
+        if (logs != NULL) {
+            init_scan(verify, mem, i, &logs[i]);
+        }
+    }
+}
+
+static struct verify_run *run_at(struct verify *verify, uint64_t number)
+{
+    ASSERT(number >= verify->first_run);
+    ASSERT(number < verify->next_run);
+    return &verify->runs[number & (VERIFY_RUNS_MAX - 1)];
+}
+
+bool verify_is_filling(const struct verify *verify)
+{
+    return verify->next_run - verify->first_run > VERIFY_RUNS_MAX / 2;
+}
+
+/* Insert a run by its offset: a reply may overtake earlier ones. */
+static void insert_run(struct verify *verify, const struct verify_run *run)
+{
+    if (verify->next_run - verify->first_run == VERIFY_RUNS_MAX) {
+        verify->result.unread += run->count;
+        return;
+    }
+    uint64_t place = verify->next_run++;
+    while (place > verify->first_run) {
+        const struct verify_run *before = run_at(verify, place - 1);
+        if (before->closed || before->first_offset < run->first_offset) {
+            break;
+        }
+        *run_at(verify, place) = *before;
+        place--;
+    }
+    *run_at(verify, place) = *run;
+}
+
+void verify_acked(struct verify *verify,
+                  uint64_t first_sequence,
+                  uint64_t first_offset,
+                  uint32_t count)
+{
+    ASSERT(count > 0);
+    verify->result.acked += count;
+    if (verify->next_run > verify->first_run) {
+        struct verify_run *last = run_at(verify, verify->next_run - 1);
+        bool follows = first_sequence == last->first_sequence + last->count &&
+                       first_offset == last->first_offset + last->count;
+        if (follows && !last->closed && last->count <= UINT32_MAX - count) {
+            last->count += count;
+            return;
+        }
+    }
+    struct verify_run run = {
+        .first_sequence = first_sequence, .first_offset = first_offset, .count = count};
+    insert_run(verify, &run);
+}
+
+/* Keep the first error. */
+static void
+set_error(struct verify_node *node, const char *what, uint64_t position, uint64_t offset)
+{
+    if (node->why[0] == '\0') {
+        snprintf(node->why, sizeof(node->why), "%s (position %" PRIu64 ", offset %" PRIu64 ")",
+                 what, position, offset);
+    }
+}
+
+static bool test_and_set_seen(struct verify_node *node, uint64_t sequence)
+{
+    uint64_t *word = &node->seen[(sequence & (VERIFY_WINDOW - 1)) / 64];
+    uint64_t bit = 1ull << (sequence % 64);
+    bool seen = (*word & bit) != 0;
+    *word |= bit;
+    return seen;
+}
+
+/* Sequences must rise along the log. Refused requests leave gaps. */
+static void check_order(struct verify_node *node, uint64_t sequence)
+{
+    if (sequence >= node->newest) {
+        uint64_t gap = sequence - node->newest;
+        for (uint64_t i = 0; i <= gap && i < VERIFY_WINDOW; i++) {
+            uint64_t between = node->newest + i;
+            node->seen[(between & (VERIFY_WINDOW - 1)) / 64] &= ~(1ull << (between % 64));
+        }
+        node->newest = sequence + 1;
+        bool seen = test_and_set_seen(node, sequence);
+        ASSERT(!seen);
+        return;
+    }
+    bool old = node->newest - sequence > VERIFY_WINDOW;
+    if (!old && test_and_set_seen(node, sequence)) {
+        node->duplicated++;
+        set_error(node, "a record is there twice", node->scan.position, node->next_offset);
+    } else {
+        node->out_of_order++;
+        set_error(node, "a record is out of order", node->scan.position, node->next_offset);
+    }
+}
+
+/* Pass the records of the node's current run that lie below skipped_offset. */
+static void pass_skipped(struct verify_node *node, const struct verify_run *run)
+{
+    uint64_t offset = run->first_offset + node->in_run;
+    uint64_t below = node->skipped_offset > offset ? node->skipped_offset - offset : 0;
+    uint32_t count =
+        below < run->count - node->in_run ? (uint32_t)below : run->count - node->in_run;
+    node->in_run += count;
+    node->unread += count;
+}
+
+/* If the next offset of the log was acknowledged, it must be for this sequence. */
+static void check_acknowledged(struct verify *verify, uint32_t number, uint64_t sequence)
+{
+    struct verify_node *node = &verify->nodes[number];
+    while (node->run < verify->next_run) {
+        struct verify_run *run = run_at(verify, node->run);
+        if (node->in_run == run->count) {
+            run->closed = true;
+            node->run++;
+            node->in_run = 0;
+            continue;
+        }
+        uint64_t offset = run->first_offset + node->in_run;
+        if (offset < node->skipped_offset) {
+            pass_skipped(node, run);
+            continue;
+        }
+        if (offset > node->next_offset) {
+            return; /* The record was not acknowledged. */
+        }
+        node->in_run++;
+        if (offset == node->next_offset && run->first_sequence + node->in_run - 1 == sequence) {
+            return;
+        }
+        run->missing[number]++;
+        set_error(node, "an acknowledged record is not at its offset", node->scan.position, offset);
+        if (offset == node->next_offset) {
+            return;
+        }
+    }
+}
+
+static bool
+is_ours(struct verify *verify, uint64_t sequence, const uint8_t *payload, uint32_t bytes)
+{
+    if (bytes != verify->config.record_bytes) {
+        return false;
+    }
+    record_payload_fill(verify->config.payload_seed, sequence, verify->expected, bytes);
+    return memcmp(payload, verify->expected, bytes) == 0;
+}
+
+/* Check the record at node->next_offset. */
+static void check_record(struct verify *verify,
+                         uint32_t number,
+                         uint64_t session_sequence,
+                         const uint8_t *payload,
+                         uint32_t bytes)
+{
+    struct verify_node *node = &verify->nodes[number];
+    uint64_t sequence = record_payload_number(session_sequence, payload, bytes);
+    bool ours = is_ours(verify, sequence, payload, bytes);
+    if (!ours && !verify->config.shared) {
+        node->damaged++;
+        set_error(node, "a record is not as it was sent", node->scan.position, node->next_offset);
+    }
+    if (ours || !verify->config.shared) {
+        check_order(node, sequence);
+        check_acknowledged(verify, number, sequence);
+    } else {
+        node->foreign++;
+        check_acknowledged(verify, number, UINT64_MAX); /* This run has no such sequence. */
+    }
+    node->next_offset++;
+    node->records++;
+}
+
+static void check_entry(struct verify *verify, uint32_t number, const uint8_t *entry)
+{
+    struct verify_node *node = &verify->nodes[number];
+    const struct entry_header *header = entry_header_of(entry);
+    if (header->first_offset != node->next_offset) {
+        set_error(node, "offsets are not consecutive", header->position, header->first_offset);
+        node->damaged++;
+    }
+    if (header->kind != ENTRY_CLIENT) {
+        return;
+    }
+    node->entries++;
+    node->pages += header->pages;
+    uint32_t cursor = 0;
+    uint32_t payload_offset = 0;
+    struct record_header record;
+    while (entry_append_next(entry, &cursor, &record, &payload_offset)) {
+        entry_body_read(entry, payload_offset, node->payload, record.bytes);
+        check_record(verify, number, record.sequence, node->payload, record.bytes);
+    }
+}
+
+/* Count the records of the runs up to `end` that were not read from a file as missing there. */
+static void skip_runs(struct verify *verify, uint32_t number, uint64_t end)
+{
+    struct verify_node *node = &verify->nodes[number];
+    for (; node->run < end; node->run++) {
+        struct verify_run *run = run_at(verify, node->run);
+        pass_skipped(node, run);
+        run->missing[number] += run->count - node->in_run;
+        run->closed = true;
+        node->in_run = 0;
+    }
+}
+
+/* Return the lowest value that a quorum of the files does not exceed. */
+static uint64_t of_quorum(const struct verify *verify, const uint64_t values[VOTERS_MAX])
+{
+    uint32_t node_count = verify->config.node_count;
+    uint32_t quorum = verify->config.quorum > 0 ? verify->config.quorum : node_count / 2 + 1;
+    uint64_t lowest = UINT64_MAX;
+    for (uint32_t i = 0; i < node_count; i++) {
+        uint32_t as_good = 0;
+        for (uint32_t j = 0; j < node_count; j++) {
+            as_good += values[j] <= values[i];
+        }
+        lowest = as_good >= quorum && values[i] < lowest ? values[i] : lowest;
+    }
+    ASSERT(lowest != UINT64_MAX);
+    return lowest;
+}
+
+/* Free the runs that the scans of all files have passed, and count their lost records. */
+static void finish_runs(struct verify *verify)
+{
+    uint64_t passed = verify->next_run;
+    for (uint32_t i = 0; i < verify->config.node_count; i++) {
+        bool counts = !verify->nodes[i].dropped && verify->nodes[i].run < passed;
+        passed = counts ? verify->nodes[i].run : passed;
+    }
+    for (uint32_t i = 0; i < verify->config.node_count; i++) {
+        if (verify->nodes[i].dropped) {
+            skip_runs(verify, i, passed);
+        }
+    }
+    for (; verify->first_run < passed; verify->first_run++) {
+        const struct verify_run *run = run_at(verify, verify->first_run);
+        uint64_t missing[VOTERS_MAX] = {0};
+        for (uint32_t i = 0; i < verify->config.node_count; i++) {
+            missing[i] = run->missing[i];
+        }
+        verify->result.lost += of_quorum(verify, missing);
+    }
+}
+
+bool verify_advance(struct verify *verify, uint32_t node_number, uint64_t end_index)
+{
+    ASSERT(node_number < verify->config.node_count);
+    struct verify_node *node = &verify->nodes[node_number];
+    ASSERT(!node->dropped);
+    uint64_t begin = node->scan.position;
+    bool found = true;
+    node->scan.log.limit = begin + node->scan.log.geometry.ring_bytes;
+    node->scan.buffer_bytes = 0; /* It may hold old pages from behind the former end of the log. */
+    while (found && node->scan.last.index < end_index) {
+        const uint8_t *entry = NULL;
+        found = scan_next(&node->scan, &entry) == SCAN_ENTRY;
+        if (found) {
+            check_entry(verify, node_number, entry);
+        }
+    }
+    node->bytes_read += node->scan.position - begin;
+    finish_runs(verify);
+    return found;
+}
+
+void verify_skip(struct verify *verify, uint32_t node_number, const struct log_start *start)
+{
+    ASSERT(node_number < verify->config.node_count);
+    struct verify_node *node = &verify->nodes[node_number];
+    ASSERT(start->offset >= node->next_offset);
+    node->next_offset = start->offset;
+    node->skipped_offset = start->offset;
+    if (node->scan.buffer != NULL) {
+        struct scan_log log = node->scan.log;
+        scan_init(&node->scan, &log, node->scan.buffer, start->position, start->last);
+    }
+}
+
+void verify_drop(struct verify *verify, uint32_t node_number)
+{
+    ASSERT(node_number < verify->config.node_count);
+    verify->nodes[node_number].dropped = true;
+    finish_runs(verify);
+}
+
+void verify_record(struct verify *verify,
+                   uint64_t offset,
+                   uint64_t session_sequence,
+                   const uint8_t *payload,
+                   uint32_t bytes)
+{
+    struct verify_node *node = &verify->nodes[0];
+    ASSERT(offset >= node->next_offset);
+    node->next_offset = offset;
+    check_record(verify, 0, session_sequence, payload, bytes);
+    node->bytes_read += bytes;
+    if (node->run > verify->first_run) {
+        finish_runs(verify);
+    }
+}
+
+uint64_t verify_end_offset(const struct verify *verify)
+{
+    if (verify->next_run == verify->first_run) {
+        return 0;
+    }
+    const struct verify_run *last = &verify->runs[(verify->next_run - 1) & (VERIFY_RUNS_MAX - 1)];
+    return last->first_offset + last->count;
+}
+
+uint32_t verify_mean_pages(const struct verify *verify)
+{
+    uint64_t entries = 0;
+    uint64_t pages = 0;
+    for (uint32_t i = 0; i < verify->config.node_count; i++) {
+        entries += verify->nodes[i].entries;
+        pages += verify->nodes[i].pages;
+    }
+    uint64_t mean = entries > 0 ? (pages + entries / 2) / entries : 1;
+    ASSERT(mean <= ENTRY_PAGES_MAX);
+    return mean < 1 ? 1 : (uint32_t)mean;
+}
+
+struct verify_result verify_finish(struct verify *verify)
+{
+    for (uint32_t i = 0; i < verify->config.node_count; i++) {
+        skip_runs(verify, i, verify->next_run);
+    }
+    finish_runs(verify);
+    struct verify_result *result = &verify->result;
+    uint64_t unread[VOTERS_MAX] = {0};
+    for (uint32_t i = 0; i < verify->config.node_count; i++) {
+        const struct verify_node *node = &verify->nodes[i];
+        unread[i] = node->dropped ? result->acked : node->unread;
+        result->duplicated =
+            node->duplicated > result->duplicated ? node->duplicated : result->duplicated;
+        result->out_of_order =
+            node->out_of_order > result->out_of_order ? node->out_of_order : result->out_of_order;
+        result->damaged = node->damaged > result->damaged ? node->damaged : result->damaged;
+        result->records = node->records > result->records ? node->records : result->records;
+        result->foreign = node->foreign > result->foreign ? node->foreign : result->foreign;
+        result->bytes_read += node->bytes_read;
+        if (result->why == NULL && node->why[0] != '\0') {
+            result->why = node->why;
+        }
+    }
+    result->unread += of_quorum(verify, unread);
+    return *result;
+}

@@ -1,0 +1,64 @@
+/* epoch_swap.c: see epoch_swap.h. */
+#include "engine/client/lock/epoch_swap.h"
+
+#include <string.h>
+
+uint32_t epoch_swap_poll(struct epoch_swap *swap, struct client *client, uint64_t now_ns)
+{
+    if (swap->answered || now_ns < swap->due_ns) {
+        return 0;
+    }
+    if (swap->first_sent_ns == 0) {
+        swap->first_sent_ns = now_ns;
+        swap->token = client_new_token(client);
+    }
+    if (swap->silences == WRITER_TIMEOUTS_MAX) {
+        swap->silences = 0;
+        client_leader_timed_out(client, client_leader(client), now_ns);
+    }
+    if (!client_await_leader(client, now_ns)) {
+        return 0;
+    }
+    struct wire_frame frame = {
+        .header = {.kind = WIRE_OPEN, .token = swap->token, .from_store = swap->owner},
+        .open = {.epoch = swap->expected, .name_bytes = (uint8_t)strlen(swap->name)},
+    };
+    ASSERT(frame.open.name_bytes <= SESSION_NAME_MAX);
+    memcpy(frame.open.name, swap->name, frame.open.name_bytes);
+    (void)client_post(client, &frame, 0);
+    client_flush(client);
+    swap->silences++;
+    swap->due_ns = now_ns + CLIENT_RETRY_FIRST_NS;
+    return 1;
+}
+
+void epoch_swap_repeat(struct epoch_swap *swap, struct client *client, uint64_t now_ns)
+{
+    swap->token = client_new_token(client);
+    swap->answered = false;
+    swap->due_ns = now_ns;
+}
+
+void epoch_swap_receive(struct epoch_swap *swap,
+                        struct client *client,
+                        const struct wire_frame *frame,
+                        uint64_t now_ns)
+{
+    const struct wire_open_reply *reply = &frame->open_reply;
+    if (swap->first_sent_ns == 0 || swap->answered || frame->header.token != swap->token) {
+        return;
+    }
+    bool from_leader = frame->header.from == client_leader(client);
+    swap->any_reply = true;
+    if (reply->status == WIRE_OK || reply->status == WIRE_FENCED ||
+        (reply->status == WIRE_FULL && from_leader)) {
+        swap->answered = true;
+        swap->reply = *reply;
+    } else if (from_leader) {
+        if (reply->status == WIRE_NOT_LEADER) {
+            (void)client_follow_hint(client, frame->header.from, reply->leader, now_ns);
+        }
+        swap->silences = 0;
+        swap->due_ns = now_ns + WRITER_RETRY_MIN_NS;
+    }
+}

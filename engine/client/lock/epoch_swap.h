@@ -1,0 +1,45 @@
+/* epoch_swap.h: a compare-and-swap on the epoch of a named session, by one OPEN request.
+ *
+ * If the session has the expected epoch, the cluster increments the epoch and replies WIRE_OK.
+ * Otherwise it replies WIRE_FENCED with the actual epoch, which is 0 for an unknown name. The owner
+ * of the current epoch always gets WIRE_OK, so a repeated request has no further effect. A deposed
+ * leader may reply with an older epoch, but cannot increment one.
+ *
+ * This module repeats the request until it is answered. It does not know what an epoch stands for.
+ */
+#ifndef ENGINE_CLIENT_LOCK_EPOCH_SWAP_H
+#define ENGINE_CLIENT_LOCK_EPOCH_SWAP_H
+
+#include "engine/client/protocol/client.h"
+
+/* The cluster never increments this epoch, so a request that expects it only reads. */
+#define EPOCH_READ UINT32_MAX
+
+struct epoch_swap {
+    /* Set by the caller, with everything else zero. */
+    const char *name;
+    uint32_t expected;
+    uint64_t owner;  /* Of the new epoch; not 0. */
+    uint64_t due_ns; /* When to send the request. */
+
+    uint64_t token;
+    uint64_t first_sent_ns;
+    uint32_t silences; /* Requests to the presumed leader since its last reply. */
+    bool any_reply;
+    bool answered; /* `reply` has WIRE_OK, WIRE_FENCED or WIRE_FULL. */
+    struct wire_open_reply reply;
+};
+
+/* Send the request if it is due. Returns the number of frames sent. */
+uint32_t epoch_swap_poll(struct epoch_swap *swap, struct client *client, uint64_t now_ns);
+
+/* Send the request again, and ignore the replies to its earlier copies. */
+void epoch_swap_repeat(struct epoch_swap *swap, struct client *client, uint64_t now_ns);
+
+/* Process an OPEN_REPLY. Replies to other requests are ignored. */
+void epoch_swap_receive(struct epoch_swap *swap,
+                        struct client *client,
+                        const struct wire_frame *frame,
+                        uint64_t now_ns);
+
+#endif

@@ -1,0 +1,354 @@
+/* client.c: see client.h. */
+#include "engine/client/protocol/client_internal.h"
+
+#include "engine/base/prng.h"
+
+COUNTERS_DEFINE(client, CLIENT_COUNTERS);
+
+uint64_t client_memory_bytes(void)
+{
+    return sizeof(struct client) + PAGE_BYTES;
+}
+
+struct client *client_init(struct mem *mem, const struct client_config *config, struct nic *nic)
+{
+    ASSERT(config->id != 0);
+    ASSERT(config->node_count >= 1);
+    ASSERT(config->node_count <= NODES_MAX);
+    ASSERT(config->read_timeout_ns > 0);
+    ASSERT(config->watches_log || !config->follows_members);
+    struct client *client = mem_alloc(mem, "client", 1, sizeof *client, 64);
+    client->config = *config;
+    client->self = (struct wire_self){
+        .cluster = config->cluster, .incarnation = config->id, .group = config->group};
+    client->nic = nic;
+    client->part_bytes = wire_request_bytes(nic->frame_bytes_max);
+    struct prng prng;
+    prng_init(&prng, config->seed);
+    client->next_token = prng_next(&prng);
+    client->leader_place = (uint32_t)prng_below(&prng, config->node_count);
+    client->claims.token = client->next_token - CLAIM_TOKENS;
+    raft_set listed = 0;
+    for (uint32_t place = 0; place < config->node_count; place++) {
+        listed |= set_of(config->nodes[place].id);
+    }
+    log_identity_init(&client->log, listed);
+    return client;
+}
+
+/* ---- Sending. ---- */
+
+void client_flush(struct client *client)
+{
+    if (client->send_count > 0) {
+        uint32_t accepted = nic_tx_burst(client->nic, client->sends, client->send_count);
+        client->counters.frames_sent += accepted;
+        client->counters.frames_dropped += client->send_count - accepted;
+        client->send_count = 0;
+    }
+}
+
+void client_queue(struct client *client, struct wire_frame *frame, uint32_t place)
+{
+    client_queue_at(client, frame, client->config.nodes[place]);
+}
+
+void client_queue_at(struct client *client, struct wire_frame *frame, struct client_node node)
+{
+    ASSERT(client->send_count < TX_BURST_MAX);
+    frame->header.to = node.id;
+    frame->header.group = client->config.group;
+    frame->header.cluster = client->config.cluster;
+    if (frame->header.kind != WIRE_OPEN || frame->header.from_store == 0) {
+        frame->header.from_store = client->config.id;
+    }
+    frame->header.from_incarnation = client->config.id;
+    uint8_t *head = client->heads[client->send_count];
+    client->sends[client->send_count] = (struct nic_send){
+        .to = node.address,
+        .head = head,
+        .body = frame->payload_bytes == 0 ? NULL : frame->payload,
+        .head_bytes = wire_encode(frame, head),
+        .body_bytes = frame->payload_bytes,
+        .is_repeat = frame->is_repeat,
+        .goes_alone = frame->goes_alone,
+    };
+    if (++client->send_count == TX_BURST_MAX) {
+        client_flush(client);
+    }
+}
+
+void client_set_address(struct client *client, uint8_t node, struct nic_address address)
+{
+    uint32_t place = client_place(client, node);
+    ASSERT(place < client->config.node_count);
+    client->config.nodes[place].address = address;
+}
+
+uint8_t client_post(struct client *client, struct wire_frame *frame, uint8_t node)
+{
+    uint32_t place = node == 0 ? client->leader_place : client_place(client, node);
+    ASSERT(place < client->config.node_count);
+    client->counters.posts++;
+    client_queue(client, frame, place);
+    return client->config.nodes[place].id;
+}
+
+uint64_t client_new_token(struct client *client)
+{
+    return client->next_token++;
+}
+
+static struct listener *listener_of(struct client *client, uint8_t kind)
+{
+    ASSERT(kind >= WIRE_REPLY);
+    ASSERT(kind <= WIRE_READ_PROOF);
+    return &client->listeners[kind - WIRE_REPLY];
+}
+
+void client_listen(struct client *client,
+                   enum wire_kind kind,
+                   client_listener receive,
+                   void *context)
+{
+    ASSERT(kind == WIRE_REPLY || kind == WIRE_OPEN_REPLY || kind == WIRE_STATUS_REPLY ||
+           kind == WIRE_TRANSFER_REPLY || kind == WIRE_SESSIONS_REPLY ||
+           kind == WIRE_POSITION_REPLY || kind == WIRE_RECEIPT);
+    *listener_of(client, (uint8_t)kind) = (struct listener){receive, context};
+}
+
+void client_listen_to_streams(struct client *client, client_read_done receive, void *context)
+{
+    client->receive_stream = receive;
+    client->stream_context = context;
+}
+
+uint64_t client_proof(const struct client *client, uint8_t node)
+{
+    ASSERT(node <= NODE_ID_MAX);
+    return client->proofs[node];
+}
+
+const struct nic *client_nic(const struct client *client)
+{
+    return client->nic;
+}
+
+uint64_t client_id(const struct client *client)
+{
+    return client->config.id;
+}
+
+void client_set_id(struct client *client, uint64_t id)
+{
+    ASSERT(id != 0);
+    ASSERT(id != client->config.id);
+    client->config.id = id;
+    client->self.incarnation = id;
+}
+
+bool client_read(struct client *client, uint64_t now_ns, const struct client_read *read)
+{
+    ASSERT(now_ns > 0);
+    ASSERT(read->done != NULL);
+    if (client->read.active) {
+        return false;
+    }
+    uint32_t place = read->node == 0 ? client->leader_place : client_place(client, read->node);
+    ASSERT(place < client->config.node_count);
+    client->read = (struct open_read){
+        .active = true,
+        .to_leader = read->node == 0,
+        .node = client->config.nodes[place].id,
+        .token = client->next_token++,
+        .sent_ns = now_ns,
+        .done = read->done,
+        .context = read->context,
+    };
+    struct wire_frame frame = {.header = {.kind = WIRE_READ, .token = client->read.token},
+                               .read = read->what};
+    frame.read.frame_bytes = (uint16_t)client->nic->frame_bytes_max;
+    client_queue(client, &frame, place);
+    client_flush(client);
+    client->counters.reads_sent++;
+    return true;
+}
+
+/* ---- Receiving. ---- */
+
+static struct client_read_result result_of(const struct client *client,
+                                           const struct wire_frame *frame,
+                                           enum log_standing standing,
+                                           uint64_t now_ns)
+{
+    /* A follower that is outdated only lags. A leader has begun a history of its own. */
+    bool is_of_log = standing == LOG_CURRENT ||
+                     (standing == LOG_OUTDATED && frame->read_reply.leader != frame->header.from);
+    return (struct client_read_result){
+        .outcome = CLIENT_ANSWERED,
+        .node = frame->header.from,
+        .token = frame->header.token,
+        .now_ns = now_ns,
+        .log = is_of_log ? client_log_number(client) : 0,
+        .reply = frame->read_reply,
+        .records = frame->payload,
+        .records_bytes = frame->payload_bytes,
+    };
+}
+
+static void pass_to_stream(struct client *client, const struct client_read_result *result)
+{
+    if (client->receive_stream != NULL) {
+        client->receive_stream(client->stream_context, result);
+    } else {
+        client->counters.replies_unasked++;
+    }
+}
+
+static void receive_proof(struct client *client, const struct wire_frame *frame, uint64_t now_ns)
+{
+    uint64_t *proof = &client->proofs[frame->header.from];
+    if (*proof != frame->read_proof.proof) {
+        *proof = frame->read_proof.proof;
+        pass_to_stream(client, &(struct client_read_result){.outcome = CLIENT_NEW_PROOF,
+                                                            .node = frame->header.from,
+                                                            .token = frame->header.token,
+                                                            .now_ns = now_ns});
+    }
+}
+
+static void receive_read_reply(struct client *client,
+                               const struct wire_frame *frame,
+                               enum log_standing standing,
+                               uint64_t now_ns)
+{
+    struct client_read_result result = result_of(client, frame, standing, now_ns);
+    if (frame->read_reply.streamed) {
+        pass_to_stream(client, &result);
+        return;
+    }
+    const struct open_read *read = &client->read;
+    if (!read->active || read->token != frame->header.token || read->node != frame->header.from) {
+        client->counters.reads_late++;
+        return;
+    }
+    if (read->to_leader) {
+        (void)client_follow_hint(client, read->node, frame->read_reply.leader, now_ns);
+    }
+    client->read.active = false;
+    client->counters.reads_answered++;
+    client->read.done(client->read.context, &result);
+}
+
+/* Whether a reply says nothing about a log, so that it counts from any node. */
+static bool is_harmless(const struct wire_frame *frame)
+{
+    uint8_t kind = frame->header.kind;
+    return kind == WIRE_STATUS_REPLY ||
+           (kind == WIRE_REPLY && frame->reply.status == WIRE_NOT_LEADER) ||
+           (kind == WIRE_OPEN_REPLY && frame->open_reply.status == WIRE_NOT_LEADER);
+}
+
+static uint32_t
+receive_frame(struct client *client, const struct nic_frame *received, uint64_t now_ns)
+{
+    struct wire_frame frame;
+    if (wire_decode(&client->self, received->data, received->bytes, &frame,
+                    &client->wire_counters) != WIRE_DROP_ok) {
+        return 0;
+    }
+    client_versions_receive(client, &frame);
+    if (UNLIKELY(frame.header.kind == WIRE_MEMBERS_REPLY)) {
+        client_members_receive(client, &frame, received->from, now_ns);
+        return 1;
+    }
+    enum log_standing standing = client_identify_log(client, &frame, now_ns);
+    if (UNLIKELY(frame.header.kind == WIRE_STATS_REPLY) &&
+        (client->config.negotiates || client->config.watches_log)) {
+        return 1;
+    }
+    client->members.heard |= 1ull << frame.header.from;
+    if (frame.header.kind == WIRE_READ_REPLY) {
+        receive_read_reply(client, &frame, standing, now_ns);
+        return 1;
+    }
+    if (frame.header.kind == WIRE_READ_PROOF) {
+        receive_proof(client, &frame, now_ns);
+        return 1;
+    }
+    if (frame.header.kind == WIRE_STATUS_REPLY && frame.header.token == client->claims.token) {
+        return 1;
+    }
+    if (UNLIKELY(standing != LOG_CURRENT) && !is_harmless(&frame)) {
+        client->counters.replies_unproven++;
+        return 0; /* The client repeats its request, and by then the log is known. */
+    }
+    const struct listener *listener = listener_of(client, frame.header.kind);
+    if (listener->receive == NULL) {
+        client->counters.replies_unasked++;
+        return 0;
+    }
+    listener->receive(listener->context, &frame, now_ns);
+    return 1;
+}
+
+/* End the read if its timeout has passed. Returns the work done. */
+static uint32_t expire_read(struct client *client, uint64_t now_ns)
+{
+    if (now_ns < client_deadline_ns(client)) {
+        return 0;
+    }
+    struct client_read_result result = {.outcome = CLIENT_UNANSWERED, .node = client->read.node};
+    if (client->read.to_leader && result.node == client_leader(client)) {
+        client_choose_next_leader(client, now_ns);
+    } else if (!client->read.to_leader) {
+        client_search(client, now_ns); /* The chosen node may have moved. */
+    }
+    client->read.active = false;
+    client->counters.reads_unanswered++;
+    client->read.done(client->read.context, &result);
+    return 1;
+}
+
+uint32_t client_poll(struct client *client, uint64_t now_ns)
+{
+    ASSERT(now_ns > 0);
+    struct nic_frame frames[RX_BURST_MAX];
+    uint32_t work = 0;
+    /* A port with few buffers returns short bursts although more frames wait. Frames that it holds
+     * must not stay there, because the caller may wait for the descriptor next. */
+    for (uint32_t received = 0; received < RX_BURST_MAX || client->nic->has_more_frames;) {
+        uint32_t count = nic_rx_burst(client->nic, frames, RX_BURST_MAX);
+        if (count == 0) {
+            break;
+        }
+        for (uint32_t i = 0; i < count; i++) {
+            work += 1 + receive_frame(client, &frames[i], now_ns);
+        }
+        nic_rx_release(client->nic, frames, count);
+        received += count;
+    }
+    work += expire_read(client, now_ns);
+    client_refresh(client, now_ns);
+    return work;
+}
+
+uint64_t client_deadline_ns(const struct client *client)
+{
+    return client->read.active ? client->read.sent_ns + client->config.read_timeout_ns : UINT64_MAX;
+}
+
+uint32_t client_request_bytes(const struct client *client)
+{
+    return client->part_bytes;
+}
+
+const struct client_counters *client_counters(const struct client *client)
+{
+    return &client->counters;
+}
+
+const struct wire_counters *client_wire_counters(const struct client *client)
+{
+    return &client->wire_counters;
+}

@@ -1,0 +1,217 @@
+/* client.h: exchanges frames with the nodes of a cluster, and presumes which of them leads.
+ *
+ * The client validates replies and passes them to its listeners. It repeats nothing: writer.h
+ * appends records through it, and fetch.h reads them.
+ *
+ * The client uses only its port: no clock, no allocation after client_init(), and no random numbers
+ * except those from its seed. One thread at a time may use it. It must not know replicas, disks or
+ * sockets.
+ */
+#ifndef ENGINE_CLIENT_PROTOCOL_CLIENT_H
+#define ENGINE_CLIENT_PROTOCOL_CLIENT_H
+
+#include "engine/base/counter.h"
+#include "engine/base/mem.h"
+#include "engine/base/prng.h"
+#include "engine/identity/log_identity.h"
+#include "engine/wire/wire.h"
+#include "net/nic.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct client_node {
+    uint8_t id;
+    struct nic_address address;
+};
+
+struct client_config {
+    uint64_t cluster;
+    uint64_t id; /* Random, not 0. Replies to other processes have another one, and are dropped. */
+    uint16_t group;
+    uint32_t node_count;                   /* 1 to NODES_MAX. */
+    struct client_node nodes[NODE_ID_MAX]; /* The rest is room for members that are learned. */
+    uint64_t read_timeout_ns;              /* Then client_read() ends unanswered. Not 0. */
+    uint64_t seed; /* For the choice of a node to begin with, and of tokens. */
+    /* Use only the log and the nodes that log_identity.h allows. Otherwise all replies count. */
+    bool watches_log;
+    bool follows_members; /* With watches_log: learn further members, and their addresses. */
+    bool negotiates;      /* Use the frames of LEVEL_CLIENTS with nodes that know them. */
+};
+
+/* A record to append. */
+struct client_record {
+    const uint8_t *payload;
+    uint32_t bytes; /* 0 to RECORD_BYTES_MAX. */
+};
+
+enum client_outcome {
+    CLIENT_ANSWERED,
+    CLIENT_UNANSWERED, /* The timeout has passed. */
+    CLIENT_NEW_PROOF,  /* Only of a stream: the node has dropped the request. */
+};
+
+/* The result of client_read(). Everything behind `node` is set only with CLIENT_ANSWERED. */
+struct client_read_result {
+    enum client_outcome outcome;
+    uint8_t node; /* The node that was read. */
+    uint64_t token;
+    uint64_t now_ns;
+    /* client_log_number() if the reply is from that log. 0: it is not, or that is not known yet. */
+    uint32_t log;
+    struct wire_read_reply reply;
+    const uint8_t *records; /* As in the body of an entry. Valid only during the callback. */
+    uint32_t records_bytes;
+};
+
+typedef void (*client_read_done)(void *context, const struct client_read_result *result);
+
+struct client_read {
+    uint8_t node; /* 0: the presumed leader. */
+    struct wire_read what;
+    client_read_done done;
+    void *context;
+};
+
+/* clang-format off */
+#define CLIENT_COUNTERS(X) \
+    X(frames_sent) X(frames_dropped) \
+    X(replies_unasked) X(leader_changes) X(reads_sent) X(reads_answered) X(reads_unanswered) \
+    X(reads_late) X(replies_unproven) X(posts)
+/* clang-format on */
+COUNTERS_DECLARE(client, CLIENT_COUNTERS);
+
+struct client;
+
+uint64_t client_memory_bytes(void);
+
+/* Allocate a client. `nic` must outlive it. */
+struct client *client_init(struct mem *mem, const struct client_config *config, struct nic *nic);
+
+/* Receive replies, and end a read whose timeout has passed. Returns the amount of work. */
+uint32_t client_poll(struct client *client, uint64_t now_ns);
+
+/* Request committed records. A later client_poll() calls `read->done`, which may read again.
+ * Returns false if another read has no result yet.
+ *
+ * A read from the presumed leader also finds the actual one: if the node names another leader, or
+ * does not answer, the client presumes that node or the next one to lead. A read changes nothing in
+ * the cluster, so it can be repeated.
+ */
+MUST_USE bool client_read(struct client *client, uint64_t now_ns, const struct client_read *read);
+
+/* When to call client_poll() at the latest, for the next timeout. UINT64_MAX: there is none. */
+uint64_t client_deadline_ns(const struct client *client);
+
+uint8_t client_leader(const struct client *client); /* The presumed leader. Never 0. */
+void client_set_leader(struct client *client, uint8_t node);
+bool client_has_node(const struct client *client, uint8_t node); /* Once true, it stays true. */
+struct nic_address client_address(const struct client *client, uint8_t node);
+
+/* False if the cluster has reported members, and the node is not among them. */
+bool client_is_member(const struct client *client, uint8_t node);
+
+/* The members, as far as the client knows; at first its nodes. Returns how many. */
+uint32_t client_members(const struct client *client, struct client_node members[NODES_MAX]);
+
+/* A number for the log that the nodes serve. It grows when they serve another log. 0: not known
+ * yet. */
+uint32_t client_log_number(const struct client *client);
+
+const struct log_identity *client_log(const struct client *client);
+
+/* See log_identity_accept_outdated(). */
+void client_accept_outdated(struct client *client);
+
+/* Whether the client uses no log, because the nodes of its file serve different ones. */
+bool client_has_conflict(const struct client *client);
+
+/* Whether all nodes were asked repeatedly, and none has answered except with another log. */
+bool client_is_unanswered(const struct client *client);
+
+/* Whether requests may go to the presumed leader: it has confirmed the log in use. If not, this
+ * asks the nodes, and the caller tries again after a frame has arrived, or at client_ready_ns().
+ * That is 0 while requests may be sent. */
+MUST_USE bool client_await_leader(struct client *client, uint64_t now_ns);
+uint64_t client_ready_ns(const struct client *client);
+
+/* Whether the presumed leader was heard within IDENTITY_WINDOW_NS, so that it still serves this
+ * log. If not, client_request_leader_status() requests a reply. */
+bool client_heard_leader(const struct client *client, uint64_t now_ns);
+void client_request_leader_status(struct client *client);
+
+/* ---- For the modules that use this client: writer.h and survey.h. ---- */
+
+/* Called with a validated frame. Its payload is valid only during the call. */
+typedef void (*client_listener)(void *context, const struct wire_frame *frame, uint64_t now_ns);
+
+/* Let client_poll() call `receive` for every OPEN_REPLY, STATUS_REPLY, TRANSFER_REPLY,
+ * SESSIONS_REPLY, POSITION_REPLY or REPLY. Each kind has one listener;
+ * NULL removes it. */
+void client_listen(struct client *client,
+                   enum wire_kind kind,
+                   client_listener receive,
+                   void *context);
+
+/* Let client_poll() call `receive` for every frame of a stream. A READ_PROOF counts as an empty one
+ * with CLIENT_NEW_PROOF, if it has changed client_proof(). */
+void client_listen_to_streams(struct client *client, client_read_done receive, void *context);
+
+/* What a READ_RANGE to this node must contain. */
+uint64_t client_proof(const struct client *client, uint8_t node);
+
+/* The node is silent. It may have restarted as a version that drops what the client sends, so
+ * ask it again. What is known of it counts until it answers. */
+void client_doubt_version(struct client *client, uint8_t node);
+
+const struct nic *client_nic(const struct client *client);
+
+/* Queue a frame for a node, or for the presumed leader if `node` is 0. The caller sets header.kind,
+ * header.token and the fields of the kind. The payload must stay valid until client_flush().
+ * An OPEN may name another owner than this client in header.from_store. Returns the node. */
+uint8_t client_post(struct client *client, struct wire_frame *frame, uint8_t node);
+void client_flush(struct client *client);
+
+/* Whether the node is known to accept the frames of LEVEL_CLIENTS. */
+bool client_node_is_current(const struct client *client, uint8_t node);
+
+/* The same for a node, or for the presumed leader if `node` is 0. If that is not known yet, ask the
+ * node. */
+bool client_negotiate(struct client *client, uint8_t node, uint64_t now_ns);
+
+/* Whether the presumed leader may know those frames although client_negotiate() does not say so. */
+bool client_version_is_open(const struct client *client);
+
+/* The admission number for a request to the presumed leader. Not 0. If it is outdated, the leader
+ * answers `busy` with the right one. */
+uint64_t client_admission(const struct client *client);
+
+/* Whether the presumed leader may want an admission number that its STATUS has yet to tell. */
+bool client_lacks_admission(const struct client *client);
+
+/* Change the address of a node. */
+void client_set_address(struct client *client, uint8_t node, struct nic_address address);
+
+/* A new value for header.token. The reply repeats it. */
+uint64_t client_new_token(struct client *client);
+
+/* The presumed leader `from` says that it does not lead, and names `hint`, or 0. Presume `hint` to
+ * lead, or the next node if `hint` is not in the configuration. Returns whether `hint` is now
+ * presumed to lead. Does nothing if `from` is no longer the presumed leader. */
+bool client_follow_hint(struct client *client, uint8_t from, uint8_t hint, uint64_t now_ns);
+
+/* `node` did not answer. If it is still the presumed leader, presume the next node to lead. */
+void client_leader_timed_out(struct client *client, uint8_t node, uint64_t now_ns);
+
+uint64_t client_id(const struct client *client);
+
+/* Change the client's id to a new random one, so that replies to earlier frames are dropped. A
+ * read that has no result yet will end unanswered. */
+void client_set_id(struct client *client, uint64_t id);
+
+/* The length of the records, by record_body_bytes(), that one frame has room for. */
+uint32_t client_request_bytes(const struct client *client);
+const struct client_counters *client_counters(const struct client *client);
+const struct wire_counters *client_wire_counters(const struct client *client);
+
+#endif

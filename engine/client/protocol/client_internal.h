@@ -1,0 +1,137 @@
+/* client_internal.h: the state of a client, for client.c, which sends frames and receives replies,
+ * for client_leader.c, which presumes a leader, for client_log.c, which knows which log the nodes
+ * serve, and for client_members.c, which knows the members. No other file includes it. */
+#ifndef ENGINE_CLIENT_PROTOCOL_CLIENT_INTERNAL_H
+#define ENGINE_CLIENT_PROTOCOL_CLIENT_INTERNAL_H
+
+#include "engine/client/protocol/client.h"
+#include "engine/raft/quorum.h"
+
+struct open_read {
+    bool active;
+    bool to_leader; /* It was sent to the presumed leader. */
+    uint8_t node;
+    uint64_t token;
+    uint64_t sent_ns;
+    client_read_done done;
+    void *context;
+};
+
+#define LISTENERS (WIRE_READ_PROOF - WIRE_REPLY + 1u) /* One for each kind of reply. */
+
+struct listener {
+    client_listener receive;
+    void *context;
+};
+
+/* What nodes have reported about the members. */
+struct known_members {
+    raft_set retired; /* Nodes of the client that the list lacks. */
+    raft_set heard;   /* Nodes that have sent a frame since the last search. */
+    /* By place. Where other nodes expect a node, and what it calls the address at which the client
+     * reaches it. These differ from the client's behind a forwarded port. */
+    struct nic_address reported[NODE_ID_MAX];
+    struct nic_address own[NODE_ID_MAX];
+};
+
+/* Added to claim_requests.token. A probe goes to another address than the node's. */
+enum claim_token { CLAIM_TOKEN, PROBE_TOKEN, CLAIM_TOKENS };
+
+/* When the nodes were asked for their claims. A round of requests to all nodes is a search. */
+struct claim_requests {
+    uint64_t token;
+    uint64_t round_ns;              /* When the last round began. */
+    uint64_t search_ns;             /* When the next one is allowed; 0: there was none. */
+    uint64_t refresh_ns;            /* When the leader is asked next. */
+    raft_set pending;               /* Nodes that have not answered their last request. */
+    raft_set inquired;              /* Nodes that were asked again in this round. */
+    uint32_t silent_rounds;         /* Since a node answered, except with another log. */
+    uint64_t heard_ns[NODE_ID_MAX]; /* By place: when the node last confirmed its claim. */
+};
+
+/* What is known about the program that a node runs. */
+struct node_version {
+    uint64_t store;
+    uint64_t incarnation;
+    uint64_t request_ns; /* When the client may ask again. */
+    uint64_t admission;  /* Its admission number if it leads; 0: not known. */
+    bool is_doubted;     /* It was silent, and may have restarted with any incarnation. */
+    bool is_known;
+    bool is_current;    /* It knows the frames of LEVEL_CLIENTS. */
+    bool lacks_members; /* It does not answer MEMBERS. */
+};
+
+struct client {
+    struct client_config config;
+    struct wire_self self;
+    struct nic *nic;
+    uint32_t part_bytes; /* See client_request_bytes(). */
+    uint64_t next_token;
+    uint32_t leader_place; /* The presumed leader's place in config.nodes. */
+    struct log_identity log;
+    struct claim_requests claims;
+    struct known_members members;
+    struct node_version versions[NODE_ID_MAX]; /* By place. */
+    struct open_read read;
+    uint64_t proofs[NODE_ID_MAX + 1]; /* By node. */
+    client_read_done receive_stream;
+    void *stream_context;
+    uint32_t send_count;
+    struct nic_send sends[TX_BURST_MAX];
+    uint8_t heads[TX_BURST_MAX][WIRE_HEAD_BYTES_MAX];
+    struct listener listeners[LISTENERS];
+    struct client_counters counters;
+    struct wire_counters wire_counters;
+};
+
+/* ---- client.c ---- */
+
+/* Queue a frame for the node at this place. Its payload must stay valid until client_flush(). */
+void client_queue(struct client *client, struct wire_frame *frame, uint32_t place);
+
+/* The same, to another address than the node's. */
+void client_queue_at(struct client *client, struct wire_frame *frame, struct client_node node);
+
+/* ---- client_leader.c ---- */
+
+/* The place of a node in config.nodes; node_count if it is not there. */
+uint32_t client_place(const struct client *client, uint8_t node);
+
+/* Presume the next member to lead, and ask all nodes for the members. */
+void client_choose_next_leader(struct client *client, uint64_t now_ns);
+
+/* ---- client_members.c ---- */
+
+void client_request_members(struct client *client, struct client_node node, enum claim_token token);
+
+/* Ask the members that are not at their addresses at the reported ones. */
+void client_members_probe(struct client *client);
+void client_members_receive(struct client *client,
+                            const struct wire_frame *reply,
+                            struct nic_address from,
+                            uint64_t now_ns);
+
+/* ---- client_versions.c ---- */
+
+void client_request_version(struct client *client, uint32_t place, uint64_t now_ns);
+void client_versions_receive(struct client *client, const struct wire_frame *frame);
+
+/* ---- client_log.c ---- */
+
+void client_request_claim(struct client *client, uint32_t place, uint64_t now_ns);
+
+/* The leader is not known: ask all nodes, unless that was just done. */
+void client_search(struct client *client, uint64_t now_ns);
+
+/* Ask the leader from time to time, so that the client still knows a member when all nodes of its
+ * file are gone. */
+void client_refresh(struct client *client, uint64_t now_ns);
+
+/* log_identity.h has got the claim of the node at this place. */
+void client_note_claim(struct client *client, uint32_t place, uint64_t now_ns);
+
+/* The standing of the sender of any frame but a MEMBERS_REPLY. */
+enum log_standing
+client_identify_log(struct client *client, const struct wire_frame *frame, uint64_t now_ns);
+
+#endif

@@ -1,0 +1,198 @@
+/* client_log.c: asks the nodes for their claims, and applies the rule of log_identity.h to what a
+ * client sends and receives. */
+#include "engine/client/protocol/client_internal.h"
+
+uint32_t client_log_number(const struct client *client)
+{
+    return client->config.watches_log ? client->log.number : 1;
+}
+
+const struct log_identity *client_log(const struct client *client)
+{
+    return &client->log;
+}
+
+void client_accept_outdated(struct client *client)
+{
+    log_identity_accept_outdated(&client->log);
+}
+
+bool client_has_conflict(const struct client *client)
+{
+    return UNLIKELY(client->log.number == 0) && log_identity_has_conflict(&client->log);
+}
+
+bool client_is_unanswered(const struct client *client)
+{
+    return client->claims.silent_rounds > MEMBERS_SILENT_ROUNDS;
+}
+
+/* ---- Requests. ---- */
+
+static void request_status(struct client *client, uint32_t place)
+{
+    struct wire_frame frame = {
+        .header = {.kind = WIRE_STATUS, .token = client->claims.token + CLAIM_TOKEN}};
+    client_queue(client, &frame, place);
+}
+
+/* A node that does not answer MEMBERS may run version 0.1.0, which only STATS can show. */
+void client_request_claim(struct client *client, uint32_t place, uint64_t now_ns)
+{
+    const struct client_node node = client->config.nodes[place];
+    const struct node_version *version = &client->versions[place];
+    if (version->lacks_members) {
+        request_status(client, place);
+    } else {
+        client_request_members(client, node, CLAIM_TOKEN);
+        if (!version->is_known || set_has(client->claims.pending, node.id)) {
+            client_request_version(client, place, now_ns);
+        }
+    }
+    client->claims.pending |= set_of(node.id);
+}
+
+void client_search(struct client *client, uint64_t now_ns)
+{
+    struct claim_requests *claims = &client->claims;
+    if (!client->config.watches_log || now_ns < claims->search_ns) {
+        return;
+    }
+    uint64_t waited_ns = claims->search_ns == 0 ? 0 : now_ns - claims->round_ns;
+    if (waited_ns > IDENTITY_PATIENCE_NS && client_has_conflict(client)) {
+        log_identity_init(&client->log, client->log.listed); /* It may have ended meanwhile. */
+    }
+    log_identity_waited(&client->log, waited_ns);
+    claims->round_ns = now_ns;
+    claims->search_ns = now_ns + MEMBERS_SEARCH_NS;
+    claims->silent_rounds += !client_is_unanswered(client);
+    claims->inquired = 0;
+    for (uint32_t place = 0; place < client->config.node_count; place++) {
+        client_request_claim(client, place, now_ns);
+    }
+    client_members_probe(client);
+    client_flush(client);
+}
+
+/* The claim of this node is missing, or may be out of date. */
+static void inquire(struct client *client, uint32_t place, uint64_t now_ns)
+{
+    raft_set node = set_of(client->config.nodes[place].id);
+    if (now_ns >= client->claims.search_ns) {
+        client_search(client, now_ns);
+    } else if (((client->claims.inquired | client->claims.pending) & node) == 0) {
+        client->claims.inquired |= node;
+        client_request_claim(client, place, now_ns);
+        client_flush(client);
+    }
+}
+
+void client_refresh(struct client *client, uint64_t now_ns)
+{
+    struct claim_requests *claims = &client->claims;
+    if (LIKELY(now_ns < claims->refresh_ns) || !client->config.watches_log) {
+        return;
+    }
+    claims->refresh_ns = now_ns + MEMBERS_REFRESH_NS;
+    /* A client that sends no request would never replace a leader that is silent or removed. One
+     * that reads from a chosen node would never find it at a new address. */
+    uint8_t leader = client_leader(client);
+    bool may_have_moved = (client->log.elsewhere & ~client->members.retired) != 0;
+    if (may_have_moved || client_ready_ns(client) != 0 || set_has(claims->pending, leader) ||
+        client->log.claims[leader].leader == 0 || !client_is_member(client, leader)) {
+        client_search(client, now_ns);
+    } else {
+        client_request_claim(client, client->leader_place, now_ns);
+        client_flush(client);
+    }
+}
+
+/* ---- The presumed leader. ---- */
+
+uint64_t client_ready_ns(const struct client *client)
+{
+    if (LIKELY(set_has(client->log.current, client_leader(client))) ||
+        !client->config.watches_log) {
+        return 0;
+    }
+    return client->claims.search_ns == 0 ? 1 : client->claims.search_ns;
+}
+
+bool client_await_leader(struct client *client, uint64_t now_ns)
+{
+    if (LIKELY(client_ready_ns(client) == 0)) {
+        return true;
+    }
+    bool is_round_over = now_ns >= client->claims.search_ns;
+    inquire(client, client->leader_place, now_ns);
+    if (is_round_over) {
+        client_choose_next_leader(client, now_ns);
+    }
+    return client_ready_ns(client) == 0;
+}
+
+bool client_heard_leader(const struct client *client, uint64_t now_ns)
+{
+    return !client->config.watches_log ||
+           now_ns - client->claims.heard_ns[client->leader_place] <= IDENTITY_WINDOW_NS;
+}
+
+void client_request_leader_status(struct client *client)
+{
+    request_status(client, client->leader_place);
+    client_flush(client);
+}
+
+/* ---- Replies. ---- */
+
+void client_note_claim(struct client *client, uint32_t place, uint64_t now_ns)
+{
+    uint8_t node = client->config.nodes[place].id;
+    client->claims.pending &= ~set_of(node);
+    client->claims.heard_ns[place] = now_ns;
+    if (log_identity_standing(&client->log, node) != LOG_OTHER) {
+        client->claims.silent_rounds = 0;
+    } else if (place == client->leader_place) {
+        client_search(client, now_ns); /* The others may serve that log, too. */
+    }
+}
+
+/* Whether another store has the sender's id among the members. */
+static bool is_replaced(const struct client *client, struct log_sender sender)
+{
+    uint64_t store = client->log.stores[sender.node];
+    return store != sender.store && store != 0;
+}
+
+enum log_standing
+client_identify_log(struct client *client, const struct wire_frame *frame, uint64_t now_ns)
+{
+    if (!client->config.watches_log) {
+        return LOG_CURRENT;
+    }
+    uint32_t place = client_place(client, frame->header.from);
+    if (UNLIKELY(place == client->config.node_count)) {
+        return LOG_UNKNOWN;
+    }
+    const struct log_sender sender = log_sender_of(&frame->header);
+    if (UNLIKELY(client->versions[place].lacks_members)) {
+        if (frame->header.kind == WIRE_STATS_REPLY) {
+            request_status(client, place);
+            client_flush(client);
+        } else if (frame->header.kind == WIRE_STATUS_REPLY) {
+            log_identity_status(&client->log, sender, &frame->status_reply);
+            client_note_claim(client, place, now_ns);
+        }
+    }
+    enum log_standing standing = log_identity_check(&client->log, sender);
+    if (UNLIKELY(is_replaced(client, sender)) && standing != LOG_OTHER) {
+        client_search(client, now_ns); /* The member may run at another address. */
+        return LOG_UNKNOWN;
+    }
+    if (LIKELY(standing == LOG_CURRENT)) {
+        client->claims.heard_ns[place] = now_ns;
+    } else if (frame->header.kind != WIRE_STATS_REPLY) {
+        inquire(client, place, now_ns);
+    }
+    return standing;
+}

@@ -1,0 +1,162 @@
+/* client_members.c: a client learns the members and their addresses (MEMBERS).
+ *
+ * It changes the address of a node only when the member is not at the old one, and answers at the
+ * reported one. client_log.c decides when to ask.
+ */
+#include "engine/client/protocol/client_internal.h"
+
+#include "engine/base/level.h"
+
+bool client_is_member(const struct client *client, uint8_t node)
+{
+    return (client->members.retired >> node & 1) == 0;
+}
+
+uint32_t client_members(const struct client *client, struct client_node members[NODES_MAX])
+{
+    uint32_t count = 0;
+    for (uint32_t place = 0; place < client->config.node_count && count < NODES_MAX; place++) {
+        if (client_is_member(client, client->config.nodes[place].id)) {
+            members[count++] = client->config.nodes[place];
+        }
+    }
+    return count;
+}
+
+void client_request_members(struct client *client, struct client_node node, enum claim_token token)
+{
+    struct wire_frame frame = {
+        .header = {.kind = WIRE_MEMBERS, .token = client->claims.token + token},
+        .members = {.address_of = node.id}};
+    client_queue_at(client, &frame, node);
+}
+
+/* Whether the node at this place may have moved to its reported address. */
+static bool may_have_moved(const struct client *client, uint32_t place)
+{
+    const struct known_members *members = &client->members;
+    const struct client_node *node = &client->config.nodes[place];
+    return members->reported[place].port != 0 &&
+           !nic_address_equal(members->reported[place], node->address) &&
+           !nic_address_equal(members->reported[place], members->own[place]);
+}
+
+/* Whether a node with this id answers at its address, and is the member. */
+static bool is_present(const struct client *client, uint8_t node)
+{
+    const struct log_identity *log = &client->log;
+    return set_has(client->members.heard, node) &&
+           log_identity_names(log, node, log->claims[node].store);
+}
+
+void client_members_probe(struct client *client)
+{
+    struct known_members *members = &client->members;
+    for (uint32_t place = 0; place < client->config.node_count; place++) {
+        uint8_t node = client->config.nodes[place].id;
+        if (may_have_moved(client, place) && !is_present(client, node)) {
+            client_request_members(client, (struct client_node){node, members->reported[place]},
+                                   PROBE_TOKEN);
+        }
+    }
+    members->heard = 0;
+}
+
+static void accept_member(struct client *client, const struct wire_member *member)
+{
+    struct client_config *config = &client->config;
+    uint32_t place = client_place(client, member->id);
+    if (member->port == 0) {
+        return;
+    }
+    if (place == config->node_count) {
+        config->nodes[place] = (struct client_node){member->id, wire_member_address(member)};
+        config->node_count++;
+    }
+    client->members.reported[place] = wire_member_address(member);
+    client->log.elsewhere &= ~set_of(member->id);
+    client->log.elsewhere |= may_have_moved(client, place) ? set_of(member->id) : 0;
+}
+
+static void accept_list(struct client *client, const struct log_report *report)
+{
+    const struct wire_members_reply *list = report->reply;
+    if (!client->config.follows_members) {
+        return;
+    }
+    client->members.retired =
+        list->level >= LEVEL_MEMBERS ? ~(list->voters | list->outgoing | list->learners) : 0;
+    for (uint32_t i = 0; i < list->count && log_report_has_addresses(report); i++) {
+        accept_member(client, &report->members[i]);
+    }
+}
+
+/* Whether the reply to a probe shows that the member runs at its reported address. */
+static bool has_moved(const struct client *client, const struct log_report *report, uint32_t place)
+{
+    const struct log_identity *log = &client->log;
+    const struct log_sender *sender = &report->sender;
+    return may_have_moved(client, place) && !is_present(client, sender->node) &&
+           log_identity_names(log, sender->node, sender->store) &&
+           (report->reply->count == 0 || report->reply->index >= log->log.index);
+}
+
+/* Note what the member calls the address at which the client reaches it. */
+static void note_own_address(struct client *client, const struct log_report *report, uint32_t place)
+{
+    for (uint32_t i = 0; i < report->reply->count; i++) {
+        const struct wire_member *member = &report->members[i];
+        if (member->id == report->sender.node && member->store == report->sender.store) {
+            client->members.own[place] = wire_member_address(member);
+        }
+    }
+}
+
+static void accept_report(struct client *client,
+                          const struct log_report *report,
+                          struct nic_address from,
+                          uint64_t now_ns)
+{
+    uint8_t node = report->sender.node;
+    uint8_t leader = report->reply->leader;
+    uint32_t place = client_place(client, node);
+    uint32_t number = client->log.number;
+    bool was_ready = client_ready_ns(client) == 0;
+    bool is_newest = log_identity_report(&client->log, report);
+    client->members.heard |= set_of(node);
+    if (log_identity_standing(&client->log, node) != LOG_OTHER &&
+        nic_address_equal(from, client->config.nodes[place].address)) {
+        note_own_address(client, report, place);
+    }
+    if (is_newest) {
+        accept_list(client, report);
+    }
+    if (is_newest && (!was_ready || number != client->log.number)) {
+        client_set_leader(client, client_has_node(client, leader) ? leader : node);
+    }
+    client_note_claim(client, place, now_ns);
+}
+
+void client_members_receive(struct client *client,
+                            const struct wire_frame *reply,
+                            struct nic_address from,
+                            uint64_t now_ns)
+{
+    uint64_t token = reply->header.token - client->claims.token;
+    uint32_t place = client_place(client, reply->header.from);
+    if (!client->config.watches_log || token >= CLAIM_TOKENS ||
+        place == client->config.node_count) {
+        client->counters.replies_unasked++;
+        return;
+    }
+    struct log_report report;
+    log_report_read(reply, &report);
+    if (token == PROBE_TOKEN) {
+        if (!nic_address_equal(from, client->members.reported[place]) ||
+            !has_moved(client, &report, place)) {
+            return;
+        }
+        client->config.nodes[place].address = from;
+    }
+    accept_report(client, &report, from, now_ns);
+}

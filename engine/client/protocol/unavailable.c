@@ -1,0 +1,116 @@
+/* unavailable.c: see unavailable.h. */
+#include "engine/client/protocol/unavailable.h"
+
+#include "engine/base/text/units.h"
+
+#include <stdio.h>
+
+const char *unavailable_addresses(const struct config *config,
+                                  uint8_t node,
+                                  char text[UNAVAILABLE_ADDRESSES_BYTES])
+{
+    uint32_t at = 0;
+    text[0] = '\0';
+    for (uint32_t i = 0; i < config->node_count && at < UNAVAILABLE_ADDRESSES_BYTES; i++) {
+        char address[CONFIG_VALUE_BYTES];
+        if (node == 0 || config->nodes[i].id == node) {
+            config_key_value(config, &config->nodes[i], CONFIG_KEY_ADDRESS, address);
+            at += (uint32_t)snprintf(text + at, UNAVAILABLE_ADDRESSES_BYTES - at, "%s%s%s",
+                                     at == 0 ? "" : ", ", address,
+                                     config->nodes[i].address.port == 0 ? " (not found)" : "");
+        }
+    }
+    return text;
+}
+
+static bool knows_leader(const struct log_identity *log)
+{
+    bool knows = false;
+    for (uint8_t node = 1; node <= NODE_ID_MAX; node++) {
+        knows = knows || log->claims[node].leader != 0;
+    }
+    return knows;
+}
+
+/* Returns false if the choice of the log is not the reason. */
+static bool
+explain_log(const struct unavailable *unavailable, const char *file, struct fault *fault)
+{
+    const struct log_identity *log = unavailable->log;
+    char logs[LOG_IDENTITY_TEXT_BYTES];
+    log_identity_describe(log, logs);
+    if (log_identity_has_conflict(log)) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "the nodes serve different logs, and none has a majority: %s. Start the nodes "
+                  "that are missing, and see `thole check -c %.100s`",
+                  logs, file);
+    } else if (log_identity_is_deciding(log) && (knows_leader(log) || unavailable->node != 0)) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "no log is confirmed yet: %s, and a client waits a second for the other nodes. "
+                  "Allow more time, or see `thole check -c %.100s`",
+                  logs, file);
+    } else if (log_identity_standing(log, unavailable->node) == LOG_OTHER) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "node %u does not serve the log of the cluster: %s. To read its own log, use a "
+                  "file that lists only this node",
+                  unavailable->node, logs);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+void unavailable_explain(const struct config *config,
+                         const char *path,
+                         const struct unavailable *unavailable,
+                         struct fault *fault)
+{
+    char addresses[UNAVAILABLE_ADDRESSES_BYTES];
+    char waited[UNITS_TEXT_BYTES];
+    const char *file = path == NULL ? "FILE" : path;
+    if (unavailable->log != NULL && explain_log(unavailable, file, fault)) {
+        return;
+    }
+    unavailable_addresses(config, unavailable->node, addresses);
+    if (addresses[0] == '\0') {
+        (void)nic_address_text(unavailable->address, addresses);
+    }
+    units_format_duration(unavailable->waited_ns, waited);
+    if (unavailable->is_outsider) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "node %u at %s is not a member of the cluster, so it gets no records. Choose "
+                  "another node from `thole member list -c %.100s`, or none",
+                  unavailable->node, addresses, file);
+    } else if (unavailable->is_open_busy) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "the leader has opened no session within %s: it is overloaded, or all of its "
+                  "sessions without a name were used in the last %llu s. Wait longer, or name the "
+                  "session. Feature level 4 (`thole upgrade -c %.100s`) and logs of 32 MiB have "
+                  "room for %u of them instead of %u",
+                  waited, SESSION_IDLE_NS / 1000000000, file, SESSIONS_UNNAMED_MAX,
+                  SESSIONS_UNNAMED_MIN);
+    } else if (unavailable->any_reply && unavailable->node != 0) {
+        fault_set(
+            fault, FAULT_UNAVAILABLE,
+            "node %u at %s answers, but has been without the requested records for %s: it has "
+            "not caught up, or its disk is slow. Choose no node, and the leader answers",
+            unavailable->node, addresses, waited);
+    } else if (unavailable->any_reply && unavailable->unknown_leader != 0) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "node %u leads, according to the nodes at %s, but %.200s has no [node %u]: add "
+                  "it, with its address",
+                  unavailable->unknown_leader, addresses,
+                  path == NULL ? "the list of addresses" : path, unavailable->unknown_leader);
+    } else if (unavailable->any_reply) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "nodes have answered for %s, but none of them leads: a majority of the voters "
+                  "must run and reach each other, and all of them at the first start of the "
+                  "cluster. See which ones are missing with `thole status -c %.100s`",
+                  waited, file);
+    } else {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "no answer from %s for %s: nothing runs there, or not with this [cluster] id. "
+                  "Start a node with `thole start -c %.100s --node N`",
+                  addresses, waited, file);
+    }
+}

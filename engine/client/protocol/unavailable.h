@@ -1,0 +1,38 @@
+/* unavailable.h: explains to the user why no node gave a usable answer, and what to do. */
+#ifndef ENGINE_CLIENT_PROTOCOL_UNAVAILABLE_H
+#define ENGINE_CLIENT_PROTOCOL_UNAVAILABLE_H
+
+#include "engine/base/fault.h"
+#include "engine/config/config.h"
+#include "engine/identity/log_identity.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct unavailable {
+    uint64_t waited_ns;
+    uint8_t node; /* The node that was asked; 0: the leader. */
+    uint8_t
+        unknown_leader; /* A leader that nodes named, but that the client does not know; 0: none. */
+    bool any_reply;     /* Some node replied. */
+    struct nic_address address; /* Where `node` was asked, if the file may lack it; or port 0. */
+    bool is_outsider;           /* `node` is not a member. */
+    bool is_open_busy;          /* The leader refused to open a session as busy. */
+    const struct log_identity *log; /* What the nodes claim; or NULL. */
+};
+
+/* Write the address of the node, or with 0 the addresses of all nodes: "127.0.0.1:7001, db2:7001".
+ * Returns `text`. */
+#define UNAVAILABLE_ADDRESSES_BYTES (NODES_MAX * 24u)
+const char *unavailable_addresses(const struct config *config,
+                                  uint8_t node,
+                                  char text[UNAVAILABLE_ADDRESSES_BYTES]);
+
+/* Set a fault with the explanation. `path` is that of the configuration, or NULL if there is no
+ * file. */
+void unavailable_explain(const struct config *config,
+                         const char *path,
+                         const struct unavailable *unavailable,
+                         struct fault *fault);
+
+#endif

@@ -1,0 +1,461 @@
+/* fetch.c: see fetch.h.
+ *
+ * Invariant: `pieces` has the first pieces_bytes of the record at `offset`. The next read skips
+ * them.
+ */
+#include "engine/client/reader/fetch.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+_Static_assert(FETCH_PAUSE_MIN_NS <= FETCH_PAUSE_MAX_NS, "pauses grow");
+
+uint64_t fetch_memory_bytes(void)
+{
+    return RECORD_BYTES_MAX + READ_BUFFER_BYTES + PAGE_BYTES;
+}
+
+static void receive_streamed(void *context, const struct client_read_result *result);
+
+void fetch_init(struct fetch *fetch,
+                struct mem *mem,
+                struct client *client,
+                const struct fetch_config *config,
+                uint64_t now_ns)
+{
+    ASSERT(config->receive != NULL);
+    ASSERT(now_ns > 0);
+    *fetch = (struct fetch){
+        .client = client,
+        .config = *config,
+        .offset = CLIENT_OFFSET_MAX,
+        .end = FETCH_NO_END,
+        .view_only = true,
+    };
+    wait_limit_begin(&fetch->limit, config->timeout_ns == 0 ? UINT64_MAX : config->timeout_ns,
+                     now_ns);
+    fetch->pieces = mem_alloc(mem, "fetched record", 1, RECORD_BYTES_MAX, 64);
+    read_stream_init(&fetch->stream, mem, client);
+    client_listen_to_streams(client, receive_streamed, fetch);
+}
+
+void fetch_range(struct fetch *fetch, uint64_t from, uint64_t end)
+{
+    ASSERT(from <= CLIENT_OFFSET_MAX);
+    ASSERT(!fetch->read_pending);
+    if (from != fetch->offset || end > fetch->range_end || fetch->ended != FETCH_ACTIVE) {
+        read_stream_close(&fetch->stream);
+        fetch->pieces_bytes = 0;
+    }
+    fetch->offset = from;
+    fetch->range_end = end;
+    fetch->end = end;
+    fetch->view_only = false;
+    fetch->ended = FETCH_ACTIVE;
+    fetch->needs_proof = false;
+    fetch->next_read_ns = 0;
+    fetch->pause_ns = 0;
+}
+
+void fetch_stop(struct fetch *fetch)
+{
+    ASSERT(!fetch->view_only);
+    fetch->end = fetch->offset;
+}
+
+bool fetch_is_done(const struct fetch *fetch)
+{
+    if (fetch->ended != FETCH_ACTIVE) {
+        return true;
+    }
+    return fetch->view_only ? fetch->view.known : fetch->offset >= fetch->end;
+}
+
+/* Read again after a pause, which doubles each time. It is counted from the last read, because a
+ * node that follows the log delays its reply until a record is committed. */
+static void retry_later(struct fetch *fetch)
+{
+    uint64_t pause_ns = fetch->pause_ns == 0 ? FETCH_PAUSE_MIN_NS : fetch->pause_ns * 2;
+    fetch->pause_ns = pause_ns > FETCH_PAUSE_MAX_NS ? FETCH_PAUSE_MAX_NS : pause_ns;
+    fetch->next_read_ns = fetch->read_sent_ns + fetch->pause_ns;
+}
+
+/* Whether the next read must be linearizable. */
+static bool requires_proof(const struct fetch *fetch)
+{
+    return fetch->needs_proof || (fetch->view_only && fetch->config.linearizable);
+}
+
+bool fetch_reads_leader(const struct fetch *fetch)
+{
+    return fetch->config.node == 0 || requires_proof(fetch);
+}
+
+/* Deliver the record at `offset`, which is complete. `header` is that of its last piece. */
+static void deliver(struct fetch *fetch,
+                    uint64_t term,
+                    const struct record_header *header,
+                    const uint8_t *payload,
+                    uint32_t bytes)
+{
+    ASSERT(fetch->offset < fetch->end);
+    ASSERT(bytes <= RECORD_BYTES_MAX);
+    struct fetch_record record = {
+        .offset = fetch->offset,
+        .term = term,
+        .session = header->session,
+        .sequence = header->sequence,
+        .payload = payload,
+        .bytes = bytes,
+    };
+    fetch->offset++;
+    fetch->pieces_bytes = 0;
+    fetch->config.receive(fetch->config.context, &record);
+}
+
+static struct read_place place_of(const struct fetch *fetch)
+{
+    return (struct read_place){fetch->offset, fetch->pieces_bytes};
+}
+
+/* Deliver the record at `offset`, or store a piece of it. The piece begins at byte `skip`, which
+ * has been reached. */
+static void deliver_piece(struct fetch *fetch,
+                          const struct read_frame *frame,
+                          const struct record_header *header,
+                          const uint8_t *payload,
+                          uint32_t skip)
+{
+    bool is_last = fetch->offset < frame->end.offset;
+    uint32_t end = skip + header->bytes;
+    if (skip == 0 && is_last) {
+        deliver(fetch, frame->term, header, payload, end);
+    } else if (end >= fetch->pieces_bytes && end <= RECORD_BYTES_MAX) {
+        memcpy(fetch->pieces + skip, payload, header->bytes);
+        fetch->pieces_bytes = end;
+        if (is_last) {
+            deliver(fetch, frame->term, header, fetch->pieces, end);
+        }
+    }
+}
+
+/* Deliver what a frame adds to the range. Returns false if that is nothing. */
+static bool deliver_frame(struct fetch *fetch, const struct read_frame *frame)
+{
+    struct read_place before = place_of(fetch);
+    if (read_place_is_before(before, frame->begin)) {
+        return false;
+    }
+    uint32_t at = 0;
+    for (uint32_t i = 0; i < frame->record_count && fetch->offset < fetch->end; i++) {
+        struct record_header record;
+        memcpy(&record, frame->records + at, sizeof record);
+        const uint8_t *payload = frame->records + at + sizeof record;
+        at += record_body_bytes(record.bytes);
+        ASSERT(at <= frame->records_bytes); /* The codec has validated them. */
+        if (frame->begin.offset + i == fetch->offset) {
+            deliver_piece(fetch, frame, &record, payload, i == 0 ? frame->begin.skip : 0);
+        }
+    }
+    return read_place_is_before(before, place_of(fetch));
+}
+
+static void note_progress(struct fetch *fetch)
+{
+    fetch->progress_mark = fetch->limit.waited_ns;
+    fetch->any_reply = false;
+}
+
+static void set_view(struct fetch *fetch, const struct client_read_result *result)
+{
+    uint64_t committed = result->reply.committed_offset;
+    fetch->committed_max = committed > fetch->committed_max ? committed : fetch->committed_max;
+    fetch->view = (struct fetch_view){
+        .known = true,
+        .node = result->node,
+        .start_offset = result->reply.start_offset,
+        .committed_offset = committed,
+        .end_offset = committed,
+    };
+}
+
+/* ---- The log, and its end. ---- */
+
+/* Whether a reply is from the log that is read. A chosen node may report that it has no records. */
+static bool is_from_log(struct fetch *fetch, const struct client_read_result *result)
+{
+    if (result->reply.committed_offset == 0 && (result->log != 0 || !fetch_reads_leader(fetch))) {
+        return true;
+    }
+    if (result->log == 0) {
+        retry_later(fetch);
+        return false;
+    }
+    fetch->log = fetch->log == 0 ? result->log : fetch->log;
+    if (fetch->log != result->log) {
+        fetch->ended = FETCH_OTHER_LOG;
+        return false;
+    }
+    return true;
+}
+
+/* Process a reply while `view` is not known. */
+static void receive_view(struct fetch *fetch, const struct client_read_result *result)
+{
+    uint64_t end = result->reply.committed_offset;
+    if (!requires_proof(fetch)) {
+        set_view(fetch, result);
+        fetch->needs_proof = end == 0 || end < fetch->config.expected_end;
+        fetch->view.known = !fetch->needs_proof;
+        fetch->next_read_ns = fetch->now_ns;
+    } else if (!fetch->needs_proof || fetch->config.node == 0) {
+        set_view(fetch, result);
+        fetch->needs_proof = false;
+    } else {
+        /* The leader has confirmed the end of the log. The records come from the chosen node, whose
+         * view is kept. If that node has no records yet although there are some, ask again. */
+        fetch->view.known = fetch->view.committed_offset > 0 || end == 0;
+        fetch->view.end_offset = end;
+        fetch->needs_proof = false;
+        retry_later(fetch);
+    }
+    if (fetch->view.known) {
+        note_progress(fetch);
+    }
+}
+
+/* Whether the leader's log still has all committed records that were seen before. A new leader may
+ * not know yet that they are committed, so only a linearizable read proves that they are lost.
+ * A reply without records may be from another log, so the leader's store must be of this one. */
+static bool has_known_end(struct fetch *fetch, const struct client_read_result *result)
+{
+    uint64_t end = result->reply.committed_offset;
+    bool is_same_log = result->log != 0 && result->log == fetch->log;
+    bool proven = fetch->needs_proof && is_same_log;
+    bool less = fetch->config.node == 0 && end < fetch->committed_max && end <= fetch->offset;
+    fetch->needs_proof = less && !proven;
+    if (less && proven) {
+        set_view(fetch, result);
+        fetch->ended = FETCH_ROLLED_BACK;
+    }
+    return !less;
+}
+
+void fetch_report_end(const struct fetch *fetch, struct fault *fault)
+{
+    if (fetch->ended == FETCH_OTHER_LOG) {
+        fault_set(fault, FAULT_FAILED,
+                  "this is another log: the cluster was formatted anew since the last record was "
+                  "read. Offsets of the old log are not valid in it: read the new log from its "
+                  "start");
+        return;
+    }
+    ASSERT(fetch->ended == FETCH_ROLLED_BACK);
+    fault_set(fault, FAULT_FAILED,
+              "the log ends at offset %" PRIu64 ", but records up to offset %" PRIu64
+              " were committed before: the nodes' disks have returned to older contents",
+              fetch->view.end_offset, fetch->committed_max - 1);
+}
+
+/* Whether a reply is from the right node and log, and has records or says that they are trimmed. */
+static bool is_usable(struct fetch *fetch, const struct client_read_result *result)
+{
+    fetch->any_reply = true;
+    uint8_t leader = result->reply.leader;
+    fetch->unknown_leader = client_has_node(fetch->client, leader) ? 0 : leader;
+    enum wire_status status = (enum wire_status)result->reply.status;
+    if ((fetch_reads_leader(fetch) && leader != result->node) ||
+        (status != WIRE_OK && status != WIRE_TRIMMED)) {
+        retry_later(fetch);
+        return false;
+    }
+    return is_from_log(fetch, result);
+}
+
+/* Process what a usable reply says about the log. Returns whether its records count. */
+static bool follow_view(struct fetch *fetch, const struct client_read_result *result)
+{
+    if (!has_known_end(fetch, result)) {
+        retry_later(fetch);
+        return false;
+    }
+    if (!fetch->view.known || fetch->config.follows) {
+        note_progress(fetch);
+    }
+    set_view(fetch, result);
+    if (result->reply.status == WIRE_TRIMMED && result->reply.offset == fetch->offset) {
+        fetch->ended = FETCH_TRIMMED;
+    }
+    return result->reply.status == WIRE_OK;
+}
+
+static void note_records(struct fetch *fetch)
+{
+    note_progress(fetch);
+    fetch->pause_ns = 0;
+    fetch->next_read_ns = fetch->now_ns;
+}
+
+/* ---- One frame for each READ. ---- */
+
+static void receive_read(void *context, const struct client_read_result *result)
+{
+    struct fetch *fetch = context;
+    ASSERT(fetch->read_pending);
+    fetch->read_pending = false;
+    if (result->outcome == CLIENT_UNANSWERED) {
+        fetch->next_read_ns = fetch->now_ns; /* The timeout was a pause already. */
+        return;
+    }
+    if (!is_usable(fetch, result)) {
+        return;
+    }
+    if (fetch->view_only) {
+        receive_view(fetch, result);
+    } else if (follow_view(fetch, result)) {
+        struct read_frame frame =
+            read_frame_of(&result->reply, result->records, result->records_bytes);
+        if (deliver_frame(fetch, &frame)) {
+            note_records(fetch);
+        } else {
+            retry_later(fetch);
+        }
+    }
+}
+
+static void send_read(struct fetch *fetch)
+{
+    struct client_read read = {
+        .node = requires_proof(fetch) ? 0 : fetch->config.node,
+        .what = {.offset = fetch->offset,
+                 .skip = fetch->pieces_bytes,
+                 .linearizable = requires_proof(fetch),
+                 .waits = !fetch->view_only},
+        .done = receive_read,
+        .context = fetch,
+    };
+    fetch->read_pending = client_read(fetch->client, fetch->now_ns, &read);
+    ASSERT(fetch->read_pending);
+}
+
+/* ---- A stream. ---- */
+
+static void receive_streamed(void *context, const struct client_read_result *result)
+{
+    struct fetch *fetch = context;
+    struct read_stream *stream = &fetch->stream;
+    if (!read_stream_has(stream, result) || fetch->stream_has_failed ||
+        fetch->ended != FETCH_ACTIVE) {
+        return;
+    }
+    if (result->outcome == CLIENT_NEW_PROOF) {
+        fetch->stream_has_failed = true;
+        return;
+    }
+    if (fetch->config.node == 0) {
+        (void)client_follow_hint(fetch->client, result->node, result->reply.leader, result->now_ns);
+    }
+    if (is_usable(fetch, result) && follow_view(fetch, result)) {
+        read_stream_put(stream, result, place_of(fetch));
+    } else {
+        fetch->stream_has_failed = true;
+    }
+}
+
+static bool can_deliver(const struct fetch *fetch)
+{
+    const struct read_buffer *buffer = &fetch->stream.buffer;
+    return buffer->count > 0 && !fetch_is_done(fetch) &&
+           !read_place_is_before(place_of(fetch), read_buffer_at(buffer, 0)->begin);
+}
+
+static uint32_t poll_stream(struct fetch *fetch)
+{
+    struct read_stream *stream = &fetch->stream;
+    uint32_t work = 0;
+    bool is_turn_over = false;
+    for (; !is_turn_over && can_deliver(fetch); work++) {
+        if (deliver_frame(fetch, read_buffer_at(&stream->buffer, 0))) {
+            note_records(fetch);
+        }
+        if (!fetch_is_done(fetch)) { /* Otherwise the caller may continue within this frame. */
+            read_buffer_pop(&stream->buffer);
+        }
+        is_turn_over =
+            fetch->config.is_turn_over != NULL && fetch->config.is_turn_over(fetch->config.context);
+    }
+    if (fetch_is_done(fetch)) {
+        /* A caller that pauses after each poll must not leave the node without credit. */
+        bool may_continue = work > 0 && fetch->ended == FETCH_ACTIVE && !fetch->stream_has_failed &&
+                            fetch->offset < fetch->range_end;
+        return work + (may_continue ? read_stream_poll(stream, place_of(fetch), fetch->now_ns) : 0);
+    }
+    if (read_stream_is_silent(stream, fetch->now_ns)) {
+        client_doubt_version(fetch->client, stream->node);
+        if (fetch->config.node == 0) {
+            client_leader_timed_out(fetch->client, stream->node, fetch->now_ns);
+        }
+    } else if (!fetch->stream_has_failed) {
+        return work + read_stream_poll(stream, place_of(fetch), fetch->now_ns);
+    } else if (can_deliver(fetch)) {
+        return work; /* The node may have trimmed these records since. */
+    }
+    read_stream_close(stream);
+    return work;
+}
+
+uint32_t fetch_poll(struct fetch *fetch, uint64_t now_ns)
+{
+    ASSERT(now_ns > 0);
+    fetch->now_ns = now_ns;
+    wait_limit_poll(&fetch->limit, now_ns);
+    uint32_t work = client_poll(fetch->client, now_ns);
+    if (fetch->log != 0 && fetch->log != client_log_number(fetch->client) &&
+        !fetch_is_done(fetch)) {
+        fetch->ended = FETCH_OTHER_LOG; /* The client knows it from other replies. */
+    }
+    work += fetch->stream.node != 0 ? poll_stream(fetch) : 0;
+    if (fetch->stream.node != 0 || fetch->read_pending || fetch_is_done(fetch) ||
+        now_ns < fetch->next_read_ns ||
+        (fetch_reads_leader(fetch) && !client_await_leader(fetch->client, now_ns))) {
+        return work;
+    }
+    uint8_t node = fetch->config.node != 0 ? fetch->config.node : client_leader(fetch->client);
+    fetch->read_sent_ns = now_ns;
+    if (client_negotiate(fetch->client, node, now_ns) && !fetch->view_only &&
+        !requires_proof(fetch) && fetch->offset < CLIENT_OFFSET_MAX) {
+        fetch->stream_has_failed = false;
+        read_stream_open(&fetch->stream, node, place_of(fetch), fetch->range_end, now_ns);
+    } else {
+        send_read(fetch);
+    }
+    return work + 1;
+}
+
+static uint64_t next_poll_ns(const struct fetch *fetch)
+{
+    if (fetch->stream.node == 0) {
+        uint64_t ready_ns = fetch_reads_leader(fetch) ? client_ready_ns(fetch->client) : 0;
+        return fetch->read_pending              ? client_deadline_ns(fetch->client)
+               : ready_ns > fetch->next_read_ns ? ready_ns
+                                                : fetch->next_read_ns;
+    }
+    bool has_work = fetch->stream_has_failed || can_deliver(fetch);
+    return has_work ? 0 : read_stream_deadline_ns(&fetch->stream);
+}
+
+uint64_t fetch_deadline_ns(const struct fetch *fetch)
+{
+    uint64_t next_ns = next_poll_ns(fetch);
+    if (fetch_is_done(fetch)) {
+        return fetch->read_pending ? next_ns : UINT64_MAX;
+    }
+    uint64_t limit_ns = wait_limit_deadline_ns(&fetch->limit, fetch->progress_mark);
+    return next_ns < limit_ns ? next_ns : limit_ns;
+}
+
+bool fetch_has_timed_out(const struct fetch *fetch)
+{
+    return wait_limit_is_over(&fetch->limit, fetch->progress_mark) ||
+           client_has_conflict(fetch->client);
+}

@@ -1,0 +1,135 @@
+/* fetch.h: reads the committed records of a range of offsets, in order, each once.
+ *
+ * A fetch has two steps. First it finds where the log starts and ends: `view`. Then fetch_range()
+ * chooses the records. They come from the leader or from a chosen node, and the fetch repeats a
+ * read until it is answered. Committed records are the same on every node, so a restart or a change
+ * of leader causes neither gaps nor repeats. They arrive as a stream (read_stream.h), or
+ * from an older node as one frame for each READ. A record may arrive in pieces.
+ *
+ * A linearizable fetch gets the end of the log by a linearizable read, which only the leader
+ * answers. Any node can then provide the records; a chosen node may have to receive them first.
+ *
+ * A node may be new, or may not know yet how much is committed. So if it reports an empty log, or
+ * one that ends too early, the fetch repeats the question as a linearizable read. The fetch ends if
+ * the nodes serve another log than before, or if the log has lost committed records.
+ *
+ * The fetch uses a client, and no clock or socket of its own.
+ */
+#ifndef ENGINE_CLIENT_READER_FETCH_H
+#define ENGINE_CLIENT_READER_FETCH_H
+
+#include "engine/base/fault.h"
+#include "engine/client/protocol/client.h"
+#include "engine/client/protocol/wait_limit.h"
+#include "engine/client/reader/read_stream.h"
+
+#define FETCH_NO_END UINT64_MAX
+
+/* A committed record. `payload` is valid only during the callback. */
+struct fetch_record {
+    uint64_t offset;
+    uint64_t term;    /* Of its entry. */
+    uint64_t session; /* The session in which it was appended; 0: none. */
+    uint64_t sequence;
+    const uint8_t *payload;
+    uint32_t bytes;
+};
+
+typedef void (*fetch_receive)(void *context, const struct fetch_record *record);
+
+struct fetch_config {
+    uint8_t node; /* The node to read from; 0: the leader. */
+    bool linearizable;
+    uint64_t expected_end; /* A view that ends below this offset needs a linearizable read. */
+    uint64_t timeout_ns; /* For fetch_has_timed_out(): waiting time (wait_limit.h); 0: no limit. */
+    bool follows;        /* For the same: a reply without records counts as progress too. */
+    fetch_receive receive;
+    /* Asked after each frame of a stream. True ends the poll, and the next one continues. May be
+     * NULL. */
+    bool (*is_turn_over)(void *context);
+    void *context;
+};
+
+/* Where the log starts and ends, by the last reply. */
+struct fetch_view {
+    bool known;
+    uint8_t node;
+    uint64_t start_offset;
+    uint64_t committed_offset;
+    uint64_t
+        end_offset; /* committed_offset, or the leader's if the chosen node has fewer records. */
+};
+
+/* Why a fetch has ended before the end of its range. */
+enum fetch_end {
+    FETCH_ACTIVE,      /* It has not. */
+    FETCH_TRIMMED,     /* The log starts behind `offset`: see `view`. */
+    FETCH_OTHER_LOG,   /* The nodes serve another log. */
+    FETCH_ROLLED_BACK, /* The log has lost committed records: see `view`. */
+};
+
+struct fetch {
+    struct client *client;
+    struct fetch_config config;
+    struct fetch_view view;
+    uint64_t offset;    /* The next record to deliver. */
+    uint64_t end;       /* The end of the range. */
+    uint64_t range_end; /* The same, but fetch_stop() does not lower it. */
+    bool view_only;     /* fetch_range() was not called yet. */
+    enum fetch_end ended;
+    bool needs_proof; /* The next read must be linearizable, to confirm the end of the log. */
+    bool read_pending;
+    uint32_t log;           /* client_log_number() of the log that is read; 0: not known yet. */
+    uint64_t committed_max; /* The highest committed offset of all replies. */
+    uint8_t
+        unknown_leader; /* The leader by the last reply, if the client does not know that node. */
+    bool any_reply;     /* Some node has replied since the last progress. */
+    struct wait_limit limit;
+    uint64_t progress_mark; /* The time of the last progress, for `limit`. */
+    uint64_t now_ns;        /* The time of the current poll. */
+    uint64_t read_sent_ns;
+    uint64_t next_read_ns; /* No read is sent earlier. */
+    uint64_t pause_ns;     /* Behind the last read; 0: it brought records. */
+    uint32_t pieces_bytes; /* Received of the record at `offset`. */
+    uint8_t *pieces;       /* RECORD_BYTES_MAX. */
+    struct read_stream stream;
+    bool stream_has_failed; /* It is closed when the frames before the failure are delivered. */
+};
+
+uint64_t fetch_memory_bytes(void);
+
+/* Start a fetch. fetch_poll() then determines `view`. Only this fetch may read with `client`. To
+ * refuse another log than the one of an earlier fetch, set `log` after this call. */
+void fetch_init(struct fetch *fetch,
+                struct mem *mem,
+                struct client *client,
+                const struct fetch_config *config,
+                uint64_t now_ns);
+
+/* Let fetch_poll() deliver the records of [from, end). It waits for records that are not committed
+ * yet. */
+void fetch_range(struct fetch *fetch, uint64_t from, uint64_t end);
+
+/* Deliver no further records of this range. The callback `receive` may call this. */
+void fetch_stop(struct fetch *fetch);
+
+/* Process replies and send the next read. Returns the amount of work done. */
+uint32_t fetch_poll(struct fetch *fetch, uint64_t now_ns);
+
+/* When to call fetch_poll() at the latest if no frame arrives. */
+uint64_t fetch_deadline_ns(const struct fetch *fetch);
+
+/* Whether the last poll had waited for the whole timeout without progress. The fetch continues if
+ * it is polled again. */
+bool fetch_has_timed_out(const struct fetch *fetch);
+
+/* Whether the view is known, the whole range is delivered, or the fetch has `ended`. */
+bool fetch_is_done(const struct fetch *fetch);
+
+/* Set a fault that explains FETCH_OTHER_LOG or FETCH_ROLLED_BACK. */
+void fetch_report_end(const struct fetch *fetch, struct fault *fault);
+
+/* Whether the next read is for the leader: no node was chosen, or the read must be linearizable. */
+bool fetch_reads_leader(const struct fetch *fetch);
+
+#endif

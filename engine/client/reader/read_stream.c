@@ -1,0 +1,248 @@
+/* read_stream.c: see read_stream.h. Frame numbers wrap, so only their differences count. */
+#include "engine/client/reader/read_stream.h"
+
+/* Credit is renewed when this part of the window is used, so that the node never runs out. */
+#define RENEWAL_PART 4u
+/* This part of the buffer gets no credit: it is for the frames that fill holes. */
+#define REPAIR_PART 8u
+
+static uint32_t numbers_after(uint32_t number, uint32_t before)
+{
+    return (int32_t)(number - before) > 0 ? number - before : 0;
+}
+
+void read_stream_init(struct read_stream *stream, struct mem *mem, struct client *client)
+{
+    const struct nic *nic = client_nic(client);
+    *stream = (struct read_stream){.client = client};
+    read_buffer_init(&stream->buffer, mem, nic->frame_bytes_max);
+    uint32_t bytes_min = RENEWAL_PART * nic->frame_bytes_max;
+    uint32_t bytes_max = stream->buffer.capacity * nic->frame_bytes_max;
+    if (nic->rx_buffer_bytes >= bytes_min && nic->rx_buffer_bytes < bytes_max) {
+        bytes_max = nic->rx_buffer_bytes; /* The kernel would drop the rest. */
+    }
+    window_init(&stream->window, bytes_min, bytes_max);
+}
+
+static uint32_t window_frames(const struct read_stream *stream)
+{
+    return stream->window.bytes / stream->buffer.frame_bytes;
+}
+
+/* How many further frames the window allows, and the buffer has room for. */
+static uint32_t credit_of(const struct read_stream *stream)
+{
+    const struct read_buffer *buffer = &stream->buffer;
+    uint32_t usable = buffer->capacity - buffer->capacity / REPAIR_PART;
+    uint32_t room = usable > buffer->count ? usable - buffer->count : 0;
+    return room < window_frames(stream) ? room : window_frames(stream);
+}
+
+static void send_range(struct read_stream *stream, uint64_t token, struct wire_read_range range)
+{
+    struct wire_frame frame = {.header = {.kind = WIRE_READ_RANGE, .token = token},
+                               .read_range = range};
+    frame.read_range.proof = client_proof(stream->client, stream->node);
+    frame.read_range.frame_bytes = (uint16_t)stream->buffer.frame_bytes;
+    (void)client_post(stream->client, &frame, stream->node);
+}
+
+static void send_credit(struct read_stream *stream, bool asks, uint64_t now_ns)
+{
+    uint32_t credit = credit_of(stream);
+    if (numbers_after(stream->received + credit, stream->granted) > 0) {
+        if (stream->timed_ns == 0 && !stream->is_at_log_end) {
+            stream->timed_ns = now_ns;
+            stream->timed_after = stream->granted;
+        }
+        stream->granted = stream->received + credit;
+    }
+    /* If the node has forgotten the stream, it continues where it was. */
+    send_range(stream, stream->token,
+               (struct wire_read_range){.offset = stream->place.offset,
+                                        .skip = stream->place.skip,
+                                        .end = stream->end,
+                                        .received = stream->received,
+                                        .window = (uint16_t)credit,
+                                        .asks = asks});
+    stream->sent_ns = now_ns;
+    if (asks && stream->asks++ == 0) {
+        stream->asked_ns = now_ns;
+    }
+}
+
+void read_stream_open(
+    struct read_stream *stream, uint8_t node, struct read_place from, uint64_t end, uint64_t now_ns)
+{
+    ASSERT(node != 0);
+    ASSERT(from.offset < end);
+    read_stream_close(stream);
+    *stream = (struct read_stream){
+        .client = stream->client,
+        .buffer = stream->buffer,
+        .trip = {.smoothed_ns = stream->trip.smoothed_ns, .spread_ns = stream->trip.spread_ns},
+        .window = stream->window,
+        .node = node,
+        .token = client_new_token(stream->client),
+        .end = end < CLIENT_OFFSET_MAX ? end : CLIENT_OFFSET_MAX,
+        .place = from,
+        .heard_ns = now_ns,
+        .repair_ns = UINT64_MAX,
+    };
+    send_credit(stream, true, now_ns);
+    client_flush(stream->client);
+}
+
+void read_stream_close(struct read_stream *stream)
+{
+    stream->node = 0;
+    stream->buffer.count = 0;
+}
+
+bool read_stream_has(const struct read_stream *stream, const struct client_read_result *result)
+{
+    /* Tokens rise, so the repairs of this stream have later ones than itself. */
+    return stream->node == result->node && (int64_t)(result->token - stream->token) >= 0;
+}
+
+/* Count a frame of the main stream. Returns how many frames before it are missing. */
+static uint32_t count_frame(struct read_stream *stream,
+                            const struct client_read_result *result,
+                            const struct read_frame *frame)
+{
+    uint32_t step = numbers_after(result->reply.number, stream->received);
+    uint32_t lost = step - (step > 0 && frame->record_count > 0);
+    lost = lost < stream->buffer.capacity ? lost : stream->buffer.capacity;
+    stream->received += step;
+    stream->window.sent_frames += lost + (step > lost);
+    stream->window.lost_frames += lost;
+    stream->heard_ns = result->now_ns;
+    stream->asks = 0;
+    if (!read_place_is_before(frame->end, stream->place)) {
+        stream->place = frame->end;
+        stream->is_at_log_end = frame->end.offset >= result->reply.committed_offset;
+    }
+    if (step > 0 || stream->is_at_log_end) {
+        stream->trip.backoff = 0;
+    }
+    if (stream->timed_ns != 0 && numbers_after(stream->received, stream->timed_after) > 0) {
+        round_trip_add(&stream->trip, result->now_ns - stream->timed_ns);
+        stream->window.was_full = true;
+        window_answered(&stream->window, stream->timed_ns, result->now_ns);
+        stream->timed_ns = 0;
+    }
+    if (stream->is_at_log_end) {
+        stream->timed_ns = 0; /* The node now waits for records, and not for credit. */
+    }
+    return lost;
+}
+
+void read_stream_put(struct read_stream *stream,
+                     const struct client_read_result *result,
+                     struct read_place delivered)
+{
+    struct read_frame frame = read_frame_of(&result->reply, result->records, result->records_bytes);
+    if (frame.end.skip > RECORD_BYTES_MAX ||
+        read_place_is_before((struct read_place){stream->end, 0}, frame.end)) {
+        return; /* No correct node sends that. */
+    }
+    if (result->token == stream->token) {
+        frame.lost_frames = count_frame(stream, result, &frame);
+    }
+    if (read_buffer_put(&stream->buffer, &frame, delivered)) {
+        stream->repair_ns = 0;
+    }
+}
+
+static uint64_t retry_ns(const struct read_stream *stream)
+{
+    return round_trip_timeout_ns(&stream->trip, FETCH_RETRY_MIN_NS);
+}
+
+/* Request the hole from `begin` to the frame. The size of a hole is an estimate, so each attempt
+ * allows more frames. */
+static void repair(struct read_stream *stream, struct read_place begin, struct read_frame *frame)
+{
+    uint32_t frames = frame->lost_frames + 1;
+    frames = frames < window_frames(stream) ? frames : window_frames(stream);
+    frame->lost_frames = 2 * frames;
+    send_range(stream, client_new_token(stream->client),
+               (struct wire_read_range){.offset = begin.offset,
+                                        .skip = begin.skip,
+                                        .end = frame->begin.offset + (frame->begin.skip > 0),
+                                        .window = (uint16_t)frames,
+                                        .once = true});
+}
+
+static uint32_t repair_holes(struct read_stream *stream, struct read_place have, uint64_t now_ns)
+{
+    uint32_t count = 0;
+    stream->repair_ns = UINT64_MAX;
+    for (uint32_t i = 0; i < stream->buffer.count && count < FETCH_REPAIRS_MAX; i++) {
+        struct read_frame *frame = read_buffer_at(&stream->buffer, i);
+        if (read_place_is_before(have, frame->begin)) {
+            if (frame->repair_ns == 0 || now_ns - frame->repair_ns >= retry_ns(stream)) {
+                repair(stream, have, frame);
+                frame->repair_ns = now_ns;
+                count++;
+            }
+            uint64_t again_ns = frame->repair_ns + retry_ns(stream);
+            stream->repair_ns = again_ns < stream->repair_ns ? again_ns : stream->repair_ns;
+        }
+        have = read_place_is_before(have, frame->end) ? frame->end : have;
+    }
+    return count;
+}
+
+/* When to ask where the node's stream is. That also keeps the stream open there. */
+static uint64_t question_ns(const struct read_stream *stream)
+{
+    if (stream->asks > 0) {
+        return stream->sent_ns + retry_ns(stream);
+    }
+    uint64_t renewal_ns = stream->sent_ns + READ_HOLD_NS;
+    uint64_t last_ns = stream->heard_ns > stream->sent_ns ? stream->heard_ns : stream->sent_ns;
+    uint64_t overdue_ns = stream->is_at_log_end ? UINT64_MAX : last_ns + retry_ns(stream);
+    return overdue_ns < renewal_ns ? overdue_ns : renewal_ns;
+}
+
+static bool needs_credit(const struct read_stream *stream)
+{
+    uint32_t more = numbers_after(stream->received + credit_of(stream), stream->granted);
+    return stream->place.offset < stream->end && more >= window_frames(stream) / RENEWAL_PART;
+}
+
+uint32_t read_stream_poll(struct read_stream *stream, struct read_place delivered, uint64_t now_ns)
+{
+    ASSERT(stream->node != 0);
+    uint32_t work = now_ns >= stream->repair_ns ? repair_holes(stream, delivered, now_ns) : 0;
+    if (now_ns >= question_ns(stream)) {
+        if (stream->asks > 0) {
+            window_congested(&stream->window, stream->asked_ns, now_ns);
+        }
+        if (stream->asks > 0 || !stream->is_at_log_end) {
+            round_trip_back_off(&stream->trip);
+        }
+        send_credit(stream, true, now_ns);
+        stream->timed_ns = 0; /* It is not known which credit the node will use. */
+        work++;
+    } else if (needs_credit(stream)) {
+        send_credit(stream, false, now_ns);
+        work++;
+    }
+    client_flush(stream->client);
+    return work;
+}
+
+uint64_t read_stream_deadline_ns(const struct read_stream *stream)
+{
+    uint64_t deadline_ns = needs_credit(stream) ? 0 : question_ns(stream);
+    uint64_t silent_ns = stream->asks > 1 ? stream->asked_ns + CLIENT_READ_TIMEOUT_NS : UINT64_MAX;
+    deadline_ns = silent_ns < deadline_ns ? silent_ns : deadline_ns;
+    return stream->repair_ns < deadline_ns ? stream->repair_ns : deadline_ns;
+}
+
+bool read_stream_is_silent(const struct read_stream *stream, uint64_t now_ns)
+{
+    return stream->asks > 1 && now_ns - stream->asked_ns >= CLIENT_READ_TIMEOUT_NS;
+}

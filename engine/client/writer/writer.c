@@ -1,0 +1,400 @@
+/* writer.c: accepts records and reports outcomes. See writer.h.
+ *
+ * Invariant: the requests contain the records [head, sent) of the queue, in order and without gaps.
+ * Records leave the queue only with their whole request, because it may have to be sent again.
+ */
+#include "engine/client/writer/writer_internal.h"
+
+#include <string.h>
+
+COUNTERS_DEFINE(writer, WRITER_COUNTERS);
+
+uint64_t writer_memory_bytes(const struct writer_config *config)
+{
+    return sizeof(struct writer) + PAGE_BYTES +
+           writer_queue_memory_bytes(config->records_max, config->bytes_max);
+}
+
+struct writer *writer_init(struct mem *mem, const struct writer_config *config)
+{
+    ASSERT(config->client != NULL);
+    ASSERT(config->name_bytes <= SESSION_NAME_MAX);
+    ASSERT(config->timeout_ns > 0);
+    struct writer *writer = mem_alloc(mem, "writer", 1, sizeof *writer, 64);
+    writer->config = *config;
+    writer->config.name = writer->name;
+    writer->client = config->client;
+    if (config->name_bytes > 0) {
+        memcpy(writer->name, config->name, config->name_bytes);
+    }
+    writer_queue_init(&writer->queue, mem, config->records_max, config->bytes_max);
+    wait_limit_begin(&writer->limit, config->timeout_ns, 0);
+    window_init(&writer->window, WRITER_WINDOW_BYTES_MIN, WRITER_WINDOW_BYTES_MAX);
+    client_listen(writer->client, WIRE_RECEIPT, writer_receive_receipt, writer);
+    client_listen(writer->client, WIRE_REPLY, writer_receive_reply, writer);
+    client_listen(writer->client, WIRE_OPEN_REPLY, writer_receive_open_reply, writer);
+    client_listen(writer->client, WIRE_SESSIONS_REPLY, writer_receive_sessions, writer);
+    return writer;
+}
+
+void writer_open(struct writer *writer, uint64_t now_ns)
+{
+    ASSERT(now_ns > 0);
+    ASSERT(writer->state == WRITER_IDLE);
+    writer->now_ns = now_ns;
+    writer_begin_open(writer, 0);
+}
+
+void writer_set_first(struct writer *writer, uint64_t sequence)
+{
+    ASSERT(sequence > 0);
+    ASSERT(writer->state == WRITER_IDLE);
+    writer->first_wanted = sequence;
+}
+
+void writer_reopen(struct writer *writer, uint64_t id)
+{
+    ASSERT(writer_pending(writer) == 0);
+    client_set_id(writer->client, id);
+    writer->state = WRITER_IDLE;
+    writer->stop_state = WRITER_IDLE;
+    writer->session = 0;
+    writer->epoch = 0;
+    writer->log = 0;
+    writer->confirm_ns = 0;
+    writer->first_wanted = 0;
+    writer->next_sequence = 0;
+    writer->request_head = writer->request_tail;
+    writer->pause_ns = 0;
+    writer->pause_until_ns = 0;
+    writer->trip.backoff = 0;
+    writer->any_reply = false;
+    writer->names_max = 0;
+}
+
+/* ---- Records. ---- */
+
+#define NO_CONDITION UINT64_MAX
+
+static uint32_t accept_records(struct writer *writer,
+                               uint64_t now_ns,
+                               const struct client_record *records,
+                               uint32_t count,
+                               uint64_t expected_offset)
+{
+    ASSERT(now_ns > 0);
+    if (writer_is_stopped(writer) || writer->stop_state != WRITER_IDLE) {
+        return 0;
+    }
+    uint64_t mark = wait_limit_mark(&writer->limit, now_ns);
+    uint32_t accepted = 0;
+    while (accepted < count) {
+        struct writer_slot *slot = writer_queue_push(&writer->queue, &records[accepted]);
+        if (slot == NULL) {
+            break;
+        }
+        slot->mark = mark;
+        slot->conditional = expected_offset != NO_CONDITION;
+        slot->value = slot->conditional ? expected_offset + accepted : 0;
+        slot->starts_call = accepted == 0;
+        accepted++;
+    }
+    if (accepted > 0 && writer->state == WRITER_IDLE) {
+        writer_open(writer, now_ns);
+    }
+    return accepted;
+}
+
+uint32_t writer_append(struct writer *writer,
+                       uint64_t now_ns,
+                       const struct client_record *records,
+                       uint32_t count)
+{
+    return accept_records(writer, now_ns, records, count, NO_CONDITION);
+}
+
+uint32_t writer_append_expecting(struct writer *writer,
+                                 uint64_t now_ns,
+                                 const struct client_record *records,
+                                 uint32_t count,
+                                 uint64_t expected_offset)
+{
+    ASSERT(expected_offset <= CLIENT_OFFSET_MAX - count);
+    return accept_records(writer, now_ns, records, count, expected_offset);
+}
+
+/* ---- Outcomes. ---- */
+
+/* Set the result of a record that is not settled when the writer stops. */
+static void settle_unanswered(struct writer_slot *slot, enum wire_status status, uint64_t detail)
+{
+    switch (slot->state) {
+    case SLOT_SETTLED:
+        return;
+    case SLOT_WAITING:
+        slot->result = WRITER_UNSENT;
+        slot->status = status;
+        break;
+    case SLOT_FULL:
+        slot->status = WIRE_FULL;
+        break;
+    case SLOT_SENT: {
+        /* WIRE_FENCED names the next number that the session expected. Records from it on are not
+         * in the log. */
+        bool certain = status == WIRE_FENCED && detail != 0 && slot->sequence >= detail;
+        slot->result = certain ? WRITER_REJECTED : WRITER_UNKNOWN;
+        slot->status = status;
+        break;
+    }
+    }
+    slot->value = status == WIRE_FENCED ? 0 : detail;
+    slot->state = SLOT_SETTLED;
+}
+
+void writer_stop(struct writer *writer,
+                 enum writer_state state,
+                 enum wire_status status,
+                 uint64_t detail)
+{
+    ASSERT(!writer_is_stopped(writer));
+    struct writer_queue *queue = &writer->queue;
+    for (uint64_t number = queue->head; number < queue->tail; number++) {
+        settle_unanswered(writer_slot_of(writer, number), status, detail);
+    }
+    queue->sent = queue->tail;
+    writer->request_head = writer->request_tail;
+    writer->state = state;
+    writer->stop_status = status;
+    writer->stop_detail = detail;
+    ASSERT(writer_is_stopped(writer));
+}
+
+struct writer_outcome writer_refusal(const struct writer *writer)
+{
+    ASSERT(writer_is_stopped(writer));
+    struct writer_slot slot = {.state = SLOT_WAITING};
+    settle_unanswered(&slot, writer->stop_status, writer->stop_detail);
+    return (struct writer_outcome){
+        .first_number = writer->queue.tail,
+        .count = 1,
+        .result = slot.result,
+        .status = slot.status,
+        .detail = slot.value,
+    };
+}
+
+/* Whether the record continues the outcome, with the next sequence number and the next offset. */
+static bool follows(const struct writer_outcome *outcome, const struct writer_slot *slot)
+{
+    uint64_t sequence = outcome->first_sequence == 0 ? 0 : outcome->first_sequence + outcome->count;
+    if (slot->result != outcome->result || slot->status != outcome->status ||
+        slot->offset_known != outcome->offset_known || slot->sequence != sequence) {
+        return false;
+    }
+    return slot->offset_known ? slot->value == outcome->first_offset + outcome->count
+                              : slot->value == outcome->detail;
+}
+
+static struct writer_outcome outcome_of(const struct writer_queue *queue)
+{
+    const struct writer_slot *slot = writer_queue_slot(queue, queue->head);
+    return (struct writer_outcome){
+        .first_number = queue->head,
+        .first_sequence = slot->sequence,
+        .result = slot->result,
+        .status = slot->status,
+        .first_offset = slot->offset_known ? slot->value : 0,
+        .offset_known = slot->offset_known,
+        .detail = slot->offset_known ? 0 : slot->value,
+    };
+}
+
+/* Report the oldest `count` records, and remove them. Returns the number of outcomes. */
+static uint32_t report(struct writer *writer, uint32_t count, writer_done done, void *context)
+{
+    struct writer_queue *queue = &writer->queue;
+    uint32_t outcomes = 0;
+    while (count > 0) {
+        struct writer_outcome outcome = outcome_of(queue);
+        while (count > 0 && follows(&outcome, writer_slot_of(writer, queue->head))) {
+            writer_queue_pop(queue);
+            outcome.count++;
+            count--;
+        }
+        ASSERT(outcome.count > 0);
+        done(context, &outcome);
+        outcomes++;
+    }
+    return outcomes;
+}
+
+/* Report the oldest requests if all of their records are settled, or all records if the writer has
+ * stopped. */
+static uint32_t report_settled(struct writer *writer, writer_done done, void *context)
+{
+    uint32_t outcomes = 0;
+    while (!writer_is_stopped(writer) && writer->request_head < writer->request_tail) {
+        const struct writer_request *request = writer_request_at(writer, writer->request_head);
+        if (request->pending > 0 || request->full > 0) {
+            break;
+        }
+        uint32_t count = request->count;
+        writer->request_head++;
+        outcomes += report(writer, count, done, context);
+    }
+    if (writer_is_stopped(writer)) {
+        outcomes += report(writer, writer_pending(writer), done, context);
+    }
+    return outcomes;
+}
+
+static bool is_all_answered(struct writer *writer)
+{
+    for (uint64_t at = writer->request_head; at < writer->request_tail; at++) {
+        if (writer_request_at(writer, at)->pending > 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool has_timed_out(const struct writer *writer)
+{
+    const struct writer_queue *queue = &writer->queue;
+    if (writer->state == WRITER_OPENING && client_has_conflict(writer->client)) {
+        return true;
+    }
+    return queue->head < queue->tail &&
+           wait_limit_is_over(&writer->limit, writer_queue_slot(queue, queue->head)->mark);
+}
+
+/* The caller's timeout may be too short for the silences after which the writer tries another node.
+ * So the next attempt begins at another one, unless this one has replied meanwhile. */
+static void time_out(struct writer *writer)
+{
+    writer_stop(writer, WRITER_TIMED_OUT, WIRE_OK, 0);
+    if (writer->now_ns - writer->leader_replied_ns >= writer->config.timeout_ns) {
+        client_leader_timed_out(writer->client, client_leader(writer->client), writer->now_ns);
+    }
+}
+
+uint32_t writer_poll(struct writer *writer, uint64_t now_ns, writer_done done, void *context)
+{
+    ASSERT(now_ns > 0);
+    ASSERT(done != NULL);
+    writer->now_ns = now_ns;
+    wait_limit_poll(&writer->limit, now_ns);
+    uint32_t work = client_poll(writer->client, now_ns);
+    writer_check_log(writer);
+    uint32_t outcomes = report_settled(writer, done, context);
+    work += outcomes;
+    if (writer_is_stopped(writer)) {
+        return work;
+    }
+    if (outcomes > 0) {
+        wait_limit_allow_absence(&writer->limit);
+    }
+    if (writer->stop_state != WRITER_IDLE && is_all_answered(writer)) {
+        writer_stop(writer, writer->stop_state, writer->stop_status, writer->stop_detail);
+    } else if (has_timed_out(writer)) {
+        time_out(writer);
+    } else {
+        work += writer_send(writer);
+    }
+    return work + report_settled(writer, done, context);
+}
+
+static bool has_outcome(const struct writer *writer)
+{
+    if (writer_is_stopped(writer)) {
+        return writer_pending(writer) > 0;
+    }
+    const struct writer_request *oldest = &writer->requests[writer->request_head % WRITER_REQUESTS];
+    return writer->request_head < writer->request_tail && oldest->pending == 0 && oldest->full == 0;
+}
+
+uint64_t writer_deadline_ns(const struct writer *writer)
+{
+    const struct writer_queue *queue = &writer->queue;
+    uint64_t deadline_ns = UINT64_MAX;
+    if (has_outcome(writer)) {
+        return 0; /* Another user of the client has received the reply. */
+    }
+    if (writer_is_stopped(writer) || writer->state == WRITER_IDLE) {
+        return deadline_ns;
+    }
+    if (queue->head < queue->tail) {
+        deadline_ns =
+            wait_limit_deadline_ns(&writer->limit, writer_queue_slot(queue, queue->head)->mark);
+    }
+    uint64_t next_ns = writer_send_deadline_ns(writer);
+    return next_ns < deadline_ns ? next_ns : deadline_ns;
+}
+
+/* ---- State. ---- */
+
+enum writer_state writer_state(const struct writer *writer)
+{
+    return writer->state;
+}
+
+bool writer_is_stopped(const struct writer *writer)
+{
+    return writer->state > WRITER_OPEN;
+}
+
+uint32_t writer_pending(const struct writer *writer)
+{
+    return (uint32_t)(writer->queue.tail - writer->queue.head);
+}
+
+uint64_t writer_accepted(const struct writer *writer)
+{
+    return writer->queue.tail;
+}
+
+uint64_t writer_next_sequence(const struct writer *writer)
+{
+    bool known = writer->session != 0;
+    return known ? writer->next_sequence + (writer->queue.tail - writer->queue.sent) : 0;
+}
+
+uint64_t writer_session(const struct writer *writer)
+{
+    return writer->session;
+}
+
+uint32_t writer_epoch(const struct writer *writer)
+{
+    return writer->epoch;
+}
+
+bool writer_open_is_busy(const struct writer *writer)
+{
+    return writer->opening.is_busy;
+}
+
+bool writer_got_reply(const struct writer *writer)
+{
+    return writer->any_reply;
+}
+
+bool writer_log_changed(const struct writer *writer)
+{
+    return writer->session != 0 && writer->log != client_log_number(writer->client);
+}
+
+uint32_t writer_names_max(const struct writer *writer)
+{
+    return writer->names_max;
+}
+
+uint8_t writer_unknown_leader(const struct writer *writer)
+{
+    return writer->unknown_leader;
+}
+
+const struct writer_counters *writer_counters(const struct writer *writer)
+{
+    return &writer->counters;
+}

@@ -1,0 +1,180 @@
+/* writer.h: appends records through a session: each record at most once, and in order.
+ *
+ * The writer opens a session (docs/internals/protocol.md, section 8), numbers the records, and
+ * packs them into requests that fill their frames. Up to SESSION_REQUESTS_MAX requests are in
+ * flight. The writer repeats a request to the current leader until it is answered or the time limit
+ * of a record has passed. A repeated request has the same records and numbers. So a record is in
+ * the log once or not at all, and never before an earlier one, even if frames are lost, repeated or
+ * late.
+ *
+ * Every accepted record has exactly one outcome. Outcomes are reported in the order in which the
+ * records were accepted. The writer never gives a number that it has sent to another record in the
+ * same epoch of the session. If it cannot continue, it stops. writer_reopen() then starts a new
+ * epoch, in which the cluster refuses requests that are still in flight.
+ *
+ * The writer uses a client, and no clock or socket of its own. A client has one writer, because the
+ * cluster identifies the owner of a session by the client's id. The writer does not allocate after
+ * writer_init().
+ */
+#ifndef ENGINE_CLIENT_WRITER_WRITER_H
+#define ENGINE_CLIENT_WRITER_WRITER_H
+
+#include "engine/client/protocol/client.h"
+
+enum writer_state {
+    WRITER_IDLE,    /* The writer has not started to open the session. */
+    WRITER_OPENING, /* It waits for the cluster to open the session. */
+    WRITER_OPEN,
+    /* The writer has stopped. It accepts and sends no records until writer_reopen(). */
+    WRITER_FENCED,    /* Another writer has opened the session. */
+    WRITER_EXPIRED,   /* The session does not exist any more, or the nodes serve another log. */
+    WRITER_FULL,      /* The log is full, or the cluster remembers no further session name. */
+    WRITER_GAP,       /* writer_set_first() skipped numbers. `detail` is the expected number. */
+    WRITER_REFUSED,   /* A condition did not hold, and stops_at_refused is set. */
+    WRITER_TIMED_OUT, /* The time limit of a record has passed. */
+};
+
+enum writer_result {
+    WRITER_COMMITTED, /* On stable storage at a quorum, at its offset. */
+    /* The record is not in the log and never will be. `status` is the reason. */
+    WRITER_REJECTED,
+    WRITER_UNSENT,  /* Never sent, so not in the log. `status` is the reason; WIRE_OK: a timeout. */
+    WRITER_UNKNOWN, /* Sent, but it is not known whether it is in the log. `status` as above. */
+};
+
+/* The outcome of consecutive records.
+ *
+ * WRITER_COMMITTED with WIRE_FORGOTTEN occurs only for numbers that an earlier writer used
+ * (writer_set_first()). The cluster has decided on them, but no longer knows their offsets. If they
+ * had a condition, it may have failed.
+ *
+ * For a named session, writer_reopen() resolves WRITER_UNKNOWN, unless another writer has opened
+ * the session or it has expired. Records below the number that the session then expects are in the
+ * log, or their condition failed. The others are not in the log and never will be.
+ */
+struct writer_outcome {
+    uint64_t first_number;   /* Counts the accepted records of this writer, from 0. */
+    uint64_t first_sequence; /* The number in the session, from 1; 0: the record got none. */
+    uint32_t count;
+    enum writer_result result;
+    enum wire_status status;
+    uint64_t first_offset; /* If offset_known: of the first record. The next ones follow it. */
+    bool offset_known;     /* Only with WRITER_COMMITTED. */
+    /* WIRE_CONDITION: where the log ended. WIRE_GAP: the expected number. WIRE_FULL:
+     * writer_names_max(). */
+    uint64_t detail;
+};
+
+typedef void (*writer_done)(void *context, const struct writer_outcome *outcome);
+
+struct writer_config {
+    struct client *client; /* It must outlive the writer, which becomes its listener. */
+    const uint8_t *name;   /* The name of the session. It is copied. */
+    uint32_t name_bytes;   /* 1 to SESSION_NAME_MAX; 0: a session without a name. */
+    uint64_t timeout_ns;   /* Waiting time for each record (wait_limit.h). Not 0. */
+    uint32_t records_max;  /* Records without an outcome: 1 to WRITER_RECORDS_MAX. */
+    uint32_t bytes_max;    /* Their bytes, with headers: WRITER_BYTES_MIN to WRITER_BYTES_MAX. */
+    bool stops_at_refused; /* Stop when a condition does not hold. */
+};
+
+#define WRITER_BYTES_MIN (RECORD_HEADER_BYTES + RECORD_BYTES_MAX + 8u)
+
+struct writer;
+
+uint64_t writer_memory_bytes(const struct writer_config *config);
+struct writer *writer_init(struct mem *mem, const struct writer_config *config);
+
+/* Start to open the session. Otherwise the first append does that. Only in the state
+ * WRITER_IDLE. */
+void writer_open(struct writer *writer, uint64_t now_ns);
+
+/* Give the next record this number, 1 or more, instead of the one that the session expects. Use it
+ * to repeat records whose outcome is not known: each gets the same outcome as before. Only in the
+ * state WRITER_IDLE. */
+void writer_set_first(struct writer *writer, uint64_t sequence);
+
+/* Accept records, which writer_poll() sends in order. Payloads are copied, and only an empty one
+ * may be NULL. Returns how many were accepted: fewer than `count` if there is no room, 0 if the
+ * writer has stopped. */
+MUST_USE uint32_t writer_append(struct writer *writer,
+                                uint64_t now_ns,
+                                const struct client_record *records,
+                                uint32_t count);
+
+/* The same, but append the records only if the first one gets `expected_offset`. Records that fit
+ * one frame (client_request_bytes(), REQUEST_RECORDS_MAX) are appended or refused together. If
+ * there are more, each request expects the offset of its own first record. When one request is
+ * refused, so are the remaining records of the call. The writer sends nothing behind a conditional
+ * request before it is answered. */
+MUST_USE uint32_t writer_append_expecting(struct writer *writer,
+                                          uint64_t now_ns,
+                                          const struct client_record *records,
+                                          uint32_t count,
+                                          uint64_t expected_offset);
+
+/* Process replies, send requests, and call `done` for records with an outcome. `done` may append
+ * records, but call no other function of the writer. Returns the amount of work done. */
+uint32_t writer_poll(struct writer *writer, uint64_t now_ns, writer_done done, void *context);
+
+/* When to call writer_poll() at the latest if no frame arrives. 0: now; UINT64_MAX: never. */
+uint64_t writer_deadline_ns(const struct writer *writer);
+
+/* Prepare to open the session again, after all outcomes are reported. The client gets this new
+ * random id, so the session gets a new epoch, and the cluster refuses earlier requests that arrive
+ * late. The next writer_open() or append opens the session. Without a name it is a new session. */
+void writer_reopen(struct writer *writer, uint64_t id);
+
+/* Continue in an epoch of the session `name` that the caller has opened for `owner`, with this
+ * reply. The client gets `owner` as its id. All outcomes must be reported. */
+void writer_adopt(struct writer *writer,
+                  const char *name,
+                  uint64_t owner,
+                  const struct wire_open_reply *reply);
+
+/* Call this when the writer is no longer needed. If its session has no name and no request is in
+ * flight, the leader may give the session's place to another client at once. It does not wait. */
+void writer_leave(struct writer *writer);
+
+enum writer_state writer_state(const struct writer *writer);
+bool writer_is_stopped(const struct writer *writer);
+
+/* Why a stopped writer does not accept the next record, as a WRITER_UNSENT outcome for that record.
+ * The reported outcomes may not show it: a writer can stop when all its records are committed. */
+struct writer_outcome writer_refusal(const struct writer *writer);
+
+/* The number of records without an outcome, and the number of all accepted records. */
+uint32_t writer_pending(const struct writer *writer);
+uint64_t writer_accepted(const struct writer *writer);
+
+/* The number in the session of the next accepted record, if all earlier ones are sent. 0: the
+ * session is not open yet. */
+uint64_t writer_next_sequence(const struct writer *writer);
+
+/* The id and the epoch of the session; 0 before it is open. */
+uint64_t writer_session(const struct writer *writer);
+uint32_t writer_epoch(const struct writer *writer);
+
+/* For messages: whether some node has replied since the last progress, and which leader the last
+ * reply named, if the client does not know that node, or 0. */
+bool writer_got_reply(const struct writer *writer);
+
+/* Whether the latest reply to the attempt to open the session was WIRE_BUSY. */
+bool writer_open_is_busy(const struct writer *writer);
+uint8_t writer_unknown_leader(const struct writer *writer);
+
+/* With WRITER_FULL: 0 if the log is full. Otherwise the session's name is new, and the cluster
+ * remembers its maximum of names, which is this number. */
+uint32_t writer_names_max(const struct writer *writer);
+
+/* Whether the nodes serve another log than the one in which the session was opened. */
+bool writer_log_changed(const struct writer *writer);
+
+/* clang-format off */
+#define WRITER_COUNTERS(X) \
+    X(opens_sent) X(requests_sent) X(requests_repeated) X(replies) X(replies_surplus) \
+    X(busy) X(gaps) X(not_leader) X(silences) X(sessions_opened) X(frames_repeated) X(pieces)
+/* clang-format on */
+COUNTERS_DECLARE(writer, WRITER_COUNTERS);
+const struct writer_counters *writer_counters(const struct writer *writer);
+
+#endif

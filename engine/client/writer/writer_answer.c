@@ -1,0 +1,483 @@
+/* writer_answer.c: processes the replies to a writer. See writer.h.
+ *
+ * The same session id belongs to another session in another log. So replies from another log do not
+ * count.
+ *
+ * OK, FORGOTTEN, CONDITION, FENCED and NO_SESSION describe committed records. They count from any
+ * node and in any order. The other statuses say that a request was not accepted. They count only
+ * from the presumed leader, and only cause the writer to send the request again.
+ */
+#include "engine/client/writer/writer_internal.h"
+
+#include "engine/base/level.h"
+
+#include <string.h>
+
+void writer_check_log(struct writer *writer)
+{
+    if (writer->state != WRITER_OPEN || !writer_log_changed(writer)) {
+        return;
+    }
+    if (writer->config.name_bytes == 0 && writer->request_head == writer->request_tail) {
+        writer_begin_open(writer, 0);
+    } else {
+        writer_stop(writer, WRITER_EXPIRED, WIRE_NO_SESSION, 0);
+    }
+}
+
+/* The session is open. One without a name may be replaced by a new one while the writer is in
+ * use. */
+static void session_opened(struct writer *writer, const struct wire_open_reply *reply)
+{
+    if (reply->session != writer->session || reply->epoch != writer->epoch ||
+        writer_log_changed(writer)) {
+        ASSERT(writer->request_head == writer->request_tail);
+        writer->session = reply->session;
+        writer->epoch = reply->epoch;
+        writer->log = client_log_number(writer->client);
+        writer->next_sequence = reply->next_sequence;
+        writer->repeats_end = reply->next_sequence;
+        writer->counters.sessions_opened++;
+    }
+    if (writer->first_wanted > reply->next_sequence) {
+        writer_stop(writer, WRITER_GAP, WIRE_GAP, reply->next_sequence);
+        return;
+    }
+    if (writer->first_wanted != 0) {
+        writer->next_sequence = writer->first_wanted;
+        writer->first_wanted = 0;
+    }
+    writer->state = WRITER_OPEN;
+}
+
+void writer_adopt(struct writer *writer,
+                  const char *name,
+                  uint64_t owner,
+                  const struct wire_open_reply *reply)
+{
+    writer_reopen(writer, owner);
+    writer->config.name_bytes = (uint32_t)strlen(name);
+    ASSERT(writer->config.name_bytes <= SESSION_NAME_MAX);
+    memcpy(writer->name, name, writer->config.name_bytes);
+    session_opened(writer, reply);
+}
+
+/* The leader refuses to open the session, because its log is full, or because the name is new
+ * (epoch 0) and the cluster remembers no further one. The writer sends SESSIONS with the next OPEN
+ * to find out which. Version 0.1.0 does not answer SESSIONS, and refuses a name only if the log is
+ * full. */
+static void receive_full(struct writer *writer)
+{
+    struct writer_opening *opening = &writer->opening;
+    bool is_new = writer->config.name_bytes > 0 && opening->epoch == 0;
+    if (!is_new || ++opening->full_replies >= WRITER_FULL_REPLIES_MAX) {
+        writer_stop(writer, WRITER_FULL, WIRE_FULL, 0);
+    } else {
+        opening->due = true;
+    }
+}
+
+void writer_receive_sessions(void *context, const struct wire_frame *frame, uint64_t now_ns)
+{
+    struct writer *writer = context;
+    const struct wire_sessions_reply *reply = &frame->sessions_reply;
+    writer->now_ns = now_ns;
+    if (writer->state != WRITER_OPENING || frame->header.token != writer->opening.token ||
+        frame->header.from != client_leader(writer->client) || !reply->leads) {
+        writer->counters.replies_surplus++;
+        return;
+    }
+    writer->counters.replies++;
+    if (reply->level >= LEVEL_SESSIONS && reply->named >= reply->max) {
+        writer->names_max = reply->max;
+        writer_stop(writer, WRITER_FULL, WIRE_FULL, reply->max);
+    } else {
+        /* After one more refusal the log counts as full. */
+        writer->opening.full_replies = WRITER_FULL_REPLIES_MAX - 1;
+    }
+}
+
+void writer_receive_open_reply(void *context, const struct wire_frame *frame, uint64_t now_ns)
+{
+    struct writer *writer = context;
+    const struct wire_open_reply *reply = &frame->open_reply;
+    bool from_leader = frame->header.from == client_leader(writer->client);
+    writer->now_ns = now_ns;
+    if (writer->state != WRITER_OPENING || frame->header.token != writer->opening.token) {
+        writer->counters.replies_surplus++;
+        return;
+    }
+    writer->counters.replies++;
+    writer->any_reply = true;
+    writer->leader_replied_ns = from_leader ? now_ns : writer->leader_replied_ns;
+    writer->opening.is_busy = reply->status == WIRE_BUSY;
+    switch ((enum wire_status)reply->status) {
+    case WIRE_OK:
+        if (writer->opening.sends == 1) {
+            round_trip_add(&writer->trip, now_ns - writer->opening.sent_ns);
+        }
+        writer_progress(writer);
+        session_opened(writer, reply);
+        return;
+    case WIRE_FENCED: /* The session exists. Open it with its current epoch. */
+        if (reply->epoch != writer->opening.epoch) {
+            writer_begin_open(writer, reply->epoch);
+        }
+        return;
+    case WIRE_FULL:
+        if (from_leader) {
+            receive_full(writer);
+        }
+        return;
+    case WIRE_NOT_LEADER:
+        writer_redirect(writer, frame->header.from, reply->leader);
+        return;
+    case WIRE_BUSY:
+        writer->counters.busy++;
+        if (from_leader && now_ns >= writer->pause_until_ns) {
+            writer_pause(writer, writer->request_head);
+        }
+        return;
+    case WIRE_TRIMMED:
+    case WIRE_GAP:
+    case WIRE_CONDITION:
+    case WIRE_NO_SESSION:
+    case WIRE_FORGOTTEN:
+    case WIRE_STATUS_COUNT:
+        break;
+    }
+    ASSERT(false); /* The codec drops such an OPEN_REPLY. */
+}
+
+/* ---- Replies to requests. ---- */
+
+/* The records [begin, end) of the request at `place` that a reply is about. */
+struct span {
+    uint64_t place;
+    uint64_t begin;
+    uint64_t end;
+};
+
+/* Find the first request, from the place `from` on, that the reply is about. Returns false if there
+ * is none. */
+static bool
+find_span(struct writer *writer, const struct wire_reply *reply, uint64_t from, struct span *span)
+{
+    uint64_t reply_end = reply->first_sequence + reply->record_count;
+    for (uint64_t at = from; at < writer->request_tail; at++) {
+        const struct writer_request *request = writer_request_at(writer, at);
+        uint64_t request_end = request->first_sequence + request->count;
+        uint64_t begin = reply->first_sequence > request->first_sequence ? reply->first_sequence
+                                                                         : request->first_sequence;
+        uint64_t end = reply_end < request_end ? reply_end : request_end;
+        if (request->first_sequence != 0 && begin < end) {
+            *span =
+                (struct span){.place = at,
+                              .begin = request->first_number + (begin - request->first_sequence),
+                              .end = request->first_number + (end - request->first_sequence)};
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A condition did not hold. Refuse the remaining records of the same append call, which are not
+ * sent yet. */
+static void refuse_rest(struct writer *writer, uint64_t detail)
+{
+    struct writer_queue *queue = &writer->queue;
+    uint64_t first = queue->sent;
+    while (queue->sent < queue->tail) {
+        struct writer_slot *slot = writer_slot_of(writer, queue->sent);
+        if (slot->starts_call) {
+            break;
+        }
+        ASSERT(slot->state == SLOT_WAITING);
+        ASSERT(slot->conditional);
+        slot->state = SLOT_SETTLED;
+        slot->result = WRITER_REJECTED;
+        slot->status = WIRE_CONDITION;
+        slot->value = detail;
+        queue->sent++;
+    }
+    if (queue->sent > first) {
+        ASSERT(writer->request_tail - writer->request_head < WRITER_REQUESTS);
+        writer->requests[writer->request_tail++ % WRITER_REQUESTS] = (struct writer_request){
+            .first_number = first, .count = (uint32_t)(queue->sent - first)};
+    }
+}
+
+static void stop_when_answered(struct writer *writer,
+                               enum writer_state state,
+                               enum wire_status status,
+                               uint64_t detail)
+{
+    if (writer->stop_state == WRITER_IDLE) {
+        writer->stop_state = state;
+        writer->stop_status = status;
+        writer->stop_detail = detail;
+    }
+}
+
+/* Records of the request at `place` were settled. */
+static void note_answer(struct writer *writer, uint64_t place)
+{
+    struct writer_request *request = writer_request_at(writer, place);
+    writer_progress(writer);
+    if (request->pending > 0) {
+        bool needs_next_piece = request->piece_end != 0 &&
+                                writer_slot_of(writer, request->piece_end - 1)->state != SLOT_SENT;
+        request->due = request->due || needs_next_piece;
+        return;
+    }
+    if (request->sends == 1) {
+        round_trip_add(&writer->trip, writer->now_ns - request->sent_ns);
+    }
+    window_answered(&writer->window, request->begun_ns, writer->now_ns);
+    if (writer->pipelines) {
+        writer_probe_before(writer, place, 0); /* Their replies were lost. */
+    }
+}
+
+/* Settle the records of the span by a final reply. */
+static void settle(struct writer *writer, const struct span *span, const struct wire_reply *reply)
+{
+    struct writer_request *request = writer_request_at(writer, span->place);
+    enum wire_status status = (enum wire_status)reply->status;
+    bool committed = status != WIRE_CONDITION;
+    bool was_pending = request->pending > 0;
+    for (uint64_t number = span->begin; number < span->end; number++) {
+        struct writer_slot *slot = writer_slot_of(writer, number);
+        if (slot->state == SLOT_SETTLED) {
+            continue; /* The reply was repeated. */
+        }
+        request->pending -= slot->state == SLOT_SENT;
+        request->full -= slot->state == SLOT_FULL;
+        slot->state = SLOT_SETTLED;
+        slot->result = committed ? WRITER_COMMITTED : WRITER_REJECTED;
+        slot->status = status;
+        slot->offset_known = status == WIRE_OK;
+        slot->value = status == WIRE_OK
+                          ? reply->first_offset + (slot->sequence - reply->first_sequence)
+                      : committed ? 0
+                                  : reply->detail;
+    }
+    if (was_pending) {
+        note_answer(writer, span->place);
+    }
+    if (was_pending && status == WIRE_CONDITION) {
+        if (request->conditional) {
+            refuse_rest(writer, reply->detail);
+        }
+        if (writer->config.stops_at_refused) {
+            stop_when_answered(writer, WRITER_REFUSED, WIRE_CONDITION, reply->detail);
+        }
+    }
+}
+
+/* The leader has no room for the records of this request, or of an earlier one. `is_certain`: no
+ * copy of this request can commit. None can either if an earlier request never commits. */
+static void mark_full(struct writer *writer, uint64_t place, bool is_certain)
+{
+    struct writer_request *request = writer_request_at(writer, place);
+    request->is_refused = is_certain;
+    for (uint64_t at = writer->request_head; at < place; at++) {
+        request->is_refused = request->is_refused || writer_request_at(writer, at)->is_refused;
+    }
+    for (uint64_t number = request->first_number; number < request->first_number + request->count;
+         number++) {
+        struct writer_slot *slot = writer_slot_of(writer, number);
+        if (slot->state == SLOT_SENT) {
+            slot->state = SLOT_FULL;
+            slot->result = request->is_refused ? WRITER_REJECTED : WRITER_UNKNOWN;
+            request->pending--;
+            request->full++;
+        }
+    }
+    stop_when_answered(writer, WRITER_FULL, WIRE_FULL, 0);
+}
+
+/* Whether this WIRE_FULL excludes every copy of the request. An older leader promises nothing about
+ * copies, so its refusal counts only for a request that was sent once. */
+static bool excludes_copies(const struct writer *writer,
+                            const struct writer_request *request,
+                            const struct wire_reply *reply)
+{
+    if (!request->has_plain_copy) {
+        return request->admission <= reply->detail;
+    }
+    return request->sends == 1 && !client_version_is_open(writer->client) &&
+           !client_node_is_current(writer->client, client_leader(writer->client));
+}
+
+/* Whether the leader had no room for this request or an earlier one. */
+static bool is_behind_full(struct writer *writer, uint64_t place)
+{
+    for (uint64_t at = writer->request_head; at <= place; at++) {
+        if (writer_request_at(writer, at)->full > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static uint64_t first_pending_sequence(struct writer *writer)
+{
+    uint64_t at = writer->request_head;
+    while (writer_request_at(writer, at)->pending == 0) {
+        at++;
+    }
+    return writer_request_at(writer, at)->first_sequence;
+}
+
+/* The leader lacks the records before this request. Repeat those requests that were sent before the
+ * copy that this reply is for, because they are lost or late, and then this request. */
+static void receive_gap(struct writer *writer, const struct span *span, uint64_t expected)
+{
+    writer->counters.gaps++;
+    struct writer_request *found = writer_request_at(writer, span->place);
+    if (expected >= found->first_sequence) {
+        return; /* The reply is outdated: the leader expects this request or a later one. */
+    }
+    if (expected < first_pending_sequence(writer)) {
+        /* It lacks committed records, so it no longer leads, and may not know that yet. */
+        writer_pause(writer, writer->request_head);
+        return;
+    }
+    for (uint64_t at = writer->request_head; at < span->place; at++) {
+        struct writer_request *request = writer_request_at(writer, at);
+        if (request->pending > 0 && request->first_sequence + request->count > expected &&
+            request->send_number < found->send_number) {
+            writer_repeat_whole(request);
+        }
+    }
+    writer_repeat_whole(found);
+}
+
+/* The presumed leader has accepted no record of this request. */
+static void
+receive_refusal(struct writer *writer, const struct span *span, const struct wire_reply *reply)
+{
+    enum wire_status status = (enum wire_status)reply->status;
+    struct writer_request *request = writer_request_at(writer, span->place);
+    if (request->pending == 0) {
+        return;
+    }
+    bool is_certain = status == WIRE_FULL && excludes_copies(writer, request, reply);
+    if (status == WIRE_FULL && !is_certain && !request->has_plain_copy) {
+        status = WIRE_BUSY; /* The reply is late, or of a deposed leader. A newer one will tell. */
+    }
+    if (status == WIRE_FULL || is_behind_full(writer, span->place)) {
+        mark_full(writer, span->place, is_certain);
+        return;
+    }
+    if (status == WIRE_BUSY) {
+        /* With an admission number, the reply is about a new leader or a full log, not a queue. */
+        if (reply->detail == 0) {
+            window_congested(&writer->window, request->sent_ns, writer->now_ns);
+        }
+        writer_repeat_whole(request);
+    }
+    if (writer->now_ns < writer->pause_until_ns) {
+        return; /* It is repeated after the pause. */
+    }
+    if (status == WIRE_GAP) {
+        receive_gap(writer, span, reply->detail);
+    } else {
+        writer->counters.busy++;
+        writer_pause(writer, span->place);
+    }
+}
+
+static void receive_status(struct writer *writer, const struct wire_frame *frame, struct span span)
+{
+    const struct wire_reply *reply = &frame->reply;
+    bool from_leader = frame->header.from == client_leader(writer->client);
+    switch ((enum wire_status)reply->status) {
+    case WIRE_OK:
+    case WIRE_FORGOTTEN:
+    case WIRE_CONDITION:
+        do {
+            settle(writer, &span, reply);
+        } while (find_span(writer, reply, span.place + 1, &span));
+        return;
+    case WIRE_FENCED:
+        writer_stop(writer, WRITER_FENCED, WIRE_FENCED, reply->detail);
+        return;
+    case WIRE_NO_SESSION:
+        writer_stop(writer, WRITER_EXPIRED, WIRE_NO_SESSION, 0);
+        return;
+    case WIRE_NOT_LEADER:
+        writer_redirect(writer, frame->header.from, reply->leader);
+        return;
+    case WIRE_FULL:
+    case WIRE_GAP:
+    case WIRE_BUSY:
+        if (from_leader) {
+            receive_refusal(writer, &span, reply);
+        }
+        return;
+    case WIRE_TRIMMED: /* Only READs have this status. */
+    case WIRE_STATUS_COUNT:
+        return;
+    }
+}
+
+void writer_receive_reply(void *context, const struct wire_frame *frame, uint64_t now_ns)
+{
+    struct writer *writer = context;
+    struct span span;
+    writer->now_ns = now_ns;
+    writer_check_log(writer);
+    if (writer->state != WRITER_OPEN || frame->reply.session != writer->session ||
+        !find_span(writer, &frame->reply, writer->request_head, &span)) {
+        writer->counters.replies_surplus++;
+        return;
+    }
+    writer->counters.replies++;
+    writer->any_reply = true;
+    if (frame->reply.status != WIRE_NOT_LEADER) {
+        writer_note_leader(writer, frame->header.from);
+    }
+    if (frame->header.from == client_leader(writer->client)) {
+        writer->leader_replied_ns = now_ns;
+    }
+    receive_status(writer, frame, span);
+}
+
+/* The place of the unanswered request with this token; request_tail: there is none. */
+static uint64_t find_token(struct writer *writer, uint64_t token)
+{
+    uint64_t at = writer->request_head;
+    while (at < writer->request_tail && (writer_request_at(writer, at)->token != token ||
+                                         writer_request_at(writer, at)->pending == 0)) {
+        at++;
+    }
+    return at;
+}
+
+/* A receipt says like WIRE_GAP that the leader has not accepted the request. */
+void writer_receive_receipt(void *context, const struct wire_frame *frame, uint64_t now_ns)
+{
+    struct writer *writer = context;
+    writer->now_ns = now_ns;
+    writer_check_log(writer);
+    uint64_t place = find_token(writer, frame->header.token);
+    bool is_awaited = writer->state == WRITER_OPEN && frame->receipt.session == writer->session &&
+                      place != writer->request_tail;
+    if (is_awaited) {
+        writer_note_leader(writer, frame->header.from);
+    }
+    if (!is_awaited || frame->header.from != client_leader(writer->client)) {
+        writer->counters.replies_surplus++;
+        return;
+    }
+    writer->counters.replies++;
+    writer->any_reply = true;
+    writer->leader_replied_ns = now_ns;
+    if (is_behind_full(writer, place)) {
+        mark_full(writer, place, false);
+    } else {
+        writer_note_receipt(writer, place, &frame->receipt);
+    }
+}

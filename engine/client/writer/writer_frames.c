@@ -1,0 +1,174 @@
+/* writer_frames.c: sends the frames of one request, and finds out which of them were lost.
+ *
+ * The last frame that the writer sends of a request asks for a RECEIPT, which the leader sends only
+ * if something is missing. To *probe* a request is to repeat only that frame. The leader answers a
+ * probe with a receipt, or with the outcome if it has accepted the request.
+ *
+ * An older leader drops a request with several records and several frames. It gets such a request
+ * in pieces, one at a time, so that the session's runs still cover all records without an outcome.
+ */
+#include "engine/client/writer/writer_internal.h"
+
+static uint32_t frame_count(const struct writer *writer, uint32_t bytes)
+{
+    uint32_t part_bytes = client_request_bytes(writer->client);
+    return (bytes + part_bytes - 1) / part_bytes;
+}
+
+static uint64_t all_frames(const struct writer *writer, uint32_t bytes)
+{
+    _Static_assert(WRITER_BYTES_MIN / FRAGMENT_BYTES_MIN + 1 < 64, "a set of frames is one word");
+    return (1ull << frame_count(writer, bytes)) - 1;
+}
+
+static bool needs_pieces(const struct writer *writer, const struct writer_request *request)
+{
+    return !writer->pipelines && request->pending > 0 && request->count > 1 &&
+           request->bytes > client_request_bytes(writer->client);
+}
+
+uint64_t writer_sendable_end(const struct writer *writer)
+{
+    bool is_first = true;
+    bool may_end = !writer->pipelines || writer->silent_leader != 0;
+    for (uint64_t at = writer->request_head; may_end && at < writer->request_tail; at++) {
+        const struct writer_request *request = &writer->requests[at % WRITER_REQUESTS];
+        if (writer->silent_leader != 0 && request->pending > 0) {
+            return at + 1;
+        }
+        if (needs_pieces(writer, request)) {
+            return is_first ? at + 1 : at;
+        }
+        is_first = is_first && request->pending == 0;
+    }
+    return UINT64_MAX;
+}
+
+/* The oldest records without a result, as many as fit one frame, as a request of their own. */
+static struct writer_request next_piece(struct writer *writer, struct writer_request *request)
+{
+    uint64_t number = request->first_number;
+    uint64_t end = number + request->count;
+    while (writer_slot_of(writer, number)->state != SLOT_SENT) {
+        number++;
+    }
+    const struct writer_slot *first = writer_slot_of(writer, number);
+    struct writer_request piece = {
+        .first_sequence = first->sequence, .at = first->at, .bytes = first->bytes, .count = 1};
+    while (number + piece.count < end) {
+        uint32_t bytes = piece.bytes + writer_slot_of(writer, number + piece.count)->bytes;
+        if (bytes > client_request_bytes(writer->client)) {
+            break;
+        }
+        piece.bytes = bytes;
+        piece.count++;
+    }
+    if (request->piece_end != number + piece.count) {
+        request->piece_end = number + piece.count;
+        request->piece_token = client_new_token(writer->client);
+    }
+    piece.token = request->piece_token;
+    piece.timed_out = request->timed_out;
+    return piece;
+}
+
+static void
+send_frames(struct writer *writer, const struct writer_request *request, uint64_t frames)
+{
+    uint32_t part_bytes = client_request_bytes(writer->client);
+    struct wire_frame frame = {
+        .header = {.kind = WIRE_REQUEST,
+                   .term = writer->pipelines ? client_admission(writer->client) : 0,
+                   .token = request->token},
+        .request = {.session = writer->session,
+                    .first_sequence = request->first_sequence,
+                    .expected_offset = request->expected_offset,
+                    .epoch = writer->epoch,
+                    .record_count = request->count,
+                    .request_bytes = request->bytes,
+                    .conditional = request->conditional,
+                    .pipelined = writer->pipelines},
+        .is_repeat = request->has_loss || request->timed_out,
+    };
+    while (frames != 0) {
+        uint32_t offset = (uint32_t)__builtin_ctzll(frames) * part_bytes;
+        uint32_t rest_bytes = request->bytes - offset;
+        frames &= frames - 1;
+        frame.request.offset = offset;
+        frame.request.asks = writer->pipelines && frames == 0;
+        frame.payload = writer->queue.bytes + request->at + offset;
+        frame.payload_bytes = rest_bytes < part_bytes ? rest_bytes : part_bytes;
+        (void)client_post(writer->client, &frame, 0);
+        writer->window.sent_frames++;
+        writer->counters.frames_repeated += request->sends > 0;
+    }
+}
+
+void writer_send_request(struct writer *writer, struct writer_request *request)
+{
+    uint64_t all = all_frames(writer, request->bytes);
+    if (UNLIKELY(needs_pieces(writer, request))) {
+        struct writer_request piece = next_piece(writer, request);
+        send_frames(writer, &piece, all_frames(writer, piece.bytes));
+        request->missing = WRITER_ALL_FRAMES;
+        writer->counters.pieces++;
+    } else {
+        uint64_t missing = writer->pipelines ? request->missing & all : all;
+        request->probe = missing == 0 ? request->probe : 1ull << (63 - __builtin_clzll(missing));
+        send_frames(writer, request, missing | request->probe);
+        request->missing = 0;
+        request->piece_end = 0;
+    }
+    uint64_t admission = client_admission(writer->client);
+    request->admission = admission > request->admission ? admission : request->admission;
+    request->has_plain_copy = request->has_plain_copy || !writer->pipelines;
+    request->due = false;
+    request->timed_out = false;
+    request->sent_ns = writer->now_ns;
+    writer->used_ns = writer->now_ns;
+    request->send_number = ++writer->send_number;
+    writer->counters.requests_repeated += request->sends > 0;
+    writer->counters.requests_sent++;
+    request->sends++;
+}
+
+void writer_repeat_whole(struct writer_request *request)
+{
+    request->due = request->pending > 0;
+    request->missing = WRITER_ALL_FRAMES;
+    request->has_loss = false;
+    request->is_held = false;
+}
+
+void writer_probe_before(struct writer *writer, uint64_t place, uint64_t received_sequence)
+{
+    uint64_t send_number = writer_request_at(writer, place)->send_number;
+    for (uint64_t at = writer->request_head; at < place; at++) {
+        struct writer_request *request = writer_request_at(writer, at);
+        bool is_received = request->first_sequence + request->count <= received_sequence ||
+                           (request->is_held && request->first_sequence > received_sequence &&
+                            received_sequence != 0);
+        if (request->pending > 0 && !request->due && !is_received &&
+            request->send_number < send_number) {
+            request->due = true;
+            request->has_loss = true;
+            writer->window.lost_frames++;
+        }
+    }
+}
+
+void writer_note_receipt(struct writer *writer, uint64_t place, const struct wire_receipt *receipt)
+{
+    struct writer_request *request = writer_request_at(writer, place);
+    uint64_t all = all_frames(writer, request->bytes);
+    uint64_t last = all - (all >> 1);
+    uint64_t missing = all & ~((receipt->arrived & ~last) | (receipt->has_last ? last : 0));
+    request->is_held = missing == 0;
+    request->has_loss = missing != 0;
+    if (missing != 0 && !request->due) {
+        request->due = true;
+        request->missing = missing;
+        writer->window.lost_frames += (uint32_t)__builtin_popcountll(missing);
+    }
+    writer_probe_before(writer, place, receipt->received_sequence);
+}

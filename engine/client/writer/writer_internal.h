@@ -1,0 +1,184 @@
+/* writer_internal.h: the state of a writer. writer.c accepts records and reports outcomes,
+ * writer_send.c decides when to send requests, writer_frames.c sends them, and writer_answer.c
+ * processes replies. No other file includes this one. */
+#ifndef ENGINE_CLIENT_WRITER_WRITER_INTERNAL_H
+#define ENGINE_CLIENT_WRITER_WRITER_INTERNAL_H
+
+#include "engine/client/protocol/round_trip.h"
+#include "engine/client/protocol/wait_limit.h"
+#include "engine/client/protocol/window.h"
+#include "engine/client/writer/writer_queue.h"
+
+/* Requests in flight, and one more for the remaining records of a refused call. */
+#define WRITER_REQUESTS 16u
+_Static_assert(WRITER_REQUESTS > SESSION_REQUESTS_MAX, "refused records have a slot");
+
+#define WRITER_ALL_FRAMES UINT64_MAX
+
+/* Consecutive records that the leader accepts together. */
+struct writer_request {
+    uint64_t first_number;
+    uint64_t first_sequence; /* 0: the remaining records of a refused call, which are not sent. */
+    uint32_t count;
+    uint32_t pending; /* The number of records in the state SLOT_SENT. */
+    uint32_t full;    /* The number of records in the state SLOT_FULL. */
+    uint32_t at;      /* The offset of the first record in the queue's bytes. */
+    uint32_t bytes;
+    uint64_t token;
+    uint64_t sent_ns;     /* When it was last sent. */
+    uint64_t send_number; /* Counts all sends of the writer. This is the last one of the request. */
+    uint64_t begun_ns;    /* When it was first sent. */
+    uint64_t missing;     /* Bit i: the leader lacks frame i. 0: if it is due, it is probed. */
+    uint64_t probe;       /* The bit of the frame that was sent last. */
+    uint64_t piece_end;   /* The number behind the piece in flight; 0: it was sent whole. */
+    uint64_t piece_token;
+    uint64_t admission; /* The highest number that it was sent with. */
+    uint32_t sends;
+    uint32_t timeouts;   /* Other than those after a known loss. */
+    bool has_plain_copy; /* It was sent without an admission number. */
+    bool is_refused;     /* The log was full, and no copy of the request can commit. */
+    bool due;            /* It must be sent, now or after the pause. */
+    bool has_loss;       /* It is repeated, or was last, because a frame was lost. */
+    bool timed_out;      /* Since it was last sent. */
+    bool is_held;        /* The leader has all of its frames, and waits for an earlier request. */
+    bool conditional;
+    uint64_t expected_offset;
+};
+
+/* The OPEN request. */
+struct writer_opening {
+    uint32_t epoch;
+    uint64_t token;
+    uint64_t sent_ns;
+    uint32_t sends;
+    uint32_t full_replies; /* How often the leader replied WIRE_FULL to a new name. */
+    bool is_busy;          /* The latest reply was WIRE_BUSY. */
+    bool due;
+};
+
+struct writer {
+    struct writer_config config;
+    uint8_t name[SESSION_NAME_MAX];
+    struct client *client;
+    struct writer_queue queue;
+    enum writer_state state;
+
+    /* If not WRITER_IDLE, the writer stops with this state and reason when all requests in flight
+     * are answered. A stopped writer keeps its reason here. */
+    enum writer_state stop_state;
+    enum wire_status stop_status;
+    uint64_t stop_detail;
+
+    uint64_t session;
+    uint32_t epoch;
+    uint32_t log;        /* client_log_number() when the session was opened. */
+    uint64_t confirm_ns; /* Since when the writer waits for the leader's status; 0: it does not. */
+    uint64_t first_wanted;  /* Set by writer_set_first() until the session is open; 0: none. */
+    uint64_t next_sequence; /* The first number of the next request. */
+    uint64_t
+        repeats_end; /* Lower numbers were used before. No request has numbers on both sides. */
+    struct writer_opening opening;
+
+    struct writer_request requests[WRITER_REQUESTS]; /* [request_head, request_tail), a ring. */
+    uint64_t request_head;
+    uint64_t request_tail;
+    uint64_t send_number;
+
+    struct wait_limit limit;    /* For all records. Each has a mark. */
+    uint64_t now_ns;            /* The time of the current poll. */
+    uint64_t progress_ns;       /* When a request or the session was last settled. */
+    uint64_t used_ns;           /* When a request was last sent; 0: none since the last OPEN. */
+    uint64_t leader_replied_ns; /* When the presumed leader last replied. */
+    struct round_trip trip;
+    struct window window;
+    uint64_t begun_ns; /* Of the newest request. */
+    bool pipelines;    /* The presumed leader accepts pipelined requests. */
+    uint64_t pause_ns;
+    uint64_t pause_until_ns;
+    uint32_t timeouts;  /* Of the presumed leader, in a row. */
+    uint32_t redirects; /* In a row. */
+    /* Not 0: the writer searches for a leader since this one fell silent, with its first request.
+     */
+    uint8_t silent_leader;
+    uint8_t ignored_leader; /* It did not answer, so hints to it do not count until ... */
+    uint64_t ignored_until_ns;
+    uint8_t unknown_leader;
+    bool any_reply;
+    uint32_t names_max; /* See writer_names_max(). */
+    struct writer_counters counters;
+};
+
+static inline struct writer_request *writer_request_at(struct writer *writer, uint64_t place)
+{
+    ASSERT(place >= writer->request_head);
+    ASSERT(place < writer->request_tail);
+    return &writer->requests[place % WRITER_REQUESTS];
+}
+
+static inline struct writer_slot *writer_slot_of(struct writer *writer, uint64_t number)
+{
+    return writer_queue_slot(&writer->queue, number);
+}
+
+/* ---- writer.c ---- */
+
+/* Stop, and give every record without a result the one that follows from `status`. */
+void writer_stop(struct writer *writer,
+                 enum writer_state state,
+                 enum wire_status status,
+                 uint64_t detail);
+
+/* ---- writer_send.c ---- */
+
+/* Start to open the session in this epoch. */
+void writer_begin_open(struct writer *writer, uint32_t epoch);
+
+/* Send the requests that are due, and new ones. Returns how many. */
+uint32_t writer_send(struct writer *writer);
+
+/* Pause, twice as long each time, and then repeat the requests from this place on. */
+void writer_pause(struct writer *writer, uint64_t place);
+
+/* A request or the session was settled: reset pauses, timeouts and redirects. */
+void writer_progress(struct writer *writer);
+
+/* The node `from` replied that it does not lead, and named `hint`, or 0. */
+void writer_redirect(struct writer *writer, uint8_t from, uint8_t hint);
+
+/* The node has answered a request as a leader would. This may end the search for one. */
+void writer_note_leader(struct writer *writer, uint8_t node);
+
+/* When writer_send() has work without a further reply. */
+uint64_t writer_send_deadline_ns(const struct writer *writer);
+
+/* ---- writer_frames.c ---- */
+
+/* Requests from this place on must wait, because an older leader gets an earlier one in pieces, or
+ * because the writer searches for a leader. UINT64_MAX: none must. */
+uint64_t writer_sendable_end(const struct writer *writer);
+
+/* Send what the leader lacks of a request. */
+void writer_send_request(struct writer *writer, struct writer_request *request);
+
+/* Make a request due with all of its frames. */
+void writer_repeat_whole(struct writer_request *request);
+
+/* The leader has replied to the request at `place`. Probe the unanswered ones that were sent before
+ * it, except those that the leader has by a receipt's `received_sequence`; 0: except none. */
+void writer_probe_before(struct writer *writer, uint64_t place, uint64_t received_sequence);
+
+/* Make due what a receipt for the request at `place` shows to be lost. */
+void writer_note_receipt(struct writer *writer, uint64_t place, const struct wire_receipt *receipt);
+
+/* ---- writer_answer.c ---- */
+
+/* Stop if the nodes serve another log than that of the session. A session without a name and
+ * without requests in flight is opened in the new log instead, because that makes no difference to
+ * the caller. */
+void writer_check_log(struct writer *writer);
+void writer_receive_sessions(void *context, const struct wire_frame *frame, uint64_t now_ns);
+void writer_receive_open_reply(void *context, const struct wire_frame *frame, uint64_t now_ns);
+void writer_receive_receipt(void *context, const struct wire_frame *frame, uint64_t now_ns);
+void writer_receive_reply(void *context, const struct wire_frame *frame, uint64_t now_ns);
+
+#endif

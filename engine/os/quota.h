@@ -1,0 +1,34 @@
+/* quota.h: the limit of CPU time that Linux control groups (cgroups) set for this process.
+ *
+ * A quota limits the CPU time of a group in each period, on all CPUs together. When it is used up,
+ * all threads of the group stop until the period ends. A thread that polls all the time is then
+ * paused for tens of milliseconds. Containers and services with a CPU limit have a quota, and a
+ * parent group may have one too. Versions 1 and 2 of cgroups are supported. Not for the data path,
+ * because it reads files.
+ */
+#ifndef ENGINE_OS_QUOTA_H
+#define ENGINE_OS_QUOTA_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define QUOTA_PATH_BYTES 512u
+#define QUOTA_GROUPS_MAX 64u /* From the group of the process up to the root. */
+
+struct quota {
+    uint64_t time_us;            /* CPU time in each period; 0: there is no quota. */
+    uint64_t period_us;          /* Not 0 if there is a quota. */
+    bool is_inherited;           /* A parent group has the quota. */
+    bool is_read_only;           /* It can only be changed outside of this container. */
+    char file[QUOTA_PATH_BYTES]; /* That sets it: .../cpu.max or .../cpu.cfs_quota_us. */
+};
+
+/* Find the strictest quota of the group of this process and of its visible parents. A file that
+ * cannot be read sets no quota. Every path begins with `root`: "" for this machine, a folder in
+ * tests. */
+void quota_read(struct quota *quota, const char *root);
+
+/* The quota in thousandths of a CPU, rounded down; UINT32_MAX if there is none. */
+uint32_t quota_millicpus(const struct quota *quota);
+
+#endif

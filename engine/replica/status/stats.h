@@ -1,0 +1,30 @@
+/* stats.h: the items of a STATS_REPLY: facts about a node, and all counters of its port, codec,
+ * replica and capture.
+ *
+ * An item of a counter is named after it, with the prefix `port.`, `frames.`, `replica.` or
+ * `capture.`; docs/reference/counters.md explains each. Pure: counters come in, bytes go out.
+ */
+#ifndef ENGINE_REPLICA_STATUS_STATS_H
+#define ENGINE_REPLICA_STATUS_STATS_H
+
+#include "engine/context/replica_counters.h"
+#include "engine/wire/wire.h"
+#include "net/nic.h"
+
+struct stats_sources {
+    const struct wire_item *facts; /* May be none. */
+    uint32_t fact_count;
+    const struct nic *nic;
+    const struct wire_counters *wire;
+    const struct replica_counters *replica;
+};
+
+/* Write the items from number `first` on to `out`, as many as fit into `room` bytes, and describe
+ * them in `reply`. Returns the number of bytes. The numbers stay the same while the sources do. */
+uint32_t stats_write(const struct stats_sources *sources,
+                     uint32_t first,
+                     uint8_t *out,
+                     uint32_t room,
+                     struct wire_stats_reply *reply);
+
+#endif

@@ -1,0 +1,222 @@
+/* status.c: what a replica reports about itself: its status, and its facts for STATS. */
+#include "engine/replica/internal.h"
+
+#include "storage/layout/segment.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static bool is_waiting(const struct replica *r)
+{
+    const struct raft_configuration *reported = &r->discovery.report.configuration;
+    if (LIKELY(!raft_is_joining(r->raft))) {
+        return false;
+    }
+    uint32_t place = configuration_place(reported, r->config.self);
+    return place == reported->member_count ||
+           (reported->members[place].store != 0 &&
+            reported->members[place].store != wal_store_id(r->wal));
+}
+
+void replica_status(const struct replica *r, struct replica_status *status)
+{
+    if (r->repair.active) {
+        replica_repair_status(r, status);
+        return;
+    }
+    struct wal_durable durable = wal_durable(r->wal);
+    *status = (struct replica_status){
+        .id = r->config.self,
+        .role = raft_role(r->raft),
+        .leader = raft_leader(r->raft),
+        .term = raft_term(r->raft),
+        .commit_index = raft_commit_index(r->raft),
+        .durable_index = durable.index,
+        .last_index = raft_last(r->raft).index,
+        .epoch = wal_epoch(r->wal),
+        .incarnation = wal_incarnation(r->wal),
+        .store = wal_store_id(r->wal),
+        .log_start_offset = r->log.start.offset,
+        .log_end_offset = r->context.committed_offset,
+        .log_start_position = r->log.start.position,
+        .log_durable_position = durable.position,
+        .commit_position = r->context.commit_position,
+        .durable = r->disk->durable,
+        .accepts_proposals = raft_accepts_proposals(r->raft),
+        .is_waiting = is_waiting(r),
+        .is_removed = raft_is_removed(r->raft),
+        .is_superseded = r->kept.is_superseded != 0,
+        .level = replicated_level(&r->replicated),
+        .vote_threshold = raft_vote_threshold(r->raft),
+        .failed = r->failed,
+    };
+}
+
+/* Write a set of nodes: "2,3" or "none". */
+static void write_set(char text[STATS_TEXT_MAX + 1], raft_set nodes)
+{
+    (void)snprintf(text, STATS_TEXT_MAX + 1, "none");
+    uint32_t at = 0;
+    for (uint32_t id = 1; id <= NODE_ID_MAX && at < STATS_TEXT_MAX - 3; id++) {
+        if (set_has(nodes, (uint8_t)id)) {
+            at += (uint32_t)snprintf(text + at, STATS_TEXT_MAX + 1 - at, "%s%u", at == 0 ? "" : ",",
+                                     id);
+        }
+    }
+}
+
+/* Write an address: "127.0.0.1:7013", or "none" if it is unknown. */
+static const char *write_address(char text[NIC_ADDRESS_BYTES], struct nic_address address)
+{
+    return address.port != 0 ? nic_address_text(address, text)
+                             : memcpy(text, "none", sizeof "none");
+}
+
+/* Write which peer sent from another address than the configured one, and from where. */
+static void write_elsewhere(char text[STATS_TEXT_MAX + 1], const struct replica *r)
+{
+    const struct elsewhere *heard = &r->elsewhere;
+    char address[NIC_ADDRESS_BYTES];
+    (void)snprintf(text, STATS_TEXT_MAX + 1, "none");
+    if (heard->node != 0 && r->context.now_ns - heard->heard_ns <= 2 * r->config.election_max_ns) {
+        (void)snprintf(text, STATS_TEXT_MAX + 1, "%u %s", heard->node,
+                       write_address(address, heard->address));
+    }
+}
+
+/* Add a fact, and return the buffer for its text. A fact without a text has a value. */
+static char *add_fact(struct replica_facts *facts, const char *name, uint64_t value)
+{
+    ASSERT(facts->count < REPLICA_FACTS_MAX);
+    char *own = facts->names[facts->count];
+    char *text = facts->texts[facts->count];
+    (void)snprintf(own, STATS_NAME_MAX + 1, "%s", name);
+    text[0] = '\0';
+    facts->items[facts->count++] = (struct wire_item){
+        .name = own,
+        .text = text,
+        .name_bytes = (uint32_t)strlen(own),
+        .value = value,
+        .kind = WIRE_ITEM_FACT,
+    };
+    return text;
+}
+
+/* `thole member replace` needs these to continue after it has removed the old node. */
+static void add_departures(const struct replica *r, struct replica_facts *facts)
+{
+    const struct configuration *known = r->replicated.configurations;
+    raft_set voters = 0;
+    raft_set learners = 0;
+    for (uint32_t i = 1; r->opened && i < r->replicated.configuration_count; i++) {
+        const struct raft_configuration *before = &known[i - 1].core;
+        raft_set left = configuration_members(before) & ~configuration_members(&known[i].core);
+        voters = (voters & ~left) | (left & ~before->learners);
+        learners = (learners & ~left) | (left & before->learners);
+    }
+    (void)add_fact(facts, CONFIGURATION_LEFT_VOTERS_FACT, voters);
+    (void)add_fact(facts, CONFIGURATION_LEFT_LEARNERS_FACT, learners);
+}
+
+void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
+{
+    uint64_t used = r->found.end_position - r->found.start.position;
+    if (r->opened) {
+        used = r->log.end_position - wal_start_durable(r->wal).position;
+    }
+    raft_set unheard = r->opened ? raft_silent_members(r->raft, 2 * r->config.election_max_ns) : 0;
+    facts->count = 0;
+    uint64_t reserve_bytes = r->opened ? sessions_reserve_bytes(&r->replicated.sessions) : 0;
+    (void)add_fact(facts, "log.room_bytes",
+                   segment_room_bytes(r->found.ring_bytes) - reserve_bytes);
+    (void)add_fact(facts, "log.used_bytes", used);
+    (void)add_fact(facts, REPLICA_RETENTION_FACT, r->config.retention_bytes);
+    (void)add_fact(facts, REPLICA_IN_FORCE_FACT, replica_retention_in_force(r));
+    (void)add_fact(facts, REPLICA_START_FACT,
+                   r->opened ? r->log.start.last.index : r->found.start.last.index);
+    (void)add_fact(facts, REPLICA_TRIM_FACT, r->trim_request.start.last.index);
+    (void)add_fact(facts, REPLICA_RING_FACT, r->found.ring_bytes);
+    (void)add_fact(facts, REPLICA_SEGMENT_FACT, r->found.segment_bytes);
+    write_set(add_fact(facts, "peers.unheard", 0), unheard);
+    write_elsewhere(add_fact(facts, "peers.elsewhere", 0), r);
+    /* After a restart it may be unknown whether the newest configuration is committed. If it names
+     * another level, report no level instead of the earlier one. */
+    uint32_t level = r->opened ? replicated_level(&r->replicated) : 0;
+    bool is_known = level != 0 && level == replicated_last_level(&r->replicated);
+    (void)add_fact(facts, "level", is_known ? level : 0);
+    (void)add_fact(facts, LEVEL_KNOWN_FACT, replica_level_newest(r));
+    (void)add_fact(facts, FITNESS_FACT, r->fitness);
+    for (uint32_t i = 0; i < r->config.node_count; i++) {
+        const struct replica_node *node = &r->config.nodes[i];
+        char name[STATS_NAME_MAX + 1];
+        (void)snprintf(name, sizeof name, "address.%u", node->id);
+        (void)write_address(add_fact(facts, name, 0), r->addresses[node->id].current);
+    }
+    add_departures(r, facts);
+    for (uint32_t i = 0; i < facts->count; i++) {
+        facts->items[i].text_bytes = (uint32_t)strlen(facts->items[i].text);
+    }
+    for (uint32_t i = 0; i < r->config.fact_count; i++) {
+        facts->items[facts->count++] = r->config.facts[i];
+    }
+}
+
+const struct recovery *replica_found(const struct replica *r)
+{
+    return &r->found;
+}
+
+const struct fault *replica_fault(const struct replica *r)
+{
+    return r->fault.code != 0 ? &r->fault : NULL;
+}
+
+raft_set replica_narrow(const struct replica *r)
+{
+    raft_set narrow = 0;
+    for (uint32_t i = 0; i < r->context.peer_count && raft_is_leader(r->raft); i++) {
+        narrow |= stream_out_is_narrow(&r->outs[i]) ? set_of(r->outs[i].peer) : 0;
+    }
+    return narrow;
+}
+
+const struct replica_counters *replica_counters(const struct replica *r)
+{
+    return &r->counters;
+}
+
+const struct wire_counters *replica_wire_counters(const struct replica *r)
+{
+    return &r->wire_counters;
+}
+
+const struct raft *replica_raft(const struct replica *r)
+{
+    return r->raft;
+}
+
+const struct histogram *replica_stages(const struct replica *r)
+{
+    return r->stages;
+}
+
+struct replica_write_profile replica_write_profile(const struct replica *r)
+{
+    return r->profile;
+}
+
+void replica_sessions(const struct replica *r, struct replica_sessions *sessions)
+{
+    *sessions = (struct replica_sessions){
+        .applied_index = r->replicated.applied_index,
+        .invalid_notes = r->replicated.sessions.invalid_notes,
+        .tails_rebuilt = r->replicated.sessions.tails_rebuilt,
+        .count = session_table_count(r->replicated.sessions.committed),
+    };
+}
+
+uint32_t replica_sessions_encode(const struct replica *r, uint8_t *bytes)
+{
+    _Static_assert(SESSIONS_BYTES_MAX == REPLICA_SESSIONS_BYTES_MAX, "the table fits");
+    return sessions_encode(&r->replicated.sessions, bytes);
+}

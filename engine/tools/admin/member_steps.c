@@ -1,0 +1,289 @@
+/* member_steps.c: see member_steps.h. */
+#include "engine/tools/admin/member_steps.h"
+
+#include "engine/base/clock.h"
+#include "engine/base/text/units.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define STEP_QUERY_NS  200000000u
+#define STEP_PAUSE_NS  10000000u
+#define STEP_LEADER_NS 2000000000ull  /* Besides some election timeouts. */
+#define STEP_COMMIT_NS 10000000000ull /* For a change that a leader has accepted. */
+
+static uint64_t waited_ns(struct member_steps *steps)
+{
+    return query_waited_ns(&steps->cluster.query);
+}
+
+/* Ask the node that was asked last, if it leads. */
+static bool ask_leader(struct member_steps *steps)
+{
+    struct cluster_query *cluster = &steps->cluster;
+    struct query_members *view = &cluster->members;
+    return view->from != 0 && view->reply.leader == view->from &&
+           query_members(&cluster->query, view->from, steps->node, STEP_QUERY_NS, view) &&
+           view->reply.leader == view->from && view->reply.bootstrapped;
+}
+
+/* Look for a leader until `end_ns`. */
+static bool wait_for_leader(struct member_steps *steps, uint64_t end_ns)
+{
+    while (!ask_leader(steps)) {
+        if (waited_ns(steps) >= end_ns) {
+            return false;
+        }
+        clock_sleep_ns(STEP_PAUSE_NS);
+        cluster_query_status(&steps->cluster, QUERY_RESEND_NS);
+    }
+    return true;
+}
+
+bool member_find_leader(struct member_steps *steps)
+{
+    uint64_t limit_ns = STEP_LEADER_NS + 4 * steps->cluster.config.election_max_ns;
+    if (!wait_for_leader(steps, waited_ns(steps) + limit_ns)) {
+        member_fault_no_leader(steps);
+        return false;
+    }
+    return true;
+}
+
+bool member_examine_node(struct member_steps *steps)
+{
+    static struct config config; /* Large. */
+    static struct query_answer answers[NODES_MAX];
+    struct fault *fault = &steps->cluster.fault;
+    struct query_members view = {0};
+    struct query query;
+    config.cluster = steps->cluster.config.cluster;
+    config.node_count = 1;
+    config.nodes[0] = (struct config_node){.id = steps->node, .address = steps->address};
+    if (query_open(&query, &config, fault) != 0) {
+        return false;
+    }
+    query_status(&query, STEP_QUERY_NS, answers);
+    bool replied =
+        answers[0].reachable && query_members(&query, steps->node, 0, QUERY_TIMEOUT_NS, &view);
+    bool is_old = answers[0].reachable && !replied &&
+                  query_status_again(&query, 1ull << steps->node, STEP_QUERY_NS, answers) != 0;
+    uint64_t known = replied ? member_view_level_known(&query, 0) : 0;
+    uint32_t level = steps->cluster.members.reply.level;
+    query_close(&query);
+    steps->store = replied ? answers[0].store : 0;
+    if (is_old || (known != 0 && known < level)) {
+        fault_set(fault, FAULT_FAILED,
+                  "nothing was changed: node %u at %s runs a version that does not know feature "
+                  "level %u: install a newer one there",
+                  steps->node, steps->text, level);
+    } else if (view.reply.count > 0 && !view.reply.empty &&
+               view.reply.log_id != steps->cluster.members.reply.log_id) {
+        fault_set(fault, FAULT_FAILED,
+                  "nothing was changed: node %u at %s has begun another log, so it cannot join. "
+                  "Stop it, list a member of this cluster in its file, run `thole format --node %u "
+                  "--force` there, which deletes its records, and start it again",
+                  steps->node, steps->text, steps->node);
+    }
+    return fault->code == 0;
+}
+
+/* ---- One change. ---- */
+
+static bool has_effect(const struct member_steps *steps, const struct raft_change *change)
+{
+    const struct query_members *view = &steps->cluster.members;
+    bool is_member = member_view_find(view, change->node) != NULL;
+    bool votes = (view->reply.voters >> change->node & 1) != 0;
+    switch (change->kind) {
+    case RAFT_PROMOTE:
+        return votes;
+    case RAFT_REPLACE:
+        return votes && (view->reply.voters >> change->old & 1) == 0;
+    case RAFT_REMOVE:
+        return !is_member;
+    default:
+        return is_member && strcmp(view->address, steps->text) == 0;
+    }
+}
+
+/* The state of member_change(). */
+struct attempt {
+    struct wire_change request;
+    bool is_sent;           /* A leader may have accepted the request. */
+    uint64_t refused_ns;    /* Since when it is refused without progress; 0: it is not. */
+    uint64_t missing_bytes; /* The least that a learner has lacked. */
+    uint64_t told_ns;
+};
+
+/* How long to repeat a request that is refused for this reason. A new leader needs a moment to hear
+ * its members. */
+static uint64_t patience_ns(const struct member_steps *steps, uint8_t outcome)
+{
+    uint64_t moment_ns = 2 * steps->cluster.config.election_max_ns;
+    switch (outcome) {
+    case RAFT_CHANGE_LAGS:
+        return steps->wait_ns > moment_ns ? steps->wait_ns : moment_ns;
+    case RAFT_CHANGE_UNDER_WAY:
+    case RAFT_CHANGE_NO_QUORUM:
+    case WIRE_CHANGE_FULL:
+        return moment_ns;
+    case RAFT_CHANGE_OK:
+    case RAFT_CHANGE_NOT_LEADER:
+    case RAFT_CHANGE_TOO_EARLY:
+    case WIRE_CHANGE_STALE:
+        return STEP_COMMIT_NS;
+    default:
+        return 0;
+    }
+}
+
+/* A learner that gains on the leader gets more time. */
+static void watch_learner(struct member_steps *steps, struct attempt *attempt)
+{
+    const struct wire_member *learner = member_view_find(&steps->cluster.members, steps->node);
+    uint64_t now_ns = waited_ns(steps);
+    char size[UNITS_TEXT_BYTES];
+    if (learner == NULL || steps->wait_ns == 0) {
+        return;
+    }
+    if (learner->missing_bytes < attempt->missing_bytes) {
+        attempt->missing_bytes = learner->missing_bytes;
+        attempt->refused_ns = now_ns;
+    }
+    if (now_ns - attempt->told_ns >= CLOCK_NS_PER_S) {
+        attempt->told_ns = now_ns;
+        fprintf(stderr, "node %u lacks %s\n", steps->node,
+                units_format_size(learner->missing_bytes, size));
+    }
+}
+
+/* Whether the leader might promote the node now. Otherwise it knows the better refusal. */
+static bool is_promotable(const struct member_steps *steps, const struct raft_change *change)
+{
+    const struct wire_members_reply *members = &steps->cluster.members.reply;
+    bool has_place = change->kind == RAFT_REPLACE ||
+                     (uint32_t)__builtin_popcountll(members->voters) < VOTERS_MAX;
+    return (members->learners >> change->node & 1) != 0 && has_place;
+}
+
+/* Send the request once, unless it might force a trim. False: it is refused for good. */
+static bool request_change(struct member_steps *steps, struct attempt *attempt)
+{
+    struct cluster_query *cluster = &steps->cluster;
+    struct wire_change_reply reply;
+    attempt->request.base_index = cluster->members.reply.index;
+    enum member_trim trim = member_check_trim(steps, &attempt->request.what);
+    if (trim == MEMBER_TRIM_FORCED) {
+        return false;
+    }
+    if (trim == MEMBER_TRIM_LEADER_SILENT) {
+        reply = (struct wire_change_reply){RAFT_CHANGE_NOT_LEADER};
+    } else if (trim == MEMBER_TRIM_NODE_SILENT && is_promotable(steps, &attempt->request.what)) {
+        reply = (struct wire_change_reply){RAFT_CHANGE_LAGS};
+    } else if (!query_change(&cluster->query, cluster->members.from, &attempt->request,
+                             attempt->request.address.port != 0 ? steps->text : "", &reply)) {
+        reply.outcome = WIRE_CHANGE_STALE;
+    }
+    attempt->is_sent |= reply.outcome == RAFT_CHANGE_OK || reply.outcome == WIRE_CHANGE_STALE;
+    attempt->refused_ns = attempt->refused_ns == 0 ? waited_ns(steps) : attempt->refused_ns;
+    if (reply.outcome == RAFT_CHANGE_LAGS) {
+        watch_learner(steps, attempt);
+    }
+    if (reply.outcome != RAFT_CHANGE_OK &&
+        waited_ns(steps) - attempt->refused_ns >= patience_ns(steps, reply.outcome)) {
+        member_fault_refused(steps, &attempt->request.what, &reply);
+        return false;
+    }
+    return true;
+}
+
+static bool fail_unconfirmed(struct member_steps *steps)
+{
+    fault_set(&steps->cluster.fault, FAULT_UNAVAILABLE,
+              "no leader has confirmed the change, but it may still take effect when a majority of "
+              "the voters runs: see `thole status -c %.100s`, and then `thole member list`",
+              steps->cluster.path);
+    return false;
+}
+
+bool member_change(struct member_steps *steps,
+                   enum raft_change_kind kind,
+                   uint8_t node,
+                   uint8_t old)
+{
+    const struct wire_members_reply *members = &steps->cluster.members.reply;
+    struct attempt attempt = {
+        .request = {.what = {kind, node, old, kind == RAFT_ADD ? steps->store : 0}},
+        .missing_bytes = UINT64_MAX,
+        .told_ns = waited_ns(steps),
+    };
+    if (kind == RAFT_ADD || kind == RAFT_MOVE) {
+        attempt.request.address = steps->address;
+    }
+    uint64_t end_ns = 0;
+    for (;;) {
+        if (attempt.is_sent ? !wait_for_leader(steps, end_ns) : !member_find_leader(steps)) {
+            return attempt.is_sent && fail_unconfirmed(steps);
+        }
+        bool is_begun = attempt.is_sent && has_effect(steps, &attempt.request.what);
+        if (is_begun && members->committed && members->outgoing == 0) {
+            steps->has_changed = true;
+            return true;
+        }
+        if (is_begun && waited_ns(steps) >= end_ns) {
+            return fail_unconfirmed(steps);
+        }
+        if (!is_begun) {
+            if (!request_change(steps, &attempt)) {
+                return false;
+            }
+            end_ns = waited_ns(steps) + STEP_COMMIT_NS;
+        }
+        clock_sleep_ns(STEP_PAUSE_NS);
+    }
+}
+
+/* ---- A learner that stays one. ---- */
+
+/* The commit index of the leader; 0: it does not answer. */
+static uint64_t ask_commit_index(struct member_steps *steps)
+{
+    struct cluster_query *cluster = &steps->cluster;
+    uint8_t leader = cluster->members.from;
+    bool replied =
+        query_status_again(&cluster->query, 1ull << leader, STEP_QUERY_NS, cluster->answers) != 0;
+    for (uint32_t i = 0; replied && i < cluster->config.node_count; i++) {
+        if (cluster->config.nodes[i].id == leader) {
+            return cluster->answers[i].status.commit_index;
+        }
+    }
+    return 0;
+}
+
+/* Under load a learner always lacks the newest entries, so the goal is fixed at the beginning. */
+bool member_await_learner(struct member_steps *steps)
+{
+    const struct raft_change change = {RAFT_ADD, steps->node};
+    struct attempt attempt = {
+        .missing_bytes = UINT64_MAX, .refused_ns = waited_ns(steps), .told_ns = waited_ns(steps)};
+    uint64_t goal_index = 0;
+    for (;;) {
+        uint64_t commit_index = ask_commit_index(steps);
+        goal_index = goal_index == 0 ? commit_index : goal_index;
+        if (!member_find_leader(steps)) {
+            return false;
+        }
+        const struct wire_member *learner = member_view_find(&steps->cluster.members, steps->node);
+        if (learner != NULL && learner->is_working && goal_index != 0 &&
+            commit_index >= goal_index + learner->missing_entries) {
+            return true;
+        }
+        watch_learner(steps, &attempt);
+        if (waited_ns(steps) - attempt.refused_ns >= patience_ns(steps, RAFT_CHANGE_LAGS)) {
+            member_fault_refused(steps, &change, &(struct wire_change_reply){RAFT_CHANGE_LAGS});
+            return false;
+        }
+        clock_sleep_ns(STEP_PAUSE_NS);
+    }
+}

@@ -1,0 +1,66 @@
+/* member_steps.h: the steps of the commands that change the members. Each returns false with
+ * cluster.fault set.
+ *
+ * A request names the configuration that it changes, so it can be repeated to any leader. A step
+ * ends when a leader reports a committed configuration that has its effect.
+ */
+#ifndef ENGINE_TOOLS_ADMIN_MEMBER_STEPS_H
+#define ENGINE_TOOLS_ADMIN_MEMBER_STEPS_H
+
+#include "engine/tools/cluster/cluster_query.h"
+
+/* Large: one a process. */
+struct member_steps {
+    struct cluster_query cluster;    /* Its `members` are those that the leader reported last. */
+    uint8_t node;                    /* The node that the command is about. */
+    char text[MEMBER_ADDRESS_BYTES]; /* Its address as typed, if the command has one; else "". */
+    struct nic_address address;
+    uint64_t store;    /* Of the node that answers there; 0: none does. */
+    uint64_t wait_ns;  /* How long a learner may make no progress. */
+    bool accepts_trim; /* A change may delete records. */
+    bool has_changed;  /* An earlier step has changed the members. */
+    bool is_replacing; /* The command itself says what becomes of a learner that lags. */
+};
+
+/* Get the members from a leader, with the address of steps->node. */
+MUST_USE bool member_find_leader(struct member_steps *steps);
+
+/* Set steps->store. Fails if the node at steps->address cannot join the cluster. */
+MUST_USE bool member_examine_node(struct member_steps *steps);
+
+/* Make one change of `node`. `old` is for RAFT_REPLACE. */
+MUST_USE bool
+member_change(struct member_steps *steps, enum raft_change_kind kind, uint8_t node, uint8_t old);
+
+/* Wait until the learner steps->node has what is committed now. */
+MUST_USE bool member_await_learner(struct member_steps *steps);
+
+/* member_replace.c: add steps->node, wait until it has caught up, and give it the role of `old`. */
+MUST_USE bool member_replace(struct member_steps *steps, uint8_t old);
+
+/* member_trim.c */
+
+enum member_trim {
+    MEMBER_TRIM_NONE,   /* Or the operator accepts it. */
+    MEMBER_TRIM_FORCED, /* The fault is set. */
+    MEMBER_TRIM_LEADER_SILENT,
+    MEMBER_TRIM_NODE_SILENT, /* The new voter has not said what it keeps. */
+};
+
+/* Whether the change would make the cluster delete records that it keeps now. */
+MUST_USE enum member_trim member_check_trim(struct member_steps *steps,
+                                            const struct raft_change *change);
+
+/* Whether the new node's log can hold the records. If not, the fault is set. */
+MUST_USE bool member_check_room(struct member_steps *steps);
+
+/* Warn on stderr about members whose retention differs, or whose log is too small for it. */
+void member_warn_retention(struct member_steps *steps);
+
+/* member_refusal.c: set the fault to the reason and the command that helps. */
+void member_fault_refused(struct member_steps *steps,
+                          const struct raft_change *change,
+                          const struct wire_change_reply *reply);
+void member_fault_no_leader(struct member_steps *steps);
+
+#endif

@@ -1,0 +1,115 @@
+/* member_trim.c: whether a change of the members would delete records. See member_steps.h.
+ *
+ * The command decides this and not the leader. So it also works with a leader of an older version,
+ * and before a new node is a member.
+ */
+#include "engine/tools/admin/member_steps.h"
+
+#include "engine/raft/quorum.h"
+#include "engine/tools/cluster/examine.h"
+#include "engine/tools/cluster/health_retention.h"
+
+#include <stdio.h>
+
+/* The address at which the command has reached a member, or else the one that the leader uses. */
+static struct nic_address address_of(const struct cluster_query *cluster,
+                                     const struct wire_member *member)
+{
+    for (uint32_t i = 0; i < cluster->config.node_count; i++) {
+        if (cluster->config.nodes[i].id == member->id && cluster->answers[i].reachable) {
+            return cluster->config.nodes[i].address;
+        }
+    }
+    return wire_member_address(member);
+}
+
+/* Ask the members that work, and a new node that has answered. False: the leader is silent. */
+static bool survey_members(struct member_steps *steps, struct retention_survey *survey)
+{
+    static struct config config; /* Large. */
+    static struct query_answer answers[NODES_MAX];
+    const struct query_members *view = &steps->cluster.members;
+    struct fault fault = {0};
+    struct query query;
+    config.cluster = steps->cluster.config.cluster;
+    config.node_count = 0;
+    if (steps->store != 0) {
+        config.nodes[config.node_count++] =
+            (struct config_node){.id = steps->node, .address = steps->address};
+    }
+    for (uint32_t i = 0; i < view->reply.count && config.node_count < NODES_MAX; i++) {
+        const struct wire_member *member = &view->list[i];
+        if (member->is_working && (steps->store == 0 || member->id != steps->node)) {
+            config.nodes[config.node_count++] = (struct config_node){
+                .id = member->id, .address = address_of(&steps->cluster, member)};
+        }
+    }
+    for (uint32_t i = 0; i < config.node_count; i++) {
+        answers[i] = (struct query_answer){0};
+    }
+    if (config.node_count == 0 || query_open(&query, &config, &fault) != 0) {
+        return false;
+    }
+    examine_facts(&query, query_all_nodes(&config), answers);
+    query_close(&query);
+    bool has_leader = retention_survey_collect(survey, &config, answers, view->from);
+    survey->voters = view->reply.voters;
+    survey->level = view->reply.level;
+    return has_leader;
+}
+
+enum member_trim member_check_trim(struct member_steps *steps, const struct raft_change *change)
+{
+    raft_set voters = steps->cluster.members.reply.voters;
+    bool promotes = change->kind == RAFT_PROMOTE || change->kind == RAFT_REPLACE;
+    raft_set joining = promotes ? set_of(change->node) : 0;
+    raft_set leaving = voters & 1ull << (change->kind == RAFT_REMOVE ? change->node : change->old);
+    struct retention_survey survey;
+    char text[HEALTH_NOTE_BYTES];
+    if (steps->accepts_trim || (joining | leaving) == 0 || (joining == 0 && leaving == voters)) {
+        return MEMBER_TRIM_NONE;
+    }
+    if (!survey_members(steps, &survey)) {
+        return MEMBER_TRIM_LEADER_SILENT;
+    }
+    if ((joining & ~survey.known) != 0) {
+        return MEMBER_TRIM_NODE_SILENT;
+    }
+    survey.voters &= ~(joining & leaving); /* The facts are those of the log that replaces it. */
+    if (!retention_forces_trim(&survey, (voters & ~leaving) | joining, text)) {
+        return MEMBER_TRIM_NONE;
+    }
+    fault_set(&steps->cluster.fault, FAULT_FAILED, "%s%s, or accept that with --accept-trim",
+              steps->has_changed ? "" : "nothing was changed: ", text);
+    return MEMBER_TRIM_FORCED;
+}
+
+bool member_check_room(struct member_steps *steps)
+{
+    struct retention_survey survey;
+    char text[HEALTH_NOTE_BYTES];
+    if (!survey_members(steps, &survey) || !set_has(survey.known, steps->node)) {
+        fault_set(&steps->cluster.fault, FAULT_UNAVAILABLE,
+                  "nothing was changed: the leader or node %u has not reported the size of its "
+                  "log. Repeat this command",
+                  steps->node);
+    } else if (retention_outgrows_log(&survey, steps->node, text)) {
+        fault_set(&steps->cluster.fault, FAULT_FAILED, "nothing was changed: %s", text);
+    }
+    return steps->cluster.fault.code == 0;
+}
+
+void member_warn_retention(struct member_steps *steps)
+{
+    struct retention_survey survey;
+    char text[HEALTH_NOTE_BYTES];
+    if (!survey_members(steps, &survey)) {
+        return;
+    }
+    if (retention_differs(&survey, survey.known, text)) {
+        fprintf(stderr, "warning: %s\n", text);
+    }
+    if (retention_exceeds_log(&survey, survey.known, text)) {
+        fprintf(stderr, "warning: %s\n", text);
+    }
+}

@@ -1,0 +1,108 @@
+/* backup_file.h: writes and reads the file format of a backup.
+ *
+ *     header (64)   cluster, node, and the range of offsets
+ *     record (24 + payload), one for each offset, in order
+ *     trailer (48)  the number of records, and a checksum of everything before it
+ *
+ * All integers are little endian, all checksums CRC-32C; docs/operating/backup.md has the tables.
+ * The header implies the number of records, so that truncation is detected wherever the file ends.
+ *
+ * Does not know where the records come from, or what the reader does with them.
+ */
+#ifndef ENGINE_TOOLS_BACKUP_BACKUP_FILE_H
+#define ENGINE_TOOLS_BACKUP_BACKUP_FILE_H
+
+#include "engine/base/assert.h"
+#include "engine/base/fault.h"
+#include "engine/base/limits.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#define BACKUP_HEADER_MAGIC  "THBACKUP"
+#define BACKUP_TRAILER_MAGIC "THBACKED"
+#define BACKUP_RECORD_MAGIC  0x43524854u /* "THRC" */
+#define BACKUP_VERSION       1u
+#define BACKUP_OFFSET_LIMIT  (1ull << 62) /* As of a log on disk. */
+
+struct backup_header {
+    uint8_t magic[8];
+    uint16_t version;
+    uint8_t node; /* That the records were read from. */
+    uint8_t reserved[5];
+    uint64_t cluster;
+    uint64_t first_offset;
+    uint64_t end_offset; /* Behind the last record. */
+    uint8_t more[20];
+    uint32_t crc; /* Of the 60 bytes before. */
+};
+_Static_assert(sizeof(struct backup_header) == 64, "no padding in the header of a backup");
+
+struct backup_record {
+    uint32_t magic;
+    uint32_t bytes; /* Of the payload, which follows. */
+    uint64_t offset;
+    uint32_t payload_crc;
+    uint32_t crc; /* Of the 20 bytes before. */
+};
+_Static_assert(sizeof(struct backup_record) == 24, "no padding in the header of a record");
+
+struct backup_trailer {
+    uint8_t magic[8];
+    uint64_t record_count;
+    uint64_t payload_bytes;
+    uint64_t file_bytes; /* Before this trailer. */
+    uint8_t reserved[8];
+    uint32_t file_crc; /* Of those bytes. */
+    uint32_t crc;      /* Of the 44 bytes before. */
+};
+_Static_assert(sizeof(struct backup_trailer) == 48, "no padding in the trailer of a backup");
+
+/* After a failed write `error` is its errno, and nothing more is written. */
+struct backup_writer {
+    FILE *file;
+    int error;
+    uint64_t next_offset;
+    uint64_t end_offset;
+    uint64_t record_count;
+    uint64_t payload_bytes;
+    uint64_t file_bytes;
+    uint32_t file_crc;
+};
+
+/* Start a backup in the caller's `file`. Uses only node, cluster and the offsets of `header`. */
+void backup_begin(struct backup_writer *writer, FILE *file, const struct backup_header *header);
+void backup_put(struct backup_writer *writer, const uint8_t *payload, uint32_t bytes);
+
+/* Write the trailer after the last record, and flush. Returns 0 or -errno. */
+MUST_USE int backup_end(struct backup_writer *writer);
+
+/* Large: declare it static. */
+struct backup_reader {
+    FILE *file;
+    const char *path; /* Borrowed, for messages. */
+    struct backup_header header;
+    struct backup_trailer trailer; /* Set after the last record. */
+    uint64_t at;                   /* Position of the next byte in the file. */
+    uint64_t next_offset;
+    uint64_t payload_bytes;
+    uint32_t file_crc;
+    uint8_t payload[RECORD_BYTES_MAX]; /* Of the last record. */
+    uint32_t bytes;                    /* Its length. */
+};
+
+/* Open the file and read its header. Returns 0; or the code of the fault that it set, with nothing
+ * open: FAULT_FAILED for a damaged file, with the position in the text. */
+MUST_USE int backup_open(struct backup_reader *reader, const char *path, struct fault *fault);
+
+/* Read the next record. Returns false after the last one, when the trailer has confirmed the whole
+ * file; or with the fault set. */
+MUST_USE bool backup_next(struct backup_reader *reader, struct fault *fault);
+
+void backup_close(struct backup_reader *reader);
+
+/* Whether this is a regular file that begins like a backup of any format. */
+bool backup_file_has_magic(const char *path);
+
+#endif

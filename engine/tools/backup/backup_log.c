@@ -1,0 +1,95 @@
+/* backup_log.c: see backup_log.h. */
+#include "engine/tools/backup/backup_log.h"
+
+#include "engine/base/entry.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <sys/stat.h>
+
+int backup_log_open(struct backup_log *backup, const char *data, struct fault *fault)
+{
+    struct offline *offline = &backup->offline;
+    if (offline_open(offline, data, NULL, RECORD_BYTES_MAX + PAGE_BYTES, fault) != 0) {
+        return fault->code;
+    }
+    if (offline->found.refused == FAULT_ENVIRONMENT) {
+        /* The text of `thole start`. */
+        fault_set(fault, FAULT_ENVIRONMENT, "%s", offline->found.what);
+        return offline_close(offline, fault->code, fault);
+    }
+    backup->payload = mem_alloc(&offline->tool.mem, "payload", 1, RECORD_BYTES_MAX, 64);
+    return 0;
+}
+
+bool backup_log_is_at(const struct backup_log *backup, const char *path)
+{
+    struct stat log;
+    struct stat other;
+    return stat(backup->offline.path, &log) == 0 && stat(path, &other) == 0 &&
+           log.st_dev == other.st_dev && log.st_ino == other.st_ino;
+}
+
+static void copy_entry(struct backup_log *backup, const struct walk_item *item)
+{
+    uint32_t cursor = 0;
+    uint32_t payload_offset = 0;
+    struct record_header record;
+    while (entry_append_next(item->entry, &cursor, &record, &payload_offset)) {
+        entry_body_read(item->entry, payload_offset, backup->payload, record.bytes);
+        backup_put(&backup->writer, backup->payload, record.bytes);
+    }
+    if (item->header.index > backup->offline.commit_index) {
+        backup->uncommitted_count += item->header.record_count;
+    }
+}
+
+/* Copy the part of the log that recovery has proven. Returns the code of the fault. */
+static int copy_records(struct backup_log *backup, struct fault *fault)
+{
+    const struct recovery *found = &backup->offline.found;
+    const struct backup_header header = {
+        .node = found->node,
+        .cluster = found->cluster,
+        .first_offset = found->start.offset,
+        .end_offset = found->next_offset,
+    };
+    struct walk walk;
+    struct walk_item item;
+    backup_begin(&backup->writer, backup->output.file, &header);
+    walk_init(&walk, backup->offline.tool.disk, found, backup->offline.buffer);
+    while (backup->writer.next_offset < header.end_offset && walk_next(&walk, &item) &&
+           item.status == WALK_OK) {
+        copy_entry(backup, &item);
+    }
+    if (backup->writer.next_offset < header.end_offset && backup->writer.error == 0) {
+        fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "offset %" PRIu64
+            " in %.200s cannot be read any more, although it could be a moment ago: check the disk",
+            backup->writer.next_offset, backup->offline.path);
+    } else if (backup_end(&backup->writer) != 0) {
+        backup_output_fault(&backup->output, backup->writer.error, fault);
+    } else {
+        backup_output_name(&backup->output, fault);
+    }
+    return fault->code;
+}
+
+int backup_log_copy(struct backup_log *backup, const char *path, bool replace, struct fault *fault)
+{
+    const struct recovery *found = &backup->offline.found;
+    const struct backup_extent extent = {.cluster = found->cluster,
+                                         .end_offset = found->next_offset};
+    if (strcmp(path, "-") != 0 && backup_log_is_at(backup, path)) {
+        fault_set(fault, FAULT_USAGE, "--output: %.200s is the log itself: name another file",
+                  path);
+        return fault->code;
+    }
+    if (backup_output_open(&backup->output, path, replace ? NULL : &extent, fault) != 0) {
+        return fault->code;
+    }
+    int code = copy_records(backup, fault);
+    backup_output_close(&backup->output);
+    return code;
+}

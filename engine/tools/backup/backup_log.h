@@ -1,0 +1,34 @@
+/* backup_log.h: copies every record in the log of a stopped node to a backup.
+ *
+ * `thole backup` copies what a running node knows to be committed. When the other logs are lost,
+ * the last entries of the remaining log may be committed too, so this module copies them as well.
+ * It never changes or replaces the log.
+ */
+#ifndef ENGINE_TOOLS_BACKUP_BACKUP_LOG_H
+#define ENGINE_TOOLS_BACKUP_BACKUP_LOG_H
+
+#include "engine/tools/backup/backup_file.h"
+#include "engine/tools/backup/backup_output.h"
+#include "engine/tools/inspect/offline.h"
+
+struct backup_log {
+    struct offline offline;
+    struct backup_output output;
+    struct backup_writer writer;
+    uint64_t uncommitted_count; /* Records that are not known to be committed. */
+    uint8_t *payload;           /* RECORD_BYTES_MAX. */
+};
+
+/* Open the log in the folder or on the device `data`. The caller closes it with offline_close().
+ * Returns 0, or the code of the fault that it set, with nothing open. */
+MUST_USE int backup_log_open(struct backup_log *backup, const char *data, struct fault *fault);
+
+/* Whether `path` names the file or device of the log. */
+bool backup_log_is_at(const struct backup_log *backup, const char *path);
+
+/* Copy the records before any damage to `path`; "-" is stdout. Without `replace` an existing backup
+ * that may hold more is kept. Returns 0, or the code of the fault that it set. */
+MUST_USE int
+backup_log_copy(struct backup_log *backup, const char *path, bool replace, struct fault *fault);
+
+#endif

@@ -1,0 +1,170 @@
+/* backup_output.c: see backup_output.h. */
+#define _DEFAULT_SOURCE /* realpath() */
+#include "engine/tools/backup/backup_output.h"
+
+#include "engine/config/config.h"
+#include "engine/tools/backup/backup_file.h"
+#include "engine/tools/common/command.h"
+#include "storage/kernel/disk_content.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+void backup_output_fault(const struct backup_output *output, int error, struct fault *fault)
+{
+    fault_set(fault, FAULT_ENVIRONMENT, "cannot write the backup to %.200s: %s",
+              output->to_stdout ? "stdout" : output->part, strerror(error));
+}
+
+/* `-o` is easily typed for `-c`, and a backup of a later format may reach further. */
+static bool has_other_content(const char *path)
+{
+    static struct config config; /* Large. */
+    struct fault none = {0};
+    return backup_file_has_magic(path) || config_load(&config, path, &none) == 0;
+}
+
+/* Refuse to replace a log and, with `extent`, a backup that may hold more. */
+static int check_replaced(const char *path, const struct backup_extent *extent, struct fault *fault)
+{
+    static struct backup_reader old; /* Large. */
+    struct fault none = {0};
+    if (backup_open(&old, path, &none) != 0) {
+        if (disk_content_is_log_file(path)) {
+            fault_set(fault, FAULT_USAGE,
+                      "--output: %.200s is the log of a node: name another file", path);
+        } else if (extent != NULL && has_other_content(path)) {
+            fault_set(fault, FAULT_ENVIRONMENT,
+                      "%.200s is a cluster's configuration, or a backup that this program cannot "
+                      "read; nothing was copied: name another file, or give --replace",
+                      path);
+        }
+        return fault->code;
+    }
+    backup_close(&old);
+    if (extent == NULL) {
+        return 0;
+    }
+    if (old.header.cluster != extent->cluster) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%.200s holds a backup of cluster %016" PRIx64
+                  "; nothing was copied: name another file, or give --replace",
+                  path, old.header.cluster);
+    } else if (old.header.end_offset > extent->end_offset) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%.200s holds a backup that reaches further, to before offset %" PRIu64
+                  "; nothing was copied: this log ends at %" PRIu64
+                  ", so it is new or has lost records. Name another file, or give --replace",
+                  path, old.header.end_offset, extent->end_offset);
+    }
+    return fault->code;
+}
+
+/* Open and lock the unfinished file. Returns its descriptor, or -errno: -EWOULDBLOCK if another
+ * backup has it, or has renamed or removed it just now. */
+static int lock_part(const char *part)
+{
+    struct stat opened;
+    struct stat named;
+    int fd = open(part, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0666);
+    if (fd < 0) {
+        return -errno;
+    }
+    int error = EWOULDBLOCK;
+    if (flock(fd, LOCK_EX | LOCK_NB) != 0 || fstat(fd, &opened) != 0) {
+        error = errno;
+    } else if (stat(part, &named) == 0 && named.st_ino == opened.st_ino) {
+        error = 0;
+    }
+    if (error != 0) {
+        (void)close(fd);
+        return -error;
+    }
+    return fd;
+}
+
+static int open_part(struct backup_output *output, struct fault *fault)
+{
+    int fd = lock_part(output->part);
+    if (fd == -EWOULDBLOCK) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "another backup is being written to %.200s; nothing was copied: wait until it "
+                  "has ended, or name another file",
+                  output->path);
+    } else if (fd < 0) {
+        backup_output_fault(output, -fd, fault);
+    } else if (ftruncate(fd, 0) != 0 || (output->file = fdopen(fd, "wb")) == NULL) {
+        backup_output_fault(output, errno, fault);
+        (void)close(fd);
+    }
+    return fault->code;
+}
+
+int backup_output_open(struct backup_output *output,
+                       const char *path,
+                       const struct backup_extent *extent,
+                       struct fault *fault)
+{
+    *output = (struct backup_output){.path = path, .to_stdout = strcmp(path, "-") == 0};
+    if (output->to_stdout) {
+        output->file = stdout;
+        if (isatty(STDOUT_FILENO) == 1) {
+            fault_set(fault, FAULT_USAGE,
+                      "a backup cannot be written to a terminal: name a file with --output FILE");
+        }
+        return fault->code;
+    }
+    struct stat there;
+    if (stat(path, &there) == 0 && !S_ISREG(there.st_mode)) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "--output: %.200s is not a regular file: name one, or redirect stdout", path);
+        return fault->code;
+    }
+    /* rename() would replace a symbolic link, and leave the old backup behind it. */
+    if (lstat(path, &there) == 0 && S_ISLNK(there.st_mode)) {
+        if (realpath(path, output->target) == NULL) {
+            fault_set(fault, FAULT_ENVIRONMENT, "--output: cannot follow the link %.200s: %s", path,
+                      strerror(errno));
+            return fault->code;
+        }
+        output->path = output->target;
+    }
+    int length = snprintf(output->part, sizeof output->part, "%s.part", output->path);
+    if (length < 0 || (size_t)length >= sizeof output->part) {
+        fault_set(fault, FAULT_ENVIRONMENT, "--output: the name %.64s... is too long", path);
+        return fault->code;
+    }
+    /* The lock comes first, so that no other backup replaces the file after the check. */
+    if (open_part(output, fault) == 0 && check_replaced(path, extent, fault) != 0) {
+        backup_output_close(output);
+    }
+    return fault->code;
+}
+
+void backup_output_name(struct backup_output *output, struct fault *fault)
+{
+    if (output->to_stdout) {
+        return;
+    }
+    output->is_named = fsync(fileno(output->file)) == 0 && rename(output->part, output->path) == 0;
+    if (!output->is_named || command_sync_folder(output->path) != 0) {
+        backup_output_fault(output, errno, fault);
+    }
+}
+
+void backup_output_close(struct backup_output *output)
+{
+    if (output->to_stdout) {
+        return;
+    }
+    if (!output->is_named) {
+        (void)unlink(output->part); /* While the lock proves that the file is of this backup. */
+    }
+    (void)fclose(output->file);
+}

@@ -1,0 +1,51 @@
+/* backup_output.h: opens stdout or a file for a backup. The file gets its name when it is complete.
+ * Until then it is locked, so only one backup at a time writes to a path.
+ *
+ * An older backup that reaches a higher offset or belongs to another cluster is not replaced unless
+ * the caller asks for it: the log may be new or have lost records. Does not know where the records
+ * come from.
+ */
+#ifndef ENGINE_TOOLS_BACKUP_BACKUP_OUTPUT_H
+#define ENGINE_TOOLS_BACKUP_BACKUP_OUTPUT_H
+
+#include "engine/base/assert.h"
+#include "engine/base/fault.h"
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+
+struct backup_output {
+    const char *path; /* "-": stdout. */
+    FILE *file;
+    bool to_stdout;
+    bool is_named;
+    char target[PATH_MAX]; /* Of a symbolic link. `path` then points here. */
+    char part[PATH_MAX];   /* The file's name until it is complete. */
+};
+
+/* The backup that will be written. */
+struct backup_extent {
+    uint64_t cluster;
+    uint64_t end_offset; /* Behind the last record. */
+};
+
+/* Open the output, unless an existing backup at `path` must be kept; with `extent` NULL replace
+ * any. Never replaces a log or a special file. Returns 0, or the code of the fault that it set,
+ * with nothing open or changed. */
+MUST_USE int backup_output_open(struct backup_output *output,
+                                const char *path,
+                                const struct backup_extent *extent,
+                                struct fault *fault);
+
+/* Give the complete file its name, durably. Sets `fault` if that fails. */
+void backup_output_name(struct backup_output *output, struct fault *fault);
+
+/* Close the output, and delete the file unless it has its name. */
+void backup_output_close(struct backup_output *output);
+
+/* Set the fault for a write that failed with `error`, an errno. */
+void backup_output_fault(const struct backup_output *output, int error, struct fault *fault);
+
+#endif

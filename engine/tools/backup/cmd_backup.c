@@ -1,0 +1,286 @@
+/* cmd_backup.c: `thole backup`: copy the committed records of a running cluster to one file.
+ *
+ * The range is fixed at the beginning: from the node's log start to the last record that the node
+ * knows to be committed. Committed records never change, so the copy is consistent, also when the
+ * leader changes or a node restarts meanwhile.
+ *
+ * Without a leader, a node cannot know whether the last entries on its disk are committed. Reads do
+ * not return them, so the command reports how many it left out.
+ */
+#include "engine/tools/backup/backup_file.h"
+#include "engine/tools/backup/backup_output.h"
+#include "engine/tools/backup/backup_source.h"
+#include "engine/tools/cluster/query.h"
+#include "engine/tools/common/command.h"
+#include "engine/tools/common/payload.h"
+#include "engine/tools/records/pull.h"
+
+#include "engine/base/text/units.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+struct backup {
+    struct pull pull;
+    const char *output_path;
+    bool replace;
+    const struct config *config;
+    const struct fetch *fetch;
+    struct backup_output output;
+    struct backup_writer writer;
+    bool begun;                      /* The header is written. */
+    struct backup_furthest furthest; /* Before the copy began; only with --node. */
+    bool lacks_leader;
+    bool left_out_known;
+    uint64_t left_out_count; /* Entries on the node's disk that are not known to be committed. */
+};
+
+enum { KEY_NODE = 256, KEY_LINEARIZABLE, KEY_REPLACE };
+
+static const struct argp_option backup_options[] = {
+    COMMAND_OPTION_CONFIG,
+    {"node", KEY_NODE, "N", 0, "Copy from this node (the leader)", 0},
+    {"output", 'o', "FILE", 0, "Write to this file, - for stdout (-)", 0},
+    {"linearizable", KEY_LINEARIZABLE, NULL, 0,
+     "Copy all records that were committed before the call: a leader confirms its leadership and "
+     "says where the log ends (what the node knows to be committed)",
+     0},
+    {"replace", KEY_REPLACE, NULL, 0,
+     "Replace FILE even if it holds a backup that reaches further, or one of another cluster", 0},
+    {"json", 'j', NULL, 0, "Print a summary as one JSON object; needs --output FILE", 0},
+    {0},
+};
+
+static error_t backup_parse(int key, char *value, struct argp_state *state)
+{
+    struct backup *backup = state->input;
+    switch (key) {
+    case KEY_NODE:
+        backup->pull.read.node = command_parse_node(state, value);
+        return 0;
+    case 'o':
+        backup->output_path = value;
+        return 0;
+    case KEY_LINEARIZABLE:
+        backup->pull.read.linearizable = true;
+        return 0;
+    case KEY_REPLACE:
+        backup->replace = true;
+        return 0;
+    case 'j':
+        backup->pull.json = true;
+        return 0;
+    case ARGP_KEY_END:
+        if (backup->pull.json && strcmp(backup->output_path, "-") == 0) {
+            argp_error(state,
+                       "--json: the backup goes to stdout; write it to a file with --output FILE");
+        }
+        return command_parse_config(key, value, state, &backup->pull.path);
+    default:
+        return command_parse_config(key, value, state, &backup->pull.path);
+    }
+}
+
+static const struct argp backup_argp = {
+    .options = backup_options,
+    .parser = backup_parse,
+    .args_doc = "[-c FILE]",
+    .doc = "Copy the records of a running cluster to one file: from the log start to the last "
+           "record that the node knows to be committed when the copy begins. `thole restore` "
+           "creates a new cluster from it, with every record at its offset. FILE gets its name "
+           "when it is complete, and `thole restore` recognises an incomplete backup. Without a "
+           "leader, entries at the end of the node's log that are not known to be committed are "
+           "left out, and their number is reported."
+           "\vExit codes: 0 copied; 1 the first records were trimmed before they were copied, or "
+           "--node is no member and lacks records; 3 "
+           "cannot write, or FILE holds a backup that reaches further; 4 there is no leader, or no "
+           "answer.\n\n"
+           "Example:\n  thole backup -c cluster.ini --output cluster.bak",
+};
+
+static void begin(struct backup *backup, uint64_t first_offset)
+{
+    uint64_t end_offset = backup->pull.view.committed_offset;
+    struct backup_header header = {
+        .node = backup->fetch->view.node,
+        .cluster = backup->config->cluster,
+        .first_offset = first_offset,
+        .end_offset = end_offset > first_offset ? end_offset : first_offset,
+    };
+    backup_begin(&backup->writer, backup->output.file, &header);
+    backup->begun = true;
+}
+
+static bool write_record(void *context, const struct thole_record *record)
+{
+    struct backup *backup = context;
+    if (!backup->begun) {
+        begin(backup, record->offset);
+    }
+    ASSERT(record->offset == backup->writer.next_offset);
+    backup_put(&backup->writer, record->data, record->bytes);
+    return backup->writer.error == 0;
+}
+
+/* Count the entries on the node's disk that are not known to be committed, if the node has no
+ * leader. With a leader they are about to be committed, and nothing is reported. */
+static void count_left_out(struct backup *backup)
+{
+    static struct query_answer answers[NODES_MAX];
+    static struct config config; /* Of this node alone: the file may lack it. */
+    struct query query;
+    struct fault none = {0};
+    uint8_t node = backup->fetch->view.node;
+    config.cluster = backup->config->cluster;
+    config.node_count = 1;
+    config.nodes[0].id = node;
+    config.nodes[0].address = client_address(thole_core(backup->pull.client), node);
+    if (query_open(&query, &config, &none) != 0) {
+        return; /* Reported like a node that does not answer. */
+    }
+    query_status(&query, QUERY_TIMEOUT_NS, answers);
+    query_close(&query);
+    const struct wire_status_reply *status = &answers[0].status;
+    backup->left_out_known = answers[0].reachable;
+    backup->lacks_leader = answers[0].reachable && status->leader == 0;
+    if (answers[0].reachable && status->leader == 0 &&
+        status->durable_index > status->commit_index) {
+        backup->left_out_count = status->durable_index - status->commit_index;
+    }
+}
+
+static int copy(struct backup *backup, struct fault *fault)
+{
+    const struct fetch *fetch = backup->fetch;
+    if (pull_records(&backup->pull, fault) != 0) {
+        if (fetch->ended == FETCH_TRIMMED) {
+            fault_set(fault, FAULT_FAILED,
+                      "offset %" PRIu64
+                      " was trimmed before it was copied: the log of node %u starts at %" PRIu64
+                      " now. Try again; if that recurs, increase `retention`, or run `thole trim` "
+                      "at another time",
+                      fetch->offset, fetch->view.node, fetch->view.start_offset);
+        }
+        return fault->code;
+    }
+    if (!backup->begun) {
+        begin(backup, fetch->offset);
+    }
+    if (backup_end(&backup->writer) != 0) {
+        backup_output_fault(&backup->output, backup->writer.error, fault);
+    } else {
+        backup_output_name(&backup->output, fault);
+    }
+    return fault->code;
+}
+
+/* Committed records that another member had when the copy began. */
+static uint64_t count_missing(const struct backup *backup)
+{
+    uint64_t end_offset = backup->writer.end_offset;
+    return backup->furthest.end_offset > end_offset ? backup->furthest.end_offset - end_offset : 0;
+}
+
+static void report_missing(const struct backup *backup)
+{
+    uint8_t node = backup->fetch->view.node;
+    if (count_missing(backup) > 0) {
+        fprintf(stderr,
+                "thole: node %u is behind: the backup lacks %" PRIu64 " committed records that "
+                "node %u has. To get all, give --linearizable, or leave out --node\n",
+                node, count_missing(backup), backup->furthest.node);
+    } else if (backup->lacks_leader) {
+        fprintf(stderr,
+                "thole: node %u follows no leader, so the backup may lack records that other nodes "
+                "have committed: see `thole status`\n",
+                node);
+    }
+}
+
+static void report_left_out(const struct backup *backup)
+{
+    const struct config *config = backup->config;
+    uint8_t node = backup->fetch->view.node;
+    const char *data = "";
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        data = config->nodes[i].id == node ? config->nodes[i].data : data;
+    }
+    if (!backup->left_out_known) {
+        fprintf(stderr,
+                "thole: node %u did not answer whether its disk holds further entries, which are "
+                "not known to be committed\n",
+                node);
+    } else if (backup->left_out_count > 0) {
+        fprintf(stderr,
+                "thole: the backup lacks %" PRIu64
+                " entries on the disk of node %u that are not known to be committed. They may hold "
+                "acknowledged records: stop the node, and copy everything with `thole log backup "
+                "%s --output FILE`\n",
+                backup->left_out_count, node, data[0] == '\0' ? "DATA" : data);
+    }
+}
+
+static int print_summary(const struct backup *backup)
+{
+    const struct backup_writer *writer = &backup->writer;
+    uint64_t first_offset = writer->end_offset - writer->record_count;
+    char size[UNITS_TEXT_BYTES];
+    if (!backup->pull.json) {
+        fprintf(stderr,
+                "backed up %" PRIu64 " records of node %u, offsets %" PRIu64 " to before %" PRIu64
+                ", %s\n",
+                writer->record_count, backup->fetch->view.node, first_offset, writer->end_offset,
+                units_format_size(writer->file_bytes, size));
+        return 0;
+    }
+    return payload_print_json(
+        json_pack("{s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:I, s:I}", "cluster",
+                  payload_id(backup->config->cluster), "node", (json_int_t)backup->fetch->view.node,
+                  "first_offset", (json_int_t)first_offset, "end_offset",
+                  (json_int_t)writer->end_offset, "records", (json_int_t)writer->record_count,
+                  "payload_bytes", (json_int_t)writer->payload_bytes, "file_bytes",
+                  (json_int_t)writer->file_bytes, "file", payload_path(backup->output.path),
+                  "entries_left_out", (json_int_t)backup->left_out_count, "records_missing",
+                  (json_int_t)count_missing(backup)),
+        JSON_INDENT(2));
+}
+
+static int backup_run(int argc, char **argv)
+{
+    static struct backup backup; /* Large. */
+    struct fault fault = {0};
+    backup.output_path = "-";
+    backup.pull.read =
+        (struct thole_read){.from = THOLE_START, .on_record = write_record, .context = &backup};
+    command_parse_arguments(&backup_argp, argc, argv, &backup);
+    uint8_t node = backup.pull.read.node;
+    if ((node != 0 && backup_source_check(backup.pull.path, node, &backup.furthest, &fault) != 0) ||
+        pull_open(&backup.pull, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    backup.config = thole_config(backup.pull.client);
+    backup.fetch = thole_reader_fetch(backup.pull.client);
+    const struct backup_extent extent = {.cluster = backup.config->cluster,
+                                         .end_offset = backup.pull.view.committed_offset};
+    int code = 0;
+    if (backup_output_open(&backup.output, backup.output_path, backup.replace ? NULL : &extent,
+                           &fault) == 0) {
+        count_left_out(&backup);
+        (void)copy(&backup, &fault);
+        backup_output_close(&backup.output);
+        if (fault.code == 0) {
+            code = print_summary(&backup);
+            report_missing(&backup);
+            report_left_out(&backup);
+        }
+    }
+    thole_close(backup.pull.client);
+    return fault.code != 0 ? command_fail(&fault) : code;
+}
+
+const struct command command_backup = {
+    .name = "backup",
+    .summary = "Copy the committed records to one file",
+    .argp = &backup_argp,
+    .run = backup_run,
+};

@@ -1,0 +1,234 @@
+/* cmd_recover.c: `thole recover`: create a new cluster from the log of a surviving node (rule P2).
+ *
+ * The command copies the log to a backup and restores that backup. It only reads the old log.
+ */
+#include "engine/tools/backup/backup_log.h"
+#include "engine/tools/backup/restore_nodes.h"
+#include "engine/tools/common/command.h"
+#include "engine/tools/common/create_log.h"
+#include "engine/tools/common/payload.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#define RECOVER_OUTPUT_DEFAULT "recovered.bak"
+
+struct recover_command {
+    struct restore_arguments arguments;
+    const char *data; /* Folder or device of the surviving log. */
+    bool accepts_damage;
+    bool replace;
+    struct config config;
+    struct backup_log survivor;
+    struct restore restore;
+};
+
+enum { KEY_ACCEPT_DAMAGE = 256, KEY_REPLACE };
+
+static const struct argp_option recover_options[] = {
+    {"config", 'c', "FILE", 0, "The new cluster's configuration, with an `id` of its own", 0},
+    {"node", RESTORE_KEY_NODE, "N", 0, "Create only the log of this node (of all nodes)", 0},
+    {"output", 'o', "FILE", 0,
+     "Write the backup for the other machines to this file (" RECOVER_OUTPUT_DEFAULT ")", 0},
+    {"replace", KEY_REPLACE, NULL, 0,
+     "Replace that file even if it holds a backup that reaches further, or one of another cluster",
+     0},
+    {"accept-damage", KEY_ACCEPT_DAMAGE, NULL, 0,
+     "If the log is damaged, recover only the records before the damage", 0},
+    {"restore-id", RESTORE_KEY_ID, "ID", 0,
+     "Continue the interrupted recovery that printed this id (a new recovery)", 0},
+    {"json", 'j', NULL, 0, "Print a summary as one JSON object", 0},
+    {0},
+};
+
+static error_t recover_parse(int key, char *value, struct argp_state *state)
+{
+    struct recover_command *command = state->input;
+    switch (key) {
+    case 'o':
+        if (strcmp(value, "-") == 0) {
+            argp_error(state, "--output: name a file, because the command reads the backup again");
+        }
+        command->arguments.backup_path = value;
+        return 0;
+    case KEY_REPLACE:
+        command->replace = true;
+        return 0;
+    case KEY_ACCEPT_DAMAGE:
+        command->accepts_damage = true;
+        return 0;
+    case ARGP_KEY_ARG:
+        if (command->data != NULL) {
+            argp_error(state, "`%s`: one argument too many", value);
+        }
+        command->data = value;
+        return 0;
+    case ARGP_KEY_NO_ARGS:
+        argp_error(state, "DATA is missing: the folder or block device of the surviving log");
+        return 0;
+    default:
+        return restore_parse_option(key, value, state, &command->arguments);
+    }
+}
+
+static const struct argp recover_argp = {
+    .options = recover_options,
+    .parser = recover_parse,
+    .args_doc = "[-c FILE] DATA",
+    .doc = "Create a new cluster from DATA, the log of a stopped node, after a majority of the old "
+           "cluster is lost for good. Every record keeps its offset. Records that only the lost "
+           "nodes had are lost, even acknowledged ones; the command prints where they begin. It "
+           "does not change DATA. The new configuration needs another `id` and empty data folders. "
+           "If the nodes have machines of their own, give --node: the command prints what to run "
+           "on the others."
+           "\vExit codes: 0 recovered; 1 the log is damaged or has no entries; 2 the configuration "
+           "has the old `id`, or it or --output names DATA; 3 DATA is not a log or is open in a "
+           "running node, the backup cannot be written, or a data folder is not empty or too "
+           "small.\n\n"
+           "Example:\n  thole recover -c new.ini n1 --node 1",
+};
+
+/* Check that the new cluster shares neither its id nor a log with the old one. */
+static int check_config(const struct recover_command *command, struct fault *fault)
+{
+    const struct config *config = &command->config;
+    const struct restore_arguments *arguments = &command->arguments;
+    if (config->cluster == command->survivor.offline.found.cluster) {
+        fault_set(fault, FAULT_USAGE,
+                  "%.200s has the `id` of the old cluster. The new cluster needs another one, so "
+                  "that it ignores old nodes that return: copy the file, and set `id = %016" PRIx64
+                  "`",
+                  arguments->path, random_id());
+        return fault->code;
+    }
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        const struct config_node *node = &config->nodes[i];
+        char path[PATH_MAX];
+        bool chosen = arguments->node == 0 || arguments->node == node->id;
+        if (chosen && data_log_path(node->data, path, sizeof path) &&
+            backup_log_is_at(&command->survivor, path)) {
+            fault_set(fault, FAULT_USAGE,
+                      "`data` of node %u in %.200s is the surviving log, which must stay: name "
+                      "another folder or device there",
+                      node->id, arguments->path);
+            return fault->code;
+        }
+    }
+    return 0;
+}
+
+static int check_survivor(const struct recover_command *command, struct fault *fault)
+{
+    const struct recovery *found = &command->survivor.offline.found;
+    if (!recover_is_whole(found) && !command->accepts_damage) {
+        fault_set(fault, FAULT_FAILED,
+                  "the records of %.100s from offset %" PRIu64 " on cannot be recovered. Use "
+                  "another surviving log, or give --accept-damage. The damage: %.250s",
+                  command->data, found->next_offset, found->what);
+    } else if (found->last.index == 0) {
+        fault_set(fault, FAULT_FAILED,
+                  "%.200s has no entries to recover: name the log of a node that has served",
+                  command->data);
+    }
+    return fault->code;
+}
+
+/* Write the backup. Returns the code of the fault. */
+static int copy_survivor(struct recover_command *command, struct fault *fault)
+{
+    struct backup_log *survivor = &command->survivor;
+    if (backup_log_open(survivor, command->data, fault) != 0) {
+        return fault->code;
+    }
+    int code = check_config(command, fault);
+    if (code == 0) {
+        code = check_survivor(command, fault);
+    }
+    if (code == 0) {
+        code = backup_log_copy(survivor, command->arguments.backup_path, command->replace, fault);
+    }
+    return offline_close(&survivor->offline, code, fault);
+}
+
+static void print_losses(const struct recover_command *command, FILE *out)
+{
+    const struct backup_log *survivor = &command->survivor;
+    const struct recovery *found = &survivor->offline.found;
+    fprintf(out,
+            "Recovered %" PRIu64 " records of node %u, offsets %" PRIu64 " to before %" PRIu64
+            ", as cluster %016" PRIx64 ".\n\n",
+            survivor->writer.record_count, found->node, found->start.offset, found->next_offset,
+            command->config.cluster);
+    fprintf(out,
+            "Records from offset %" PRIu64 " on may be lost, even acknowledged ones. New records "
+            "reuse their offsets.\n",
+            found->next_offset);
+    if (!recover_is_whole(found)) {
+        fprintf(out, "The surviving log is damaged: %s\n", found->what);
+    }
+    if (survivor->uncommitted_count > 0) {
+        fprintf(out,
+                "The recovered records from offset %" PRIu64 " on are not known to be committed. "
+                "The old cluster may have\ncommitted other records at their offsets.\n",
+                found->next_offset - survivor->uncommitted_count);
+    }
+    fprintf(out, "All sessions are lost: a record that a client repeats is appended again.\n");
+}
+
+static void print_next_steps(const struct recover_command *command, FILE *out)
+{
+    const struct restore_arguments *arguments = &command->arguments;
+    char id[RESTORE_ID_BYTES];
+    fprintf(out, "\nKeep all nodes of the old cluster stopped, and give %s to every client.\n",
+            arguments->path);
+    if (arguments->node != 0 && command->config.node_count > 1) {
+        fprintf(out, "Copy %s and %s to the other machines, and create their logs:\n",
+                arguments->path, arguments->backup_path);
+        for (uint32_t i = 0; i < command->config.node_count; i++) {
+            uint8_t node = command->config.nodes[i].id;
+            if (node != arguments->node) {
+                fprintf(out, "  thole restore -c %s %s --node %u --restore-id %s\n",
+                        arguments->path, arguments->backup_path, node,
+                        restore_id_format(&command->restore.id, id));
+            }
+        }
+    }
+    fprintf(out, "Start each node with `thole start -c %s --node N`.\n", arguments->path);
+}
+
+static int recover_run(int argc, char **argv)
+{
+    static struct recover_command command; /* Large. */
+    struct fault fault = {0};
+    command.arguments.backup_path = RECOVER_OUTPUT_DEFAULT;
+    command_parse_arguments(&recover_argp, argc, argv, &command);
+    if (restore_load_config(&command.config, &command.arguments, &fault) != 0 ||
+        copy_survivor(&command, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    json_t *summary = restore_nodes(&command.restore, &command.config, &command.arguments, &fault);
+    if (summary == NULL) {
+        return command_fail(&fault);
+    }
+    FILE *out = command.arguments.json ? stderr : stdout;
+    print_losses(&command, out);
+    print_next_steps(&command, out);
+    if (!command.arguments.json) {
+        json_decref(summary);
+        return 0;
+    }
+    const struct backup_log *survivor = &command.survivor;
+    json_object_set_new(summary, "records_uncommitted",
+                        json_integer((json_int_t)survivor->uncommitted_count));
+    json_object_set_new(summary, "whole", json_boolean(recover_is_whole(&survivor->offline.found)));
+    json_object_set_new(summary, "file", payload_path(command.arguments.backup_path));
+    return payload_print_json(summary, JSON_INDENT(2));
+}
+
+const struct command command_recover = {
+    .name = "recover",
+    .summary = "Create a new cluster from the log of a surviving node",
+    .argp = &recover_argp,
+    .run = recover_run,
+};

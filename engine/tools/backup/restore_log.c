@@ -1,0 +1,405 @@
+/* restore_log.c: see restore_log.h. */
+#include "engine/tools/backup/restore_log.h"
+
+#include "engine/base/entry.h"
+#include "engine/base/text/units.h"
+#include "engine/config/log_size.h"
+#include "engine/log/replicated_state.h"
+#include "engine/tools/common/create_log.h"
+#include "engine/tools/common/tool_disk.h"
+#include "storage/layout/snapshot.h"
+#include "storage/layout/superblock.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#define RESTORE_EPOCH       1u /* Of a log that storage_format() makes. */
+#define RESTORE_BATCH_BYTES WRITE_WINDOW_BYTES
+#define RESTORE_OWN_BYTES   (2u * PAGE_BYTES) /* The configuration and the no-op. */
+#define ADVICE_BYTES        128u
+
+/* ---- Packing records into entries. ---- */
+
+struct packer;
+typedef int (*packer_put)(void *context, struct packer *packer);
+
+struct packer {
+    uint8_t *entry; /* The open entry, ENTRY_BYTES_MAX; NULL: only count bytes. */
+    packer_put put; /* Called with every sealed entry; sets `entry` for the next one. */
+    void *context;
+    uint64_t cluster;
+    uint64_t index;    /* Of the last sealed entry. */
+    uint64_t position; /* Of its end. */
+    uint64_t next_offset;
+    uint32_t body_bytes; /* Of the open entry. */
+    uint32_t record_count;
+    int error; /* The first error of `put`, which is not called again after it. */
+};
+
+static void packer_seal(struct packer *packer, enum entry_kind kind)
+{
+    const struct entry_header header = {
+        .kind = (uint8_t)kind,
+        .cluster = packer->cluster,
+        .term = RESTORE_TERM,
+        .index = packer->index + 1,
+        .previous_term = packer->index == 0 ? 0 : RESTORE_TERM,
+        .position = packer->position,
+        .first_offset = packer->next_offset,
+        .body_bytes = packer->body_bytes,
+        .record_count = packer->record_count,
+        .commit_index = packer->index,
+    };
+    if (packer->entry != NULL && packer->error == 0) {
+        entry_seal(packer->entry, &header);
+        ASSERT(entry_check(packer->entry, packer->cluster) == NULL);
+        packer->error = packer->put(packer->context, packer);
+    }
+    packer->index++;
+    packer->position += (uint64_t)entry_pages(packer->body_bytes) * PAGE_BYTES;
+    packer->next_offset += packer->record_count;
+    packer->body_bytes = 0;
+    packer->record_count = 0;
+}
+
+static void packer_add(struct packer *packer, const uint8_t *payload, uint32_t bytes)
+{
+    static const uint8_t zeros[8];
+    uint32_t whole_bytes = record_body_bytes(bytes);
+    uint32_t used_bytes = RECORD_HEADER_BYTES + bytes;
+    if (packer->body_bytes + whole_bytes > entry_body_bytes_max(ENTRY_PAGES_MAX)) {
+        packer_seal(packer, ENTRY_CLIENT);
+    }
+    if (packer->entry != NULL) {
+        const struct record_header record = {.bytes = bytes, .kind = RECORD_APPEND};
+        uint32_t at = packer->body_bytes;
+        entry_body_write(packer->entry, at, &record, sizeof record);
+        entry_body_write(packer->entry, at + RECORD_HEADER_BYTES, payload, bytes);
+        entry_body_write(packer->entry, at + used_bytes, zeros, whole_bytes - used_bytes);
+    }
+    packer->body_bytes += whole_bytes;
+    packer->record_count++;
+}
+
+/* Pack the whole log: the configuration, the records, and a no-op whose commit index says that all
+ * of them are committed. Reads the whole backup. */
+static int pack(struct restore *restore, struct packer *packer, struct fault *fault)
+{
+    struct backup_reader *reader = &restore->reader;
+    if (backup_open(reader, restore->backup_path, fault) != 0) {
+        return fault->code;
+    }
+    uint8_t body[CONFIGURATION_BYTES_MAX];
+    packer->body_bytes =
+        configuration_encode(&(struct configuration){.core = restore->configuration}, body);
+    packer->cluster = restore->config->cluster;
+    packer->next_offset = reader->header.first_offset;
+    if (packer->entry != NULL) {
+        entry_body_write(packer->entry, 0, body, packer->body_bytes);
+    }
+    packer_seal(packer, ENTRY_CONFIGURATION);
+    while (packer->error == 0 && backup_next(reader, fault)) {
+        packer_add(packer, reader->payload, reader->bytes);
+    }
+    if (packer->error == 0 && fault->code == 0) {
+        if (packer->record_count > 0) {
+            packer_seal(packer, ENTRY_CLIENT);
+        }
+        packer_seal(packer, ENTRY_NOOP);
+    }
+    backup_close(reader);
+    return fault->code;
+}
+
+/* ---- Checks. ---- */
+
+/* The new cluster needs an id of its own, so that its nodes ignore running nodes and old logs of
+ * the source cluster. */
+static void check_cluster(const struct restore *restore, struct fault *fault)
+{
+    if (restore->config->cluster == restore->source.cluster) {
+        fault_set(fault, FAULT_USAGE,
+                  "%.100s has `id = %016" PRIx64 "`, the cluster that %.100s is a backup of: a "
+                  "restored cluster is a new one, give it another `id`",
+                  restore->path, restore->source.cluster, restore->backup_path);
+    }
+}
+
+/* Which `size` leaves room for appends behind the records. */
+static const char *advise_size(const struct restore *restore, char advice[ADVICE_BYTES])
+{
+    char size[UNITS_TEXT_BYTES];
+    uint64_t size_bytes = config_size_for(restore->config, restore->log_bytes);
+    if (size_bytes <= restore->config->size_bytes) {
+        return "increase `size` and `segment` in [storage]";
+    }
+    (void)snprintf(advice, ADVICE_BYTES, "increase `[storage] size` by %" PRIu64 " bytes, to %s",
+                   size_bytes - restore->config->size_bytes, units_exact_size(size_bytes, size));
+    return advice;
+}
+
+/* A log with the same [storage] may have held records up to its reserve, also beyond its retention:
+ * a leader keeps what a member lacks. So only more than that is refused. */
+static void check_room(const struct restore *restore, struct fault *fault)
+{
+    const struct config *config = restore->config;
+    struct geometry geometry;
+    char needed[UNITS_TEXT_BYTES];
+    char room[UNITS_TEXT_BYTES];
+    char advice[ADVICE_BYTES];
+    units_format_size(restore->log_bytes, needed);
+    if (!geometry_fit(&geometry, config->size_bytes / PAGE_BYTES * PAGE_BYTES,
+                      config->segment_bytes, WRITE_WINDOW_BYTES)) {
+        int small = format_check_size(config->size_bytes, config->segment_bytes, fault);
+        ASSERT(small != 0);
+        return;
+    }
+    uint64_t room_bytes = segment_room_bytes(geometry.ring_bytes);
+    if (restore->log_bytes > room_bytes + ENTRY_BYTES_MAX + RESTORE_OWN_BYTES) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "the records of %.100s take %s, but a log of `size` as in %.100s has room for "
+                  "%s: %s",
+                  restore->backup_path, needed, restore->path, units_format_size(room_bytes, room),
+                  advise_size(restore, advice));
+    } else if (config->retention_bytes != 0 && restore->log_bytes > config->retention_bytes) {
+        fprintf(stderr,
+                "thole: the records take %s, so `retention = %s` may trim the oldest ones as soon "
+                "as the cluster starts. To keep them, increase it or leave it out before that\n",
+                needed, units_exact_size(config->retention_bytes, room));
+    } else if (restore->log_bytes + PAGE_BYTES > room_bytes) { /* With the first leader's no-op. */
+        fprintf(stderr,
+                "thole: the records fill the log, so the cluster will refuse appends. Set "
+                "`retention`, or remove the new logs, %s, and repeat this command\n",
+                advise_size(restore, advice));
+    }
+}
+
+int restore_check(struct restore *restore,
+                  const struct config *config,
+                  const char *path,
+                  const char *backup_path,
+                  struct fault *fault)
+{
+    restore->config = config;
+    restore->path = path;
+    restore->backup_path = backup_path;
+    restore->configuration = (struct raft_configuration){0};
+    struct packer packer = {0};
+    if (pack(restore, &packer, fault) != 0) {
+        return fault->code;
+    }
+    restore->source = restore->reader.header;
+    restore->trailer = restore->reader.trailer;
+    restore->log_bytes = packer.position;
+    check_cluster(restore, fault);
+    if (fault->code == 0) {
+        check_room(restore, fault);
+    }
+    return fault->code;
+}
+
+int restore_join(struct restore *restore, const struct restore_id *given, struct fault *fault)
+{
+    const struct config *config = restore->config;
+    uint64_t number = given != NULL ? given->number : random_id();
+    restore->id = restore_id_of(number, config, &restore->source, &restore->trailer);
+    if (given != NULL && given->configuration_crc != restore->id.configuration_crc) {
+        fault_set(
+            fault, FAULT_USAGE,
+            "%.200s is not the configuration of --restore-id: `id`, `segment` and the numbers "
+            "and addresses of all nodes must be the same on every machine",
+            restore->path);
+    } else if (given != NULL && given->backup_crc != restore->id.backup_crc) {
+        fault_set(fault, FAULT_USAGE,
+                  "%.200s is not the backup of --restore-id: use the same file on every machine",
+                  restore->backup_path);
+    }
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        uint8_t id = config->nodes[i].id;
+        restore->configuration.voters |= 1ull << id;
+        restore->configuration.members[restore->configuration.member_count++] =
+            (struct raft_member){.id = id, .store = restore_id_store(&restore->id, id)};
+    }
+    return fault->code;
+}
+
+/* ---- Writing one node's log. ---- */
+
+struct log_writer {
+    struct disk *disk;
+    struct geometry geometry;
+    struct node_header node;
+    struct replicated_state replicated; /* Provides the snapshots at segment boundaries. */
+    uint64_t cluster;
+    uint8_t *batch; /* RESTORE_BATCH_BYTES of consecutive entries. */
+    uint32_t batch_bytes;
+    uint64_t batch_position; /* Of the first entry. */
+    uint8_t *pages;          /* SNAPSHOT_SLOT_BYTES. */
+};
+
+/* Write the snapshots of the boundaries below the last entry; a later trim relies on them. */
+static int write_snapshots(struct log_writer *writer)
+{
+    const struct replicated_snapshot *snapshot = replicated_snapshot_due(&writer->replicated);
+    while (snapshot != NULL) {
+        const struct snapshot_id owner = {
+            .cluster = writer->cluster,
+            .store = writer->node.store,
+            .segment = segment_number(&writer->geometry, snapshot->boundary.position),
+        };
+        uint32_t bytes = snapshot_encode(writer->pages, &owner, &snapshot->boundary,
+                                         snapshot->state, snapshot->bytes);
+        for (uint32_t copy = 0; copy < SNAPSHOT_COPIES; copy++) {
+            uint64_t at = snapshot_offset(&writer->geometry, owner.segment, copy);
+            int result = disk_write(writer->disk, at, bytes, writer->pages);
+            if (result != 0) {
+                return result;
+            }
+        }
+        replicated_snapshot_written(&writer->replicated);
+        snapshot = replicated_snapshot_due(&writer->replicated);
+    }
+    return 0;
+}
+
+static int write_batch(struct log_writer *writer)
+{
+    struct ring_part parts[2];
+    if (writer->batch_bytes == 0) {
+        return 0;
+    }
+    uint32_t count =
+        ring_split(&writer->geometry, writer->batch_position, writer->batch_bytes, parts);
+    uint8_t *from = writer->batch;
+    for (uint32_t i = 0; i < count; i++) {
+        int result = disk_write(writer->disk, parts[i].offset, parts[i].bytes, from);
+        if (result != 0) {
+            return result;
+        }
+        from += parts[i].bytes;
+    }
+    writer->batch_position += writer->batch_bytes;
+    writer->batch_bytes = 0;
+    return 0;
+}
+
+/* Add the sealed entry to the batch, and point the packer to the room for the next one. */
+static int put_entry(void *context, struct packer *packer)
+{
+    struct log_writer *writer = context;
+    const struct entry_header *header = entry_header_of(packer->entry);
+    ASSERT(header->position == writer->batch_position + writer->batch_bytes);
+    writer->node.position = header->position;
+    writer->node.durable_position = writer->batch_position;
+    node_header_seal(packer->entry, &writer->node);
+    replicated_append(&writer->replicated, packer->entry);
+    bool moved = replicated_apply(&writer->replicated, header->index);
+    ASSERT(!moved); /* The log start moves only by a trim. */
+    writer->batch_bytes += header->pages * PAGE_BYTES;
+    int result = write_snapshots(writer);
+    if (result == 0 && writer->batch_bytes + ENTRY_BYTES_MAX > RESTORE_BATCH_BYTES) {
+        result = write_batch(writer);
+    }
+    packer->entry = writer->batch + writer->batch_bytes;
+    return result;
+}
+
+/* Record that all entries are durable: from now on recovery treats a missing end as damage. */
+static int write_watermark(struct log_writer *writer, const struct packer *packer)
+{
+    const struct watermark mark = {
+        .magic = WATERMARK_MAGIC,
+        .version = LAYOUT_VERSION,
+        .cluster = writer->cluster,
+        .store = writer->node.store,
+        .position = packer->position,
+        .epoch = RESTORE_EPOCH,
+        .last_term = RESTORE_TERM,
+        .last_index = packer->index,
+    };
+    watermark_encode(&mark, writer->pages);
+    return disk_write(writer->disk, layout_watermark_at(0), PAGE_BYTES, writer->pages);
+}
+
+static void writer_init(struct log_writer *writer, const struct restore *restore, struct mem *mem)
+{
+    replicated_init(&writer->replicated, mem);
+    const struct replicated_origin origin = {
+        .start = {.offset = restore->source.first_offset},
+        .configuration = restore->configuration,
+        .ring_bytes = writer->geometry.ring_bytes,
+        .segment_bytes = writer->geometry.segment_bytes,
+    };
+    replicated_begin(&writer->replicated, &origin);
+}
+
+static void write_fault(const struct format_config *format, int result, struct fault *fault)
+{
+    fault_set(fault, FAULT_ENVIRONMENT, "cannot write the log of node %u: %s", format->node,
+              strerror(-result));
+}
+
+/* Write the entries, snapshots and watermark, and last the superblocks. */
+static int write_log(struct restore *restore,
+                     struct log_writer *writer,
+                     const struct format_config *format,
+                     struct fault *fault)
+{
+    struct packer packer = {.entry = writer->batch, .put = put_entry, .context = writer};
+    if (pack(restore, &packer, fault) != 0) {
+        return fault->code;
+    }
+    int result = packer.error != 0 ? packer.error : write_batch(writer);
+    if (result == 0 &&
+        memcmp(&restore->reader.trailer, &restore->trailer, sizeof restore->trailer) != 0) {
+        fault_set(fault, FAULT_FAILED, "%.200s changed while it was read", restore->backup_path);
+        return fault->code;
+    }
+    if (result == 0) {
+        ASSERT(packer.position == restore->log_bytes);
+        ASSERT(packer.next_offset == restore->source.end_offset);
+        result = write_watermark(writer, &packer);
+    }
+    if (result != 0) {
+        write_fault(format, result, fault);
+        return fault->code;
+    }
+    struct geometry geometry;
+    return storage_format(writer->disk, format, writer->pages, &geometry, fault) == 0 ? 0
+                                                                                      : fault->code;
+}
+
+int restore_log_write(struct restore *restore,
+                      const char *path,
+                      const struct format_config *format,
+                      struct fault *fault)
+{
+    static struct log_writer writer; /* Large. */
+    struct tool_disk tool;
+    uint64_t memory_bytes =
+        replicated_memory_bytes() + RESTORE_BATCH_BYTES + SNAPSHOT_SLOT_BYTES + 4 * PAGE_BYTES;
+    if (tool_disk_open(&tool, path, DISK_ACCESS_WRITE, memory_bytes, fault) != 0) {
+        return fault->code;
+    }
+    memset(&writer, 0, sizeof writer);
+    writer.disk = tool.disk;
+    writer.cluster = format->cluster;
+    writer.node =
+        (struct node_header){.node = format->node, .store = format->store, .epoch = RESTORE_EPOCH};
+    writer.batch = mem_alloc(&tool.mem, "restored entries", 1, RESTORE_BATCH_BYTES, PAGE_BYTES);
+    writer.pages = mem_alloc(&tool.mem, "restored state", 1, SNAPSHOT_SLOT_BYTES, PAGE_BYTES);
+    bool fits = geometry_fit(&writer.geometry, format->log_bytes, format->segment_bytes,
+                             WRITE_WINDOW_BYTES);
+    ASSERT(fits);
+    writer_init(&writer, restore, &tool.mem);
+    int result = superblock_mark_unfinished(writer.disk, writer.pages);
+    if (result != 0) {
+        write_fault(format, result, fault);
+    } else {
+        (void)write_log(restore, &writer, format, fault);
+    }
+    tool_disk_close(&tool);
+    return fault->code;
+}

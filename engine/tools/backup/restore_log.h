@@ -1,0 +1,55 @@
+/* restore_log.h: writes the logs of a new cluster from a backup.
+ *
+ * Every node gets the log it would have if the first leader had appended the backup's records, and
+ * all nodes had stopped after the last commit: a configuration entry with the store ids of all
+ * nodes, the records at their old offsets, and a no-op. Its bytes depend only on the backup, the
+ * configuration file and the restore's id (restore_id.h), so the nodes can be restored on different
+ * machines and at different times.
+ *
+ * Does not know where the logs are created: restore_place.h does.
+ */
+#ifndef ENGINE_TOOLS_BACKUP_RESTORE_LOG_H
+#define ENGINE_TOOLS_BACKUP_RESTORE_LOG_H
+
+#include "engine/raft/raft.h"
+#include "engine/tools/backup/restore_id.h"
+#include "storage/layout/format.h"
+
+/* The term of every entry. No node has voted in it; the first leader gets the next one. */
+#define RESTORE_TERM 1u
+
+struct restore {
+    const struct config *config;
+    const char *path; /* Of the configuration. */
+    const char *backup_path;
+    struct backup_reader reader;
+    struct backup_header source;
+    struct backup_trailer trailer;
+    uint64_t log_bytes; /* Of the entries. */
+    struct restore_id id;
+    struct raft_configuration configuration;
+};
+
+/* Read the whole backup, and check that it fits a cluster of this configuration. Writes nothing,
+ * but warns on stderr if the cluster will begin with a trim or with a full log.
+ * Returns 0, or the code of the fault that it set. */
+MUST_USE int restore_check(struct restore *restore,
+                           const struct config *config,
+                           const char *path,
+                           const char *backup_path,
+                           struct fault *fault);
+
+/* After restore_check(): start a new restore (NULL), or continue the one with the id `given`, which
+ * was interrupted or runs on other machines. Returns 0; or the code of the fault that it set, when
+ * that restore has another backup or configuration. */
+MUST_USE int
+restore_join(struct restore *restore, const struct restore_id *given, struct fault *fault);
+
+/* Write one node's log durably to a zeroed file or device, which is marked as unfinished until it
+ * is complete. Returns 0, or the code of the fault that it set. */
+MUST_USE int restore_log_write(struct restore *restore,
+                               const char *path,
+                               const struct format_config *format,
+                               struct fault *fault);
+
+#endif

@@ -1,0 +1,161 @@
+/* restore_place.c: see restore_place.h. */
+#include "engine/tools/backup/restore_place.h"
+
+#include "engine/tools/common/command.h"
+#include "engine/tools/common/create_log.h"
+#include "engine/tools/common/tool_disk.h"
+#include "storage/kernel/disk_content.h"
+#include "storage/kernel/disk_survey.h"
+#include "storage/layout/superblock.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Check that a device without superblocks holds nothing but an unfinished restore. Returns 0, or
+ * -errno with the fault set. */
+static int check_device(const char *path, struct fault *fault)
+{
+    struct disk_file file;
+    int result = disk_file_open(path, DISK_ACCESS_READ, &file, fault);
+    if (result != 0) {
+        return result;
+    }
+    enum disk_content content = DISK_CONTENT_NONE;
+    const char *name = "";
+    result = disk_content_identify(&file, path, &content, &name, fault);
+    disk_file_close(&file);
+    if (result == 0 && content == DISK_CONTENT_NONE) {
+        result = create_log_check_remains(
+            path, "keep a copy of it, and name another device, or clear this one with", fault);
+    } else if (result == 0 && content != DISK_CONTENT_UNFINISHED) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%.200s holds %s: name another device, or clear this one with", path, name);
+        result = -EEXIST;
+    }
+    if (result == -EEXIST) {
+        fault_remedy(fault, "blkdiscard --zeroout %s", path);
+    }
+    return result;
+}
+
+/* Check what is at the path of a log. Returns 0 and sets `already`, or -errno with the fault set.
+ */
+static int
+check_path(const char *path, const struct format_config *format, bool *already, struct fault *fault)
+{
+    struct stat status;
+    struct tool_disk tool;
+    struct superblock_set set = {0};
+    struct fault unreadable = {0};
+    if (stat(path, &status) != 0) {
+        return 0;
+    }
+    int result = tool_disk_open(&tool, path, DISK_ACCESS_READ_SHARED, PAGE_BYTES, fault);
+    if (result != 0) {
+        return result;
+    }
+    uint8_t *page = mem_alloc(&tool.mem, "superblock", 1, PAGE_BYTES, PAGE_BYTES);
+    bool readable = superblock_load(tool.disk, page, &set, &unreadable) == 0;
+    tool_disk_close(&tool);
+    if (!superblock_set_any_valid(&set) && S_ISBLK(status.st_mode)) {
+        return check_device(path, fault);
+    }
+    bool same_node =
+        readable && set.newest.cluster == format->cluster && set.newest.node == format->node;
+    *already = same_node && set.newest.store == format->store;
+    if (*already) {
+        return 0;
+    }
+    if (same_node) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%.200s is a log of this node already, but not of this restore: to continue an "
+                  "interrupted one, give the --restore-id that it printed; else remove the log",
+                  path);
+    } else {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%.200s holds another log: name another folder for node %u, or remove it", path,
+                  format->node);
+    }
+    return -EEXIST;
+}
+
+static struct format_config format_of(const struct restore *restore, const struct config_node *node)
+{
+    return (struct format_config){
+        .cluster = restore->config->cluster,
+        .store = restore_id_store(&restore->id, node->id),
+        .node = node->id,
+        .segment_bytes = restore->config->segment_bytes,
+        .window_bytes = WRITE_WINDOW_BYTES,
+        .log_bytes = restore->config->size_bytes / PAGE_BYTES * PAGE_BYTES,
+        .first_offset = restore->source.first_offset,
+        .entry_term = RESTORE_TERM,
+    };
+}
+
+int restore_place_check(const struct restore *restore,
+                        const struct config_node *node,
+                        bool *already,
+                        struct fault *fault)
+{
+    const struct format_config format = format_of(restore, node);
+    char path[PATH_MAX];
+    struct stat status;
+    *already = false;
+    if (disk_durability_check(node->data, restore->config->cache_protected, fault) != 0) {
+        return fault->code;
+    }
+    if (!data_log_path(node->data, path, sizeof path - sizeof DISK_FILE_UNFINISHED)) {
+        fault_set(fault, FAULT_ENVIRONMENT, "the name %.64s... is too long", node->data);
+        return fault->code;
+    }
+    int result = check_path(path, &format, already, fault);
+    if (result == 0 && !*already && stat(node->data, &status) == 0 && S_ISDIR(status.st_mode)) {
+        result = create_log_check_folder(node->data, DATA_LOG_NAME DISK_FILE_UNFINISHED, fault);
+    }
+    ASSERT((result != 0) == (fault->code != 0));
+    return fault->code;
+}
+
+struct write_context {
+    struct restore *restore;
+    struct format_config format;
+};
+
+static int write_log(void *context, const char *path, struct fault *fault)
+{
+    const struct write_context *write = context;
+    return restore_log_write(write->restore, path, &write->format, fault);
+}
+
+int restore_node(struct restore *restore, const struct config_node *node, struct fault *fault)
+{
+    struct write_context context = {.restore = restore, .format = format_of(restore, node)};
+    const struct log_source source = {
+        .bytes = context.format.log_bytes,
+        .suffix = DISK_FILE_UNFINISHED,
+        .write = write_log,
+        .context = &context,
+    };
+    char path[PATH_MAX];
+    bool created;
+    if (create_log_folder(node->data, &created, fault) != 0) {
+        return fault->code;
+    }
+    bool fits = data_log_path(node->data, path, sizeof path);
+    ASSERT(fits); /* By restore_place_check(). */
+    bool is_folder = strcmp(path, node->data) != 0;
+    if (create_log_from(path, &source, fault) == 0 && is_folder &&
+        command_sync_folder(node->data) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot make the folder %.200s durable: %s", node->data,
+                  strerror(errno));
+    }
+    if (fault->code != 0 && created) {
+        (void)rmdir(node->data);
+    }
+    return fault->code;
+}

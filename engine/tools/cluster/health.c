@@ -1,0 +1,607 @@
+/* health.c: see health.h. */
+#include "engine/tools/cluster/health.h"
+
+#include "engine/base/assert.h"
+#include "engine/base/fitness.h"
+#include "engine/base/level.h"
+#include "engine/client/protocol/unavailable.h"
+#include "engine/tools/cluster/health_members.h"
+#include "engine/tools/cluster/health_retention.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+_Static_assert(HEALTH_NOTES_MAX >= 10 * NODES_MAX + 17, "up to ten notes for each node");
+
+void health_note(struct health *health, const char *format, ...)
+{
+    ASSERT(health->note_count < HEALTH_NOTES_MAX);
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(health->notes[health->note_count++], HEALTH_NOTE_BYTES, format, arguments);
+    va_end(arguments);
+}
+
+void health_warn(struct health *health, const char *format, ...)
+{
+    ASSERT(health->warning_count < HEALTH_WARNINGS_MAX);
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(health->warnings[health->warning_count++], HEALTH_NOTE_BYTES, format,
+                    arguments);
+    va_end(arguments);
+}
+
+const char *health_name_nodes(raft_set nodes, char text[HEALTH_NAMES_BYTES])
+{
+    bool many = (nodes & (nodes - 1)) != 0;
+    int at = snprintf(text, HEALTH_NAMES_BYTES, many ? "nodes" : "node");
+    const char *before = " ";
+    for (uint32_t id = 1; id <= NODE_ID_MAX && (uint32_t)at < HEALTH_NAMES_BYTES - 8; id++) {
+        if ((nodes >> id & 1) != 0) {
+            at += snprintf(text + at, HEALTH_NAMES_BYTES - (uint32_t)at, "%s%u", before, id);
+            before = ", ";
+        }
+    }
+    return text;
+}
+
+const char *health_name_readers(const struct query_late_readers *late,
+                                char text[HEALTH_READERS_BYTES])
+{
+    char name[READER_NAME_MAX + 1] = "";
+    for (uint32_t i = 0; i < reader_name_bytes(&late->lowest); i++) {
+        uint8_t byte = late->lowest.name[i];
+        name[i] = (char)(byte < ' ' || byte > '~' ? '?' : byte);
+    }
+    int at = late->count == 1 ? snprintf(text, HEALTH_READERS_BYTES, "reader")
+                              : snprintf(text, HEALTH_READERS_BYTES, "%u readers, the last of them",
+                                         late->count);
+    (void)snprintf(text + at, HEALTH_READERS_BYTES - (uint32_t)at, " `%s` at offset %llu", name,
+                   (unsigned long long)late->lowest.offset);
+    return text;
+}
+
+const char *health_explain_fitness(uint64_t fitness)
+{
+    switch (fitness) {
+    case FITNESS_STALLED:
+        return "its disk stalls. Check the disk";
+    case FITNESS_LACKS_SESSIONS:
+        return "its log was too small, and lacks sessions until another leader has trimmed. It "
+               "needs "
+               "the `size` of the others";
+    case FITNESS_TOO_SMALL:
+        return "its log is too small for the sessions of the cluster. It needs a larger `size`";
+    default:
+        return "see its messages";
+    }
+}
+
+/* ---- Facts from several answers. ---- */
+
+static bool is_slowed(const struct query_answer *answer)
+{
+    return answer->reachable && answer->status.slowed;
+}
+
+static bool is_posix(const struct query_answer *answer)
+{
+    return answer->reachable && answer->status.posix;
+}
+
+static bool is_stray(const struct query_answer *answer)
+{
+    return answer->stray != QUERY_NO_STRAY;
+}
+
+static bool is_process_found(const struct query_answer *answer)
+{
+    return answer->pid != 0;
+}
+
+/* Its log is damaged, or has lost its end. */
+static bool has_lost_entries(const struct query_answer *answer)
+{
+    return answer->reachable && (answer->status.faulty || answer->status.has_threshold);
+}
+
+raft_set health_slowed(const struct config *config, const struct query_answer *answers)
+{
+    return query_select(config, answers, is_slowed);
+}
+
+raft_set health_posix(const struct config *config, const struct query_answer *answers)
+{
+    return query_select(config, answers, is_posix);
+}
+
+/* Find the leader of the highest term: one of an older term may not know yet that it was replaced.
+ * Returns its status, or NULL. */
+static const struct wire_status_reply *
+find_leader(struct health *health, const struct config *config, const struct query_answer *answers)
+{
+    const struct wire_status_reply *leader = NULL;
+    uint64_t highest = 0;
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        const struct wire_status_reply *status = &answers[i].status;
+        if (!answers[i].reachable) {
+            continue;
+        }
+        highest = status->term > highest ? status->term : highest;
+        if (status->role == WIRE_LEADER && (leader == NULL || status->term > leader->term)) {
+            leader = status;
+            health->leader = config->nodes[i].id;
+        }
+    }
+    health->term = leader != NULL ? leader->term : highest;
+    return leader;
+}
+
+/* The leader that nodes of this term follow, unless the configuration lists it; 0: none. */
+static uint8_t
+find_unknown_leader(uint64_t term, const struct config *config, const struct query_answer *answers)
+{
+    uint8_t leader = 0;
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        const struct wire_status_reply *status = &answers[i].status;
+        if (answers[i].reachable && status->term == term && status->leader != 0) {
+            leader = status->leader;
+        }
+    }
+    return (query_all_nodes(config) >> leader & 1) == 0 ? leader : 0;
+}
+
+/* A node without retention whose log elections have filled beyond the room that clients may use: a
+ * new leader has no room for its first entry. 0: none. */
+static uint8_t find_full_log(const struct config *config, const struct query_answer *answers)
+{
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        const struct query_facts *facts = &answers[i].facts;
+        if (query_full_percent(facts) >= 100 && facts->retention_bytes == 0) {
+            return config->nodes[i].id;
+        }
+    }
+    return 0;
+}
+
+/* The nodes whose log and the leader's have different histories. A leader only reports that another
+ * node has committed entries that it lacks, not which node: the commit indexes show that. */
+static raft_set find_diverged(const struct health *health,
+                              const struct config *config,
+                              const struct query_answer *answers,
+                              const struct wire_status_reply *leader)
+{
+    raft_set diverged = 0;
+    bool leader_lacks = leader != NULL && leader->diverged;
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        const struct wire_status_reply *status = &answers[i].status;
+        bool is_ahead = leader_lacks && status->commit_index > leader->commit_index;
+        if (answers[i].reachable && config->nodes[i].id != health->leader &&
+            (status->diverged || is_ahead)) {
+            diverged |= 1ull << config->nodes[i].id;
+        }
+    }
+    return diverged == 0 && leader_lacks ? 1ull << health->leader : diverged;
+}
+
+/* ---- Notes. ---- */
+
+static void note_unreachable(struct health *health, uint32_t id, const struct query_answer *answer)
+{
+    if (answer->pid != 0 && answer->stopped) {
+        health_note(health,
+                    "node %u does not answer: its process %ld is stopped; resume it with `kill "
+                    "-CONT %ld`",
+                    id, answer->pid, answer->pid);
+    } else if (answer->pid != 0) {
+        char young[80] = "";
+        if (answer->age_s <= HEALTH_START_S) {
+            (void)snprintf(young, sizeof young,
+                           "it started %u s ago and may still be reading the log; otherwise ",
+                           (uint32_t)answer->age_s);
+        }
+        health_note(health,
+                    "node %u does not answer, but its process %ld runs and has its log open: "
+                    "%scheck its disk and its address in the file, or end it with `kill %ld` and "
+                    "start it again",
+                    id, answer->pid, young, answer->pid);
+    } else if (answer->probe == QUERY_PROBE_NO_REPLY) {
+        health_note(health,
+                    "node %u does not answer: its machine is not reachable, it hangs, or a node of "
+                    "another cluster uses its address%s",
+                    id, health->has_members ? ". If it is lost: `thole member replace`" : "");
+    } else {
+        health_note(health,
+                    "node %u does not answer: start it with `thole start -c FILE --node %u`%s", id,
+                    id, answer->probe == QUERY_PROBE_REFUSED ? "" : ", or check why it hangs");
+    }
+}
+
+/* No node answers: the note with a command that helps comes first. */
+static void note_all_unreachable(struct health *health,
+                                 const struct config *config,
+                                 const struct query_answer *answers)
+{
+    char addresses[UNAVAILABLE_ADDRESSES_BYTES];
+    bool runs = query_select(config, answers, is_process_found) != 0;
+    unavailable_addresses(config, 0, addresses);
+    if (!runs) {
+        health_note(health,
+                    "no node answers at %s: no node runs there, or it has another [cluster] id. "
+                    "Start each with `thole start -c FILE --node N`",
+                    addresses);
+    }
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        note_unreachable(health, config->nodes[i].id, &answers[i]);
+    }
+    if (runs) {
+        health_note(health, "no node answers at %s", addresses);
+    }
+    health->implied_count += runs ? 1 : config->node_count;
+}
+
+static void note_faulty(struct health *health, uint32_t id, const struct wire_status_reply *status)
+{
+    char names[HEALTH_NAMES_BYTES];
+    if (status->waiting != 0) {
+        health_note(health,
+                    "node %u is faulty: its log is being repaired, and waits for an entry of %s",
+                    id, health_name_nodes(status->waiting, names));
+    } else {
+        health_note(health, "node %u is faulty: its log is being repaired", id);
+    }
+}
+
+/* Notes about single voters. Without a leader every node of the file counts as a voter. A voter
+ * that does not know of the first commit would, as the next leader, wait for all voters again. */
+static void note_nodes(struct health *health,
+                       const struct config *config,
+                       const struct query_answer *answers,
+                       const struct wire_status_reply *leader)
+{
+    raft_set voters = leader != NULL ? leader->voters : UINT64_MAX;
+    raft_set started =
+        leader != NULL && leader->bootstrapped ? leader->voters & ~leader->strangers : 0;
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        uint32_t id = config->nodes[i].id;
+        const struct wire_status_reply *status = &answers[i].status;
+        if (!answers[i].reachable) {
+            if ((voters >> id & 1) != 0 && answers[i].stray == QUERY_NO_STRAY) {
+                note_unreachable(health, id, &answers[i]);
+            }
+            continue;
+        }
+        if (status->faulty) {
+            note_faulty(health, id, status);
+            continue;
+        }
+        if (status->has_threshold) {
+            health_note(health,
+                        "node %u has lost the end of its log, and waits for a leader to send it "
+                        "again",
+                        id);
+        }
+        if (status->degraded) {
+            health_note(health, "node %u is degraded: its disk stalls", id);
+        }
+        if (status->unrepaired) {
+            health_note(health,
+                        "node %u serves, but its log has damaged entries that no reachable node "
+                        "can restore: `thole net stat` counts them (scrub_waiting)",
+                        id);
+        }
+        if ((started >> id & 1) != 0 && !status->bootstrapped) {
+            health_note(health, "node %u does not know yet that the first start is complete", id);
+        }
+    }
+}
+
+/* The leader's report is the newest; without a leader any node's counts. */
+static void note_rolled_back(struct health *health,
+                             const struct config *config,
+                             const struct query_answer *answers,
+                             const struct wire_status_reply *leader)
+{
+    raft_set rolled_back = leader != NULL ? leader->rolled_back : 0;
+    for (uint32_t i = 0; i < config->node_count && leader == NULL; i++) {
+        rolled_back |= answers[i].reachable ? answers[i].status.rolled_back : 0;
+    }
+    if (rolled_back != 0) {
+        char names[HEALTH_NAMES_BYTES];
+        health_note(health,
+                    "the log of %s lacks entries that it had acknowledged (the disk lost them, or "
+                    "is an old copy): its votes and acknowledgements are ignored. Check the disk "
+                    "and restart the node; it counts again when it has caught up",
+                    health_name_nodes(rolled_back, names));
+    }
+}
+
+static void note_full(struct health *health, uint8_t smallest)
+{
+    char which[48] = "";
+    if (smallest != 0) {
+        (void)snprintf(which, sizeof which, " (node %u has the least room)", smallest);
+    }
+    health_note(health,
+                "the log is full%s: appends are refused. Set `retention` in [storage] of the "
+                "configuration, so that old records are trimmed, and restart all nodes, one after "
+                "the other%s",
+                which, health->level >= LEVEL_SNAPSHOTS ? "; or run `thole trim`" : "");
+}
+
+static void note_leader(struct health *health,
+                        const struct config *config,
+                        const struct query_answer *answers,
+                        const struct wire_status_reply *leader)
+{
+    raft_set unreachable =
+        query_all_nodes(config) & ~query_select(config, answers, query_is_reachable);
+    uint8_t full_log = leader->accepts_proposals ? 0 : find_full_log(config, answers);
+    char names[HEALTH_NAMES_BYTES];
+    if (leader->waiting != 0) {
+        health_note(
+            health,
+            "the first start waits for %s: every voter must answer and store the first entry",
+            health_name_nodes(leader->waiting, names));
+        health->implied_count += (leader->waiting & ~unreachable) == 0;
+    } else if (full_log != 0) {
+        note_full(health, full_log);
+    } else if (!leader->accepts_proposals) {
+        health_note(health, "node %u leads, but does not accept appends yet", health->leader);
+    }
+    if ((leader->strangers & leader->voters) != 0) {
+        health_note(health,
+                    "the log of %s has another store id than the cluster expects (it was formatted "
+                    "anew, or belongs to another cluster): its votes and acknowledgements are "
+                    "ignored%s",
+                    health_name_nodes(leader->strangers & leader->voters, names),
+                    health->has_members ? ". `thole member replace N N=ADDRESS` admits a new log"
+                                        : "");
+    }
+    health->behind = leader->behind;
+    if (leader->behind != 0) {
+        health_note(health,
+                    "%s fell behind the log start of node %u: the entries that it needs are "
+                    "trimmed, %s",
+                    health_name_nodes(leader->behind, names), health->leader,
+                    health->level >= LEVEL_SNAPSHOTS
+                        ? "so the leader sends it a snapshot"
+                        : "and the leader sends a snapshot only after `thole upgrade`");
+    }
+    if (leader->full) {
+        note_full(health, leader->smallest);
+    }
+}
+
+static void note_diverged(struct health *health)
+{
+    static const char remedy[] = "a disk holds an old copy, or a log has another history. Stop the "
+                                 "nodes, copy their logs, compare them with `thole log diff`, and "
+                                 "restore the right one";
+    char names[HEALTH_NAMES_BYTES];
+    if (health->diverged == 0) {
+        return;
+    }
+    if (health->leader != 0 && health->diverged == 1ull << health->leader) {
+        health_note(health, "node %u leads, but lacks entries that other nodes have committed: %s",
+                    health->leader, remedy);
+    } else {
+        health_note(health, "the leader lacks entries that %s committed: %s",
+                    health_name_nodes(health->diverged, names), remedy);
+    }
+}
+
+/* All nodes answer, and so many logs have lost entries that no further node can help an election.
+ * Returns whether it is so. */
+static bool note_lost_entries(struct health *health,
+                              const struct config *config,
+                              const struct query_answer *answers)
+{
+    uint32_t lossy =
+        (uint32_t)__builtin_popcountll(query_select(config, answers, has_lost_entries));
+    if (health->unknown_leader != 0 || health->reachable_count < config->node_count ||
+        2 * lossy < config->node_count) {
+        return false;
+    }
+    if (lossy == config->node_count) {
+        health_note(health,
+                    "no node can lead: all nodes answer, and each waits for entries that its log "
+                    "has lost. Restore a copy of a disk, accept the loss (`thole start "
+                    "--discard-suspect`), or restore a backup");
+    } else {
+        health_note(health,
+                    "no leader: the logs of %u of %u nodes have lost entries, and these nodes vote "
+                    "only for a candidate that may have them. If no leader is elected, accept the "
+                    "loss (`thole start --discard-suspect`), or restore a copy of a disk",
+                    lossy, config->node_count);
+    }
+    return true;
+}
+
+static bool is_unfit(const struct query_answer *answer)
+{
+    return answer->reachable && answer->facts.fitness != FITNESS_FIT &&
+           answer->facts.fitness != FITNESS_UNSETTLED;
+}
+
+/* No voter that answers may lead. Returns whether it is so. */
+static bool
+note_unfit(struct health *health, const struct config *config, const struct query_answer *answers)
+{
+    raft_set unfit = query_select(config, answers, is_unfit);
+    if (unfit == 0 || health->unknown_leader != 0 ||
+        unfit != query_select(config, answers, query_is_reachable)) {
+        return false;
+    }
+    uint32_t place = 0;
+    while (!is_unfit(&answers[place])) {
+        place++;
+    }
+    health_note(health, "no leader: none of the voters that answer can lead. Node %u cannot: %s",
+                config->nodes[place].id, health_explain_fitness(answers[place].facts.fitness));
+    return true;
+}
+
+static void note_no_leader(struct health *health)
+{
+    if (health->unknown_leader != 0) {
+        health_note(health,
+                    "other nodes follow node %u as their leader, but the configuration file has no "
+                    "[node %u]: add it with its address",
+                    health->unknown_leader, health->unknown_leader);
+    } else if (2 * health->reachable_count > health->node_count) {
+        health_note(health, "no leader: an election is under way, or the nodes that answer do not "
+                            "reach each other");
+    } else if (health->reachable_count > 0) {
+        health_note(health, "no leader: a majority of the voters must be running");
+        health->implied_count++;
+    }
+}
+
+static bool is_lossy(const struct query_answer *answer)
+{
+    return answer->reachable && answer->is_lossy;
+}
+
+static bool is_narrow(const struct query_answer *answer)
+{
+    return answer->reachable && answer->is_narrow;
+}
+
+static void
+note_paths(struct health *health, const struct config *config, const struct query_answer *answers)
+{
+    static const char remedy[] = "Raise the MTU of every switch, bridge and card on the way, or "
+                                 "lower that of the nodes and clients";
+    char names[HEALTH_NAMES_BYTES];
+    raft_set lossy = query_select(config, answers, is_lossy);
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        uint8_t id = config->nodes[i].id;
+        raft_set narrow = answers[i].narrow_peers & ~answers[i].lossy_peers;
+        if (answers[i].lossy_peers != 0 && id == health->leader) {
+            health_note(health,
+                        "the path from node %u to %s carries small frames but not full ones. %s",
+                        id, health_name_nodes(answers[i].lossy_peers, names), remedy);
+        }
+        if (narrow != 0 && id == health->leader) {
+            health_warn(
+                health,
+                "the path from node %u to %s carries smaller frames than their ports accept", id,
+                health_name_nodes(narrow, names));
+        }
+    }
+    raft_set too_small = query_select(config, answers, is_narrow);
+    if (too_small != 0) {
+        health_warn(health,
+                    "this machine has a larger MTU than %s or the path there, so its large appends "
+                    "would be lost: lower it with `ip link` or `ip route`",
+                    health_name_nodes(too_small, names));
+    }
+    if (lossy != 0) {
+        health_note(
+            health,
+            "the path between this machine and %s carries small frames but not full ones. %s",
+            health_name_nodes(lossy, names), remedy);
+    }
+}
+
+/* ---- The verdict. ---- */
+
+static void
+judge_voters(struct health *health, const struct config *config, const struct query_answer *answers)
+{
+    health->node_count = config->node_count;
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        health->reachable_count += answers[i].reachable;
+        health->level = answers[i].level > health->level ? answers[i].level : health->level;
+    }
+    health->slowed = health_slowed(config, answers);
+    health->posix = health_posix(config, answers);
+    const struct wire_status_reply *leader = find_leader(health, config, answers);
+    health->available = leader != NULL && leader->accepts_proposals;
+    if (leader == NULL) {
+        health->unknown_leader = find_unknown_leader(health->term, config, answers);
+    }
+    health_note_mismatch(health, config, answers);
+    bool explained = leader == NULL && note_lost_entries(health, config, answers);
+    health_note_lost_majority(health, config, answers);
+    if (health->reachable_count == 0 && query_select(config, answers, is_stray) == 0) {
+        note_all_unreachable(health, config, answers);
+    } else {
+        note_nodes(health, config, answers, leader);
+    }
+    if (leader != NULL) {
+        note_leader(health, config, answers, leader);
+    } else if (!explained && !note_unfit(health, config, answers)) {
+        note_no_leader(health);
+    }
+    note_rolled_back(health, config, answers, leader);
+    health->diverged = find_diverged(health, config, answers, leader);
+    note_diverged(health);
+    health_note_followers(health, config, answers, leader);
+    health_warn_full(health, config, answers, leader);
+    health_warn_names(health, config, answers);
+    health_warn_readers(health, config, answers);
+}
+
+void health_judge(struct health *health,
+                  const struct config *config,
+                  const struct query_answer *answers)
+{
+    ASSERT(config->node_count >= 1);
+    ASSERT(config->node_count <= NODES_MAX);
+    struct config voters = *config;
+    struct query_answer voter_answers[NODES_MAX];
+    memset(health, 0, sizeof *health);
+    voters.node_count = 0;
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        health->has_members |= answers[i].member != QUERY_UNDECIDED;
+        if (answers[i].member == QUERY_UNDECIDED || answers[i].member == QUERY_VOTER) {
+            voters.nodes[voters.node_count] = config->nodes[i];
+            voter_answers[voters.node_count] = answers[i];
+            /* What a stray reports is not about this cluster. */
+            voter_answers[voters.node_count++].reachable &= !is_stray(&answers[i]);
+        }
+    }
+    health_note_strays(health, config, answers);
+    judge_voters(health, &voters, voter_answers);
+    note_paths(health, config, answers);
+    health->reachable_count +=
+        (uint32_t)__builtin_popcountll(query_select(&voters, voter_answers, is_stray));
+    health_warn_retention(health, config, answers);
+    health_note_others(health, config, answers);
+    health->healthy = health->available && health->note_count == 0;
+}
+
+const char *health_line(const struct health *health, char line[HEALTH_LINE_BYTES])
+{
+    int at = 0;
+    if (health->healthy) {
+        at = snprintf(line, HEALTH_LINE_BYTES, "healthy: node %u leads %u node%s in term %llu",
+                      health->leader, health->node_count, health->node_count == 1 ? "" : "s",
+                      (unsigned long long)health->term);
+    } else {
+        at = snprintf(line, HEALTH_LINE_BYTES, "%s: %u of %u nodes answer",
+                      health->available ? "degraded" : "unavailable", health->reachable_count,
+                      health->node_count);
+    }
+    if (health->posix != 0) {
+        char names[HEALTH_NAMES_BYTES];
+        at += snprintf(line + at, HEALTH_LINE_BYTES - (uint32_t)at,
+                       "; degraded on request: %s without io_uring (--io posix)",
+                       health_name_nodes(health->posix, names));
+    }
+    if (health->note_count > 0) {
+        at += snprintf(line + at, HEALTH_LINE_BYTES - (uint32_t)at, "; %s", health->notes[0]);
+    }
+    for (uint32_t i = 0; health->note_count == 0 && i < health->warning_count; i++) {
+        at += snprintf(line + at, HEALTH_LINE_BYTES - (uint32_t)at, "; %s", health->warnings[i]);
+    }
+    if (health->note_count > health->implied_count + 1) {
+        (void)snprintf(line + at, HEALTH_LINE_BYTES - (uint32_t)at, " (%u more: `thole status`)",
+                       health->note_count - health->implied_count - 1);
+    }
+    return line;
+}

@@ -1,0 +1,82 @@
+/* health.h: judges the nodes' answers: is the cluster healthy, and if not, why, in the sentences
+ * that `thole status` and `thole check` print. Pure: it asks no node itself.
+ */
+#ifndef ENGINE_TOOLS_CLUSTER_HEALTH_H
+#define ENGINE_TOOLS_CLUSTER_HEALTH_H
+
+#include "engine/config/config.h"
+#include "engine/tools/cluster/query.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define HEALTH_NOTES_MAX    177u
+#define HEALTH_NOTE_BYTES   320u
+#define HEALTH_WARNINGS_MAX 12u
+
+/* A process younger than this may still be reading its log; it answers after that. */
+#define HEALTH_START_S 60u
+
+/* Warn from here on about the fullest log that has no retention, ... */
+#define HEALTH_FULL_PERCENT 80u
+
+/* ... and about the number of session names. */
+#define HEALTH_NAMES_PERCENT 80u
+
+struct health {
+    uint8_t leader; /* The node that reports itself as the leader of the highest term; 0: none. */
+    uint8_t unknown_leader; /* With `leader` 0: the node that others follow, and that the
+                                configuration file does not list; 0: none. */
+    uint64_t term;          /* Of the leader, else the highest one reported. */
+    uint32_t level;         /* The feature level in force; 0: no node reported it. */
+    bool has_members; /* The replicated configuration decides; the counts are of its voters. */
+    uint32_t node_count;
+    uint32_t reachable_count;
+    bool available;      /* The leader accepts appends. It steps down when it loses its quorum. */
+    bool healthy;        /* Available, and no notes. */
+    bool mismatch;       /* Configuration files contradict each other. The cluster stays unhealthy
+                            until one is corrected and its node restarted. */
+    raft_set slowed;     /* Nodes whose disk is slowed on request, which is healthy. */
+    raft_set posix;      /* Nodes whose disk does not use io_uring, on request; likewise. */
+    raft_set behind;     /* Nodes that need entries below the leader's log start. */
+    raft_set diverged;   /* Nodes that have committed entries which the leader lacks. */
+    uint32_t note_count; /* Reasons why the cluster is not healthy, causes before effects. */
+    uint32_t implied_count; /* Notes that only state an effect of another note. */
+    char notes[HEALTH_NOTES_MAX][HEALTH_NOTE_BYTES];
+    uint32_t warning_count; /* What will make the cluster unhealthy if nothing is done. */
+    char warnings[HEALTH_WARNINGS_MAX][HEALTH_NOTE_BYTES];
+};
+
+/* Add one reason why the cluster is not healthy. */
+void health_note(struct health *health, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+void health_warn(struct health *health, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* Judge the answers; answers[i] belongs to config->nodes[i]. */
+void health_judge(struct health *health,
+                  const struct config *config,
+                  const struct query_answer *answers);
+
+/* The nodes that report a disk slowed on request, or one without io_uring. */
+raft_set health_slowed(const struct config *config, const struct query_answer *answers);
+raft_set health_posix(const struct config *config, const struct query_answer *answers);
+
+/* Print "node 2" or "nodes 2, 3" into `text`, and return it. */
+#define HEALTH_NAMES_BYTES 96u
+const char *health_name_nodes(raft_set nodes, char text[HEALTH_NAMES_BYTES]);
+
+/* Why a node with this enum fitness must not lead, and what helps. */
+const char *health_explain_fitness(uint64_t fitness);
+
+/* Print "reader `a`, at offset 5", or "3 readers, the last of them `a` at offset 5". */
+#define HEALTH_READERS_BYTES 128u
+const char *health_name_readers(const struct query_late_readers *late,
+                                char text[HEALTH_READERS_BYTES]);
+
+/* Print the verdict and its first reason as one line without newline, and return it. */
+#define HEALTH_LINE_BYTES (512u + HEALTH_WARNINGS_MAX * HEALTH_NOTE_BYTES)
+const char *health_line(const struct health *health, char line[HEALTH_LINE_BYTES]);
+
+#endif

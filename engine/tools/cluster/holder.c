@@ -1,0 +1,66 @@
+/* holder.c: see holder.h. */
+#include "engine/tools/cluster/holder.h"
+
+#include "engine/tools/common/create_log.h"
+#include "engine/tools/common/tool_disk.h"
+#include "storage/kernel/disk_lock.h"
+
+#include <limits.h>
+
+bool holder_superblock(const char *path, struct superblock *superblock)
+{
+    struct tool_disk tool;
+    struct superblock_set set = {0};
+    struct fault ignored = {0};
+    bool read = false;
+    if (tool_disk_open(&tool, path, DISK_ACCESS_READ_SHARED, PAGE_BYTES, &ignored) == 0) {
+        uint8_t *page = mem_alloc(&tool.mem, "superblock page", 1, PAGE_BYTES, PAGE_BYTES);
+        read = superblock_load(tool.disk, page, &set, &ignored) == 0;
+        tool_disk_close(&tool);
+    }
+    *superblock = set.newest;
+    return read;
+}
+
+static bool log_path(const struct config_node *node, char path[PATH_MAX])
+{
+    return node->data[0] != '\0' && data_log_path(node->data, path, PATH_MAX);
+}
+
+/* Whether the log at `path` belongs to this node. */
+static bool is_log_of(const struct config *config,
+                      const struct config_node *node,
+                      const char *path,
+                      struct superblock *superblock)
+{
+    return holder_superblock(path, superblock) && superblock->cluster == config->cluster &&
+           superblock->node == node->id;
+}
+
+void holder_find(const struct config *config, struct query_answer answers[NODES_MAX])
+{
+    ASSERT(config->node_count <= NODES_MAX);
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        const struct config_node *node = &config->nodes[i];
+        char path[PATH_MAX];
+        struct disk_lock_owner owner;
+        struct superblock superblock;
+        if (!answers[i].reachable && log_path(node, path) && disk_lock_owner_find(path, &owner) &&
+            is_log_of(config, node, path, &superblock)) {
+            answers[i].pid = owner.pid;
+            answers[i].stopped = owner.stopped;
+            answers[i].age_s = owner.age_s;
+        }
+    }
+}
+
+uint64_t holder_unused_store(const struct config *config, const struct config_node *node)
+{
+    char path[PATH_MAX];
+    struct disk_lock_owner owner;
+    struct superblock superblock;
+    bool unused = log_path(node, path) && !disk_lock_owner_find(path, &owner) &&
+                  is_log_of(config, node, path, &superblock) && superblock.incarnation == 0 &&
+                  superblock.bootstrapped == 0;
+    return unused ? superblock.store : 0;
+}

@@ -1,0 +1,523 @@
+/* query.c: see query.h. */
+#include "engine/tools/cluster/query.h"
+
+#include "engine/base/clock.h"
+#include "engine/config/host_watch.h"
+#include "engine/tools/common/create_log.h"
+#include "net/udp/nic_socket.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <string.h>
+
+#define QUERY_NS_PER_MS 1000000u
+
+/* reply_kind() relies on this. */
+_Static_assert(WIRE_STATUS_REPLY == WIRE_STATUS + 1, "a reply is the kind after its request");
+_Static_assert(WIRE_TRANSFER_REPLY == WIRE_TRANSFER + 1, "the same");
+_Static_assert(WIRE_STATS_REPLY == WIRE_STATS + 1, "the same");
+_Static_assert(WIRE_UPGRADE_REPLY == WIRE_UPGRADE + 1, "the same");
+_Static_assert(WIRE_SESSIONS_REPLY == WIRE_SESSIONS + 1, "the same");
+_Static_assert(WIRE_TRIM_REPLY == WIRE_TRIM + 1, "the same");
+_Static_assert(WIRE_MEMBERS_REPLY == WIRE_MEMBERS + 1, "the same");
+_Static_assert(WIRE_CHANGE_REPLY == WIRE_CHANGE + 1, "the same");
+_Static_assert(WIRE_POSITION_REPLY == WIRE_POSITION + 1, "the same");
+_Static_assert(WIRE_PATH_REPLY == WIRE_PATH + 1, "the same");
+
+int query_open(struct query *query, const struct config *config, struct fault *fault)
+{
+    ASSERT(config->node_count >= 1);
+    ASSERT(config->node_count <= NODES_MAX);
+    *query = (struct query){.config = config, .id = random_id(), .clock_ns = clock_now_ns()};
+    log_identity_init(&query->log, query_all_nodes(config));
+    struct nic_address peers[NODES_MAX];
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        peers[i] = config->nodes[i].address;
+    }
+    if (mem_open(&query->mem, nic_socket_memory_bytes(0) + PAGE_BYTES) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "no memory to ask the nodes");
+        return -ENOMEM;
+    }
+    struct nic_socket_config socket = {
+        .peers = peers,
+        .peer_count = config->node_count,
+        .frame_bytes_min = WIRE_HEAD_BYTES_MAX,
+    };
+    int result = nic_socket_open(&query->nic, &query->mem, &socket, fault);
+    if (result != 0) {
+        mem_close(&query->mem);
+    }
+    return result;
+}
+
+void query_close(struct query *query)
+{
+    ASSERT(query->nic != NULL);
+    nic_close(query->nic);
+    mem_close(&query->mem);
+    query->nic = NULL;
+}
+
+int query_follow(struct query *query, struct config *config, struct fault *fault)
+{
+    ASSERT(config == query->config);
+    query->followed = config;
+    return host_watch_follow(config, fault);
+}
+
+/* Use the addresses that the host watch has found since the last round. */
+static void update_addresses(const struct query *query)
+{
+    for (uint32_t i = 0; query->followed != NULL && i < query->followed->node_count; i++) {
+        struct nic_address address;
+        struct config_node *node = &query->followed->nodes[i];
+        /* A member that the file lacks may have taken the place of a node with a host name. */
+        if (host_watch_collect(i, &address) && node->given != 0) {
+            node->address = address;
+            node->is_learned = false;
+            node->spare = (struct nic_address){0};
+        }
+    }
+}
+
+/* One request to some nodes, and where its replies go. */
+struct query_round {
+    struct wire_frame request;         /* Its kind and fixed part; send_requests() adds the rest. */
+    raft_set pending;                  /* Nodes that have not replied yet. */
+    struct wire_frame reply;           /* The last one, without its payload. */
+    struct query_answer *answers;      /* For WIRE_STATUS; by place in the configuration. */
+    struct query_stats *stats;         /* For WIRE_STATS; likewise. */
+    struct query_members *lists;       /* For WIRE_MEMBERS; likewise. */
+    struct query_sessions *sessions;   /* For WIRE_SESSIONS, sent to one node. */
+    struct query_members *members;     /* For WIRE_MEMBERS, likewise. */
+    struct query_positions *positions; /* For WIRE_POSITION, likewise. */
+};
+
+static uint8_t reply_kind(const struct query_round *round)
+{
+    uint8_t kind = round->request.header.kind;
+    return kind == WIRE_END ? WIRE_OPEN_REPLY : (uint8_t)(kind + 1);
+}
+
+static void copy_sessions(const struct wire_frame *frame, struct query_sessions *sessions)
+{
+    sessions->reply = frame->sessions_reply;
+    for (uint32_t i = 0; i < frame->sessions_reply.count; i++) {
+        sessions->list[i] = wire_session_at(frame, i);
+    }
+}
+
+static void copy_members(const struct wire_frame *frame, struct query_members *members)
+{
+    members->from = frame->header.from;
+    members->sender = log_sender_of(&frame->header);
+    members->reply = frame->members_reply;
+    for (uint32_t i = 0; i < frame->members_reply.count; i++) {
+        members->list[i] = wire_member_at(frame, i);
+    }
+    wire_address_text(frame, members->address);
+}
+
+/* A further page begins with the last reader of the one before. */
+static void append_positions(const struct wire_frame *frame, struct query_positions *positions)
+{
+    positions->reply = frame->position_reply;
+    for (uint32_t i = 0; i < frame->position_reply.count && positions->count < READERS_MAX; i++) {
+        const struct reader_position reader = wire_reader_at(frame, i);
+        if (positions->count == 0 ||
+            reader_compare(&positions->readers[positions->count - 1], &reader) < 0) {
+            positions->readers[positions->count++] = reader;
+        }
+    }
+}
+
+/* Append the items of a reply, unless they do not continue those that have arrived. */
+static void append_items(const struct wire_frame *frame, struct query_stats *stats)
+{
+    bool continues = frame->stats_reply.first == stats->count && frame->stats_reply.count > 0;
+    bool is_first = stats->count == 0;
+    if (!continues || (!is_first && (frame->header.from_incarnation != stats->incarnation ||
+                                     frame->stats_reply.total != stats->total))) {
+        return;
+    }
+    stats->incarnation = frame->header.from_incarnation;
+    stats->total = frame->stats_reply.total;
+    uint32_t at = 0;
+    for (uint32_t i = 0; i < frame->stats_reply.count; i++) {
+        struct wire_item item;
+        bool sound = wire_item_next(frame->payload, frame->payload_bytes, &at, &item);
+        ASSERT(sound);
+        ASSERT(stats->count < STATS_ITEMS_MAX);
+        struct query_item *out = &stats->items[stats->count++];
+        *out = (struct query_item){.value = item.value, .kind = item.kind};
+        memcpy(out->name, item.name, item.name_bytes);
+        memcpy(out->text, item.text, item.text_bytes);
+    }
+    stats->reachable = stats->count == stats->total;
+}
+
+/* Send the request to all nodes that have not replied yet. */
+static void send_requests(struct query *query, const struct query_round *round)
+{
+    struct nic_send sends[NODES_MAX];
+    uint8_t heads[NODES_MAX][WIRE_HEAD_BYTES_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < query->config->node_count; i++) {
+        uint8_t id = query->config->nodes[i].id;
+        if ((round->pending >> id & 1) == 0) {
+            continue;
+        }
+        struct wire_frame frame = round->request;
+        frame.header.to = id;
+        frame.header.cluster = query->config->cluster;
+        frame.header.from_store = query->id;
+        frame.header.from_incarnation = query->id;
+        frame.header.token = query->token;
+        if (round->stats != NULL) {
+            frame.stats.first = (uint16_t)round->stats[i].count;
+        }
+        if (round->lists != NULL) {
+            frame.members.address_of = id;
+        }
+        sends[count] = (struct nic_send){
+            .to = query->config->nodes[i].address,
+            .head = heads[count],
+            .body = frame.payload_bytes == 0 ? NULL : frame.payload,
+            .head_bytes = wire_encode(&frame, heads[count]),
+            .body_bytes = frame.payload_bytes,
+            .goes_alone = true,
+        };
+        count++;
+    }
+    (void)nic_tx_burst(query->nic, sends, count);
+}
+
+/* Accept a reply of this round, once from each node. */
+static void
+accept_reply(const struct query *query, struct query_round *round, const struct wire_frame *frame)
+{
+    for (uint32_t i = 0; i < query->config->node_count; i++) {
+        uint8_t id = query->config->nodes[i].id;
+        if (id != frame->header.from || (round->pending >> id & 1) == 0) {
+            continue;
+        }
+        round->reply = *frame;
+        round->pending &= ~(1ull << id);
+        if (round->answers != NULL) {
+            round->answers[i].reachable = true;
+            round->answers[i].status = frame->status_reply;
+            round->answers[i].store = frame->header.from_store;
+            round->answers[i].incarnation = frame->header.from_incarnation;
+        }
+        if (round->lists != NULL) {
+            copy_members(frame, &round->lists[i]);
+        }
+        if (round->members != NULL) {
+            copy_members(frame, round->members);
+        }
+        if (round->positions != NULL) {
+            append_positions(frame, round->positions);
+        }
+        if (round->stats != NULL) {
+            append_items(frame, &round->stats[i]);
+        }
+        if (round->sessions != NULL) {
+            copy_sessions(frame, round->sessions);
+        }
+    }
+}
+
+/* Receive one burst, and drop what is no reply of this round. */
+static void receive_replies(struct query *query, struct query_round *round)
+{
+    struct wire_self self = {.cluster = query->config->cluster, .incarnation = query->id};
+    struct nic_frame frames[RX_BURST_MAX];
+    uint32_t count = nic_rx_burst(query->nic, frames, RX_BURST_MAX);
+    for (uint32_t i = 0; i < count; i++) {
+        struct wire_frame frame;
+        if (wire_decode(&self, frames[i].data, frames[i].bytes, &frame, &query->counters) ==
+                WIRE_DROP_ok &&
+            frame.header.kind == reply_kind(round) && frame.header.token == query->token) {
+            accept_reply(query, round, &frame);
+        }
+    }
+    nic_rx_release(query->nic, frames, count);
+}
+
+uint64_t query_waited_ns(struct query *query)
+{
+    uint64_t now_ns = clock_now_ns();
+    uint64_t gap_ns = now_ns - query->clock_ns;
+    query->clock_ns = now_ns;
+    query->waited_ns += gap_ns > QUERY_ABSENCE_NS ? QUERY_RESEND_NS : gap_ns;
+    return query->waited_ns;
+}
+
+/* Run until all nodes have replied or `timeout_ns` has passed. Returns whether all have replied. */
+static bool query_round(struct query *query, uint64_t timeout_ns, struct query_round *round)
+{
+    query->token++;
+    update_addresses(query);
+    uint64_t begin_ns = query_waited_ns(query);
+    uint64_t end_ns = begin_ns + timeout_ns;
+    uint64_t resend_ns = begin_ns;
+    uint64_t now_ns = begin_ns;
+    while (round->pending != 0 && now_ns < end_ns) {
+        if (now_ns >= resend_ns) {
+            send_requests(query, round);
+            resend_ns = now_ns + QUERY_RESEND_NS;
+        }
+        uint64_t until_ns = resend_ns < end_ns ? resend_ns : end_ns;
+        struct pollfd readable = {.fd = nic_wait_fd(query->nic), .events = POLLIN};
+        (void)poll(&readable, 1, (int)((until_ns - now_ns) / QUERY_NS_PER_MS) + 1);
+        receive_replies(query, round);
+        now_ns = query_waited_ns(query);
+    }
+    return round->pending == 0;
+}
+
+raft_set query_status_again(struct query *query,
+                            raft_set nodes,
+                            uint64_t timeout_ns,
+                            struct query_answer answers[NODES_MAX])
+{
+    struct query_round round = {
+        .request = {.header = {.kind = WIRE_STATUS}},
+        .pending = nodes,
+        .answers = answers,
+    };
+    (void)query_round(query, timeout_ns, &round);
+    return nodes & ~round.pending;
+}
+
+void query_status(struct query *query, uint64_t timeout_ns, struct query_answer answers[NODES_MAX])
+{
+    memset(answers, 0, NODES_MAX * sizeof answers[0]);
+    (void)query_status_again(query, query_all_nodes(query->config), timeout_ns, answers);
+}
+
+/* Send the request `frame` to one node, and replace it by the reply. Returns false without one. */
+static bool
+query_one(struct query *query, uint8_t node, uint64_t timeout_ns, struct wire_frame *frame)
+{
+    ASSERT(node != 0);
+    struct query_round round = {.request = *frame, .pending = 1ull << node};
+    bool replied = query_round(query, timeout_ns, &round);
+    *frame = round.reply;
+    return replied;
+}
+
+bool query_transfer(struct query *query,
+                    uint8_t node,
+                    uint8_t to,
+                    uint64_t timeout_ns,
+                    struct wire_transfer_reply *reply)
+{
+    ASSERT(to <= NODE_ID_MAX);
+    struct wire_frame frame = {.header = {.kind = WIRE_TRANSFER}, .transfer = {.to = to}};
+    bool replied = query_one(query, node, timeout_ns, &frame);
+    *reply = frame.transfer_reply;
+    return replied;
+}
+
+bool query_upgrade(struct query *query,
+                   uint8_t node,
+                   struct wire_upgrade request,
+                   uint64_t timeout_ns,
+                   struct wire_upgrade_reply *reply)
+{
+    struct wire_frame frame = {.header = {.kind = WIRE_UPGRADE}, .upgrade = request};
+    bool replied = query_one(query, node, timeout_ns, &frame);
+    *reply = frame.upgrade_reply;
+    return replied;
+}
+
+bool query_trim(struct query *query,
+                uint8_t node,
+                struct wire_trim request,
+                uint64_t timeout_ns,
+                struct wire_trim_reply *reply)
+{
+    struct wire_frame frame = {.header = {.kind = WIRE_TRIM}, .trim = request};
+    bool replied = query_one(query, node, timeout_ns, &frame);
+    *reply = frame.trim_reply;
+    return replied;
+}
+
+bool query_path(struct query *query,
+                uint8_t node,
+                struct wire_path request,
+                uint32_t frame_bytes,
+                struct wire_path_reply *reply)
+{
+    struct wire_frame frame = {.header = {.kind = WIRE_PATH}, .path = request};
+    wire_pad(&frame, frame_bytes);
+    bool replied = query_one(query, node, QUERY_TIMEOUT_NS, &frame);
+    *reply = frame.path_reply;
+    return replied;
+}
+
+bool query_members(struct query *query,
+                   uint8_t node,
+                   uint8_t address_of,
+                   uint64_t timeout_ns,
+                   struct query_members *answer)
+{
+    ASSERT(node != 0);
+    struct query_round round = {
+        .request = {.header = {.kind = WIRE_MEMBERS}, .members = {.address_of = address_of}},
+        .pending = 1ull << node,
+        .members = answer,
+    };
+    return query_round(query, timeout_ns, &round);
+}
+
+void query_members_of(struct query *query,
+                      raft_set nodes,
+                      uint64_t timeout_ns,
+                      struct query_members answers[NODES_MAX])
+{
+    memset(answers, 0, NODES_MAX * sizeof answers[0]);
+    struct query_round round = {
+        .request = {.header = {.kind = WIRE_MEMBERS}},
+        .pending = nodes,
+        .lists = answers,
+    };
+    (void)query_round(query, timeout_ns, &round);
+}
+
+bool query_change(struct query *query,
+                  uint8_t node,
+                  const struct wire_change *request,
+                  const char *address,
+                  struct wire_change_reply *reply)
+{
+    struct wire_frame frame = {
+        .header = {.kind = WIRE_CHANGE},
+        .change = *request,
+        .payload = (const uint8_t *)address,
+        .payload_bytes = (uint32_t)strlen(address),
+    };
+    bool replied = query_one(query, node, QUERY_TIMEOUT_NS, &frame);
+    *reply = frame.change_reply;
+    return replied;
+}
+
+bool query_positions(struct query *query,
+                     uint8_t node,
+                     struct wire_position request,
+                     uint64_t timeout_ns,
+                     struct query_positions *answer)
+{
+    ASSERT(node != 0);
+    answer->count = 0;
+    for (;;) {
+        uint32_t count = answer->count;
+        struct query_round round = {
+            .request = {.header = {.kind = WIRE_POSITION}, .position = request},
+            .pending = 1ull << node,
+            .positions = answer,
+        };
+        if (!query_round(query, timeout_ns, &round)) {
+            return false;
+        }
+        if (!answer->reply.has_more || answer->count == count) {
+            return true;
+        }
+        request = (struct wire_position){WIRE_POSITION_LIST, answer->readers[answer->count - 1]};
+        request.reader.offset = 0;
+    }
+}
+
+struct query_late_readers
+query_find_late(const struct query_positions *positions, uint64_t from, uint64_t end)
+{
+    struct query_late_readers late = {0};
+    for (uint32_t i = 0; i < positions->count; i++) {
+        const struct reader_position *reader = &positions->readers[i];
+        if (reader->offset >= from && reader->offset < end &&
+            (late.count++ == 0 || reader->offset < late.lowest.offset)) {
+            late.lowest = *reader;
+        }
+    }
+    return late;
+}
+
+bool query_sessions(struct query *query,
+                    uint8_t node,
+                    uint64_t after,
+                    uint64_t timeout_ns,
+                    struct query_sessions *answer)
+{
+    ASSERT(node != 0);
+    struct query_round round = {
+        .request = {.header = {.kind = WIRE_SESSIONS}, .sessions = {.after = after}},
+        .pending = 1ull << node,
+        .sessions = answer,
+    };
+    return query_round(query, timeout_ns, &round);
+}
+
+bool query_end_session(struct query *query,
+                       uint8_t node,
+                       uint64_t session,
+                       uint64_t timeout_ns,
+                       struct wire_open_reply *reply)
+{
+    struct wire_frame frame = {.header = {.kind = WIRE_END}, .end = {.session = session}};
+    bool replied = query_one(query, node, timeout_ns, &frame);
+    *reply = frame.open_reply;
+    return replied;
+}
+
+const struct query_item *query_find_item(const struct query_stats *stats, const char *name)
+{
+    for (uint32_t i = 0; i < stats->count; i++) {
+        if (strcmp(stats->items[i].name, name) == 0) {
+            return &stats->items[i];
+        }
+    }
+    return NULL;
+}
+
+static void query_stats_page(struct query *query,
+                             raft_set nodes,
+                             uint64_t timeout_ns,
+                             struct query_stats *answers)
+{
+    struct query_round round = {
+        .request = {.header = {.kind = WIRE_STATS}},
+        .pending = nodes,
+        .stats = answers,
+    };
+    (void)query_round(query, timeout_ns, &round);
+}
+
+void query_stats_first(struct query *query,
+                       raft_set nodes,
+                       uint64_t timeout_ns,
+                       struct query_stats answers[NODES_MAX])
+{
+    memset(answers, 0, NODES_MAX * sizeof answers[0]);
+    query_stats_page(query, nodes, timeout_ns, answers);
+}
+
+void query_stats(struct query *query,
+                 raft_set nodes,
+                 uint64_t timeout_ns,
+                 struct query_stats answers[NODES_MAX])
+{
+    memset(answers, 0, NODES_MAX * sizeof answers[0]);
+    /* Every page brings at least one item. */
+    for (uint32_t i = 0; i < STATS_ITEMS_MAX && nodes != 0; i++) {
+        uint32_t before[NODES_MAX] = {0};
+        for (uint32_t k = 0; k < query->config->node_count; k++) {
+            before[k] = answers[k].count;
+        }
+        query_stats_page(query, nodes, timeout_ns, answers);
+        for (uint32_t k = 0; k < query->config->node_count; k++) {
+            bool continues = answers[k].count > before[k] && !answers[k].reachable;
+            nodes &= continues ? ~0ull : ~(1ull << query->config->nodes[k].id);
+        }
+    }
+}

@@ -1,0 +1,345 @@
+/* cmd_completion.c: `thole completion`: print a shell's completion script.
+ *
+ * The script is generated from the tables with which the program parses its options, so it always
+ * matches the program. File names are completed for options whose value is called FILE or DIR in
+ * these tables; for other values there are no proposals.
+ */
+#include "engine/tools/common/command.h"
+
+#include "engine/base/assert.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define OPTIONS_MAX 64u
+
+/* An option of a command. */
+struct flag {
+    const char *name; /* Long, without dashes. */
+    char letter;      /* 0: none. */
+    const char *value;
+    const char *doc;
+};
+
+struct flags {
+    uint32_t count;
+    struct flag list[OPTIONS_MAX];
+};
+
+/* ---- Options. ---- */
+
+static void add_flag(struct flags *flags, const struct flag *flag)
+{
+    ASSERT(flags->count < OPTIONS_MAX);
+    ASSERT(flag->name != NULL);
+    flags->list[flags->count++] = *flag;
+}
+
+static void add_table(struct flags *flags, const struct argp *argp)
+{
+    const struct argp_option *option = argp->options;
+    for (; option != NULL && (option->name != NULL || option->key != 0); option++) {
+        if (option->name == NULL || (option->flags & (OPTION_DOC | OPTION_HIDDEN)) != 0) {
+            continue;
+        }
+        bool has_letter = option->key > ' ' && option->key <= '~';
+        add_flag(flags, &(struct flag){
+                            .name = option->name,
+                            .letter = has_letter ? (char)option->key : '\0',
+                            .value = option->arg,
+                            .doc = option->doc == NULL ? "" : option->doc,
+                        });
+    }
+}
+
+/* List all options of a command: its own, those of its child tables, and those of argp itself. */
+static void list_flags(const struct command *command, struct flags *flags)
+{
+    static const struct flag added[] = {
+        {.name = "help", .doc = "Give this help list"},
+        {.name = "usage", .doc = "Give a short usage message"},
+    };
+    flags->count = 0;
+    if (command->argp != NULL) {
+        add_table(flags, command->argp);
+        const struct argp_child *child = command->argp->children;
+        for (; child != NULL && child->argp != NULL; child++) {
+            add_table(flags, child->argp);
+        }
+    }
+    add_flag(flags, &added[0]);
+    add_flag(flags, &added[1]);
+}
+
+static bool is_file(const struct flag *flag)
+{
+    return flag->value != NULL &&
+           (strcmp(flag->value, "FILE") == 0 || strcmp(flag->value, "DIR") == 0);
+}
+
+static uint32_t count_words(const char *name)
+{
+    uint32_t words = 1;
+    for (; *name != '\0'; name++) {
+        words += *name == ' ';
+    }
+    return words;
+}
+
+/* ---- The scripts. Descriptions need quoting; names of commands and options do not. ---- */
+
+/* Print text for use within single quotes: `quote` replaces a single quote, and a backslash
+ * precedes each of the characters in `escaped`. */
+static void print_quoted(const char *text, const char *escaped, const char *quote)
+{
+    for (; *text != '\0'; text++) {
+        if (*text == '\'') {
+            printf("%s", quote);
+        } else if (strchr(escaped, *text) != NULL) {
+            printf("\\%c", *text);
+        } else {
+            putchar(*text);
+        }
+    }
+}
+
+static void print_bash_command(const struct command *command)
+{
+    static const char *const titles[] = {"options", "files", "values"};
+    struct flags flags;
+    list_flags(command, &flags);
+    printf("    '%s')\n", command->name);
+    for (uint32_t title = 0; title < 3; title++) {
+        printf("        %s='", titles[title]);
+        const char *space = "";
+        for (uint32_t i = 0; i < flags.count; i++) {
+            const struct flag *flag = &flags.list[i];
+            if (title > 0 && (flag->value == NULL || is_file(flag) != (title == 1))) {
+                continue;
+            }
+            printf("%s--%s", space, flag->name);
+            space = " ";
+            if (flag->letter != '\0') {
+                printf(" -%c", flag->letter);
+            }
+        }
+        printf("'\n");
+    }
+    printf("        ;;\n");
+}
+
+static void print_bash(void)
+{
+    printf("# bash completion of thole, made by `thole completion bash`.\n"
+           "_thole()\n{\n"
+           "    local current=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]}\n"
+           "    local typed=\"${COMP_WORDS[*]:1:COMP_CWORD - 1}\"\n"
+           "    local name rest command='' next='' options='' files='' values=''\n"
+           "    COMPREPLY=()\n"
+           "    for name in");
+    for (uint32_t i = 0; i < command_count; i++) {
+        printf(" '%s'", command_list[i]->name);
+    }
+    printf("; do\n"
+           "        if [[ $typed == \"$name\" || $typed == \"$name \"* ]]; then\n"
+           "            command=$name\n"
+           "        elif [[ -z $typed || $name == \"$typed \"* ]]; then\n"
+           "            rest=${name#\"$typed\"}\n"
+           "            rest=${rest# }\n"
+           "            next+=\" ${rest%%%% *}\"\n"
+           "        fi\n"
+           "    done\n"
+           "    case $command in\n"
+           "    '') options=\"$next --help\" ;;\n");
+    for (uint32_t i = 0; i < command_count; i++) {
+        print_bash_command(command_list[i]);
+    }
+    printf("    esac\n"
+           "    # Without a proposal the shell completes file names.\n"
+           "    if [[ \" $files \" == *\" $previous \"* ]]; then\n"
+           "        return\n"
+           "    elif [[ \" $values \" == *\" $previous \"* ]]; then\n"
+           "        compopt +o default 2>/dev/null\n"
+           "    elif [[ -z $command || $current == -* ]]; then\n"
+           "        COMPREPLY=($(compgen -W \"$options\" -- \"$current\"))\n"
+           "    fi\n"
+           "}\n"
+           "complete -o default -F _thole thole\n");
+}
+
+/* Print an argument of zsh's _arguments, which describes one option. */
+static void print_zsh_spec(const char *dashes, const char *name, char tie, const struct flag *flag)
+{
+    printf(" \\\n            '%s%s", dashes, name);
+    if (flag->value != NULL) {
+        putchar(tie);
+    }
+    putchar('[');
+    print_quoted(flag->doc, "[]:\\", "'\\''");
+    putchar(']');
+    if (flag->value != NULL) {
+        putchar(':');
+        print_quoted(flag->value, ":\\", "'\\''");
+        printf(":%s", is_file(flag) ? "_files" : "");
+    }
+    putchar('\'');
+}
+
+static void print_zsh_command(const struct command *command)
+{
+    struct flags flags;
+    list_flags(command, &flags);
+    uint32_t words = count_words(command->name);
+    printf("    '%s')\n"
+           "        shift %u words\n"
+           "        (( CURRENT -= %u ))\n"
+           "        _arguments",
+           command->name, words, words);
+    for (uint32_t i = 0; i < flags.count; i++) {
+        const struct flag *flag = &flags.list[i];
+        print_zsh_spec("--", flag->name, '=', flag);
+        if (flag->letter != '\0') {
+            print_zsh_spec("-", (const char[]){flag->letter, '\0'}, '+', flag);
+        }
+    }
+    printf(" \\\n            '*:argument:_files'\n        ;;\n");
+}
+
+static void print_zsh(void)
+{
+    printf("#compdef thole\n"
+           "# zsh completion of thole, made by `thole completion zsh`.\n"
+           "_thole()\n{\n"
+           "    local typed=\"${(j: :)words[2,CURRENT - 1]}\" name rest command=''\n"
+           "    local -a next\n"
+           "    for name in");
+    for (uint32_t i = 0; i < command_count; i++) {
+        printf(" '%s'", command_list[i]->name);
+    }
+    printf("; do\n"
+           "        if [[ $typed == \"$name\" || $typed == \"$name \"* ]]; then\n"
+           "            command=$name\n"
+           "        elif [[ -z $typed || $name == \"$typed \"* ]]; then\n"
+           "            rest=${name#\"$typed\"}\n"
+           "            rest=${rest# }\n"
+           "            next+=(${rest%%%% *})\n"
+           "        fi\n"
+           "    done\n"
+           "    case $command in\n"
+           "    '')\n"
+           "        compadd -- ${(u)next} --help\n"
+           "        ;;\n");
+    for (uint32_t i = 0; i < command_count; i++) {
+        print_zsh_command(command_list[i]);
+    }
+    printf("    esac\n"
+           "}\n"
+           "_thole \"$@\"\n");
+}
+
+static void print_fish_command(const struct command *command)
+{
+    struct flags flags;
+    list_flags(command, &flags);
+    const char *last = strrchr(command->name, ' ');
+    printf("complete -c thole -n '__thole_before \"%s\"' -f -a %s -d '", command->name,
+           last == NULL ? command->name : last + 1);
+    print_quoted(command->summary, "\\", "\\'");
+    printf("'\n");
+    for (uint32_t i = 0; i < flags.count; i++) {
+        const struct flag *flag = &flags.list[i];
+        printf("complete -c thole -n '__thole_within \"%s\"' -l %s", command->name, flag->name);
+        if (flag->letter != '\0') {
+            printf(" -s '%c'", flag->letter);
+        }
+        printf("%s -d '", flag->value == NULL ? "" : is_file(flag) ? " -r -F" : " -x");
+        print_quoted(flag->doc, "\\", "\\'");
+        printf("'\n");
+    }
+}
+
+static void print_fish(void)
+{
+    printf("# fish completion of thole, made by `thole completion fish`.\n"
+           "function __thole_typed\n"
+           "    set -l words (commandline -opc)\n"
+           "    set -e words[1]\n"
+           "    string join ' ' -- $words\n"
+           "end\n"
+           "# Whether the typed words begin with this command ...\n"
+           "function __thole_within\n"
+           "    string match -q -- \"$argv[1] *\" (__thole_typed)' '\n"
+           "end\n"
+           "# ... or are all of its words but the last.\n"
+           "function __thole_before\n"
+           "    set -l before (string split -r -m 1 ' ' -- $argv[1])\n"
+           "    set -e before[-1]\n"
+           "    test \"$before\" = (__thole_typed | string collect --allow-empty)\n"
+           "end\n"
+           "complete -c thole -n '__thole_before help' -f -l help -d 'List the commands'\n");
+    for (uint32_t i = 0; i < command_count; i++) {
+        const char *name = command_list[i]->name;
+        const char *space = strchr(name, ' ');
+        if (space != NULL) {
+            printf("complete -c thole -n '__thole_before \"%.*s\"' -f -a %.*s\n",
+                   (int)(space - name), name, (int)(space - name), name);
+        }
+        print_fish_command(command_list[i]);
+    }
+}
+
+/* ---- The command. ---- */
+
+typedef void (*print_script)(void);
+
+static error_t completion_parse(int key, char *value, struct argp_state *state)
+{
+    static const struct {
+        const char *name;
+        print_script print;
+    } shells[] = {{"bash", print_bash}, {"zsh", print_zsh}, {"fish", print_fish}};
+    print_script *print = state->input;
+    switch (key) {
+    case ARGP_KEY_ARG:
+        if (*print != NULL) {
+            argp_error(state, "`%s`: only one shell is allowed", value);
+        }
+        for (uint32_t i = 0; i < sizeof shells / sizeof shells[0]; i++) {
+            *print = strcmp(value, shells[i].name) == 0 ? shells[i].print : *print;
+        }
+        if (*print == NULL) {
+            argp_error(state, "`%s` is not bash, zsh or fish", value);
+        }
+        return 0;
+    case ARGP_KEY_END:
+        if (*print == NULL) {
+            argp_error(state, "a shell is needed: bash, zsh or fish");
+        }
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+static const struct argp completion_argp = {
+    .parser = completion_parse,
+    .args_doc = "bash|zsh|fish",
+    .doc = "Print the script that completes the commands and options of thole in a shell. `meson "
+           "install` and the Debian package install these scripts."
+           "\vExample:\n  thole completion bash > ~/.local/share/bash-completion/completions/thole",
+};
+
+static int completion_run(int argc, char **argv)
+{
+    print_script print = NULL;
+    command_parse_arguments(&completion_argp, argc, argv, &print);
+    print();
+    return 0;
+}
+
+const struct command command_completion = {
+    .name = "completion",
+    .summary = "Print a shell's completion script",
+    .argp = &completion_argp,
+    .run = completion_run,
+};

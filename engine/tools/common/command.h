@@ -1,0 +1,127 @@
+/* command.h: one subcommand of the program, and helpers that several commands use.
+ *
+ * A command parses its flags with argp and runs. It writes results to stdout and everything else to
+ * stderr, and returns the program's exit code: 0 or one of enum fault_code.
+ */
+#ifndef ENGINE_TOOLS_COMMON_COMMAND_H
+#define ENGINE_TOOLS_COMMON_COMMAND_H
+
+#include "engine/base/fault.h"
+
+#include <argp.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct command {
+    const char *name;                  /* "demo", or with a group "floor disk". */
+    const char *summary;               /* Its line in `thole --help`. */
+    const struct argp *argp;           /* Its options, also for shell completion. */
+    int (*run)(int argc, char **argv); /* argv[0] is "thole NAME". */
+};
+
+/* All commands, in the order of `thole --help` (engine/tools/main.c). */
+extern const struct command *const command_list[];
+extern const uint32_t command_count;
+
+/* Parse argv into `arguments`. A usage error ends the program with FAULT_USAGE. */
+void command_parse_arguments(const struct argp *argp, int argc, char **argv, void *arguments);
+
+/* Split argv at the first `--`; the arguments after it are for DPDK's EAL. Returns the new argc. */
+int command_split_eal(int argc, char **argv, int *eal_argc, char ***eal_argv);
+
+/* Without `-c FILE` a command reads the configuration that this variable names, else the file of
+ * this name in the current folder. */
+#define CONFIG_VARIABLE     "THOLE_CONFIG"
+#define CONFIG_FILE_DEFAULT "cluster.ini"
+#define COMMAND_OPTION_CONFIG                                                                      \
+    {                                                                                              \
+        "config", 'c', "FILE", 0,                                                                  \
+            "The cluster's configuration ($" CONFIG_VARIABLE ", else " CONFIG_FILE_DEFAULT ")", 0  \
+    }
+
+/* Set *path to that file, unless it is set. If there is none, print a usage error and exit. */
+void command_default_config(const struct argp_state *state, const char **path);
+
+/* The `default` case of a parser whose command reads a configuration and takes no arguments. */
+error_t command_parse_config(int key, char *value, struct argp_state *state, const char **path);
+
+/* Parse the value of `--node`. If it is invalid, print a usage error and exit. */
+uint8_t command_parse_node(const struct argp_state *state, const char *value);
+
+/* Make the entry of `path` in its folder durable. Returns 0, or -1 with errno set. */
+int command_sync_folder(const char *path);
+
+/* Call `once`, which prints and returns an exit code. With `watch` repeat it every second until a
+ * signal ends the program or `once` fails to print; on a terminal each output replaces the previous
+ * one, unless it is JSON. Returns the last exit code. */
+int command_watch(bool watch, bool json, int (*once)(void *context), void *context);
+
+/* Print "thole: " and the text of `fault` to stderr, and return its exit code. */
+int command_fail(const struct fault *fault);
+
+/* Whether `stream` is a terminal and the variable NO_COLOR is not set. */
+bool command_has_colors(FILE *stream);
+
+/* The width of the terminal in columns; UINT32_MAX if `stream` is no terminal. */
+uint32_t command_columns(FILE *stream);
+
+extern const struct command command_backup;
+extern const struct command command_check;
+extern const struct command command_append;
+extern const struct command command_completion;
+extern const struct command command_config;
+extern const struct command command_doctor;
+extern const struct command command_format;
+extern const struct command command_lab_cut;
+extern const struct command command_lab_down;
+extern const struct command command_lab_flap;
+extern const struct command command_lab_heal;
+extern const struct command command_lab_kill;
+extern const struct command command_lab_lose;
+extern const struct command command_lab_pause;
+extern const struct command command_lab_repeat;
+extern const struct command command_lab_resume;
+extern const struct command command_lab_shell;
+extern const struct command command_lab_slow_disk;
+extern const struct command command_lab_start;
+extern const struct command command_lab_status;
+extern const struct command command_lab_stop;
+extern const struct command command_lab_up;
+extern const struct command command_leader_show;
+extern const struct command command_leader_transfer;
+extern const struct command command_log_backup;
+extern const struct command command_log_diff;
+extern const struct command command_log_dump;
+extern const struct command command_log_ls;
+extern const struct command command_log_verify;
+extern const struct command command_member_add;
+extern const struct command command_member_list;
+extern const struct command command_member_move;
+extern const struct command command_member_promote;
+extern const struct command command_member_remove;
+extern const struct command command_member_replace;
+extern const struct command command_net_ls;
+extern const struct command command_net_show;
+extern const struct command command_net_stat;
+extern const struct command command_position;
+extern const struct command command_read;
+extern const struct command command_restore;
+extern const struct command command_sessions;
+extern const struct command command_start;
+extern const struct command command_status;
+extern const struct command command_tail;
+extern const struct command command_lock;
+extern const struct command command_recover;
+extern const struct command command_trim;
+extern const struct command command_upgrade;
+extern const struct command command_version;
+
+/* How this program was built (build.c, which meson creates). */
+extern const char build_version[];
+extern const char build_commit[];
+extern const char build_type[];
+extern const char build_compiler[];
+extern const char build_dpdk_version[];
+extern const char build_liburing_version[];
+
+#endif

@@ -1,0 +1,57 @@
+/* payload.h: prints bytes that clients chose: records, names and paths. */
+#ifndef ENGINE_TOOLS_COMMON_PAYLOAD_H
+#define ENGINE_TOOLS_COMMON_PAYLOAD_H
+
+#include "engine/base/limits.h"
+#include "engine/base/reader_position.h"
+
+#include <jansson.h>
+#include <stdint.h>
+#include <stdio.h>
+
+#define PAYLOAD_BASE64_BYTES ((RECORD_BYTES_MAX + 2u) / 3u * 4u + 1u)
+
+/* Add a record to the object, as `data`, or as `data_base64` if it is not UTF-8. `base64` is
+ * scratch memory of PAYLOAD_BASE64_BYTES. */
+void payload_json(json_t *object, const uint8_t *bytes, uint32_t count, char *base64);
+
+/* Likewise for a name of at most PAYLOAD_NAME_MAX bytes, as `name` or `name_base64`. */
+#define PAYLOAD_NAME_MAX 64u
+void payload_json_name(json_t *object, const uint8_t *bytes, uint32_t count);
+
+/* Returns a list with the name and the `offset` of each reader. */
+json_t *payload_readers(const struct reader_position *readers, uint32_t count);
+
+/* Returns an id as a string of 16 hexadecimal digits. */
+json_t *payload_id(uint64_t id);
+
+/* Returns a file's name as a string, or the JSON null if it is not UTF-8. */
+json_t *payload_path(const char *path);
+
+/* Print the bytes to stdout unchanged. If stdout is a terminal, print control characters other than
+ * tabs, and bytes that are not UTF-8, as \xNN: the terminal would interpret them. */
+void payload_print(const uint8_t *bytes, uint32_t count);
+
+/* Print the object on stdout, as json_dumpf() does with these flags, and a newline; release the
+ * object. On a terminal DEL and U+0080 to U+009F, which JSON allows unescaped, are written as
+ * \u00NN.
+ *
+ * Returns 0; or FAULT_INTERNAL when `object` is NULL, because there was no memory for it. Whether
+ * stdout could be written is checked once, at the end of the program (engine/tools/main.c).
+ */
+int payload_print_json(json_t *object, size_t flags);
+
+/* Version 0.1.0 named a member `old_name`. Add it under its present name, too. Returns `object`. */
+json_t *payload_add_name(json_t *object, const char *old_name, const char *name);
+
+/* Print text that may quote the user's input to `out`, control characters as \xNN. */
+void payload_print_name(FILE *out, const char *text);
+
+/* Print one line without its newline to stdout, such that different records always differ: control
+ * characters and bytes that are not UTF-8 as \xNN, a backslash doubled. */
+void payload_print_text(const uint8_t *bytes, uint32_t count);
+
+/* Print a hex dump to stdout, sixteen bytes a line, each line after `indent`. */
+void payload_print_hex(const uint8_t *bytes, uint32_t count, const char *indent);
+
+#endif

@@ -1,0 +1,141 @@
+/* doctor.h: checks whether a machine is fit for a node or for the demo.
+ *
+ * doctor_collect() collects facts about the machine, and doctor_judge() turns them into the rows of
+ * `thole doctor`. The judgement is pure, so unit tests cover every severity. What `thole start`
+ * would refuse is among the facts as a fault, set by the function that start itself uses. The check
+ * changes nothing and needs no rights; a row says what this user cannot see.
+ */
+#ifndef ENGINE_TOOLS_DOCTOR_DOCTOR_H
+#define ENGINE_TOOLS_DOCTOR_DOCTOR_H
+
+#include "engine/base/fault.h"
+#include "engine/config/config.h"
+#include "engine/node/idle.h"
+#include "engine/os/host.h"
+#include "net/kernel/survey.h"
+#include "net/spec.h"
+#include "storage/kernel/disk_survey.h"
+#include "storage/recovery/recover.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define DOCTOR_ROWS_MAX   40u
+#define DOCTOR_TEXT_BYTES 192u
+#define DOCTOR_CPUS_MAX   16u
+
+enum doctor_severity {
+    DOCTOR_OK,
+    DOCTOR_NOTE,    /* Worth knowing, or not checked. */
+    DOCTOR_WARNING, /* Works, but slower or less safely than possible. */
+    DOCTOR_ERROR,   /* `thole start` refuses it. */
+};
+#define DOCTOR_SEVERITIES 4u
+
+struct doctor_row {
+    const char *condition;
+    enum doctor_severity severity;
+    char required[DOCTOR_TEXT_BYTES];
+    char current[FAULT_TEXT_BYTES];
+    char remedy[FAULT_REMEDY_BYTES]; /* The command that resolves it, or "". */
+};
+
+struct doctor_rows {
+    uint32_t count;
+    uint32_t counts[DOCTOR_SEVERITIES];
+    struct doctor_row rows[DOCTOR_ROWS_MAX];
+};
+
+/* What shall run on the machine. */
+struct doctor_plan {
+    const char *config; /* The configuration file; NULL: the demo. */
+    uint32_t node;
+    uint64_t cluster;
+    bool has_peers; /* Other nodes exist, which can repair a damaged log. */
+    bool durable;
+    bool cache_protected; /* By `write_cache` in [storage]. */
+    enum idle_mode idle;
+    uint32_t cpu_count; /* Given by --cpu; the poller uses the first one. */
+    int cpus[DOCTOR_CPUS_MAX];
+    const char *data; /* A folder, which may not exist yet, or a block device. */
+    const char *log;  /* The path of the log. */
+    uint64_t log_bytes;
+    uint64_t memory_bytes; /* That the process registers with io_uring, which locks it. */
+    const char *spec_text;
+    struct nic_spec spec;
+    struct nic_address self; /* Port 0: not known. */
+    const char *host;        /* The node's host name; NULL: the file has an address, or the demo. */
+    struct fault host_fault; /* Why a start refuses that name. */
+    uint32_t frame_bytes_min;
+};
+
+/* Whether the node's address is known or not needed. */
+static inline bool doctor_has_address(const struct doctor_plan *plan)
+{
+    return plan->host == NULL || plan->self.port != 0;
+}
+
+/* Facts about the machine. A fault with code 0 means that start would not refuse it. */
+struct doctor_facts {
+    struct doctor_plan plan;
+    struct host host;
+    int cpu; /* The one described by host_cpu: the poller's, or the best one for it. */
+    struct host_cpu host_cpu;
+    bool uring_modern;
+    struct fault uring;
+    struct disk_survey disk; /* If the log is durable. */
+
+    /* The node's log as its start would find it, unless a process has it open: */
+    bool log_judged;
+    bool log_denied;            /* This user may not read it. */
+    struct fault log;           /* Why a start refuses it; else ... */
+    struct recovery found;      /* ... what recovery finds. */
+    uint64_t log_missing_bytes; /* How much shorter a truncated file is than it was; else 0. */
+
+    bool has_interface; /* The interface of the port spec exists: */
+    struct survey_interface interface;
+    struct survey_port port;
+    struct fault mtu;
+    uint64_t port_locked_bytes; /* Memory that the port locks in addition. */
+    struct fault socket;        /* For udp: why the address cannot be bound; else ... */
+    uint32_t rx_buffer_bytes;   /* ... the receive buffer that the kernel allows. */
+    struct fault device;        /* For tap, pci and vdev. */
+    struct fault address;       /* Likewise: the kernel uses the node's address itself. */
+};
+
+/* Collect the facts. */
+void doctor_collect(const struct doctor_plan *plan, struct doctor_facts *facts);
+
+/* Judge the facts. */
+void doctor_judge(const struct doctor_facts *facts, struct doctor_rows *rows);
+
+/* The parts of doctor_judge() for the port and the disk. */
+void doctor_judge_net(const struct doctor_facts *facts, struct doctor_rows *rows);
+void doctor_judge_disk(const struct doctor_facts *facts, struct doctor_rows *rows);
+
+/* "ok", "note", "warning", "error". */
+const char *doctor_severity_name(enum doctor_severity severity);
+
+/* Add a row without a remedy, which doctor_remedy() sets. */
+struct doctor_row *doctor_add(struct doctor_rows *rows,
+                              const char *condition,
+                              enum doctor_severity severity,
+                              const char *required,
+                              const char *format,
+                              ...) __attribute__((format(printf, 5, 6)));
+void doctor_remedy(struct doctor_row *row, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* Add an error with the first sentence and the remedy of the fault; or without a fault, a row that
+ * is ok with the text `current`. */
+struct doctor_row *doctor_add_fault(struct doctor_rows *rows,
+                                    const char *condition,
+                                    const char *required,
+                                    const struct fault *fault,
+                                    const char *current);
+
+/* Set the remedy to the command of this plan with other flags: "thole start -c FILE --node 1 --idle
+ * yield". */
+void doctor_remedy_run(struct doctor_row *row, const struct doctor_plan *plan, const char *flags);
+
+#endif

@@ -1,0 +1,162 @@
+/* doctor_collect.c: collects the facts; see doctor.h. */
+#include "engine/tools/doctor/doctor.h"
+
+#include "engine/base/assert.h"
+#include "engine/base/mem.h"
+#include "engine/tools/inspect/offline.h"
+#include "net/dpdk/nic_dpdk_drivers.h"
+#include "net/dpdk/nic_dpdk_port.h"
+#include "net/kernel/card.h"
+#include "net/udp/nic_socket.h"
+#include "storage/disks/disk_uring.h"
+#include "storage/layout/segment.h"
+#include "storage/wal/wal.h"
+
+#include <stddef.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Bind the address as a start would, and release it. */
+static void collect_socket(struct doctor_facts *facts)
+{
+    struct mem mem;
+    if (mem_open(&mem, nic_socket_memory_bytes(0) + PAGE_BYTES) != 0) {
+        fault_set(&facts->socket, FAULT_ENVIRONMENT, "no memory for a socket's buffers");
+        return;
+    }
+    struct nic_socket_config config = {
+        .bind = facts->plan.self,
+        .frame_bytes_min = facts->plan.frame_bytes_min,
+    };
+    struct nic *nic = NULL;
+    if (nic_socket_open(&nic, &mem, &config, &facts->socket) == 0) {
+        facts->rx_buffer_bytes = nic_socket_facts(nic).rx_buffer_bytes;
+        nic_close(nic);
+    }
+    mem_close(&mem);
+}
+
+static void collect_interface(struct doctor_facts *facts)
+{
+    const struct nic_spec *spec = &facts->plan.spec;
+    facts->has_interface = survey_interface(spec->device, &facts->interface) == 0;
+    survey_port(spec, facts->plan.self, facts->has_interface ? &facts->interface : NULL,
+                &facts->port);
+    if (facts->has_interface) {
+        uint32_t mtu;
+        int result = interface_mtu_check(spec, facts->interface.interface.mtu,
+                                         facts->plan.frame_bytes_min, &mtu, &facts->mtu);
+        ASSERT(result == 0 || facts->mtu.code != 0);
+    }
+}
+
+static void collect_net(struct doctor_facts *facts)
+{
+    const struct nic_spec *spec = &facts->plan.spec;
+    facts->port_locked_bytes = nic_dpdk_port_pinned_bytes(spec->kind);
+    int result = 0;
+    switch (spec->kind) {
+    case NIC_RING:
+        return;
+    case NIC_UDP:
+        if (doctor_has_address(&facts->plan)) {
+            collect_socket(facts);
+        }
+        return;
+    case NIC_AF_PACKET:
+    case NIC_AF_XDP:
+        collect_interface(facts);
+        return;
+    case NIC_TAP:
+        result = interface_tap_check(spec, &facts->device);
+        break;
+    case NIC_PCI:
+        result = card_check("", spec, &facts->device);
+        break;
+    case NIC_VDEV:
+        result = nic_dpdk_driver_check(spec->device, &facts->device);
+        break;
+    }
+    ASSERT(result == 0 || facts->device.code != 0);
+    if (facts->plan.self.ipv4 != 0) {
+        result = interface_address_check(&facts->plan.spec, facts->plan.self.ipv4, &facts->address);
+        ASSERT(result == 0 || facts->address.code != 0);
+    }
+}
+
+/* The poller's CPU; if none is given, that of the disk's interrupts, or the first allowed one. */
+static int choose_cpu(const struct doctor_facts *facts)
+{
+    if (facts->plan.cpu_count > 0) {
+        return facts->plan.cpus[0];
+    }
+    int disk_cpu = facts->disk.device.interrupt_cpu;
+    if (facts->plan.durable && disk_cpu >= 0 && host_list_has(facts->host.allowed, disk_cpu)) {
+        return disk_cpu;
+    }
+    int cpu = 0;
+    while (cpu + 1 < (int)HOST_CPUS_MAX && !host_list_has(facts->host.allowed, cpu)) {
+        cpu++;
+    }
+    return cpu;
+}
+
+/* Set the fault if a start would refuse what recovery has found. */
+static void check_found(struct doctor_facts *facts)
+{
+    const struct recovery *found = &facts->found;
+    if (found->refused != 0) {
+        struct geometry geometry;
+        struct stat file;
+        bool truncated = found->refused == FAULT_ENVIRONMENT && !facts->disk.is_device &&
+                         stat(facts->plan.log, &file) == 0;
+        if (truncated && geometry_init(&geometry, found->ring_bytes, found->segment_bytes,
+                                       found->window_bytes)) {
+            facts->log_missing_bytes = geometry_file_bytes(&geometry) - (uint64_t)file.st_size;
+        }
+        fault_set(&facts->log, found->refused, "%s", found->what);
+    } else if (!recover_is_whole(found) && (found->beyond_repair || !facts->plan.has_peers)) {
+        int result = wal_damage_refuse(found, &facts->log);
+        ASSERT(result != 0);
+    }
+}
+
+/* Read the log as `thole log verify` does. */
+static void collect_log(struct doctor_facts *facts)
+{
+    static struct offline offline; /* Large. */
+    const struct doctor_plan *plan = &facts->plan;
+    if (plan->config == NULL || !facts->disk.log_found || facts->disk.log_locked) {
+        return;
+    }
+    facts->log_denied = access(plan->log, R_OK) != 0;
+    if (facts->log_denied) {
+        return;
+    }
+    facts->log_judged = true;
+    offline.cluster = plan->cluster;
+    offline.node = (uint8_t)plan->node;
+    if (offline_open(&offline, plan->data, NULL, 0, &facts->log) != 0) {
+        return;
+    }
+    facts->found = offline.found;
+    check_found(facts);
+    (void)!offline_close(&offline, 0, &facts->log);
+}
+
+void doctor_collect(const struct doctor_plan *plan, struct doctor_facts *facts)
+{
+    *facts = (struct doctor_facts){.plan = *plan};
+    host_read(&facts->host);
+    if (plan->durable) {
+        disk_survey(&facts->disk, plan->data, plan->log, plan->log_bytes);
+        int result = disk_uring_probe(&facts->uring_modern, &facts->uring);
+        ASSERT(result == 0 || facts->uring.code != 0);
+        collect_log(facts);
+    } else {
+        facts->uring_modern = true;
+    }
+    facts->cpu = choose_cpu(facts);
+    host_cpu_read(&facts->host_cpu, facts->cpu);
+    collect_net(facts);
+}

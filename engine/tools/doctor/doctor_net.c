@@ -1,0 +1,200 @@
+/* doctor_net.c: the rows about the network port; see doctor.h. Pure. */
+#include "engine/tools/doctor/doctor.h"
+
+#include "engine/base/assert.h"
+#include "engine/base/limits.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* Whether the node's address is unknown; then add a row that says what was not checked. */
+static bool lacks_address(const struct doctor_facts *facts,
+                          const char *condition,
+                          const char *required,
+                          struct doctor_rows *rows)
+{
+    if (doctor_has_address(&facts->plan)) {
+        return false;
+    }
+    doctor_add(rows, condition, DOCTOR_NOTE, required,
+               "not checked: this needs the node's address, see `node's host`");
+    return true;
+}
+
+static void judge_host(const struct doctor_facts *facts, struct doctor_rows *rows)
+{
+    const struct doctor_plan *plan = &facts->plan;
+    if (plan->host == NULL) {
+        return;
+    }
+    struct doctor_row *row =
+        doctor_add_fault(rows, "node's host", "a name that resolves, but not to a loopback address",
+                         &plan->host_fault, plan->host);
+    if (row->severity == DOCTOR_ERROR) {
+        doctor_remedy(row, "getent ahostsv4 %s", plan->host);
+    }
+}
+
+/* net.core.rmem_max limits the receive buffer of ordinary users. */
+static void judge_rx_buffer(const struct doctor_facts *facts, struct doctor_rows *rows)
+{
+    bool small = facts->rx_buffer_bytes < NIC_SOCKET_BYTES;
+    char required[DOCTOR_TEXT_BYTES];
+    (void)snprintf(required, sizeof(required),
+                   "%u KiB, for frames that arrive while the node is busy", NIC_SOCKET_BYTES >> 10);
+    if (facts->rx_buffer_bytes == 0) {
+        doctor_add(rows, "receive buffer", DOCTOR_NOTE, required,
+                   "not checked: the port could not be opened");
+        return;
+    }
+    struct doctor_row *row =
+        doctor_add(rows, "receive buffer", small ? DOCTOR_NOTE : DOCTOR_OK, required, "%u KiB%s",
+                   facts->rx_buffer_bytes >> 10,
+                   small ? ", limited by net.core.rmem_max: bursts lose frames" : "");
+    if (small) {
+        doctor_remedy(row, "sudo sysctl net.core.rmem_max=%u", NIC_SOCKET_BYTES);
+    }
+}
+
+static void judge_udp(const struct doctor_facts *facts, struct doctor_rows *rows)
+{
+    static const char required[] = "an address of this machine, and a free port";
+    if (lacks_address(facts, "UDP port", required, rows)) {
+        return;
+    }
+    uint32_t port = facts->plan.self.port;
+    struct doctor_row *row = doctor_add_fault(rows, "UDP port", required, &facts->socket, "free");
+    if (row->severity != DOCTOR_ERROR) {
+        return;
+    }
+    if (facts->disk.log_locked) {
+        /* Most likely the node itself uses the port. */
+        row->severity = DOCTOR_NOTE;
+        rows->counts[DOCTOR_ERROR]--;
+        rows->counts[DOCTOR_NOTE]++;
+    }
+    if (row->remedy[0] == '\0') {
+        doctor_remedy(row, "ss -ulpn sport = :%u", port);
+    }
+}
+
+static void judge_link(const struct doctor_facts *facts, struct doctor_rows *rows)
+{
+    const struct survey_interface *found = &facts->interface;
+    const char *name = found->interface.name;
+    struct doctor_row *row =
+        doctor_add(rows, "carrier", found->is_running ? DOCTOR_OK : DOCTOR_WARNING, "a link", "%s",
+                   found->is_running ? "up" : "none");
+    if (!found->is_running) {
+        doctor_remedy(row, "ip -details link show dev %s", name);
+    }
+    char mtu[DOCTOR_TEXT_BYTES];
+    (void)snprintf(mtu, sizeof(mtu), "%u", found->interface.mtu);
+    doctor_add_fault(rows, "MTU", "what the spec and the node's frames need", &facts->mtu, mtu);
+}
+
+static void judge_xdp(const struct doctor_facts *facts, struct doctor_rows *rows)
+{
+    const struct survey_interface *found = &facts->interface;
+    const char *support = survey_xdp_support(found);
+    bool native = strncmp(support, "native", 6) == 0;
+    doctor_add(rows, "XDP of the driver", native ? DOCTOR_OK : DOCTOR_NOTE, "native",
+               "%s (driver %s)%s", support,
+               found->interface.driver[0] == '\0' ? "unknown" : found->interface.driver,
+               native ? "" : ": generic XDP may be slower than af_packet");
+    static const char required[] = "none, or one left by thole";
+    const struct xdp_state *xdp = &found->xdp;
+    const struct fault *fault = &facts->port.faults[SURVEY_XDP];
+    if (fault->code != 0 || xdp->id == 0) {
+        doctor_add_fault(rows, "XDP program", required, fault, "none");
+    } else if (xdp->unknown) {
+        doctor_add(rows, "XDP program", DOCTOR_NOTE, required,
+                   "program %u; this user cannot see who loaded it", xdp->id);
+    } else {
+        doctor_add(rows, "XDP program", DOCTOR_NOTE, required,
+                   "program %u, left by a killed thole process: a start replaces it", xdp->id);
+    }
+}
+
+static void judge_interface(const struct doctor_facts *facts, struct doctor_rows *rows)
+{
+    static const struct {
+        const char *name;
+        const char *required;
+        const char *current;
+    } requirements[INTERFACE_REQUIREMENTS] = {
+        [INTERFACE_STATE] = {"interface", "an Ethernet interface that is up", "up"},
+        [INTERFACE_RIGHTS] = {"capabilities", "those that the port's driver needs", "present"},
+        [INTERFACE_USE] = {"interface in use", "not used by this machine itself",
+                           "unused, or `force` is given"},
+        [INTERFACE_ADDRESS] = {"node's address", "not used by the kernel", "not used"},
+        [INTERFACE_PINNED] = {"memory of the port", "can be locked", "it can, or need not be"},
+        [INTERFACE_QUEUES] = {"queues", "for af_xdp one, or `q=` in the spec", "as required"},
+    };
+    uint32_t count = facts->port.exists ? INTERFACE_REQUIREMENTS : INTERFACE_STATE + 1u;
+    for (uint32_t i = 0; i < count; i++) {
+        if (i == INTERFACE_ADDRESS &&
+            lacks_address(facts, requirements[i].name, requirements[i].required, rows)) {
+            continue;
+        }
+        doctor_add_fault(rows, requirements[i].name, requirements[i].required,
+                         &facts->port.faults[i], requirements[i].current);
+    }
+    if (!facts->has_interface) {
+        return;
+    }
+    if (facts->plan.spec.kind == NIC_AF_PACKET) {
+        bool may = facts->host.has_user_namespaces;
+        struct doctor_row *row =
+            doctor_add(rows, "user namespaces", may ? DOCTOR_OK : DOCTOR_NOTE,
+                       "for ordinary users, who get the needed rights inside", "%s",
+                       may ? "allowed: `unshare -Urn`" : "not allowed for ordinary users");
+        if (!may) {
+            doctor_remedy(row, "sudo sysctl user.max_user_namespaces=10000");
+        }
+    }
+    judge_link(facts, rows);
+    if (facts->plan.spec.kind == NIC_AF_XDP) {
+        judge_xdp(facts, rows);
+    }
+}
+
+void doctor_judge_net(const struct doctor_facts *facts, struct doctor_rows *rows)
+{
+    const struct nic_spec *spec = &facts->plan.spec;
+    judge_host(facts, rows);
+    switch (spec->kind) {
+    case NIC_RING:
+        doctor_add(rows, "network", facts->plan.config == NULL ? DOCTOR_OK : DOCTOR_ERROR,
+                   facts->plan.config == NULL
+                       ? "none: all nodes run in one process"
+                       : "a port to other processes; ring connects one process",
+                   "ring");
+        return;
+    case NIC_UDP:
+        judge_udp(facts, rows);
+        judge_rx_buffer(facts, rows);
+        return;
+    case NIC_AF_PACKET:
+    case NIC_AF_XDP:
+        judge_interface(facts, rows);
+        return;
+    case NIC_TAP:
+    case NIC_PCI:
+    case NIC_VDEV:
+        break;
+    }
+    ASSERT(spec->kind == NIC_TAP || spec->kind == NIC_PCI || spec->kind == NIC_VDEV);
+    if (spec->kind != NIC_VDEV) {
+        doctor_add_fault(rows, "device of the port",
+                         spec->kind == NIC_TAP ? "a new name, and CAP_NET_ADMIN"
+                                               : "a card bound to a driver for user space",
+                         &facts->device, spec->device);
+    } else {
+        doctor_add_fault(rows, "driver of the port", "one of DPDK's", &facts->device, "found");
+    }
+    if (!lacks_address(facts, "node's address", "not used by the kernel", rows)) {
+        doctor_add_fault(rows, "node's address", "not used by the kernel", &facts->address,
+                         "not used");
+    }
+}

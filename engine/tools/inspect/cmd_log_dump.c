@@ -1,0 +1,417 @@
+/* cmd_log_dump.c: `thole log dump`: print every entry of a log with its records, also after damage.
+ */
+#include "engine/tools/common/command.h"
+#include "engine/tools/common/payload.h"
+#include "engine/tools/inspect/offline.h"
+
+#include "engine/base/entry.h"
+#include "engine/log/replicated_state.h"
+#include "engine/log/session.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+struct dump {
+    struct offline_options options; /* First: the parser's input. */
+    bool headers;
+    bool hex;
+    bool all;
+    struct offline offline;
+    struct offline_totals totals;
+    uint8_t *payload; /* RECORD_BYTES_MAX. */
+    char *base64;     /* PAYLOAD_BASE64_BYTES. */
+};
+
+enum { KEY_HEADERS = 256, KEY_HEX, KEY_TEXT, KEY_ALL };
+
+static const struct argp_option dump_options[] = {
+    {"headers", KEY_HEADERS, NULL, 0, "Print one line for each entry, without its records", 0},
+    {"text", KEY_TEXT, NULL, 0, "Print records as text, other bytes as \\xNN (the default)", 0},
+    {"hex", KEY_HEX, NULL, 0, "Print records in hexadecimal", 0},
+    {"all", KEY_ALL, NULL, 0, "Also print stale entries and pages that hold no entry", 0},
+    {0},
+};
+
+static error_t dump_parse(int key, char *value, struct argp_state *state)
+{
+    (void)value;
+    struct dump *dump = state->input;
+    switch (key) {
+    case ARGP_KEY_INIT:
+        offline_begin(state, &dump->options, 1);
+        return 0;
+    case KEY_HEADERS:
+        dump->headers = true;
+        return 0;
+    case KEY_HEX:
+        dump->hex = true;
+        return 0;
+    case KEY_TEXT:
+        dump->hex = false;
+        return 0;
+    case KEY_ALL:
+        dump->all = true;
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+static const struct argp dump_argp = {
+    .options = dump_options,
+    .parser = dump_parse,
+    .children = offline_flags,
+    .args_doc = "DATA",
+    .doc = "Print the entries of a stopped node's log, each with its status and its records. The "
+           "command continues after damage: it reports pages in which it recognises no entry, and "
+           "skips to the next page that begins one. docs/operating/repair.md explains each status. "
+           "The last "
+           "entries may be uncommitted. The last line sums up the whole log, not only the range. "
+           "With --json each line is an object whose `type` is entry, pages or summary. An entry's "
+           "`records` have offset, session, sequence, and data, or data_base64 if the bytes are "
+           "not UTF-8; and where they apply, `opens`: the session that the record opens, "
+           "`refuses`: how many appends were refused, `restates`: a copy of a session whose "
+           "earlier records may be trimmed."
+           "\vExit codes: 0 printed, also if the log is damaged (`thole log verify` checks that); "
+           "1 no copy of the superblock can be read; 3 DATA is not a log, is of another version, "
+           "or is open in a running node.\n\n"
+           "Example:\n  thole log dump n1 --from 100 --to 120 --hex",
+};
+
+static const char *record_kind_name(uint8_t kind)
+{
+    switch ((enum record_kind)kind) {
+    case RECORD_APPEND:
+        return "append";
+    case RECORD_REGISTER:
+        return "register";
+    case RECORD_REFUSED:
+        return "refused";
+    case RECORD_RESTATED:
+        return "restated";
+    case RECORD_ENDED:
+        return "ended";
+    case RECORD_KIND_COUNT:
+        break;
+    }
+    ASSERT(false); /* entry_check() has checked the kind. */
+}
+
+/* Read the body of a record that is not an append. False: the record has another kind, or not the
+ * form in which leaders write it. */
+static bool read_register(const struct dump *dump,
+                          const struct record_header *record,
+                          struct session_register *body)
+{
+    if (record->kind != RECORD_REGISTER || record->bytes != sizeof *body) {
+        return false;
+    }
+    memcpy(body, dump->payload, sizeof *body);
+    return body->name_bytes <= sizeof body->name;
+}
+
+static bool read_refused(const struct dump *dump,
+                         const struct record_header *record,
+                         struct session_refused *body)
+{
+    if (record->kind != RECORD_REFUSED || record->bytes != sizeof *body) {
+        return false;
+    }
+    memcpy(body, dump->payload, sizeof *body);
+    return true;
+}
+
+static bool
+read_restated(const struct dump *dump, const struct record_header *record, struct session *session)
+{
+    return record->kind == RECORD_RESTATED &&
+           session_decode(session, dump->payload, record->bytes) == record->bytes;
+}
+
+static void print_session(uint64_t session, const uint8_t *name, uint32_t name_bytes)
+{
+    printf("session %" PRIx64, session);
+    if (name_bytes > 0) {
+        printf(" `");
+        payload_print_text(name, name_bytes);
+        putchar('`');
+    }
+}
+
+static void print_restated(const struct session *session)
+{
+    print_session(session->id, session->name, session->name_bytes);
+    printf(": its next record has the number %" PRIu64 "\n", session->next_sequence);
+}
+
+static void print_register(const struct session_register *body)
+{
+    print_session(body->session, body->name, body->name_bytes);
+    printf(", %s by client %016" PRIx64 "\n", body->epoch == 1 ? "opened" : "taken over",
+           body->owner);
+}
+
+static void print_refused(const struct session_refused *body)
+{
+    printf("%u append%s: the next offset was %" PRIu64 ", not the expected one\n", body->count,
+           body->count == 1 ? "" : "s", body->tail_offset);
+}
+
+/* `offset` counts only for an append: other records have none. */
+static void print_record(struct dump *dump, const struct record_header *record, uint64_t offset)
+{
+    struct session_register registration;
+    struct session_refused refusal;
+    struct session restated;
+    bool numbered = record->kind == RECORD_APPEND || record->kind == RECORD_REFUSED;
+    if (record->kind == RECORD_APPEND) {
+        printf("  %-8" PRIu64 " ", offset);
+    } else {
+        printf("  %-8s ", record_kind_name(record->kind));
+    }
+    if (record->session != 0 && numbered) {
+        printf("(session %" PRIx64 ", sequence %" PRIu64 ") ", record->session, record->sequence);
+    }
+    if (!dump->hex && read_register(dump, record, &registration)) {
+        print_register(&registration);
+    } else if (!dump->hex && read_refused(dump, record, &refusal)) {
+        print_refused(&refusal);
+    } else if (!dump->hex && read_restated(dump, record, &restated)) {
+        print_restated(&restated);
+    } else if (record->kind == RECORD_ENDED) {
+        printf("session %" PRIx64 "\n", record->session);
+    } else if (dump->hex) {
+        putchar('\n');
+        payload_print_hex(dump->payload, record->bytes, "    ");
+    } else {
+        payload_print_text(dump->payload, record->bytes);
+        putchar('\n');
+    }
+}
+
+static json_t *record_json(struct dump *dump, const struct record_header *record, uint64_t offset)
+{
+    json_t *object = json_object();
+    bool append = record->kind == RECORD_APPEND;
+    json_object_set_new(object, "kind", json_string(record_kind_name(record->kind)));
+    json_object_set_new(object, "offset", append ? json_integer((json_int_t)offset) : json_null());
+    json_object_set_new(object, "session",
+                        record->session != 0 ? payload_id(record->session) : json_null());
+    json_object_set_new(object, "sequence",
+                        record->session != 0 ? json_integer((json_int_t)record->sequence)
+                                             : json_null());
+    payload_json(object, dump->payload, record->bytes, dump->base64);
+    struct session_register registration;
+    struct session_refused refusal;
+    struct session restated;
+    if (read_register(dump, record, &registration)) {
+        json_t *name = json_stringn((const char *)registration.name, registration.name_bytes);
+        json_object_set_new(
+            object, "opens",
+            json_pack("{s:o, s:o, s:I, s:o}", "session", payload_id(registration.session), "client",
+                      payload_id(registration.owner), "epoch", (json_int_t)registration.epoch,
+                      "name", name != NULL ? name : json_null()));
+    } else if (read_refused(dump, record, &refusal)) {
+        json_object_set_new(object, "refuses",
+                            json_pack("{s:I, s:I}", "count", (json_int_t)refusal.count,
+                                      "next_offset", (json_int_t)refusal.tail_offset));
+    } else if (read_restated(dump, record, &restated)) {
+        json_t *name = json_stringn((const char *)restated.name, restated.name_bytes);
+        json_object_set_new(object, "restates",
+                            json_pack("{s:o, s:I, s:I, s:o}", "session", payload_id(restated.id),
+                                      "epoch", (json_int_t)restated.epoch, "next_sequence",
+                                      (json_int_t)restated.next_sequence, "name",
+                                      name != NULL ? name : json_null()));
+    }
+    return object;
+}
+
+/* Print the records of a whole client entry, or append them to `list` when it is not NULL. */
+static void dump_records(struct dump *dump, const struct walk_item *item, json_t *list)
+{
+    uint64_t offset = item->header.first_offset;
+    uint32_t cursor = 0;
+    uint32_t payload_offset = 0;
+    struct record_header record;
+    while (entry_record_next(item->entry, &cursor, &record, &payload_offset)) {
+        entry_body_read(item->entry, payload_offset, dump->payload, record.bytes);
+        if (list != NULL) {
+            json_array_append_new(list, record_json(dump, &record, offset));
+        } else {
+            print_record(dump, &record, offset);
+        }
+        offset += record.kind == RECORD_APPEND;
+    }
+}
+
+/* The body of an entry that has no records. */
+struct body {
+    bool valid;
+    struct configuration configuration;
+    struct positions positions;
+    struct log_start start;
+};
+
+static struct body read_body(const struct walk_item *item)
+{
+    struct body body = {0};
+    uint8_t bytes[TRIM_BODY_BYTES];
+    if (item->header.kind == ENTRY_CONFIGURATION) {
+        body.valid = configuration_read(item->entry, &body.configuration);
+    } else if (item->header.kind == ENTRY_POSITIONS) {
+        body.valid = positions_read(item->entry, &body.positions);
+    } else if (item->header.body_bytes == sizeof bytes) {
+        entry_body_read(item->entry, 0, bytes, sizeof bytes);
+        body.valid = trim_decode(bytes, sizeof bytes, &body.start);
+    }
+    return body;
+}
+
+static json_t *body_json(const struct walk_item *item)
+{
+    const struct body body = read_body(item);
+    if (!body.valid) {
+        return json_null();
+    }
+    if (item->header.kind == ENTRY_CONFIGURATION) {
+        return offline_configuration_json(&body.configuration);
+    }
+    if (item->header.kind == ENTRY_POSITIONS) {
+        return json_pack("{s:o}", "readers",
+                         payload_readers(body.positions.readers, body.positions.count));
+    }
+    const struct log_start *start = &body.start;
+    return json_pack("{s:I, s:I, s:I, s:I}", "position", (json_int_t)start->position, "after_index",
+                     (json_int_t)start->last.index, "after_term", (json_int_t)start->last.term,
+                     "offset", (json_int_t)start->offset);
+}
+
+static void print_body(const struct walk_item *item)
+{
+    const struct body body = read_body(item);
+    printf("  ");
+    if (!body.valid) {
+        printf("an invalid body");
+    } else if (item->header.kind == ENTRY_CONFIGURATION) {
+        offline_print_configuration(&body.configuration);
+    } else if (item->header.kind == ENTRY_POSITIONS) {
+        printf("positions of %u readers", body.positions.count);
+        for (uint32_t i = 0; i < body.positions.count; i++) {
+            const struct reader_position *reader = &body.positions.readers[i];
+            printf("\n    %" PRIu64 "  ", reader->offset);
+            payload_print_text(reader->name, reader_name_bytes(reader));
+        }
+    } else {
+        printf("trims the log: it begins at position %" PRIu64 ", after entry %" PRIu64
+               " of term %" PRIu64 ", with offset %" PRIu64,
+               body.start.position, body.start.last.index, body.start.last.term, body.start.offset);
+    }
+    putchar('\n');
+}
+
+static bool has_body(const struct walk_item *item)
+{
+    return item->header.kind != ENTRY_NOOP && item->header.kind != ENTRY_CLIENT;
+}
+
+static int print_json(struct dump *dump, const struct walk_item *item)
+{
+    json_t *object = offline_item_json(item);
+    bool whole = walk_is_whole(item) && !dump->headers;
+    if (whole && item->header.kind == ENTRY_CLIENT) {
+        json_t *list = json_array();
+        dump_records(dump, item, list);
+        json_object_set_new(object, "records", list);
+    } else if (whole && has_body(item)) {
+        json_object_set_new(object, "body", body_json(item));
+    }
+    return payload_print_json(object, JSON_COMPACT);
+}
+
+static void print_text(struct dump *dump, const struct walk_item *item)
+{
+    offline_print_item(item);
+    if (!walk_is_whole(item) || dump->headers) {
+        return;
+    }
+    if (has_body(item)) {
+        print_body(item);
+    }
+    dump_records(dump, item, NULL);
+}
+
+/* Old entries after the log's end, and gaps that are not damage, are printed only with --all. */
+static bool is_printed(const struct dump *dump, const struct walk_item *item)
+{
+    bool unused =
+        item->status == WALK_STALE || item->status == WALK_REST || item->status == WALK_ABSENT;
+    return offline_in_range(&dump->options, item) && (dump->all || item->damage || !unused);
+}
+
+static int print_summary(const struct dump *dump)
+{
+    const struct recovery *found = &dump->offline.found;
+    const struct offline_totals *totals = &dump->totals;
+    if (dump->options.json) {
+        return payload_print_json(
+            json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:o, s:s?}", "type", "summary", "path",
+                      dump->offline.path, "state", recover_kind_name(found->kind), "last_index",
+                      (json_int_t)found->last.index, "committed_index",
+                      (json_int_t)dump->offline.commit_index, "next_offset",
+                      (json_int_t)found->next_offset, "counts", offline_totals_json(totals), "what",
+                      found->what[0] != '\0' ? found->what : NULL),
+            JSON_COMPACT);
+    }
+    printf("%s: %s", dump->offline.path, recover_kind_name(found->kind));
+    for (uint32_t status = 0; status < WALK_STATUS_COUNT; status++) {
+        if (totals->items[status] > 0 && status != WALK_ABSENT) {
+            printf(", %" PRIu64 " %s", totals->items[status], walk_status_name(status));
+        }
+    }
+    printf("; %" PRIu64 " records, %" PRIu64 " damaged places of %" PRIu64 " bytes\n",
+           totals->records, totals->damage, totals->damaged_bytes);
+    if (found->what[0] != '\0') {
+        printf("%s\n", found->what);
+    }
+    return 0;
+}
+
+static int dump_log(struct dump *dump)
+{
+    struct walk walk;
+    struct walk_item item;
+    walk_init(&walk, dump->offline.tool.disk, &dump->offline.found, dump->offline.buffer);
+    int code = 0;
+    while (code == 0 && ferror(stdout) == 0 && walk_next(&walk, &item)) {
+        offline_count(&dump->totals, &item);
+        if (is_printed(dump, &item) && dump->options.json) {
+            code = print_json(dump, &item);
+        } else if (is_printed(dump, &item)) {
+            print_text(dump, &item);
+        }
+    }
+    return code == 0 ? print_summary(dump) : code;
+}
+
+static int dump_run(int argc, char **argv)
+{
+    static struct dump dump;
+    struct fault fault = {0};
+    command_parse_arguments(&dump_argp, argc, argv, &dump);
+    uint64_t extra_bytes = RECORD_BYTES_MAX + PAYLOAD_BASE64_BYTES + PAGE_BYTES;
+    if (offline_open(&dump.offline, dump.options.data[0], NULL, extra_bytes, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    dump.payload = mem_alloc(&dump.offline.tool.mem, "payload", 1, RECORD_BYTES_MAX, 64);
+    dump.base64 = mem_alloc(&dump.offline.tool.mem, "base64", 1, PAYLOAD_BASE64_BYTES, 64);
+    int code = offline_close(&dump.offline, dump_log(&dump), &fault);
+    return fault.code != 0 ? command_fail(&fault) : code;
+}
+
+const struct command command_log_dump = {
+    .name = "log dump",
+    .summary = "Print the entries of a stopped node's log, also after damage",
+    .argp = &dump_argp,
+    .run = dump_run,
+};

@@ -1,0 +1,241 @@
+/* cmd_log_verify.c: `thole log verify`: check a stopped node's log by the rules of recovery, and
+ * list the damage. */
+#include "engine/tools/common/command.h"
+#include "engine/tools/common/payload.h"
+#include "engine/tools/inspect/offline.h"
+
+#include "engine/base/entry.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define DAMAGE_PRINTED_MAX 32u /* `thole log dump` prints all damage. */
+
+/* The range of --from and --to, and what the proven part of the log holds of it. */
+struct verify_range {
+    uint64_t from;
+    uint64_t to;
+    uint64_t entries;
+    uint64_t records;
+};
+
+struct verify {
+    struct offline_options options;
+    struct offline offline;
+    struct verify_range range;
+    struct offline_totals totals;
+    json_t *damage; /* With --json: the first damaged places. */
+};
+
+static error_t verify_parse(int key, char *value, struct argp_state *state)
+{
+    (void)value;
+    if (key == ARGP_KEY_INIT) {
+        offline_begin(state, state->input, 1);
+        return 0;
+    }
+    return ARGP_ERR_UNKNOWN;
+}
+
+static const struct argp verify_argp = {
+    .parser = verify_parse,
+    .children = offline_flags,
+    .args_doc = "DATA",
+    .doc = "Check whether the log of a stopped node is whole, by the rules of `thole start`, and "
+           "list what is damaged: entries, and pages in which no entry can be recognised. A "
+           "damaged copy of the snapshot at the log's start counts, although the next start "
+           "restores it from the other copy. With --from or --to, damage after the range does not "
+           "count. Damage before it does, because entries after damage cannot be proven."
+           "\vExit codes: 0 clean, or torn by a power cut where nothing was acknowledged; 1 "
+           "damaged; 3 DATA is not a log, is of another version, or is open in a running node.\n\n"
+           "Example:\n  thole log verify n1",
+};
+
+static void count_entry(void *context, const uint8_t *entry)
+{
+    struct verify_range *range = context;
+    const struct entry_header *header = entry_header_of(entry);
+    if (header->index >= range->from && header->index <= range->to) {
+        range->entries++;
+        range->records += header->record_count;
+    }
+}
+
+/* Whether the range is whole: the log is clean or torn, or damaged only after the range.
+ *
+ * A log with one bad copy of the snapshot at its start is not whole. A node would start with it,
+ * but a power cut cannot cause that damage. */
+static bool is_whole(const struct recovery *found, const struct verify_range *range)
+{
+    if (recover_snapshot_is_bad(found)) {
+        return false;
+    }
+    if (recover_is_whole(found)) {
+        return true;
+    }
+    bool lost_write = found->mismatch_index != 0 && found->mismatch_index <= range->to;
+    return found->refused == 0 && range->to <= found->last.index && !lost_write;
+}
+
+static json_t *bad_copies_json(const struct recovery *found)
+{
+    json_t *list = json_array();
+    for (uint32_t copy = 0; copy < SNAPSHOT_COPIES; copy++) {
+        if (found->snapshot_errors[copy] != NULL) {
+            json_array_append_new(list, json_pack("{s:i, s:s}", "copy", (int)copy, "why",
+                                                  found->snapshot_errors[copy]));
+        }
+    }
+    return list;
+}
+
+static int print_json(struct verify *verify)
+{
+    const struct recovery *found = &verify->offline.found;
+    const struct verify_range *range = &verify->range;
+    json_t *object =
+        json_pack("{s:s, s:s, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "path",
+                  verify->offline.path, "state", recover_kind_name(found->kind), "whole",
+                  is_whole(found, range), "node", (json_int_t)found->node, "entries",
+                  (json_int_t)found->entry_count, "last_index", (json_int_t)found->last.index,
+                  "last_term", (json_int_t)found->last.term, "start_offset",
+                  (json_int_t)found->start.offset, "next_offset", (json_int_t)found->next_offset,
+                  "end_position", (json_int_t)found->end_position, "durable_position",
+                  (json_int_t)found->durable_position, "bad_pages", (json_int_t)found->bad_pages);
+    json_object_set_new(object, "cluster", payload_id(found->cluster));
+    json_object_set_new(object, "bad_position",
+                        found->bad_pages > 0 ? json_integer((json_int_t)found->bad_position)
+                                             : json_null());
+    json_object_set_new(object, "what",
+                        found->what[0] != '\0' ? json_string(found->what) : json_null());
+    json_object_set_new(object, "bad_state_copies", bad_copies_json(found));
+    json_object_set_new(object, "range",
+                        !verify->options.ranged
+                            ? json_null()
+                            : json_pack("{s:I, s:I, s:I, s:I}", "from", (json_int_t)range->from,
+                                        "to", (json_int_t)range->to, "entries",
+                                        (json_int_t)range->entries, "records",
+                                        (json_int_t)range->records));
+    json_object_set_new(object, "damage_count", json_integer((json_int_t)verify->totals.damage));
+    json_object_set_new(object, "damage", verify->damage);
+    json_object_set_new(object, "counts", offline_totals_json(&verify->totals));
+    return payload_print_json(object, JSON_INDENT(2));
+}
+
+/* Print the damaged copies of the snapshot at the log's start. */
+static void print_bad_copies(const struct recovery *found)
+{
+    for (uint32_t copy = 0; copy < SNAPSHOT_COPIES; copy++) {
+        bool other = found->snapshot_errors[1 - copy] == NULL;
+        if (found->snapshot_errors[copy] != NULL) {
+            printf("damaged   copy %u of the snapshot at the log's start: %s%s\n", copy,
+                   found->snapshot_errors[copy],
+                   other ? "; the next start restores it from the other copy" : "");
+        }
+    }
+}
+
+static void print_head(const struct verify *verify)
+{
+    const struct recovery *found = &verify->offline.found;
+    const struct verify_range *range = &verify->range;
+    printf("%s: %s, node %u of cluster %016" PRIx64 "\n", verify->offline.path,
+           recover_kind_name(found->kind), found->node, found->cluster);
+    printf("entries   %" PRIu64 ", last index %" PRIu64 " of term %" PRIu64 "\n",
+           found->entry_count, found->last.index, found->last.term);
+    printf("records   offsets %" PRIu64 " to before %" PRIu64 "\n", found->start.offset,
+           found->next_offset);
+    printf("bytes     positions %" PRIu64 " to %" PRIu64 ", durable %" PRIu64 "\n",
+           found->start.position, found->end_position, found->durable_position);
+    if (verify->options.ranged) {
+        printf("range     indexes %" PRIu64 " to %" PRIu64 ": %" PRIu64 " entries, %" PRIu64
+               " records, %s\n",
+               range->from, range->to, range->entries, range->records,
+               is_whole(found, range) ? "whole" : "NOT WHOLE");
+    }
+    if (found->what[0] != '\0') {
+        printf("found     %s\n", found->what);
+    }
+    print_bad_copies(found);
+}
+
+/* Print the damaged places, or append them to verify->damage with --json. */
+static void list_damage(struct verify *verify)
+{
+    struct walk walk;
+    struct walk_item item;
+    walk_init(&walk, verify->offline.tool.disk, &verify->offline.found, verify->offline.buffer);
+    while (walk_next(&walk, &item)) {
+        offline_count(&verify->totals, &item);
+        if (!item.damage || verify->totals.damage > DAMAGE_PRINTED_MAX) {
+            continue;
+        }
+        if (verify->options.json) {
+            json_array_append_new(verify->damage, offline_item_json(&item));
+        } else {
+            printf("damaged   ");
+            offline_print_item(&item);
+        }
+    }
+}
+
+static void print_totals(const struct verify *verify)
+{
+    const struct offline_totals *totals = &verify->totals;
+    if (totals->damage > DAMAGE_PRINTED_MAX) {
+        printf("damaged   %" PRIu64 " more: thole log dump --headers %s\n",
+               totals->damage - DAMAGE_PRINTED_MAX, verify->options.data[0]);
+    }
+    if (totals->damage > 0) {
+        printf("in all    %" PRIu64 " damaged places, %" PRIu64 " bytes; %" PRIu64
+               " entries are whole\n",
+               totals->damage, totals->damaged_bytes,
+               totals->items[WALK_OK] + totals->items[WALK_APART]);
+    }
+}
+
+static int verify_log(struct verify *verify)
+{
+    const struct recovery *found = &verify->offline.found;
+    int code = 0;
+    if (verify->options.json) {
+        verify->damage = json_array();
+        list_damage(verify);
+        code = print_json(verify);
+    } else {
+        print_head(verify);
+        if (!recover_is_whole(found)) {
+            list_damage(verify);
+            print_totals(verify);
+        }
+    }
+    return code == 0 && !is_whole(found, &verify->range) ? FAULT_FAILED : code;
+}
+
+static int verify_run(int argc, char **argv)
+{
+    static struct verify verify;
+    struct fault fault = {0};
+    command_parse_arguments(&verify_argp, argc, argv, &verify.options);
+    verify.range = (struct verify_range){.from = verify.options.from, .to = verify.options.to};
+    const struct recover_visitor visitor = {.entry = count_entry, .context = &verify.range};
+    if (offline_open(&verify.offline, verify.options.data[0], &visitor, 0, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    const struct recovery *found = &verify.offline.found;
+    int code = 0;
+    if (found->refused == FAULT_ENVIRONMENT) {
+        fault_set(&fault, FAULT_ENVIRONMENT, "%s", found->what); /* The text of `thole start`. */
+    } else {
+        code = verify_log(&verify);
+    }
+    code = offline_close(&verify.offline, code, &fault);
+    return fault.code != 0 ? command_fail(&fault) : code;
+}
+
+const struct command command_log_verify = {
+    .name = "log verify",
+    .summary = "Check whether a stopped node's log is whole",
+    .argp = &verify_argp,
+    .run = verify_run,
+};

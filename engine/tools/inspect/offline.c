@@ -1,0 +1,359 @@
+/* offline.c: see offline.h. */
+#include "engine/tools/inspect/offline.h"
+
+#include "engine/base/entry.h"
+#include "engine/base/text/units.h"
+#include "engine/log/replicated_state.h"
+#include "engine/tools/cluster/holder.h"
+#include "engine/tools/common/create_log.h"
+#include "engine/tools/common/payload.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { KEY_FROM = 512, KEY_TO };
+
+static const struct argp_option flag_options[] = {
+    {"from", KEY_FROM, "I", 0, "First Raft index (the log's first)", 0},
+    {"to", KEY_TO, "I", 0, "Last Raft index, inclusive (the log's last)", 0},
+    {"json", 'j', NULL, 0, "Print JSON and nothing else", 0},
+    {0},
+};
+
+static uint64_t parse_index(struct argp_state *state, const char *flag, const char *value)
+{
+    uint64_t index = 0;
+    if (!units_parse_number(value, 1, INT64_MAX, &index)) {
+        argp_error(state, "--%s: `%s` is not a Raft index, a number of 1 or more", flag, value);
+    }
+    return index;
+}
+
+void offline_begin(struct argp_state *state, struct offline_options *options, uint32_t data_wanted)
+{
+    ASSERT(data_wanted >= 1);
+    ASSERT(data_wanted <= 2);
+    *options = (struct offline_options){.from = 1, .to = INT64_MAX, .data_wanted = data_wanted};
+    state->child_inputs[0] = options;
+}
+
+static error_t flag_parse(int key, char *value, struct argp_state *state)
+{
+    struct offline_options *options = state->input;
+    switch (key) {
+    case KEY_FROM:
+        options->from = parse_index(state, "from", value);
+        options->ranged = true;
+        return 0;
+    case KEY_TO:
+        options->to = parse_index(state, "to", value);
+        options->ranged = true;
+        return 0;
+    case 'j':
+        options->json = true;
+        return 0;
+    case ARGP_KEY_ARG:
+        if (options->data_count == options->data_wanted) {
+            argp_error(state, "`%s`: one argument too many", value);
+        }
+        options->data[options->data_count++] = value;
+        return 0;
+    case ARGP_KEY_END:
+        if (options->data_count < options->data_wanted) {
+            argp_error(state, "%s: the folder or block device of a log",
+                       options->data_wanted == 1 ? "DATA is missing" : "DATA is needed twice");
+        }
+        if (options->from > options->to) {
+            argp_error(state, "--from is above --to");
+        }
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+static const struct argp flag_argp = {.options = flag_options, .parser = flag_parse};
+const struct argp_child offline_flags[] = {{.argp = &flag_argp}, {0}};
+
+/* A process has the log open. Its superblock can be read all the same, and names the node. */
+static void busy_fault(const struct offline *offline, struct fault *fault)
+{
+    struct superblock superblock;
+    char node[16] = "N";
+    if (holder_superblock(offline->path, &superblock)) {
+        snprintf(node, sizeof node, "%u", superblock.node);
+    }
+    fault_set(fault, FAULT_ENVIRONMENT,
+              "%.200s is open in another process (`fuser -v %.80s` names it): stop the node, or "
+              "read what it has committed with `thole read -c FILE --node %s`",
+              offline->path, offline->path, node);
+}
+
+static void entry_visit(void *context, const uint8_t *entry)
+{
+    struct offline *offline = context;
+    uint64_t commit_index = entry_header_of(entry)->commit_index;
+    if (commit_index > offline->commit_index) {
+        offline->commit_index = commit_index;
+    }
+    if (offline->visitor != NULL && offline->visitor->entry != NULL) {
+        offline->visitor->entry(offline->visitor->context, entry);
+    }
+}
+
+static void
+state_visit(void *context, const struct log_start *start, const void *bytes, uint32_t count)
+{
+    struct offline *offline = context;
+    if (offline->visitor != NULL && offline->visitor->snapshot != NULL) {
+        offline->visitor->snapshot(offline->visitor->context, start, bytes, count);
+    }
+}
+
+/* Whether the disk hangs; sets the fault then. That is no internal error here, because no client
+ * relies on the disk yet. */
+static bool hangs(const struct offline *offline, struct fault *fault)
+{
+    bool does = disk_check(offline->tool.disk, fault) != 0;
+    fault->code = does ? FAULT_ENVIRONMENT : fault->code;
+    return does;
+}
+
+int offline_open(struct offline *offline,
+                 const char *data,
+                 const struct recover_visitor *visitor,
+                 uint64_t extra_bytes,
+                 struct fault *fault)
+{
+    offline->commit_index = 0;
+    offline->visitor = visitor;
+    if (!data_log_path(data, offline->path, sizeof offline->path)) {
+        fault_set(fault, FAULT_ENVIRONMENT, "the name %.64s... is too long", data);
+        return fault->code;
+    }
+    int result = tool_disk_open(&offline->tool, offline->path, DISK_ACCESS_READ,
+                                RECOVER_BUFFER_BYTES + extra_bytes, fault);
+    if (result == -EBUSY) {
+        busy_fault(offline, fault);
+    }
+    if (result != 0) {
+        return fault->code;
+    }
+    offline->buffer =
+        mem_alloc(&offline->tool.mem, "read buffer", 1, RECOVER_BUFFER_BYTES, PAGE_BYTES);
+    const struct recover_visitor own = {
+        .entry = entry_visit, .snapshot = state_visit, .context = offline};
+    const struct recover_config expected = {
+        .cluster = offline->cluster,
+        .node = offline->node,
+        .buffer = offline->buffer,
+        .visitor = &own,
+        .inspect = true,
+    };
+    if (recover(offline->tool.disk, &expected, &offline->found, fault) != 0) {
+        (void)hangs(offline, fault);
+        tool_disk_close(&offline->tool);
+        ASSERT(fault->code != 0);
+        return fault->code;
+    }
+    if (offline->found.start.last.index > offline->commit_index) {
+        offline->commit_index =
+            offline->found.start.last.index; /* Only committed entries are trimmed. */
+    }
+    return 0;
+}
+
+int offline_close(struct offline *offline, int code, struct fault *fault)
+{
+    code = hangs(offline, fault) ? fault->code : code;
+    tool_disk_close(&offline->tool);
+    return code;
+}
+
+bool offline_in_range(const struct offline_options *options, const struct walk_item *item)
+{
+    if (walk_is_entry(item)) {
+        return item->header.index >= options->from && item->header.index <= options->to;
+    }
+    /* Each of these pages may have held an entry after item->after. */
+    uint64_t first = item->after.index + 1;
+    return first <= options->to && first + item->bytes / PAGE_BYTES > options->from;
+}
+
+void offline_count(struct offline_totals *totals, const struct walk_item *item)
+{
+    totals->items[item->status]++;
+    totals->records += walk_is_sound(item) ? item->header.record_count : 0;
+    totals->damage += item->damage;
+    totals->damaged_bytes += item->damage ? item->bytes : 0;
+    totals->bad_pages += item->bad_pages;
+}
+
+json_t *offline_totals_json(const struct offline_totals *totals)
+{
+    json_t *object = json_object();
+    for (uint32_t status = 0; status < WALK_STATUS_COUNT; status++) {
+        json_object_set_new(object, walk_status_name(status),
+                            json_integer((json_int_t)totals->items[status]));
+    }
+    json_object_set_new(object, "records", json_integer((json_int_t)totals->records));
+    json_object_set_new(object, "damaged", json_integer((json_int_t)totals->damage));
+    json_object_set_new(object, "damaged_bytes", json_integer((json_int_t)totals->damaged_bytes));
+    return object;
+}
+
+const char *offline_kind_name(uint8_t entry_kind)
+{
+    switch ((enum entry_kind)entry_kind) {
+    case ENTRY_NOOP:
+        return "noop";
+    case ENTRY_CLIENT:
+        return "client";
+    case ENTRY_CONFIGURATION:
+        return "configuration";
+    case ENTRY_TRIM:
+        return "trim";
+    case ENTRY_POSITIONS:
+        return "positions";
+    }
+    ASSERT(false); /* The walk has checked the header. */
+}
+
+static void print_reason(const struct walk_item *item)
+{
+    if (item->why == NULL) {
+        return;
+    }
+    if (item->status == WALK_TORN || item->status == WALK_BAD) {
+        printf(", page %u: %s", item->page, item->why);
+    } else {
+        printf(": %s", item->why);
+    }
+}
+
+void offline_print_item(const struct walk_item *item)
+{
+    if (walk_is_entry(item)) {
+        const struct entry_header *header = &item->header;
+        printf("%-8s entry %" PRIu64 ", term %" PRIu64 ", %s, position %" PRIu64 ", %u page%s",
+               walk_status_name(item->status), header->index, header->term,
+               offline_kind_name(header->kind), header->position, header->pages,
+               header->pages == 1 ? "" : "s");
+        if (header->record_count > 0) {
+            printf(", offsets %" PRIu64 " to %" PRIu64, header->first_offset,
+                   header->first_offset + header->record_count - 1);
+        }
+    } else {
+        printf("%-8s bytes %" PRIu64 " to %" PRIu64 " behind entry %" PRIu64 ", %" PRIu64
+               " page%s skipped",
+               walk_status_name(item->status), item->position, item->position + item->bytes,
+               item->after.index, item->bytes / PAGE_BYTES, item->bytes == PAGE_BYTES ? "" : "s");
+    }
+    print_reason(item);
+    putchar('\n');
+}
+
+static json_t *set_json(raft_set set)
+{
+    json_t *list = json_array();
+    for (int id = 1; id <= (int)NODE_ID_MAX; id++) {
+        if ((set >> id & 1) != 0) {
+            json_array_append_new(list, json_integer(id));
+        }
+    }
+    return list;
+}
+
+json_t *offline_configuration_json(const struct configuration *whole)
+{
+    const struct raft_configuration *configuration = &whole->core;
+    json_t *addresses = json_object();
+    json_t *stores = json_object();
+    for (uint32_t i = 0; i < configuration->member_count; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%u", configuration->members[i].id);
+        json_object_set_new(stores, id, payload_id(configuration->members[i].store));
+        if (whole->addresses[i][0] != '\0') {
+            json_object_set_new(addresses, id, json_string(whole->addresses[i]));
+        }
+    }
+    json_t *object = json_pack(
+        "{s:o, s:o, s:o, s:o, s:o, s:I}", "voters", set_json(configuration->voters), "outgoing",
+        set_json(configuration->outgoing), "learners", set_json(configuration->learners), "stores",
+        stores, "addresses", addresses, "level", (json_int_t)configuration_level(configuration));
+    if (configuration_level(configuration) >= LEVEL_RETENTION) {
+        json_object_set_new(object, "retention_bytes",
+                            json_integer((json_int_t)whole->retention_bytes));
+    }
+    return object;
+}
+
+void offline_print_configuration(const struct configuration *whole)
+{
+    const struct raft_configuration *configuration = &whole->core;
+    const raft_set sets[] = {configuration->voters, configuration->outgoing,
+                             configuration->learners};
+    static const char *const names[] = {"voters", "outgoing voters", "learners"};
+    const char *before = "";
+    for (uint32_t i = 0; i < sizeof sets / sizeof sets[0]; i++) {
+        if (sets[i] == 0) {
+            continue;
+        }
+        printf("%s%s", before, names[i]);
+        for (uint32_t k = 0; k < configuration->member_count; k++) {
+            const struct raft_member *member = &configuration->members[k];
+            if ((sets[i] >> member->id & 1) != 0) {
+                printf(" %u (store %016" PRIx64 ")", member->id, member->store);
+            }
+        }
+        before = "; ";
+    }
+    before = "; addresses";
+    for (uint32_t k = 0; k < configuration->member_count; k++) {
+        if (whole->addresses[k][0] != '\0') {
+            printf("%s %u=%s", before, configuration->members[k].id, whole->addresses[k]);
+            before = "";
+        }
+    }
+    if (configuration->member_count > 0) {
+        printf("; feature level %u", configuration_level(configuration));
+    }
+    if (whole->retention_bytes != 0) {
+        char size[UNITS_TEXT_BYTES];
+        printf("; retention %s", units_exact_size(whole->retention_bytes, size));
+    }
+}
+
+static void entry_json(json_t *object, const struct walk_item *item)
+{
+    const struct entry_header *header = &item->header;
+    json_t *fields = json_pack(
+        "{s:I, s:I, s:I, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "index",
+        (json_int_t)header->index, "term", (json_int_t)header->term, "previous_term",
+        (json_int_t)header->previous_term, "kind", offline_kind_name(header->kind), "pages",
+        (json_int_t)header->pages, "first_offset", (json_int_t)header->first_offset, "record_count",
+        (json_int_t)header->record_count, "session_record_count",
+        (json_int_t)header->session_record_count, "commit_index", (json_int_t)header->commit_index,
+        "leader_time_ns", (json_int_t)header->leader_time_ns, "epoch", (json_int_t)item->node.epoch,
+        "durable_position", (json_int_t)item->node.durable_position);
+    ASSERT(fields != NULL);
+    json_object_update(object, fields);
+    json_decref(fields);
+}
+
+json_t *offline_item_json(const struct walk_item *item)
+{
+    bool paged = item->status == WALK_TORN || item->status == WALK_BAD;
+    json_t *object = json_pack(
+        "{s:s, s:s, s:b, s:b, s:I, s:I, s:I, s:s?}", "type",
+        walk_is_entry(item) ? "entry" : "pages", "status", walk_status_name(item->status), "damage",
+        item->damage, "proven", item->proven, "position", (json_int_t)item->position, "bytes",
+        (json_int_t)item->bytes, "after_index", (json_int_t)item->after.index, "why", item->why);
+    ASSERT(object != NULL);
+    json_object_set_new(object, "page", paged ? json_integer(item->page) : json_null());
+    if (walk_is_entry(item)) {
+        entry_json(object, item);
+    }
+    return object;
+}

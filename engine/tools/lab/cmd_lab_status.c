@@ -1,0 +1,250 @@
+/* cmd_lab_status.c: `thole lab status`: show a lab's nodes, its active faults, and the cluster as
+ * its clients see it. */
+#include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/status_print.h"
+#include "engine/tools/common/command.h"
+#include "engine/tools/common/payload.h"
+#include "engine/tools/common/slow_disk.h"
+#include "engine/tools/lab/lab_arguments.h"
+
+#include "engine/tools/lab/host.h"
+#include "engine/tools/lab/nodes.h"
+#include "engine/tools/lab/switch.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+struct status_arguments {
+    struct lab_arguments lab; /* First. */
+    bool json;
+};
+
+enum { KEY_JSON = LAB_KEY_OWN };
+
+static error_t status_parse(int key, char *value, struct argp_state *state)
+{
+    struct status_arguments *arguments = state->input;
+    switch (key) {
+    case KEY_JSON:
+        arguments->json = true;
+        return 0;
+    default:
+        return lab_arguments_parse_alone(key, value, state);
+    }
+}
+
+static const struct argp_option status_options[] = {
+    LAB_OPTION_DIR,
+    {"json", KEY_JSON, NULL, 0, "Print one JSON object", 0},
+    {0},
+};
+
+static const struct argp status_argp = {
+    .options = status_options,
+    .parser = status_parse,
+    .doc = "Show a lab's nodes, its active faults and slow disks, and the output of `thole status` "
+           "on the clients' host. Exits with 0 when the cluster is healthy, also with active "
+           "faults, and otherwise with 1."
+           "\vExample:\n  thole lab status",
+};
+
+/* Query the cluster from the clients' host, which this process enters. Returns the exit code, with
+ * the fault printed. */
+static int query_from_home(const struct lab *lab, struct cluster_query *cluster)
+{
+    char path[PATH_MAX];
+    struct fault fault = {0};
+    uint32_t home = lab_find_host(lab, LAB_HOME, &fault);
+    if (home == LAB_SWITCH) {
+        return command_fail(&fault);
+    }
+    int result = lab_enter(lab, home, false);
+    if (result != 0) {
+        fault_set(&fault, FAULT_ENVIRONMENT,
+                  "cannot enter the lab in %.200s: %s. Only its creator and root can", lab->dir,
+                  strerror(-result));
+        return command_fail(&fault);
+    }
+    lab_path(lab, LAB_CONFIG, 0, path);
+    int code = cluster_query_open(cluster, path, false);
+    if (code != 0) {
+        return code;
+    }
+    cluster_query_examine(cluster);
+    return cluster_query_close(cluster, 0);
+}
+
+static const char *process_state(const struct lab *lab, uint32_t number)
+{
+    struct process_id process = lab->nodes[number - 1];
+    if (!process_is_alive(process)) {
+        return "ended";
+    }
+    return process_is_stopped(process) ? "paused" : "running";
+}
+
+/* The settings of a node's slow disk; NULL: the node has never run. */
+static struct disk_slow_settings *find_slow_disk(const struct lab *lab, uint32_t number)
+{
+    char path[PATH_MAX];
+    struct disk_slow_settings *settings = NULL;
+    struct fault ignored = {0};
+    lab_path(lab, LAB_SLOW, number, path);
+    bool is_there = access(path, F_OK) == 0 && disk_slow_map(path, &settings, &ignored) == 0;
+    return is_there ? settings : NULL;
+}
+
+/* ---- Text. ---- */
+
+static void print_nodes(const struct lab *lab)
+{
+    for (uint32_t i = 1; i <= lab->node_count; i++) {
+        const char *state = process_state(lab, i);
+        struct disk_slow_settings *settings = find_slow_disk(lab, i);
+        char line[NODES_LINE_BYTES];
+        printf("node %u  %-8s", i, state);
+        if (strcmp(state, "ended") == 0) {
+            nodes_last_line(lab, i, line);
+            printf("last message: %s", line);
+        } else {
+            printf("process %" PRId64, lab->nodes[i - 1].pid);
+        }
+        if (settings != NULL && atomic_load(&settings->delay_ns) > 0) {
+            printf("  SLOW DISK: ");
+            slow_disk_print(settings, stdout);
+        }
+        printf("\n");
+    }
+}
+
+static void print_pairs(const json_t *faults, const char *name, const char *between)
+{
+    size_t i = 0;
+    json_t *pair = NULL;
+    json_array_foreach(json_object_get(faults, name), i, pair)
+    {
+        printf("cut      %s %s %s\n", json_string_value(json_array_get(pair, 0)), between,
+               json_string_value(json_array_get(pair, 1)));
+    }
+}
+
+static void print_faults(const json_t *faults)
+{
+    double lose = json_real_value(json_object_get(faults, "lose_percent"));
+    double repeat = json_real_value(json_object_get(faults, "repeat_percent"));
+    size_t cuts = json_array_size(json_object_get(faults, "cuts")) +
+                  json_array_size(json_object_get(faults, "one_way_cuts"));
+    print_pairs(faults, "cuts", "and");
+    print_pairs(faults, "one_way_cuts", "to");
+    if (lose > 0) {
+        printf("lost     %g %% of all packets\n", lose);
+    }
+    if (repeat > 0) {
+        printf("repeated %g %% of all packets\n", repeat);
+    }
+    if (cuts == 0 && lose == 0 && repeat == 0) {
+        printf("no fault in the network\n");
+    }
+}
+
+/* ---- JSON. ---- */
+
+static json_t *slow_object(const struct disk_slow_settings *settings)
+{
+    if (settings == NULL || atomic_load(&settings->delay_ns) == 0) {
+        return json_null();
+    }
+    return json_pack("{s:I, s:f, s:I}", "delay_ns", (json_int_t)atomic_load(&settings->delay_ns),
+                     "share_percent", (double)atomic_load(&settings->share) / 10000.0, "seed",
+                     (json_int_t)atomic_load(&settings->seed));
+}
+
+static json_t *nodes_array(const struct lab *lab)
+{
+    json_t *nodes = json_array();
+    for (uint32_t i = 1; i <= lab->node_count; i++) {
+        const char *state = process_state(lab, i);
+        bool ended = strcmp(state, "ended") == 0;
+        json_array_append_new(nodes,
+                              json_pack("{s:i, s:s, s:o, s:o}", "id", (int)i, "state", state, "pid",
+                                        ended ? json_null() : json_integer(lab->nodes[i - 1].pid),
+                                        "slow_disk", slow_object(find_slow_disk(lab, i))));
+    }
+    return nodes;
+}
+
+static json_t *hosts_array(const struct lab *lab)
+{
+    json_t *hosts = json_array();
+    for (uint32_t i = 0; i < lab->host_count; i++) {
+        const struct lab_host *host = &lab->hosts[i];
+        char path[LAB_NAMESPACE_BYTES];
+        lab_namespace(lab, i, path);
+        json_array_append_new(
+            hosts, json_pack("{s:s, s:s, s:s, s:o}", "name", host->name, "address", host->address,
+                             "namespace", path, "node",
+                             host->node != 0 ? json_integer((json_int_t)host->node) : json_null()));
+    }
+    return hosts;
+}
+
+/* Releases `faults`. */
+static int print_json(const struct lab *lab, json_t *faults, const struct cluster_query *cluster)
+{
+    json_t *status = lab->node_count > 0
+                         ? status_object(&cluster->config, cluster->answers, &cluster->health)
+                         : json_null();
+    int code = payload_print_json(
+        json_pack("{s:s, s:s, s:b, s:I, s:o, s:o, s:o, s:o}", "dir", lab->dir, "net", lab->spec,
+                  "user_namespace", (int)lab->user_namespace, "keeper", (json_int_t)lab->keeper.pid,
+                  "hosts", hosts_array(lab), "nodes", nodes_array(lab), "faults", faults, "cluster",
+                  status),
+        JSON_COMPACT);
+    status_print_notes(&cluster->health, stderr);
+    return code;
+}
+
+static int status_run(int argc, char **argv)
+{
+    struct status_arguments arguments = {0};
+    static struct lab lab; /* Large. */
+    static struct cluster_query cluster;
+    struct fault fault = {0};
+    command_parse_arguments(&status_argp, argc, argv, &arguments);
+    if (lab_open_running(&lab, lab_arguments_dir(&arguments.lab), &fault) != 0) {
+        return command_fail(&fault);
+    }
+    lab_close(&lab);
+    json_t *faults = switch_faults(&lab, &fault);
+    if (faults == NULL) {
+        return command_fail(&fault);
+    }
+    int code = lab.node_count > 0 ? query_from_home(&lab, &cluster) : 0;
+    if (code != 0) {
+        json_decref(faults);
+        return code;
+    }
+    if (arguments.json) {
+        code = print_json(&lab, faults, &cluster);
+    } else {
+        printf("lab in %s, %s%s\n", lab.dir, lab.node_count > 0 ? lab.spec : "without nodes",
+               lab.user_namespace ? ", in a user namespace" : "");
+        print_nodes(&lab);
+        print_faults(faults);
+        if (lab.node_count > 0) {
+            status_print_table(&cluster.config, cluster.answers, &cluster.health);
+        }
+        json_decref(faults);
+    }
+    bool healthy = lab.node_count == 0 || cluster.health.healthy;
+    return code == 0 && !healthy ? FAULT_FAILED : code;
+}
+
+const struct command command_lab_status = {
+    .name = "lab status",
+    .summary = "Show a lab's nodes, faults and cluster",
+    .argp = &status_argp,
+    .run = status_run,
+};

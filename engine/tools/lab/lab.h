@@ -1,0 +1,106 @@
+/* lab.h: a test cluster on one machine. Each node, and the clients, have a host of their own; a
+ * bridge joins the hosts.
+ *
+ *     host n1   [eth0] -- [n1]   \
+ *     host n2   [eth0] -- [n2]    br0 in the switch's namespace, which also injects the faults:
+ *     host home [eth0] -- [home] /    they affect sockets and raw ports in the hosts alike
+ *
+ * A host is a network namespace without a name. One process, the keeper, holds them by descriptors.
+ * It is the first process of a PID namespace in which the nodes run: when it ends, for any reason,
+ * the kernel ends the nodes and removes the network, so a crash leaves only files. Without
+ * privilege everything is in a user namespace.
+ *
+ * DIR/lab.json describes the lab for later commands and for other tools:
+ *
+ *     version         1
+ *     boot            the kernel's boot id: after a reboot the lab has ended
+ *     user_namespace  whether the lab is in a user namespace, that of /proc/KEEPER/ns/user
+ *     spec            of the nodes' ports, e.g. "af_xdp:eth0"; "" without nodes
+ *     idle            of the nodes
+ *     keeper          {pid, start}; `start` is the start time in /proc/PID/stat, which tells the
+ *                     process from a later one with the same pid
+ *     switch          {namespace, inode}
+ *     hosts           [{name, address, namespace, inode, node}], ascending by address: `namespace`
+ *                     is a path for `nsenter --net=PATH`, `inode` its inode, `node` the number of
+ *                     the host's node or null. The interface is eth0, the network 10.77.0.0/24. A
+ *                     node on a raw port has the address itself, its kernel has none
+ *     nodes           [{id, pid, start, said}]: the last process of each node, and the file with
+ *                     its output
+ *
+ * Each command holds a lock on DIR. Nothing here is on the data path.
+ */
+#ifndef ENGINE_TOOLS_LAB_LAB_H
+#define ENGINE_TOOLS_LAB_LAB_H
+
+#include "engine/base/assert.h"
+#include "engine/base/fault.h"
+#include "engine/base/limits.h"
+#include "engine/tools/lab/process.h"
+#include "net/spec.h"
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#define LAB_NAME_BYTES      INTERFACE_NAME_BYTES /* A host's port of the bridge has its name. */
+#define LAB_ADDRESS_BYTES   16u
+#define LAB_NAMESPACE_BYTES 64u
+#define LAB_KEEPER_FD       10u /* The keeper's descriptor of host 0; host i has 10 + i. */
+#define LAB_PORT            7001u
+#define LAB_HOME            "home" /* The clients' host. */
+#define LAB_SWITCH          UINT32_MAX
+
+/* The address of node 1; those of the other nodes follow. */
+#define LAB_FIRST_IPV4 (10u << 24 | 77u << 16 | 1u)
+
+struct lab_host {
+    char name[LAB_NAME_BYTES];
+    char address[LAB_ADDRESS_BYTES];
+    uint32_t node;  /* 0: none. */
+    uint64_t inode; /* Of the namespace. */
+};
+
+enum lab_life {
+    LAB_NONE, /* Never created, or ended by `lab down`. */
+    LAB_DEAD, /* The keeper has ended without it: only files are left. */
+    LAB_ALIVE,
+};
+
+struct lab {
+    char dir[PATH_MAX]; /* Absolute. */
+    int dir_fd;         /* Locked. -1: closed. */
+    enum lab_life life;
+    bool user_namespace;
+    char spec[NIC_SPEC_BYTES];
+    char idle[LAB_NAME_BYTES];
+    struct process_id keeper;
+    uint64_t switch_inode;
+    uint32_t host_count;
+    struct lab_host hosts[LAB_HOSTS_MAX];
+    uint32_t node_count;
+    struct process_id nodes[VOTERS_MAX]; /* Of node i + 1. */
+};
+
+/* Lock DIR and read lab.json if it exists. Returns 0, or -errno with the fault set. */
+MUST_USE int lab_open(struct lab *lab, const char *dir, struct fault *fault);
+
+/* Likewise, and fail unless the lab is alive. */
+MUST_USE int lab_open_running(struct lab *lab, const char *dir, struct fault *fault);
+
+/* Unlock DIR; the lab continues. */
+void lab_close(struct lab *lab);
+
+/* Write lab.json. Returns 0, or -errno with the fault set. */
+MUST_USE int lab_save(const struct lab *lab, struct fault *fault);
+
+/* The path of a file in DIR; `number` replaces "%u" in its name. */
+void lab_path(const struct lab *lab, const char *name, uint32_t number, char path[PATH_MAX]);
+
+/* Find a host by its name or by the number of its node. Returns its place in hosts[], or LAB_SWITCH
+ * with the fault set. */
+uint32_t lab_find_host(const struct lab *lab, const char *word, struct fault *fault);
+
+/* The path of the namespace of a host, or of LAB_SWITCH, for setns(2) and nsenter(1). */
+void lab_namespace(const struct lab *lab, uint32_t host, char path[LAB_NAMESPACE_BYTES]);
+
+#endif

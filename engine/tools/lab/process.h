@@ -1,0 +1,41 @@
+/* process.h: signals to processes that earlier commands have started.
+ *
+ * The kernel may give the pid of an ended process to a new one. So a process is identified by pid
+ * and start time, and a signal goes through a pidfd, opened before the start time is compared.
+ */
+#ifndef ENGINE_TOOLS_LAB_PROCESS_H
+#define ENGINE_TOOLS_LAB_PROCESS_H
+
+#include "engine/base/assert.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+struct process_id {
+    int64_t pid;    /* 0: none. */
+    uint64_t start; /* In clock ticks since boot. */
+};
+
+/* Identify a running process; `pid` is 0 when it does not run. */
+struct process_id process_find(pid_t pid);
+
+/* Whether the process runs or is stopped. A zombie has ended. */
+bool process_is_alive(struct process_id process);
+
+/* Whether a signal has stopped the process. */
+bool process_is_stopped(struct process_id process);
+
+/* Send a signal. SIGTERM also resumes a paused process, which would not handle it. Returns 0,
+ * -ESRCH when the process has ended, or another -errno. */
+int process_signal(struct process_id process, int number);
+
+/* Wait until the process has ended. Returns false on a timeout. */
+bool process_wait_end(struct process_id process, int timeout_ms);
+
+/* Kill all processes in these network namespaces except this one and its ancestors, and search
+ * again until none is found. Returns how many were killed. The caller must hold the namespaces
+ * open, so that the kernel does not use their inodes again. */
+uint32_t process_kill_in(const uint64_t *inodes, uint32_t inode_count);
+
+#endif

@@ -1,0 +1,233 @@
+/* main.c: the list of all commands, and main(), which runs one.
+ *
+ * This is the only file of engine/ that includes the benchmark, and only to list its commands.
+ */
+#include "bench/bench.h"
+#include "engine/tools/common/command.h"
+
+#include <argp.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define COMMAND_NAME_BYTES 64
+
+const struct command *const command_list[] = {
+    &command_start,
+    &command_status,
+    &command_check,
+    &command_demo,
+    &command_bench_run,
+    &command_bench_sweep,
+    &command_bench_failover,
+    &command_report,
+    &command_compare,
+    &command_floor_disk,
+    &command_floor_net,
+    &command_floor_all,
+    &command_log_ls,
+    &command_log_dump,
+    &command_log_verify,
+    &command_log_diff,
+    &command_log_backup,
+    &command_config,
+    &command_format,
+    &command_append,
+    &command_read,
+    &command_tail,
+    &command_lock,
+    &command_sessions,
+    &command_position,
+    &command_trim,
+    &command_backup,
+    &command_restore,
+    &command_recover,
+    &command_leader_show,
+    &command_leader_transfer,
+    &command_member_list,
+    &command_member_add,
+    &command_member_promote,
+    &command_member_remove,
+    &command_member_replace,
+    &command_member_move,
+    &command_upgrade,
+    &command_doctor,
+    &command_net_ls,
+    &command_net_show,
+    &command_net_stat,
+    &command_lab_up,
+    &command_lab_status,
+    &command_lab_shell,
+    &command_lab_kill,
+    &command_lab_stop,
+    &command_lab_start,
+    &command_lab_pause,
+    &command_lab_resume,
+    &command_lab_cut,
+    &command_lab_lose,
+    &command_lab_repeat,
+    &command_lab_flap,
+    &command_lab_heal,
+    &command_lab_slow_disk,
+    &command_lab_down,
+    &command_completion,
+    &command_version,
+};
+const uint32_t command_count = sizeof command_list / sizeof command_list[0];
+
+/* Whether the command belongs to the group, as "lab up" to "lab". */
+static bool is_in_group(const struct command *command, const char *group)
+{
+    size_t length = strlen(group);
+    return strncmp(command->name, group, length) == 0 && command->name[length] == ' ';
+}
+
+static bool is_group(const char *word)
+{
+    for (uint32_t i = 0; i < command_count; i++) {
+        if (is_in_group(command_list[i], word)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_help(const char *word)
+{
+    return strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0 || strcmp(word, "-?") == 0 ||
+           strcmp(word, "help") == 0;
+}
+
+/* Print the commands of `group`, or all commands when it is NULL. */
+static void print_commands(FILE *out, const char *group)
+{
+    for (uint32_t i = 0; i < command_count; i++) {
+        if (group == NULL || is_in_group(command_list[i], group)) {
+            fprintf(out, "  %-15s %s\n", command_list[i]->name, command_list[i]->summary);
+        }
+    }
+}
+
+static void print_help(FILE *out)
+{
+    fprintf(out, "Usage: thole COMMAND [OPTION...] [-- EAL ARGUMENTS]\n\n"
+                 "A durable, replicated log (Raft over DPDK and io_uring), and a benchmark that "
+                 "compares its\nlatency with what disk and network alone take.\n\n");
+    print_commands(out, NULL);
+    fprintf(out,
+            "\nExit codes: 0 success; 1 a check failed, or a run is invalid; 2 wrong usage or "
+            "configuration;\n3 the machine or a folder does not meet a requirement; 4 no leader, "
+            "no quorum or a timeout;\n5 internal error.\n\n"
+            "`thole COMMAND --help` explains a command. Example:\n  thole demo\n");
+}
+
+/* List the commands of a group, because `word`, which follows its name, is none of them. NULL: no
+ * word follows. */
+static int run_group(const char *group, const char *word)
+{
+    bool wants_help = word != NULL && is_help(word);
+    FILE *out = wants_help ? stdout : stderr;
+    if (word != NULL && !wants_help) {
+        fprintf(out, "thole: no command `%s %s`\n", group, word);
+    }
+    fprintf(out, "Usage: thole %s COMMAND [OPTION...]\n\n", group);
+    print_commands(out, group);
+    fprintf(out, "\n`thole %s COMMAND --help` explains a command.\n", group);
+    return wants_help ? 0 : FAULT_USAGE;
+}
+
+/* How many words of argv are the command's name; 0: argv names another command. */
+static int words_matched(const struct command *command, int argc, char **argv)
+{
+    char name[COMMAND_NAME_BYTES];
+    snprintf(name, sizeof(name), "%s", command->name);
+    int words = 0;
+    char *rest = NULL;
+    for (char *word = strtok_r(name, " ", &rest); word != NULL; word = strtok_r(NULL, " ", &rest)) {
+        words++;
+        if (words >= argc || strcmp(argv[words], word) != 0) {
+            return 0;
+        }
+    }
+    return words;
+}
+
+/* Turn "thole help log ls" into "thole log ls --help". */
+static void move_help(int argc, char **argv)
+{
+    static char flag[] = "--help";
+    for (int i = 1; i + 1 < argc; i++) {
+        argv[i] = argv[i + 1];
+    }
+    argv[argc - 1] = flag;
+}
+
+/* Open /dev/null in place of a closed stdin, stdout or stderr. Otherwise a command's first socket
+ * or file would get that number. Each is opened in the wrong direction, so that using it still
+ * fails. Returns the code of the fault. */
+static int reserve_closed_descriptors(struct fault *fault)
+{
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO && fault->code == 0; fd++) {
+        int mode = fd == STDIN_FILENO ? O_WRONLY : O_RDONLY;
+        if (fcntl(fd, F_GETFD) == -1 && open("/dev/null", mode | O_CLOEXEC) != fd) {
+            fault_set(fault, FAULT_ENVIRONMENT,
+                      "descriptor %d is closed, and /dev/null cannot be opened in its place: %s",
+                      fd, strerror(errno));
+        }
+    }
+    return fault->code;
+}
+
+/* Run a command. One that succeeded fails all the same when its output could not be written, unless
+ * the caller had closed stdout. */
+static int run(const struct command *command, int argc, char **argv)
+{
+    bool wants_output = fcntl(STDOUT_FILENO, F_GETFD) != -1;
+    struct fault fault = {0};
+    if (reserve_closed_descriptors(&fault) != 0) {
+        return command_fail(&fault);
+    }
+    int code = command->run(argc, argv);
+    bool written = fflush(stdout) == 0 && ferror(stdout) == 0;
+    if (code == 0 && wants_output && !written) {
+        fault_set(&fault, FAULT_ENVIRONMENT, "cannot write to stdout: is it full?");
+        return command_fail(&fault);
+    }
+    return code;
+}
+
+int main(int argc, char **argv)
+{
+    argp_err_exit_status = FAULT_USAGE;
+    if (argc < 2) {
+        print_help(stderr);
+        return FAULT_USAGE;
+    }
+    if (argc > 2 && strcmp(argv[1], "help") == 0) {
+        move_help(argc, argv);
+    }
+    if (is_help(argv[1])) {
+        print_help(stdout);
+        return 0;
+    }
+    if (strcmp(argv[1], "--version") == 0) {
+        return run(&command_version, 1, argv);
+    }
+    for (uint32_t i = 0; i < command_count; i++) {
+        int words = words_matched(command_list[i], argc, argv);
+        if (words > 0) {
+            char name[COMMAND_NAME_BYTES + 8];
+            snprintf(name, sizeof(name), "thole %s", command_list[i]->name);
+            argv[words] = name;
+            return run(command_list[i], argc - words, argv + words);
+        }
+    }
+    if (is_group(argv[1])) {
+        return run_group(argv[1], argc > 2 ? argv[2] : NULL);
+    }
+    fprintf(stderr, "thole: no command `%s` (`thole --help` lists all)\n", argv[1]);
+    return FAULT_USAGE;
+}

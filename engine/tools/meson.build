@@ -1,0 +1,39 @@
+# The program's commands, and how it was built.
+build_info = configuration_data({
+  'version': meson.project_version(),
+  'buildtype': get_option('buildtype'),
+  'compiler': cc.get_id() + ' ' + cc.version(),
+  'dpdk': dpdk.version(),
+  'liburing': uring.version(),
+  'VCS_TAG': '@VCS_TAG@',
+})
+build_source = vcs_tag(
+  command: ['git', 'describe', '--always', '--dirty', '--abbrev=12'],
+  input: configure_file(input: 'build.c.in', output: 'build.c.vcs', configuration: build_info),
+  output: 'build.c',
+  fallback: 'unknown',
+)
+tool_sources = files(
+  'cmd_completion.c', 'cmd_version.c', 'main.c',
+  'admin/cmd_check.c', 'admin/cmd_leader.c', 'admin/cmd_member.c', 'admin/cmd_net_stat.c',
+  'admin/cmd_status.c', 'admin/cmd_trim.c', 'admin/cmd_upgrade.c', 'admin/member_refusal.c',
+  'admin/member_replace.c', 'admin/member_steps.c', 'admin/member_trim.c',
+  'backup/backup_file.c', 'backup/backup_log.c', 'backup/backup_output.c', 'backup/backup_source.c',
+  'backup/cmd_backup.c', 'backup/cmd_log_backup.c', 'backup/cmd_recover.c', 'backup/cmd_restore.c',
+  'backup/restore_id.c', 'backup/restore_log.c', 'backup/restore_nodes.c', 'backup/restore_place.c',
+  'cluster/cluster_query.c', 'cluster/examine.c', 'cluster/examine_paths.c', 'cluster/health.c',
+  'cluster/health_address.c', 'cluster/health_members.c', 'cluster/health_retention.c', 'cluster/holder.c',
+  'cluster/member_view.c', 'cluster/query.c', 'cluster/query_log.c', 'cluster/status_print.c',
+  'common/command.c', 'common/create_log.c', 'common/payload.c', 'common/slow_disk.c', 'common/tool_disk.c',
+  'doctor/cmd_doctor.c', 'doctor/cmd_net.c', 'doctor/doctor_collect.c', 'doctor/doctor_disk.c',
+  'doctor/doctor_judge.c', 'doctor/doctor_net.c',
+  'inspect/cmd_log_diff.c', 'inspect/cmd_log_dump.c', 'inspect/cmd_log_ls.c', 'inspect/cmd_log_verify.c',
+  'inspect/offline.c',
+  'lab/cmd_lab_net.c', 'lab/cmd_lab_node.c', 'lab/cmd_lab_shell.c', 'lab/cmd_lab_status.c',
+  'lab/cmd_lab_up.c', 'lab/end.c', 'lab/host.c', 'lab/keeper.c', 'lab/lab.c', 'lab/lab_arguments.c',
+  'lab/nodes.c', 'lab/process.c', 'lab/switch.c',
+  'records/append_fault.c', 'records/append_outcomes.c', 'records/cmd_append.c', 'records/cmd_lock.c',
+  'records/cmd_position.c', 'records/cmd_read.c', 'records/cmd_sessions.c', 'records/cmd_tail.c',
+  'records/connect.c', 'records/job.c', 'records/job_lines.c', 'records/lines.c', 'records/pull.c',
+  'start/cmd_config.c', 'start/cmd_format.c', 'start/cmd_start.c', 'start/messages.c', 'start/notify.c',
+)

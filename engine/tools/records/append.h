@@ -1,0 +1,52 @@
+/* append.h: the state of `thole append`. cmd_append.c passes lines to the library,
+ * append_outcomes.c prints their offsets, and append_fault.c explains why the command has stopped.
+ */
+#ifndef ENGINE_TOOLS_RECORDS_APPEND_H
+#define ENGINE_TOOLS_RECORDS_APPEND_H
+
+#include "engine/tools/records/connect.h"
+#include "engine/tools/records/lines.h"
+
+#define APPEND_LINES_MAX  8192u  /* Without a printed outcome. */
+#define APPEND_TEXT_BYTES 65536u /* Of offsets, for one write to stdout. */
+
+struct append {
+    struct thole_options options;
+    uint64_t first;    /* The number of line 1 in the session; 0: not known yet. */
+    uint64_t expected; /* With `expects`: the offset of line 1. */
+    bool expects;
+    bool json;
+    struct thole *client;
+
+    struct lines lines;
+    struct client_record records[APPEND_LINES_MAX]; /* The lines that were read last. */
+    uint32_t record_count;
+    uint32_t record_next; /* The first of them that the library has not accepted. */
+
+    uint64_t accepted; /* Lines that the library has accepted. */
+    uint64_t settled;  /* Lines whose outcome is processed. */
+    uint64_t acked;    /* Lines 1 to `acked` are in the log. */
+    uint64_t doubted;  /* Lines after them up to this one may be in it. */
+    bool failed;
+    struct thole_completion failure; /* Of the line after `acked`. */
+    bool needs_search;               /* The next outcome lacks its offset. */
+    uint64_t search_offset;          /* Where the next search of the log begins, or THOLE_START. */
+
+    char text[APPEND_TEXT_BYTES]; /* Whole lines that are not written yet. */
+    uint32_t text_bytes;
+};
+
+/* Process the outcomes that have arrived, until one sets needs_search. Returns how many. */
+uint32_t append_settle(struct append *append);
+
+/* Find the offsets of the next outcomes in the log. Returns the code of the fault. */
+int append_search(struct append *append, struct fault *fault);
+
+/* Write the offsets to stdout. The caller checks ferror(). */
+void append_flush(struct append *append);
+
+/* Set the fault for append->failure, or else for a line that is too long. It says which lines are
+ * in the log, and how to continue. */
+void append_fault(const struct append *append, struct fault *fault);
+
+#endif

@@ -1,0 +1,191 @@
+/* append_fault.c: explains why `thole append` has stopped, which lines are in the log, and how to
+ * continue. */
+#include "engine/tools/records/append.h"
+
+#include "engine/base/text/units.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define APPEND_WHERE_BYTES  160u
+#define APPEND_ADVICE_BYTES 192u
+
+/* Write which lines are in the log, which may be, and which are not, without a full stop. */
+static const char *append_where(const struct append *append, char *text)
+{
+    uint64_t line = append->acked + 1;
+    const char *log =
+        writer_log_changed(thole_writer(append->client)) ? " in the old log" : " in the log";
+    char before[64] = "";
+    if (append->acked == 1) {
+        (void)snprintf(before, sizeof before, "line 1 is%s, ", log);
+    } else if (append->acked > 1) {
+        (void)snprintf(before, sizeof before, "lines 1 to %" PRIu64 " are%s, ", append->acked, log);
+    }
+    log = append->acked == 0 ? log : "";
+    if (append->doubted < line) {
+        (void)snprintf(text, APPEND_WHERE_BYTES, "%sline %" PRIu64 " and those after it are not%s",
+                       before, line, log);
+    } else if (append->doubted == line) {
+        (void)snprintf(text, APPEND_WHERE_BYTES,
+                       "%sline %" PRIu64 " may be%s, those after it are not", before, line, log);
+    } else {
+        (void)snprintf(text, APPEND_WHERE_BYTES,
+                       "%slines %" PRIu64 " to %" PRIu64 " may be%s, those after them are not",
+                       before, line, append->doubted, log);
+    }
+    return text;
+}
+
+/* Write how to continue without appending a line twice, without a full stop. */
+static const char *append_advice(const struct append *append, char *text)
+{
+    if (append->options.session == NULL) {
+        (void)snprintf(
+            text, APPEND_ADVICE_BYTES,
+            "Check its end with `thole tail -c %.80s`; with --session NAME, repeated lines are "
+            "not appended twice",
+            append->options.config_path);
+    } else if (append->first == 0) {
+        (void)snprintf(text, APPEND_ADVICE_BYTES, "Run it again with the same lines");
+    } else {
+        (void)snprintf(text, APPEND_ADVICE_BYTES,
+                       "Run it again with the same lines and --session %s --first %" PRIu64
+                       ": lines in the log are not appended twice",
+                       append->options.session, append->first);
+    }
+    return text;
+}
+
+static void condition_fault(const struct append *append,
+
+                            const char *where,
+                            struct fault *fault)
+{
+    const struct thole_completion *outcome = &append->failure;
+    uint64_t line = append->acked + 1;
+    if (append->expects) {
+        fault_set(fault, FAULT_FAILED,
+                  "line %" PRIu64 " was refused: it expected offset %" PRIu64
+                  ", and the log ended at %" PRIu64 "; %s",
+                  line, append->expected + append->acked, outcome->detail, where);
+    } else {
+        fault_set(fault, FAULT_FAILED,
+                  "line %" PRIu64 " was refused: its number %" PRIu64
+                  " has failed an --expect before, and stays refused; %s. Continue with a higher "
+                  "--first",
+                  line, outcome->sequence, where);
+    }
+}
+
+/* The session name is new, and the cluster can remember no more names. */
+static void names_fault(const struct append *append,
+
+                        const char *where,
+                        struct fault *fault)
+{
+    fault_set(
+        fault, FAULT_FAILED,
+        "session %s cannot be opened: the cluster remembers %" PRIu64
+        " names, the most that it can; %s. `thole sessions -c %.80s` lists them, and with --end "
+        "NAME ends an unused one",
+        append->options.session, append->failure.detail, where, append->options.config_path);
+}
+
+/* The session was open, but exists no more. */
+static void
+session_fault(const struct append *append, uint64_t line, const char *where, struct fault *fault)
+{
+    const char *session =
+        append->options.session == NULL ? "without a name" : append->options.session;
+    const char *why = "it was ended with `thole sessions --end`, or the cluster forgot it for "
+                      "newer ones, as it does at feature level 1";
+    if (writer_log_changed(thole_writer(append->client))) {
+        fault_set(fault, FAULT_FAILED,
+                  "line %" PRIu64
+                  " was refused: this is another log, without session %s: the cluster "
+                  "was formatted anew meanwhile; %s",
+                  line, session, where);
+        return;
+    }
+    if (append->options.session == NULL) {
+        why = "the cluster forgot it for newer ones";
+    }
+    fault_set(fault, FAULT_FAILED,
+              "line %" PRIu64
+              " was refused: session %s does not exist any more: %s; %s. Check the end of the log "
+              "with `thole tail -c %.80s`",
+              line, session, why, where, append->options.config_path);
+}
+
+static void timeout_fault(const struct append *append, const char *where, struct fault *fault)
+{
+    char waited[UNITS_TEXT_BYTES];
+    char advice[APPEND_ADVICE_BYTES];
+    if (append->doubted > append->acked) {
+        units_format_duration(append->options.timeout_ns, waited);
+        fault_set(fault, FAULT_UNAVAILABLE, "not answered within %s: %s. %s", waited, where,
+                  append_advice(append, advice));
+        return;
+    }
+    (void)thole_refusal(append->client);
+    const struct fault *why = thole_fault(append->client);
+    fault_set(fault, why->code, "%s: %s", where, why->text);
+}
+
+static void full_fault(const struct append *append, const char *where, struct fault *fault)
+{
+    bool is_refused = append->failure.outcome == THOLE_REFUSED;
+    fault_set(fault, is_refused ? FAULT_FAILED : FAULT_UNAVAILABLE,
+              "line %" PRIu64 " was %s: the log of a voter is full; %s. Make room: set "
+              "`retention` in [storage], so that old records are trimmed, or use `thole trim`",
+              append->acked + 1, is_refused ? "refused" : "not acknowledged", where);
+}
+
+void append_fault(const struct append *append, struct fault *fault)
+{
+    char where[APPEND_WHERE_BYTES];
+    char advice[APPEND_ADVICE_BYTES];
+    const struct thole_completion *outcome = &append->failure;
+    const char *session =
+        append->options.session == NULL ? "without a name" : append->options.session;
+    uint64_t line = append->acked + 1;
+    append_where(append, where);
+    append_advice(append, advice);
+    switch (outcome->reason) {
+    case THOLE_NONE:
+        ASSERT(append->lines.too_long);
+        fault_set(fault, FAULT_FAILED,
+                  "line %" PRIu64
+                  " was refused: it is longer than %u bytes, the limit of a record; %s",
+                  line, RECORD_BYTES_MAX, where);
+        return;
+    case THOLE_TIMED_OUT:
+        timeout_fault(append, where, fault);
+        return;
+    case THOLE_FULL:
+        if (outcome->detail != 0) {
+            names_fault(append, where, fault);
+            return;
+        }
+        full_fault(append, where, fault);
+        return;
+    case THOLE_CONDITION:
+        condition_fault(append, where, fault);
+        return;
+    case THOLE_GAP:
+        fault_set(fault, FAULT_FAILED,
+                  "--first skips numbers: session %s expects %" PRIu64 " next; %s", session,
+                  outcome->detail, where);
+        return;
+    case THOLE_FENCED:
+        fault_set(fault, FAULT_FAILED,
+                  "line %" PRIu64 " was refused: another writer has opened session %s; %s. %s, "
+                  "after the other writer has ended",
+                  line, session, where, advice);
+        return;
+    case THOLE_EXPIRED:
+        session_fault(append, line, where, fault);
+        return;
+    }
+}

@@ -1,0 +1,44 @@
+/* connect.c: see connect.h. */
+#include "engine/tools/records/connect.h"
+
+#include "engine/base/clock.h"
+#include "engine/base/text/units.h"
+#include "engine/config/host_watch.h"
+
+int connect_open(const struct thole_options *options,
+                 const struct thole_setup *setup,
+                 struct thole **client,
+                 struct fault *fault)
+{
+    int result = thole_open_with(options, setup, client, fault);
+    if (result != 0) {
+        return result;
+    }
+    result = host_watch_follow(thole_config(*client), fault);
+    if (result != 0) {
+        thole_close(*client);
+    }
+    return result;
+}
+
+void connect_wait(struct thole *client, int input_fd)
+{
+    const struct config *config = thole_config(client);
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        struct nic_address address;
+        if (host_watch_collect(i, &address)) {
+            client_set_address(thole_core(client), config->nodes[i].id, address);
+        }
+    }
+    struct pollfd input = {.fd = input_fd, .events = POLLIN};
+    (void)thole_wait(client, &input, 1, clock_now_ns() + CONNECT_WAIT_MAX_NS);
+}
+
+uint64_t connect_parse_number(struct argp_state *state, const char *flag, const char *value)
+{
+    uint64_t number = 0;
+    if (!units_parse_number(value, 0, CLIENT_OFFSET_MAX, &number)) {
+        argp_error(state, "%s: `%s` is not a number of 0 or more", flag, value);
+    }
+    return number;
+}

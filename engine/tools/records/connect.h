@@ -1,0 +1,25 @@
+/* connect.h: runs a client of the library for a command, and follows the host names of its
+ * configuration. The library cannot do that itself, because it starts no threads. */
+#ifndef ENGINE_TOOLS_RECORDS_CONNECT_H
+#define ENGINE_TOOLS_RECORDS_CONNECT_H
+
+#include "engine/client/thole_embed.h"
+
+#include <argp.h>
+
+/* A command polls its client at least this often, so that it learns new addresses and members. */
+#define CONNECT_WAIT_MAX_NS MEMBERS_REFRESH_NS
+
+/* Like thole_open_with(). */
+MUST_USE int connect_open(const struct thole_options *options,
+                          const struct thole_setup *setup,
+                          struct thole **client,
+                          struct fault *fault);
+
+/* Wait until thole_step() is due, or `input_fd` is readable; -1: no input. */
+void connect_wait(struct thole *client, int input_fd);
+
+/* Parse the value of a flag. If it is invalid, print a usage error and exit. */
+uint64_t connect_parse_number(struct argp_state *state, const char *flag, const char *value);
+
+#endif

@@ -1,0 +1,33 @@
+/* lines.h: reads lines from a descriptor; each is one record, without its newline.
+ *
+ * A line may contain any other bytes, or none. Bytes after the last newline are a line too, unless
+ * there are none. Nothing is copied: a line is a slice of the buffer until the next lines_read().
+ */
+#ifndef ENGINE_TOOLS_RECORDS_LINES_H
+#define ENGINE_TOOLS_RECORDS_LINES_H
+
+#include "engine/client/protocol/client.h"
+
+#define LINES_BYTES (4u * (RECORD_BYTES_MAX + 1u))
+
+/* Set `fd`, and everything else to zero. */
+struct lines {
+    int fd;
+    bool ended;     /* The descriptor has reached its end. */
+    bool too_long;  /* The next line is longer than RECORD_BYTES_MAX. */
+    uint32_t begin; /* Of the bytes that no call has returned yet. */
+    uint32_t end;
+    uint8_t bytes[LINES_BYTES];
+};
+
+/* Point `records` to the complete lines in the buffer. Returns how many, at most `max`. */
+uint32_t lines_next(struct lines *lines, struct client_record *records, uint32_t max);
+
+/* Whether lines_read() will not block. */
+bool lines_ready(const struct lines *lines);
+
+/* Read once; may block. Invalidates the records of lines_next(). Must not be called after the end,
+ * after a line that is too long, or before lines_next() has returned 0. Returns 0 or -errno. */
+MUST_USE int lines_read(struct lines *lines);
+
+#endif

@@ -1,0 +1,278 @@
+/* cmd_config.c: `thole config`: the configuration as thole reads it, with all defaults. */
+#include "engine/tools/common/command.h"
+#include "engine/tools/common/payload.h"
+
+#include "engine/base/assert.h"
+#include "engine/config/config.h"
+#include "engine/config/text.h"
+
+#include <errno.h>
+#include <jansson.h>
+#include <limits.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+struct config_arguments {
+    const char *path;
+    bool json;
+};
+
+static const struct argp_option config_options[] = {
+    COMMAND_OPTION_CONFIG,
+    {"json", 'j', NULL, 0, "Print one JSON object", 0},
+    {0},
+};
+
+static error_t config_parse_option(int key, char *value, struct argp_state *state)
+{
+    struct config_arguments *arguments = state->input;
+    if (key == 'j') {
+        arguments->json = true;
+        return 0;
+    }
+    if (key == ARGP_KEY_ARG && arguments->path == NULL) {
+        arguments->path = value;
+        return 0;
+    }
+    return command_parse_config(key, value, state, &arguments->path);
+}
+
+static const struct argp config_argp = {
+    .options = config_options,
+    .parser = config_parse_option,
+    .args_doc = "[FILE]",
+    .doc = "Check a configuration, and print every key with its value as thole reads it. Defaults "
+           "are marked, and paths are absolute. The output is a configuration file with the same "
+           "meaning. With --json sizes are in bytes and times in nanoseconds, and `defaults` lists "
+           "the keys that are not in the file."
+           "\vExample:\n  thole config -c cluster.ini",
+};
+
+/* Make the path of a node's data absolute, because the output may be saved in another folder.
+ * Returns the code of the fault. */
+static int absolute_data(const struct config_node *node, char path[PATH_MAX], struct fault *fault)
+{
+    char folder[PATH_MAX] = "";
+    bool relative = node->data[0] != '/' && node->data[0] != '\0';
+    if (relative && getcwd(folder, sizeof folder) == NULL) {
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot get the name of the current folder: %s",
+                  strerror(errno));
+        return FAULT_ENVIRONMENT;
+    }
+    int bytes = snprintf(path, PATH_MAX, "%s%s%s", folder, relative ? "/" : "", node->data);
+    if (bytes < 0 || bytes >= PATH_MAX) {
+        fault_set(fault, FAULT_ENVIRONMENT, "the path of %.200s is too long", node->data);
+        return FAULT_ENVIRONMENT;
+    }
+    return 0;
+}
+
+/* Write `path` into `text` as the value of a configuration key, in quotes if it needs them. False:
+ * no quotes make the configuration parser return the same path. */
+static bool quote_data(const char *path, char *text, uint32_t text_bytes)
+{
+    static const char *const quotes[] = {"", "\"", "'"};
+    for (uint32_t i = 0; i < sizeof quotes / sizeof quotes[0]; i++) {
+        struct config_line line;
+        int bytes = snprintf(text, text_bytes, "%s%s%s", quotes[i], path, quotes[i]);
+        char key[PATH_MAX + 16];
+        int key_bytes = snprintf(key, sizeof key, "data = %s", text);
+        struct config_text read = {.rest = {key, (uint32_t)key_bytes}};
+        if (bytes > 0 && (uint32_t)bytes < text_bytes && config_text_next(&read, &line) &&
+            line.kind == CONFIG_LINE_KEY && line.error == NULL &&
+            line.value.bytes == strlen(path) &&
+            memcmp(line.value.text, path, line.value.bytes) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- Text. ---- */
+
+/* Print a comment after a value: that it is the default, or the address of a host. */
+static void
+print_remark(const struct config *config, const struct config_node *node, enum config_key key)
+{
+    uint32_t given = node != NULL ? node->given : config->given;
+    if ((given >> key & 1) == 0) {
+        printf(" ; default");
+        return;
+    }
+    if (key != CONFIG_KEY_ADDRESS) {
+        return;
+    }
+    ASSERT(node != NULL); /* Only a [node] section has an address. */
+    if (node->host[0] != '\0' && node->address.port != 0) {
+        printf(" ; is %u.%u.%u.%u now", node->address.ipv4 >> 24, node->address.ipv4 >> 16 & 255u,
+               node->address.ipv4 >> 8 & 255u, node->address.ipv4 & 255u);
+    } else if (node->host[0] != '\0') {
+        printf(" ; not found: %s", gai_strerror(node->host_error));
+    }
+}
+
+/* Print the keys from range[0] to range[1], which are those of a node, or with NULL of other
+ * sections. Returns the code of the fault. */
+static int print_keys(const struct config *config,
+                      const struct config_node *node,
+                      const enum config_key range[2],
+                      struct fault *fault)
+{
+    const char *section = "";
+    char path[PATH_MAX];
+    char value[PATH_MAX + 2];
+    for (enum config_key key = range[0]; key <= range[1]; key++) {
+        if (strcmp(section, config_key_section(key)) != 0) {
+            section = config_key_section(key);
+            printf(node != NULL ? "\n[%s %u]\n" : "\n[%s]\n", section, node != NULL ? node->id : 0);
+        }
+        config_key_value(config, node, key, value);
+        if (value[0] == '\0') {
+            printf("; %s is not set\n", config_key_name(key));
+            continue;
+        }
+        if (key == CONFIG_KEY_DATA) {
+            if (absolute_data(node, path, fault) != 0) {
+                return fault->code;
+            }
+            if (!quote_data(path, value, sizeof value)) {
+                fault_set(fault, FAULT_USAGE,
+                          "the path %.300s cannot be written in a configuration file, not even in "
+                          "quotes: rename a folder",
+                          path);
+                return fault->code;
+            }
+        }
+        printf("%s = ", config_key_name(key));
+        payload_print((const uint8_t *)value, (uint32_t)strlen(value));
+        print_remark(config, node, key);
+        putchar('\n');
+    }
+    return 0;
+}
+
+static int print_text(const struct config *config, const char *path, struct fault *fault)
+{
+    static const enum config_key cluster[2] = {CONFIG_KEY_ID, CONFIG_KEY_ID};
+    static const enum config_key nodes[2] = {CONFIG_KEY_ADDRESS, CONFIG_KEY_NODE_SPEC};
+    static const enum config_key rest[2] = {CONFIG_KEY_NET_SPEC, CONFIG_KEY_COUNT - 1};
+    printf("; ");
+    payload_print_name(stdout, path);
+    printf(", as thole reads it\n");
+    int result = print_keys(config, NULL, cluster, fault);
+    for (uint32_t i = 0; i < config->node_count && result == 0; i++) {
+        result = print_keys(config, &config->nodes[i], nodes, fault);
+    }
+    return result == 0 ? print_keys(config, NULL, rest, fault) : result;
+}
+
+/* ---- JSON. ---- */
+
+static json_t *integer(uint64_t number)
+{
+    return json_integer((json_int_t)number);
+}
+
+static json_t *
+node_json(const struct config *config, const struct config_node *node, struct fault *fault)
+{
+    char path[PATH_MAX];
+    char address[CONFIG_VALUE_BYTES];
+    char ipv4[16];
+    if (absolute_data(node, path, fault) != 0) {
+        return NULL;
+    }
+    (void)snprintf(ipv4, sizeof ipv4, "%u.%u.%u.%u", node->address.ipv4 >> 24,
+                   node->address.ipv4 >> 16 & 255u, node->address.ipv4 >> 8 & 255u,
+                   node->address.ipv4 & 255u);
+    config_key_value(config, node, CONFIG_KEY_ADDRESS, address);
+    return json_pack("{s:i, s:s, s:s?, s:o, s:s}", "node", (int)node->id, "address", address,
+                     "ipv4", node->address.port != 0 ? ipv4 : NULL, "data",
+                     path[0] != '\0' ? payload_path(path) : json_null(), "spec", node->spec);
+}
+
+/* List the keys that are not in the file, as "storage.segment" or "node 1.spec". */
+static void list_defaults(const struct config *config, const struct config_node *node, json_t *list)
+{
+    for (enum config_key key = 0; key < CONFIG_KEY_COUNT; key++) {
+        char name[64];
+        const char *section = config_key_section(key);
+        bool of_node = strcmp(section, "node") == 0;
+        uint32_t given = node != NULL ? node->given : config->given;
+        if (of_node != (node != NULL) || (given >> key & 1) != 0) {
+            continue;
+        }
+        if (of_node) {
+            (void)snprintf(name, sizeof name, "node %u.%s", node->id, config_key_name(key));
+        } else {
+            (void)snprintf(name, sizeof name, "%s.%s", section, config_key_name(key));
+        }
+        json_array_append_new(list, json_string(name));
+    }
+}
+
+static int print_json(const struct config *config, const char *path, struct fault *fault)
+{
+    char id[CONFIG_VALUE_BYTES];
+    json_t *nodes = json_array();
+    json_t *defaults = json_array();
+    list_defaults(config, NULL, defaults);
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        json_t *node = node_json(config, &config->nodes[i], fault);
+        if (node == NULL) {
+            json_decref(nodes);
+            json_decref(defaults);
+            return fault->code;
+        }
+        json_array_append_new(nodes, node);
+        list_defaults(config, &config->nodes[i], defaults);
+    }
+    json_t *storage = json_pack("{s:o, s:o, s:o, s:s}", "size_bytes", integer(config->size_bytes),
+                                "segment_bytes", integer(config->segment_bytes), "retention_bytes",
+                                integer(config->retention_bytes), "durability",
+                                config->durability == CONFIG_MEMORY ? "memory" : "dsync");
+    if (config->cache_protected) {
+        json_object_set_new(storage, "write_cache", json_string("protected"));
+    }
+    json_t *raft = json_pack(
+        "{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "election_min_ns", integer(config->election_min_ns),
+        "election_max_ns", integer(config->election_max_ns), "heartbeat_ns",
+        integer(config->heartbeat_ns), "disk_stall_ns", integer(config->disk_stall_ns),
+        "catchup_bytes_per_s", integer(config->catchup_bytes_per_s), "scrub_bytes_per_s",
+        integer(config->scrub_bytes_per_s), "scrub_every_ns", integer(config->scrub_every_ns));
+    return payload_print_json(json_pack("{s:o, s:{s:s}, s:o, s:{s:s}, s:o, s:o, s:o}", "path",
+                                        payload_path(path), "cluster", "id",
+                                        config_key_value(config, NULL, CONFIG_KEY_ID, id), "nodes",
+                                        nodes, "net", "spec", config->spec, "storage", storage,
+                                        "raft", raft, "defaults", defaults),
+                              JSON_INDENT(2));
+}
+
+static int config_run(int argc, char **argv)
+{
+    struct config_arguments arguments = {0};
+    static struct config config; /* Large. */
+    struct fault fault = {0};
+    command_parse_arguments(&config_argp, argc, argv, &arguments);
+    if (config_load(&config, arguments.path, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    for (uint32_t i = 0; i < config.node_count; i++) {
+        if (config.nodes[i].data_fault[0] != '\0') {
+            fault_set(&fault, FAULT_USAGE, "%s", config.nodes[i].data_fault);
+            return command_fail(&fault);
+        }
+    }
+    int code = arguments.json ? print_json(&config, arguments.path, &fault)
+                              : print_text(&config, arguments.path, &fault);
+    return fault.code != 0 ? command_fail(&fault) : code;
+}
+
+const struct command command_config = {
+    .name = "config",
+    .summary = "Check a configuration, and show it with its defaults",
+    .argp = &config_argp,
+    .run = config_run,
+};

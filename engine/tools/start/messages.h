@@ -1,0 +1,23 @@
+/* messages.h: a stderr that never blocks its writers.
+ *
+ * Behind a node's stderr may be a pipe without a reader, a stopped terminal, or a disk that hangs.
+ * From messages_begin() on, each line written to `stderr` is copied into a queue, and one thread,
+ * which nothing waits for, writes the queue to descriptor 2. If the queue is full, the
+ * line is dropped; the number of dropped lines is reported once the queue has been written. Does
+ * not know what the lines say.
+ */
+#ifndef ENGINE_TOOLS_START_MESSAGES_H
+#define ENGINE_TOOLS_START_MESSAGES_H
+
+/* Call this once, before other threads write to stderr. When the process exits or aborts, it waits
+ * until the queue is written, at most MESSAGES_END_NS. If memory or a thread is missing, stderr
+ * stays unchanged. */
+void messages_begin(void);
+
+/* Wait likewise; for use before _exit(). */
+void messages_end(void);
+
+#define MESSAGES_QUEUE_BYTES 65536u /* A power of two. */
+#define MESSAGES_END_NS      1000000000ull
+
+#endif

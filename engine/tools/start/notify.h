@@ -1,0 +1,20 @@
+/* notify.h: reports the progress of a start to the service manager, by the protocol of
+ * sd_notify(3). Never blocks; without a manager it does nothing.
+ */
+#ifndef ENGINE_TOOLS_START_NOTIFY_H
+#define ENGINE_TOOLS_START_NOTIFY_H
+
+#include "engine/base/assert.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The node reads its log, or repairs it: extend the time limit of the start, and show the progress.
+ * At most once a second; more frequent calls do nothing. */
+void notify_reading(uint64_t read_bytes);
+void notify_repairing(void);
+
+/* The node serves. False: the manager's queue is full, try again. */
+MUST_USE bool notify_ready(void);
+
+#endif

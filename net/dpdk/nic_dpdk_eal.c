@@ -1,0 +1,369 @@
+/* nic_dpdk_eal.c: see nic_dpdk_eal.h. */
+#define _GNU_SOURCE /* fopencookie, memfd_create, CPU sets */
+#include "net/dpdk/nic_dpdk_eal.h"
+
+#include "engine/os/host.h"
+
+#include <errno.h>
+#include <rte_eal.h>
+#include <rte_errno.h>
+#include <rte_log.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#define ARGUMENTS_MAX        64
+#define CHOSEN_ARGUMENTS_MAX 12
+#define LINE_BYTES           256u
+#define OUTPUT_BYTES         4096
+#define EAL_OVERHEAD_BYTES   (16u << 20) /* For EAL itself and for a port. */
+
+enum eal_state { EAL_NEVER, EAL_RUNNING, EAL_FAILED, EAL_STOPPED };
+
+/* A process has one EAL, so this is global. */
+static struct {
+    enum eal_state state;
+    FILE *log;
+    bool shows_log;        /* On stderr. */
+    char line[LINE_BYTES]; /* The line that EAL is writing. */
+    uint32_t line_bytes;
+    char message[LINE_BYTES]; /* The latest complete line. */
+} eal;
+
+/* Read bytes that EAL has written, and keep the last line that is not empty. */
+static void message_read(const char *bytes, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (bytes[i] != '\n' && eal.line_bytes < LINE_BYTES - 1) {
+            eal.line[eal.line_bytes++] = bytes[i];
+        }
+        if (bytes[i] == '\n' && eal.line_bytes > 0) {
+            memcpy(eal.message, eal.line, eal.line_bytes);
+            eal.message[eal.line_bytes] = '\0';
+            eal.line_bytes = 0;
+        }
+    }
+}
+
+static ssize_t log_write(void *cookie, const char *bytes, size_t count)
+{
+    (void)cookie;
+    message_read(bytes, count);
+    if (eal.shows_log) {
+        (void)fwrite(bytes, 1, count, stderr);
+    }
+    return (ssize_t)count;
+}
+
+const char *eal_last_message(void)
+{
+    return eal.message[0] == '\0' ? "nothing" : eal.message;
+}
+
+/* Replaces stdout and stderr during a call of EAL, which prints there until its log is set up. */
+struct output {
+    int saved[2]; /* Copies of the descriptors 1 and 2. */
+    int file;
+    FILE *errors; /* The original `stderr`, which need not use descriptor 2. */
+};
+
+static void output_redirect(struct output *output)
+{
+    (void)fflush(stdout);
+    (void)fflush(stderr);
+    output->file = eal.shows_log ? -1 : memfd_create("eal", MFD_CLOEXEC);
+    output->errors = stderr;
+    FILE *file = output->file < 0 ? NULL : fdopen(dup(output->file), "w");
+    if (file != NULL) {
+        /* Unbuffered like stderr, to keep the order of the output. */
+        (void)setvbuf(file, NULL, _IONBF, 0);
+        stderr = file;
+    }
+    for (int i = 0; i < 2; i++) {
+        output->saved[i] = output->file < 0 ? -1 : dup(STDOUT_FILENO + i);
+        if (output->saved[i] >= 0) {
+            (void)dup2(output->file, STDOUT_FILENO + i);
+        }
+    }
+}
+
+static void output_restore(const struct output *output)
+{
+    (void)fflush(stdout);
+    if (stderr != output->errors) {
+        (void)fclose(stderr);
+        stderr = output->errors;
+    }
+    for (int i = 0; i < 2; i++) {
+        if (output->saved[i] >= 0) {
+            (void)dup2(output->saved[i], STDOUT_FILENO + i);
+            (void)close(output->saved[i]);
+        }
+    }
+    if (output->file < 0) {
+        return;
+    }
+    char text[OUTPUT_BYTES];
+    ssize_t bytes = pread(output->file, text, sizeof(text), 0);
+    if (bytes > 0) {
+        /* If EAL has printed something, such as an option that it does not know, the first line
+         * names the cause better than the end of its log. */
+        char *line_end = memchr(text, '\n', (size_t)bytes);
+        message_read(text, line_end == NULL ? (size_t)bytes : (size_t)(line_end - text));
+        message_read("\n", 1);
+    }
+    (void)close(output->file);
+}
+
+/* Whether an argument of the user begins with one of these options, which spaces separate. */
+static bool has_option(const struct eal_arguments *arguments, const char *options)
+{
+    while (*options != '\0') {
+        size_t bytes = strcspn(options, " ");
+        for (uint32_t i = 0; i < arguments->count; i++) {
+            if (strncmp(arguments->values[i], options, bytes) == 0) {
+                return true;
+            }
+        }
+        options += bytes + (options[bytes] == ' ');
+    }
+    return false;
+}
+
+static bool sets_pages(const struct eal_arguments *arguments)
+{
+    return has_option(arguments, "--in-memory --no-huge --huge-dir --huge-unlink --legacy-mem "
+                                 "--socket-mem --numa-mem");
+}
+
+/* ---- Huge pages and NUMA ---- */
+
+static bool has_huge_pages(const struct eal_needs *needs)
+{
+    static const uint32_t pages_kib[] = {2048, 1048576};
+    for (uint32_t i = 0; i < 2; i++) {
+        uint64_t count = host_huge_free(pages_kib[i]);
+        uint64_t near_count =
+            needs->has_numa_node ? host_numa_huge_free(needs->numa_node, pages_kib[i]) : count;
+        count = near_count < count ? near_count : count;
+        if (count * pages_kib[i] >= (needs->memory_bytes + EAL_OVERHEAD_BYTES) >> 10) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The CPU of EAL's only lcore. EAL takes its memory from that CPU's NUMA node. */
+static int cpu_choose(const struct eal_needs *needs, const cpu_set_t *allowed)
+{
+    char near[HOST_TEXT_BYTES] = "";
+    int first = -1;
+    if (needs->has_numa_node) {
+        host_numa_cpus(needs->numa_node, near);
+    }
+    for (int cpu = 0; cpu < CPU_SETSIZE; cpu++) {
+        if (CPU_ISSET((size_t)cpu, allowed) && (near[0] == '\0' || host_list_has(near, cpu))) {
+            return cpu;
+        }
+        first = first < 0 && CPU_ISSET((size_t)cpu, allowed) ? cpu : first;
+    }
+    return first < 0 ? 0 : first;
+}
+
+/* Choose the arguments that precede the user's. Returns their number; `text` holds the formatted
+ * ones. DPDK 25.11 refuses a repeated option, so none is chosen that the user gives. */
+static int arguments_choose(const struct eal_needs *needs,
+                            const struct eal_arguments *arguments,
+                            int cpu,
+                            char text[3][LINE_BYTES],
+                            const char **chosen)
+{
+    bool is_card = needs->pci != NULL;
+    bool chooses_pages = !sets_pages(arguments);
+    bool is_huge = needs->huge_pages && has_huge_pages(needs);
+    uint64_t bytes = needs->memory_bytes + EAL_OVERHEAD_BYTES;
+    (void)snprintf(text[0], LINE_BYTES, "%llu", (unsigned long long)(bytes >> 20) + 1);
+    /* With one lcore EAL starts no worker threads. The threads that poll are not EAL's. */
+    (void)snprintf(text[1], LINE_BYTES, "0@%d", cpu);
+    (void)snprintf(text[2], LINE_BYTES, "%s%s", is_card ? needs->pci : "",
+                   is_card ? needs->pci_arguments : "");
+    const struct {
+        bool is_wanted;
+        const char *option;
+        const char *value;
+        const char *replaced_by;
+    } options[] = {
+        {true, "--no-telemetry", NULL, "--no-telemetry --telemetry"},
+        {true, "-m", text[0], "-m --memory-size --socket-mem --numa-mem"},
+        {!is_card, "--no-pci", NULL, "--no-pci"},
+        {!is_card, "--iova-mode=va", NULL, "--iova-mode"},
+        {is_card, "-a", text[2], "-a --allow"},
+        {chooses_pages, is_huge ? "--in-memory" : "--no-huge", NULL, ""},
+        {chooses_pages && !is_huge, "--no-shconf", NULL, "--no-shconf"},
+        {true, "--lcores", text[1], "-l -c --lcores --coremask"},
+    };
+    int count = 0;
+    chosen[count++] = "thole";
+    for (uint32_t i = 0; i < sizeof options / sizeof options[0]; i++) {
+        if (options[i].is_wanted && !has_option(arguments, options[i].replaced_by)) {
+            chosen[count++] = options[i].option;
+            chosen[count] = options[i].value;
+            count += options[i].value != NULL;
+        }
+    }
+    ASSERT(count < CHOSEN_ARGUMENTS_MAX);
+    return count;
+}
+
+static int eal_init_quietly(const struct eal_needs *needs, const struct eal_arguments *arguments)
+{
+    cpu_set_t affinity;
+    CPU_ZERO(&affinity);
+    int result = sched_getaffinity(0, sizeof(affinity), &affinity);
+    bool affinity_known = result == 0;
+
+    char text[3][LINE_BYTES];
+    const char *chosen[CHOSEN_ARGUMENTS_MAX];
+    int chosen_count =
+        arguments_choose(needs, arguments, cpu_choose(needs, &affinity), text, chosen);
+
+    /* EAL may reorder and change its arguments. */
+    static char copies[ARGUMENTS_MAX][LINE_BYTES];
+    char *argv[ARGUMENTS_MAX + 1] = {0};
+    int argc = 0;
+    for (int i = 0; i < chosen_count; i++, argc++) {
+        (void)snprintf(copies[argc], LINE_BYTES, "%s", chosen[i]);
+        argv[argc] = copies[argc];
+    }
+    for (uint32_t i = 0; i < arguments->count; i++, argc++) {
+        (void)snprintf(copies[argc], LINE_BYTES, "%s", arguments->values[i]);
+        argv[argc] = copies[argc];
+    }
+    ASSERT(argc <= ARGUMENTS_MAX);
+
+    struct output output;
+    output_redirect(&output);
+    result = rte_eal_init(argc, argv) < 0 ? -rte_errno : 0;
+    output_restore(&output);
+    if (affinity_known) {
+        /* EAL has changed the affinity of this thread. */
+        (void)sched_setaffinity(0, sizeof(affinity), &affinity);
+    }
+    return result;
+}
+
+static bool arguments_fit(const struct eal_arguments *arguments)
+{
+    if (arguments->count > ARGUMENTS_MAX / 2) {
+        return false;
+    }
+    for (uint32_t i = 0; i < arguments->count; i++) {
+        if (strlen(arguments->values[i]) >= LINE_BYTES) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void start_fault(int error, uint64_t mib, const struct eal_arguments *given, struct fault *f)
+{
+    if (given->count > 0) {
+        fault_set(
+            f, FAULT_USAGE,
+            "DPDK does not start with the arguments after `--` (%s); run without them, or see "
+            "DPDK's list of EAL parameters. DPDK said: %s",
+            strerror(error), eal_last_message());
+        return;
+    }
+    fault_set(f, FAULT_ENVIRONMENT,
+              "DPDK does not start (%s). It needs about %llu MiB of ordinary memory and no "
+              "privilege: see `free -m` and `ulimit -v`. DPDK said: %s",
+              strerror(error), (unsigned long long)mib, eal_last_message());
+}
+
+static void huge_pages_fault(const struct eal_needs *needs, uint64_t mib, struct fault *fault)
+{
+    char path[LINE_BYTES] = "/proc/sys/vm/nr_hugepages";
+    if (needs->has_numa_node) {
+        (void)snprintf(path, sizeof path,
+                       "/sys/devices/system/node/node%d/hugepages/hugepages-2048kB/nr_hugepages",
+                       needs->numa_node);
+    }
+    fault_set(fault, FAULT_ENVIRONMENT,
+              "a card needs %llu MiB of free huge pages%s, and there are too few. Set some aside "
+              "as root: `echo %llu > %s`",
+              (unsigned long long)mib + 1, needs->has_numa_node ? " on its NUMA node" : "",
+              (unsigned long long)mib / 2 + 8, path);
+}
+
+static int eal_first_start(const struct eal_needs *needs,
+                           const struct eal_arguments *arguments,
+                           struct fault *fault)
+{
+    uint64_t mib = (needs->memory_bytes + EAL_OVERHEAD_BYTES) >> 20;
+    if (needs->pci != NULL && !sets_pages(arguments) && !has_huge_pages(needs)) {
+        huge_pages_fault(needs, mib, fault);
+        return -ENOMEM;
+    }
+    if (!arguments_fit(arguments)) {
+        fault_set(fault, FAULT_USAGE, "too many or too long arguments after `--`");
+        return -E2BIG;
+    }
+    if (has_option(arguments, "-h --help")) { /* EAL would print its options and end the process. */
+        fault_set(fault, FAULT_USAGE,
+                  "EAL's help is not shown here; its parameters are listed in DPDK's guide "
+                  "\"EAL parameters\"");
+        return -EINVAL;
+    }
+    eal.shows_log = has_option(arguments, "--log-level");
+    cookie_io_functions_t functions = {.write = log_write};
+    eal.log = fopencookie(NULL, "w", functions);
+    if (eal.log != NULL) {
+        (void)setvbuf(eal.log, NULL, _IOLBF, BUFSIZ);
+        (void)rte_openlog_stream(eal.log); /* Before EAL writes anything. */
+    }
+    int result = eal_init_quietly(needs, arguments);
+    eal.state = result == 0 ? EAL_RUNNING : EAL_FAILED;
+    if (result != 0) {
+        start_fault(-result, mib, arguments, fault);
+    }
+    return result;
+}
+
+int eal_start(const struct eal_needs *needs,
+              const struct eal_arguments *arguments,
+              struct fault *fault)
+{
+    switch (eal.state) {
+    case EAL_NEVER:
+        return eal_first_start(needs, arguments, fault);
+    case EAL_RUNNING:
+        return 0;
+    case EAL_FAILED:
+    case EAL_STOPPED:
+        break;
+    }
+    fault_set(fault, FAULT_INTERNAL, "DPDK cannot be started twice in one process");
+    return -EALREADY;
+}
+
+void eal_stop(void)
+{
+    if (eal.state != EAL_RUNNING) {
+        return;
+    }
+    struct output output;
+    output_redirect(&output);
+    int result = rte_eal_cleanup();
+    output_restore(&output);
+    ASSERT(result == 0);
+    eal.state = EAL_STOPPED;
+    (void)rte_openlog_stream(NULL);
+    if (eal.log != NULL) {
+        (void)fclose(eal.log);
+        eal.log = NULL;
+    }
+}

@@ -1,0 +1,44 @@
+/* nic_dpdk_eal.h: starts and stops DPDK's environment abstraction layer (EAL), and catches its
+ * output.
+ *
+ * EAL writes to stdout, stderr and syslog. This module keeps only the last line, for error
+ * messages, unless the user gives `--log-level`. Only net/dpdk/ uses it.
+ */
+#ifndef NET_DPDK_NIC_DPDK_EAL_H
+#define NET_DPDK_NIC_DPDK_EAL_H
+
+#include "engine/base/assert.h"
+#include "engine/base/fault.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The arguments after `--`. */
+struct eal_arguments {
+    uint32_t count;
+    char *const *values;
+};
+
+/* What the first port needs. */
+struct eal_needs {
+    uint64_t memory_bytes;
+    /* Use huge pages if enough are free. Otherwise EAL uses small pages. */
+    bool huge_pages;
+    const char *pci; /* The card to use, which needs huge pages. NULL: EAL scans no PCI bus. */
+    const char *pci_arguments; /* For its driver, each behind a comma. */
+    bool has_numa_node;        /* The memory should lie on `numa_node`. */
+    int numa_node;
+};
+
+/* Start EAL without a device or with one card. Only the first call of a process does something. The
+ * calling thread keeps its CPU affinity. Returns 0, or -errno with `fault` set. */
+MUST_USE int eal_start(const struct eal_needs *needs,
+                       const struct eal_arguments *arguments,
+                       struct fault *fault);
+
+/* The last line that EAL or a driver wrote, or "nothing". */
+const char *eal_last_message(void);
+
+void eal_stop(void);
+
+#endif

@@ -1,0 +1,194 @@
+/* nic_dpdk_watch.c: see nic_dpdk_watch.h. */
+#define _GNU_SOURCE /* DPDK's headers need it; sem_clockwait() */
+#include "net/dpdk/nic_dpdk_watch.h"
+
+#include "net/kernel/interface.h"
+
+#include <errno.h>
+#include <rte_ethdev.h>
+#include <rte_lcore.h>
+#include <rte_timer.h>
+#include <signal.h>
+#include <string.h>
+#include <time.h>
+
+#define NS_A_SECOND    1000000000L
+#define DEFAULT_TIMERS 0u /* The list to which rte_timer_reset() adds. */
+
+/* After each of these the port works only when it is opened again. */
+static const enum rte_eth_event_type fatal_events[] = {
+    RTE_ETH_EVENT_INTR_RESET,
+    RTE_ETH_EVENT_INTR_RMV,
+    RTE_ETH_EVENT_RECOVERY_FAILED,
+};
+#define FATAL_EVENTS (sizeof fatal_events / sizeof fatal_events[0])
+
+static int on_event(uint16_t port_id, enum rte_eth_event_type event, void *context, void *unused)
+{
+    struct port_watch *watch = context;
+    (void)port_id;
+    (void)unused;
+    atomic_store(&watch->failure,
+                 event == RTE_ETH_EVENT_INTR_RMV ? NIC_PORT_REMOVED : NIC_PORT_RESET);
+    return 0;
+}
+
+static bool is_ena(const struct watch_target *target)
+{
+    return strcmp(target->driver, "net_ena") == 0;
+}
+
+/* ena knows its link only from interrupts, which the port does not request. */
+static bool link_is_up(const struct watch_target *target)
+{
+    if (is_ena(target)) {
+        return true;
+    }
+    if (target->interface[0] != '\0') {
+        return interface_is_running(target->interface);
+    }
+    struct rte_eth_link link;
+    return rte_eth_link_get_nowait(target->port_id, &link) == 0 &&
+           link.link_status == RTE_ETH_LINK_UP;
+}
+
+/* After a bad receive descriptor ena needs a reset, and raises no event. */
+static bool has_receive_errors(const struct port_watch *watch)
+{
+    uint64_t count = 0;
+    return rte_eth_xstats_get_by_id(watch->target.port_id, &watch->error_count_id, &count, 1) ==
+               1 &&
+           count != 0;
+}
+
+/* The first cause counts. */
+static void fail(struct port_watch *watch, enum nic_port_failure failure)
+{
+    enum nic_port_failure none = NIC_PORT_WORKS;
+    (void)atomic_compare_exchange_strong(&watch->failure, &none, failure);
+}
+
+static void check(struct port_watch *watch)
+{
+    const struct watch_target *target = &watch->target;
+    struct tx_sample sample = {
+        .offered = atomic_load(&watch->offered),
+        .is_sending = atomic_load(&watch->is_sending),
+        .is_link_up = link_is_up(target),
+    };
+    struct rte_eth_stats stats;
+    if (target->socket_fd >= 0) {
+        interface_socket_clear_error(target->socket_fd);
+    }
+    if (target->kind == NIC_AF_PACKET && target->socket_fd >= 0) {
+        atomic_fetch_add(&watch->rx_no_buffer, interface_packets_dropped(target->socket_fd));
+    } else if (rte_eth_stats_get(target->port_id, &stats) == 0) {
+        atomic_store(&watch->rx_no_buffer, stats.imissed + stats.rx_nombuf);
+        sample.sent = stats.opackets;
+    }
+    if (watch->has_error_count && has_receive_errors(watch)) {
+        fail(watch, NIC_PORT_RESET);
+    }
+    sample.accepted = atomic_load(&watch->accepted);
+    bool is_blocked = sample.is_sending && sample.offered == watch->progress.last.offered;
+    if (!tx_progress_check(&watch->progress, &sample)) {
+        fail(watch, is_blocked ? NIC_PORT_BLOCKED : NIC_PORT_MUTE);
+    }
+    atomic_store(&watch->is_link_up, sample.is_link_up);
+    atomic_fetch_add(&watch->check_count, 1);
+}
+
+static void timer_run(struct rte_timer *timer)
+{
+    timer->f(timer, timer->arg);
+}
+
+/* Returns false if the thread must end. */
+static bool wait_for_check(struct port_watch *watch)
+{
+    struct timespec until;
+    int result = clock_gettime(CLOCK_MONOTONIC, &until);
+    ASSERT(result == 0);
+    until.tv_nsec += PORT_CHECK_NS;
+    until.tv_sec += until.tv_nsec / NS_A_SECOND;
+    until.tv_nsec %= NS_A_SECOND;
+    return sem_clockwait(&watch->stop, CLOCK_MONOTONIC, &until) != 0;
+}
+
+/* The watchdog of ena is a timer of DPDK, which only a registered thread can run. After its first
+ * run it is in the list of this thread. */
+static void *watch_run(void *context)
+{
+    struct port_watch *watch = context;
+    bool runs_timers = watch->target.kind == NIC_PCI && watch->timer_lcore != LCORE_ID_ANY &&
+                       rte_thread_register() == 0;
+    unsigned lists[] = {watch->timer_lcore, rte_lcore_id()};
+    while (wait_for_check(watch)) {
+        if (runs_timers) {
+            /* It fails if no driver uses timers. */
+            (void)rte_timer_alt_manage(DEFAULT_TIMERS, lists, 2, timer_run);
+        }
+        check(watch);
+    }
+    if (runs_timers) {
+        rte_thread_unregister();
+    }
+    return NULL;
+}
+
+static void events_unregister(struct port_watch *watch)
+{
+    for (uint32_t i = 0; i < FATAL_EVENTS; i++) {
+        while (rte_eth_dev_callback_unregister(watch->target.port_id, fatal_events[i], on_event,
+                                               watch) == -EAGAIN) {
+            (void)sched_yield(); /* The callback is running. */
+        }
+    }
+}
+
+/* The thread gets no signals: those of the process are for its main thread. */
+static int thread_start(struct port_watch *watch)
+{
+    sigset_t all;
+    sigset_t before;
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
+    int result = -pthread_create(&watch->thread, NULL, watch_run, watch);
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return result;
+}
+
+int port_watch_start(struct port_watch *watch, const struct watch_target *target)
+{
+    watch->target = *target;
+    watch->timer_lcore = rte_lcore_id();
+    watch->has_error_count =
+        is_ena(target) &&
+        rte_eth_xstats_get_id_by_name(target->port_id, "rx_q0_errors", &watch->error_count_id) == 0;
+    int result = sem_init(&watch->stop, 0, 0);
+    ASSERT(result == 0);
+    for (uint32_t i = 0; i < FATAL_EVENTS && result == 0; i++) {
+        result = rte_eth_dev_callback_register(target->port_id, fatal_events[i], on_event, watch);
+    }
+    if (result == 0) {
+        check(watch);
+        result = thread_start(watch);
+    }
+    if (result != 0) {
+        events_unregister(watch);
+    }
+    watch->is_running = result == 0;
+    return result;
+}
+
+void port_watch_stop(struct port_watch *watch)
+{
+    if (!watch->is_running) {
+        return;
+    }
+    (void)sem_post(&watch->stop);
+    int result = pthread_join(watch->thread, NULL);
+    ASSERT(result == 0);
+    events_unregister(watch);
+    watch->is_running = false;
+}

@@ -1,0 +1,62 @@
+/* nic_dpdk_watch.h: a thread that watches an Ethernet port: its link, its losses, and whether it
+ * still works.
+ *
+ * Drivers answer these questions through the card's firmware, and some sleep for milliseconds
+ * meanwhile. So the poll loop asks nothing itself, and only reads what this thread has found.
+ */
+#ifndef NET_DPDK_NIC_DPDK_WATCH_H
+#define NET_DPDK_NIC_DPDK_WATCH_H
+
+#include "net/dpdk/nic_dpdk_port.h"
+#include "net/dpdk/tx_progress.h"
+
+#include <pthread.h>
+#include <semaphore.h>
+#include <stdatomic.h>
+
+/* What the thread watches. */
+struct watch_target {
+    uint16_t port_id;
+    enum nic_kind kind;
+    const char *driver;    /* Borrowed. */
+    const char *interface; /* Borrowed; "": the kernel has none for the port. */
+    int socket_fd;         /* Of the driver; -1: none. */
+};
+
+struct port_watch {
+    /* The poll loop writes these. The counts are of packets. */
+    _Atomic uint64_t offered;
+    _Atomic uint64_t accepted; /* By the driver. */
+    _Atomic bool is_sending;   /* It is in the driver. */
+
+    /* The thread writes these, and then counts the check. */
+    _Atomic bool is_link_up;
+    _Atomic uint64_t rx_no_buffer;
+    _Atomic uint32_t check_count;
+    _Atomic enum nic_port_failure failure; /* A driver's thread may write it, too. */
+
+    struct watch_target target;
+    struct tx_progress progress;
+    bool has_error_count;
+    uint64_t error_count_id; /* Among the port's extended statistics. */
+    unsigned timer_lcore;    /* Where the driver has armed its timers. */
+    sem_t stop;
+    pthread_t thread;
+    bool is_running;
+};
+
+/* Check the port once, and start the thread. Call this on the thread that has started the device.
+ * Returns 0 or -errno. */
+MUST_USE int port_watch_start(struct port_watch *watch, const struct watch_target *target);
+
+/* End the thread, if it runs. Call this before the device stops. */
+void port_watch_stop(struct port_watch *watch);
+
+/* For the poll loop, which is the only writer. */
+static inline void port_watch_count(_Atomic uint64_t *counter, uint32_t packets)
+{
+    uint64_t sum = atomic_load_explicit(counter, memory_order_relaxed) + packets;
+    atomic_store_explicit(counter, sum, memory_order_relaxed);
+}
+
+#endif

@@ -1,0 +1,129 @@
+/* neighbours.c: see neighbours.h. */
+#include "net/ethernet/neighbours.h"
+
+#define NEIGHBOUR_SETS (NEIGHBOURS_MAX / NEIGHBOUR_WAYS)
+
+_Static_assert(NEIGHBOURS_MAX % NEIGHBOUR_WAYS == 0, "all sets are full size");
+_Static_assert((NEIGHBOUR_SETS & (NEIGHBOUR_SETS - 1)) == 0, "a mask selects the set");
+
+void neighbours_init(struct neighbours *neighbours, uint64_t fresh_ns)
+{
+    ASSERT(fresh_ns > 0);
+    ASSERT(fresh_ns <= UINT64_MAX / 4);
+    memset(neighbours, 0, sizeof(*neighbours));
+    neighbours->fresh_ns = fresh_ns;
+}
+
+/* Multiplicative hashing (Knuth) spreads adjacent addresses over different sets. */
+static struct neighbour *set_find(struct neighbours *neighbours, uint32_t ipv4)
+{
+    uint32_t set = ipv4 * 0x9e3779b1u >> 16 & (NEIGHBOUR_SETS - 1);
+    return &neighbours->entries[set * NEIGHBOUR_WAYS];
+}
+
+static struct neighbour *entry_find(struct neighbours *neighbours, uint32_t ipv4)
+{
+    ASSERT(ipv4 != 0);
+    struct neighbour *set = set_find(neighbours, ipv4);
+    for (uint32_t i = 0; i < NEIGHBOUR_WAYS; i++) {
+        if (set[i].ipv4 == ipv4) {
+            return &set[i];
+        }
+    }
+    return NULL;
+}
+
+static bool
+is_valid(const struct neighbours *neighbours, const struct neighbour *entry, uint64_t now_ns)
+{
+    return entry->ipv4 != 0 && entry->resolved &&
+           now_ns - entry->seen_ns < 2 * neighbours->fresh_ns;
+}
+
+/* The entry for a new address: a free one, else an unresolved one, else the one seen longest
+ * ago. */
+static struct neighbour *entry_to_replace(struct neighbours *neighbours, uint32_t ipv4)
+{
+    struct neighbour *set = set_find(neighbours, ipv4);
+    struct neighbour *worst = &set[0];
+    for (uint32_t i = 0; i < NEIGHBOUR_WAYS; i++) {
+        if (set[i].ipv4 == 0) {
+            return &set[i];
+        }
+        bool worse =
+            set[i].resolved == worst->resolved ? set[i].seen_ns < worst->seen_ns : !set[i].resolved;
+        worst = worse ? &set[i] : worst;
+    }
+    return worst;
+}
+
+enum neighbour_lookup
+neighbours_find(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns, struct mac *mac)
+{
+    struct neighbour *entry = entry_find(neighbours, ipv4);
+    if (entry == NULL) {
+        struct neighbour *replaced = entry_to_replace(neighbours, ipv4);
+        if (is_valid(neighbours, replaced, now_ns)) {
+            return NEIGHBOUR_UNKNOWN; /* A lookup evicts no valid neighbour. */
+        }
+        *replaced = (struct neighbour){.ipv4 = ipv4, .seen_ns = now_ns, .requested_ns = now_ns};
+        return NEIGHBOUR_UNKNOWN;
+    }
+    bool may_request = now_ns - entry->requested_ns >= NEIGHBOUR_REQUEST_NS;
+    if (is_valid(neighbours, entry, now_ns)) {
+        *mac = entry->mac;
+        if (now_ns - entry->seen_ns < neighbours->fresh_ns || !may_request) {
+            return NEIGHBOUR_KNOWN;
+        }
+        entry->requested_ns = now_ns;
+        return NEIGHBOUR_AGEING;
+    }
+    entry->resolved = false;
+    if (!may_request) {
+        return NEIGHBOUR_PENDING;
+    }
+    entry->requested_ns = now_ns;
+    return NEIGHBOUR_UNKNOWN;
+}
+
+static enum neighbour_change
+entry_update(struct neighbour *entry, const struct mac *mac, uint64_t now_ns)
+{
+    enum neighbour_change change = NEIGHBOUR_SAME;
+    if (UNLIKELY(!entry->resolved)) {
+        change = NEIGHBOUR_NEW;
+    } else if (UNLIKELY(!mac_equal(&entry->mac, mac))) {
+        change = NEIGHBOUR_MOVED;
+    }
+    entry->mac = *mac;
+    entry->resolved = true;
+    entry->seen_ns = now_ns;
+    return change;
+}
+
+enum neighbour_change neighbours_learn(struct neighbours *neighbours,
+                                       uint32_t ipv4,
+                                       const struct mac *mac,
+                                       uint64_t now_ns)
+{
+    ASSERT(mac_is_unicast(mac));
+    struct neighbour *entry = entry_find(neighbours, ipv4);
+    if (LIKELY(entry != NULL)) {
+        return entry_update(entry, mac, now_ns);
+    }
+    entry = entry_to_replace(neighbours, ipv4);
+    bool evicted = is_valid(neighbours, entry, now_ns);
+    *entry = (struct neighbour){.ipv4 = ipv4};
+    (void)entry_update(entry, mac, now_ns);
+    return evicted ? NEIGHBOUR_EVICTED : NEIGHBOUR_NEW;
+}
+
+enum neighbour_change neighbours_refresh(struct neighbours *neighbours,
+                                         uint32_t ipv4,
+                                         const struct mac *mac,
+                                         uint64_t now_ns)
+{
+    ASSERT(mac_is_unicast(mac));
+    struct neighbour *entry = entry_find(neighbours, ipv4);
+    return entry == NULL ? NEIGHBOUR_SAME : entry_update(entry, mac, now_ns);
+}

@@ -1,0 +1,57 @@
+/* neighbours.h: the MAC addresses of a segment's IPv4 addresses. Pure: time is an argument.
+ *
+ * The table is set-associative: an address hashes to a set of NEIGHBOUR_WAYS entries. A new address
+ * in a full set replaces the one that was seen longest ago. The latest packet wins: if a
+ * neighbour's MAC address changes, its next packet updates the entry.
+ */
+#ifndef NET_ETHERNET_NEIGHBOURS_H
+#define NET_ETHERNET_NEIGHBOURS_H
+
+#include "net/ethernet/headers.h"
+
+struct neighbour {
+    uint32_t ipv4; /* 0: the entry is free. */
+    struct mac mac;
+    bool resolved;         /* `mac` is known. */
+    uint64_t seen_ns;      /* Of its latest packet; of the first request if it is not resolved. */
+    uint64_t requested_ns; /* Of the latest ARP request for it. */
+};
+
+struct neighbours {
+    uint64_t fresh_ns; /* Older entries are requested again. They expire at twice this age. */
+    struct neighbour entries[NEIGHBOURS_MAX];
+};
+
+enum neighbour_lookup {
+    NEIGHBOUR_KNOWN,   /* `*mac` is set. */
+    NEIGHBOUR_AGEING,  /* The same, and the caller sends an ARP request. */
+    NEIGHBOUR_UNKNOWN, /* The caller sends an ARP request. */
+    NEIGHBOUR_PENDING, /* Unknown, and the latest request is less than NEIGHBOUR_REQUEST_NS old. */
+};
+
+enum neighbour_change {
+    NEIGHBOUR_SAME,
+    NEIGHBOUR_NEW,
+    NEIGHBOUR_MOVED,   /* It has another MAC address now. */
+    NEIGHBOUR_EVICTED, /* It is new, and replaced a neighbour that had not expired. */
+};
+
+void neighbours_init(struct neighbours *neighbours, uint64_t fresh_ns);
+
+/* Look up a destination. A result that asks for a request counts as requested at `now_ns`. */
+enum neighbour_lookup
+neighbours_find(struct neighbours *neighbours, uint32_t ipv4, uint64_t now_ns, struct mac *mac);
+
+/* A packet came from `ipv4` with this MAC address: add or update its entry. */
+enum neighbour_change neighbours_learn(struct neighbours *neighbours,
+                                       uint32_t ipv4,
+                                       const struct mac *mac,
+                                       uint64_t now_ns);
+
+/* The same, but only for an address that has an entry. */
+enum neighbour_change neighbours_refresh(struct neighbours *neighbours,
+                                         uint32_t ipv4,
+                                         const struct mac *mac,
+                                         uint64_t now_ns);
+
+#endif

@@ -1,0 +1,133 @@
+/* card.c: see card.h. */
+#define _DEFAULT_SOURCE /* readlink() */
+#include "net/kernel/card.h"
+
+#include "engine/base/text/units.h"
+#include "engine/os/host.h"
+#include "net/kernel/interface.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+static const char *path_of(const char *root, const char *bdf, const char *file, char path[PATH_MAX])
+{
+    (void)snprintf(path, PATH_MAX, "%s/sys/bus/pci/devices/%s%s", root, bdf, file);
+    return path;
+}
+
+static bool is_one_of(const char *name, const char *const *names)
+{
+    while (*names != NULL && strcmp(name, *names) != 0) {
+        names++;
+    }
+    return *names != NULL;
+}
+
+/* An interface may also carry traffic for a bond, a bridge or a VLAN above it. */
+static bool has_upper_interface(const char *root, const char *bdf, const char *name)
+{
+    char file[2 * INTERFACE_NAME_BYTES];
+    char path[PATH_MAX];
+    (void)snprintf(file, sizeof file, "/net/%.15s", name);
+    DIR *folder = opendir(path_of(root, bdf, file, path));
+    const struct dirent *entry = folder == NULL ? NULL : readdir(folder);
+    while (entry != NULL && strncmp(entry->d_name, "upper_", 6) != 0) {
+        entry = readdir(folder);
+    }
+    bool found = entry != NULL;
+    if (folder != NULL) {
+        (void)closedir(folder);
+    }
+    return found;
+}
+
+static int
+interface_use_check(const char *root, const char *bdf, const char *name, struct fault *fault)
+{
+    char holder[INTERFACE_NAME_BYTES];
+    char address[INTERFACE_ADDRESS_BYTES];
+    if (!interface_has_default_route(name) && !interface_has_ipv6(name) &&
+        !has_upper_interface(root, bdf, name) &&
+        interface_kernel_address(0, name, holder, address) == 0) {
+        return 0;
+    }
+    fault_set(fault, FAULT_ENVIRONMENT,
+              "the machine itself uses the card %s as %.15s, and DPDK would receive all packets to "
+              "its MAC address. Use `pci:%s,force` if that is fine, or choose another card or a "
+              "virtual function:",
+              bdf, name, bdf);
+    fault_remedy(fault, "dpdk-devbind.py --status");
+    return -EBUSY;
+}
+
+/* The kernel keeps its interfaces of a card whose driver it shares with DPDK. */
+static int shared_check(const char *root, const struct nic_spec *spec, struct fault *fault)
+{
+    char path[PATH_MAX];
+    DIR *folder = spec->force ? NULL : opendir(path_of(root, spec->device, "/net", path));
+    const struct dirent *entry = folder == NULL ? NULL : readdir(folder);
+    int result = 0;
+    for (; entry != NULL && result == 0; entry = readdir(folder)) {
+        if (entry->d_name[0] != '.') {
+            result = interface_use_check(root, spec->device, entry->d_name, fault);
+        }
+    }
+    if (folder != NULL) {
+        (void)closedir(folder);
+    }
+    return result;
+}
+
+int card_check(const char *root, const struct nic_spec *spec, struct fault *fault)
+{
+    static const char *const user_drivers[] = {"vfio-pci", "uio_pci_generic", "igb_uio", NULL};
+    static const char *const shared_drivers[] = {"mlx5_core", "mlx4_core", "mana", NULL};
+    const char *bdf = spec->device;
+    char path[PATH_MAX];
+    char driver[PATH_MAX];
+    if (access(path_of(root, bdf, "", path), F_OK) != 0) {
+        fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "there is no PCI device %s (an address looks like 0000:03:00.0). List the devices with",
+            bdf);
+        fault_remedy(fault, "dpdk-devbind.py --status");
+        return -ENODEV;
+    }
+    ssize_t bytes = readlink(path_of(root, bdf, "/driver", path), driver, sizeof(driver) - 1);
+    driver[bytes < 0 ? 0 : bytes] = '\0';
+    const char *name = strrchr(driver, '/');
+    name = name == NULL ? "no driver" : name + 1;
+    if (is_one_of(name, user_drivers)) {
+        return 0;
+    }
+    if (is_one_of(name, shared_drivers)) {
+        return shared_check(root, spec, fault);
+    }
+    fault_set(fault, FAULT_ENVIRONMENT,
+              "the PCI device %s is bound to %.40s, which DPDK cannot use. If the machine does not "
+              "need the device, bind it to another driver with",
+              bdf, name);
+    fault_remedy(fault, "modprobe vfio-pci && dpdk-devbind.py --bind=vfio-pci %s", bdf);
+    return -ENODEV;
+}
+
+int card_numa_node(const char *root, const struct nic_spec *spec)
+{
+    struct interface interface = {0};
+    const char *bdf = spec->device;
+    if (spec->kind == NIC_AF_XDP || spec->kind == NIC_AF_PACKET) {
+        bdf = interface_read(spec->device, &interface) == 0 ? interface.bus : "";
+    } else if (spec->kind != NIC_PCI) {
+        return CARD_NO_NODE;
+    }
+    char path[PATH_MAX];
+    char text[16];
+    uint64_t node = 0;
+    bool is_known = host_first_line(path_of(root, bdf, "/numa_node", path), text, sizeof text) &&
+                    units_parse_number(text, 0, HOST_NUMA_NODES_MAX - 1, &node);
+    return is_known ? (int)node : CARD_NO_NODE;
+}

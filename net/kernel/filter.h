@@ -1,0 +1,34 @@
+/* filter.h: classic BPF programs with which the kernel drops unwanted packets before they fill a
+ * socket's buffer or wake its reader. Attaching one needs no privilege.
+ *
+ * A filter drops only what the port would drop anyway. The port still validates everything that
+ * passes.
+ */
+#ifndef NET_KERNEL_FILTER_H
+#define NET_KERNEL_FILTER_H
+
+#include "net/nic.h"
+
+#include <linux/filter.h>
+
+#define FILTER_CODE_MAX 32u
+
+struct filter {
+    struct sock_filter code[FILTER_CODE_MAX];
+    uint16_t count;
+};
+
+/* Build a filter for a UDP socket. It passes the datagrams that `accept` describes. */
+void filter_datagrams(struct filter *filter, const struct nic_accept *accept);
+
+/* Build a filter for a packet socket on Ethernet. It passes ARP packets, ICMP packets to `self`,
+ * and unfragmented datagrams to `self` that `accept` describes. It drops packets with a VLAN tag or
+ * IPv4 options. */
+void filter_packets(struct filter *filter,
+                    const struct nic_accept *accept,
+                    struct nic_address self);
+
+/* Attach the filter to a socket. Returns 0 or -errno. */
+MUST_USE int filter_attach(int fd, const struct filter *filter);
+
+#endif

@@ -1,0 +1,266 @@
+/* interface.c: see interface.h. This file reads and restores; interface_check.c judges. */
+#define _GNU_SOURCE /* struct ifreq, getifaddrs */
+#include "net/kernel/interface.h"
+
+#include "engine/os/host.h"
+
+#include <arpa/inet.h>
+#include <dirent.h>
+#include <errno.h>
+#include <ifaddrs.h>
+#include <linux/ethtool.h>
+#include <linux/if_packet.h>
+#include <linux/if_xdp.h>
+#include <linux/sockios.h>
+#include <net/if.h>
+#include <net/if_arp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define LINE_BYTES 256u
+
+/* ---- State ---- */
+
+int interface_ioctl(const char *name, unsigned long request, struct ifreq *entry)
+{
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return -errno;
+    }
+    (void)snprintf(entry->ifr_name, sizeof(entry->ifr_name), "%.15s", name);
+    int result = ioctl(fd, request, entry) == 0 ? 0 : -errno;
+    (void)close(fd);
+    return result;
+}
+
+bool interface_ethtool(const char *name, void *command)
+{
+    struct ifreq entry = {.ifr_data = command};
+    return interface_ioctl(name, SIOCETHTOOL, &entry) == 0;
+}
+
+/* /sys may belong to another network namespace, so the interface there must have the same index. */
+static void queues_count(struct interface *interface)
+{
+    char path[LINE_BYTES];
+    char index[INTERFACE_TEXT_BYTES];
+    (void)snprintf(path, sizeof path, "/sys/class/net/%s/ifindex", interface->name);
+    bool is_same =
+        host_first_line(path, index, sizeof index) && strtoul(index, NULL, 10) == interface->index;
+    (void)snprintf(path, sizeof path, "/sys/class/net/%s/queues", interface->name);
+    DIR *folder = is_same ? opendir(path) : NULL;
+    const struct dirent *entry = folder == NULL ? NULL : readdir(folder);
+    for (; entry != NULL; entry = readdir(folder)) {
+        interface->rx_queues += strncmp(entry->d_name, "rx-", 3) == 0;
+        interface->tx_queues += strncmp(entry->d_name, "tx-", 3) == 0;
+    }
+    if (folder != NULL) {
+        (void)closedir(folder);
+    }
+}
+
+static void driver_read(struct interface *interface)
+{
+    struct ethtool_drvinfo driver = {.cmd = ETHTOOL_GDRVINFO};
+    if (interface_ethtool(interface->name, &driver)) {
+        (void)snprintf(interface->driver, sizeof(interface->driver), "%.31s", driver.driver);
+        (void)snprintf(interface->bus, sizeof(interface->bus), "%.31s", driver.bus_info);
+    }
+    struct ethtool_channels channels = {.cmd = ETHTOOL_GCHANNELS};
+    if (interface_ethtool(interface->name, &channels)) {
+        interface->rx_queues = channels.rx_count + channels.combined_count;
+        interface->tx_queues = channels.tx_count + channels.combined_count;
+        interface->has_combined_queues = channels.combined_count > 0;
+    } else {
+        queues_count(interface);
+    }
+    interface->rx_queues += interface->rx_queues == 0;
+    interface->tx_queues += interface->tx_queues == 0;
+}
+
+int interface_read(const char *name, struct interface *interface)
+{
+    struct ifreq entry = {0};
+    *interface = (struct interface){0};
+    (void)snprintf(interface->name, sizeof(interface->name), "%.15s", name);
+    int result = interface_ioctl(name, SIOCGIFFLAGS, &entry);
+    if (result != 0) {
+        return result;
+    }
+    interface->flags = (uint16_t)entry.ifr_flags;
+    result = interface_ioctl(name, SIOCGIFMTU, &entry);
+    if (result != 0) {
+        return result;
+    }
+    interface->mtu = (uint32_t)entry.ifr_mtu;
+    result = interface_ioctl(name, SIOCGIFHWADDR, &entry);
+    if (result != 0) {
+        return result;
+    }
+    memcpy(interface->mac.bytes, entry.ifr_hwaddr.sa_data, MAC_BYTES);
+    interface->index = if_nametoindex(name);
+    if (interface->index == 0) {
+        return -ENODEV;
+    }
+    driver_read(interface);
+    return entry.ifr_hwaddr.sa_family == ARPHRD_ETHER ? 0 : -ENOTSUP;
+}
+
+bool interface_is_running(const char *name)
+{
+    struct ifreq entry = {0};
+    int wanted = IFF_UP | IFF_RUNNING;
+    return interface_ioctl(name, SIOCGIFFLAGS, &entry) == 0 && (entry.ifr_flags & wanted) == wanted;
+}
+
+void interface_restore(const struct interface *before)
+{
+    struct interface now;
+    if (interface_read(before->name, &now) != 0 || now.index != before->index) {
+        return; /* The interface no longer exists. */
+    }
+    struct ifreq entry = {0};
+    uint32_t ours = IFF_PROMISC | IFF_ALLMULTI;
+    if (((now.flags ^ before->flags) & ours) != 0) {
+        entry.ifr_flags = (short)((now.flags & ~ours) | (before->flags & ours));
+        (void)interface_ioctl(before->name, SIOCSIFFLAGS, &entry);
+    }
+    if (now.mtu != before->mtu) {
+        entry.ifr_mtu = (int)before->mtu;
+        (void)interface_ioctl(before->name, SIOCSIFMTU, &entry);
+    }
+}
+
+bool interface_has_default_route(const char *name)
+{
+    FILE *file = fopen("/proc/net/route", "re");
+    char line[LINE_BYTES];
+    bool found = false;
+    while (file != NULL && !found && fgets(line, sizeof(line), file) != NULL) {
+        char device[INTERFACE_NAME_BYTES];
+        char destination[9];
+        char mask[9];
+        found = sscanf(line, "%15s %8s %*s %*s %*s %*s %*s %8s", device, destination, mask) == 3 &&
+                strcmp(device, name) == 0 && strcmp(destination, "00000000") == 0 &&
+                strcmp(mask, "00000000") == 0;
+    }
+    if (file != NULL) {
+        (void)fclose(file);
+    }
+    return found;
+}
+
+bool interface_has_ipv6(const char *name)
+{
+    FILE *file = fopen("/proc/net/if_inet6", "re");
+    char line[LINE_BYTES];
+    bool found = false;
+    while (file != NULL && !found && fgets(line, sizeof(line), file) != NULL) {
+        char scope[3];
+        char device[INTERFACE_NAME_BYTES];
+        found = sscanf(line, "%*s %*s %*s %2s %*s %15s", scope, device) == 2 &&
+                strcmp(device, name) == 0 && strcmp(scope, "20") != 0;
+    }
+    if (file != NULL) {
+        (void)fclose(file);
+    }
+    return found;
+}
+
+int interface_kernel_address(uint32_t ipv4,
+                             const char *name,
+                             char holder[INTERFACE_NAME_BYTES],
+                             char text[INTERFACE_ADDRESS_BYTES])
+{
+    struct ifaddrs *list = NULL;
+    bool found = false;
+    if (getifaddrs(&list) != 0) {
+        return -errno;
+    }
+    for (const struct ifaddrs *entry = list; entry != NULL && !found; entry = entry->ifa_next) {
+        struct sockaddr_in address;
+        if (entry->ifa_addr == NULL || entry->ifa_addr->sa_family != AF_INET) {
+            continue;
+        }
+        memcpy(&address, entry->ifa_addr, sizeof(address));
+        found = (ipv4 == 0 || ntohl(address.sin_addr.s_addr) == ipv4) &&
+                (name == NULL || strcmp(name, entry->ifa_name) == 0);
+        if (found) {
+            (void)snprintf(holder, INTERFACE_NAME_BYTES, "%.15s", entry->ifa_name);
+            (void)inet_ntop(AF_INET, &address.sin_addr, text, INTERFACE_ADDRESS_BYTES);
+        }
+    }
+    freeifaddrs(list);
+    return found ? 1 : 0;
+}
+
+uint64_t interface_capabilities(void)
+{
+    unsigned long long rights = 0;
+    FILE *file = fopen("/proc/self/status", "re");
+    char line[LINE_BYTES];
+    while (file != NULL && fgets(line, sizeof(line), file) != NULL) {
+        if (strncmp(line, "CapEff:", 7) == 0) {
+            rights = strtoull(line + 7, NULL, 16);
+            break;
+        }
+    }
+    if (file != NULL) {
+        (void)fclose(file);
+    }
+    return rights;
+}
+
+/* ---- Sockets of drivers ---- */
+
+static bool is_socket_in(int fd, int domain)
+{
+    int found = 0;
+    socklen_t bytes = sizeof(found);
+    return getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &found, &bytes) == 0 && found == domain;
+}
+
+void interface_sockets_list(struct interface_sockets *sockets, int domain)
+{
+    memset(sockets, 0, sizeof(*sockets));
+    for (uint32_t fd = 0; fd < INTERFACE_FDS_MAX; fd++) {
+        if (is_socket_in((int)fd, domain)) {
+            sockets->bits[fd / 64] |= 1ull << fd % 64;
+        }
+    }
+}
+
+int interface_sockets_find_new(const struct interface_sockets *before, int domain)
+{
+    for (uint32_t fd = 0; fd < INTERFACE_FDS_MAX; fd++) {
+        if ((before->bits[fd / 64] >> fd % 64 & 1u) == 0 && is_socket_in((int)fd, domain)) {
+            return (int)fd;
+        }
+    }
+    return -1;
+}
+
+uint32_t interface_packets_dropped(int fd)
+{
+    struct tpacket_stats stats = {0};
+    socklen_t bytes = sizeof(stats);
+    return getsockopt(fd, SOL_PACKET, PACKET_STATISTICS, &stats, &bytes) == 0 ? stats.tp_drops : 0;
+}
+
+bool interface_socket_is_zero_copy(int fd)
+{
+    struct xdp_options options = {0};
+    socklen_t bytes = sizeof(options);
+    return getsockopt(fd, SOL_XDP, XDP_OPTIONS, &options, &bytes) == 0 &&
+           (options.flags & XDP_OPTIONS_ZEROCOPY) != 0;
+}
+
+void interface_socket_clear_error(int fd)
+{
+    int error = 0;
+    socklen_t bytes = sizeof(error);
+    (void)getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &bytes);
+}

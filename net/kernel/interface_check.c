@@ -1,0 +1,297 @@
+/* interface_check.c: the checks of interface.h. They refuse a port before DPDK starts, and name the
+ * command that helps. */
+#define _GNU_SOURCE /* setrlimit */
+#include "net/kernel/interface.h"
+
+#include "engine/os/host.h"
+
+#include <errno.h>
+#include <linux/capability.h>
+#include <net/if.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+
+#define LIST_INTERFACES "thole net ls"
+#define BPF_BIT         39u /* CAP_BPF, which Linux has since 5.8. */
+
+struct right {
+    uint32_t bit;
+    const char *name;
+};
+
+static int addresses_fault(int error, struct fault *fault)
+{
+    fault_set(
+        fault, FAULT_ENVIRONMENT,
+        "cannot read which addresses the kernel has (%s), so the node might conflict with one. "
+        "A sandbox may forbid it: a service needs AF_NETLINK in RestrictAddressFamilies=",
+        strerror(-error));
+    return error;
+}
+
+static int rights_check(const struct nic_spec *spec, struct fault *fault)
+{
+    static const struct right packet[] = {{CAP_NET_RAW, "CAP_NET_RAW"},
+                                          {CAP_NET_ADMIN, "CAP_NET_ADMIN"}};
+    static const struct right xdp[] = {{CAP_NET_RAW, "CAP_NET_RAW"},
+                                       {CAP_NET_ADMIN, "CAP_NET_ADMIN"},
+                                       {BPF_BIT, "CAP_BPF"},
+                                       {CAP_SYS_ADMIN, "CAP_SYS_ADMIN"}};
+    bool is_xdp = spec->kind == NIC_AF_XDP;
+    const struct right *needed = is_xdp ? xdp : packet;
+    uint32_t count = is_xdp ? 4 : 2;
+    uint64_t rights = interface_capabilities();
+    for (uint32_t i = 0; i < count; i++) {
+        if ((rights >> needed[i].bit & 1u) == 0) {
+            fault_set(fault, FAULT_ENVIRONMENT, "cannot open %s on %s: this process lacks %s. %s",
+                      nic_kind_name(spec->kind), spec->device, needed[i].name,
+                      is_xdp ? "Use af_packet, which needs less, or run it as root:"
+                             : "Run it as root, in a namespace of its own (`unshare -Urn`), or "
+                               "grant it:");
+            if (is_xdp) {
+                fault_remedy(fault, "sudo -s");
+            } else {
+                fault_remedy(fault, "sudo setcap cap_net_raw,cap_net_admin+ep $(which thole)");
+            }
+            return -EPERM;
+        }
+    }
+    return 0;
+}
+
+/* AF_XDP pins its buffers, which count against RLIMIT_MEMLOCK unless the process has
+ * CAP_IPC_LOCK. */
+static int pinned_check(const struct nic_spec *spec, uint64_t pinned_bytes, struct fault *fault)
+{
+    struct rlimit limit = {0};
+    if (spec->kind != NIC_AF_XDP || host_memlock_bytes() >= pinned_bytes ||
+        getrlimit(RLIMIT_MEMLOCK, &limit) != 0) {
+        return 0;
+    }
+    limit.rlim_cur = limit.rlim_max;
+    if (limit.rlim_max >= pinned_bytes && setrlimit(RLIMIT_MEMLOCK, &limit) == 0) {
+        return 0;
+    }
+    fault_set(fault, FAULT_ENVIRONMENT,
+              "cannot open af_xdp on %s: it locks %llu KiB of memory, and this process may lock "
+              "%llu. Grant CAP_IPC_LOCK, raise a service's LimitMEMLOCK=, or the shell's limit "
+              "with",
+              spec->device, (unsigned long long)(pinned_bytes >> 10),
+              (unsigned long long)(limit.rlim_max >> 10));
+    fault_remedy(fault, "sudo prlimit --pid $$ --memlock=%llu", (unsigned long long)pinned_bytes);
+    return -EPERM;
+}
+
+static int gateway_check(const struct nic_spec *spec, uint32_t ipv4, struct fault *fault)
+{
+    uint32_t gateway = spec->gateway_ipv4;
+    if (((gateway ^ ipv4) & nic_spec_mask(spec)) == 0 && gateway != ipv4) {
+        return 0;
+    }
+    fault_set(fault, FAULT_USAGE,
+              "the gateway %u.%u.%u.%u is not another host of the node's subnet, %u.%u.%u.%u/%u",
+              gateway >> 24, gateway >> 16 & 255u, gateway >> 8 & 255u, gateway & 255u, ipv4 >> 24,
+              ipv4 >> 16 & 255u, ipv4 >> 8 & 255u, ipv4 & 255u, spec->prefix_bits);
+    return -EINVAL;
+}
+
+int interface_address_check(const struct nic_spec *spec, uint32_t ipv4, struct fault *fault)
+{
+    int result = gateway_check(spec, ipv4, fault);
+    if (result != 0) {
+        return result;
+    }
+    char interface[INTERFACE_NAME_BYTES];
+    char text[INTERFACE_ADDRESS_BYTES];
+    int found = interface_kernel_address(ipv4, NULL, interface, text);
+    if (found <= 0) {
+        return found == 0 ? 0 : addresses_fault(found, fault);
+    }
+    fault_set(
+        fault, FAULT_ENVIRONMENT,
+        "the kernel itself has the address %s, on %s, and would reply in the node's place. Give "
+        "the node another address, use `--net udp`, or remove the address (add its prefix "
+        "length) with",
+        text, interface);
+    fault_remedy(fault, "ip address del %s dev %s", text, interface);
+    return -EADDRINUSE;
+}
+
+/* Refuse an interface with the default route and, for AF_XDP, one with an address of the kernel. */
+static int use_check(const struct nic_spec *spec, struct fault *fault)
+{
+    char interface[INTERFACE_NAME_BYTES];
+    char text[INTERFACE_ADDRESS_BYTES];
+    if (spec->force) {
+        return 0;
+    }
+    if (interface_has_default_route(spec->device)) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%s carries this machine's default route, and a node on it may disconnect the "
+                  "machine. Use `%s:%s,force` if that is fine, or choose another interface:",
+                  spec->device, nic_kind_name(spec->kind), spec->device);
+        fault_remedy(fault, LIST_INTERFACES);
+        return -EBUSY;
+    }
+    int found = 0;
+    if (spec->kind == NIC_AF_XDP) {
+        found = interface_kernel_address(0, spec->device, interface, text);
+    }
+    if (found < 0) {
+        return addresses_fault(found, fault);
+    }
+    if (found == 0 && spec->kind == NIC_AF_XDP && interface_has_ipv6(spec->device)) {
+        found = snprintf(text, sizeof text, "of IPv6");
+    }
+    if (found > 0) {
+        fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "the kernel itself uses %s (with the address %s), and AF_XDP would receive all of "
+            "its packets. Choose another interface, af_packet, or `af_xdp:%s,force`, or "
+            "remove the address with",
+            spec->device, text, spec->device);
+        fault_remedy(fault, "ip address flush dev %s", spec->device);
+        return -EBUSY;
+    }
+    return 0;
+}
+
+static int
+state_check(const struct nic_spec *spec, struct interface *interface, struct fault *fault)
+{
+    int result = interface_read(spec->device, interface);
+    if (result == -ENOTSUP) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%s is not an Ethernet interface. List the interfaces with", spec->device);
+        fault_remedy(fault, LIST_INTERFACES);
+        return result;
+    }
+    if (result != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "cannot read the interface %s: %s. List the interfaces with", spec->device,
+                  strerror(-result));
+        fault_remedy(fault, LIST_INTERFACES);
+        return result;
+    }
+    if ((interface->flags & IFF_UP) == 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "the interface %s is down. Set it up with",
+                  spec->device);
+        fault_remedy(fault, "ip link set dev %s up", spec->device);
+        return -ENETDOWN;
+    }
+    return 0;
+}
+
+/* A socket of AF_XDP receives from one queue, and a card spreads packets over all of them. */
+static int
+queues_check(const struct nic_spec *spec, const struct interface *interface, struct fault *fault)
+{
+    uint32_t count = interface->rx_queues;
+    if (spec->kind != NIC_AF_XDP || (spec->queue < count && (count == 1 || spec->has_queue))) {
+        return 0;
+    }
+    if (spec->has_queue) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%s has no queue %u: it receives on %u. Choose another `q=`, or add queues with",
+                  spec->device, spec->queue, count);
+    } else {
+        fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "%s spreads packets over %u queues, and af_xdp would get those of only one. Steer "
+            "the node's packets and ARP to one queue and name it with `q=N`, or leave one "
+            "queue with",
+            spec->device, count);
+    }
+    uint32_t wanted = spec->queue + 1;
+    if (interface->has_combined_queues) {
+        fault_remedy(fault, "ethtool -L %s combined %u", spec->device, wanted);
+    } else {
+        fault_remedy(fault, "ethtool -L %s rx %u tx %u", spec->device, wanted, wanted);
+    }
+    return -EINVAL;
+}
+
+int interface_check_requirement(enum interface_requirement requirement,
+                                const struct interface_needs *needs,
+                                struct interface *interface,
+                                struct fault *fault)
+{
+    const struct nic_spec *spec = needs->spec;
+    ASSERT(spec->kind == NIC_AF_PACKET || spec->kind == NIC_AF_XDP);
+    switch (requirement) {
+    case INTERFACE_STATE:
+        return state_check(spec, interface, fault);
+    case INTERFACE_RIGHTS:
+        return rights_check(spec, fault);
+    case INTERFACE_USE:
+        return use_check(spec, fault);
+    case INTERFACE_ADDRESS:
+        return needs->self.ipv4 == 0 ? 0 : interface_address_check(spec, needs->self.ipv4, fault);
+    case INTERFACE_PINNED:
+        return pinned_check(spec, needs->pinned_bytes, fault);
+    case INTERFACE_QUEUES:
+        return queues_check(spec, interface, fault);
+    }
+    ASSERT(requirement < INTERFACE_REQUIREMENTS);
+    return -EINVAL;
+}
+
+int interface_check(const struct interface_needs *needs,
+                    struct interface *interface,
+                    struct fault *fault)
+{
+    int result = 0;
+    for (uint32_t requirement = 0; requirement < INTERFACE_REQUIREMENTS && result == 0;
+         requirement++) {
+        result = interface_check_requirement((enum interface_requirement)requirement, needs,
+                                             interface, fault);
+    }
+    return result;
+}
+
+int interface_mtu_check(const struct nic_spec *spec,
+                        uint32_t interface_mtu,
+                        uint32_t frame_bytes_min,
+                        uint32_t *mtu,
+                        struct fault *fault)
+{
+    uint32_t least = frame_bytes_min + IPV4_BYTES + UDP_BYTES;
+    *mtu = spec->mtu == 0 ? PORT_MTU_DEFAULT : spec->mtu;
+    if (*mtu <= interface_mtu) {
+        return 0;
+    }
+    if (spec->mtu != 0 || interface_mtu < least) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "the MTU of %s is %u bytes, and the node needs %u. Raise it on both ends of the "
+                  "link with",
+                  spec->device, interface_mtu, spec->mtu != 0 ? *mtu : least);
+        fault_remedy(fault, "ip link set dev %s mtu %u", spec->device, *mtu);
+        return -EMSGSIZE;
+    }
+    *mtu = interface_mtu;
+    return 0;
+}
+
+int interface_tap_check(const struct nic_spec *spec, struct fault *fault)
+{
+    if (if_nametoindex(spec->device) != 0) {
+        fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "the interface %s exists already, and tap creates a new one. Choose another name, "
+            "or delete it with",
+            spec->device);
+        fault_remedy(fault, "ip link del dev %s", spec->device);
+        return -EEXIST;
+    }
+    if ((interface_capabilities() >> CAP_NET_ADMIN & 1u) == 0) {
+        fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "cannot create the interface %s: this process lacks CAP_NET_ADMIN. Run it as root, "
+            "in a namespace of its own (`unshare -Urn`), or grant it:",
+            spec->device);
+        fault_remedy(fault, "sudo setcap cap_net_admin+ep $(which thole)");
+        return -EPERM;
+    }
+    return 0;
+}

@@ -1,0 +1,161 @@
+/* netlink.c: see netlink.h. */
+#define _GNU_SOURCE /* SOCK_NONBLOCK */
+#include "net/kernel/netlink.h"
+
+#include <libmnl/libmnl.h>
+#include <linux/genetlink.h>
+#include <linux/if_link.h>
+#include <linux/rtnetlink.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#define REQUEST_BYTES   256u /* More than the longest request here. */
+#define REPLY_BYTES     32768u
+#define ATTRIBUTE_TYPES 64u /* More than the highest type that is read here. */
+
+/* The generic netlink family "netdev", which Debian 12's headers lack. */
+#define NETDEV_FAMILY            "netdev"
+#define NETDEV_COMMAND_GET       1u
+#define NETDEV_ATTR_INTERFACE    1u
+#define NETDEV_ATTR_XDP_FEATURES 3u
+
+_Static_assert(sizeof(struct survey_statistics) == offsetof(struct rtnl_link_stats64, multicast),
+               "the kernel's statistics begin with these members, in this order");
+
+/* Send a request to the kernel and pass its reply to `parse`, unless it is an error. The kernel has
+ * queued the reply when sendto() returns, so the socket need not block. */
+static void kernel_request(int bus, struct nlmsghdr *request, mnl_cb_t parse, void *found)
+{
+    _Alignas(struct nlmsghdr) uint8_t reply[REPLY_BYTES];
+    struct mnl_socket *kernel = mnl_socket_open2(bus, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    if (kernel == NULL) {
+        return;
+    }
+    request->nlmsg_flags = NLM_F_REQUEST;
+    ssize_t bytes = mnl_socket_sendto(kernel, request, request->nlmsg_len);
+    bytes = bytes < 0 ? bytes : mnl_socket_recvfrom(kernel, reply, sizeof(reply));
+    if (bytes > 0) {
+        (void)mnl_cb_run(reply, (size_t)bytes, 0, 0, parse, found);
+    }
+    (void)mnl_socket_close(kernel);
+}
+
+/* Enter an attribute into `table`, an array of ATTRIBUTE_TYPES attributes by their type. */
+static int attribute_enter(const struct nlattr *attribute, void *table)
+{
+    const struct nlattr **attributes = table;
+    uint16_t type = mnl_attr_get_type(attribute);
+    if (type < ATTRIBUTE_TYPES) {
+        attributes[type] = attribute;
+    }
+    return MNL_CB_OK;
+}
+
+/* Copy the first `bytes` bytes of an attribute's payload. False: it has fewer, or is NULL. */
+static bool value_copy(const struct nlattr *attribute, void *value, uint32_t bytes)
+{
+    if (attribute == NULL || mnl_attr_get_payload_len(attribute) < bytes) {
+        return false;
+    }
+    memcpy(value, mnl_attr_get_payload(attribute), bytes);
+    return true;
+}
+
+/* ---- The link ---- */
+
+static const char *xdp_mode_name(uint8_t attached)
+{
+    switch (attached) {
+    case XDP_ATTACHED_DRV:
+        return "native";
+    case XDP_ATTACHED_SKB:
+        return "generic";
+    case XDP_ATTACHED_HW:
+        return "offloaded";
+    case XDP_ATTACHED_MULTI:
+        return "several";
+    default:
+        return NULL;
+    }
+}
+
+int netlink_link_parse(const struct nlmsghdr *reply, void *context)
+{
+    struct survey_interface *found = context;
+    const struct nlattr *link[ATTRIBUTE_TYPES] = {0};
+    const struct nlattr *info[ATTRIBUTE_TYPES] = {0};
+    const struct nlattr *xdp[ATTRIBUTE_TYPES] = {0};
+    (void)mnl_attr_parse(reply, sizeof(struct ifinfomsg), attribute_enter, link);
+    if (link[IFLA_LINKINFO] != NULL) {
+        (void)mnl_attr_parse_nested(link[IFLA_LINKINFO], attribute_enter, info);
+    }
+    if (link[IFLA_XDP] != NULL) {
+        (void)mnl_attr_parse_nested(link[IFLA_XDP], attribute_enter, xdp);
+    }
+    (void)value_copy(link[IFLA_NUM_RX_QUEUES], &found->rx_queues, sizeof(found->rx_queues));
+    (void)value_copy(link[IFLA_NUM_TX_QUEUES], &found->tx_queues, sizeof(found->tx_queues));
+    (void)value_copy(link[IFLA_STATS64], &found->statistics, sizeof(found->statistics));
+    if (info[IFLA_INFO_KIND] != NULL) {
+        (void)snprintf(found->kind, sizeof(found->kind), "%.*s",
+                       (int)mnl_attr_get_payload_len(info[IFLA_INFO_KIND]),
+                       mnl_attr_get_str(info[IFLA_INFO_KIND]));
+    }
+    uint8_t attached = XDP_ATTACHED_NONE;
+    (void)value_copy(xdp[IFLA_XDP_ATTACHED], &attached, sizeof(attached));
+    found->xdp_mode = xdp_mode_name(attached);
+    return MNL_CB_OK;
+}
+
+void netlink_link_read(struct survey_interface *found)
+{
+    _Alignas(struct nlmsghdr) uint8_t buffer[REQUEST_BYTES];
+    struct nlmsghdr *request = mnl_nlmsg_put_header(buffer);
+    request->nlmsg_type = RTM_GETLINK;
+    struct ifinfomsg *link = mnl_nlmsg_put_extra_header(request, sizeof(*link));
+    link->ifi_index = (int)found->interface.index;
+    kernel_request(NETLINK_ROUTE, request, netlink_link_parse, found);
+}
+
+/* ---- XDP features ---- */
+
+static struct nlmsghdr *generic_begin(void *buffer, uint16_t family, uint8_t command)
+{
+    struct nlmsghdr *request = mnl_nlmsg_put_header(buffer);
+    request->nlmsg_type = family;
+    struct genlmsghdr *generic = mnl_nlmsg_put_extra_header(request, sizeof(*generic));
+    generic->cmd = command;
+    generic->version = 1;
+    return request;
+}
+
+static int family_parse(const struct nlmsghdr *reply, void *family)
+{
+    const struct nlattr *attributes[ATTRIBUTE_TYPES] = {0};
+    (void)mnl_attr_parse(reply, sizeof(struct genlmsghdr), attribute_enter, attributes);
+    (void)value_copy(attributes[CTRL_ATTR_FAMILY_ID], family, sizeof(uint16_t));
+    return MNL_CB_OK;
+}
+
+static int features_parse(const struct nlmsghdr *reply, void *context)
+{
+    struct survey_interface *found = context;
+    const struct nlattr *attributes[ATTRIBUTE_TYPES] = {0};
+    (void)mnl_attr_parse(reply, sizeof(struct genlmsghdr), attribute_enter, attributes);
+    found->xdp_features_known = value_copy(attributes[NETDEV_ATTR_XDP_FEATURES],
+                                           &found->xdp_features, sizeof(found->xdp_features));
+    return MNL_CB_OK;
+}
+
+void netlink_xdp_features_read(struct survey_interface *found)
+{
+    _Alignas(struct nlmsghdr) uint8_t buffer[REQUEST_BYTES];
+    uint16_t family = 0; /* The kernel numbers the families as it registers them. */
+    struct nlmsghdr *request = generic_begin(buffer, GENL_ID_CTRL, CTRL_CMD_GETFAMILY);
+    mnl_attr_put_strz(request, CTRL_ATTR_FAMILY_NAME, NETDEV_FAMILY);
+    kernel_request(NETLINK_GENERIC, request, family_parse, &family);
+    if (family != 0) {
+        request = generic_begin(buffer, family, NETDEV_COMMAND_GET);
+        mnl_attr_put_u32(request, NETDEV_ATTR_INTERFACE, found->interface.index);
+        kernel_request(NETLINK_GENERIC, request, features_parse, found);
+    }
+}

@@ -1,0 +1,69 @@
+/* nic_socket.h: a port over a kernel UDP socket. It needs no DPDK, privilege or device.
+ *
+ * A burst is one recvmmsg() or sendmmsg(). The socket never sends IP fragments: frame_bytes_max
+ * follows the MTU. It receives frames of up to FRAME_BYTES_MAX, because the route of a peer may
+ * have a larger MTU.
+ *
+ * Adjacent frames of a burst that have a body, one destination and one size form a run, whose last
+ * frame may be shorter. A run passes through the kernel as one packet (UDP_SEGMENT), and is still
+ * one datagram for each frame on the wire. Where the kernel refuses runs or the path loses them,
+ * the frames go singly: see joining.h. With `run_buffers` the port also receives runs (UDP_GRO).
+ *
+ * Counters: rx_long and rx_short count datagrams of an invalid size. rx_no_buffer counts datagrams
+ * that the kernel dropped because the buffer was full; the kernel reports them with the next frame.
+ * With `accept` it reports one sum of these and the unwanted ones, which counts as rx_kernel_drops.
+ * The kernel may count a dropped run as one datagram.
+ * tx_no_buffer counts frames for which the kernel had no buffer, and tx_unknown frames without a
+ * route or that were refused. tx_dropped counts all frames that were not sent, also those that
+ * exceed the MTU of their route.
+ */
+#ifndef NET_UDP_NIC_SOCKET_H
+#define NET_UDP_NIC_SOCKET_H
+
+#include "engine/base/fault.h"
+#include "engine/base/mem.h"
+#include "net/nic.h"
+
+struct nic_socket_config {
+    struct nic_address bind; /* Address 0: all of this machine. Port 0: the kernel chooses. */
+    /* The smallest MTU of the routes to these peers limits the frame size. Without a usable route,
+     * the MTU of the interfaces with the bound address does. */
+    const struct nic_address *peers;
+    uint32_t peer_count;
+    /* The largest frame that the caller needs (0: FRAME_BYTES_MAX) and the smallest frame_bytes_max
+     * that it accepts (0: FRAME_BYTES_MIN). The open fails if the MTU allows less. */
+    uint32_t frame_bytes_max;
+    uint32_t frame_bytes_min;
+    struct nic_accept accept; /* The kernel drops other datagrams. */
+    uint32_t rx_buffer_bytes; /* Requested from the kernel. 0: NIC_SOCKET_BYTES. */
+    uint32_t tx_buffer_bytes;
+    /* Receive runs into so many buffers of 64 KiB, at most RX_BURST_MAX. One burst takes at most so
+     * many runs or single datagrams from the kernel, and the caller must heed has_more_frames.
+     * 0: the kernel splits runs. */
+    uint32_t run_buffers;
+};
+
+/* What the kernel granted. */
+struct nic_socket_facts {
+    uint32_t rx_buffer_bytes; /* Without privilege at most net.core.rmem_max. */
+    uint32_t tx_buffer_bytes;
+    uint32_t mtu_bytes; /* 28 bytes of it are headers. */
+};
+
+/* Open a socket. `(*out)->self` is its bound address, with the port that the kernel chose. One
+ * thread at a time may use it.
+ *
+ * It allocates nic_socket_memory_bytes() from `mem`, which must outlive nic_close(). Returns 0, or
+ * -errno with `fault` set and nothing opened or allocated.
+ */
+MUST_USE int nic_socket_open(struct nic **out,
+                             struct mem *mem,
+                             const struct nic_socket_config *config,
+                             struct fault *fault);
+
+uint64_t nic_socket_memory_bytes(uint32_t run_buffers);
+
+/* The facts of a port that nic_socket_open() opened. */
+struct nic_socket_facts nic_socket_facts(const struct nic *nic);
+
+#endif

@@ -1,0 +1,83 @@
+/* nic_socket_internal.h: what the three files of the UDP port share. No other file includes it. */
+#ifndef NET_UDP_NIC_SOCKET_INTERNAL_H
+#define NET_UDP_NIC_SOCKET_INTERNAL_H
+
+#include "net/udp/joining.h"
+#include "net/udp/nic_socket.h"
+
+#include <netinet/in.h>
+#include <sys/socket.h>
+
+#define CACHE_LINE        64u
+#define PACKET_HEAD_BYTES 28u /* IPv4 without options, and UDP. */
+
+struct socket_slot;
+
+/* One recvmmsg() fills the slots. The next one follows when all their frames were handed out. */
+struct socket_rx {
+    struct nic_accept accept;
+    uint32_t slot_count;
+    uint32_t filled_count;
+    uint32_t next_slot; /* With `next_offset`: where the next frame begins. */
+    uint32_t next_offset;
+    uint32_t held_count;   /* Frames that the caller has not released. */
+    uint32_t kernel_drops; /* The kernel's latest count, which may wrap. */
+    struct mmsghdr *messages;
+    struct socket_slot *slots;
+};
+
+/* What one message of a sendmmsg() points to. */
+struct socket_envelope {
+    _Alignas(size_t) uint8_t control[CMSG_SPACE(sizeof(uint16_t))]; /* For UDP_SEGMENT. */
+    struct sockaddr_in to;
+};
+
+struct socket_tx {
+    bool can_join; /* The kernel has UDP_SEGMENT. */
+    struct joining joining;
+    struct mmsghdr messages[TX_BURST_MAX];
+    struct socket_envelope envelopes[TX_BURST_MAX];
+    struct iovec parts[2 * TX_BURST_MAX]; /* Head and body of each frame. */
+};
+
+struct nic_socket {
+    struct nic nic; /* First, for to_nic_socket(). */
+    struct nic_socket_facts facts;
+    int fd;
+    bool open;
+    struct socket_rx rx;
+    struct socket_tx tx;
+};
+
+static inline struct nic_socket *to_nic_socket(struct nic *nic)
+{
+    return (struct nic_socket *)(void *)nic;
+}
+
+static inline struct sockaddr_in to_kernel(struct nic_address address)
+{
+    return (struct sockaddr_in){
+        .sin_family = AF_INET,
+        .sin_port = htons(address.port),
+        .sin_addr.s_addr = htonl(address.ipv4),
+    };
+}
+
+static inline struct nic_address from_kernel(const struct sockaddr_in *address)
+{
+    return (struct nic_address){ntohl(address->sin_addr.s_addr), ntohs(address->sin_port)};
+}
+
+/* nic_socket_receive.c. nic_socket_rx_init() allocates nic_socket_rx_memory_bytes() from `mem`. */
+uint64_t nic_socket_rx_memory_bytes(uint32_t run_buffers);
+void nic_socket_rx_init(struct nic_socket *udp,
+                        struct mem *mem,
+                        const struct nic_socket_config *config);
+uint32_t nic_socket_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t frames_max);
+void nic_socket_rx_release(struct nic *nic, const struct nic_frame *frames, uint32_t count);
+
+/* nic_socket_send.c */
+void nic_socket_tx_init(struct nic_socket *udp);
+uint32_t nic_socket_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count);
+
+#endif

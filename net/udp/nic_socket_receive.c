@@ -1,0 +1,207 @@
+/* nic_socket_receive.c: the receiving half of the UDP port. See nic_socket.h.
+ *
+ * A slot holds one datagram, or with UDP_GRO a run: frames of one sender and one size, of which the
+ * last may be shorter. The slots can therefore hold more frames than a burst.
+ */
+#define _GNU_SOURCE /* recvmmsg */
+#include "net/capture.h"
+#include "net/udp/nic_socket_internal.h"
+
+#include <errno.h>
+#include <netinet/udp.h>
+
+#define RUN_BUFFER_BYTES 65536u
+#define RECEIVE_TRIES    3u /* One receive may fail with the error of an earlier send. */
+
+_Static_assert(FRAME_BYTES_MAX % CACHE_LINE == 0, "every receive buffer starts on a cache line");
+
+struct socket_slot {
+    /* For SO_RXQ_OVFL and UDP_GRO; aligned like struct cmsghdr. */
+    _Alignas(size_t) uint8_t control[CMSG_SPACE(sizeof(uint32_t)) + CMSG_SPACE(sizeof(int))];
+    struct iovec buffer;
+    struct sockaddr_in from;
+    uint32_t frame_bytes; /* Of all frames but the last. */
+};
+
+static uint32_t slot_count(uint32_t run_buffers)
+{
+    ASSERT(run_buffers <= RX_BURST_MAX);
+    return run_buffers == 0 ? RX_BURST_MAX : run_buffers;
+}
+
+static uint32_t buffer_bytes(uint32_t run_buffers)
+{
+    return run_buffers == 0 ? FRAME_BYTES_MAX : RUN_BUFFER_BYTES;
+}
+
+uint64_t nic_socket_rx_memory_bytes(uint32_t run_buffers)
+{
+    uint64_t each = sizeof(struct mmsghdr) + sizeof(struct socket_slot) + buffer_bytes(run_buffers);
+    return slot_count(run_buffers) * each + 3 * CACHE_LINE; /* For alignment. */
+}
+
+/* Prepare a slot for the next recvmmsg(), which overwrites lengths and flags. */
+static void slot_reset(struct socket_rx *rx, uint32_t number)
+{
+    struct socket_slot *slot = &rx->slots[number];
+    rx->messages[number].msg_hdr = (struct msghdr){
+        .msg_name = &slot->from,
+        .msg_namelen = sizeof(slot->from),
+        .msg_iov = &slot->buffer,
+        .msg_iovlen = 1,
+        .msg_control = slot->control,
+        .msg_controllen = sizeof(slot->control),
+    };
+}
+
+void nic_socket_rx_init(struct nic_socket *udp,
+                        struct mem *mem,
+                        const struct nic_socket_config *config)
+{
+    uint32_t count = slot_count(config->run_buffers);
+    uint32_t bytes = buffer_bytes(config->run_buffers);
+    struct socket_rx *rx = &udp->rx;
+    *rx = (struct socket_rx){.accept = config->accept, .slot_count = count};
+    rx->messages = mem_alloc(mem, "socket messages", count, sizeof(*rx->messages), CACHE_LINE);
+    rx->slots = mem_alloc(mem, "socket slots", count, sizeof(*rx->slots), CACHE_LINE);
+    uint8_t *buffers = mem_alloc(mem, "socket receive buffers", count, bytes, CACHE_LINE);
+    for (uint32_t i = 0; i < count; i++) {
+        rx->slots[i].buffer = (struct iovec){buffers + (size_t)i * bytes, bytes};
+        slot_reset(rx, i);
+    }
+    if (config->run_buffers > 0) { /* A kernel that refuses this delivers single datagrams. */
+        int on = 1;
+        (void)setsockopt(udp->fd, SOL_UDP, UDP_GRO, &on, sizeof(on));
+    }
+}
+
+/* `drops` is the kernel's count of dropped datagrams. It comes with each one once it is not 0. */
+static void drops_count(struct nic_socket *udp, uint32_t drops)
+{
+    bool is_filtered = udp->rx.accept.word_count > 0;
+    uint32_t more = drops - udp->rx.kernel_drops;
+    udp->nic.counters.rx_no_buffer += is_filtered ? 0 : more;
+    udp->nic.counters.rx_kernel_drops += is_filtered ? more : 0;
+    udp->rx.kernel_drops = drops;
+}
+
+/* Read the control messages of a filled slot, and set its frame_bytes. */
+static void slot_inspect(struct nic_socket *udp, uint32_t number)
+{
+    struct msghdr *message = &udp->rx.messages[number].msg_hdr;
+    uint32_t frame_bytes = udp->rx.messages[number].msg_len;
+    for (struct cmsghdr *control = CMSG_FIRSTHDR(message); control != NULL;
+         control = CMSG_NXTHDR(message, control)) {
+        uint32_t value;
+        if (control->cmsg_level == SOL_SOCKET && control->cmsg_type == SO_RXQ_OVFL) {
+            memcpy(&value, CMSG_DATA(control), sizeof(value));
+            drops_count(udp, value);
+        } else if (control->cmsg_level == SOL_UDP && control->cmsg_type == UDP_GRO) {
+            memcpy(&value, CMSG_DATA(control), sizeof(value));
+            frame_bytes = value > 0 ? value : frame_bytes;
+        }
+    }
+    udp->rx.slots[number].frame_bytes = frame_bytes;
+}
+
+/* Receive up to `count` datagrams or runs into the first slots. Returns their number. */
+static uint32_t slots_fill(struct nic_socket *udp, uint32_t count)
+{
+    for (uint32_t try = 0; try < RECEIVE_TRIES; try++) {
+        int received = recvmmsg(udp->fd, udp->rx.messages, count, MSG_DONTWAIT, NULL);
+        ASSERT(received <= (int)count);
+        if (LIKELY(received >= 0)) {
+            return (uint32_t)received;
+        }
+        if (LIKELY(errno == EAGAIN || errno == EWOULDBLOCK)) {
+            return 0;
+        }
+        ASSERT(errno != EBADF);
+        ASSERT(errno != EFAULT);
+        if (errno != EINTR) {
+            udp->nic.counters.tx_unknown++;
+        }
+    }
+    return 0;
+}
+
+/* Describe the next frame of the slots and move past it. Returns false if it is invalid, and counts
+ * it. */
+static bool frame_take(struct nic_socket *udp, struct nic_frame *frame)
+{
+    struct socket_rx *rx = &udp->rx;
+    struct nic_counters *counters = &udp->nic.counters;
+    struct socket_slot *slot = &rx->slots[rx->next_slot];
+    const struct mmsghdr *message = &rx->messages[rx->next_slot];
+    uint32_t offset = rx->next_offset;
+    if (offset == 0) {
+        slot_inspect(udp, rx->next_slot);
+    }
+    ASSERT(message->msg_len <= slot->buffer.iov_len);
+    uint32_t left = message->msg_len - offset;
+    *frame = (struct nic_frame){
+        .data = (const uint8_t *)slot->buffer.iov_base + offset,
+        .bytes = left < slot->frame_bytes ? left : slot->frame_bytes,
+        .from = from_kernel(&slot->from),
+        .owner = slot,
+    };
+    bool is_last = frame->bytes == left;
+    bool is_truncated = is_last && (message->msg_hdr.msg_flags & MSG_TRUNC) != 0;
+    rx->next_offset = is_last ? 0 : offset + frame->bytes;
+    if (is_last) {
+        slot_reset(rx, rx->next_slot++);
+    }
+    if (UNLIKELY(is_truncated || frame->bytes > FRAME_BYTES_MAX)) {
+        counters->rx_long++;
+        return false;
+    }
+    if (UNLIKELY(frame->bytes == 0)) {
+        counters->rx_short++;
+        return false;
+    }
+    /* The kernel's filter judges a run as one datagram, so it has seen only the first frame. */
+    bool is_joined = offset > 0 || !is_last;
+    if (is_joined && UNLIKELY(!nic_accepts(&rx->accept, frame->data, frame->bytes))) {
+        counters->rx_unwanted++;
+        return false;
+    }
+    counters->rx_frames++;
+    counters->rx_bytes += frame->bytes;
+    counters->rx_joined += is_joined;
+    return true;
+}
+
+uint32_t nic_socket_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t frames_max)
+{
+    struct nic_socket *udp = to_nic_socket(nic);
+    struct socket_rx *rx = &udp->rx;
+    ASSERT(udp->open);
+    ASSERT(rx->held_count == 0);
+    ASSERT(frames_max <= RX_BURST_MAX);
+    if (!nic->has_more_frames) {
+        ASSERT(rx->next_offset == 0);
+        rx->filled_count =
+            slots_fill(udp, frames_max < rx->slot_count ? frames_max : rx->slot_count);
+        rx->next_slot = 0;
+    }
+    uint32_t count = 0;
+    while (count < frames_max && rx->next_slot < rx->filled_count) {
+        count += frame_take(udp, &frames[count]);
+    }
+    nic->has_more_frames = rx->next_slot < rx->filled_count;
+    rx->held_count = count;
+    if (UNLIKELY(nic->capture != NULL) && count > 0) {
+        nic->capture->received(nic->capture, nic, frames, count);
+    }
+    return count;
+}
+
+void nic_socket_rx_release(struct nic *nic, const struct nic_frame *frames, uint32_t count)
+{
+    struct socket_rx *rx = &to_nic_socket(nic)->rx;
+    ASSERT(count <= rx->held_count);
+    for (uint32_t i = 0; i < count; i++) {
+        ASSERT(frames[i].owner != NULL);
+    }
+    rx->held_count -= count;
+}

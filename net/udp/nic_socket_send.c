@@ -1,0 +1,227 @@
+/* nic_socket_send.c: the sending half of the UDP port. See nic_socket.h.
+ *
+ * A burst becomes a list of messages, each one frame or a run (UDP_SEGMENT). The socket is not
+ * connected and does not ask for ICMP errors (IP_RECVERR), so an unreachable peer does not stop a
+ * burst to the others. If the kernel reports such an error anyway, it counts as tx_unknown and
+ * costs at most one message.
+ */
+#define _GNU_SOURCE /* sendmmsg */
+#include "net/capture.h"
+#include "net/udp/nic_socket_internal.h"
+
+#include <errno.h>
+#include <netinet/udp.h>
+
+#define RUN_BYTES_MAX (65535u - PACKET_HEAD_BYTES) /* The kernel builds one IPv4 packet first. */
+#define SEND_FLAGS    (MSG_DONTWAIT | MSG_NOSIGNAL)
+
+_Static_assert(FRAME_BYTES_MAX <= RUN_BYTES_MAX, "one IPv4 datagram holds a frame");
+_Static_assert(TX_BURST_MAX <= 64, "every kernel with UDP_SEGMENT accepts 64 frames in a run");
+
+/* The progress of one burst. */
+struct burst {
+    const struct nic_send *sends;
+    uint32_t count;
+    uint32_t done; /* Frames that were sent or dropped. */
+    uint32_t sent;
+};
+
+void nic_socket_tx_init(struct nic_socket *udp)
+{
+    /* A kernel without the option would ignore the control message and send one long datagram. */
+    int no_default_size = 0;
+    udp->tx.can_join =
+        setsockopt(udp->fd, SOL_UDP, UDP_SEGMENT, &no_default_size, sizeof(no_default_size)) == 0;
+}
+
+/* ---- From frames to messages ---- */
+
+static uint32_t frame_bytes(const struct nic_send *send)
+{
+    return send->head_bytes + send->body_bytes;
+}
+
+/* Frames without a body are votes, acknowledgements and replies. Their senders cannot tell a repeat
+ * from a first attempt, so on a path that loses runs they could be lost for ever. */
+static bool may_join(const struct nic_send *send)
+{
+    return send->body_bytes > 0 && !send->is_repeat && !send->goes_alone;
+}
+
+/* How many of the first `count` frames can form a run; at least 1. */
+static uint32_t run_length(const struct nic_send *sends, uint32_t count)
+{
+    if (!may_join(&sends[0])) {
+        return 1;
+    }
+    uint32_t each_bytes = frame_bytes(&sends[0]);
+    uint32_t length = 1;
+    while (length < count && frame_bytes(&sends[length - 1]) == each_bytes) {
+        const struct nic_send *next = &sends[length];
+        if (!may_join(next) || !nic_address_equal(next->to, sends[0].to) ||
+            frame_bytes(next) > each_bytes ||
+            length * each_bytes + frame_bytes(next) > RUN_BYTES_MAX) {
+            break;
+        }
+        length++;
+    }
+    return length;
+}
+
+static void parts_write(struct nic_socket *udp, const struct nic_send *sends, uint32_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const struct nic_send *send = &sends[i];
+        ASSERT(send->head_bytes > 0);
+        ASSERT(frame_bytes(send) <= udp->nic.frame_bytes_max);
+        ASSERT(send->body != NULL || send->body_bytes == 0);
+        /* The kernel only reads these; struct iovec has no const. */
+        udp->tx.parts[2 * i] = (struct iovec){(void *)(uintptr_t)send->head, send->head_bytes};
+        udp->tx.parts[2 * i + 1] = (struct iovec){(void *)(uintptr_t)send->body, send->body_bytes};
+    }
+}
+
+/* Make message `number` the single frame sends[first]. */
+static void
+message_write(struct socket_tx *tx, uint32_t number, const struct nic_send *sends, size_t first)
+{
+    tx->envelopes[number].to = to_kernel(sends[first].to);
+    tx->messages[number].msg_hdr = (struct msghdr){
+        .msg_name = &tx->envelopes[number].to,
+        .msg_namelen = sizeof(tx->envelopes[number].to),
+        .msg_iov = &tx->parts[2 * first],
+        .msg_iovlen = 2,
+    };
+}
+
+/* Extend message `number` to a run of `length` frames. */
+static void message_join(struct socket_tx *tx, uint32_t number, uint32_t length)
+{
+    struct msghdr *message = &tx->messages[number].msg_hdr;
+    uint16_t each_bytes = (uint16_t)(message->msg_iov[0].iov_len + message->msg_iov[1].iov_len);
+    message->msg_iovlen = 2 * (size_t)length;
+    message->msg_control = tx->envelopes[number].control;
+    message->msg_controllen = sizeof(tx->envelopes[number].control);
+    struct cmsghdr *control = message->msg_control;
+    control->cmsg_len = CMSG_LEN(sizeof(each_bytes));
+    control->cmsg_level = SOL_UDP;
+    control->cmsg_type = UDP_SEGMENT;
+    memcpy(CMSG_DATA(control), &each_bytes, sizeof(each_bytes));
+}
+
+static uint32_t message_frames(const struct mmsghdr *message)
+{
+    return (uint32_t)message->msg_hdr.msg_iovlen / 2;
+}
+
+/* Returns the number of messages. */
+static uint32_t messages_write(struct nic_socket *udp, const struct nic_send *sends, uint32_t count)
+{
+    struct socket_tx *tx = &udp->tx;
+    uint32_t messages = 0;
+    for (uint32_t at = 0; at < count;) {
+        if (UNLIKELY(sends[at].is_repeat)) {
+            udp->nic.counters.tx_join_pauses += joining_repeat(&tx->joining, sends[at].to);
+        }
+        uint32_t length = tx->can_join ? run_length(sends + at, count - at) : 1;
+        if (length > 1 && joining_allows(&tx->joining, sends[at].to, length)) {
+            message_write(tx, messages, sends, at);
+            message_join(tx, messages++, length);
+        } else {
+            for (uint32_t i = 0; i < length; i++) {
+                message_write(tx, messages++, sends, at + i);
+            }
+        }
+        at += length;
+    }
+    return messages;
+}
+
+/* ---- Sending ---- */
+
+/* The kernel accepted the next `length` frames as one message. */
+static void note_sent(struct nic *nic, struct burst *burst, uint32_t length)
+{
+    const struct nic_send *sends = burst->sends + burst->done;
+    if (UNLIKELY(nic->capture != NULL)) {
+        nic->capture->sent(nic->capture, nic, sends, length);
+    }
+    for (uint32_t i = 0; i < length; i++) {
+        nic->counters.tx_bytes += frame_bytes(&sends[i]);
+    }
+    nic->counters.tx_joined += length > 1 ? length : 0;
+    burst->sent += length;
+    burst->done += length;
+}
+
+/* The kernel rejected the next `length` frames. Without buffers it would reject the others too, so
+ * that ends the burst. */
+static void note_dropped(struct nic *nic, struct burst *burst, uint32_t length, int error)
+{
+    ASSERT(error != EBADF);
+    ASSERT(error != EFAULT);
+    if (error == EAGAIN || error == EWOULDBLOCK || error == ENOBUFS || error == ENOMEM) {
+        nic->counters.tx_no_buffer += burst->count - burst->done;
+        burst->done = burst->count;
+        return;
+    }
+    if (error != EMSGSIZE && error != EINTR) {
+        nic->counters.tx_unknown += length;
+    }
+    burst->done += length;
+}
+
+/* Send the frames of a refused run one by one. If all pass, the kernel objects to joining: the
+ * device cannot compute checksums, for example. Otherwise it objects to their size or address. */
+static void send_singly(struct nic_socket *udp, struct burst *burst, uint32_t number)
+{
+    struct socket_tx *tx = &udp->tx;
+    uint32_t length = message_frames(&tx->messages[number]);
+    struct burst before = *burst;
+    while (burst->done < before.done + length) {
+        message_write(tx, number, burst->sends, burst->done);
+        if (sendmmsg(udp->fd, &tx->messages[number], 1, SEND_FLAGS) == 1) {
+            note_sent(&udp->nic, burst, 1);
+        } else {
+            note_dropped(&udp->nic, burst, 1, errno);
+        }
+    }
+    if (burst->sent == before.sent + length) {
+        joining_refused(&tx->joining, burst->sends[before.done].to);
+        udp->nic.counters.tx_join_refusals++;
+    }
+}
+
+uint32_t nic_socket_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count)
+{
+    struct nic_socket *udp = to_nic_socket(nic);
+    ASSERT(udp->open);
+    ASSERT(count <= TX_BURST_MAX);
+    parts_write(udp, sends, count);
+    struct mmsghdr *messages = udp->tx.messages;
+    uint32_t message_count = messages_write(udp, sends, count);
+    struct burst burst = {.sends = sends, .count = count};
+    uint32_t at = 0;
+    while (burst.done < count) { /* Each round sends or drops at least one message. */
+        ASSERT(at < message_count);
+        int accepted = sendmmsg(udp->fd, messages + at, message_count - at, SEND_FLAGS);
+        ASSERT(accepted <= (int)(message_count - at));
+        if (LIKELY(accepted > 0)) {
+            for (int i = 0; i < accepted; i++) {
+                note_sent(nic, &burst, message_frames(&messages[at++]));
+            }
+            continue;
+        }
+        int error = errno;
+        uint32_t length = message_frames(&messages[at]);
+        if (length > 1 && (error == EIO || error == EINVAL || error == EMSGSIZE)) {
+            send_singly(udp, &burst, at);
+        } else {
+            note_dropped(nic, &burst, length, error);
+        }
+        at++;
+    }
+    nic->counters.tx_frames += burst.sent;
+    nic->counters.tx_dropped += count - burst.sent;
+    return burst.sent;
+}

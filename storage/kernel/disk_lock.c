@@ -1,0 +1,257 @@
+/* disk_lock.c: locks logs, and finds in /proc/locks which process has a lock. */
+#define _GNU_SOURCE /* flock, strtok_r */
+#include "storage/kernel/disk_lock.h"
+
+#include "engine/base/limits.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <time.h>
+#include <unistd.h>
+
+#define STAT_BYTES 512u /* Covers /proc/PID/stat up to the start time ... */
+#define STAT_BEGIN 19u  /* ... which is so many columns after the state. */
+
+enum holder_state {
+    HOLDER_UNKNOWN, /* Not in /proc/locks, which omits other PID namespaces. */
+    HOLDER_RUNS,
+    HOLDER_EXITED,
+};
+
+struct holder {
+    enum holder_state state;
+    long pid;
+};
+
+/* Columns of /proc/locks: number, FLOCK, ADVISORY, WRITE, PID, device:inode, begin, end. */
+enum { LOCK_KIND = 1, LOCK_ACCESS = 3, LOCK_PID = 4, LOCK_INODE = 5, LOCK_COLUMNS };
+
+/* The PID in this line if it is a flock() of `inode`, else 0. `exclusive`: count only exclusive
+ * locks. */
+static long line_pid(char *line, const char *inode, bool exclusive)
+{
+    char *columns[LOCK_COLUMNS];
+    char *rest = line;
+    for (uint32_t i = 0; i < LOCK_COLUMNS; i++) {
+        columns[i] = strtok_r(rest, " ", &rest);
+        if (columns[i] == NULL) {
+            return 0;
+        }
+    }
+    bool matches = strcmp(columns[LOCK_KIND], "FLOCK") == 0 && /* A waiting lock has "->" here. */
+                   strcmp(columns[LOCK_INODE], inode) == 0;
+    matches = matches && (!exclusive || strcmp(columns[LOCK_ACCESS], "WRITE") == 0);
+    return matches ? strtol(columns[LOCK_PID], NULL, 10) : 0;
+}
+
+/* The fields of /proc/PID/stat after the process's name, the state first. Returns "" if the file
+ * cannot be read: the process belongs to another user, or has ended. */
+static const char *process_stat(long pid, char text[STAT_BYTES])
+{
+    char path[64];
+    (void)snprintf(path, sizeof(path), "/proc/%ld/stat", pid);
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return "";
+    }
+    const char *name_end = fgets(text, STAT_BYTES, file) == NULL ? NULL : strrchr(text, ')');
+    (void)fclose(file);
+    return name_end == NULL || strlen(name_end) < 3 ? "" : name_end + 2;
+}
+
+/* The state of a process as the kernel's letter; 'X': it has ended; '?': it runs, but its state
+ * cannot be read. */
+static char process_state(long pid)
+{
+    char text[STAT_BYTES];
+    if (kill((pid_t)pid, 0) != 0 && errno == ESRCH) {
+        return 'X';
+    }
+    char state = process_stat(pid, text)[0];
+    return state == '\0' ? '?' : state;
+}
+
+/* Seconds since the process started; UINT64_MAX: unknown. */
+static uint64_t process_age_s(long pid)
+{
+    char text[STAT_BYTES];
+    struct timespec now;
+    const char *column = process_stat(pid, text);
+    for (uint32_t i = 0; i < STAT_BEGIN && column != NULL; i++) {
+        column = strchr(column + 1, ' ');
+    }
+    long ticks_per_s = sysconf(_SC_CLK_TCK);
+    if (column == NULL || ticks_per_s <= 0 || clock_gettime(CLOCK_BOOTTIME, &now) != 0) {
+        return UINT64_MAX;
+    }
+    uint64_t begin_s = strtoull(column, NULL, 10) / (uint64_t)ticks_per_s;
+    return (uint64_t)now.tv_sec > begin_s ? (uint64_t)now.tv_sec - begin_s : 0;
+}
+
+static bool process_runs(long pid)
+{
+    char state = process_state(pid);
+    return state != 'Z' && state != 'X';
+}
+
+/* Find a process that has locked the file, one that runs if there is any. `exclusive`: count only
+ * exclusive locks. */
+static struct holder holder_find(const struct stat *status, bool exclusive)
+{
+    struct holder holder = {.state = HOLDER_UNKNOWN};
+    char inode[64];
+    char line[256];
+    (void)snprintf(inode, sizeof(inode), "%02x:%02x:%ju", major(status->st_dev),
+                   minor(status->st_dev), (uintmax_t)status->st_ino);
+    FILE *locks = fopen("/proc/locks", "re");
+    while (locks != NULL && holder.state != HOLDER_RUNS &&
+           fgets(line, sizeof(line), locks) != NULL) {
+        long pid = line_pid(line, inode, exclusive);
+        if (pid > 0) {
+            holder.state = process_runs(pid) ? HOLDER_RUNS : HOLDER_EXITED;
+            holder.pid = pid;
+        }
+    }
+    if (locks != NULL) {
+        (void)fclose(locks);
+    }
+    return holder;
+}
+
+static void pause_briefly(void)
+{
+    const struct timespec pause = {.tv_nsec = DISK_LOCK_WAIT_NS};
+    (void)nanosleep(&pause, NULL);
+}
+
+static void busy_fault(const char *path, const struct holder *holder, struct fault *fault)
+{
+    if (holder->state == HOLDER_RUNS) {
+        fault_set(fault, FAULT_ENVIRONMENT, "%s is locked by another process, %ld; stop it first",
+                  path, holder->pid);
+    } else {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%s is locked by another process, which /proc/locks does not show here; stop it "
+                  "first (`fuser -v %s` names it, from outside of containers)",
+                  path, path);
+    }
+}
+
+static void exited_fault(const char *path, struct fault *fault)
+{
+    fault_set(fault, FAULT_ENVIRONMENT,
+              "%s is still locked by a process that has ended: its writes are still in progress, "
+              "and the disk may hang; try again when the disk responds",
+              path);
+}
+
+int disk_lock_acquire(int fd, const char *path, enum disk_access access, struct fault *fault)
+{
+    ASSERT(fd >= 0);
+    if (access == DISK_ACCESS_READ_SHARED) {
+        return 0;
+    }
+    int operation = (access == DISK_ACCESS_WRITE ? LOCK_EX : LOCK_SH) | LOCK_NB;
+    for (uint32_t try = 0;; try++) {
+        struct stat status;
+        if (flock(fd, operation) == 0) {
+            return 0;
+        }
+        if (errno != EWOULDBLOCK || fstat(fd, &status) != 0) {
+            int error = errno;
+            fault_set(fault, FAULT_ENVIRONMENT, "cannot lock %s: %s", path, strerror(error));
+            return -error;
+        }
+        struct holder holder = holder_find(&status, false);
+        if (try < (holder.state == HOLDER_RUNS ? DISK_LOCK_TRIES : DISK_LOCK_TRIES_EXITED)) {
+            pause_briefly();
+            continue;
+        }
+        if (holder.state == HOLDER_EXITED) {
+            exited_fault(path, fault);
+            return -ETIMEDOUT;
+        }
+        busy_fault(path, &holder, fault);
+        return -EBUSY;
+    }
+}
+
+/* Find who uses a device. Processes of other namespaces are not visible, and a mount has no
+ * lock. */
+static struct holder device_holder(const char *path)
+{
+    struct holder holder = {.state = HOLDER_UNKNOWN};
+    struct stat status;
+    if (stat(path, &status) == 0) {
+        holder = holder_find(&status, false);
+    }
+    return holder;
+}
+
+static bool device_is_locked(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool locked = fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return locked;
+}
+
+int disk_lock_open(const char *path, int flags, struct fault *fault)
+{
+    bool exited = false; /* The lock is released before the device. */
+    for (uint32_t try = 0;; try++) {
+        int fd = open(path, flags);
+        if (fd >= 0 || errno != EBUSY) {
+            return fd >= 0 ? fd : -errno;
+        }
+        struct holder holder = device_holder(path);
+        bool locked = device_is_locked(path);
+        exited = exited || (locked && holder.state == HOLDER_EXITED);
+        bool unknown = locked && holder.state == HOLDER_UNKNOWN;
+        if (try < (exited || unknown ? DISK_LOCK_TRIES_EXITED : DISK_LOCK_TRIES)) {
+            pause_briefly();
+            continue;
+        }
+        if (exited) {
+            exited_fault(path, fault);
+            return -ETIMEDOUT;
+        }
+        if (locked) {
+            busy_fault(path, &holder, fault);
+        } else {
+            fault_set(fault, FAULT_ENVIRONMENT,
+                      "%s is in use: mounted, or opened by another process; see", path);
+            fault_remedy(fault, "lsblk %s", path);
+        }
+        return -EBUSY;
+    }
+}
+
+bool disk_lock_owner_find(const char *path, struct disk_lock_owner *owner)
+{
+    struct stat status;
+    *owner = (struct disk_lock_owner){0};
+    if (stat(path, &status) != 0) {
+        return false;
+    }
+    struct holder holder = holder_find(&status, true);
+    if (holder.state != HOLDER_RUNS) {
+        return false;
+    }
+    char state = process_state(holder.pid);
+    owner->pid = holder.pid;
+    owner->stopped = state == 'T' || state == 't';
+    owner->age_s = process_age_s(holder.pid);
+    return true;
+}

@@ -1,0 +1,152 @@
+/* layout.h: the layout of a log file, except for the entries in its ring.
+ *
+ *     0        superblock slot 0, copy 0      64 KiB   slot 1, copy 0
+ *     128 KiB  superblock slot 0, copy 1      192 KiB  slot 1, copy 1
+ *     256 KiB  watermark page 0               320 KiB  watermark page 1
+ *     1 MiB    snapshots, copy 0: (segment_count + 2) * SNAPSHOT_SLOT_BYTES
+ *     then     snapshots, copy 1: the same again
+ *     then     the ring, at a whole MiB: segment_count * segment_bytes
+ *
+ * All integers are little endian. Each of these pages begins with a magic and a version, and ends
+ * with the CRC-32C of the bytes before it. Every later version keeps this frame, so that an older
+ * program can name the version that it cannot read. docs/reference/disk-format.md has the tables.
+ */
+#ifndef STORAGE_LAYOUT_LAYOUT_H
+#define STORAGE_LAYOUT_LAYOUT_H
+
+#include "engine/base/kept_members.h"
+#include "engine/base/level.h"
+#include "engine/base/limits.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <string.h>
+
+#define SUPERBLOCK_MAGIC 0x42534854u /* "THSB" */
+#define WATERMARK_MAGIC  0x4d574854u /* "THWM" */
+#define SNAPSHOT_MAGIC   0x53534854u /* "THSS" */
+#define UNFINISHED_MAGIC 0x46554854u /* "THUF" */
+#define LAYOUT_VERSION   2u
+
+/* The superblock's version rises with the feature level, before the first entry of that level is
+ * written. So a program that does not know the level reports a newer version and not damage.
+ * Watermark and snapshot pages keep LAYOUT_VERSION. */
+#define LAYOUT_VERSION_NEWEST (LAYOUT_VERSION + LEVEL_NEWEST - LEVEL_FIRST)
+
+/* Between copies, so that no two of them share a flash page. */
+#define LAYOUT_STEP_BYTES    65536u
+#define LAYOUT_WATERMARKS_AT (4u * LAYOUT_STEP_BYTES)
+#define LAYOUT_SNAPSHOTS_AT  (1024u * 1024u)
+#define LAYOUT_RING_ALIGN    (1024u * 1024u)
+/* Besides one for each segment: for the start's and the newest one. */
+#define LAYOUT_SNAPSHOTS_EXTRA 2u
+#define LAYOUT_POSITION_LIMIT  (1ull << 62) /* The sum of two positions cannot overflow. */
+
+#define SUPERBLOCK_SLOTS  2u
+#define SUPERBLOCK_COPIES 2u
+#define WATERMARK_PAGES   2u
+
+/* The first bytes of a superblock page. The rest is zero up to the CRC. */
+struct superblock {
+    uint32_t magic;
+    uint16_t version;
+    uint8_t node;
+    uint8_t bootstrapped;
+    uint64_t cluster;
+    uint64_t store;
+    uint64_t sequence; /* Of the update; slot = sequence & 1. */
+    uint64_t incarnation;
+    uint64_t ring_bytes;
+    uint64_t segment_bytes;
+    uint64_t window_bytes; /* The most bytes of log writes that are ever in flight. */
+    uint64_t term;
+    uint64_t vote;
+    uint64_t entry_term; /* The highest term of any entry that this log was asked to write. */
+    uint64_t epoch;
+    uint64_t truncate_position;
+    uint64_t truncate_term; /* Of the last entry below truncate_position. */
+    uint64_t truncate_index;
+    uint64_t start_position;
+    uint64_t start_term; /* Of the last entry below start_position. */
+    uint64_t start_index;
+    uint64_t start_offset;
+    uint64_t threshold_term; /* See hard_state.vote_threshold. */
+    uint64_t threshold_index;
+    uint64_t start_incomplete; /* 1: see wal_trim_incomplete(). Version 0.1.0 writes 0. */
+    struct kept_members members;
+};
+_Static_assert(sizeof(struct superblock) == 504, "no padding in the superblock");
+
+/* Says that everything below `position` was durable. */
+struct watermark {
+    uint32_t magic;
+    uint16_t version;
+    uint16_t reserved;
+    uint64_t cluster;
+    uint64_t store;
+    uint64_t sequence; /* Page = sequence & 1. */
+    uint64_t position;
+    uint64_t epoch;
+    uint64_t last_term; /* Of the last entry below the position. */
+    uint64_t last_index;
+};
+_Static_assert(sizeof(struct watermark) == 64, "no padding in a watermark");
+
+/* Replaces the last superblock copy while a restore fills the log. */
+struct unfinished {
+    uint32_t magic;
+    uint16_t version;
+    uint16_t reserved;
+};
+_Static_assert(sizeof(struct unfinished) == 8, "no padding in the mark of an unfinished log");
+
+/* The first page of a snapshot. Its bytes follow in the next pages, padded with zeros. */
+struct snapshot_header {
+    uint32_t magic;
+    uint16_t version;
+    uint16_t reserved;
+    uint64_t cluster;
+    uint64_t store;
+    uint64_t segment;
+    uint64_t position; /* First entry at or after the boundary. */
+    uint64_t last_term;
+    uint64_t last_index;
+    uint64_t offset;
+    uint32_t byte_count;
+    uint32_t bytes_crc;
+};
+_Static_assert(sizeof(struct snapshot_header) == 72, "no padding in a snapshot header");
+
+#define LAYOUT_CRC_AT (PAGE_BYTES - 4u)
+
+_Static_assert(LAYOUT_WATERMARKS_AT + WATERMARK_PAGES * LAYOUT_STEP_BYTES <= LAYOUT_SNAPSHOTS_AT,
+               "superblock and watermarks end before the snapshots");
+_Static_assert(sizeof(struct superblock) <= LAYOUT_CRC_AT, "the superblock fits its page");
+_Static_assert(SEGMENTS_MAX <= LAYOUT_POSITION_LIMIT / SEGMENT_BYTES_MAX / 2,
+               "the largest ring is below the limit of positions");
+_Static_assert(SNAPSHOT_SLOT_BYTES % PAGE_BYTES == 0, "a snapshot slot is whole pages");
+
+/* Fills a page that the disk could not read, and fails every check. */
+#define UNREADABLE_BYTE 0xeeu
+
+static inline bool page_is_all(const uint8_t *page, uint8_t byte)
+{
+    return page[0] == byte && memcmp(page, page + 1, PAGE_BYTES - 1) == 0;
+}
+
+static inline uint16_t layout_version(uint32_t level)
+{
+    return (uint16_t)(LAYOUT_VERSION + level - LEVEL_FIRST);
+}
+
+static inline uint64_t layout_superblock_at(uint32_t slot, uint32_t copy)
+{
+    return (uint64_t)(copy * SUPERBLOCK_SLOTS + slot) * LAYOUT_STEP_BYTES;
+}
+
+static inline uint64_t layout_watermark_at(uint32_t number)
+{
+    return LAYOUT_WATERMARKS_AT + (uint64_t)number * LAYOUT_STEP_BYTES;
+}
+
+#endif

@@ -1,0 +1,270 @@
+/* recover.c: recovery of a log on disk. docs/internals/storage.md, section 3, has the rules.
+ *
+ * It reads the superblock, the watermark pages and the snapshot at the log's start, and then the
+ * entries in order. From these it determines two positions:
+ *
+ *     T  end_position: the end of the last entry that can be read in order from the start.
+ *     D  durable_position: everything below it was durable. If T < D, durable entries are lost.
+ *
+ * A trim removes the oldest entries. A truncation removes the newest ones, as Raft requires when
+ * they conflict with the leader's log. Each truncation begins a new epoch. The superblock has the
+ * epoch, the position of the newest truncation, and the last entry below it.
+ *
+ * recover_tail.c then examines the pages above T, and recover_verdict.c judges the log. Above T,
+ * recovery reads only as far as writes can have been in flight at a crash. Only if something is
+ * wrong does it read the whole ring.
+ *
+ * It must not write, and must not know what its caller does with the result.
+ */
+#include "storage/recovery/recover_internal.h"
+
+#include "storage/layout/snapshot.h"
+#include "storage/layout/superblock.h"
+#include "storage/recovery/remains.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+_Static_assert(SNAPSHOT_COPIES *SNAPSHOT_SLOT_BYTES <= RECOVER_BUFFER_BYTES,
+               "both copies of a snapshot are read at once");
+
+const char *recover_kind_name(enum recover_kind kind)
+{
+    switch (kind) {
+    case RECOVER_CLEAN:
+        return "clean";
+    case RECOVER_TORN:
+        return "torn";
+    case RECOVER_DAMAGED:
+        return "damaged";
+    case RECOVER_SUSPECT:
+        return "suspect";
+    }
+    ASSERT(false);
+}
+
+static void recovery_init(struct recovery *found, const struct superblock *superblock)
+{
+    memset(found, 0, sizeof *found); /* Padding too: callers compare two of them as bytes. */
+    found->cluster = superblock->cluster;
+    found->node = superblock->node;
+    found->store = superblock->store;
+    found->incarnation = superblock->incarnation;
+    superblock_get_hard_state(superblock, &found->hard);
+    found->epoch = superblock->epoch;
+    found->truncate_position = superblock->truncate_position;
+    found->truncate_last.term = superblock->truncate_term;
+    found->truncate_last.index = superblock->truncate_index;
+    found->start.position = superblock->start_position;
+    found->start.last.term = superblock->start_term;
+    found->start.last.index = superblock->start_index;
+    found->start.offset = superblock->start_offset;
+    found->members = superblock->members;
+    found->version = superblock->version;
+    found->start_incomplete = superblock->start_incomplete != 0;
+    found->ring_bytes = superblock->ring_bytes;
+    found->segment_bytes = superblock->segment_bytes;
+    found->window_bytes = superblock->window_bytes;
+}
+
+static int identity_check(const struct recovery *found,
+                          const struct recover_config *config,
+                          struct fault *fault)
+{
+    if (config->cluster != 0 && found->cluster != config->cluster) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "the log belongs to cluster %016" PRIx64 ", the configuration says %016" PRIx64
+                  ": check `id =` and `data =`",
+                  found->cluster, config->cluster);
+        return -EXDEV;
+    }
+    if (config->node != 0 && found->node != config->node) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "the log belongs to node %u, not to node %u: check `--node` and `data =`",
+                  found->node, config->node);
+        return -EXDEV;
+    }
+    return 0;
+}
+
+/* Refuse a file that is shorter than its superblock says. If the user made it longer with zeros,
+ * they would look like pages that were never written, and the loss would go unnoticed. Random bytes
+ * are bad pages, which the node repairs from its peers. */
+static int length_check(uint64_t file_bytes, uint64_t needed_bytes, struct fault *fault)
+{
+    if (file_bytes < needed_bytes) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "the log is truncated: the file has %" PRIu64 " bytes and its superblock says "
+                  "%" PRIu64 "; append bytes that are not zero (`head -c %" PRIu64 " /dev/urandom "
+                  ">>FILE`), and the node gets what was lost from the other nodes",
+                  file_bytes, needed_bytes, needed_bytes - file_bytes);
+        return -ENOTSUP;
+    }
+    return 0;
+}
+
+/* Read the watermark pages. Compute a first D: the highest of the watermarks, the truncation
+ * position and the log's start. prefix_read() may raise it. A watermark of an older epoch does not
+ * count, because the entries below it may have been truncated since. The truncation position serves
+ * instead: the node truncates only when everything below is durable. An unreadable watermark page
+ * only makes D lower. */
+static void evidence_read(struct recover_run *run)
+{
+    struct recovery *found = run->found;
+    for (uint32_t i = 0; i < WATERMARK_PAGES; i++) {
+        struct watermark mark;
+        uint8_t *page = run->scan.buffer;
+        if (disk_read(run->scan.log.disk, layout_watermark_at(i), PAGE_BYTES, page) != 0 ||
+            !watermark_decode(page, found->cluster, found->store, &mark)) {
+            continue;
+        }
+        run->superblock_old = run->superblock_old || mark.epoch > found->epoch;
+        if (mark.epoch == found->epoch && mark.position > found->watermark_position) {
+            found->watermark_position = mark.position;
+            found->watermark_last.term = mark.last_term;
+            found->watermark_last.index = mark.last_index;
+        }
+    }
+    run->watermark.position = found->watermark_position;
+    run->watermark.last = found->watermark_last;
+    if (found->truncate_position > found->start.position) {
+        run->truncation.position = found->truncate_position;
+        run->truncation.last = found->truncate_last;
+    }
+    found->durable_position = max_u64(max_u64(found->start.position, found->truncate_position),
+                                      found->watermark_position);
+}
+
+/* Read the snapshot at the start of a trimmed log. */
+static void start_snapshot_read(struct recover_run *run)
+{
+    struct recovery *found = run->found;
+    const struct recover_visitor *visitor = run->visitor;
+    if (found->start.position == 0) {
+        return;
+    }
+    const struct snapshot_copies copies =
+        snapshot_read(&run->scan.log, &found->start, run->scan.buffer);
+    memcpy(found->snapshot_errors, copies.errors, sizeof found->snapshot_errors);
+    run->snapshot_bad = copies.pages == NULL;
+    if (!run->snapshot_bad && visitor != NULL && visitor->snapshot != NULL) {
+        visitor->snapshot(visitor->context, &found->start, copies.pages + PAGE_BYTES,
+                          copies.byte_count);
+    }
+}
+
+/* If the entry just scanned has the index that the superblock or the watermark names, note its term
+ * and its end. recover_compare() needs them. */
+static void evidence_match(struct evidence *evidence, const struct scan *scan)
+{
+    if (evidence->last.index == scan->last.index) {
+        evidence->held = true;
+        evidence->held_term = scan->last.term;
+        evidence->held_end = scan->position;
+    }
+}
+
+/* Find T: read entries from the log's start until one is missing, bad, or no successor of the one
+ * before. Each entry also says what was durable when it was written, which may raise D. */
+static void prefix_read(struct recover_run *run)
+{
+    struct recovery *found = run->found;
+    const struct recover_visitor *visitor = run->visitor;
+    const struct scan *scan = &run->scan;
+    const uint8_t *entry = NULL;
+    found->next_offset = found->start.offset;
+    found->end_position = scan->position;
+    found->last = scan->last;
+    while (scan_next(&run->scan, &entry) == SCAN_ENTRY) {
+        const struct entry_header *header = entry_header_of(entry);
+        /* The superblock names the last entry below the truncation position. One below it with a
+         * higher index is a leftover: it was truncated earlier, and the disk lost the write that
+         * replaced it. */
+        if (header->position < found->truncate_position &&
+            header->index > found->truncate_last.index) {
+            break;
+        }
+        struct node_header node;
+        memcpy(&node, entry, sizeof node);
+        found->durable_position = max_u64(found->durable_position, node.durable_position);
+        found->next_offset += header->record_count;
+        found->entry_count++;
+        found->end_position = scan->position;
+        found->last = scan->last;
+        run->prefix_epoch = node.epoch;
+        evidence_match(&run->truncation, scan);
+        evidence_match(&run->watermark, scan);
+        if (visitor != NULL && visitor->entry != NULL) {
+            visitor->entry(visitor->context, entry);
+        }
+    }
+    found->true_last = found->last;
+    run->readable_end = found->end_position;
+    run->maybe_acked.last = found->last;
+}
+
+/* For an inspection: this error keeps a node from starting with the log. Make it a part of the
+ * result, and put its text before that of the verdict. */
+static void refusal_keep(struct recovery *found, struct fault *fault)
+{
+    ASSERT(fault->code != 0);
+    found->kind = RECOVER_DAMAGED;
+    found->refused = fault->code;
+    char log[sizeof found->what];
+    memcpy(log, found->what, sizeof log);
+    const char *between = log[0] == '\0' ? "" : "; then: ";
+    snprintf(found->what, sizeof found->what, "%.240s%s%.240s", fault->text, between, log);
+    *fault = (struct fault){0};
+}
+
+int recover(struct disk *disk,
+            const struct recover_config *config,
+            struct recovery *recovery,
+            struct fault *fault)
+{
+    ASSERT(config->buffer != NULL);
+    struct superblock_set set;
+    int result = superblock_load(disk, config->buffer, &set, fault);
+    bool slot_lost = config->inspect && result == -EBADMSG && superblock_set_any_valid(&set);
+    if (result != 0 && !slot_lost) {
+        return set.absent ? remains_refuse(disk, config->buffer, result, fault) : result;
+    }
+    recovery_init(recovery, &set.newest);
+    struct recover_run run = {.found = recovery, .visitor = config->visitor};
+    struct scan_log log = scan_log_from(disk, recovery);
+    result = identity_check(recovery, config, fault);
+    if (result != 0) {
+        return result;
+    }
+    /* An inspection continues after these errors. refusal_keep() adds the first one to the result,
+     * because a node would report that one. */
+    struct fault second = {0};
+    result =
+        length_check(disk->bytes, geometry_file_bytes(&log.geometry), slot_lost ? &second : fault);
+    if (result != 0 && !config->inspect) {
+        return result;
+    }
+    scan_init(&run.scan, &log, config->buffer, recovery->start.position, recovery->start.last);
+    evidence_read(&run);
+    start_snapshot_read(&run);
+    prefix_read(&run);
+    recover_compare(&run);
+    recover_tail(&run);
+    /* Recovery counts failed reads as bad pages, so a disk that hangs would look like damage. */
+    int unavailable = disk_check(disk, fault);
+    if (unavailable != 0) {
+        return unavailable;
+    }
+    /* Again, because recover_tail() may have set true_last to an entry of the same index as the
+     * evidence. Then the evidence is right. */
+    recover_compare(&run);
+    recover_judge(&run);
+    if (slot_lost || result != 0) {
+        refusal_keep(recovery, fault);
+    }
+    ASSERT(recovery->kind == RECOVER_DAMAGED ||
+           recovery->durable_position <= recovery->end_position);
+    return 0;
+}

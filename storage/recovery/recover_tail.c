@@ -1,0 +1,211 @@
+/* recover_tail.c: examines what lies above the proven prefix, page by page.
+ *
+ * It collects three things from the pages above T: the entries whose headers can be read, which
+ * show what was lost below them; the bad pages; and what may have been acknowledged, up to R.
+ * recover_verdict.c draws the conclusions.
+ */
+#include "storage/recovery/recover_internal.h"
+
+#include <string.h>
+
+static void visit_known(const struct recover_run *run, struct entry_id id, uint64_t position)
+{
+    const struct recover_visitor *visitor = run->visitor;
+    if (visitor != NULL && visitor->known != NULL) {
+        visitor->known(visitor->context, id, position);
+    }
+}
+
+/* Compare the predecessor's term that this entry names with the entry that was read at that index.
+ * If they differ, the disk lost a write, and the entry of the older epoch is a leftover. In the
+ * same epoch the named term is right. */
+static void predecessor_compare(struct recover_run *run,
+                                const struct entry_header *header,
+                                uint64_t epoch,
+                                uint64_t position)
+{
+    struct recovery *found = run->found;
+    if (header->index == found->last.index + 1) {
+        if (found->entry_count > 0 && header->previous_term != found->last.term &&
+            epoch >= run->prefix_epoch) {
+            found->mismatch_index = found->last.index;
+        }
+    } else if (header->index - 1 != run->noted_index || epoch >= run->noted_epoch) {
+        struct entry_id id = {.term = header->previous_term, .index = header->index - 1};
+        visit_known(run, id, position);
+    }
+}
+
+bool recover_entry_counts(const struct recovery *found,
+                          const struct scan_log *log,
+                          uint64_t position,
+                          const uint8_t *page,
+                          bool page_valid)
+{
+    ASSERT(position >= found->end_position);
+    struct node_header node;
+    struct entry_header header;
+    memcpy(&node, page, sizeof node);
+    memcpy(&header, page + NODE_HEADER_BYTES, sizeof header);
+    uint64_t next_index = found->last.index + 1;
+    if (!scan_epoch_counts(log, node.epoch, position) || header.index < next_index) {
+        return false; /* Void, or older than the prefix. */
+    }
+    if (!page_valid && header.index == next_index && header.previous_term != found->last.term) {
+        return false; /* A bad page does not prove that the prefix lost a write. */
+    }
+    if (header.index - next_index > (position - found->end_position) / PAGE_BYTES) {
+        return false; /* The entries between it and the prefix need a page each: no room. */
+    }
+    /* An entry below the truncation position with a higher index than the last one there is older
+     * than the truncation: the disk lost the write that replaced it. */
+    return position >= found->truncate_position || header.index <= found->truncate_last.index;
+}
+
+/* Note an entry that begins on `page` and whose headers can be read. `page_valid`: the rest of that
+ * page is valid too. */
+static void
+entry_note(struct recover_run *run, uint64_t position, const uint8_t *page, bool page_valid)
+{
+    struct recovery *found = run->found;
+    if (!recover_entry_counts(found, &run->scan.log, position, page, page_valid)) {
+        return;
+    }
+    struct node_header node;
+    struct entry_header header;
+    memcpy(&node, page, sizeof node);
+    memcpy(&header, page + NODE_HEADER_BYTES, sizeof header);
+    const struct entry_id id = {.term = header.term, .index = header.index};
+    if (page_valid) {
+        found->durable_position = max_u64(found->durable_position, node.durable_position);
+        run->entry_begun = true;
+    }
+    run->entry_known = true;
+    predecessor_compare(run, &header, node.epoch, position);
+    visit_known(run, id, position);
+    run->noted_index = header.index;
+    run->noted_epoch = node.epoch;
+    if (header.index >= found->true_last.index) {
+        found->true_last = id;
+    }
+    uint64_t end = position + (uint64_t)header.pages * PAGE_BYTES;
+    if (!run->r_is_found) {
+        run->before_entry = run->maybe_acked;
+        run->entry_head_valid = page_valid;
+        run->maybe_acked.last = id;
+        run->maybe_acked.hidden_entries = 0; /* The index of `last` includes them. */
+        run->entry_end = end;
+    }
+    if (end > run->readable_end) {
+        if (run->bad_below + run->bad_above == 0) {
+            run->first_bad = run->first_outside;
+        }
+        run->bad_below += run->bad_above + run->bad_outside;
+        run->bad_above = 0;
+        run->bad_outside = 0;
+        run->readable_end = end;
+    }
+}
+
+/* Whether nothing was written to this page in this generation of the ring, or nothing since a
+ * truncation at or below it: the page is absent, or it begins a void entry. */
+static bool never_written(const struct recover_run *run,
+                          uint64_t position,
+                          const uint8_t *page,
+                          struct scan_page judged)
+{
+    if (judged.state != PAGE_VALID || !judged.begins_entry) {
+        return judged.state == PAGE_ABSENT;
+    }
+    struct node_header node;
+    memcpy(&node, page, sizeof node);
+    return !scan_epoch_counts(&run->scan.log, node.epoch, position);
+}
+
+/* Whether a bad page may be the first one of an entry. It is not if its mark gives it the number of
+ * a later page, unless an entry header can be read there: then the mark itself is damaged. */
+static bool may_begin_entry(const struct recover_run *run, uint64_t position, const uint8_t *page)
+{
+    uint64_t marked = page_mark_of(page).position;
+    uint64_t number = marked % PAGE_BYTES;
+    bool later = marked - number == position && number >= 1 && number < ENTRY_PAGES_MAX &&
+                 position - run->found->end_position >= number * PAGE_BYTES;
+    return !later || entry_header_check(entry_header_of(page), run->found->cluster) == NULL;
+}
+
+/* If this page was never written, R is found. Otherwise it may have been acknowledged: count it if
+ * it is bad. */
+static void maybe_acked_extend(struct recover_run *run,
+                               uint64_t position,
+                               const uint8_t *page,
+                               struct scan_page judged)
+{
+    if (run->r_is_found) {
+        return;
+    }
+    bool within_entry = position < run->entry_end;
+    if (never_written(run, position, page, judged)) {
+        /* An entry with a page that was never written was not acknowledged: R is its beginning.
+         * R is not lowered if the entry's first page is bad, because that page may be a shorter
+         * entry that was acknowledged. Besides, wal_open() would zero the page. A power cut
+         * meanwhile could leave it bad and without a header, and the next recovery would find the
+         * log suspect that this one found whole. */
+        if (within_entry && run->entry_head_valid) {
+            run->maybe_acked = run->before_entry;
+        }
+        run->r_is_found = true;
+    } else if (judged.state == PAGE_BAD) {
+        run->maybe_acked.bad_pages++;
+        run->maybe_acked.hidden_entries += !within_entry && may_begin_entry(run, position, page);
+    }
+}
+
+static void bad_page_count(struct recover_run *run, uint64_t position, const char *why)
+{
+    uint32_t in_window = run->bad_below + run->bad_above;
+    if (in_window + run->bad_outside == 0) {
+        run->why = why;
+    }
+    if (position >= recover_window_end(run)) {
+        run->first_outside = run->bad_outside == 0 ? position : run->first_outside;
+        run->bad_outside++;
+        return;
+    }
+    run->first_bad = in_window == 0 ? position : run->first_bad;
+    if (position < run->readable_end) {
+        run->bad_below++;
+    } else {
+        run->bad_above++;
+    }
+}
+
+static bool anything_is_wrong(const struct recover_run *run)
+{
+    const struct recovery *found = run->found;
+    return found->mismatch_index != 0 || run->snapshot_bad || run->superblock_old ||
+           found->end_position < found->durable_position || run->bad_below + run->bad_above > 0;
+}
+
+void recover_tail(struct recover_run *run)
+{
+    const struct recovery *found = run->found;
+    struct scan *scan = &run->scan;
+    for (uint64_t at = found->end_position; at < scan->log.limit; at += PAGE_BYTES) {
+        if ((at >= recover_window_end(run) && !anything_is_wrong(run)) ||
+            disk_is_unavailable(scan->log.disk)) {
+            break;
+        }
+        const uint8_t *page = scan_pages(scan, at, PAGE_BYTES);
+        struct scan_page judged = scan_page_judge(&scan->log, at, page);
+        if (judged.begins_entry) {
+            entry_note(run, at, page, judged.state == PAGE_VALID);
+        }
+        if (scan->broken && at == found->end_position && judged.state != PAGE_BAD) {
+            judged = (struct scan_page){.state = PAGE_BAD, .why = "entry contradicts itself"};
+        }
+        maybe_acked_extend(run, at, page, judged);
+        if (judged.state == PAGE_BAD) {
+            bad_page_count(run, at, judged.why);
+        }
+    }
+}

@@ -1,0 +1,128 @@
+/* recover_verdict.c: concludes from what recovery has read which kind of log this is and what it
+ * may have lost, and describes it in one line. */
+#include "storage/recovery/recover_internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+/* If the evidence names an entry above the prefix, set `known`, and raise true_last to that entry.
+ * If the prefix has another entry at that index, the disk lost a write: set mismatch_index. */
+static void evidence_compare(struct recovery *found, const struct evidence *evidence, bool *known)
+{
+    if (evidence->last.index <= found->start.last.index) {
+        return;
+    }
+    if (!evidence->held) {
+        *known = true;
+        if (evidence->last.index >= found->true_last.index) {
+            found->true_last = evidence->last;
+        }
+    } else if (evidence->held_term != evidence->last.term ||
+               evidence->held_end != evidence->position) {
+        found->mismatch_index = evidence->last.index;
+    }
+}
+
+void recover_compare(struct recover_run *run)
+{
+    evidence_compare(run->found, &run->watermark, &run->entry_known);
+    evidence_compare(run->found, &run->truncation, &run->entry_known);
+}
+
+/* Evidence is written after the entry that it names. So if the prefix has an entry of another term
+ * at that index, the evidence is right. */
+static void true_last_correct(struct recovery *found, const struct evidence *evidence)
+{
+    if (found->mismatch_index != 0 && evidence->held &&
+        evidence->last.index == found->true_last.index) {
+        found->true_last.term = evidence->last.term;
+    }
+}
+
+/* Compute the vote threshold: a candidate whose last entry is at least this has all that this node
+ * may have acknowledged. `nothing_known`: durable entries are gone, and nothing names any of them.
+ */
+static struct entry_id threshold_choose(const struct recover_run *run, bool nothing_known)
+{
+    const struct recovery *found = run->found;
+    uint64_t hidden = run->bad_above;
+    if (nothing_known) {
+        hidden += (found->durable_position - found->end_position) / PAGE_BYTES +
+                  run->scan.log.geometry.window_bytes / PAGE_BYTES;
+    }
+    struct entry_id threshold = {
+        .term = max_u64(found->hard.entry_term, found->true_last.term),
+        .index = max_u64(found->true_last.index, found->last.index) + hidden,
+    };
+    uint64_t maybe_acked = run->maybe_acked.last.index + run->maybe_acked.hidden_entries;
+    if (found->kind == RECOVER_SUSPECT || threshold.index < maybe_acked) {
+        threshold.index = maybe_acked; /* Bad pages may reach beyond the window. */
+    }
+    if (threshold.term == 0) {
+        threshold.index = 0; /* This log was never asked to store an entry. */
+    }
+    return entry_id_compare(found->hard.vote_threshold, threshold) > 0 ? found->hard.vote_threshold
+                                                                       : threshold;
+}
+
+static const char *problem_text(const struct recover_run *run)
+{
+    const struct recovery *found = run->found;
+    if (run->snapshot_bad) {
+        return "neither copy of the snapshot at the log's start can be read";
+    }
+    if (run->superblock_old) {
+        return "the disk lost an update of the superblock";
+    }
+    if (found->mismatch_index != 0) {
+        return "the disk lost a write that replaced an entry";
+    }
+    if (found->kind == RECOVER_DAMAGED) {
+        return "entries that were durable are gone";
+    }
+    if (found->kind == RECOVER_SUSPECT) {
+        return "its end is torn within a page, or corrupt";
+    }
+    return run->entry_begun ? "a write was in flight when the power failed"
+                            : "damaged pages above the end, where nothing was acknowledged";
+}
+
+static void describe(const struct recover_run *run)
+{
+    struct recovery *found = run->found;
+    char bad[128] = "";
+    if (found->bad_pages > 0) {
+        snprintf(bad, sizeof bad, "; %" PRIu32 " bad pages, the first at position %" PRIu64 " (%s)",
+                 found->bad_pages, found->bad_position, run->why);
+    }
+    snprintf(found->what, sizeof found->what,
+             "%s: whole up to index %" PRIu64 " (position %" PRIu64
+             "), durable up to position %" PRIu64 "%s",
+             problem_text(run), found->last.index, found->end_position, found->durable_position,
+             bad);
+}
+
+void recover_judge(struct recover_run *run)
+{
+    struct recovery *found = run->found;
+    true_last_correct(found, &run->watermark);
+    true_last_correct(found, &run->truncation);
+    found->beyond_repair = run->snapshot_bad || run->superblock_old;
+    found->window_end = recover_window_end(run);
+    found->bad_pages = run->bad_below + run->bad_above;
+    found->bad_position = found->bad_pages > 0 ? run->first_bad : found->end_position;
+    bool durable_gone = found->end_position < found->durable_position;
+    if (durable_gone || found->mismatch_index != 0 || found->beyond_repair) {
+        found->kind = RECOVER_DAMAGED;
+    } else if (run->maybe_acked.bad_pages > 0) {
+        found->kind = RECOVER_SUSPECT;
+    } else {
+        found->kind = run->entry_begun || found->bad_pages > 0 ? RECOVER_TORN : RECOVER_CLEAN;
+    }
+    bool nothing_known = durable_gone && !run->entry_known;
+    found->tail_unreadable = run->bad_above > 0 || nothing_known;
+    found->vote_threshold = threshold_choose(run, nothing_known);
+    if (found->kind != RECOVER_CLEAN) {
+        describe(run);
+    }
+}

@@ -1,0 +1,34 @@
+/* remains.h: find the remains of a log on a disk whose superblocks are gone. Reads only.
+ *
+ * Without a superblock the beginning of the ring is unknown. But it is a multiple of
+ * LAYOUT_RING_ALIGN, and of ENTRY_PAGES_MAX written pages at least one begins an entry. So a few
+ * pages after each multiple show whether the disk held a log. In the ring of a node that joined
+ * later, the first entry can be anywhere. Then a watermark page or a snapshot names an entry.
+ */
+#ifndef STORAGE_RECOVERY_REMAINS_H
+#define STORAGE_RECOVERY_REMAINS_H
+
+#include "engine/base/assert.h"
+#include "engine/base/fault.h"
+#include "storage/disk.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The log that the disk held. */
+struct remains {
+    uint64_t cluster;
+    uint8_t node; /* 0: unknown. */
+};
+
+/* Find an entry, or a page that names one. `buffer` has REMAINS_READ_BYTES and is page aligned.
+ * Blocks for a bounded number of reads. The caller must check afterwards whether the disk hangs. */
+#define REMAINS_READ_BYTES ((ENTRY_PAGES_MAX + 1u) * PAGE_BYTES)
+MUST_USE bool remains_find(struct disk *disk, uint8_t *buffer, struct remains *remains);
+
+/* `result` and `fault` say that the disk has no superblock. If it held a log all the same, set
+ * `fault` for a damaged log and return -EBADMSG; if the disk hangs, set and return that error.
+ * Otherwise return `result`. */
+MUST_USE int remains_refuse(struct disk *disk, uint8_t *buffer, int result, struct fault *fault);
+
+#endif
