@@ -98,6 +98,7 @@ CONDITIONALS_ALLOWED = {'engine/client/thole.h': '__cplusplus'}
 # A list that is expanded (its one parameter is X) and a macro that pastes or quotes a name cannot
 # be functions; so these need no place here. SIM_TRACE evaluates its arguments only when tracing.
 MACROS_ALLOWED = ['SIM_TRACE']
+MACROS_OF_TABLES = 'engine/tools/common/option.h'  # A function cannot initialize a static table.
 
 # What `thole net stat` shows, and where its reader looks it up.
 COUNTERS_TOLD = ['net/nic.h', 'net/capture.h', 'engine/wire/wire.h',
@@ -433,7 +434,7 @@ def check_white_space(tree):
 def check_macros(tree):
     macro = re.compile(r'^\s*#\s*define\s+(\w+)\(([^)]*)\)(.*)')
     for source in tree.sources:
-        if source.path.startswith('engine/base/'):
+        if source.path.startswith(('engine/base/', MACROS_OF_TABLES)):
             continue
         for number, line in enumerate(source.lines, 1):
             match = macro.match(line)

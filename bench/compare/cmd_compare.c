@@ -173,5 +173,5 @@ const struct command command_compare = {
     .name = "compare",
     .summary = "Differences between two sets of runs, with their spread",
     .argp = &compare_argp,
-    .run = compare_run,
+    .run_argv = compare_run,
 };

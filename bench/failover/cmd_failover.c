@@ -339,5 +339,5 @@ const struct command command_bench_failover = {
     .name = "bench failover",
     .summary = "Time without commits when the leader fails",
     .argp = &failover_argp,
-    .run = failover_run,
+    .run_argv = failover_run,
 };

@@ -286,19 +286,19 @@ const struct command command_floor_disk = {
     .name = "floor disk",
     .summary = "What a durable write costs on this filesystem",
     .argp = &floor_disk_argp,
-    .run = floor_disk_run,
+    .run_argv = floor_disk_run,
 };
 
 const struct command command_floor_net = {
     .name = "floor net",
     .summary = "What a round trip over a port costs",
     .argp = &floor_net_argp,
-    .run = floor_net_run,
+    .run_argv = floor_net_run,
 };
 
 const struct command command_floor_all = {
     .name = "floor all",
     .summary = "Both",
     .argp = &floor_all_argp,
-    .run = floor_all_run,
+    .run_argv = floor_all_run,
 };

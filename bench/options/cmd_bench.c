@@ -66,5 +66,5 @@ const struct command command_bench_run = {
     .name = "bench run",
     .summary = "One measured run, open or closed loop",
     .argp = &bench_argp,
-    .run = bench_run,
+    .run_argv = bench_run,
 };

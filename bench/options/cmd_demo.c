@@ -38,5 +38,5 @@ const struct command command_demo = {
     .name = "demo",
     .summary = "Replicas, a durable load and its floor in one process",
     .argp = &demo_argp,
-    .run = demo_run,
+    .run_argv = demo_run,
 };

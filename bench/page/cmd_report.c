@@ -241,5 +241,5 @@ const struct command command_report = {
     .name = "report",
     .summary = "One HTML page with the tables and charts of saved runs",
     .argp = &report_argp,
-    .run = report_run,
+    .run_argv = report_run,
 };

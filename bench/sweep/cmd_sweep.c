@@ -71,5 +71,5 @@ const struct command command_bench_sweep = {
     .name = "bench sweep",
     .summary = "Runs from lists, or the highest rate that meets an objective",
     .argp = &sweep_argp,
-    .run = sweep_command,
+    .run_argv = sweep_command,
 };

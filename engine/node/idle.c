@@ -20,16 +20,16 @@
  */
 static _Atomic uint64_t last_pause_ns;
 
-static const char *const mode_names[] = {
+const char *const idle_mode_names[] = {
     [IDLE_AUTO] = "auto",   [IDLE_SPIN] = "spin",   [IDLE_YIELD] = "yield",
-    [IDLE_BLOCK] = "block", [IDLE_SLEEP] = "sleep",
+    [IDLE_BLOCK] = "block", [IDLE_SLEEP] = "sleep", NULL,
 };
-#define MODE_COUNT (sizeof(mode_names) / sizeof(mode_names[0]))
+#define MODE_COUNT (sizeof(idle_mode_names) / sizeof(idle_mode_names[0]) - 1)
 
 bool idle_mode_parse(const char *name, enum idle_mode *mode)
 {
     for (uint32_t i = 0; i < MODE_COUNT; i++) {
-        if (strcmp(name, mode_names[i]) == 0) {
+        if (strcmp(name, idle_mode_names[i]) == 0) {
             *mode = (enum idle_mode)i;
             return true;
         }
@@ -40,7 +40,7 @@ bool idle_mode_parse(const char *name, enum idle_mode *mode)
 const char *idle_mode_name(enum idle_mode mode)
 {
     ASSERT((uint32_t)mode < MODE_COUNT);
-    return mode_names[mode];
+    return idle_mode_names[mode];
 }
 
 bool idle_thread_has_one_cpu(void)

@@ -54,6 +54,8 @@ enum idle_mode {
     IDLE_SLEEP, /* Sleep for up to IDLE_NAP_NS: on some hosts a guest's yield has no effect. */
 };
 
+extern const char *const idle_mode_names[]; /* Ends with NULL. */
+
 struct idle {
     enum idle_mode mode;
     bool exclusive_core; /* The thread has a CPU for itself, as the caller found. */

@@ -118,7 +118,8 @@ def page_of_group(program: str, version: str, group: str, commands: dict[str, st
 
 
 def page_of_program(text: str, version: str, groups: dict[str, dict[str, str]]) -> str:
-    usage, about, _, codes, *_ = text.split("\n\n")
+    usage, about, *rest = text.split("\n\n")
+    codes = next(part for part in rest if part.startswith("Exit codes: "))
     body = synopsis([usage.removeprefix("Usage: ")])
     body += [".SH DESCRIPTION", escape(about.replace("\n", " ")), ".SH COMMANDS"]
     for group, commands in groups.items():
@@ -176,7 +177,7 @@ def main() -> None:
     program, version, configuration, man1, man5 = sys.argv[1:]
     text = read_help(program)
     groups: dict[str, dict[str, str]] = {}
-    for name, summary in COMMAND.findall(text.split("\n\n")[2]):
+    for name, summary in COMMAND.findall(text.partition("\nExit codes")[0]):
         groups.setdefault(name.split()[0], {})[name] = summary
     pages = {"thole.1": page_of_program(text, version, groups)}
     for group, commands in groups.items():

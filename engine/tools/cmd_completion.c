@@ -11,8 +11,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define OPTIONS_MAX 64u
-
 /* An option of a command. */
 struct flag {
     const char *name; /* Long, without dashes. */
@@ -60,6 +58,14 @@ static void list_flags(const struct command *command, struct flags *flags)
         {.name = "usage", .doc = "Give a short usage message"},
     };
     flags->count = 0;
+    struct option_list list;
+    option_list_init(&list, command->options);
+    for (uint32_t i = 0; i < list.count; i++) {
+        const struct option_row *row = list.entries[i].row;
+        if (row->name != NULL) {
+            add_flag(flags, &(struct flag){row->name, row->letter, row->value, row->help});
+        }
+    }
     if (command->argp != NULL) {
         add_table(flags, command->argp);
         const struct argp_child *child = command->argp->children;
@@ -137,8 +143,8 @@ static void print_bash(void)
            "    local name rest command='' next='' options='' files='' values=''\n"
            "    COMPREPLY=()\n"
            "    for name in");
-    for (uint32_t i = 0; i < command_count; i++) {
-        printf(" '%s'", command_list[i]->name);
+    for (uint32_t i = 0; command_at(i) != NULL; i++) {
+        printf(" '%s'", command_at(i)->name);
     }
     printf("; do\n"
            "        if [[ $typed == \"$name\" || $typed == \"$name \"* ]]; then\n"
@@ -151,8 +157,8 @@ static void print_bash(void)
            "    done\n"
            "    case $command in\n"
            "    '') options=\"$next --help\" ;;\n");
-    for (uint32_t i = 0; i < command_count; i++) {
-        print_bash_command(command_list[i]);
+    for (uint32_t i = 0; command_at(i) != NULL; i++) {
+        print_bash_command(command_at(i));
     }
     printf("    esac\n"
            "    # Without a proposal the shell completes file names.\n"
@@ -213,8 +219,8 @@ static void print_zsh(void)
            "    local typed=\"${(j: :)words[2,CURRENT - 1]}\" name rest command=''\n"
            "    local -a next\n"
            "    for name in");
-    for (uint32_t i = 0; i < command_count; i++) {
-        printf(" '%s'", command_list[i]->name);
+    for (uint32_t i = 0; command_at(i) != NULL; i++) {
+        printf(" '%s'", command_at(i)->name);
     }
     printf("; do\n"
            "        if [[ $typed == \"$name\" || $typed == \"$name \"* ]]; then\n"
@@ -229,8 +235,8 @@ static void print_zsh(void)
            "    '')\n"
            "        compadd -- ${(u)next} --help\n"
            "        ;;\n");
-    for (uint32_t i = 0; i < command_count; i++) {
-        print_zsh_command(command_list[i]);
+    for (uint32_t i = 0; command_at(i) != NULL; i++) {
+        print_zsh_command(command_at(i));
     }
     printf("    esac\n"
            "}\n"
@@ -277,69 +283,48 @@ static void print_fish(void)
            "    test \"$before\" = (__thole_typed | string collect --allow-empty)\n"
            "end\n"
            "complete -c thole -n '__thole_before help' -f -l help -d 'List the commands'\n");
-    for (uint32_t i = 0; i < command_count; i++) {
-        const char *name = command_list[i]->name;
+    for (uint32_t i = 0; command_at(i) != NULL; i++) {
+        const char *name = command_at(i)->name;
         const char *space = strchr(name, ' ');
         if (space != NULL) {
             printf("complete -c thole -n '__thole_before \"%.*s\"' -f -a %.*s\n",
                    (int)(space - name), name, (int)(space - name), name);
         }
-        print_fish_command(command_list[i]);
+        print_fish_command(command_at(i));
     }
 }
 
 /* ---- The command. ---- */
 
-typedef void (*print_script)(void);
-
-static error_t completion_parse(int key, char *value, struct argp_state *state)
-{
-    static const struct {
-        const char *name;
-        print_script print;
-    } shells[] = {{"bash", print_bash}, {"zsh", print_zsh}, {"fish", print_fish}};
-    print_script *print = state->input;
-    switch (key) {
-    case ARGP_KEY_ARG:
-        if (*print != NULL) {
-            argp_error(state, "`%s`: only one shell is allowed", value);
-        }
-        for (uint32_t i = 0; i < sizeof shells / sizeof shells[0]; i++) {
-            *print = strcmp(value, shells[i].name) == 0 ? shells[i].print : *print;
-        }
-        if (*print == NULL) {
-            argp_error(state, "`%s` is not bash, zsh or fish", value);
-        }
-        return 0;
-    case ARGP_KEY_END:
-        if (*print == NULL) {
-            argp_error(state, "a shell is needed: bash, zsh or fish");
-        }
-        return 0;
-    default:
-        return ARGP_ERR_UNKNOWN;
-    }
-}
-
-static const struct argp completion_argp = {
-    .parser = completion_parse,
-    .args_doc = "bash|zsh|fish",
-    .doc = "Print the script that completes the commands and options of thole in a shell. `meson "
-           "install` and the Debian package install these scripts."
-           "\vExample:\n  thole completion bash > ~/.local/share/bash-completion/completions/thole",
+struct completion {
+    uint32_t shell;
 };
 
-static int completion_run(int argc, char **argv)
+static const char *const shells[] = {"bash", "zsh", "fish", NULL};
+
+static const struct option_row completion_options[] = {
+    {NULL, "SHELL", "bash, zsh or fish", OPTION_CHOICE(struct completion, shell, shells),
+     .required = true},
+    {0},
+};
+
+static int completion_run(void *arguments)
 {
-    print_script print = NULL;
-    command_parse_arguments(&completion_argp, argc, argv, &print);
-    print();
+    static void (*const printers[])(void) = {print_bash, print_zsh, print_fish};
+    const struct completion *completion = arguments;
+    printers[completion->shell]();
     return 0;
 }
 
 const struct command command_completion = {
     .name = "completion",
     .summary = "Print a shell's completion script",
-    .argp = &completion_argp,
+    .usage = "bash|zsh|fish",
+    .help =
+        "Print the script that completes the commands and options of thole in a shell. `meson "
+        "install` and the Debian package install these scripts."
+        "\vExample:\n  thole completion bash > ~/.local/share/bash-completion/completions/thole",
+    .options = completion_options,
+    .arguments = &(struct completion){0},
     .run = completion_run,
 };

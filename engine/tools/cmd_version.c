@@ -2,38 +2,16 @@
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/payload.h"
 
-static const struct argp_option version_options[] = {
-    {"json", 'j', NULL, 0, "Print one JSON object", 0},
-    {0},
+struct version {
+    bool json;
 };
 
-static error_t version_parse(int key, char *value, struct argp_state *state)
-{
-    bool *json = state->input;
-    switch (key) {
-    case 'j':
-        *json = true;
-        return 0;
-    case ARGP_KEY_ARG:
-        argp_error(state, "`%s`: no argument is expected", value);
-        return 0;
-    default:
-        return ARGP_ERR_UNKNOWN;
-    }
-}
+static const struct option_row version_options[] = {OPTION_JSON(struct version, json), {0}};
 
-static const struct argp version_argp = {
-    .options = version_options,
-    .parser = version_parse,
-    .doc = "Print the version of this program, and of what it was built with."
-           "\vExample:\n  thole version --json",
-};
-
-static int version_run(int argc, char **argv)
+static int version_run(void *arguments)
 {
-    bool json = false;
-    command_parse_arguments(&version_argp, argc, argv, &json);
-    if (json) {
+    const struct version *version = arguments;
+    if (version->json) {
         return payload_print_json(json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "version",
                                             build_version, "commit", build_commit, "dpdk",
                                             build_dpdk_version, "liburing", build_liburing_version,
@@ -51,6 +29,9 @@ static int version_run(int argc, char **argv)
 const struct command command_version = {
     .name = "version",
     .summary = "Print the version, and what the program was built with",
-    .argp = &version_argp,
+    .help = "Print the version of this program, and of what it was built with."
+            "\vExample:\n  thole version --json",
+    .options = version_options,
+    .arguments = &(struct version){0},
     .run = version_run,
 };

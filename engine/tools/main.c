@@ -15,68 +15,77 @@
 
 #define COMMAND_NAME_BYTES 64
 
-const struct command *const command_list[] = {
-    &command_start,
-    &command_status,
-    &command_check,
-    &command_demo,
-    &command_bench_run,
-    &command_bench_sweep,
-    &command_bench_failover,
-    &command_report,
-    &command_compare,
-    &command_floor_disk,
-    &command_floor_net,
-    &command_floor_all,
-    &command_log_ls,
-    &command_log_dump,
-    &command_log_verify,
-    &command_log_diff,
-    &command_log_backup,
-    &command_config,
-    &command_format,
-    &command_append,
-    &command_read,
-    &command_tail,
-    &command_lock,
-    &command_sessions,
-    &command_position,
-    &command_trim,
-    &command_backup,
-    &command_restore,
-    &command_recover,
-    &command_leader_show,
-    &command_leader_transfer,
-    &command_member_list,
-    &command_member_add,
-    &command_member_promote,
-    &command_member_remove,
-    &command_member_replace,
-    &command_member_move,
-    &command_upgrade,
-    &command_doctor,
-    &command_net_ls,
-    &command_net_show,
-    &command_net_stat,
-    &command_lab_up,
-    &command_lab_status,
-    &command_lab_shell,
-    &command_lab_kill,
-    &command_lab_stop,
-    &command_lab_start,
-    &command_lab_pause,
-    &command_lab_resume,
-    &command_lab_cut,
-    &command_lab_lose,
-    &command_lab_repeat,
-    &command_lab_flap,
-    &command_lab_heal,
-    &command_lab_slow_disk,
-    &command_lab_down,
-    &command_completion,
-    &command_version,
+/* The commands by task, in the order in which a newcomer needs them. */
+static const struct {
+    const struct command *command;
+    const char *task; /* NULL: the same as before. */
+} commands[] = {
+    {&command_demo, "Try it"},
+    {&command_doctor},
+    {&command_version},
+    {&command_config, "Run a cluster"},
+    {&command_format},
+    {&command_start},
+    {&command_status},
+    {&command_check},
+    {&command_append, "Append and read"},
+    {&command_read},
+    {&command_tail},
+    {&command_lock},
+    {&command_position},
+    {&command_sessions},
+    {&command_leader_show, "Operate a cluster"},
+    {&command_leader_transfer},
+    {&command_member_list},
+    {&command_member_add},
+    {&command_member_promote},
+    {&command_member_remove},
+    {&command_member_replace},
+    {&command_member_move},
+    {&command_trim},
+    {&command_upgrade},
+    {&command_backup, "Back up and recover"},
+    {&command_log_backup},
+    {&command_restore},
+    {&command_recover},
+    {&command_log_ls, "Look into logs and networks"},
+    {&command_log_dump},
+    {&command_log_verify},
+    {&command_log_diff},
+    {&command_net_ls},
+    {&command_net_show},
+    {&command_net_stat},
+    {&command_bench_run, "Measure"},
+    {&command_bench_sweep},
+    {&command_bench_failover},
+    {&command_report},
+    {&command_compare},
+    {&command_floor_disk},
+    {&command_floor_net},
+    {&command_floor_all},
+    {&command_lab_up, "Test with faults, on this machine"},
+    {&command_lab_status},
+    {&command_lab_shell},
+    {&command_lab_kill},
+    {&command_lab_stop},
+    {&command_lab_start},
+    {&command_lab_pause},
+    {&command_lab_resume},
+    {&command_lab_cut},
+    {&command_lab_lose},
+    {&command_lab_repeat},
+    {&command_lab_flap},
+    {&command_lab_heal},
+    {&command_lab_slow_disk},
+    {&command_lab_down},
+    {&command_completion, "Set up a shell"},
 };
-const uint32_t command_count = sizeof command_list / sizeof command_list[0];
+static const uint32_t command_count = sizeof commands / sizeof commands[0];
+
+const struct command *command_at(uint32_t number)
+{
+    return number < command_count ? commands[number].command : NULL;
+}
 
 /* Whether the command belongs to the group, as "lab up" to "lab". */
 static bool is_in_group(const struct command *command, const char *group)
@@ -88,7 +97,7 @@ static bool is_in_group(const struct command *command, const char *group)
 static bool is_group(const char *word)
 {
     for (uint32_t i = 0; i < command_count; i++) {
-        if (is_in_group(command_list[i], word)) {
+        if (is_in_group(command_at(i), word)) {
             return true;
         }
     }
@@ -105,8 +114,11 @@ static bool is_help(const char *word)
 static void print_commands(FILE *out, const char *group)
 {
     for (uint32_t i = 0; i < command_count; i++) {
-        if (group == NULL || is_in_group(command_list[i], group)) {
-            fprintf(out, "  %-15s %s\n", command_list[i]->name, command_list[i]->summary);
+        if (group == NULL && commands[i].task != NULL) {
+            fprintf(out, "\n%s:\n", commands[i].task);
+        }
+        if (group == NULL || is_in_group(command_at(i), group)) {
+            fprintf(out, "  %-15s %s\n", command_at(i)->name, command_at(i)->summary);
         }
     }
 }
@@ -115,7 +127,7 @@ static void print_help(FILE *out)
 {
     fprintf(out, "Usage: thole COMMAND [OPTION...] [-- EAL ARGUMENTS]\n\n"
                  "A durable, replicated log (Raft over DPDK and io_uring), and a benchmark that "
-                 "compares its\nlatency with what disk and network alone take.\n\n");
+                 "compares its\nlatency with what disk and network alone take.\n");
     print_commands(out, NULL);
     fprintf(out,
             "\nExit codes: 0 success; 1 a check failed, or a run is invalid; 2 wrong usage or "
@@ -190,7 +202,8 @@ static int run(const struct command *command, int argc, char **argv)
     if (reserve_closed_descriptors(&fault) != 0) {
         return command_fail(&fault);
     }
-    int code = command->run(argc, argv);
+    int code =
+        command->run != NULL ? command_run(command, argc, argv) : command->run_argv(argc, argv);
     bool written = fflush(stdout) == 0 && ferror(stdout) == 0;
     if (code == 0 && wants_output && !written) {
         fault_set(&fault, FAULT_ENVIRONMENT, "cannot write to stdout: is it full?");
@@ -217,12 +230,12 @@ int main(int argc, char **argv)
         return run(&command_version, 1, argv);
     }
     for (uint32_t i = 0; i < command_count; i++) {
-        int words = words_matched(command_list[i], argc, argv);
+        int words = words_matched(command_at(i), argc, argv);
         if (words > 0) {
             char name[COMMAND_NAME_BYTES + 8];
-            snprintf(name, sizeof(name), "thole %s", command_list[i]->name);
+            snprintf(name, sizeof(name), "thole %s", command_at(i)->name);
             argv[words] = name;
-            return run(command_list[i], argc - words, argv + words);
+            return run(command_at(i), argc - words, argv + words);
         }
     }
     if (is_group(argv[1])) {

@@ -100,5 +100,5 @@ const struct command command_check = {
     .name = "check",
     .summary = "Check whether a cluster is healthy, for monitoring",
     .argp = &check_argp,
-    .run = check_run,
+    .run_argv = check_run,
 };

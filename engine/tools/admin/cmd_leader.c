@@ -341,12 +341,12 @@ const struct command command_leader_show = {
     .name = "leader show",
     .summary = "Show which node is the leader",
     .argp = &show_argp,
-    .run = show_run,
+    .run_argv = show_run,
 };
 
 const struct command command_leader_transfer = {
     .name = "leader transfer",
     .summary = "Transfer leadership to another node",
     .argp = &transfer_argp,
-    .run = transfer_run,
+    .run_argv = transfer_run,
 };

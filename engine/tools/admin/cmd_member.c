@@ -27,12 +27,12 @@ struct member_command {
 
 enum { KEY_JSON = 256, KEY_WAIT, KEY_ACCEPT_TRIM };
 
-#define OPTION_JSON                                                                                \
+#define MEMBER_JSON                                                                                \
     {                                                                                              \
         "json", KEY_JSON, NULL, 0, "Print the members as one JSON object", 0                       \
     }
 
-static const struct argp_option member_options[] = {COMMAND_OPTION_CONFIG, OPTION_JSON, {0}};
+static const struct argp_option member_options[] = {COMMAND_OPTION_CONFIG, MEMBER_JSON, {0}};
 
 #define OPTION_ACCEPT_TRIM                                                                         \
     {                                                                                              \
@@ -41,14 +41,14 @@ static const struct argp_option member_options[] = {COMMAND_OPTION_CONFIG, OPTIO
     }
 
 static const struct argp_option remove_options[] = {
-    COMMAND_OPTION_CONFIG, OPTION_ACCEPT_TRIM, OPTION_JSON, {0}};
+    COMMAND_OPTION_CONFIG, OPTION_ACCEPT_TRIM, MEMBER_JSON, {0}};
 
 static const struct argp_option waiting_options[] = {
     COMMAND_OPTION_CONFIG,
     {"wait", KEY_WAIT, "DURATION", 0,
      "Wait for the node to catch up; give up after DURATION without progress", 0},
     OPTION_ACCEPT_TRIM,
-    OPTION_JSON,
+    MEMBER_JSON,
     {0},
 };
 
@@ -378,40 +378,40 @@ const struct command command_member_list = {
     .name = "member list",
     .summary = "Show the members of a cluster",
     .argp = &list_argp,
-    .run = list_run,
+    .run_argv = list_run,
 };
 
 const struct command command_member_add = {
     .name = "member add",
     .summary = "Add a node as a learner",
     .argp = &add_argp,
-    .run = add_run,
+    .run_argv = add_run,
 };
 
 const struct command command_member_promote = {
     .name = "member promote",
     .summary = "Make a learner a voter",
     .argp = &promote_argp,
-    .run = promote_run,
+    .run_argv = promote_run,
 };
 
 const struct command command_member_remove = {
     .name = "member remove",
     .summary = "Remove a member",
     .argp = &remove_argp,
-    .run = remove_run,
+    .run_argv = remove_run,
 };
 
 const struct command command_member_replace = {
     .name = "member replace",
     .summary = "Replace a member, such as a dead machine",
     .argp = &replace_argp,
-    .run = replace_run,
+    .run_argv = replace_run,
 };
 
 const struct command command_member_move = {
     .name = "member move",
     .summary = "Change the address of a member",
     .argp = &move_argp,
-    .run = move_run,
+    .run_argv = move_run,
 };

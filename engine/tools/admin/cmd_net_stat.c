@@ -254,5 +254,5 @@ const struct command command_net_stat = {
     .name = "net stat",
     .summary = "Show what running nodes have counted and dropped",
     .argp = &stat_argp,
-    .run = stat_run,
+    .run_argv = stat_run,
 };

@@ -79,5 +79,5 @@ const struct command command_status = {
     .name = "status",
     .summary = "Show the status of every node of a cluster",
     .argp = &status_argp,
-    .run = status_run,
+    .run_argv = status_run,
 };

@@ -21,58 +21,19 @@
 
 struct trim {
     const char *path;
-    bool has_before;
     bool force;
     bool json;
     struct wire_trim request;
     struct cluster_query cluster;
 };
 
-enum { KEY_BEFORE = 256, KEY_FORCE, KEY_JSON };
-
-static const struct argp_option trim_options[] = {
-    COMMAND_OPTION_CONFIG,
-    {"before", KEY_BEFORE, "OFFSET", 0, "Keep the records from this offset on (required)", 0},
-    {"force", KEY_FORCE, NULL, 0, "Also pass the stored positions of readers", 0},
-    {"json", KEY_JSON, NULL, 0, "Print one JSON object", 0},
+static const struct option_row trim_options[] = {
+    OPTION_CONFIG(struct trim, path),
+    {"before", "OFFSET", "Keep the records from this offset on (required)",
+     OPTION_NUMBER(struct trim, request.before, 0, CLIENT_OFFSET_MAX), .required = true},
+    {"force", NULL, "Also pass the stored positions of readers", OPTION_SWITCH(struct trim, force)},
+    OPTION_JSON(struct trim, json),
     {0},
-};
-
-static error_t trim_parse(int key, char *value, struct argp_state *state)
-{
-    struct trim *trim = state->input;
-    if (key == ARGP_KEY_END && !trim->has_before) {
-        argp_error(state, "--before OFFSET is required");
-    }
-    switch (key) {
-    case KEY_BEFORE:
-        trim->request.before = connect_parse_number(state, "--before", value);
-        trim->has_before = true;
-        return 0;
-    case KEY_FORCE:
-        trim->force = true;
-        return 0;
-    case KEY_JSON:
-        trim->json = true;
-        return 0;
-    default:
-        return command_parse_config(key, value, state, &trim->path);
-    }
-}
-
-static const struct argp trim_argp = {
-    .options = trim_options,
-    .parser = trim_parse,
-    .args_doc = "[-c FILE] --before OFFSET",
-    .doc =
-        "Remove records below OFFSET from all nodes, for good, and print where the log begins. "
-        "A trim removes whole segments, so some records below OFFSET usually stay. It also works "
-        "on a full log. It does not wait for nodes that are down. If a reader has stored a "
-        "position below OFFSET (`thole position`), the command warns, and trims only with --force."
-        "\vExit codes: 0 done; 1 OFFSET is beyond the end of the log or a reader's position, or "
-        "the cluster needs `thole "
-        "upgrade` first; 4 there is no leader, or the trim did not end in time.\n\n"
-        "Example:\n  thole trim -c cluster.ini --before 1000000",
 };
 
 static void fault_beyond_end(struct fault *fault, uint64_t end_offset)
@@ -206,31 +167,41 @@ static int print_result(const struct trim *trim, const struct wire_trim_reply *r
     return 0;
 }
 
-static int trim_run(int argc, char **argv)
+static int trim_run(void *arguments)
 {
-    static struct trim trim; /* Large. */
-    command_parse_arguments(&trim_argp, argc, argv, &trim);
-    int code = cluster_query_open(&trim.cluster, trim.path, false);
+    struct trim *trim = arguments;
+    int code = cluster_query_open(&trim->cluster, trim->path, false);
     if (code != 0) {
         return code;
     }
     struct wire_trim_reply reply;
-    if (!request_trim(&trim, &reply)) {
-        fault_timeout(&trim.cluster);
+    if (!request_trim(trim, &reply)) {
+        fault_timeout(&trim->cluster);
     } else if (reply.outcome == WIRE_TRIM_OLD_LEVEL) {
-        fault_old_level(&trim.cluster);
+        fault_old_level(&trim->cluster);
     } else if (reply.outcome == WIRE_TRIM_BEYOND_END) {
-        fault_beyond_end(&trim.cluster.fault, reply.end_offset);
+        fault_beyond_end(&trim->cluster.fault, reply.end_offset);
     } else {
-        warn_still_full(&trim.cluster);
-        code = print_result(&trim, &reply);
+        warn_still_full(&trim->cluster);
+        code = print_result(trim, &reply);
     }
-    return cluster_query_close(&trim.cluster, code);
+    return cluster_query_close(&trim->cluster, code);
 }
 
 const struct command command_trim = {
     .name = "trim",
     .summary = "Remove the oldest records of the log",
-    .argp = &trim_argp,
+    .usage = "[-c FILE] --before OFFSET",
+    .help =
+        "Remove records below OFFSET from all nodes, for good, and print where the log begins. "
+        "A trim removes whole segments, so some records below OFFSET usually stay. It also works "
+        "on a full log. It does not wait for nodes that are down. If a reader has stored a "
+        "position below OFFSET (`thole position`), the command warns, and trims only with --force."
+        "\vExit codes: 0 done; 1 OFFSET is beyond the end of the log or a reader's position, or "
+        "the cluster needs `thole "
+        "upgrade` first; 4 there is no leader, or the trim did not end in time.\n\n"
+        "Example:\n  thole trim -c cluster.ini --before 1000000",
+    .options = trim_options,
+    .arguments = &(struct trim){0},
     .run = trim_run,
 };

@@ -317,5 +317,5 @@ const struct command command_upgrade = {
     .name = "upgrade",
     .summary = "Raise the feature level when every node runs a new version",
     .argp = &upgrade_argp,
-    .run = upgrade_run,
+    .run_argv = upgrade_run,
 };

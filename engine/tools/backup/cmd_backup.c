@@ -282,5 +282,5 @@ const struct command command_backup = {
     .name = "backup",
     .summary = "Copy the committed records to one file",
     .argp = &backup_argp,
-    .run = backup_run,
+    .run_argv = backup_run,
 };

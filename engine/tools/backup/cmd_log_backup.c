@@ -125,5 +125,5 @@ const struct command command_log_backup = {
     .name = "log backup",
     .summary = "Copy all records of a stopped node's log to one file",
     .argp = &log_backup_argp,
-    .run = log_backup_run,
+    .run_argv = log_backup_run,
 };

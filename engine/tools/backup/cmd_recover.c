@@ -230,5 +230,5 @@ const struct command command_recover = {
     .name = "recover",
     .summary = "Create a new cluster from the log of a surviving node",
     .argp = &recover_argp,
-    .run = recover_run,
+    .run_argv = recover_run,
 };

@@ -76,5 +76,5 @@ const struct command command_restore = {
     .name = "restore",
     .summary = "Create a new cluster's logs from a backup",
     .argp = &restore_argp,
-    .run = restore_run,
+    .run_argv = restore_run,
 };

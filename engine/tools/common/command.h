@@ -1,27 +1,46 @@
 /* command.h: one subcommand of the program, and helpers that several commands use.
  *
- * A command parses its flags with argp and runs. It writes results to stdout and everything else to
- * stderr, and returns the program's exit code: 0 or one of enum fault_code.
+ * A command is a struct with its defaults, a table of the flags that fill it (option.h), and a
+ * function that runs. It writes results to stdout and everything else to stderr.
  */
 #ifndef ENGINE_TOOLS_COMMON_COMMAND_H
 #define ENGINE_TOOLS_COMMON_COMMAND_H
 
 #include "engine/base/fault.h"
+#include "engine/tools/common/option.h"
 
 #include <argp.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 
 struct command {
-    const char *name;                  /* "demo", or with a group "floor disk". */
-    const char *summary;               /* Its line in `thole --help`. */
-    const struct argp *argp;           /* Its options, also for shell completion. */
-    int (*run)(int argc, char **argv); /* argv[0] is "thole NAME". */
+    const char *name;    /* "demo", or with a group "floor disk". */
+    const char *summary; /* Its line in `thole --help`. */
+    const char *usage;   /* Its arguments, such as "[-c FILE] DATA". */
+    const char *help;    /* What precedes the flags in its help text, and after \v what follows. */
+    const struct option_row *options;
+    void *arguments; /* The struct that `options` describes, with the defaults. */
+
+    /* Optional: gets each value in place of option_apply(). */
+    int (*collect)(const struct option_entry *, const char *text, void *arguments, struct fault *);
+
+    /* Optional: checks the flags together. Returns 0, or option_refuse(). */
+    int (*check)(void *arguments, struct fault *fault);
+
+    /* Returns the program's exit code: 0 or one of enum fault_code. */
+    int (*run)(void *arguments);
+
+    const struct argp *argp;
+    int (*run_argv)(int argc, char **argv);
 };
 
-/* All commands, in the order of `thole --help` (engine/tools/main.c). */
-extern const struct command *const command_list[];
-extern const uint32_t command_count;
+/* Command `number` in the order of `thole --help` (engine/tools/main.c); NULL after the last. */
+const struct command *command_at(uint32_t number);
+
+/* Parse a command line, whose argv[0] is "thole NAME", and run the command. A usage error ends the
+ * program with FAULT_USAGE. */
+int command_run(const struct command *command, int argc, char **argv);
 
 /* Parse argv into `arguments`. A usage error ends the program with FAULT_USAGE. */
 void command_parse_arguments(const struct argp *argp, int argc, char **argv, void *arguments);
@@ -29,10 +48,6 @@ void command_parse_arguments(const struct argp *argp, int argc, char **argv, voi
 /* Split argv at the first `--`; the arguments after it are for DPDK's EAL. Returns the new argc. */
 int command_split_eal(int argc, char **argv, int *eal_argc, char ***eal_argv);
 
-/* Without `-c FILE` a command reads the configuration that this variable names, else the file of
- * this name in the current folder. */
-#define CONFIG_VARIABLE     "THOLE_CONFIG"
-#define CONFIG_FILE_DEFAULT "cluster.ini"
 #define COMMAND_OPTION_CONFIG                                                                      \
     {                                                                                              \
         "config", 'c', "FILE", 0,                                                                  \

@@ -277,5 +277,5 @@ const struct command command_doctor = {
     .name = "doctor",
     .summary = "Check whether this machine meets the requirements of a node",
     .argp = &doctor_argp,
-    .run = doctor_run,
+    .run_argv = doctor_run,
 };

@@ -255,7 +255,7 @@ const struct command command_net_ls = {
     .name = "net ls",
     .summary = "List this machine's interfaces, and which ports they can carry",
     .argp = &ls_argp,
-    .run = ls_run,
+    .run_argv = ls_run,
 };
 
 /* ---- thole net show. ---- */
@@ -385,5 +385,5 @@ const struct command command_net_show = {
     .name = "net show",
     .summary = "Show an interface in detail, and what its ports need",
     .argp = &show_argp,
-    .run = show_run,
+    .run_argv = show_run,
 };

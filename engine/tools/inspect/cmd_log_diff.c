@@ -359,5 +359,5 @@ const struct command command_log_diff = {
     .name = "log diff",
     .summary = "Compare the logs of two stopped nodes",
     .argp = &diff_argp,
-    .run = diff_run,
+    .run_argv = diff_run,
 };

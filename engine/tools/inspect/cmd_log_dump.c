@@ -413,5 +413,5 @@ const struct command command_log_dump = {
     .name = "log dump",
     .summary = "Print the entries of a stopped node's log, also after damage",
     .argp = &dump_argp,
-    .run = dump_run,
+    .run_argv = dump_run,
 };

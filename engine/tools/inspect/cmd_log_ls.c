@@ -498,5 +498,5 @@ const struct command command_log_ls = {
     .name = "log ls",
     .summary = "Show a summary of a stopped node's log",
     .argp = &ls_argp,
-    .run = ls_run,
+    .run_argv = ls_run,
 };

@@ -237,5 +237,5 @@ const struct command command_log_verify = {
     .name = "log verify",
     .summary = "Check whether a stopped node's log is whole",
     .argp = &verify_argp,
-    .run = verify_run,
+    .run_argv = verify_run,
 };

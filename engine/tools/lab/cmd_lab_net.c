@@ -261,33 +261,33 @@ const struct command command_lab_cut = {
     .name = "lab cut",
     .summary = "Partition a lab's network, in one or both directions",
     .argp = &cut_argp,
-    .run = cut_run,
+    .run_argv = cut_run,
 };
 
 const struct command command_lab_lose = {
     .name = "lab lose",
     .summary = "Drop a share of a lab's packets",
     .argp = &lose_argp,
-    .run = lose_run,
+    .run_argv = lose_run,
 };
 
 const struct command command_lab_repeat = {
     .name = "lab repeat",
     .summary = "Deliver a share of a lab's packets twice",
     .argp = &repeat_argp,
-    .run = repeat_run,
+    .run_argv = repeat_run,
 };
 
 const struct command command_lab_flap = {
     .name = "lab flap",
     .summary = "Take the link of a lab's host down for a while",
     .argp = &flap_argp,
-    .run = flap_run,
+    .run_argv = flap_run,
 };
 
 const struct command command_lab_heal = {
     .name = "lab heal",
     .summary = "End all faults of a lab's network",
     .argp = &heal_argp,
-    .run = heal_run,
+    .run_argv = heal_run,
 };

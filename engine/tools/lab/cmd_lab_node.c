@@ -237,40 +237,40 @@ const struct command command_lab_start = {
     .name = "lab start",
     .summary = "Start nodes of a lab again",
     .argp = &start_argp,
-    .run = start_run,
+    .run_argv = start_run,
 };
 
 const struct command command_lab_stop = {
     .name = "lab stop",
     .summary = "Stop nodes of a lab cleanly",
     .argp = &stop_argp,
-    .run = stop_run,
+    .run_argv = stop_run,
 };
 
 const struct command command_lab_kill = {
     .name = "lab kill",
     .summary = "Kill nodes of a lab",
     .argp = &kill_argp,
-    .run = kill_run,
+    .run_argv = kill_run,
 };
 
 const struct command command_lab_pause = {
     .name = "lab pause",
     .summary = "Suspend nodes of a lab",
     .argp = &pause_argp,
-    .run = pause_run,
+    .run_argv = pause_run,
 };
 
 const struct command command_lab_resume = {
     .name = "lab resume",
     .summary = "Resume paused nodes of a lab",
     .argp = &resume_argp,
-    .run = resume_run,
+    .run_argv = resume_run,
 };
 
 const struct command command_lab_slow_disk = {
     .name = "lab slow-disk",
     .summary = "Slow the disk of a lab's node",
     .argp = &slow_argp,
-    .run = slow_run,
+    .run_argv = slow_run,
 };

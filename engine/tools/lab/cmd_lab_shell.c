@@ -129,5 +129,5 @@ const struct command command_lab_shell = {
     .name = "lab shell",
     .summary = "Run a shell or a command on a host of a lab",
     .argp = &shell_argp,
-    .run = shell_run,
+    .run_argv = shell_run,
 };

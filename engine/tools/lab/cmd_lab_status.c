@@ -246,5 +246,5 @@ const struct command command_lab_status = {
     .name = "lab status",
     .summary = "Show a lab's nodes, faults and cluster",
     .argp = &status_argp,
-    .run = status_run,
+    .run_argv = status_run,
 };

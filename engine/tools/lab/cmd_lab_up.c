@@ -519,12 +519,12 @@ const struct command command_lab_up = {
     .name = "lab up",
     .summary = "Create a cluster on this machine for tests with faults",
     .argp = &up_argp,
-    .run = up_run,
+    .run_argv = up_run,
 };
 
 const struct command command_lab_down = {
     .name = "lab down",
     .summary = "Remove a lab",
     .argp = &down_argp,
-    .run = down_run,
+    .run_argv = down_run,
 };

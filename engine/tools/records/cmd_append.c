@@ -227,5 +227,5 @@ const struct command command_append = {
     .name = "append",
     .summary = "Append lines of stdin as records",
     .argp = &append_argp,
-    .run = append_run,
+    .run_argv = append_run,
 };

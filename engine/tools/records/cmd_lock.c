@@ -273,5 +273,5 @@ const struct command command_lock = {
     .name = "lock",
     .summary = "Run a command while holding a lock",
     .argp = &lock_argp,
-    .run = lock_run,
+    .run_argv = lock_run,
 };

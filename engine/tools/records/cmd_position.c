@@ -238,5 +238,5 @@ const struct command command_position = {
     .name = "position",
     .summary = "Store or show how far named readers have read",
     .argp = &position_argp,
-    .run = position_run,
+    .run_argv = position_run,
 };

@@ -72,5 +72,5 @@ const struct command command_read = {
     .name = "read",
     .summary = "Print records of the log",
     .argp = &read_argp,
-    .run = read_run,
+    .run_argv = read_run,
 };

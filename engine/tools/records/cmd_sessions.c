@@ -330,5 +330,5 @@ const struct command command_sessions = {
     .name = "sessions",
     .summary = "List the named sessions, or end one",
     .argp = &sessions_argp,
-    .run = sessions_run,
+    .run_argv = sessions_run,
 };

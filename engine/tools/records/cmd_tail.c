@@ -98,5 +98,5 @@ const struct command command_tail = {
     .name = "tail",
     .summary = "Print the last records, and follow the log",
     .argp = &tail_argp,
-    .run = tail_run,
+    .run_argv = tail_run,
 };

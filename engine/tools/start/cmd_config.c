@@ -274,5 +274,5 @@ const struct command command_config = {
     .name = "config",
     .summary = "Check a configuration, and show it with its defaults",
     .argp = &config_argp,
-    .run = config_run,
+    .run_argv = config_run,
 };

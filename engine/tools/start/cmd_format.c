@@ -116,5 +116,5 @@ const struct command command_format = {
     .name = "format",
     .summary = "Create the empty log of one node",
     .argp = &format_argp,
-    .run = format_run,
+    .run_argv = format_run,
 };

@@ -594,5 +594,5 @@ const struct command command_start = {
     .name = "start",
     .summary = "Run one node of a cluster",
     .argp = &start_argp,
-    .run = start_run,
+    .run_argv = start_run,
 };
