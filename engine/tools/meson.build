@@ -22,7 +22,7 @@ tool_sources = files(
   'backup/cmd_backup.c', 'backup/cmd_log_backup.c', 'backup/cmd_recover.c', 'backup/cmd_restore.c',
   'backup/restore_id.c', 'backup/restore_log.c', 'backup/restore_nodes.c', 'backup/restore_place.c',
   'cluster/cluster_query.c', 'cluster/examine.c', 'cluster/examine_paths.c', 'cluster/health.c',
-  'cluster/health_address.c', 'cluster/health_members.c', 'cluster/health_retention.c', 'cluster/holder.c',
+  'cluster/health_address.c', 'cluster/health_members.c', 'cluster/health_retention.c', 'cluster/local_log.c',
   'cluster/member_view.c', 'cluster/query.c', 'cluster/query_log.c', 'cluster/status_print.c',
   'common/command.c', 'common/command_line.c', 'common/option.c',
   'common/create_log.c', 'common/payload.c', 'common/slow_disk.c', 'common/tool_disk.c',

@@ -1,106 +1,43 @@
 /* cmd_trim.c: `thole trim`: remove the oldest records of the log on all nodes.
  *
- * The command repeats its request until the leader has done it, so it can be run again after an
- * interruption.
+ * The command first asks the leader for the positions of readers, and refuses to pass one. Then it
+ * repeats its request until the leader has committed the trim. A repeated request does no harm, so
+ * the command can be run again after an interruption.
  */
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
+#include "engine/client/thole_embed.h"
 #include "engine/tools/cluster/cluster_query.h"
-#include "engine/tools/cluster/examine.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/payload.h"
-#include "engine/tools/records/connect.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#define TRIM_TIMEOUT_S 5u
-#define TRIM_QUERY_NS  500000000u
-#define TRIM_LIST_NS   2000000000u
-#define TRIM_PAUSE_NS  20000000u
+#define TRIM_TIMEOUT_S  5u
+#define READERS_WAIT_NS 2000000000u /* With --force: how long to wait for the list of readers. */
 
 struct trim {
-    const char *path;
+    struct cluster_flags flags;
     bool force;
-    bool json;
     struct wire_trim request;
-    struct cluster_query cluster;
+    bool readers_are_checked;
+    struct wire_trim_reply reply; /* The leader's last one. */
 };
 
 static const struct option_row trim_options[] = {
-    OPTION_CONFIG(struct trim, path),
+    OPTION_CONFIG(struct trim, flags.path),
     {"before", "OFFSET", "Keep the records from this offset on (required)",
      OPTION_NUMBER(struct trim, request.before, 0, CLIENT_OFFSET_MAX), .required = true},
     {"force", NULL, "Also pass the stored positions of readers", OPTION_SWITCH(struct trim, force)},
-    OPTION_JSON(struct trim, json),
+    OPTION_JSON(struct trim, flags.json),
     {0},
 };
 
-static void fault_beyond_end(struct fault *fault, uint64_t end_offset)
+static void fault_beyond_end(struct cluster_query *cluster, uint64_t end_offset)
 {
-    fault_set(fault, FAULT_FAILED, "nothing was trimmed: the log ends at offset %" PRIu64,
+    fault_set(&cluster->fault, FAULT_FAILED, "nothing was trimmed: the log ends at offset %" PRIu64,
               end_offset);
-}
-
-/* Warn about readers that need records below the offset, and set the fault unless the trim is
- * forced. False: the leader has not listed the readers. */
-static bool check_readers(struct trim *trim, uint8_t leader)
-{
-    struct query_positions positions;
-    const struct wire_position list = {.action = WIRE_POSITION_LIST};
-    if (!query_positions(&trim->cluster.query, leader, list, TRIM_QUERY_NS, &positions) ||
-        positions.reply.outcome != WIRE_POSITION_DONE) {
-        return false;
-    }
-    uint64_t before = trim->request.before;
-    /* A reader below the start has missed records, but needs all that are left. */
-    const struct query_late_readers late = query_find_late(&positions, 0, before);
-    struct fault *fault = &trim->cluster.fault;
-    char readers[HEALTH_READERS_BYTES];
-    if (late.count == 0 || before <= positions.reply.start_offset) {
-        return true;
-    }
-    if (before > positions.reply.end_offset) { /* The leader also counts uncommitted records. */
-        fault_beyond_end(fault, positions.reply.end_offset);
-    } else if (trim->force) {
-        fprintf(stderr, "warning: the trim may pass %s\n", health_name_readers(&late, readers));
-    } else {
-        fault_set(fault, FAULT_FAILED,
-                  "nothing was trimmed: the trim would pass %s. %s, or add --force",
-                  health_name_readers(&late, readers),
-                  late.lowest.offset > positions.reply.start_offset
-                      ? "Trim only up to there"
-                      : "It needs every record that the log has: let it read on");
-    }
-    return true;
-}
-
-/* Repeat the request until the leader's reply is final. False: time is up, or the fault is set. */
-static bool request_trim(struct trim *trim, struct wire_trim_reply *reply)
-{
-    struct cluster_query *cluster = &trim->cluster;
-    bool is_checked = false;
-    while (query_waited_ns(&cluster->query) < TRIM_TIMEOUT_S * CLOCK_NS_PER_S) {
-        cluster_query_status(cluster, TRIM_QUERY_NS);
-        uint8_t leader = cluster->health.leader;
-        if (leader != 0 && !is_checked) {
-            bool is_old = cluster->members.from == leader && cluster->members.reply.count > 0 &&
-                          cluster->members.reply.level < LEVEL_MEMBERS;
-            /* A leader of 0.2.0 lists no readers while it has no room for its first entry. */
-            bool is_overdue = trim->force && query_waited_ns(&cluster->query) > TRIM_LIST_NS;
-            is_checked = is_old || check_readers(trim, leader) || is_overdue;
-        }
-        if (cluster->fault.code != 0) {
-            return false;
-        }
-        if (leader != 0 && is_checked &&
-            query_trim(&cluster->query, leader, trim->request, TRIM_QUERY_NS, reply) &&
-            reply->outcome != WIRE_TRIM_UNDER_WAY && reply->outcome != WIRE_TRIM_NOT_LEADER) {
-            return true;
-        }
-        clock_sleep_ns(TRIM_PAUSE_NS);
-    }
-    return false;
 }
 
 static void fault_old_level(struct cluster_query *cluster)
@@ -111,41 +48,109 @@ static void fault_old_level(struct cluster_query *cluster)
               LEVEL_SNAPSHOTS, cluster->path);
 }
 
-/* Warn if a voter's log is too small for what the leader's still holds. */
+/* If readers still need records below the offset, set the fault, or with --force only warn. */
+static void protect_readers(struct cluster_query *cluster,
+                            const struct trim *trim,
+                            const struct query_positions *positions)
+{
+    uint64_t before = trim->request.before;
+    /* From offset 0 on: a reader below the log start has missed records, but needs all the rest. */
+    const struct query_late_readers late = query_find_late(positions, 0, before);
+    char readers[HEALTH_READERS_BYTES];
+    if (late.count == 0 || before <= positions->reply.start_offset) {
+        return;
+    }
+    if (before > positions->reply.end_offset) { /* The leader also counts uncommitted records. */
+        fault_beyond_end(cluster, positions->reply.end_offset);
+    } else if (trim->force) {
+        fprintf(stderr, "warning: the trim may pass %s\n", health_name_readers(&late, readers));
+    } else {
+        fault_set(&cluster->fault, FAULT_FAILED,
+                  "nothing was trimmed: the trim would pass %s. %s, or add --force",
+                  health_name_readers(&late, readers),
+                  late.lowest.offset > positions->reply.start_offset
+                      ? "Trim only up to there"
+                      : "It needs every record that the log has: let it read on");
+    }
+}
+
+/* Get the positions of readers, and protect them. False: the leader has not listed them yet. */
+static bool check_readers(struct cluster_query *cluster, uint8_t leader, const struct trim *trim)
+{
+    const struct query_members *members = &cluster->members;
+    if (members->from == leader && members->reply.count > 0 &&
+        members->reply.level < LEVEL_MEMBERS) {
+        return true; /* Below this feature level readers cannot store positions. */
+    }
+    struct query_positions positions;
+    const struct wire_position list = {.action = WIRE_POSITION_LIST};
+    if (query_positions(&cluster->query, leader, list, QUERY_TIMEOUT_NS, &positions) &&
+        positions.reply.outcome == WIRE_POSITION_DONE) {
+        protect_readers(cluster, trim, &positions);
+        return true;
+    }
+    /* A leader of 0.2.0 lists no readers while it has no room for its first entry. */
+    return trim->force && query_waited_ns(&cluster->query) > READERS_WAIT_NS;
+}
+
+/* One attempt. cluster_ask_leader() finds the leader, pauses, repeats and keeps the deadline. */
+static enum attempt try_trim(struct cluster_query *cluster, uint8_t leader, void *context)
+{
+    struct trim *trim = context;
+    trim->readers_are_checked = trim->readers_are_checked || check_readers(cluster, leader, trim);
+    if (cluster->fault.code != 0) {
+        return ATTEMPT_FINAL;
+    }
+    if (!trim->readers_are_checked ||
+        !query_trim(&cluster->query, leader, trim->request, &trim->reply)) {
+        return ATTEMPT_RETRY;
+    }
+    switch (trim->reply.outcome) {
+    case WIRE_TRIM_NOT_LEADER:
+        return ATTEMPT_RETRY;
+    case WIRE_TRIM_UNDER_WAY:
+        return ATTEMPT_PENDING;
+    case WIRE_TRIM_OLD_LEVEL:
+        fault_old_level(cluster);
+        return ATTEMPT_FINAL;
+    case WIRE_TRIM_BEYOND_END:
+        fault_beyond_end(cluster, trim->reply.end_offset);
+        return ATTEMPT_FINAL;
+    default:
+        return ATTEMPT_FINAL;
+    }
+}
+
+/* Warn about voters whose logs are too small for the records that the leader still has. A leader
+ * with a retention trims further by itself. */
 static void warn_still_full(struct cluster_query *cluster)
 {
-    const struct query_answer *answers = cluster->answers;
     uint64_t used_bytes = 0;
-    raft_set small = 0;
+    raft_set too_small = 0;
     char names[HEALTH_NAMES_BYTES];
-    examine_facts(&cluster->query, query_select(&cluster->config, answers, query_is_reachable),
-                  cluster->answers);
+    cluster_query_facts(cluster); /* Each node reports the size and the use of its log. */
+    const struct query_answer *leader =
+        query_answer_of(&cluster->config, cluster->answers, cluster->health.leader);
+    if (leader != NULL && leader->facts.retention_bytes == 0) {
+        used_bytes = leader->facts.log_used_bytes;
+    }
     for (uint32_t i = 0; i < cluster->config.node_count; i++) {
-        const struct query_facts *facts = &answers[i].facts;
-        if (cluster->config.nodes[i].id == cluster->health.leader && facts->retention_bytes == 0) {
-            used_bytes = facts->log_used_bytes;
+        const struct query_answer *node = &cluster->answers[i];
+        if (node->member == QUERY_VOTER && node->facts.known &&
+            node->facts.log_room_bytes < used_bytes) {
+            too_small |= set_of(cluster->config.nodes[i].id);
         }
     }
-    for (uint32_t i = 0; i < cluster->config.node_count; i++) {
-        const struct query_facts *facts = &answers[i].facts;
-        bool is_small = facts->known && facts->log_room_bytes < used_bytes;
-        small |=
-            is_small && answers[i].member == QUERY_VOTER ? 1ull << cluster->config.nodes[i].id : 0;
-    }
-    if (small != 0) {
+    if (too_small != 0) {
         fprintf(stderr, "warning: what stays still fills the log of %s: trim more\n",
-                health_name_nodes(small, names));
+                health_name_nodes(too_small, names));
     }
 }
 
 static void fault_timeout(struct cluster_query *cluster)
 {
     char line[HEALTH_LINE_BYTES];
-    if (cluster->fault.code != 0) {
-        return;
-    }
-    cluster_query_examine(cluster);
-    if (cluster->health.level != 0 && cluster->health.level < LEVEL_SNAPSHOTS) {
+    if (cluster_is_below_level(cluster, LEVEL_SNAPSHOTS)) {
         fault_old_level(cluster); /* Older versions do not answer. */
         return;
     }
@@ -156,36 +161,36 @@ static void fault_timeout(struct cluster_query *cluster)
         TRIM_TIMEOUT_S, health_line(&cluster->health, line));
 }
 
-static int print_result(const struct trim *trim, const struct wire_trim_reply *reply)
+/* Returns whether the log is trimmed; if not, the fault says why. */
+static bool trim_log(struct cluster_query *cluster, void *trim)
 {
-    if (trim->json) {
-        return payload_print_json(
-            json_pack("{s:I}", "log_start_offset", (json_int_t)reply->start_offset), JSON_COMPACT);
+    if (!cluster_ask_leader(cluster, TRIM_TIMEOUT_S * CLOCK_NS_PER_S, try_trim, trim)) {
+        fault_timeout(cluster);
+    } else if (cluster->fault.code == 0) {
+        warn_still_full(cluster);
     }
-    printf("the log begins at offset %" PRIu64 "%s\n", reply->start_offset,
-           reply->start_offset < trim->request.before ? "; a trim removes whole segments" : "");
+    return cluster->fault.code == 0;
+}
+
+static int print_log_start(struct cluster_query *cluster, void *context)
+{
+    (void)cluster;
+    const struct trim *trim = context;
+    uint64_t start_offset = trim->reply.start_offset;
+    if (trim->flags.json) {
+        return payload_print_json(json_pack("{s:I}", "log_start_offset", (json_int_t)start_offset),
+                                  JSON_COMPACT);
+    }
+    printf("the log begins at offset %" PRIu64 "%s\n", start_offset,
+           start_offset < trim->request.before ? "; a trim removes whole segments" : "");
     return 0;
 }
 
+/* cluster_run() opens the cluster, calls the two functions, and prints the fault if one is set. */
 static int trim_run(void *arguments)
 {
     struct trim *trim = arguments;
-    int code = cluster_query_open(&trim->cluster, trim->path, false);
-    if (code != 0) {
-        return code;
-    }
-    struct wire_trim_reply reply;
-    if (!request_trim(trim, &reply)) {
-        fault_timeout(&trim->cluster);
-    } else if (reply.outcome == WIRE_TRIM_OLD_LEVEL) {
-        fault_old_level(&trim->cluster);
-    } else if (reply.outcome == WIRE_TRIM_BEYOND_END) {
-        fault_beyond_end(&trim->cluster.fault, reply.end_offset);
-    } else {
-        warn_still_full(&trim->cluster);
-        code = print_result(trim, &reply);
-    }
-    return cluster_query_close(&trim->cluster, code);
+    return cluster_run(&trim->flags, trim_log, print_log_start, trim);
 }
 
 const struct command command_trim = {
@@ -198,10 +203,10 @@ const struct command command_trim = {
         "on a full log. It does not wait for nodes that are down. If a reader has stored a "
         "position below OFFSET (`thole position`), the command warns, and trims only with --force."
         "\vExit codes: 0 done; 1 OFFSET is beyond the end of the log or a reader's position, or "
-        "the cluster needs `thole "
-        "upgrade` first; 4 there is no leader, or the trim did not end in time.\n\n"
+        "the cluster needs `thole upgrade` first; 4 there is no leader, or the trim did not end in "
+        "time.\n\n"
         "Example:\n  thole trim -c cluster.ini --before 1000000",
     .options = trim_options,
-    .arguments = &(struct trim){0},
+    .arguments = &(struct trim){.force = false},
     .run = trim_run,
 };

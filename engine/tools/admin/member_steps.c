@@ -108,7 +108,7 @@ static bool has_effect(const struct member_steps *steps, const struct raft_chang
 }
 
 /* The state of member_change(). */
-struct attempt {
+struct change_state {
     struct wire_change request;
     bool is_sent;           /* A leader may have accepted the request. */
     uint64_t refused_ns;    /* Since when it is refused without progress; 0: it is not. */
@@ -139,7 +139,7 @@ static uint64_t patience_ns(const struct member_steps *steps, uint8_t outcome)
 }
 
 /* A learner that gains on the leader gets more time. */
-static void watch_learner(struct member_steps *steps, struct attempt *attempt)
+static void watch_learner(struct member_steps *steps, struct change_state *attempt)
 {
     const struct wire_member *learner = member_view_find(&steps->cluster.members, steps->node);
     uint64_t now_ns = waited_ns(steps);
@@ -168,7 +168,7 @@ static bool is_promotable(const struct member_steps *steps, const struct raft_ch
 }
 
 /* Send the request once, unless it might force a trim. False: it is refused for good. */
-static bool request_change(struct member_steps *steps, struct attempt *attempt)
+static bool request_change(struct member_steps *steps, struct change_state *attempt)
 {
     struct cluster_query *cluster = &steps->cluster;
     struct wire_change_reply reply;
@@ -213,7 +213,7 @@ bool member_change(struct member_steps *steps,
                    uint8_t old)
 {
     const struct wire_members_reply *members = &steps->cluster.members.reply;
-    struct attempt attempt = {
+    struct change_state attempt = {
         .request = {.what = {kind, node, old, kind == RAFT_ADD ? steps->store : 0}},
         .missing_bytes = UINT64_MAX,
         .told_ns = waited_ns(steps),
@@ -265,7 +265,7 @@ static uint64_t ask_commit_index(struct member_steps *steps)
 bool member_await_learner(struct member_steps *steps)
 {
     const struct raft_change change = {RAFT_ADD, steps->node};
-    struct attempt attempt = {
+    struct change_state attempt = {
         .missing_bytes = UINT64_MAX, .refused_ns = waited_ns(steps), .told_ns = waited_ns(steps)};
     uint64_t goal_index = 0;
     for (;;) {

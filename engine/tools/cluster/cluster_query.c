@@ -1,15 +1,37 @@
 /* cluster_query.c: see cluster_query.h. */
 #include "engine/tools/cluster/cluster_query.h"
 
+#include "engine/base/clock.h"
 #include "engine/base/level.h"
 #include "engine/tools/cluster/examine.h"
 #include "engine/tools/common/command.h"
+
+#define PENDING_PAUSE_NS 5000000u  /* Before the same leader is asked again. */
+#define STATUS_PAUSE_NS  10000000u /* Before all nodes are asked again, ... */
+#define EXAMINE_PAUSE_NS 50000000u /* ... or examined again. */
+
+/* ---- A whole command. ---- */
+
+static int open_query(struct cluster_query *cluster, struct fault *fault)
+{
+    cluster->leader = 0;
+    cluster->status_timeout_ns = QUERY_TIMEOUT_NS;
+    return query_open(&cluster->query, &cluster->config, fault);
+}
+
+int cluster_query_init(struct cluster_query *cluster,
+                       const struct config *config,
+                       struct fault *fault)
+{
+    cluster->config = *config;
+    return open_query(cluster, fault);
+}
 
 int cluster_query_open(struct cluster_query *cluster, const char *path, bool follows)
 {
     cluster->path = path;
     if (config_load(&cluster->config, path, &cluster->fault) != 0 ||
-        query_open(&cluster->query, &cluster->config, &cluster->fault) != 0) {
+        open_query(cluster, &cluster->fault) != 0) {
         return command_fail(&cluster->fault);
     }
     if (follows && query_follow(&cluster->query, &cluster->config, &cluster->fault) != 0) {
@@ -17,6 +39,45 @@ int cluster_query_open(struct cluster_query *cluster, const char *path, bool fol
     }
     return 0;
 }
+
+int cluster_query_close(struct cluster_query *cluster, int code)
+{
+    query_close(&cluster->query);
+    return cluster->fault.code != 0 ? command_fail(&cluster->fault) : code;
+}
+
+struct cluster_job {
+    struct cluster_query *cluster;
+    bool (*work)(struct cluster_query *cluster, void *context);
+    int (*print)(struct cluster_query *cluster, void *context);
+    void *context;
+};
+
+/* Work without a result has failed, which also ends --watch. */
+static int work_and_print(void *context)
+{
+    const struct cluster_job *job = context;
+    bool has_result = job->work(job->cluster, job->context);
+    ASSERT(has_result || job->cluster->fault.code != 0);
+    return has_result ? job->print(job->cluster, job->context) : FAULT_INTERNAL;
+}
+
+int cluster_run(const struct cluster_flags *flags,
+                bool (*work)(struct cluster_query *cluster, void *context),
+                int (*print)(struct cluster_query *cluster, void *context),
+                void *context)
+{
+    static struct cluster_query cluster;
+    struct cluster_job job = {&cluster, work, print, context};
+    int code = cluster_query_open(&cluster, flags->path, flags->watch || flags->follows);
+    if (code != 0) {
+        return code;
+    }
+    code = command_watch(flags->watch, flags->json, work_and_print, &job);
+    return cluster_query_close(&cluster, code);
+}
+
+/* ---- Questions to all nodes. ---- */
 
 static void query_members_status(struct cluster_query *cluster, uint64_t timeout_ns)
 {
@@ -71,8 +132,58 @@ void cluster_query_examine(struct cluster_query *cluster)
     }
 }
 
-int cluster_query_close(struct cluster_query *cluster, int code)
+void cluster_query_facts(struct cluster_query *cluster)
 {
-    query_close(&cluster->query);
-    return cluster->fault.code != 0 ? command_fail(&cluster->fault) : code;
+    raft_set nodes = query_select(&cluster->config, cluster->answers, query_is_reachable);
+    examine_facts(&cluster->query, nodes, cluster->answers);
+}
+
+bool cluster_is_below_level(struct cluster_query *cluster, uint32_t level)
+{
+    cluster_query_examine(cluster);
+    return cluster->health.level != 0 && cluster->health.level < level;
+}
+
+bool cluster_wait_healthy(struct cluster_query *cluster, const struct health_wait *wait)
+{
+    uint64_t begin_ns = query_waited_ns(&cluster->query);
+    for (;;) {
+        if (wait->examines) {
+            cluster_query_examine(cluster);
+        } else {
+            query_status(&cluster->query, cluster->status_timeout_ns, cluster->answers);
+            health_judge(&cluster->health, &cluster->config, cluster->answers);
+        }
+        if ((wait->ends != NULL && wait->ends(cluster, wait->context)) || cluster->health.healthy ||
+            query_waited_ns(&cluster->query) - begin_ns >= wait->timeout_ns) {
+            return cluster->health.healthy;
+        }
+        clock_sleep_ns(wait->examines ? EXAMINE_PAUSE_NS : STATUS_PAUSE_NS);
+    }
+}
+
+/* ---- Requests to the leader. ---- */
+
+bool cluster_ask_leader(struct cluster_query *cluster,
+                        uint64_t timeout_ns,
+                        enum attempt (*attempt)(struct cluster_query *, uint8_t, void *),
+                        void *context)
+{
+    uint64_t begin_ns = query_waited_ns(&cluster->query);
+    for (;;) {
+        if (cluster->leader == 0) {
+            cluster_query_status(cluster, cluster->status_timeout_ns);
+            cluster->leader = cluster->health.leader;
+        }
+        enum attempt outcome =
+            cluster->leader == 0 ? ATTEMPT_RETRY : attempt(cluster, cluster->leader, context);
+        if (outcome == ATTEMPT_FINAL) {
+            return true;
+        }
+        cluster->leader = outcome == ATTEMPT_PENDING ? cluster->leader : 0;
+        if (query_waited_ns(&cluster->query) - begin_ns >= timeout_ns) {
+            return false;
+        }
+        clock_sleep_ns(outcome == ATTEMPT_PENDING ? PENDING_PAUSE_NS : STATUS_PAUSE_NS);
+    }
 }

@@ -6,7 +6,7 @@
 #include "engine/base/fitness.h"
 #include "engine/base/level.h"
 #include "engine/base/text/units.h"
-#include "engine/tools/cluster/holder.h"
+#include "engine/tools/cluster/local_log.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -341,7 +341,7 @@ static void probe_unreachable(const struct config *config, struct query_answer *
         answers[i].probe = error == ECONNREFUSED ? QUERY_PROBE_REFUSED : QUERY_PROBE_NO_REPLY;
         (void)close(fd);
     }
-    holder_find(config, answers);
+    local_log_find_processes(config, answers);
 }
 
 /* Whether a node that did not answer may have started meanwhile: its address accepts packets, or

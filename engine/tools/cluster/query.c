@@ -335,11 +335,10 @@ bool query_upgrade(struct query *query,
 bool query_trim(struct query *query,
                 uint8_t node,
                 struct wire_trim request,
-                uint64_t timeout_ns,
                 struct wire_trim_reply *reply)
 {
     struct wire_frame frame = {.header = {.kind = WIRE_TRIM}, .trim = request};
-    bool replied = query_one(query, node, timeout_ns, &frame);
+    bool replied = query_one(query, node, QUERY_TIMEOUT_NS, &frame);
     *reply = frame.trim_reply;
     return replied;
 }

@@ -11,6 +11,7 @@
 #include "engine/base/mem.h"
 #include "engine/config/config.h"
 #include "engine/identity/log_identity.h"
+#include "engine/raft/quorum.h"
 #include "engine/wire/wire.h"
 #include "net/nic.h"
 
@@ -149,6 +150,24 @@ static inline raft_set query_select(const struct config *config,
     return nodes;
 }
 
+/* Where the configuration has the node with this id; node_count: it has none. */
+static inline uint32_t query_index_of(const struct config *config, uint8_t id)
+{
+    uint32_t i = 0;
+    while (i < config->node_count && config->nodes[i].id != id) {
+        i++;
+    }
+    return i;
+}
+
+/* The answer of the node with this id, or NULL. */
+static inline const struct query_answer *
+query_answer_of(const struct config *config, const struct query_answer *answers, uint8_t id)
+{
+    uint32_t i = query_index_of(config, id);
+    return i < config->node_count ? &answers[i] : NULL;
+}
+
 static inline bool query_is_reachable(const struct query_answer *answer)
 {
     return answer->reachable;
@@ -195,7 +214,6 @@ MUST_USE bool query_upgrade(struct query *query,
 MUST_USE bool query_trim(struct query *query,
                          uint8_t node,
                          struct wire_trim request,
-                         uint64_t timeout_ns,
                          struct wire_trim_reply *reply);
 
 /* Send `node` a PATH of at least `frame_bytes`. Returns false without a reply in time. Versions

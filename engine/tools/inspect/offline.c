@@ -4,7 +4,7 @@
 #include "engine/base/entry.h"
 #include "engine/base/text/units.h"
 #include "engine/log/replicated_state.h"
-#include "engine/tools/cluster/holder.h"
+#include "engine/tools/cluster/local_log.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/payload.h"
 
@@ -81,7 +81,7 @@ static void busy_fault(const struct offline *offline, struct fault *fault)
 {
     struct superblock superblock;
     char node[16] = "N";
-    if (holder_superblock(offline->path, &superblock)) {
+    if (local_log_superblock(offline->path, &superblock)) {
         snprintf(node, sizeof node, "%u", superblock.node);
     }
     fault_set(fault, FAULT_ENVIRONMENT,

@@ -5,7 +5,7 @@
  */
 #define _GNU_SOURCE /* CPU_SETSIZE */
 #include "engine/base/text/units.h"
-#include "engine/tools/cluster/holder.h"
+#include "engine/tools/cluster/local_log.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/slow_disk.h"
@@ -287,7 +287,7 @@ static void report_unused(struct node *node)
         const struct config_node *other = &cluster->nodes[i];
         bool here = other->address.ipv4 == node->config.self->address.ipv4;
         uint64_t store =
-            here && (missing >> other->id & 1) != 0 ? holder_unused_store(cluster, other) : 0;
+            here && (missing >> other->id & 1) != 0 ? local_log_unused_store(cluster, other) : 0;
         if (store != 0) {
             node_unused(node, other->id, store);
         }

@@ -1,8 +1,8 @@
-/* holder.h: finds the process on this machine that has a node's log open. Only reads, and takes no
- * lock.
+/* local_log.h: the log of a node on this machine, and the process that has it open. Only reads,
+ * and takes no lock.
  */
-#ifndef ENGINE_TOOLS_CLUSTER_HOLDER_H
-#define ENGINE_TOOLS_CLUSTER_HOLDER_H
+#ifndef ENGINE_TOOLS_CLUSTER_LOCAL_LOG_H
+#define ENGINE_TOOLS_CLUSTER_LOCAL_LOG_H
 
 #include "engine/base/assert.h"
 #include "engine/config/config.h"
@@ -13,14 +13,14 @@
 
 /* Read the newest superblock of the log at `path`, also while a process has it open. Returns false
  * when none can be read. */
-MUST_USE bool holder_superblock(const char *path, struct superblock *superblock);
+MUST_USE bool local_log_superblock(const char *path, struct superblock *superblock);
 
 /* The store id of a node's log on this machine, if it belongs to this cluster and no node has
  * opened it since its format; else 0. */
-uint64_t holder_unused_store(const struct config *config, const struct config_node *node);
+uint64_t local_log_unused_store(const struct config *config, const struct config_node *node);
 
 /* For every node that did not answer, find the process that has its log open. The log of another
  * node or cluster at the same path does not count: the node runs on another machine then. */
-void holder_find(const struct config *config, struct query_answer answers[NODES_MAX]);
+void local_log_find_processes(const struct config *config, struct query_answer answers[NODES_MAX]);
 
 #endif

@@ -1,5 +1,5 @@
-/* holder.c: see holder.h. */
-#include "engine/tools/cluster/holder.h"
+/* local_log.c: see local_log.h. */
+#include "engine/tools/cluster/local_log.h"
 
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/tool_disk.h"
@@ -7,7 +7,7 @@
 
 #include <limits.h>
 
-bool holder_superblock(const char *path, struct superblock *superblock)
+bool local_log_superblock(const char *path, struct superblock *superblock)
 {
     struct tool_disk tool;
     struct superblock_set set = {0};
@@ -33,11 +33,11 @@ static bool is_log_of(const struct config *config,
                       const char *path,
                       struct superblock *superblock)
 {
-    return holder_superblock(path, superblock) && superblock->cluster == config->cluster &&
+    return local_log_superblock(path, superblock) && superblock->cluster == config->cluster &&
            superblock->node == node->id;
 }
 
-void holder_find(const struct config *config, struct query_answer answers[NODES_MAX])
+void local_log_find_processes(const struct config *config, struct query_answer answers[NODES_MAX])
 {
     ASSERT(config->node_count <= NODES_MAX);
     for (uint32_t i = 0; i < config->node_count; i++) {
@@ -54,7 +54,7 @@ void holder_find(const struct config *config, struct query_answer answers[NODES_
     }
 }
 
-uint64_t holder_unused_store(const struct config *config, const struct config_node *node)
+uint64_t local_log_unused_store(const struct config *config, const struct config_node *node)
 {
     char path[PATH_MAX];
     struct disk_lock_owner owner;
