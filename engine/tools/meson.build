@@ -34,7 +34,8 @@ tool_sources = files(
   'lab/cmd_lab_up.c', 'lab/end.c', 'lab/host.c', 'lab/keeper.c', 'lab/lab.c', 'lab/lab_arguments.c',
   'lab/nodes.c', 'lab/process.c', 'lab/switch.c',
   'records/append_fault.c', 'records/append_outcomes.c', 'records/cmd_append.c', 'records/cmd_lock.c',
-  'records/cmd_position.c', 'records/cmd_read.c', 'records/cmd_sessions.c', 'records/cmd_tail.c',
+  'records/cmd_position.c', 'records/cmd_read.c', 'records/cmd_sessions.c',
   'records/connect.c', 'records/job.c', 'records/job_lines.c', 'records/lines.c', 'records/pull.c',
   'start/cmd_config.c', 'start/cmd_format.c', 'start/cmd_start.c', 'start/messages.c', 'start/notify.c',
+  'start/start_log.c', 'start/start_serve.c',
 )

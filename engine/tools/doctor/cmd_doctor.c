@@ -14,137 +14,89 @@
 #include <limits.h>
 #include <sched.h>
 #include <stdio.h>
-#include <string.h>
 
 #define DEMO_NODES           3u
 #define DEMO_LOG_BYTES       (256ull << 20)
 #define DEMO_DISK_TEST_BYTES (16ull << 20) /* File with which each node measures the disk. */
 
-struct doctor_arguments {
-    const char *path;
-    const char *folder;
-    const char *spec;
-    uint32_t node; /* 0: not given. */
-    enum idle_mode idle;
-    uint32_t cpu_count;
-    int cpus[DOCTOR_CPUS_MAX];
+struct doctor {
+    struct doctor_plan plan; /* The flags fill a part, and complete_plan() the rest. */
     bool json;
 };
 
-enum { KEY_NODE = 256, KEY_DIR, KEY_NET, KEY_IDLE, KEY_CPU };
+static int
+read_cpus(const struct option_row *row, const char *text, void *member, struct fault *fault)
+{
+    struct doctor_plan *plan = member;
+    (void)row;
+    if (!units_parse_numbers(text, CPU_SETSIZE - 1, plan->cpus, DOCTOR_CPUS_MAX,
+                             &plan->cpu_count)) {
+        return option_refuse(fault, "is not a list such as 0,1 of at most %u CPUs from 0 to %d",
+                             DOCTOR_CPUS_MAX, CPU_SETSIZE - 1);
+    }
+    return 0;
+}
 
-static const struct argp_option doctor_options[] = {
-    {"config", 'c', "FILE", 0, "Check for a node of this configuration (for `thole demo`)", 0},
-    {"node", KEY_NODE, "N", 0, "The node of the configuration (its first)", 0},
-    {"dir", KEY_DIR, "DIR", 0, "The demo's folder (the current one)", 0},
-    {"net", KEY_NET, "SPEC", 0, "Network port instead of the configuration's `spec`", 0},
-    {"idle", KEY_IDLE, "MODE", 0,
-     "What a poll loop does without work: auto, spin, yield, block or sleep (auto)", 0},
-    {"cpu", KEY_CPU, "LIST", 0, "CPUs of the poll loops: one for a node, two for the demo (any)",
-     0},
-    {"json", 'j', NULL, 0, "Print one JSON object", 0},
+static const struct option_row doctor_options[] = {
+    {"config", "FILE", "Check for a node of this configuration (for `thole demo`)",
+     OPTION_TEXT(struct doctor, plan.config), .letter = 'c'},
+    {"node", "N", "The node of the configuration (its first)",
+     OPTION_NODE(struct doctor, plan.node)},
+    {"dir", "DIR", "The demo's folder (the current one)", OPTION_TEXT(struct doctor, plan.data)},
+    {"net", "SPEC", "Network port instead of the configuration's `spec`",
+     OPTION_TEXT(struct doctor, plan.spec_text)},
+    {"idle", "MODE", "What a poll loop does without work: auto, spin, yield, block or sleep (auto)",
+     OPTION_CHOICE(struct doctor, plan.idle, idle_mode_names)},
+    {"cpu", "LIST", "CPUs of the poll loops: one for a node, two for the demo (any)",
+     OPTION_READ(struct doctor, plan, read_cpus)},
+    OPTION_JSON(struct doctor, json),
     {0},
 };
 
-static void parse_end(struct argp_state *state)
+static int doctor_check(void *arguments, struct fault *fault)
 {
-    struct doctor_arguments *arguments = state->input;
-    if (arguments->node != 0) {
-        command_default_config(state, &arguments->path);
+    struct doctor_plan *plan = &((struct doctor *)arguments)->plan;
+    if (plan->node != 0 && option_default_config(NULL, NULL, &plan->config, fault) != 0) {
+        return fault->code;
     }
-    if (arguments->path != NULL && arguments->cpu_count > 1) {
-        argp_error(state, "--cpu: a node has one poll loop, which runs on one CPU");
+    if (plan->config != NULL && plan->cpu_count > 1) {
+        return option_refuse(fault, "--cpu: a node has one poll loop, which runs on one CPU");
     }
-    if (arguments->folder != NULL && arguments->path != NULL) {
-        argp_error(state, "--dir is for the demo; with -c the folder is the node's `data`");
+    if (plan->config != NULL && plan->data != NULL) {
+        return option_refuse(fault,
+                             "--dir is for the demo; with -c the folder is the node's `data`");
     }
+    return 0;
 }
-
-static error_t doctor_parse(int key, char *value, struct argp_state *state)
-{
-    struct doctor_arguments *arguments = state->input;
-    switch (key) {
-    case 'c':
-        arguments->path = value;
-        return 0;
-    case 'j':
-        arguments->json = true;
-        return 0;
-    case KEY_NODE:
-        arguments->node = command_parse_node(state, value);
-        return 0;
-    case KEY_DIR:
-        arguments->folder = value;
-        return 0;
-    case KEY_NET:
-        arguments->spec = value;
-        return 0;
-    case KEY_IDLE:
-        if (!idle_mode_parse(value, &arguments->idle)) {
-            argp_error(state, "--idle: `%s` is not auto, spin, yield, block or sleep", value);
-        }
-        return 0;
-    case KEY_CPU:
-        if (!units_parse_numbers(value, CPU_SETSIZE - 1, arguments->cpus, DOCTOR_CPUS_MAX,
-                                 &arguments->cpu_count)) {
-            argp_error(state, "--cpu: `%s` is not a list of CPUs such as 0,1", value);
-        }
-        return 0;
-    case ARGP_KEY_ARG:
-        argp_error(state, "`%s`: no argument is expected", value);
-        return 0;
-    case ARGP_KEY_END:
-        parse_end(state);
-        return 0;
-    default:
-        return ARGP_ERR_UNKNOWN;
-    }
-}
-
-static const struct argp doctor_argp = {
-    .options = doctor_options,
-    .parser = doctor_parse,
-    .args_doc = "[-c FILE [--node N]]",
-    .doc =
-        "Check whether this machine meets the requirements of a node, or without a configuration "
-        "those of `thole demo` in the current folder. Each row shows a condition, its severity, "
-        "the current state, what is required, and the command that corrects it. If no process has "
-        "the node's log open, the whole log is read, as by `thole log verify`.\n\n"
-        "Changes nothing, and needs no privileges. Exits with 1 if a row is an error; then a start "
-        "would be refused."
-        "\vExample:\n  thole doctor -c cluster.ini --node 1 --idle spin",
-};
 
 /* ---- What is to run. ---- */
 
 /* The demo runs three nodes in one process, and measures the disk with a file of each. */
-static void plan_demo(const struct doctor_arguments *arguments, struct doctor_plan *plan)
+static void plan_demo(struct doctor_plan *plan)
 {
     static struct config cluster; /* Large. */
     config_default_local(&cluster, DEMO_NODES);
     plan->durable = true;
-    plan->data = arguments->folder == NULL ? "." : arguments->folder;
+    plan->data = plan->data != NULL ? plan->data : ".";
     plan->log_bytes = DEMO_NODES * (DEMO_LOG_BYTES + DEMO_DISK_TEST_BYTES);
     for (uint32_t i = 0; i < DEMO_NODES; i++) {
         plan->memory_bytes += node_memory_bytes(&cluster, &cluster.nodes[i]);
     }
-    plan->spec_text = "ring";
+    plan->spec_text = plan->spec_text != NULL ? plan->spec_text : "ring";
 }
 
-static int
-plan_node(const struct doctor_arguments *arguments, struct doctor_plan *plan, struct fault *fault)
+/* Returns the code of the fault. */
+static int plan_node(struct doctor_plan *plan, struct fault *fault)
 {
     static struct config cluster;
-    if (config_load(&cluster, arguments->path, fault) != 0) {
+    if (config_load(&cluster, plan->config, fault) != 0) {
         return fault->code;
     }
-    uint32_t id = arguments->node != 0 ? arguments->node : cluster.nodes[0].id;
-    const struct config_node *self = config_node_of(&cluster, id, fault);
+    plan->node = plan->node != 0 ? plan->node : cluster.nodes[0].id;
+    const struct config_node *self = config_node_of(&cluster, plan->node, fault);
     if (self == NULL) {
         return fault->code;
     }
-    plan->config = arguments->path;
-    plan->node = id;
     plan->cluster = cluster.cluster;
     plan->has_peers = cluster.node_count > 1;
     plan->durable = cluster.durability == CONFIG_DSYNC;
@@ -152,7 +104,7 @@ plan_node(const struct doctor_arguments *arguments, struct doctor_plan *plan, st
     plan->data = self->data;
     plan->log_bytes = cluster.size_bytes;
     plan->memory_bytes = node_memory_bytes(&cluster, self);
-    plan->spec_text = self->spec;
+    plan->spec_text = plan->spec_text != NULL ? plan->spec_text : self->spec;
     plan->self = self->address;
     plan->host = self->host[0] != '\0' ? self->host : NULL;
     int refused = config_host_check_self(&cluster, self, &plan->host_fault);
@@ -160,27 +112,15 @@ plan_node(const struct doctor_arguments *arguments, struct doctor_plan *plan, st
     return 0;
 }
 
-static int
-make_plan(const struct doctor_arguments *arguments, struct doctor_plan *plan, struct fault *fault)
+/* Returns the code of the fault. */
+static int complete_plan(struct doctor_plan *plan, struct fault *fault)
 {
     static char log[PATH_MAX];
-    *plan = (struct doctor_plan){
-        .idle = arguments->idle,
-        .cpu_count = arguments->cpu_count,
-        .frame_bytes_min = node_frame_bytes_min(),
-    };
-    memcpy(plan->cpus, arguments->cpus, sizeof(plan->cpus));
-    int result = 0;
-    if (arguments->path == NULL) {
-        plan_demo(arguments, plan);
-    } else {
-        result = plan_node(arguments, plan, fault);
-    }
-    if (result != 0) {
-        return result;
-    }
-    if (arguments->spec != NULL) {
-        plan->spec_text = arguments->spec;
+    plan->frame_bytes_min = node_frame_bytes_min();
+    if (plan->config == NULL) {
+        plan_demo(plan);
+    } else if (plan_node(plan, fault) != 0) {
+        return fault->code;
     }
     if (!nic_spec_parse(plan->spec_text, &plan->spec)) {
         fault_set(fault, FAULT_USAGE, "--net: `%.64s` is not " NIC_SPEC_FORM, plan->spec_text);
@@ -251,24 +191,22 @@ static int print_json(const struct doctor_plan *plan, const struct doctor_rows *
         JSON_INDENT(2));
 }
 
-static int doctor_run(int argc, char **argv)
+static int doctor_run(void *arguments)
 {
-    struct doctor_arguments arguments = {.idle = IDLE_AUTO};
     static struct doctor_facts facts; /* Large. */
     static struct doctor_rows rows;
-    struct doctor_plan plan;
+    struct doctor *doctor = arguments;
     struct fault fault = {0};
-    command_parse_arguments(&doctor_argp, argc, argv, &arguments);
-    if (make_plan(&arguments, &plan, &fault) != 0) {
+    if (complete_plan(&doctor->plan, &fault) != 0) {
         return command_fail(&fault);
     }
-    doctor_collect(&plan, &facts);
+    doctor_collect(&doctor->plan, &facts);
     doctor_judge(&facts, &rows);
     int code = 0;
-    if (arguments.json) {
-        code = print_json(&plan, &rows);
+    if (doctor->json) {
+        code = print_json(&doctor->plan, &rows);
     } else {
-        print_table(&plan, &rows);
+        print_table(&doctor->plan, &rows);
     }
     return code == 0 && rows.counts[DOCTOR_ERROR] > 0 ? FAULT_FAILED : code;
 }
@@ -276,6 +214,17 @@ static int doctor_run(int argc, char **argv)
 const struct command command_doctor = {
     .name = "doctor",
     .summary = "Check whether this machine meets the requirements of a node",
-    .argp = &doctor_argp,
-    .run_argv = doctor_run,
+    .usage = "[-c FILE [--node N]]",
+    .help =
+        "Check whether this machine meets the requirements of a node, or without a configuration "
+        "those of `thole demo` in the current folder. Each row shows a condition, its severity, "
+        "the current state, what is required, and the command that corrects it. If no process has "
+        "the node's log open, the whole log is read, as by `thole log verify`.\n\n"
+        "Changes nothing, and needs no privileges. Exits with 1 if a row is an error; then a start "
+        "would be refused."
+        "\vExample:\n  thole doctor -c cluster.ini --node 1 --idle spin",
+    .options = doctor_options,
+    .arguments = &(struct doctor){.plan.idle = IDLE_AUTO},
+    .check = doctor_check,
+    .run = doctor_run,
 };

@@ -13,7 +13,6 @@
 
 #define PORT_KINDS      2u
 #define MAC_TEXT_BYTES  18u
-#define WHY_BYTES       80u
 #define NEEDS_AF_PACKET "root, or CAP_NET_RAW and CAP_NET_ADMIN, or a user namespace"
 #define NEEDS_AF_XDP    "root; it receives everything that arrives on its queue"
 
@@ -26,14 +25,9 @@ struct net_entry {
     struct survey_port ports[PORT_KINDS];
 };
 
-struct net_arguments {
+struct net_command {
     const char *name; /* Of `net show`. */
     bool json;
-};
-
-static const struct argp_option net_options[] = {
-    {"json", 'j', NULL, 0, "Print one JSON object", 0},
-    {0},
 };
 
 /* ---- An interface. ---- */
@@ -180,28 +174,9 @@ static json_t *entry_json(const struct net_entry *entry)
 
 /* ---- thole net ls. ---- */
 
-static error_t ls_parse(int key, char *value, struct argp_state *state)
-{
-    struct net_arguments *arguments = state->input;
-    switch (key) {
-    case 'j':
-        arguments->json = true;
-        return 0;
-    case ARGP_KEY_ARG:
-        argp_error(state, "`%s`: no argument is expected", value);
-        return 0;
-    default:
-        return ARGP_ERR_UNKNOWN;
-    }
-}
-
-static const struct argp ls_argp = {
-    .options = net_options,
-    .parser = ls_parse,
-    .doc = "List the network interfaces of this machine, and whether a node can have a port on "
-           "them. `thole net show` explains a `no`, and shows the command that corrects it. "
-           "Changes nothing, and needs no privileges."
-           "\vExample:\n  thole net ls --json",
+static const struct option_row ls_options[] = {
+    OPTION_JSON(struct net_command, json),
+    {0},
 };
 
 static void ls_print(const struct net_entry *entry)
@@ -221,15 +196,14 @@ static void ls_print(const struct net_entry *entry)
     printf("%s\n", found->address_count == 0 ? " -" : "");
 }
 
-static int ls_run(int argc, char **argv)
+static int ls_run(void *arguments)
 {
     static char names[SURVEY_INTERFACES_MAX][INTERFACE_NAME_BYTES];
     static struct net_entry entry; /* Large. */
-    struct net_arguments arguments = {0};
-    command_parse_arguments(&ls_argp, argc, argv, &arguments);
+    const struct net_command *command = arguments;
     uint32_t count = survey_names(names);
     json_t *list = json_array();
-    if (!arguments.json) {
+    if (!command->json) {
         printf("%-15s  %-10s  %-10s  %-17s  %5s  %-7s  %-7s  %-7s  %-23s  %-23s  addresses\n",
                "interface", "kind", "state", "mac", "mtu", "queues", "route", "xdp", "af_packet",
                "af_xdp");
@@ -238,13 +212,13 @@ static int ls_run(int argc, char **argv)
         if (survey_entry(names[i], &entry) != 0) {
             continue; /* It was removed meanwhile. */
         }
-        if (arguments.json) {
+        if (command->json) {
             (void)json_array_append_new(list, entry_json(&entry));
         } else {
             ls_print(&entry);
         }
     }
-    if (arguments.json) {
+    if (command->json) {
         return payload_print_json(json_pack("{s:o}", "interfaces", list), JSON_INDENT(2));
     }
     json_decref(list);
@@ -254,44 +228,22 @@ static int ls_run(int argc, char **argv)
 const struct command command_net_ls = {
     .name = "net ls",
     .summary = "List this machine's interfaces, and which ports they can carry",
-    .argp = &ls_argp,
-    .run_argv = ls_run,
+    .help = "List the network interfaces of this machine, and whether a node can have a port on "
+            "them. `thole net show` explains a `no`, and shows the command that corrects it. "
+            "Changes nothing, and needs no privileges."
+            "\vExample:\n  thole net ls --json",
+    .options = ls_options,
+    .arguments = &(struct net_command){0},
+    .run = ls_run,
 };
 
 /* ---- thole net show. ---- */
 
-static error_t show_parse(int key, char *value, struct argp_state *state)
-{
-    struct net_arguments *arguments = state->input;
-    switch (key) {
-    case 'j':
-        arguments->json = true;
-        return 0;
-    case ARGP_KEY_ARG:
-        if (arguments->name != NULL) {
-            argp_error(state, "`%s`: one interface is expected", value);
-        }
-        arguments->name = value;
-        return 0;
-    case ARGP_KEY_END:
-        if (arguments->name == NULL) {
-            argp_error(state, "the name of an interface is needed; see `thole net ls`");
-        }
-        return 0;
-    default:
-        return ARGP_ERR_UNKNOWN;
-    }
-}
-
-static const struct argp show_argp = {
-    .options = net_options,
-    .parser = show_parse,
-    .args_doc = "IF",
-    .doc = "Show an interface in detail: its driver and the driver's features, its XDP program and "
-           "the program's owner, its counters, and the ports (`--net SPEC`) that a node can have "
-           "on it. For each port it shows what the port needs, why a start would refuse it now, "
-           "and the command that corrects this. Changes nothing, and needs no privileges."
-           "\vExample:\n  thole net show eth0",
+static const struct option_row show_options[] = {
+    {NULL, "IF", "the name of an interface; see `thole net ls`",
+     OPTION_TEXT(struct net_command, name), .required = true},
+    OPTION_JSON(struct net_command, json),
+    {0},
 };
 
 static void show_port(const struct nic_spec *spec, const struct survey_port *port)
@@ -360,21 +312,19 @@ static void show_print(const struct net_entry *entry)
     }
 }
 
-static int show_run(int argc, char **argv)
+static int show_run(void *arguments)
 {
     static struct net_entry entry;
-    struct net_arguments arguments = {0};
-    command_parse_arguments(&show_argp, argc, argv, &arguments);
-    if (strlen(arguments.name) >= INTERFACE_NAME_BYTES ||
-        survey_entry(arguments.name, &entry) != 0) {
+    const struct net_command *command = arguments;
+    if (strlen(command->name) >= INTERFACE_NAME_BYTES || survey_entry(command->name, &entry) != 0) {
         struct fault fault = {0};
         fault_set(&fault, FAULT_ENVIRONMENT,
                   "there is no interface %.32s on this machine. List the interfaces with",
-                  arguments.name);
+                  command->name);
         fault_remedy(&fault, "thole net ls");
         return command_fail(&fault);
     }
-    if (arguments.json) {
+    if (command->json) {
         return payload_print_json(entry_json(&entry), JSON_INDENT(2));
     }
     show_print(&entry);
@@ -384,6 +334,14 @@ static int show_run(int argc, char **argv)
 const struct command command_net_show = {
     .name = "net show",
     .summary = "Show an interface in detail, and what its ports need",
-    .argp = &show_argp,
-    .run_argv = show_run,
+    .usage = "IF",
+    .help =
+        "Show an interface in detail: its driver and the driver's features, its XDP program and "
+        "the program's owner, its counters, and the ports (`--net SPEC`) that a node can have "
+        "on it. For each port it shows what the port needs, why a start would refuse it now, "
+        "and the command that corrects this. Changes nothing, and needs no privileges."
+        "\vExample:\n  thole net show eth0",
+    .options = show_options,
+    .arguments = &(struct net_command){0},
+    .run = show_run,
 };

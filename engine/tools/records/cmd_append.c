@@ -7,7 +7,6 @@
 #include "engine/tools/records/append.h"
 
 #include "engine/base/clock.h"
-#include "engine/base/text/units.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -19,89 +18,36 @@
 #define APPEND_MEMORY_BYTES (8u * 1024u * 1024u)
 #define APPEND_NUMBER_MAX   (CLIENT_OFFSET_MAX / 2) /* Counting on from it cannot overflow. */
 
-enum { KEY_TIMEOUT = 256, KEY_SESSION, KEY_FIRST, KEY_EXPECT };
+static struct append append_state; /* Large: without an initializer it takes no room in the file. */
 
-static const struct argp_option append_options[] = {
-    COMMAND_OPTION_CONFIG,
-    {"session", KEY_SESSION, "NAME", 0,
+static const struct option_row append_options[] = {
+    OPTION_CONFIG(struct append, options.config_path),
+    {"session", "NAME",
      "Use the session of this name, which outlives the command: a line that is repeated with its "
      "number is appended only once",
-     0},
-    {"first", KEY_FIRST, "N", 0,
-     "Number of the first line in the session, 1 or more, to repeat lines (the session's next)", 0},
-    {"expect", KEY_EXPECT, "OFFSET", 0,
-     "Append only if the first line gets this offset, and each further line the next one", 0},
-    {"timeout", KEY_TIMEOUT, "DURATION", 0,
-     "Give up when a line is not acknowledged within this time (30s)", 0},
-    {"json", 'j', NULL, 0, "Print {\"offset\":N} for each line", 0},
+     OPTION_NAME(struct append, options.session, SESSION_NAME_MAX)},
+    {"first", "N",
+     "Number of the first line in the session, 1 or more, to repeat lines (the session's next)",
+     OPTION_NUMBER(struct append, first, 1, APPEND_NUMBER_MAX)},
+    {"expect", "OFFSET",
+     "Append only if the first line gets this offset, and each further line the next one",
+     OPTION_NUMBER(struct append, expected, 0, APPEND_NUMBER_MAX),
+     OPTION_GIVEN(struct append, expects)},
+    {"timeout", "DURATION", "Give up when a line is not acknowledged within this time (30s)",
+     OPTION_DURATION(struct append, options.timeout_ns, 1, UINT64_MAX)},
+    {"json", NULL, "Print {\"offset\":N} for each line", OPTION_SWITCH(struct append, json),
+     .letter = 'j'},
     {0},
 };
 
-static uint64_t
-parse_number(struct argp_state *state, const char *flag, const char *value, uint64_t min)
+static int append_check(void *arguments, struct fault *fault)
 {
-    uint64_t number = 0;
-    if (!units_parse_number(value, min, APPEND_NUMBER_MAX, &number)) {
-        argp_error(state, "%s: `%s` is not a number of %" PRIu64 " or more", flag, value, min);
+    const struct append *append = arguments;
+    if (append->first != 0 && append->options.session == NULL) {
+        return option_refuse(fault, "--first is a number in a session, and needs --session NAME");
     }
-    return number;
+    return 0;
 }
-
-static error_t append_parse(int key, char *value, struct argp_state *state)
-{
-    struct append *append = state->input;
-    switch (key) {
-    case KEY_SESSION:
-        append->options.session = value;
-        if (value[0] == '\0' || strlen(value) > SESSION_NAME_MAX) {
-            argp_error(state, "--session: `%s` does not have 1 to %u bytes", value,
-                       SESSION_NAME_MAX);
-        }
-        return 0;
-    case KEY_FIRST:
-        append->first = parse_number(state, "--first", value, 1);
-        return 0;
-    case KEY_EXPECT:
-        append->expected = parse_number(state, "--expect", value, 0);
-        append->expects = true;
-        return 0;
-    case KEY_TIMEOUT:
-        if (!units_parse_duration(value, &append->options.timeout_ns) ||
-            append->options.timeout_ns == 0) {
-            argp_error(state, "--timeout: `%s` is not " UNITS_DURATION_FORM, value);
-        }
-        return 0;
-    case 'j':
-        append->json = true;
-        return 0;
-    case ARGP_KEY_END:
-        if (append->first != 0 && append->options.session == NULL) {
-            argp_error(state, "--first is a number in a session, and needs --session NAME");
-        }
-        return command_parse_config(key, value, state, &append->options.config_path);
-    default:
-        return command_parse_config(key, value, state, &append->options.config_path);
-    }
-}
-
-static const struct argp append_argp = {
-    .options = append_options,
-    .parser = append_parse,
-    .args_doc = "[-c FILE] < LINES",
-    .doc =
-        "Append each line of stdin as one record, without its newline; an empty line is an empty "
-        "record. Prints the offset of each record once it is durable at a quorum, in the order of "
-        "the lines. Each line is appended exactly once, also when frames are lost or the leader "
-        "changes. A request that is not answered, or that a busy leader refuses, is repeated until "
-        "the --timeout of a line has passed. Stops at the first line that is refused, and names it."
-        "\vExit codes: 0 every line is appended; 1 a line was refused (--expect did not hold, "
-        "another writer has opened the session, the log is full, the cluster remembers no further "
-        "session name, or the line is longer than 60000 bytes); 4 a line was not acknowledged in "
-        "time. A message on stderr says which lines are in the log, which are not, and which may "
-        "be. With --session the same lines can be repeated with the same numbers: for those in the "
-        "log it prints their old offsets.\n\n"
-        "Example:\n  thole append -c cluster.ini --session orders --first 1 < orders.txt",
-};
 
 static bool has_lines(const struct append *append)
 {
@@ -190,42 +136,59 @@ static void append_lines(struct append *append, struct fault *fault)
     }
 }
 
-static int append_run(int argc, char **argv)
+static int append_run(void *arguments)
 {
-    static struct append append; /* Large. */
+    struct append *append = arguments;
     const struct thole_setup setup = {.stops_at_refused = true};
     struct fault fault = {0};
-    append.options = (struct thole_options){.memory_bytes = APPEND_MEMORY_BYTES,
-                                            .timeout_ns = APPEND_TIMEOUT_NS,
-                                            .records_max = APPEND_LINES_MAX};
-    append.search_offset = THOLE_START;
-    command_parse_arguments(&append_argp, argc, argv, &append);
-    if (connect_open(&append.options, &setup, &append.client, &fault) != 0) {
+    append->options.memory_bytes = APPEND_MEMORY_BYTES;
+    append->options.records_max = APPEND_LINES_MAX;
+    if (append->options.timeout_ns == 0) {
+        append->options.timeout_ns = APPEND_TIMEOUT_NS;
+    }
+    append->search_offset = THOLE_START;
+    if (connect_open(&append->options, &setup, &append->client, &fault) != 0) {
         return command_fail(&fault);
     }
-    if (append.first != 0) {
-        int result = thole_set_first(append.client, append.first);
+    if (append->first != 0) {
+        int result = thole_set_first(append->client, append->first);
         ASSERT(result == 0);
     }
-    append.lines.fd = STDIN_FILENO;
+    append->lines.fd = STDIN_FILENO;
     /* Each write then ends with a whole offset, also if the command is killed. */
     (void)setvbuf(stdout, NULL, _IONBF, 0);
-    append_lines(&append, &fault);
+    append_lines(append, &fault);
     if (fault.code == 0 && ferror(stdout) != 0) {
         fault_set(&fault, FAULT_ENVIRONMENT,
                   "cannot write to stdout: the offsets of lines up to %" PRIu64
                   " are lost, but these lines are in the log; later ones may be",
-                  append.acked);
-    } else if (fault.code == 0 && (append.failed || append.lines.too_long)) {
-        append_fault(&append, &fault);
+                  append->acked);
+    } else if (fault.code == 0 && (append->failed || append->lines.too_long)) {
+        append_fault(append, &fault);
     }
-    thole_close(append.client);
+    thole_close(append->client);
     return fault.code != 0 ? command_fail(&fault) : 0;
 }
 
 const struct command command_append = {
     .name = "append",
     .summary = "Append lines of stdin as records",
-    .argp = &append_argp,
-    .run_argv = append_run,
+    .usage = "[-c FILE] < LINES",
+    .help =
+        "Append each line of stdin as one record, without its newline; an empty line is an empty "
+        "record. Prints the offset of each record once it is durable at a quorum, in the order of "
+        "the lines. Each line is appended exactly once, also when frames are lost or the leader "
+        "changes. A request that is not answered, or that a busy leader refuses, is repeated until "
+        "the --timeout of a line has passed. Stops at the first line that is refused, and names it."
+        "\vExit codes: 0 every line is appended; 1 a line was refused (--expect did not hold, "
+        "another writer has opened the session, the log is full, the cluster remembers no further "
+        "session name, or the line is longer than 60000 bytes); 4 a line was not acknowledged in "
+        "time. A message on stderr says which lines are in the log, which are not, and which may "
+        "be. With --session the same lines can be repeated with the same numbers: for those in the "
+        "log it prints their old offsets.\n\n"
+        "Example:\n  thole append -c cluster.ini --session orders --first 1 < orders.txt",
+    .options = append_options,
+    .arguments = &append_state,
+    .check = append_check,
+    .run = append_run,
 };

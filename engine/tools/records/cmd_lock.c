@@ -9,7 +9,6 @@
 #include "engine/tools/records/job_lines.h"
 
 #include "engine/base/clock.h"
-#include "engine/base/text/units.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -24,89 +23,39 @@
 struct lock_command {
     struct thole_options options;
     const char *name;
-    char **argv; /* Of COMMAND. */
+    struct option_words words; /* Of COMMAND. */
     uint64_t lease_ns;
     uint64_t wait_ns;
     bool appends;
     struct thole *client;
     struct job job;
-    struct job_lines relay;
-    bool terminated; /* COMMAND got SIGTERM because the lease was about to end. */
+    struct job_lines *relay; /* Of --append. */
+    bool terminated;         /* COMMAND got SIGTERM because the lease was about to end. */
 };
 
-enum { KEY_LEASE = 256, KEY_WAIT, KEY_TIMEOUT, KEY_APPEND };
-
-static const struct argp_option lock_options[] = {
-    COMMAND_OPTION_CONFIG,
-    {"append", KEY_APPEND, NULL, 0,
-     "Append each line that COMMAND prints as a record, under the lock, and print its offset", 0},
-    {"lease", KEY_LEASE, "DURATION", 0, "Lose the lock after this time without a renewal (10s)", 0},
-    {"wait", KEY_WAIT, "DURATION", 0,
-     "Give up after this time if the lock has a holder that is alive (no limit)", 0},
-    {"timeout", KEY_TIMEOUT, "DURATION", 0,
-     "Give up when the cluster does not answer within this time (30s)", 0},
+static const struct option_row lock_options[] = {
+    OPTION_CONFIG(struct lock_command, options.config_path),
+    {"append", NULL,
+     "Append each line that COMMAND prints as a record, under the lock, and print its offset",
+     OPTION_SWITCH(struct lock_command, appends)},
+    {"lease", "DURATION", "Lose the lock after this time without a renewal (10s)",
+     OPTION_DURATION(struct lock_command, lease_ns, THOLE_LEASE_MIN_NS, THOLE_LEASE_MAX_NS)},
+    {"wait", "DURATION",
+     "Give up after this time if the lock has a holder that is alive (no limit)",
+     OPTION_DURATION(struct lock_command, wait_ns, 0, UINT64_MAX)},
+    {"timeout", "DURATION", "Give up when the cluster does not answer within this time (30s)",
+     OPTION_DURATION(struct lock_command, options.timeout_ns, 1, UINT64_MAX)},
+    {NULL, "NAME", NULL, OPTION_NAME(struct lock_command, name, THOLE_LOCK_NAME_MAX),
+     .required = true},
+    OPTION_REST(struct lock_command, words),
     {0},
 };
 
-static error_t lock_parse(int key, char *value, struct argp_state *state)
+static int lock_check(void *arguments, struct fault *fault)
 {
-    struct lock_command *command = state->input;
-    struct thole_options *options = &command->options;
-    switch (key) {
-    case KEY_APPEND:
-        command->appends = true;
-        return 0;
-    case KEY_LEASE:
-        if (!units_parse_duration(value, &command->lease_ns) ||
-            command->lease_ns < THOLE_LEASE_MIN_NS || command->lease_ns > THOLE_LEASE_MAX_NS) {
-            argp_error(state, "--lease: `%s` is not a duration from 100ms to 24 hours", value);
-        }
-        return 0;
-    case KEY_WAIT:
-        if (!units_parse_duration(value, &command->wait_ns)) {
-            argp_error(state, "--wait: `%s` is not " UNITS_DURATION_FORM, value);
-        }
-        return 0;
-    case KEY_TIMEOUT:
-        if (!units_parse_duration(value, &options->timeout_ns) || options->timeout_ns == 0) {
-            argp_error(state, "--timeout: `%s` is not " UNITS_DURATION_FORM, value);
-        }
-        return 0;
-    case ARGP_KEY_ARG:
-        if (command->name != NULL) {
-            argp_error(state, "`%s`: write `--` before COMMAND", value);
-        }
-        if (value[0] == '\0' || strlen(value) > THOLE_LOCK_NAME_MAX) {
-            argp_error(state, "NAME: `%s` does not have 1 to %u bytes", value, THOLE_LOCK_NAME_MAX);
-        }
-        command->name = value;
-        return 0;
-    case ARGP_KEY_END:
-        if (command->name == NULL || command->argv[0] == NULL) {
-            argp_error(state, "%s is missing", command->name == NULL ? "NAME" : "COMMAND");
-        }
-        return command_parse_config(key, value, state, &options->config_path);
-    default:
-        return command_parse_config(key, value, state, &options->config_path);
-    }
+    const struct lock_command *command = arguments;
+    return command->words.count == 0 ? option_refuse(fault, "COMMAND is missing") : 0;
 }
-
-static const struct argp lock_argp = {
-    .options = lock_options,
-    .parser = lock_parse,
-    .args_doc = "[-c FILE] NAME -- COMMAND [ARGUMENT...]",
-    .doc =
-        "Wait for the lock NAME, run COMMAND, and release the lock. COMMAND gets the signals of "
-        "this process, and in " TOKEN_VARIABLE " a number that grows with each holder. It cannot "
-        "read from the terminal. If the lease cannot be renewed, COMMAND gets SIGTERM, and "
-        "SIGKILL when the lease ends. The cluster refuses the lines of --append as soon as the "
-        "lock has another holder; it does not refuse those of a separate `thole append`."
-        "\vExit codes: that of COMMAND, or 128 plus the signal that ended it; 126 COMMAND cannot "
-        "be run; 127 it was not found; 1 the lock was lost, a line was not appended, or the log "
-        "is full; 3 stdout cannot be written; 4 the lock was not acquired within --wait or "
-        "--timeout.\n\n"
-        "Example:\n  thole lock -c cluster.ini --append nightly -- ./report.sh",
-};
 
 /* --wait does not end the wait for a silent holder. Otherwise callers with a short --wait would
  * never break the lock of a dead one. Returns the code of the fault. */
@@ -151,8 +100,8 @@ static int start_job(struct lock_command *command, struct fault *fault)
     if (fault->code != 0) {
         return fault->code;
     }
-    int output_fd = command->appends ? command->relay.job_fd : -1;
-    return job_start(&command->job, command->argv, output_fd, end_ns, fault);
+    int output_fd = command->appends ? command->relay->job_fd : -1;
+    return job_start(&command->job, command->words.list, output_fd, end_ns, fault);
 }
 
 /* Pass the end of the lease on to the running job. An overdue renewal is repeated often, so the
@@ -189,11 +138,11 @@ static void supervise(struct lock_command *command, struct fault *fault)
         };
         uint32_t work = 0;
         if (command->appends) {
-            work = job_lines_poll(&command->relay, job, fault);
-            job_lines_wait_for(&command->relay, &wanted[1]);
+            work = job_lines_poll(command->relay, job, fault);
+            job_lines_wait_for(command->relay, &wanted[1]);
         }
-        bool done = command->appends ? job_lines_are_done(&command->relay)
-                                     : job->pid == 0 || job->succeeded;
+        bool done =
+            command->appends ? job_lines_are_done(command->relay) : job->pid == 0 || job->succeeded;
         if (done || fault->code != 0) {
             return;
         }
@@ -206,7 +155,7 @@ static void supervise(struct lock_command *command, struct fault *fault)
 
 static void run_job(struct lock_command *command, struct fault *fault)
 {
-    if (command->appends && job_lines_open(&command->relay, command->client, fault) != 0) {
+    if (command->appends && job_lines_open(command->relay, command->client, fault) != 0) {
         return;
     }
     if (start_job(command, fault) == 0) {
@@ -220,7 +169,7 @@ static void run_job(struct lock_command *command, struct fault *fault)
                   command->name);
     }
     if (command->appends) {
-        job_lines_close(&command->relay, fault);
+        job_lines_close(command->relay, fault);
     }
 }
 
@@ -245,33 +194,45 @@ static int release(struct lock_command *command)
     return command->job.code;
 }
 
-static int lock_run(int argc, char **argv)
+static int lock_run(void *arguments)
 {
-    static struct lock_command command; /* Large. */
+    static struct job_lines relay; /* Large. */
+    struct lock_command *command = arguments;
     struct fault fault = {0};
-    int word_count = 0;
-    command.lease_ns = THOLE_LEASE_DEFAULT_NS;
-    command.wait_ns = UINT64_MAX;
-    argc = command_split_eal(argc, argv, &word_count, &command.argv);
-    command_parse_arguments(&lock_argp, argc, argv, &command);
-    if (thole_open_with(&command.options, &(struct thole_setup){0}, &command.client, &fault) != 0) {
+    command->relay = &relay;
+    if (thole_open_with(&command->options, &(struct thole_setup){0}, &command->client, &fault) !=
+        0) {
         return command_fail(&fault);
     }
-    if (acquire(&command, &fault) == 0) {
-        run_job(&command, &fault);
+    if (acquire(command, &fault) == 0) {
+        run_job(command, &fault);
     }
-    int code = fault.code != 0 ? command_fail(&fault) : release(&command);
+    int code = fault.code != 0 ? command_fail(&fault) : release(command);
     /* If renewals got no answer, the lease ends sooner than a release would give up. */
-    if (fault.code != 0 && !command.terminated) {
-        (void)thole_unlock(command.client);
+    if (fault.code != 0 && !command->terminated) {
+        (void)thole_unlock(command->client);
     }
-    thole_close(command.client);
+    thole_close(command->client);
     return code;
 }
 
 const struct command command_lock = {
     .name = "lock",
     .summary = "Run a command while holding a lock",
-    .argp = &lock_argp,
-    .run_argv = lock_run,
+    .usage = "[-c FILE] NAME -- COMMAND [ARGUMENT...]",
+    .help =
+        "Wait for the lock NAME, run COMMAND, and release the lock. COMMAND gets the signals of "
+        "this process, and in " TOKEN_VARIABLE " a number that grows with each holder. It cannot "
+        "read from the terminal. If the lease cannot be renewed, COMMAND gets SIGTERM, and "
+        "SIGKILL when the lease ends. The cluster refuses the lines of --append as soon as the "
+        "lock has another holder; it does not refuse those of a separate `thole append`."
+        "\vExit codes: that of COMMAND, or 128 plus the signal that ended it; 126 COMMAND cannot "
+        "be run; 127 it was not found; 1 the lock was lost, a line was not appended, or the log "
+        "is full; 3 stdout cannot be written; 4 the lock was not acquired within --wait or "
+        "--timeout.\n\n"
+        "Example:\n  thole lock -c cluster.ini --append nightly -- ./report.sh",
+    .options = lock_options,
+    .arguments = &(struct lock_command){.lease_ns = THOLE_LEASE_DEFAULT_NS, .wait_ns = UINT64_MAX},
+    .check = lock_check,
+    .run = lock_run,
 };

@@ -4,7 +4,6 @@
 #include "engine/tools/cluster/cluster_query.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/payload.h"
-#include "engine/tools/records/connect.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,6 +13,8 @@
 
 struct position {
     const char *path;
+    const char *name; /* NULL: all readers. */
+    bool stores;
     bool json;
     bool forget;
     bool was_stored; /* With `forget`: whether the name had a position. */
@@ -22,61 +23,25 @@ struct position {
     struct query_positions answer;
 };
 
-enum { KEY_FORGET = 256, KEY_JSON };
-
-static const struct argp_option position_options[] = {
-    COMMAND_OPTION_CONFIG,
-    {"forget", KEY_FORGET, NULL, 0, "Remove the position of NAME", 0},
-    {"json", KEY_JSON, NULL, 0, "Print one JSON object", 0},
+static const struct option_row position_options[] = {
+    OPTION_CONFIG(struct position, path),
+    {NULL, "NAME", NULL, OPTION_NAME(struct position, name, READER_NAME_MAX)},
+    {NULL, "OFFSET", NULL,
+     OPTION_NUMBER(struct position, request.reader.offset, 0, CLIENT_OFFSET_MAX),
+     OPTION_GIVEN(struct position, stores)},
+    {"forget", NULL, "Remove the position of NAME", OPTION_SWITCH(struct position, forget)},
+    OPTION_JSON(struct position, json),
     {0},
 };
 
-static void parse_argument(struct position *position, char *value, struct argp_state *state)
+static int position_check(void *arguments, struct fault *fault)
 {
-    if (state->arg_num == 0 && !reader_set_name(&position->request.reader, value)) {
-        argp_error(state, "NAME: the name of a reader has 1 to %u bytes", READER_NAME_MAX);
-    } else if (state->arg_num == 1) {
-        position->request.action = WIRE_POSITION_SET;
-        position->request.reader.offset = connect_parse_number(state, "OFFSET", value);
-    } else if (state->arg_num > 1) {
-        argp_error(state, "unexpected argument `%s`", value);
+    const struct position *position = arguments;
+    if (position->forget && (position->name == NULL || position->stores)) {
+        return option_refuse(fault, "--forget needs a NAME, and no OFFSET");
     }
+    return 0;
 }
-
-static error_t position_parse(int key, char *value, struct argp_state *state)
-{
-    struct position *position = state->input;
-    if (key == ARGP_KEY_END && position->forget && state->arg_num != 1) {
-        argp_error(state, "--forget needs a NAME, and no OFFSET");
-    }
-    switch (key) {
-    case KEY_FORGET:
-        position->forget = true;
-        return 0;
-    case KEY_JSON:
-        position->json = true;
-        return 0;
-    case ARGP_KEY_ARG:
-        parse_argument(position, value, state);
-        return 0;
-    default:
-        return command_parse_config(key, value, state, &position->path);
-    }
-}
-
-static const struct argp position_argp = {
-    .options = position_options,
-    .parser = position_parse,
-    .args_doc = "[-c FILE] [NAME [OFFSET]]",
-    .doc = "Store in the cluster that the reader NAME needs the records from OFFSET on. `thole "
-           "trim` and `thole status` then warn before a trim passes it. A position only rises; to "
-           "lower it, --forget it first. With NAME alone print its position, for `thole read "
-           "--from`, and without NAME those of all readers."
-           "\vExit codes: 0 done; 1 NAME has no position, or the cluster refuses it; 4 no leader "
-           "answered in time.\n\n"
-           "Examples:\n  thole position -c cluster.ini billing 5000\n"
-           "  thole position -c cluster.ini billing",
-};
 
 /* Repeat the request until the leader's reply is final. False: time is up. */
 static bool request_position(struct position *position)
@@ -185,22 +150,20 @@ static void note_stored(const struct position *position)
 static int print_result(struct position *position)
 {
     struct query_positions *answer = &position->answer;
-    const struct reader_position *reader = &position->request.reader;
-    bool has_name = reader_name_bytes(reader) > 0;
+    bool has_name = position->name != NULL;
     if (has_name) {
         answer->count = answer_has_reader(position);
     }
-    if (answer->count > 0 && position->request.action == WIRE_POSITION_SET) {
+    if (answer->count > 0 && position->stores) {
         note_stored(position);
     }
     if (position->forget && !position->was_stored) {
-        fprintf(stderr, "reader `%.*s` had no position to forget: `thole position` lists all\n",
-                (int)reader_name_bytes(reader), (const char *)reader->name);
+        fprintf(stderr, "reader `%s` had no position to forget: `thole position` lists all\n",
+                position->name);
     }
     if (has_name && answer->count == 0 && !position->forget) {
         fault_set(&position->cluster.fault, FAULT_FAILED,
-                  "reader `%.*s` has stored no position: `thole position` lists all",
-                  (int)reader_name_bytes(reader), (const char *)reader->name);
+                  "reader `%s` has stored no position: `thole position` lists all", position->name);
     } else if (position->json) {
         return payload_print_json(
             json_pack("{s:I, s:I, s:o}", "log_start_offset", (json_int_t)answer->reply.start_offset,
@@ -215,28 +178,42 @@ static int print_result(struct position *position)
     return 0;
 }
 
-static int position_run(int argc, char **argv)
+static int position_run(void *arguments)
 {
-    static struct position position; /* Large. */
-    command_parse_arguments(&position_argp, argc, argv, &position);
-    int code = cluster_query_open(&position.cluster, position.path, false);
+    struct position *position = arguments;
+    bool fits =
+        position->name == NULL || reader_set_name(&position->request.reader, position->name);
+    ASSERT(fits);
+    position->request.action = position->stores ? WIRE_POSITION_SET : WIRE_POSITION_LIST;
+    int code = cluster_query_open(&position->cluster, position->path, false);
     if (code != 0) {
         return code;
     }
-    bool is_answered = position.forget ? request_removal(&position) : request_position(&position);
+    bool is_answered = position->forget ? request_removal(position) : request_position(position);
     if (!is_answered) {
-        fault_timeout(&position.cluster);
-    } else if (position.answer.reply.outcome != WIRE_POSITION_DONE) {
-        fault_refused(&position.cluster, &position.answer.reply);
+        fault_timeout(&position->cluster);
+    } else if (position->answer.reply.outcome != WIRE_POSITION_DONE) {
+        fault_refused(&position->cluster, &position->answer.reply);
     } else {
-        code = print_result(&position);
+        code = print_result(position);
     }
-    return cluster_query_close(&position.cluster, code);
+    return cluster_query_close(&position->cluster, code);
 }
 
 const struct command command_position = {
     .name = "position",
     .summary = "Store or show how far named readers have read",
-    .argp = &position_argp,
-    .run_argv = position_run,
+    .usage = "[-c FILE] [NAME [OFFSET]]",
+    .help = "Store in the cluster that the reader NAME needs the records from OFFSET on. `thole "
+            "trim` and `thole status` then warn before a trim passes it. A position only rises; to "
+            "lower it, --forget it first. With NAME alone print its position, for `thole read "
+            "--from`, and without NAME those of all readers."
+            "\vExit codes: 0 done; 1 NAME has no position, or the cluster refuses it; 4 no leader "
+            "answered in time.\n\n"
+            "Examples:\n  thole position -c cluster.ini billing 5000\n"
+            "  thole position -c cluster.ini billing",
+    .options = position_options,
+    .arguments = &(struct position){0},
+    .check = position_check,
+    .run = position_run,
 };

@@ -1,41 +1,112 @@
-/* cmd_read.c: `thole read`: print committed records, from an offset on. */
+/* cmd_read.c: `thole read` and `thole tail`: print committed records. The two commands differ only
+ * in how they choose the range. */
+#define _DEFAULT_SOURCE /* fwrite_unlocked() */
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/payload.h"
 #include "engine/tools/records/pull.h"
 
-struct read_arguments {
-    struct pull pull;
+#include <inttypes.h>
+#include <unistd.h>
+
+#define TAIL_RECORDS 10u
+#define OUTPUT_BYTES 65536u /* What a pipe holds. */
+
+struct read_command {
+    struct pull pull; /* Its read begins at THOLE_START unless --from is given. */
+    uint64_t count;
     bool has_count;
+    bool json;
+    bool is_terminal;
 };
 
-enum { KEY_COUNT = 256 };
-
-static const struct argp_option read_options[] = {
-    {"count", KEY_COUNT, "N", 0, "Print at most N records (all)", 0},
+static const struct option_row common_options[] = {
+    OPTION_CONFIG(struct read_command, pull.path),
+    {"node", "N", "Read from this node (the leader)",
+     OPTION_NODE(struct read_command, pull.read.node)},
+    {"from", "OFFSET", "Start here (read: the log start; tail: the last ten)",
+     OPTION_NUMBER(struct read_command, pull.read.from, 0, CLIENT_OFFSET_MAX)},
+    {"linearizable", NULL,
+     "Everything that was committed before the call: a leader confirms the end (what the node "
+     "knows)",
+     OPTION_SWITCH(struct read_command, pull.read.linearizable)},
+    {"json", NULL, "Print one JSON object a line", OPTION_SWITCH(struct read_command, json),
+     .letter = 'j'},
     {0},
 };
 
-static error_t read_parse(int key, char *value, struct argp_state *state)
+static bool print_json(void *context, const struct thole_record *record)
 {
-    struct read_arguments *arguments = state->input;
-    switch (key) {
-    case ARGP_KEY_INIT:
-        state->child_inputs[0] = &arguments->pull;
-        return 0;
-    case KEY_COUNT:
-        arguments->pull.read.count = connect_parse_number(state, "--count", value);
-        arguments->has_count = true;
-        return 0;
-    default:
-        return ARGP_ERR_UNKNOWN;
+    static char base64[PAYLOAD_BASE64_BYTES];
+    (void)context;
+    json_t *object = json_object();
+    json_object_set_new(object, "offset", json_integer((json_int_t)record->offset));
+    json_object_set_new(object, "term", json_integer((json_int_t)record->term));
+    payload_json(object, record->data, record->bytes, base64);
+    (void)payload_print_json(object, JSON_COMPACT);
+    return true;
+}
+
+static bool print_line(void *context, const struct thole_record *record)
+{
+    const struct read_command *command = context;
+    if (command->is_terminal) {
+        payload_print(record->data, record->bytes);
+    } else {
+        (void)fwrite_unlocked(record->data, 1, record->bytes, stdout);
+    }
+    (void)putchar_unlocked('\n');
+    return true;
+}
+
+/* Learn the bounds of the log, choose a range within them, and print it. Returns the exit code. */
+static int print_records(struct read_command *command, void (*choose_range)(struct read_command *))
+{
+    static char output[OUTPUT_BYTES];
+    struct pull *pull = &command->pull;
+    struct fault fault = {0};
+    pull->read.on_record = command->json ? print_json : print_line;
+    pull->read.context = command;
+    command->is_terminal = isatty(STDOUT_FILENO) == 1;
+    (void)setvbuf(stdout, output, _IOFBF, sizeof output);
+    if (pull_open(pull, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    choose_range(command);
+    int code = pull_records(pull, &fault);
+    thole_close(pull->client);
+    return code != 0 ? command_fail(&fault) : 0;
+}
+
+/* ---- thole read. ---- */
+
+static const struct option_row read_options[] = {
+    OPTION_TABLE(common_options),
+    {"count", "N", "Print at most N records (all)",
+     OPTION_NUMBER(struct read_command, count, 0, CLIENT_OFFSET_MAX),
+     OPTION_GIVEN(struct read_command, has_count)},
+    {0},
+};
+
+static void choose_read_range(struct read_command *command)
+{
+    struct thole_read *read = &command->pull.read;
+    bool from_is_valid = read->from == THOLE_START || read->from <= command->pull.view.end_offset;
+    read->count = command->count;
+    if (command->has_count && command->count == 0 && from_is_valid) {
+        read->from = THOLE_END; /* For the library a count of 0 means no limit. */
     }
 }
 
-static const struct argp read_argp = {
-    .options = read_options,
-    .parser = read_parse,
-    .children = pull_flags,
-    .args_doc = "[-c FILE]",
-    .doc =
+static int read_run(void *arguments)
+{
+    return print_records(arguments, choose_read_range);
+}
+
+const struct command command_read = {
+    .name = "read",
+    .summary = "Print records of the log",
+    .usage = "[-c FILE]",
+    .help =
         "Print committed records, each followed by a newline: from the log start or --from, to the "
         "last one that the node knows to be committed when the command begins, or --count records. "
         "A follower may know of fewer committed records than the leader, and a leader of fewer "
@@ -46,31 +117,74 @@ static const struct argp read_argp = {
         "\vExit codes: 0 printed; 1 --from is trimmed, or beyond the end of the log; 4 there is no "
         "leader, or no answer.\n\n"
         "Example:\n  thole read -c cluster.ini --from 100 --count 10 --json",
+    .options = read_options,
+    .arguments = &(struct read_command){.pull.read.from = THOLE_START},
+    .run = read_run,
 };
 
-static int read_run(int argc, char **argv)
+/* ---- thole tail. ---- */
+
+/* In tail(1), `-n +5` names the first line to print. */
+static int
+read_tail_count(const struct option_row *row, const char *text, void *member, struct fault *fault)
 {
-    static struct read_arguments arguments; /* Large. */
-    struct pull *pull = &arguments.pull;
-    struct thole_read *read = &pull->read;
-    struct fault fault = {0};
-    read->from = THOLE_START;
-    command_parse_arguments(&read_argp, argc, argv, &arguments);
-    if (pull_open(pull, &fault) != 0) {
-        return command_fail(&fault);
-    }
-    bool from_is_valid = read->from == THOLE_START || read->from <= pull->view.end_offset;
-    if (arguments.has_count && read->count == 0 && from_is_valid) {
-        read->from = THOLE_END; /* For the library a count of 0 means no limit. */
-    }
-    int code = pull_records(pull, &fault);
-    thole_close(pull->client);
-    return code != 0 ? command_fail(&fault) : 0;
+    return text[0] == '+'
+               ? option_refuse(fault, "is no count: to begin at an offset, give --from OFFSET")
+               : option_read_number(row, text, member, fault);
 }
 
-const struct command command_read = {
-    .name = "read",
-    .summary = "Print records of the log",
-    .argp = &read_argp,
-    .run_argv = read_run,
+static const struct option_row tail_options[] = {
+    OPTION_TABLE(common_options),
+    {"count", "N", "Print the last N records (10)",
+     OPTION_WITHIN(struct read_command, count, read_tail_count, 0, CLIENT_OFFSET_MAX),
+     OPTION_GIVEN(struct read_command, has_count), .letter = 'n'},
+    {"follow", NULL, "Continue with new records when they are committed",
+     OPTION_SWITCH(struct read_command, pull.read.follow), .letter = 'f'},
+    {0},
+};
+
+/* The records to print: from --from on, the last -n, or those that are both. */
+static void choose_tail_range(struct read_command *command)
+{
+    const struct fetch_view *view = &command->pull.view;
+    struct thole_read *read = &command->pull.read;
+    uint64_t start = view->start_offset;
+    uint64_t kept = view->committed_offset > start ? view->committed_offset - start : 0;
+    uint64_t count = command->count < kept ? command->count : kept;
+    if (read->from == THOLE_START ||
+        (command->has_count && read->from <= view->committed_offset - count)) {
+        read->from = THOLE_END;
+        read->last = count;
+    } else if (read->follow && read->from > view->end_offset) {
+        fprintf(stderr,
+                "thole: the log ends at offset %" PRIu64
+                ". Waiting for the record at offset %" PRIu64 "\n",
+                view->end_offset, read->from);
+    }
+}
+
+static int tail_run(void *arguments)
+{
+    return print_records(arguments, choose_tail_range);
+}
+
+const struct command command_tail = {
+    .name = "tail",
+    .summary = "Print the last records, and follow the log",
+    .usage = "[-c FILE]",
+    .help =
+        "Print the last ten committed records, the last N with -n, or all from --from on, each "
+        "followed by a newline. With both -n and --from, print at most N records and none "
+        "before --from. With -f continue with new records until interrupted, also when nodes "
+        "restart or the leader changes; no record is missing or repeated. -n 0 -f prints only "
+        "new records. With --linearizable the command counts from an end that includes every "
+        "record committed before the call; -f then adds records when the node knows that they "
+        "are committed. With --json each record is an object with offset, term, and data, or "
+        "data_base64 if the bytes are not UTF-8."
+        "\vExit codes: 0 printed; 1 --from is trimmed, or beyond the end of the log, or with -f "
+        "the nodes serve another log now; 4 there is no leader, or no answer.\n\n"
+        "Example:\n  thole tail -c cluster.ini -n 3 -f",
+    .options = tail_options,
+    .arguments = &(struct read_command){.pull.read.from = THOLE_START, .count = TAIL_RECORDS},
+    .run = tail_run,
 };

@@ -31,54 +31,14 @@ struct sessions_command {
     struct query_sessions page; /* The latest page. */
 };
 
-enum { KEY_JSON = 256, KEY_END, KEY_FORCE };
-
-static const struct argp_option sessions_options[] = {
-    COMMAND_OPTION_CONFIG,
-    {"end", KEY_END, "NAME", 0, "End the session of this name instead of listing all", 0},
-    {"force", KEY_FORCE, NULL, 0, "End it even if it belongs to a lock that is held", 0},
-    {"json", KEY_JSON, NULL, 0, "Print one JSON object", 0},
+static const struct option_row sessions_options[] = {
+    OPTION_CONFIG(struct sessions_command, path),
+    {"end", "NAME", "End the session of this name instead of listing all",
+     OPTION_NAME(struct sessions_command, end, SESSION_NAME_MAX)},
+    {"force", NULL, "End it even if it belongs to a lock that is held",
+     OPTION_SWITCH(struct sessions_command, force)},
+    OPTION_JSON(struct sessions_command, json),
     {0},
-};
-
-static error_t sessions_parse(int key, char *value, struct argp_state *state)
-{
-    struct sessions_command *command = state->input;
-    switch (key) {
-    case KEY_END:
-        command->end = value;
-        if (value[0] == '\0' || strlen(value) > SESSION_NAME_MAX) {
-            argp_error(state, "--end: `%s` does not have 1 to %u bytes", value, SESSION_NAME_MAX);
-        }
-        return 0;
-    case KEY_FORCE:
-        command->force = true;
-        return 0;
-    case KEY_JSON:
-        command->json = true;
-        return 0;
-    default:
-        return command_parse_config(key, value, state, &command->path);
-    }
-}
-
-static const struct argp sessions_argp = {
-    .options = sessions_options,
-    .parser = sessions_parse,
-    .args_doc = "[-c FILE]",
-    .doc =
-        "List the named sessions of a cluster: the number of the session's next line, its epoch "
-        "(how often it was opened), the offset of its newest line, and its name. In a name, "
-        "control characters are written as \\xNN, and a backslash is doubled. The last line shows "
-        "how many names the cluster remembers, and how many it can remember; then it refuses "
-        "further ones.\n\n"
-        "With --end the cluster forgets a session, and refuses a writer that has it open. Lines "
-        "that are repeated under this name afterwards are appended again, so end a session only "
-        "when no writer will repeat its lines."
-        "\vExit codes: 0 listed, or ended; 1 there is no such session, it belongs to a held lock, "
-        "or the feature level of the "
-        "cluster is too low for --end; 4 there is no leader, or it does not answer.\n\n"
-        "Examples:\n  thole sessions -c cluster.ini\n  thole sessions --end orders -c cluster.ini",
 };
 
 /* ---- Requests to the leader. ---- */
@@ -309,26 +269,40 @@ static int print_end(const struct sessions_command *command, const struct wire_s
     return 0;
 }
 
-static int sessions_run(int argc, char **argv)
+static int sessions_run(void *arguments)
 {
-    static struct sessions_command command; /* Large. */
-    command_parse_arguments(&sessions_argp, argc, argv, &command);
-    int code = cluster_query_open(&command.cluster, command.path, false);
+    struct sessions_command *command = arguments;
+    int code = cluster_query_open(&command->cluster, command->path, false);
     if (code != 0) {
         return code;
     }
     struct wire_session session;
-    if (command.end == NULL) {
-        code = print_list(&command);
-    } else if (find_session(&command, &session) && end_session(&command, &session)) {
-        code = print_end(&command, &session);
+    if (command->end == NULL) {
+        code = print_list(command);
+    } else if (find_session(command, &session) && end_session(command, &session)) {
+        code = print_end(command, &session);
     }
-    return cluster_query_close(&command.cluster, code);
+    return cluster_query_close(&command->cluster, code);
 }
 
 const struct command command_sessions = {
     .name = "sessions",
     .summary = "List the named sessions, or end one",
-    .argp = &sessions_argp,
-    .run_argv = sessions_run,
+    .usage = "[-c FILE]",
+    .help =
+        "List the named sessions of a cluster: the number of the session's next line, its epoch "
+        "(how often it was opened), the offset of its newest line, and its name. In a name, "
+        "control characters are written as \\xNN, and a backslash is doubled. The last line shows "
+        "how many names the cluster remembers, and how many it can remember; then it refuses "
+        "further ones.\n\n"
+        "With --end the cluster forgets a session, and refuses a writer that has it open. Lines "
+        "that are repeated under this name afterwards are appended again, so end a session only "
+        "when no writer will repeat its lines."
+        "\vExit codes: 0 listed, or ended; 1 there is no such session, it belongs to a held lock, "
+        "or the feature level of the cluster is too low for --end; 4 there is no leader, or it "
+        "does not answer.\n\n"
+        "Examples:\n  thole sessions -c cluster.ini\n  thole sessions --end orders -c cluster.ini",
+    .options = sessions_options,
+    .arguments = &(struct sessions_command){0},
+    .run = sessions_run,
 };

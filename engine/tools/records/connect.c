@@ -2,7 +2,6 @@
 #include "engine/tools/records/connect.h"
 
 #include "engine/base/clock.h"
-#include "engine/base/text/units.h"
 #include "engine/config/host_watch.h"
 
 int connect_open(const struct thole_options *options,
@@ -32,13 +31,4 @@ void connect_wait(struct thole *client, int input_fd)
     }
     struct pollfd input = {.fd = input_fd, .events = POLLIN};
     (void)thole_wait(client, &input, 1, clock_now_ns() + CONNECT_WAIT_MAX_NS);
-}
-
-uint64_t connect_parse_number(struct argp_state *state, const char *flag, const char *value)
-{
-    uint64_t number = 0;
-    if (!units_parse_number(value, 0, CLIENT_OFFSET_MAX, &number)) {
-        argp_error(state, "%s: `%s` is not a number of 0 or more", flag, value);
-    }
-    return number;
 }

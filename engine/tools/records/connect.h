@@ -5,8 +5,6 @@
 
 #include "engine/client/thole_embed.h"
 
-#include <argp.h>
-
 /* A command polls its client at least this often, so that it learns new addresses and members. */
 #define CONNECT_WAIT_MAX_NS MEMBERS_REFRESH_NS
 
@@ -18,8 +16,5 @@ MUST_USE int connect_open(const struct thole_options *options,
 
 /* Wait until thole_step() is due, or `input_fd` is readable; -1: no input. */
 void connect_wait(struct thole *client, int input_fd);
-
-/* Parse the value of a flag. If it is invalid, print a usage error and exit. */
-uint64_t connect_parse_number(struct argp_state *state, const char *flag, const char *value);
 
 #endif

@@ -1,27 +1,22 @@
-/* pull.h: runs a read of the library for `thole read`, `thole tail` and `thole backup`, and prints
- * the records or passes them to the command. */
+/* pull.h: runs a read of the library for `thole read`, `thole tail` and `thole backup`.
+ *
+ * It flushes stdout whenever it waits, and fails if stdout does. It does not know what the command
+ * does with a record.
+ */
 #ifndef ENGINE_TOOLS_RECORDS_PULL_H
 #define ENGINE_TOOLS_RECORDS_PULL_H
 
-#include "engine/tools/common/payload.h"
 #include "engine/tools/records/connect.h"
 
 struct pull {
     const char *path;
     bool json;
-    /* `from` is THOLE_START unless a flag gives it. Without on_record the records are printed. */
     struct thole_read read;
 
     struct thole *client;
-    struct fetch_view view; /* Where the log started and ended in pull_open(). */
-    bool is_terminal;
+    struct fetch_view view;  /* Where the log started and ended in pull_open(). */
     uint64_t config_read_ns; /* When is_other_cluster() last read the configuration. */
-    char base64[PAYLOAD_BASE64_BYTES];
 };
-
-/* The flags of `read` and `tail`, for `children` of a command's parser, which at ARGP_KEY_INIT
- * passes its struct pull as child_inputs[0]. Refuses arguments, and requires a configuration. */
-extern const struct argp_child pull_flags[];
 
 /* Connect, and set pull->view. Returns 0, or non-zero with the fault set and nothing open.
  * Afterwards the caller may change the range of pull->read, and must close pull->client. */

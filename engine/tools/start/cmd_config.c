@@ -14,41 +14,30 @@
 #include <string.h>
 #include <unistd.h>
 
-struct config_arguments {
+struct config_command {
     const char *path;
+    const char *argument; /* The same as -c. */
     bool json;
 };
 
-static const struct argp_option config_options[] = {
-    COMMAND_OPTION_CONFIG,
-    {"json", 'j', NULL, 0, "Print one JSON object", 0},
+static const struct option_row config_options[] = {
+    OPTION_CONFIG(struct config_command, path),
+    {NULL, "FILE", NULL, OPTION_TEXT(struct config_command, argument)},
+    OPTION_JSON(struct config_command, json),
     {0},
 };
 
-static error_t config_parse_option(int key, char *value, struct argp_state *state)
+static int config_check(void *arguments, struct fault *fault)
 {
-    struct config_arguments *arguments = state->input;
-    if (key == 'j') {
-        arguments->json = true;
-        return 0;
+    struct config_command *command = arguments;
+    if (command->path == NULL) {
+        command->path = command->argument;
+    } else if (command->argument != NULL) {
+        return option_refuse(fault, "`%.100s`: no argument is expected beside -c",
+                             command->argument);
     }
-    if (key == ARGP_KEY_ARG && arguments->path == NULL) {
-        arguments->path = value;
-        return 0;
-    }
-    return command_parse_config(key, value, state, &arguments->path);
+    return 0;
 }
-
-static const struct argp config_argp = {
-    .options = config_options,
-    .parser = config_parse_option,
-    .args_doc = "[FILE]",
-    .doc = "Check a configuration, and print every key with its value as thole reads it. Defaults "
-           "are marked, and paths are absolute. The output is a configuration file with the same "
-           "meaning. With --json sizes are in bytes and times in nanoseconds, and `defaults` lists "
-           "the keys that are not in the file."
-           "\vExample:\n  thole config -c cluster.ini",
-};
 
 /* Make the path of a node's data absolute, because the output may be saved in another folder.
  * Returns the code of the fault. */
@@ -250,13 +239,12 @@ static int print_json(const struct config *config, const char *path, struct faul
                               JSON_INDENT(2));
 }
 
-static int config_run(int argc, char **argv)
+static int config_run(void *arguments)
 {
-    struct config_arguments arguments = {0};
+    const struct config_command *command = arguments;
     static struct config config; /* Large. */
     struct fault fault = {0};
-    command_parse_arguments(&config_argp, argc, argv, &arguments);
-    if (config_load(&config, arguments.path, &fault) != 0) {
+    if (config_load(&config, command->path, &fault) != 0) {
         return command_fail(&fault);
     }
     for (uint32_t i = 0; i < config.node_count; i++) {
@@ -265,14 +253,23 @@ static int config_run(int argc, char **argv)
             return command_fail(&fault);
         }
     }
-    int code = arguments.json ? print_json(&config, arguments.path, &fault)
-                              : print_text(&config, arguments.path, &fault);
+    int code = command->json ? print_json(&config, command->path, &fault)
+                             : print_text(&config, command->path, &fault);
     return fault.code != 0 ? command_fail(&fault) : code;
 }
 
 const struct command command_config = {
     .name = "config",
     .summary = "Check a configuration, and show it with its defaults",
-    .argp = &config_argp,
-    .run_argv = config_run,
+    .usage = "[FILE]",
+    .help =
+        "Check a configuration, and print every key with its value as thole reads it. Defaults "
+        "are marked, and paths are absolute. The output is a configuration file with the same "
+        "meaning. With --json sizes are in bytes and times in nanoseconds, and `defaults` lists "
+        "the keys that are not in the file."
+        "\vExample:\n  thole config -c cluster.ini",
+    .options = config_options,
+    .arguments = &(struct config_command){0},
+    .check = config_check,
+    .run = config_run,
 };

@@ -10,69 +10,24 @@
 #include <limits.h>
 #include <stdio.h>
 
-struct format_arguments {
+struct format {
     const char *path;
     uint32_t node;
     bool force;
 };
 
-enum { KEY_NODE = 256, KEY_FORCE };
-
-static const struct argp_option format_options[] = {
-    COMMAND_OPTION_CONFIG,
-    {"node", KEY_NODE, "N", 0, "Create the log of this node", 0},
-    {"force", KEY_FORCE, NULL, 0, "Replace an existing log, if the new one fits; other files stay",
-     0},
+static const struct option_row format_options[] = {
+    OPTION_CONFIG(struct format, path),
+    {"node", "N", "Create the log of this node", OPTION_NODE(struct format, node),
+     .required = true},
+    {"force", NULL, "Replace an existing log, if the new one fits; other files stay",
+     OPTION_SWITCH(struct format, force)},
     {0},
 };
 
-static error_t format_parse(int key, char *value, struct argp_state *state)
+static void
+print_formatted(const struct config *config, const struct config_node *node, uint64_t bytes)
 {
-    struct format_arguments *arguments = state->input;
-    switch (key) {
-    case KEY_NODE:
-        arguments->node = command_parse_node(state, value);
-        return 0;
-    case KEY_FORCE:
-        arguments->force = true;
-        return 0;
-    case ARGP_KEY_END:
-        if (arguments->node == 0) {
-            argp_error(state, "--node N is needed");
-        }
-        return command_parse_config(key, value, state, &arguments->path);
-    default:
-        return command_parse_config(key, value, state, &arguments->path);
-    }
-}
-
-static const struct argp format_argp = {
-    .options = format_options,
-    .parser = format_parse,
-    .args_doc = "[-c FILE] --node N",
-    .doc = "Create the empty log of a node in its data folder. Every block is written once, so "
-           "that no later write waits for the filesystem."
-           "\vExample:\n  thole format -c cluster.ini --node 1",
-};
-
-static int format_node(const struct config *config,
-                       const struct config_node *node,
-                       bool force,
-                       struct fault *fault)
-{
-    struct format_config format = {
-        .cluster = config->cluster,
-        .store = random_id(),
-        .node = node->id,
-        .segment_bytes = config->segment_bytes,
-    };
-    uint64_t bytes = config->size_bytes / PAGE_BYTES * PAGE_BYTES;
-    if (disk_durability_check(node->data, config->cache_protected, fault) != 0) {
-        return fault->code;
-    }
-    if (create_log(node->data, bytes, &format, force, fault) != 0) {
-        return fault->code;
-    }
     char path[PATH_MAX];
     char size[UNITS_TEXT_BYTES];
     struct geometry geometry;
@@ -86,35 +41,57 @@ static int format_node(const struct config *config,
             path, units_format_size(bytes, size), node->id, (unsigned long long)config->cluster,
             (unsigned long long)(segment_room_bytes(geometry.ring_bytes) / PAGE_BYTES),
             PAGE_BYTES >> 10);
+}
+
+/* Returns the code of the fault. */
+static int
+format_node(const struct format *format, const struct config *config, struct fault *fault)
+{
+    const struct config_node *node = config_node_of(config, format->node, fault);
+    if (node == NULL) {
+        return fault->code;
+    }
+    if (config->durability == CONFIG_MEMORY) {
+        fault_set(fault, FAULT_USAGE,
+                  "%s sets `durability = memory`, so its nodes have no logs to format",
+                  format->path);
+        return fault->code;
+    }
+    const struct format_config log = {
+        .cluster = config->cluster,
+        .store = random_id(),
+        .node = node->id,
+        .segment_bytes = config->segment_bytes,
+    };
+    uint64_t bytes = config->size_bytes / PAGE_BYTES * PAGE_BYTES;
+    if (disk_durability_check(node->data, config->cache_protected, fault) != 0 ||
+        create_log(node->data, bytes, &log, format->force, fault) != 0) {
+        return fault->code;
+    }
+    print_formatted(config, node, bytes);
     return 0;
 }
 
-static int format_run(int argc, char **argv)
+static int format_run(void *arguments)
 {
-    struct format_arguments arguments = {0};
     static struct config config; /* Large. */
+    const struct format *format = arguments;
     struct fault fault = {0};
-    command_parse_arguments(&format_argp, argc, argv, &arguments);
-    if (config_load(&config, arguments.path, &fault) != 0) {
+    if (config_load(&config, format->path, &fault) != 0 ||
+        format_node(format, &config, &fault) != 0) {
         return command_fail(&fault);
     }
-    const struct config_node *node = config_node_of(&config, arguments.node, &fault);
-    if (node == NULL) {
-        return command_fail(&fault);
-    }
-    if (config.durability == CONFIG_MEMORY) {
-        fault_set(&fault, FAULT_USAGE,
-                  "%s sets `durability = memory`, so its nodes have no logs to format",
-                  arguments.path);
-        return command_fail(&fault);
-    }
-    int code = format_node(&config, node, arguments.force, &fault);
-    return code != 0 ? command_fail(&fault) : 0;
+    return 0;
 }
 
 const struct command command_format = {
     .name = "format",
     .summary = "Create the empty log of one node",
-    .argp = &format_argp,
-    .run_argv = format_run,
+    .usage = "[-c FILE] --node N",
+    .help = "Create the empty log of a node in its data folder. Every block is written once, so "
+            "that no later write waits for the filesystem."
+            "\vExample:\n  thole format -c cluster.ini --node 1",
+    .options = format_options,
+    .arguments = &(struct format){0},
+    .run = format_run,
 };

@@ -17,6 +17,11 @@
 
 static bool shows_progress; /* The manager shows a STATUS line of the start. */
 
+bool notify_is_service(void)
+{
+    return getenv("NOTIFY_SOCKET") != NULL;
+}
+
 /* False: the manager's queue is full. */
 static bool send_report(const char *text)
 {

@@ -9,6 +9,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* Whether a service manager has started this process. */
+bool notify_is_service(void);
+
 /* The node reads its log, or repairs it: extend the time limit of the start, and show the progress.
  * At most once a second; more frequent calls do nothing. */
 void notify_reading(uint64_t read_bytes);

@@ -1,0 +1,116 @@
+/* start_log.c: what `thole start` finds out and reports about logs on this machine; see start.h. */
+#include "engine/tools/start/start.h"
+
+#include "engine/tools/cluster/local_log.h"
+#include "engine/tools/common/create_log.h"
+#include "engine/tools/start/notify.h"
+#include "storage/kernel/disk_file.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+int start_fault_no_log(const char *config_path, const struct config_node *self, struct fault *fault)
+{
+    fault_set(fault, FAULT_ENVIRONMENT,
+              "there is no log in %.160s: create it with `thole format -c %.160s --node %u`. If "
+              "there was one, its beginning is overwritten: restore a copy instead",
+              self->data, config_path, self->id);
+    return fault->code;
+}
+
+static bool has_parent(const char *path)
+{
+    char copy[PATH_MAX];
+    (void)snprintf(copy, sizeof copy, "%s", path);
+    return access(dirname(copy), F_OK) == 0;
+}
+
+/* A disk may appear, or be mounted, after the node has started at boot. A service cannot know
+ * whether an empty folder is such a mount point. */
+static void
+fault_absent_log(const char *config_path, const struct config_node *self, struct fault *fault)
+{
+    if (strncmp(self->data, "/dev/", 5) == 0 && strncmp(self->data, "/dev/shm/", 9) != 0 &&
+        access(self->data, F_OK) != 0) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "the disk %.160s of node %u is not there. A service starts again until it is. "
+                  "See the disks with `lsblk`",
+                  self->data, self->id);
+    } else if (notify_is_service() || !has_parent(self->data)) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "there is no log in %.160s: its disk may not be mounted yet. A service starts "
+                  "again until it is. Only if node %u never had a log, create one with `thole "
+                  "format -c %.120s --node %u`",
+                  self->data, self->id, config_path, self->id);
+    } else {
+        start_fault_no_log(config_path, self, fault);
+    }
+}
+
+int start_find_log(const char *config_path,
+                   const struct config_node *self,
+                   char path[PATH_MAX],
+                   struct fault *fault)
+{
+    struct stat status;
+    if (!data_log_path(self->data, path, PATH_MAX)) {
+        fault_set(fault, FAULT_ENVIRONMENT, "the path of the folder %.64s... is too long",
+                  self->data);
+        return FAULT_ENVIRONMENT;
+    }
+    if (stat(path, &status) != 0 && errno == ENOENT) {
+        if (!disk_file_refuse_unfinished(path, fault)) {
+            fault_absent_log(config_path, self, fault);
+        }
+        return fault->code;
+    }
+    return 0;
+}
+
+const char *start_discard_flag(enum wal_accept accept)
+{
+    return accept == WAL_DISCARD_DAMAGED ? "--discard-damaged" : "--discard-suspect";
+}
+
+void start_print_discarded(const struct node *node)
+{
+    const struct recovery *found = replica_found(node->replica);
+    bool damaged = node->config.accept == WAL_DISCARD_DAMAGED;
+    const char *flag = start_discard_flag(node->config.accept);
+    uint32_t id = node->config.self->id;
+    unsigned long long last = found->last.index;
+    if (found->kind == RECOVER_SUSPECT || (damaged && found->kind == RECOVER_DAMAGED)) {
+        fprintf(stderr,
+                "DISCARDED: %s has truncated the log of node %u after index %llu. Later entries "
+                "that the node had acknowledged are given up, and session names may be lost with "
+                "them: see `thole sessions`. %s\n",
+                flag, id, last, found->what);
+    } else if (recover_is_whole(found) && found->hard.vote_threshold.index != 0) {
+        fprintf(stderr,
+                "DISCARDED: %s gives up the entries after index %llu that the log of node %u has "
+                "lost. The node votes without a threshold again, and can become the leader\n",
+                flag, last, id);
+    } else {
+        fprintf(stderr, "%s: the log of node %u is %s: nothing was discarded\n", flag, id,
+                recover_kind_name(found->kind));
+    }
+}
+
+/* Nodes with the address of this one have their logs here. */
+void start_report_unopened_logs(struct node *node)
+{
+    const struct config *cluster = node->config.cluster;
+    raft_set missing = node_missing(node);
+    for (uint32_t i = 0; missing != 0 && i < cluster->node_count; i++) {
+        const struct config_node *other = &cluster->nodes[i];
+        bool here = other->address.ipv4 == node->config.self->address.ipv4;
+        uint64_t store =
+            here && (missing >> other->id & 1) != 0 ? local_log_unused_store(cluster, other) : 0;
+        if (store != 0) {
+            node_unused(node, other->id, store);
+        }
+    }
+}
