@@ -9,28 +9,24 @@
 #include <stdio.h>
 
 #define POSITION_TIMEOUT_S 5u
-#define POSITION_PAUSE_NS  5000000u
 
 struct position {
-    const char *path;
+    struct cluster_flags flags;
     const char *name; /* NULL: all readers. */
-    bool stores;
-    bool json;
+    bool stores;      /* OFFSET is given. */
     bool forget;
-    bool was_stored; /* With `forget`: whether the name had a position. */
     struct wire_position request;
-    struct cluster_query cluster;
     struct query_positions answer;
 };
 
 static const struct option_row position_options[] = {
-    OPTION_CONFIG(struct position, path),
+    OPTION_CONFIG(struct position, flags.path),
     {NULL, "NAME", NULL, OPTION_NAME(struct position, name, READER_NAME_MAX)},
     {NULL, "OFFSET", NULL,
      OPTION_NUMBER(struct position, request.reader.offset, 0, CLIENT_OFFSET_MAX),
      OPTION_GIVEN(struct position, stores)},
     {"forget", NULL, "Remove the position of NAME", OPTION_SWITCH(struct position, forget)},
-    OPTION_JSON(struct position, json),
+    OPTION_JSON(struct position, flags.json),
     {0},
 };
 
@@ -43,45 +39,7 @@ static int position_check(void *arguments, struct fault *fault)
     return 0;
 }
 
-/* Repeat the request until the leader's reply is final. False: time is up. */
-static bool request_position(struct position *position)
-{
-    struct cluster_query *cluster = &position->cluster;
-    const struct wire_position_reply *reply = &position->answer.reply;
-    bool leads = false;
-    while (query_waited_ns(&cluster->query) < POSITION_TIMEOUT_S * CLOCK_NS_PER_S) {
-        if (!leads) {
-            cluster_query_status(cluster, QUERY_RESEND_NS);
-        }
-        leads = cluster->health.leader != 0 &&
-                query_positions(&cluster->query, cluster->health.leader, position->request,
-                                QUERY_TIMEOUT_NS, &position->answer) &&
-                reply->outcome != WIRE_POSITION_NOT_LEADER;
-        if (leads && reply->outcome != WIRE_POSITION_UNDER_WAY) {
-            return true;
-        }
-        clock_sleep_ns(POSITION_PAUSE_NS);
-    }
-    return false;
-}
-
-static bool answer_has_reader(const struct position *position)
-{
-    return position->answer.count > 0 &&
-           reader_compare(&position->answer.readers[0], &position->request.reader) == 0;
-}
-
-/* The reply to a removal does not say whether there was a position, so ask for that first. */
-static bool request_removal(struct position *position)
-{
-    position->request.action = WIRE_POSITION_LIST;
-    if (!request_position(position)) {
-        return false;
-    }
-    position->was_stored = answer_has_reader(position);
-    position->request.action = WIRE_POSITION_REMOVE;
-    return request_position(position);
-}
+/* ---- The request. ---- */
 
 static void fault_old_level(struct cluster_query *cluster)
 {
@@ -93,8 +51,7 @@ static void fault_old_level(struct cluster_query *cluster)
 static void fault_timeout(struct cluster_query *cluster)
 {
     char line[HEALTH_LINE_BYTES];
-    cluster_query_examine(cluster);
-    if (cluster->health.level != 0 && cluster->health.level < LEVEL_MEMBERS) {
+    if (cluster_is_below_level(cluster, LEVEL_MEMBERS)) {
         fault_old_level(cluster); /* Older versions do not answer. */
         return;
     }
@@ -120,6 +77,64 @@ static void fault_refused(struct cluster_query *cluster, const struct wire_posit
                   "nothing was changed: the log is full. Make room with `thole trim`");
     }
 }
+
+static enum attempt try_request(struct cluster_query *cluster, uint8_t leader, void *context)
+{
+    struct position *position = context;
+    const struct wire_position_reply *reply = &position->answer.reply;
+    if (!query_positions(&cluster->query, leader, position->request, QUERY_TIMEOUT_NS,
+                         &position->answer) ||
+        reply->outcome == WIRE_POSITION_NOT_LEADER) {
+        return ATTEMPT_RETRY;
+    }
+    return reply->outcome == WIRE_POSITION_UNDER_WAY ? ATTEMPT_PENDING : ATTEMPT_FINAL;
+}
+
+/* Get the leader's answer, and reduce it to the reader NAME if one is given. False: the fault is
+ * set. */
+static bool
+request(struct cluster_query *cluster, struct position *position, enum wire_position_action action)
+{
+    struct query_positions *answer = &position->answer;
+    position->request.action = action;
+    if (!cluster_ask_leader(cluster, POSITION_TIMEOUT_S * CLOCK_NS_PER_S, try_request, position)) {
+        fault_timeout(cluster);
+        return false;
+    }
+    if (position->name != NULL) {
+        answer->count = answer->count > 0 &&
+                        reader_compare(&answer->readers[0], &position->request.reader) == 0;
+    }
+    return true;
+}
+
+/* Returns whether there is a result; if not, the fault says why. */
+static bool ask_cluster(struct cluster_query *cluster, void *context)
+{
+    struct position *position = context;
+    const struct query_positions *answer = &position->answer;
+    cluster->status_timeout_ns = QUERY_RESEND_NS;
+    if (!request(cluster, position, position->stores ? WIRE_POSITION_SET : WIRE_POSITION_LIST)) {
+        return false;
+    }
+    /* The reply to a removal does not say whether there was a position, so the list comes first. */
+    bool was_stored = answer->count > 0;
+    if (position->forget && !request(cluster, position, WIRE_POSITION_REMOVE)) {
+        return false;
+    }
+    if (answer->reply.outcome != WIRE_POSITION_DONE) {
+        fault_refused(cluster, &answer->reply);
+    } else if (position->forget && !was_stored) {
+        fprintf(stderr, "reader `%s` had no position to forget: `thole position` lists all\n",
+                position->name);
+    } else if (position->name != NULL && !was_stored) {
+        fault_set(&cluster->fault, FAULT_FAILED,
+                  "reader `%s` has stored no position: `thole position` lists all", position->name);
+    }
+    return cluster->fault.code == 0;
+}
+
+/* ---- The result. ---- */
 
 static void print_table(const struct query_positions *answer)
 {
@@ -147,30 +162,22 @@ static void note_stored(const struct position *position)
     }
 }
 
-static int print_result(struct position *position)
+static int print_result(struct cluster_query *cluster, void *context)
 {
-    struct query_positions *answer = &position->answer;
-    bool has_name = position->name != NULL;
-    if (has_name) {
-        answer->count = answer_has_reader(position);
-    }
-    if (answer->count > 0 && position->stores) {
+    (void)cluster;
+    const struct position *position = context;
+    const struct query_positions *answer = &position->answer;
+    if (position->stores) {
         note_stored(position);
     }
-    if (position->forget && !position->was_stored) {
-        fprintf(stderr, "reader `%s` had no position to forget: `thole position` lists all\n",
-                position->name);
-    }
-    if (has_name && answer->count == 0 && !position->forget) {
-        fault_set(&position->cluster.fault, FAULT_FAILED,
-                  "reader `%s` has stored no position: `thole position` lists all", position->name);
-    } else if (position->json) {
+    if (position->flags.json) {
         return payload_print_json(
             json_pack("{s:I, s:I, s:o}", "log_start_offset", (json_int_t)answer->reply.start_offset,
                       "log_end_offset", (json_int_t)answer->reply.end_offset, "readers",
                       payload_readers(answer->readers, answer->count)),
             JSON_COMPACT);
-    } else if (!has_name) {
+    }
+    if (position->name == NULL) {
         print_table(answer);
     } else if (answer->count > 0) {
         printf("%" PRIu64 "\n", answer->readers[0].offset);
@@ -184,20 +191,7 @@ static int position_run(void *arguments)
     bool fits =
         position->name == NULL || reader_set_name(&position->request.reader, position->name);
     ASSERT(fits);
-    position->request.action = position->stores ? WIRE_POSITION_SET : WIRE_POSITION_LIST;
-    int code = cluster_query_open(&position->cluster, position->path, false);
-    if (code != 0) {
-        return code;
-    }
-    bool is_answered = position->forget ? request_removal(position) : request_position(position);
-    if (!is_answered) {
-        fault_timeout(&position->cluster);
-    } else if (position->answer.reply.outcome != WIRE_POSITION_DONE) {
-        fault_refused(&position->cluster, &position->answer.reply);
-    } else {
-        code = print_result(position);
-    }
-    return cluster_query_close(&position->cluster, code);
+    return cluster_run(&position->flags, ask_cluster, print_result, position);
 }
 
 const struct command command_position = {
@@ -213,7 +207,7 @@ const struct command command_position = {
             "Examples:\n  thole position -c cluster.ini billing 5000\n"
             "  thole position -c cluster.ini billing",
     .options = position_options,
-    .arguments = &(struct position){0},
+    .arguments = &(struct position){.name = NULL},
     .check = position_check,
     .run = position_run,
 };

@@ -16,49 +16,36 @@
 #include <string.h>
 
 #define SESSIONS_TIMEOUT_S 5u /* For one answer of a leader. */
-#define SESSIONS_QUERY_NS  500000000u
-#define SESSIONS_PAUSE_NS  20000000
 
 _Static_assert(SESSION_NAME_MAX <= PAYLOAD_NAME_MAX, "a name can be printed");
 
-struct sessions_command {
-    const char *path;
+/* A pass over all sessions. It begins as zeros. */
+struct listing {
+    struct query_sessions page; /* The latest one. */
+    uint32_t next;              /* Within the page. */
+    uint64_t after;             /* The id of the session that was returned last. */
+};
+
+struct sessions {
+    struct cluster_flags flags;
     const char *end; /* Name of the session to end; NULL: list all. */
-    bool json;
     bool force;
-    struct cluster_query cluster;
-    uint8_t leader;             /* The node to ask; 0: not known. */
-    struct query_sessions page; /* The latest page. */
+    struct listing listing;
+    json_t *list;                     /* With --json: the listed sessions. */
+    const struct wire_session *found; /* The session to end, in `listing`. */
 };
 
 static const struct option_row sessions_options[] = {
-    OPTION_CONFIG(struct sessions_command, path),
+    OPTION_CONFIG(struct sessions, flags.path),
     {"end", "NAME", "End the session of this name instead of listing all",
-     OPTION_NAME(struct sessions_command, end, SESSION_NAME_MAX)},
+     OPTION_NAME(struct sessions, end, SESSION_NAME_MAX)},
     {"force", NULL, "End it even if it belongs to a lock that is held",
-     OPTION_SWITCH(struct sessions_command, force)},
-    OPTION_JSON(struct sessions_command, json),
+     OPTION_SWITCH(struct sessions, force)},
+    OPTION_JSON(struct sessions, flags.json),
     {0},
 };
 
-/* ---- Requests to the leader. ---- */
-
-/* Find the leader, unless it is known. Returns whether there is one. */
-static bool find_leader(struct sessions_command *command)
-{
-    if (command->leader == 0) {
-        cluster_query_status(&command->cluster, SESSIONS_QUERY_NS);
-        command->leader = command->cluster.health.leader;
-    }
-    return command->leader != 0;
-}
-
-/* A request failed: look for the leader again after a pause. */
-static void forget_leader(struct sessions_command *command)
-{
-    command->leader = 0;
-    clock_sleep_ns(SESSIONS_PAUSE_NS);
-}
+/* ---- The pages of the leader. ---- */
 
 static void fault_no_answer(struct cluster_query *cluster)
 {
@@ -75,22 +62,30 @@ static void fault_no_answer(struct cluster_query *cluster)
               health->leader, SESSIONS_TIMEOUT_S, cluster->path);
 }
 
-/* Get the sessions with ids above `after` from the leader. False: the fault is set. */
-static bool fetch_page(struct sessions_command *command, uint64_t after)
+static enum attempt try_page(struct cluster_query *cluster, uint8_t leader, void *context)
 {
-    uint64_t end_ns =
-        query_waited_ns(&command->cluster.query) + SESSIONS_TIMEOUT_S * CLOCK_NS_PER_S;
-    do {
-        if (find_leader(command) &&
-            query_sessions(&command->cluster.query, command->leader, after, SESSIONS_QUERY_NS,
-                           &command->page) &&
-            command->page.reply.leads) {
-            return true;
+    struct listing *listing = context;
+    bool is_answered =
+        query_sessions(&cluster->query, leader, listing->after, QUERY_TIMEOUT_NS, &listing->page);
+    return is_answered && listing->page.reply.leads ? ATTEMPT_FINAL : ATTEMPT_RETRY;
+}
+
+/* Returns NULL after the last session, or with the fault set. */
+static const struct wire_session *next_session(struct cluster_query *cluster,
+                                               struct listing *listing)
+{
+    if (listing->next == listing->page.reply.count) {
+        listing->next = 0;
+        if (!cluster_ask_leader(cluster, SESSIONS_TIMEOUT_S * CLOCK_NS_PER_S, try_page, listing)) {
+            fault_no_answer(cluster);
+            return NULL;
         }
-        forget_leader(command);
-    } while (query_waited_ns(&command->cluster.query) < end_ns);
-    fault_no_answer(&command->cluster);
-    return false;
+        if (listing->page.reply.count == 0) {
+            return NULL;
+        }
+    }
+    listing->after = listing->page.list[listing->next].session;
+    return &listing->page.list[listing->next++];
 }
 
 /* ---- The list. ---- */
@@ -120,99 +115,91 @@ static void print_session(const struct wire_session *session)
     putchar('\n');
 }
 
-/* Print all sessions, or collect them in `list` when that is not NULL. */
-static void list_sessions(struct sessions_command *command, json_t *list)
+/* Print all sessions, or with --json collect them. False: the fault is set. */
+static bool list_sessions(struct cluster_query *cluster, void *context)
 {
-    const struct query_sessions *page = &command->page;
-    uint64_t after = 0;
-    while (fetch_page(command, after) && page->reply.count > 0) {
-        if (list == NULL && after == 0) {
-            puts("next line  epoch  newest offset  name");
-        }
-        for (uint32_t i = 0; i < page->reply.count; i++) {
-            if (list != NULL) {
-                (void)json_array_append_new(list, session_json(&page->list[i]));
-            } else {
-                print_session(&page->list[i]);
-            }
-        }
-        after = page->list[page->reply.count - 1].session;
+    struct sessions *command = context;
+    const struct wire_session *session = next_session(cluster, &command->listing);
+    command->list = command->flags.json ? json_array() : NULL;
+    if (session != NULL && !command->flags.json) {
+        puts("next line  epoch  newest offset  name");
     }
+    for (; session != NULL; session = next_session(cluster, &command->listing)) {
+        if (command->flags.json) {
+            (void)json_array_append_new(command->list, session_json(session));
+        } else {
+            print_session(session);
+        }
+    }
+    if (cluster->fault.code != 0) {
+        json_decref(command->list);
+    }
+    return cluster->fault.code == 0;
 }
 
-/* Returns the exit code, unless the fault is set. */
-static int print_list(struct sessions_command *command)
+static int print_summary(struct cluster_query *cluster, void *context)
 {
-    const struct wire_sessions_reply *reply = &command->page.reply;
-    json_t *list = command->json ? json_array() : NULL;
-    list_sessions(command, list);
-    if (command->cluster.fault.code != 0) {
-        json_decref(list);
-        return 0;
-    }
-    if (list == NULL) {
+    (void)cluster;
+    const struct sessions *command = context;
+    const struct wire_sessions_reply *reply = &command->listing.page.reply;
+    if (!command->flags.json) {
         printf("%" PRIu32 " of %" PRIu32 " names\n", reply->named, reply->max);
         return 0;
     }
     return payload_print_json(json_pack("{s:I, s:I, s:I, s:o}", "names", (json_int_t)reply->named,
                                         "names_max", (json_int_t)reply->max, "level",
-                                        (json_int_t)reply->level, "sessions", list),
+                                        (json_int_t)reply->level, "sessions", command->list),
                               JSON_COMPACT);
 }
 
 /* ---- Ending a session. ---- */
 
-/* Returns false if there is no session of this name, or with the fault set. */
-static bool
-find_named(struct sessions_command *command, const char *name, struct wire_session *found)
+/* Returns NULL if there is no session of this name, or with the fault set. */
+static const struct wire_session *
+find_named(struct cluster_query *cluster, struct listing *listing, const char *name)
 {
-    const struct query_sessions *page = &command->page;
-    uint64_t after = 0;
-    while (fetch_page(command, after) && page->reply.count > 0) {
-        for (uint32_t i = 0; i < page->reply.count; i++) {
-            *found = page->list[i];
-            if (found->name_bytes == strlen(name) &&
-                memcmp(found->name, name, found->name_bytes) == 0) {
-                return true;
-            }
-        }
-        after = found->session;
-    }
-    return false;
+    const struct wire_session *session = NULL;
+    do {
+        session = next_session(cluster, listing);
+    } while (session != NULL && (session->name_bytes != strlen(name) ||
+                                 memcmp(session->name, name, session->name_bytes) != 0));
+    return session;
 }
 
 /* Whether the session to end is one of the two of a lock that has a holder. */
-static bool is_of_held_lock(struct sessions_command *command, const struct wire_session *session)
+static bool is_of_held_lock(struct cluster_query *cluster, const struct sessions *command)
 {
     bool is_lock = strncmp(command->end, LOCK_PREFIX, strlen(LOCK_PREFIX)) == 0;
     if (!is_lock && strncmp(command->end, LOCK_LEASE_PREFIX, strlen(LOCK_LEASE_PREFIX)) != 0) {
         return false;
     }
     char name[sizeof LOCK_LEASE_PREFIX + SESSION_NAME_MAX];
-    struct wire_session other;
+    struct listing listing = {0};
     (void)snprintf(name, sizeof name, "%s%s", is_lock ? LOCK_LEASE_PREFIX : LOCK_PREFIX,
                    strchr(command->end, ':') + 1);
-    return find_named(command, name, &other) && (is_lock ? session->epoch : other.epoch) % 2 == 1;
+    const struct wire_session *other = find_named(cluster, &listing, name);
+    return other != NULL && (is_lock ? command->found : other)->epoch % 2 == 1;
 }
 
 /* Find the session to end, and check that it may end. False: the fault is set. */
-static bool find_session(struct sessions_command *command, struct wire_session *found)
+static bool find_session(struct cluster_query *cluster, struct sessions *command)
 {
-    struct fault *fault = &command->cluster.fault;
-    bool exists = find_named(command, command->end, found);
+    struct fault *fault = &cluster->fault;
+    command->found = find_named(cluster, &command->listing, command->end);
+    uint32_t level = command->listing.page.reply.level;
     if (fault->code != 0) {
         return false;
     }
-    if (command->page.reply.level < LEVEL_SESSIONS) {
+    if (level < LEVEL_SESSIONS) {
         fault_set(fault, FAULT_FAILED,
                   "--end needs feature level %u, and the cluster is at level %" PRIu32
                   ": run `thole upgrade -c %.100s` first",
-                  LEVEL_SESSIONS, command->page.reply.level, command->path);
-    } else if (!exists) {
+                  LEVEL_SESSIONS, level, cluster->path);
+    } else if (command->found == NULL) {
         fault_set(fault, FAULT_FAILED,
                   "there is no session %s: `thole sessions -c %.100s` lists all", command->end,
-                  command->path);
-    } else if (!command->force && is_of_held_lock(command, found)) {
+                  cluster->path);
+    } else if (!command->force && is_of_held_lock(cluster, command)) {
         fault_set(
             fault, FAULT_FAILED,
             "session %s belongs to a lock that is held, so a second holder could begin beside "
@@ -222,41 +209,44 @@ static bool find_session(struct sessions_command *command, struct wire_session *
     return fault->code == 0;
 }
 
-/* Ask the leader to end the session, until it has done so. False: the fault is set. */
-static bool end_session(struct sessions_command *command, const struct wire_session *session)
+static enum attempt try_end(struct cluster_query *cluster, uint8_t leader, void *context)
 {
-    struct fault *fault = &command->cluster.fault;
-    uint64_t end_ns =
-        query_waited_ns(&command->cluster.query) + SESSIONS_TIMEOUT_S * CLOCK_NS_PER_S;
-    while (query_waited_ns(&command->cluster.query) < end_ns) {
-        struct wire_open_reply reply;
-        if (find_leader(command) &&
-            query_end_session(&command->cluster.query, command->leader, session->session,
-                              SESSIONS_QUERY_NS, &reply)) {
-            /* Fenced: an earlier copy of the request, or another operator, has ended it. */
-            if (reply.status == WIRE_OK || reply.status == WIRE_FENCED) {
-                return true;
-            }
-            if (reply.status == WIRE_FULL) {
-                fault_set(fault, FAULT_FAILED,
-                          "the log is full, so the end of a session cannot be appended: set "
-                          "`retention` in [storage], so that old records are trimmed, or use "
-                          "`thole trim`");
-                return false;
-            }
-        }
-        forget_leader(command);
+    const struct sessions *command = context;
+    struct wire_open_reply reply;
+    if (!query_end_session(&cluster->query, leader, command->found->session, QUERY_TIMEOUT_NS,
+                           &reply)) {
+        return ATTEMPT_RETRY;
     }
-    fault_set(fault, FAULT_UNAVAILABLE,
-              "the end of session %s was not confirmed within %u s, but the session may still end: "
-              "see `thole status -c %.100s`, then repeat this command",
-              command->end, SESSIONS_TIMEOUT_S, command->path);
-    return false;
+    if (reply.status == WIRE_FULL) {
+        fault_set(&cluster->fault, FAULT_FAILED,
+                  "the log is full, so the end of a session cannot be appended: set `retention` in "
+                  "[storage], so that old records are trimmed, or use `thole trim`");
+        return ATTEMPT_FINAL;
+    }
+    /* Fenced: an earlier copy of the request, or another operator, has ended it. */
+    return reply.status == WIRE_OK || reply.status == WIRE_FENCED ? ATTEMPT_FINAL : ATTEMPT_RETRY;
 }
 
-static int print_end(const struct sessions_command *command, const struct wire_session *session)
+/* Returns whether the session has ended; if not, the fault says why. */
+static bool end_session(struct cluster_query *cluster, void *context)
 {
-    if (command->json) {
+    struct sessions *command = context;
+    if (find_session(cluster, command) &&
+        !cluster_ask_leader(cluster, SESSIONS_TIMEOUT_S * CLOCK_NS_PER_S, try_end, command)) {
+        fault_set(&cluster->fault, FAULT_UNAVAILABLE,
+                  "the end of session %s was not confirmed within %u s, but the session may still "
+                  "end: see `thole status -c %.100s`, then repeat this command",
+                  command->end, SESSIONS_TIMEOUT_S, cluster->path);
+    }
+    return cluster->fault.code == 0;
+}
+
+static int print_end(struct cluster_query *cluster, void *context)
+{
+    (void)cluster;
+    const struct sessions *command = context;
+    const struct wire_session *session = command->found;
+    if (command->flags.json) {
         json_t *object = session_json(session);
         json_object_set_new(object, "ended", json_true());
         return payload_print_json(object, JSON_COMPACT);
@@ -271,18 +261,10 @@ static int print_end(const struct sessions_command *command, const struct wire_s
 
 static int sessions_run(void *arguments)
 {
-    struct sessions_command *command = arguments;
-    int code = cluster_query_open(&command->cluster, command->path, false);
-    if (code != 0) {
-        return code;
-    }
-    struct wire_session session;
-    if (command->end == NULL) {
-        code = print_list(command);
-    } else if (find_session(command, &session) && end_session(command, &session)) {
-        code = print_end(command, &session);
-    }
-    return cluster_query_close(&command->cluster, code);
+    struct sessions *command = arguments;
+    return command->end == NULL
+               ? cluster_run(&command->flags, list_sessions, print_summary, command)
+               : cluster_run(&command->flags, end_session, print_end, command);
 }
 
 const struct command command_sessions = {
@@ -303,6 +285,6 @@ const struct command command_sessions = {
         "does not answer.\n\n"
         "Examples:\n  thole sessions -c cluster.ini\n  thole sessions --end orders -c cluster.ini",
     .options = sessions_options,
-    .arguments = &(struct sessions_command){0},
+    .arguments = &(struct sessions){.end = NULL},
     .run = sessions_run,
 };
