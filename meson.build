@@ -61,6 +61,9 @@ endif
 
 # What the client library needs: of net/ and storage/ the part before subdir_done().
 subdir('engine/base')
+if not client_only
+  subdir('engine/os')
+endif
 subdir('net')
 subdir('storage')
 subdir('engine/client')

@@ -97,7 +97,8 @@ CONDITIONALS_ALLOWED = {'engine/client/thole.h': '__cplusplus'}
 
 # A list that is expanded (its one parameter is X) and a macro that pastes or quotes a name cannot
 # be functions; so these need no place here. SIM_TRACE evaluates its arguments only when tracing.
-MACROS_ALLOWED = ['SIM_TRACE']
+# FORMAT_PATH calls va_start() for its caller.
+MACROS_ALLOWED = ['SIM_TRACE', 'FORMAT_PATH']
 MACROS_OF_TABLES = 'engine/tools/common/option.h'  # A function cannot initialize a static table.
 
 # What `thole net stat` shows, and where its reader looks it up.

@@ -6,6 +6,7 @@
 #include "bench/compare/input.h"
 #include "bench/page/html.h"
 #include "bench/page/page_data.h"
+#include "engine/os/file.h"
 #include "engine/tools/common/payload.h"
 #include "storage/kernel/disk_content.h"
 
@@ -104,12 +105,10 @@ static int
 write_file(const char *path, const json_t *data, const struct library *library, struct fault *fault)
 {
     FILE *out = fopen(path, "we");
-    int error = out == NULL ? errno : 0;
     if (out != NULL) {
         html_write(out, data, library);
-        error = ferror(out) != 0 ? errno : 0;
-        error = fclose(out) != 0 ? errno : error;
     }
+    int error = -file_close_written(out);
     if (error == 0) {
         return 0;
     }
@@ -152,14 +151,9 @@ static int print_outcome(const struct report *report, const char *path)
 
 static bool holds_binary_data(const char *path, const struct stat *status)
 {
-    char bytes[512];
-    FILE *file = S_ISREG(status->st_mode) ? fopen(path, "rbe") : NULL;
-    if (file == NULL) {
-        return S_ISBLK(status->st_mode);
-    }
-    size_t count = fread(bytes, 1, sizeof bytes, file);
-    (void)fclose(file);
-    return memchr(bytes, '\0', count) != NULL;
+    char bytes[513];
+    size_t count = S_ISREG(status->st_mode) ? file_read(bytes, sizeof bytes, "%s", path) : 0;
+    return S_ISBLK(status->st_mode) || memchr(bytes, '\0', count) != NULL;
 }
 
 static int deliver(const struct report *report, const json_t *data, const struct library *library)

@@ -7,6 +7,7 @@
 #include "bench/peer_clients/grpc.h"
 #include "bench/peer_clients/peer_group.h"
 #include "bench/processes/free_ports.h"
+#include "engine/os/file.h"
 
 #include <endian.h>
 #include <stdio.h>
@@ -291,12 +292,8 @@ static bool lacks_no_fsync(const struct peer_group *group)
     bool lacks = false;
     for (uint32_t i = 0; i < group->count && !lacks; i++) {
         char line[CHILD_TEXT_BYTES];
-        FILE *file = fopen(group->children[i].messages, "r");
-        if (file != NULL) {
-            lacks = fgets(line, sizeof line, file) != NULL &&
-                    strstr(line, "not defined: " NO_FSYNC_FLAG) != NULL;
-            (void)fclose(file);
-        }
+        file_read_line(line, sizeof line, "%s", group->children[i].messages);
+        lacks = strstr(line, "not defined: " NO_FSYNC_FLAG) != NULL;
     }
     return lacks;
 }

@@ -8,8 +8,8 @@
 #define BENCH_PEER_CLIENTS_PEER_GROUP_H
 
 #include "bench/peer_clients/connection.h"
-#include "bench/processes/child.h"
 #include "bench/targets/target.h"
+#include "engine/os/child.h"
 
 #define PEER_GROUP_READY_MAX 64u /* Connections that one peer_group_poll() reports. */
 

@@ -1,1 +1,1 @@
-bench_sources += files('child.c', 'free_ports.c', 'node_processes.c', 'processes_run.c', 'run_folder.c')
+bench_sources += files('free_ports.c', 'node_processes.c', 'processes_run.c', 'run_folder.c')

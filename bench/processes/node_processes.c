@@ -4,6 +4,7 @@
 #include "bench/processes/free_ports.h"
 #include "engine/base/clock.h"
 #include "engine/base/text/units.h"
+#include "engine/os/file.h"
 #include "engine/tools/cluster/query.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
@@ -52,7 +53,7 @@ static int write_config(struct node_processes *nodes, struct fault *fault)
     if (file != NULL) {
         print_config(file, &nodes->config, ports);
     }
-    if (file == NULL || fclose(file) != 0) {
+    if (file_close_written(file) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "cannot write %.256s: %s", nodes->path,
                   strerror(errno));
         return fault->code;

@@ -7,10 +7,10 @@
 #ifndef BENCH_PROCESSES_NODE_PROCESSES_H
 #define BENCH_PROCESSES_NODE_PROCESSES_H
 
-#include "bench/processes/child.h"
 #include "bench/processes/run_folder.h"
 #include "engine/config/config.h"
 #include "engine/node/idle.h"
+#include "engine/os/child.h"
 #include "engine/tools/cluster/health.h"
 
 #include <signal.h>

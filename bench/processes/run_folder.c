@@ -1,31 +1,23 @@
 /* run_folder.c: see run_folder.h. */
-#define _GNU_SOURCE /* nftw, realpath */
+#define _GNU_SOURCE /* realpath */
 #include "bench/processes/run_folder.h"
 
-#include <dirent.h>
+#include "engine/os/file.h"
+
 #include <errno.h>
-#include <ftw.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
-#define NEW_FOLDER       "/thole-run-XXXXXX"
-#define OPEN_FOLDERS_MAX 16
+#define NEW_FOLDER "/thole-run-XXXXXX"
 
 static bool is_empty(const char *path)
 {
-    DIR *folder = opendir(path);
-    if (folder == NULL) {
-        return false;
-    }
-    const struct dirent *entry = readdir(folder);
-    while (entry != NULL && (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)) {
-        entry = readdir(folder);
-    }
-    bool empty = entry == NULL;
-    (void)closedir(folder);
+    struct folder folder;
+    bool empty = folder_open(&folder, "%s", path) == 0 && !folder_next(&folder);
+    folder_close(&folder);
     return empty;
 }
 
@@ -66,18 +58,9 @@ int run_folder_open(struct run_folder *folder, const char *given, struct fault *
     return 0;
 }
 
-static int remove_one(const char *path, const struct stat *status, int type, struct FTW *place)
-{
-    (void)status;
-    (void)type;
-    (void)place;
-    return remove(path);
-}
-
 void run_folder_close(struct run_folder *folder)
 {
-    if (folder->temporary && folder->path[0] != '\0' &&
-        nftw(folder->path, remove_one, OPEN_FOLDERS_MAX, FTW_DEPTH | FTW_PHYS) != 0) {
+    if (folder->temporary && folder->path[0] != '\0' && folder_remove_all(folder->path) != 0) {
         fprintf(stderr, "cannot remove %s: %s\n", folder->path, strerror(errno));
     }
     folder->path[0] = '\0';

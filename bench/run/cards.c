@@ -2,34 +2,23 @@
 #define _GNU_SOURCE /* unshare, memfd_create */
 #include "bench/run/cards.h"
 
+#include "engine/base/clock.h"
+#include "engine/os/process.h"
 #include "net/kernel/interface.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <time.h>
 #include <unistd.h>
 
 #define COMMAND_BYTES 128u
 #define OUTPUT_BYTES  256u
 #define NAPS_MAX      5000u /* Of 1 ms. The kernel may need a second to report a carrier. */
 
-static bool write_file(const char *path, const char *text)
-{
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
-    bool written = fd >= 0 && write(fd, text, strlen(text)) == (ssize_t)strlen(text);
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    return written;
-}
-
 int cards_enter(bool needs_root, struct fault *fault)
 {
-    char map[COMMAND_BYTES];
     if (geteuid() == 0) {
         if (unshare(CLONE_NEWNET) == 0) {
             return 0;
@@ -44,9 +33,9 @@ int cards_enter(bool needs_root, struct fault *fault)
                   "virtual cards for af_xdp need root: run this with sudo, or use af_packet");
         return -EPERM;
     }
-    (void)snprintf(map, sizeof(map), "0 %u 1", (unsigned)geteuid());
-    if (unshare(CLONE_NEWUSER | CLONE_NEWNET) != 0 || !write_file("/proc/self/setgroups", "deny") ||
-        !write_file("/proc/self/uid_map", map)) {
+    uid_t user = geteuid();
+    gid_t group = getegid();
+    if (unshare(CLONE_NEWUSER | CLONE_NEWNET) != 0 || process_map_to_root(user, group) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot make a user namespace: %s; run this as root, or allow them with `sysctl "
                   "kernel.unprivileged_userns_clone=1`",
@@ -83,8 +72,7 @@ static void await_carriers(uint32_t card_count)
         char name[INTERFACE_NAME_BYTES];
         (void)snprintf(name, sizeof(name), "p%u", i);
         for (; naps < NAPS_MAX && !interface_is_running(name); naps++) {
-            struct timespec nap = {.tv_nsec = 1000000};
-            (void)nanosleep(&nap, NULL);
+            clock_sleep_ns(1000000);
         }
     }
 }

@@ -5,33 +5,18 @@
 #include "bench/run/cost.h"
 
 #include "engine/base/assert.h"
+#include "engine/os/file.h"
 #include "storage/kernel/disk_survey.h"
 
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #define FILE_BYTES    512u
 #define FLUSHES_FIELD 15u /* In a device's statistics, from 0. Linux has it since 5.5. */
 
 static const struct cost_count unknown = {.known = false};
 static const struct cost_count zero = {.known = true};
-
-/* Read a small file of the kernel as a string. */
-static bool read_file(const char *path, char text[FILE_BYTES])
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return false;
-    }
-    ssize_t bytes = read(fd, text, FILE_BYTES - 1);
-    (void)close(fd);
-    text[bytes > 0 ? bytes : 0] = '\0';
-    return bytes > 0;
-}
 
 /* Return the number at place `field`, from 0, among the numbers that `text` begins with. */
 static struct cost_count number_at(const char *text, uint32_t field)
@@ -72,18 +57,16 @@ static struct cost_count process_cpu_ns(pid_t pid)
 /* Only the user of a process may read this count. */
 static struct cost_count process_disk_bytes(pid_t pid)
 {
-    static const char key[] = "\nwrite_bytes:";
-    char path[COST_PATH_BYTES];
     char text[FILE_BYTES];
-    (void)snprintf(path, sizeof(path), "/proc/%d/io", (int)pid);
-    const char *line = pid > 0 && read_file(path, text) ? strstr(text, key) : NULL;
-    return line != NULL ? number_at(line + strlen(key), 0) : unknown;
+    file_read_value("write_bytes:", text, sizeof(text), "/proc/%d/io", (int)pid);
+    return number_at(text, 0);
 }
 
 static struct cost_count device_flushes(const char *path)
 {
     char text[FILE_BYTES];
-    return path[0] != '\0' && read_file(path, text) ? number_at(text, FLUSHES_FIELD) : unknown;
+    file_read(text, sizeof(text), "%s", path);
+    return number_at(text, FLUSHES_FIELD);
 }
 
 static struct cost_sample take_sample(const struct cost_meter *meter)

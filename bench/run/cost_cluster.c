@@ -2,6 +2,7 @@
 #include "bench/run/cost_cluster.h"
 
 #include "bench/run/ports.h"
+#include "engine/os/file.h"
 #include "engine/tools/common/create_log.h"
 #include "storage/kernel/disk_lock.h"
 #include "storage/kernel/disk_survey.h"
@@ -14,7 +15,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LINE_BYTES  256u
 #define NAME_BYTES  48u
 #define PROC_PREFIX "/proc/"
 
@@ -23,24 +23,22 @@
 /* Get the name of the UDP socket at this address, as the links in /proc/PID/fd have it. */
 static bool find_socket(struct nic_address address, char name[NAME_BYTES])
 {
-    FILE *table = fopen("/proc/net/udp", "re");
-    if (table == NULL) {
-        return false;
-    }
+    struct file_lines table;
     char wanted[NAME_BYTES];
-    char line[LINE_BYTES];
     bool found = false;
     (void)snprintf(wanted, sizeof(wanted), "%08X:%04X", htonl(address.ipv4), address.port);
-    while (!found && fgets(line, sizeof(line), table) != NULL) {
+    file_lines_open(&table, "/proc/net/udp");
+    while (!found && file_lines_next(&table)) {
         char local[NAME_BYTES];
         char inode[NAME_BYTES / 2];
-        found = sscanf(line, "%*s %47s %*s %*s %*s %*s %*s %*s %*s %23s", local, inode) == 2 &&
-                strcmp(local, wanted) == 0;
+        found =
+            sscanf(table.line, "%*s %47s %*s %*s %*s %*s %*s %*s %*s %23s", local, inode) == 2 &&
+            strcmp(local, wanted) == 0;
         if (found) {
             (void)snprintf(name, NAME_BYTES, "socket:[%s]", inode);
         }
     }
-    (void)fclose(table);
+    file_lines_close(&table);
     return found;
 }
 

@@ -2,13 +2,13 @@
 #include "bench/run/out_folder.h"
 
 #include "bench/result/hlog.h"
+#include "engine/os/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define NAME_BYTES_MAX 32u /* Of a file in the folder, with its slash and its terminator. */
@@ -159,8 +159,8 @@ static int write_file(const char *path,
         return fail(fault, "write", path);
     }
     errno = ENOMEM; /* Unless a write fails. */
-    bool written = file->write(result, out) && ferror(out) == 0;
-    if (fclose(out) == 0 && written) {
+    bool written = file->write(result, out);
+    if (file_close_written(out) == 0 && written) {
         return 0;
     }
     int code = fail(fault, "write", path);
@@ -179,14 +179,9 @@ int out_folder_prepare_for(const char *flag, const char *folder, struct fault *f
                   PATH_MAX - NAME_BYTES_MAX);
         return fault->code;
     }
-    for (size_t end = 1; end <= bytes; end++) {
-        if (end < bytes && folder[end] != '/') {
-            continue;
-        }
-        (void)snprintf(path, end + 1, "%s", folder);
-        if (mkdir(path, 0777) != 0 && errno != EEXIST) {
-            return fail_for(flag, fault, "create the folder", path);
-        }
+    (void)snprintf(path, sizeof(path), "%s", folder);
+    if (folder_create_all(path) != 0) {
+        return fail_for(flag, fault, "create the folder", path);
     }
     (void)path_of(folder, ".probe-XXXXXX", path);
     int fd = mkstemp(path);

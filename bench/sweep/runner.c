@@ -3,9 +3,9 @@
 #include "bench/sweep/runner.h"
 
 #include "bench/options/options_bench.h"
-#include "bench/processes/child.h"
 #include "bench/processes/run_folder.h"
 #include "engine/base/clock.h"
+#include "engine/os/child.h"
 
 #include <errno.h>
 #include <fcntl.h>

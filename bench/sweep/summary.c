@@ -5,10 +5,10 @@
 #include "bench/sweep/sweep.h"
 
 #include "bench/run/out_folder.h"
+#include "engine/os/file.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/payload.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <limits.h>
 #include <math.h>
@@ -134,16 +134,7 @@ int sweep_prepare_folder(const char *folder, struct fault *fault)
         return fault->code;
     }
     /* `thole report` would take the runs of an earlier sweep for repetitions. */
-    DIR *entries = opendir(folder);
-    bool has_sweep = false;
-    for (struct dirent *entry = NULL; entries != NULL && (entry = readdir(entries)) != NULL;) {
-        has_sweep |= strcmp(entry->d_name, SUMMARY_NAME) == 0 ||
-                     strncmp(entry->d_name, FIRST_RUN, strlen(FIRST_RUN)) == 0;
-    }
-    if (entries != NULL) {
-        (void)closedir(entries);
-    }
-    if (has_sweep) {
+    if (folder_count(SUMMARY_NAME, "%s", folder) > 0 || folder_count(FIRST_RUN, "%s", folder) > 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "--out: %.200s holds a sweep already: remove it, or name another folder", folder);
         return fault->code;

@@ -2,6 +2,8 @@
 #define _GNU_SOURCE /* process_vm_readv, statx */
 #include "bench/targets/flush_call.h"
 
+#include "engine/os/file.h"
+
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/aio_abi.h>
@@ -15,7 +17,6 @@
 #include <sys/uio.h>
 
 #define PROC_PATH_BYTES 64u
-#define LINE_BYTES      (PATH_MAX + 128)
 #define REQUESTS_MAX    256u /* That are examined of one io_submit(). */
 #define DURABLE_FLAGS   ((uint64_t)(RWF_DSYNC | RWF_SYNC))
 
@@ -47,18 +48,10 @@ static enum flush_kind judge_flush(const struct flush_call *call, int descriptor
 
 static bool has_dsync(pid_t thread, int descriptor)
 {
-    static const char key[] = "flags:";
-    char text[PROC_PATH_BYTES];
-    (void)snprintf(text, sizeof(text), "/proc/%ld/fdinfo/%d", (long)thread, descriptor);
-    FILE *file = fopen(text, "re");
-    if (file == NULL) {
-        return false;
-    }
-    text[fread(text, 1, sizeof(text) - 1, file)] = '\0'; /* The flags are in the second line. */
-    (void)fclose(file);
-    const char *flags = strstr(text, key);
-    /* O_SYNC includes the bit of O_DSYNC. */
-    return flags != NULL && (strtol(flags + sizeof(key) - 1, NULL, 8) & O_DSYNC) != 0;
+    char flags[PROC_PATH_BYTES];
+    file_read_value("flags:", flags, sizeof(flags), "/proc/%ld/fdinfo/%d", (long)thread,
+                    descriptor);
+    return (strtol(flags, NULL, 8) & O_DSYNC) != 0; /* O_SYNC includes the bit of O_DSYNC. */
 }
 
 /* `flags` are those of pwritev2(). */
@@ -72,17 +65,15 @@ judge_write(const struct flush_call *call, int descriptor, uint64_t flags, uint6
 /* Find the file in the thread's mappings, whose lines are "BEGIN-END rw-s ... /PATH". */
 static enum flush_kind judge_msync(const struct flush_call *call, uint64_t mount)
 {
-    char line[LINE_BYTES];
-    (void)snprintf(line, sizeof(line), "/proc/%ld/maps", (long)call->thread);
-    FILE *file = (call->arguments[2] & MS_SYNC) != 0 ? fopen(line, "re") : NULL;
-    if (file == NULL) {
+    if ((call->arguments[2] & MS_SYNC) == 0) {
         return FLUSH_NONE;
     }
+    struct file_lines maps;
     enum flush_kind kind = FLUSH_NONE;
-    while (fgets(line, sizeof(line), file) != NULL) {
+    file_lines_open(&maps, "/proc/%ld/maps", (long)call->thread);
+    while (file_lines_next(&maps)) {
         char *rest = NULL;
-        line[strcspn(line, "\n")] = '\0';
-        uint64_t begin = strtoull(line, &rest, 16);
+        uint64_t begin = strtoull(maps.line, &rest, 16);
         uint64_t end = *rest == '-' ? strtoull(rest + 1, &rest, 16) : 0;
         const char *path = strchr(rest, '/');
         if (begin <= call->arguments[0] && call->arguments[0] < end && path != NULL) {
@@ -90,7 +81,7 @@ static enum flush_kind judge_msync(const struct flush_call *call, uint64_t mount
             kind = shared ? judge_path(path, false, mount) : FLUSH_NONE;
         }
     }
-    (void)fclose(file);
+    file_lines_close(&maps);
     return kind;
 }
 

@@ -8,8 +8,8 @@
 
 #include "bench/targets/flush_call.h"
 #include "engine/base/clock.h"
+#include "engine/os/file.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -73,21 +73,15 @@ static int attach_thread(struct flush_trace *trace, pid_t id, pid_t process)
 /* Attach the threads that the process has now. Returns 0 or errno. */
 static int attach_listed(struct flush_trace *trace, pid_t process)
 {
-    char path[PROC_PATH_BYTES];
-    (void)snprintf(path, sizeof(path), "/proc/%ld/task", (long)process);
-    DIR *folder = opendir(path);
-    if (folder == NULL) {
-        return errno;
-    }
-    int error = 0;
-    for (struct dirent *entry = readdir(folder); entry != NULL && error == 0;
-         entry = readdir(folder)) {
-        pid_t id = (pid_t)strtol(entry->d_name, NULL, 10);
+    struct folder threads;
+    int error = -folder_open(&threads, "/proc/%ld/task", (long)process);
+    while (error == 0 && folder_next(&threads)) {
+        pid_t id = (pid_t)strtol(threads.name, NULL, 10);
         if (id > 0 && find_thread(trace, id) == NULL) {
             error = attach_thread(trace, id, process);
         }
     }
-    (void)closedir(folder);
+    folder_close(&threads);
     return error;
 }
 

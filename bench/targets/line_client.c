@@ -1,9 +1,10 @@
 /* line_client.c: see line_client.h. */
 #include "bench/targets/line_client.h"
 
-#include "bench/processes/child.h"
 #include "bench/targets/servers.h"
 #include "engine/base/clock.h"
+#include "engine/os/child.h"
+#include "engine/os/process.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -87,7 +88,7 @@ static const char *receive_server(struct target *target, uint64_t pid)
     if (target->server_count == VOTERS_MAX) {
         return "is one too many: a system has at most 7 servers";
     }
-    if (pid > INT32_MAX || !servers_is_descendant((pid_t)pid)) {
+    if (pid > INT32_MAX || !process_is_descendant((pid_t)pid)) {
         return "names neither the program nor a running process that it has started";
     }
     for (uint32_t i = 0; i < target->server_count; i++) {
@@ -221,10 +222,10 @@ static int fault_closed(struct line_client *client, struct fault *fault)
     char messages[CHILD_TEXT_BYTES];
     /* A traced program that still runs would look ended to child_wait(). */
     uint64_t give_up_ns = clock_now_ns() + EXIT_WAIT_NS;
-    while (servers_is_descendant(client->program.pid) && clock_now_ns() < give_up_ns) {
+    while (process_is_descendant(client->program.pid) && clock_now_ns() < give_up_ns) {
         clock_sleep_ns(EXIT_WAIT_NS / 1000);
     }
-    if (!servers_is_descendant(client->program.pid) && child_wait(&client->program, EXIT_WAIT_NS)) {
+    if (!process_is_descendant(client->program.pid) && child_wait(&client->program, EXIT_WAIT_NS)) {
         return child_fault(&client->program, program_name(client), FAULT_UNAVAILABLE, fault);
     }
     fault_set(fault, FAULT_UNAVAILABLE, "%.64s has closed its %s: %s", program_name(client),

@@ -1,8 +1,10 @@
 /* programs.c: the targets that speak the line protocol: a user's command, and libraft's driver. */
 #define _GNU_SOURCE /* wordexp */
-#include "bench/processes/child.h"
 #include "bench/targets/line_client.h"
+#include "engine/os/child.h"
+#include "engine/os/file.h"
 
+#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,30 +39,16 @@ open_exec(struct target **target, const struct target_config *config, struct fau
     return code;
 }
 
-static bool is_program(char path[PATH_MAX], const char *folder, size_t bytes, const char *name)
-{
-    int length = snprintf(path, PATH_MAX, "%.*s/%s", (int)bytes, folder, name);
-    return length < PATH_MAX && access(path, X_OK) == 0;
-}
-
 /* Search the folder of this program, then PATH. */
 static bool find_driver(char path[PATH_MAX])
 {
-    char self[PATH_MAX] = "";
-    bool known = readlink(CHILD_THIS_PROGRAM, self, sizeof(self) - 1) > 0;
-    const char *slash = known ? strrchr(self, '/') : NULL;
-    if (slash != NULL && is_program(path, self, (size_t)(slash - self), DRIVER)) {
+    char self[PATH_MAX];
+    if (file_read_link(self, sizeof(self), CHILD_THIS_PROGRAM) &&
+        snprintf(path, PATH_MAX, "%s/" DRIVER, dirname(self)) < PATH_MAX &&
+        access(path, X_OK) == 0) {
         return true;
     }
-    const char *folders = getenv("PATH");
-    while (folders != NULL && *folders != '\0') {
-        size_t bytes = strcspn(folders, ":");
-        if (bytes > 0 && is_program(path, folders, bytes, DRIVER)) {
-            return true;
-        }
-        folders += bytes + (folders[bytes] == ':');
-    }
-    return false;
+    return file_search(getenv("PATH"), DRIVER, X_OK, path);
 }
 
 static int

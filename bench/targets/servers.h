@@ -6,8 +6,8 @@
 #ifndef BENCH_TARGETS_SERVERS_H
 #define BENCH_TARGETS_SERVERS_H
 
-#include "bench/processes/child.h"
 #include "bench/targets/target.h"
+#include "engine/os/child.h"
 
 struct servers {
     const char *system; /* Its name, for messages. */
@@ -21,8 +21,5 @@ void servers_init(struct servers *servers, const struct target *target, const ch
 /* Returns 0 if all servers run. Otherwise returns FAULT_UNAVAILABLE, and `fault` says which one has
  * ended, how, and what it wrote last. */
 MUST_USE int servers_check(struct servers *servers, struct fault *fault);
-
-/* Whether `pid` is a running process that this one has started, directly or through others. */
-bool servers_is_descendant(pid_t pid);
 
 #endif

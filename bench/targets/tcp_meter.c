@@ -2,17 +2,15 @@
 #define _GNU_SOURCE /* SO_PROTOCOL, syscall */
 #include "bench/targets/tcp_meter.h"
 
-#include <dirent.h>
+#include "engine/os/file.h"
+
 #include <linux/tcp.h>
 #include <netinet/in.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
-
-#define PROC_PATH_BYTES 64u
 
 /* Return the socket's place in the sample, or the sample's count. */
 static uint32_t find_socket(const struct tcp_sample *sample, ino_t id)
@@ -47,17 +45,17 @@ static bool add_socket(struct tcp_sample *sample, int copy, ino_t id, bool of_se
 }
 
 /* `process` is a pidfd, and `folder` lists the descriptors of that process. */
-static bool add_listed(struct tcp_sample *sample, int process, DIR *folder, bool of_server)
+static bool
+add_listed(struct tcp_sample *sample, int process, struct folder *folder, bool of_server)
 {
     bool complete = true;
-    for (struct dirent *entry = readdir(folder); entry != NULL && complete;
-         entry = readdir(folder)) {
+    while (complete && folder_next(folder)) {
         struct stat status;
-        if (fstatat(dirfd(folder), entry->d_name, &status, 0) != 0 || !S_ISSOCK(status.st_mode) ||
-            find_socket(sample, status.st_ino) < sample->count) {
+        if (fstatat(dirfd(folder->entries), folder->name, &status, 0) != 0 ||
+            !S_ISSOCK(status.st_mode) || find_socket(sample, status.st_ino) < sample->count) {
             continue;
         }
-        int copy = (int)syscall(SYS_pidfd_getfd, process, strtol(entry->d_name, NULL, 10), 0);
+        int copy = (int)syscall(SYS_pidfd_getfd, process, strtol(folder->name, NULL, 10), 0);
         complete = copy >= 0 && add_socket(sample, copy, status.st_ino, of_server);
         if (copy >= 0) {
             (void)close(copy);
@@ -68,17 +66,14 @@ static bool add_listed(struct tcp_sample *sample, int process, DIR *folder, bool
 
 static bool add_process(struct tcp_sample *sample, pid_t pid)
 {
-    char path[PROC_PATH_BYTES];
-    (void)snprintf(path, sizeof(path), "/proc/%ld/fd", (long)pid);
     int process = (int)syscall(SYS_pidfd_open, pid, 0);
     if (process < 0) {
         return false;
     }
-    DIR *folder = opendir(path);
-    bool complete = folder != NULL && add_listed(sample, process, folder, pid != getpid());
-    if (folder != NULL) {
-        (void)closedir(folder);
-    }
+    struct folder folder;
+    bool complete = folder_open(&folder, "/proc/%ld/fd", (long)pid) == 0 &&
+                    add_listed(sample, process, &folder, pid != getpid());
+    folder_close(&folder);
     (void)close(process);
     return complete;
 }

@@ -1,6 +1,5 @@
 base_sources = files(
   'assert.c', 'crc.c', 'entry.c', 'fault.c', 'histogram.c', 'mem.c', 'prng.c', 'ring.c', 'siphash.c',
-  '../os/cpu_times.c', '../os/host.c', '../os/quota.c',
   'text/ascii.c', 'text/units.c',
 )
 base_lib = static_library(

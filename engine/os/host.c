@@ -2,8 +2,9 @@
 #define _GNU_SOURCE /* CPU sets */
 #include "engine/os/host.h"
 
+#include "engine/os/file.h"
+
 #include <ctype.h>
-#include <dirent.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,50 +17,9 @@
 #define SYS_CPU              "/sys/devices/system/cpu"
 #define SYS_CLOCK            "/sys/devices/system/clocksource/clocksource0"
 #define SYS_HUGE             "/sys/kernel/mm/hugepages/hugepages-"
+#define SYS_NODE             "/sys/devices/system/node/node"
 #define CAP_IPC_LOCK         14u         /* linux/capability.h */
 #define FIRST_USER_NAMESPACE 0xeffffffdu /* Its inode number: PROC_USER_INIT_INO in the kernel. */
-#define PATH_TEXT_BYTES      128u
-
-bool host_first_line(const char *path, char *line, size_t bytes)
-{
-    line[0] = '\0';
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return false;
-    }
-    bool read = fgets(line, (int)bytes, file) != NULL;
-    (void)fclose(file);
-    size_t end = read ? strcspn(line, "\n") : 0;
-    while (end > 0 && line[end - 1] == ' ') {
-        end--;
-    }
-    line[end] = '\0';
-    return read;
-}
-
-/* Read the value of the first line `name: value` of a file, or "". */
-static void read_value(const char *path, const char *name, char *value, size_t bytes)
-{
-    static char line[HOST_LINE_BYTES];
-    value[0] = '\0';
-    FILE *file = fopen(path, "re");
-    bool found = false;
-    for (uint32_t i = 0; file != NULL && i < HOST_LINES_MAX && !found; i++) {
-        if (fgets(line, sizeof(line), file) == NULL) {
-            break;
-        }
-        found = strncmp(line, name, strlen(name)) == 0;
-    }
-    if (file != NULL) {
-        (void)fclose(file);
-    }
-    const char *text = found ? strchr(line, ':') : NULL;
-    if (text != NULL) {
-        text++;
-        text += strspn(text, " \t");
-        (void)snprintf(value, bytes, "%.*s", (int)strcspn(text, "\n"), text);
-    }
-}
 
 static bool has_word(const char *text, const char *word)
 {
@@ -73,20 +33,18 @@ static bool has_word(const char *text, const char *word)
     return false;
 }
 
-/* Read a file that contains one number. Returns `missing` if there is no such file. */
-static uint64_t read_number(const char *path, uint64_t missing)
+uint64_t host_capabilities(void)
 {
-    char text[HOST_TEXT_BYTES];
-    return host_first_line(path, text, sizeof(text)) ? strtoull(text, NULL, 10) : missing;
+    char bits[HOST_TEXT_BYTES];
+    file_read_value("CapEff:", bits, sizeof(bits), "/proc/self/status");
+    return strtoull(bits, NULL, 16);
 }
 
 uint64_t host_memlock_bytes(void)
 {
     struct rlimit limit;
     struct stat namespace;
-    char capabilities[HOST_TEXT_BYTES];
-    read_value("/proc/self/status", "CapEff:", capabilities, sizeof(capabilities));
-    bool exempt = (strtoull(capabilities, NULL, 16) >> CAP_IPC_LOCK & 1u) != 0 &&
+    bool exempt = (host_capabilities() >> CAP_IPC_LOCK & 1u) != 0 &&
                   stat("/proc/self/ns/user", &namespace) == 0 &&
                   namespace.st_ino == FIRST_USER_NAMESPACE;
     bool limited = getrlimit(RLIMIT_MEMLOCK, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
@@ -95,11 +53,8 @@ uint64_t host_memlock_bytes(void)
 
 uint64_t host_huge_free(uint32_t page_kib)
 {
-    char path[PATH_TEXT_BYTES];
-    (void)snprintf(path, sizeof(path), SYS_HUGE "%ukB/free_hugepages", page_kib);
-    uint64_t unused = read_number(path, 0);
-    (void)snprintf(path, sizeof(path), SYS_HUGE "%ukB/resv_hugepages", page_kib);
-    uint64_t reserved = read_number(path, 0);
+    uint64_t unused = file_read_number(0, SYS_HUGE "%ukB/free_hugepages", page_kib);
+    uint64_t reserved = file_read_number(0, SYS_HUGE "%ukB/resv_hugepages", page_kib);
     return unused > reserved ? unused - reserved : 0;
 }
 
@@ -109,17 +64,17 @@ static void read_memory(struct host *host)
     host->huge_free = host_huge_free(2048);
     /* Only Debian has the second file, and only Ubuntu the third. */
     host->has_user_namespaces =
-        read_number("/proc/sys/user/max_user_namespaces", 0) > 0 &&
-        read_number("/proc/sys/kernel/unprivileged_userns_clone", 1) > 0 &&
-        read_number("/proc/sys/kernel/apparmor_restrict_unprivileged_userns", 0) == 0;
+        file_read_number(0, "/proc/sys/user/max_user_namespaces") > 0 &&
+        file_read_number(1, "/proc/sys/kernel/unprivileged_userns_clone") > 0 &&
+        file_read_number(0, "/proc/sys/kernel/apparmor_restrict_unprivileged_userns") == 0;
 }
 
 void host_read(struct host *host)
 {
-    static char flags[HOST_LINE_BYTES];
+    static char flags[FILE_LINE_BYTES];
     *host = (struct host){.cpu_count = (uint32_t)sysconf(_SC_NPROCESSORS_ONLN)};
-    read_value("/proc/cpuinfo", "model name", host->cpu, sizeof(host->cpu));
-    read_value("/proc/cpuinfo", "flags", flags, sizeof(flags));
+    file_read_value("model name", host->cpu, sizeof(host->cpu), "/proc/cpuinfo");
+    file_read_value("flags", flags, sizeof(flags), "/proc/cpuinfo");
     host->is_guest = has_word(flags, "hypervisor");
     host->has_constant_tsc = has_word(flags, "constant_tsc");
     host->has_nonstop_tsc = has_word(flags, "nonstop_tsc");
@@ -127,44 +82,26 @@ void host_read(struct host *host)
     if (uname(&names) == 0) {
         (void)snprintf(host->kernel, sizeof(host->kernel), "%s", names.release);
     }
-    static const struct {
-        const char *path;
-        size_t at;
-    } lines[] = {
-        {"/sys/class/dmi/id/sys_vendor", offsetof(struct host, vendor)},
-        {SYS_CLOCK "/current_clocksource", offsetof(struct host, clock)},
-        {SYS_CLOCK "/available_clocksource", offsetof(struct host, clocks)},
-        {SYS_CPU "/isolated", offsetof(struct host, isolated)},
-        {SYS_CPU "/nohz_full", offsetof(struct host, nohz_full)},
-    };
-    for (uint32_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
-        char *text = (char *)host + lines[i].at;
-        if (!host_first_line(lines[i].path, text, HOST_TEXT_BYTES)) {
-            text[0] = '\0';
-        }
-    }
-    read_value("/proc/self/status", "Cpus_allowed_list:", host->allowed, sizeof(host->allowed));
+    file_read_line(host->vendor, HOST_TEXT_BYTES, "/sys/class/dmi/id/sys_vendor");
+    file_read_line(host->clock, HOST_TEXT_BYTES, SYS_CLOCK "/current_clocksource");
+    file_read_line(host->clocks, HOST_TEXT_BYTES, SYS_CLOCK "/available_clocksource");
+    file_read_line(host->isolated, HOST_TEXT_BYTES, SYS_CPU "/isolated");
+    file_read_line(host->nohz_full, HOST_TEXT_BYTES, SYS_CPU "/nohz_full");
+    file_read_value("Cpus_allowed_list:", host->allowed, sizeof(host->allowed),
+                    "/proc/self/status");
     quota_read(&host->quota, "");
     read_memory(host);
 }
 
 uint64_t host_numa_huge_free(int node, uint32_t page_kib)
 {
-    char path[HOST_TEXT_BYTES];
-    char text[HOST_TEXT_BYTES];
-    (void)snprintf(path, sizeof path,
-                   "/sys/devices/system/node/node%d/hugepages/hugepages-%ukB/free_hugepages", node,
-                   page_kib);
-    return host_first_line(path, text, sizeof text) ? strtoull(text, NULL, 10) : 0;
+    return file_read_number(0, SYS_NODE "%d/hugepages/hugepages-%ukB/free_hugepages", node,
+                            page_kib);
 }
 
 void host_numa_cpus(int node, char cpus[HOST_TEXT_BYTES])
 {
-    char path[HOST_TEXT_BYTES];
-    (void)snprintf(path, sizeof path, "/sys/devices/system/node/node%d/cpulist", node);
-    if (!host_first_line(path, cpus, HOST_TEXT_BYTES)) {
-        cpus[0] = '\0';
-    }
+    file_read_line(cpus, HOST_TEXT_BYTES, SYS_NODE "%d/cpulist", node);
 }
 
 uint32_t host_process_cpus(void)
@@ -172,34 +109,24 @@ uint32_t host_process_cpus(void)
     cpu_set_t all;
     cpu_set_t set;
     CPU_ZERO(&all);
-    DIR *threads = opendir("/proc/self/task");
-    const struct dirent *thread = threads == NULL ? NULL : readdir(threads);
-    while (thread != NULL) {
-        long id = strtol(thread->d_name, NULL, 10); /* 0 for "." and "..": the calling thread. */
-        if (sched_getaffinity((pid_t)id, sizeof(set), &set) == 0) {
+    struct folder threads;
+    folder_open(&threads, "/proc/self/task");
+    while (folder_next(&threads)) {
+        if (sched_getaffinity((pid_t)strtol(threads.name, NULL, 10), sizeof(set), &set) == 0) {
             CPU_OR(&all, &all, &set);
         }
-        thread = readdir(threads);
     }
-    if (threads != NULL) {
-        (void)closedir(threads);
-    }
+    folder_close(&threads);
     return CPU_COUNT(&all) > 0 ? (uint32_t)CPU_COUNT(&all) : 1;
 }
 
 void host_cpu_read(struct host_cpu *found, int cpu)
 {
-    char path[PATH_TEXT_BYTES];
-    *found = (struct host_cpu){0};
     ASSERT(cpu >= 0);
-    (void)snprintf(path, sizeof(path), SYS_CPU "/cpu%d/cpufreq/scaling_governor", cpu);
-    if (!host_first_line(path, found->governor, sizeof(found->governor))) {
-        found->governor[0] = '\0';
-    }
-    (void)snprintf(path, sizeof(path), SYS_CPU "/cpu%d/topology/thread_siblings_list", cpu);
-    if (!host_first_line(path, found->siblings, sizeof(found->siblings))) {
-        found->siblings[0] = '\0';
-    }
+    file_read_line(found->governor, HOST_TEXT_BYTES, SYS_CPU "/cpu%d/cpufreq/scaling_governor",
+                   cpu);
+    file_read_line(found->siblings, HOST_TEXT_BYTES, SYS_CPU "/cpu%d/topology/thread_siblings_list",
+                   cpu);
 }
 
 /* How many CPUs from `first` to `last` a list such as "0-3,8" contains. Text of another form ends
@@ -251,18 +178,15 @@ static void interrupts_add(const char *line, unsigned long long sums[HOST_CPUS_M
 int host_interrupt_cpu(const char *queue)
 {
     static unsigned long long sums[HOST_CPUS_MAX];
-    static char line[HOST_LINE_BYTES];
-    FILE *file = fopen("/proc/interrupts", "re");
-    if (file == NULL) {
-        return -1;
-    }
+    struct file_lines lines;
     memset(sums, 0, sizeof(sums));
-    for (uint32_t i = 0; i < HOST_LINES_MAX && fgets(line, sizeof(line), file) != NULL; i++) {
-        if (strstr(line, queue) != NULL) {
-            interrupts_add(line, sums);
+    file_lines_open(&lines, "/proc/interrupts");
+    while (file_lines_next(&lines)) {
+        if (strstr(lines.line, queue) != NULL) {
+            interrupts_add(lines.line, sums);
         }
     }
-    (void)fclose(file);
+    file_lines_close(&lines);
     int best = -1;
     for (int cpu = 0; cpu < (int)HOST_CPUS_MAX; cpu++) {
         if (sums[cpu] > 0 && (best < 0 || sums[cpu] > sums[best])) {

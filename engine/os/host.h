@@ -11,14 +11,11 @@
 #include "engine/os/quota.h"
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 #define HOST_TEXT_BYTES     160u
 #define HOST_CPUS_MAX       1024u
 #define HOST_NUMA_NODES_MAX 64u
-#define HOST_LINES_MAX      4096u
-#define HOST_LINE_BYTES     8192u
 
 struct host {
     char cpu[HOST_TEXT_BYTES]; /* The model. */
@@ -47,6 +44,9 @@ struct host_cpu {
 void host_read(struct host *host);
 void host_cpu_read(struct host_cpu *found, int cpu);
 
+/* The effective capabilities of this process, as bits. */
+uint64_t host_capabilities(void);
+
 /* How much memory all processes of this user may lock together (RLIMIT_MEMLOCK). Returns UINT64_MAX
  * if there is no limit, or if this process has CAP_IPC_LOCK in the initial user namespace. */
 uint64_t host_memlock_bytes(void);
@@ -60,10 +60,6 @@ void host_numa_cpus(int node, char cpus[HOST_TEXT_BYTES]);
 
 /* The number of CPUs on which at least one thread of this process may run. At least 1. */
 uint32_t host_process_cpus(void);
-
-/* Read the first line of a file, without newline and trailing spaces. Returns false, and sets
- * `line` to "", if there is none. */
-MUST_USE bool host_first_line(const char *path, char *line, size_t bytes);
 
 /* Whether a list of CPUs such as "0-3,8" contains this one. */
 bool host_list_has(const char *list, int cpu);

@@ -7,14 +7,13 @@
 #include "engine/os/quota.h"
 
 #include "engine/base/assert.h"
-#include "engine/os/host.h"
+#include "engine/os/file.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define LINE_BYTES     1024u
 #define NUMBERS_BYTES  64u
 #define MOUNT_FIELDS   16u /* Of a line of mountinfo. */
 #define MILLI_PER_UNIT 1000u
@@ -69,27 +68,20 @@ static bool hierarchy_parse(char *line, struct hierarchy *found)
  * for version 2, "0::/a/b". Returns false if there is none. */
 static bool group_find(const char *root, bool is_v2, char group[QUOTA_PATH_BYTES])
 {
-    char line[LINE_BYTES];
-    (void)snprintf(line, sizeof(line), "%s/proc/self/cgroup", root);
-    FILE *file = fopen(line, "re");
+    struct file_lines lines;
     bool found = false;
-    for (uint32_t i = 0; file != NULL && !found && i < HOST_LINES_MAX; i++) {
-        if (fgets(line, sizeof(line), file) == NULL) {
-            break;
-        }
-        char *controllers = strchr(line, ':');
+    file_lines_open(&lines, "%s/proc/self/cgroup", root);
+    while (!found && file_lines_next(&lines)) {
+        char *controllers = strchr(lines.line, ':');
         char *path = controllers == NULL ? NULL : strchr(controllers + 1, ':');
         if (path == NULL) {
             continue;
         }
         *path++ = '\0';
-        path[strcspn(path, "\n")] = '\0';
         found = is_v2 ? controllers[1] == '\0' : list_has(controllers + 1, "cpu");
-        (void)snprintf(group, QUOTA_PATH_BYTES, "%s", path);
+        (void)snprintf(group, QUOTA_PATH_BYTES, "%.*s", (int)QUOTA_PATH_BYTES - 1, path);
     }
-    if (file != NULL) {
-        (void)fclose(file);
-    }
+    file_lines_close(&lines);
     return found;
 }
 
@@ -103,31 +95,19 @@ static const char *path_below(const char *group, const char *top)
     return is_below && strstr(group, "/..") == NULL ? group + top_bytes : "";
 }
 
-/* Read the first line of a group's file. Returns false if there is no such file. */
-static bool
-file_read(const char *root, const char *folder, const char *name, char text[NUMBERS_BYTES])
-{
-    char path[LINE_BYTES];
-    int length = snprintf(path, sizeof(path), "%s%s/%s", root, folder, name);
-    return length > 0 && (size_t)length < sizeof(path) &&
-           host_first_line(path, text, NUMBERS_BYTES);
-}
-
 /* Read the quota of one group. */
 static void group_read(const char *root, const char *folder, bool is_v2, struct quota *quota)
 {
     char text[NUMBERS_BYTES];
     const char *name = is_v2 ? "cpu.max" : "cpu.cfs_quota_us";
     *quota = (struct quota){0};
-    if (!file_read(root, folder, name, text)) {
+    if (!file_read_line(text, sizeof(text), "%s%s/%s", root, folder, name)) {
         return;
     }
     char *period = NULL;
     int64_t time_us = strtoll(text, &period, 10); /* Without a quota: "max", or -1 in version 1. */
-    if (!is_v2) {
-        period = file_read(root, folder, "cpu.cfs_period_us", text) ? text : NULL;
-    }
-    uint64_t period_us = period == NULL ? 0 : strtoull(period, NULL, 10);
+    uint64_t period_us = is_v2 ? strtoull(period, NULL, 10)
+                               : file_read_number(0, "%s%s/cpu.cfs_period_us", root, folder);
     if (time_us > 0 && period_us > 0) {
         quota->time_us = (uint64_t)time_us;
         quota->period_us = period_us;
@@ -175,21 +155,15 @@ static void hierarchy_read(const char *root, const struct hierarchy *from, struc
 void quota_read(struct quota *quota, const char *root)
 {
     *quota = (struct quota){0};
-    char line[LINE_BYTES];
-    (void)snprintf(line, sizeof(line), "%s/proc/self/mountinfo", root);
-    FILE *file = fopen(line, "re");
-    for (uint32_t i = 0; file != NULL && i < HOST_LINES_MAX; i++) {
-        if (fgets(line, sizeof(line), file) == NULL) {
-            break;
-        }
+    struct file_lines lines;
+    file_lines_open(&lines, "%s/proc/self/mountinfo", root);
+    while (file_lines_next(&lines)) {
         struct hierarchy hierarchy;
-        if (hierarchy_parse(line, &hierarchy)) {
+        if (hierarchy_parse(lines.line, &hierarchy)) {
             hierarchy_read(root, &hierarchy, quota);
         }
     }
-    if (file != NULL) {
-        (void)fclose(file);
-    }
+    file_lines_close(&lines);
     ASSERT(quota->time_us == 0 || quota->period_us > 0);
 }
 

@@ -32,7 +32,7 @@ tool_sources = files(
   'inspect/offline.c',
   'lab/cmd_lab_net.c', 'lab/cmd_lab_node.c', 'lab/cmd_lab_shell.c', 'lab/cmd_lab_status.c',
   'lab/cmd_lab_up.c', 'lab/end.c', 'lab/host.c', 'lab/keeper.c', 'lab/lab.c', 'lab/lab_arguments.c',
-  'lab/nodes.c', 'lab/process.c', 'lab/switch.c',
+  'lab/nodes.c', 'lab/switch.c',
   'records/append_fault.c', 'records/append_outcomes.c', 'records/cmd_append.c', 'records/cmd_lock.c',
   'records/cmd_position.c', 'records/cmd_read.c', 'records/cmd_sessions.c',
   'records/connect.c', 'records/job.c', 'records/job_lines.c', 'records/lines.c', 'records/pull.c',

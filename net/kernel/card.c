@@ -1,23 +1,18 @@
 /* card.c: see card.h. */
-#define _DEFAULT_SOURCE /* readlink() */
 #include "net/kernel/card.h"
 
 #include "engine/base/text/units.h"
+#include "engine/os/file.h"
 #include "engine/os/host.h"
 #include "net/kernel/interface.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-static const char *path_of(const char *root, const char *bdf, const char *file, char path[PATH_MAX])
-{
-    (void)snprintf(path, PATH_MAX, "%s/sys/bus/pci/devices/%s%s", root, bdf, file);
-    return path;
-}
+#define CARD_PATH "%s/sys/bus/pci/devices/%s" /* Of the root folder and the PCI address. */
 
 static bool is_one_of(const char *name, const char *const *names)
 {
@@ -30,19 +25,7 @@ static bool is_one_of(const char *name, const char *const *names)
 /* An interface may also carry traffic for a bond, a bridge or a VLAN above it. */
 static bool has_upper_interface(const char *root, const char *bdf, const char *name)
 {
-    char file[2 * INTERFACE_NAME_BYTES];
-    char path[PATH_MAX];
-    (void)snprintf(file, sizeof file, "/net/%.15s", name);
-    DIR *folder = opendir(path_of(root, bdf, file, path));
-    const struct dirent *entry = folder == NULL ? NULL : readdir(folder);
-    while (entry != NULL && strncmp(entry->d_name, "upper_", 6) != 0) {
-        entry = readdir(folder);
-    }
-    bool found = entry != NULL;
-    if (folder != NULL) {
-        (void)closedir(folder);
-    }
-    return found;
+    return folder_count("upper_", CARD_PATH "/net/%.15s", root, bdf, name) > 0;
 }
 
 static int
@@ -67,18 +50,13 @@ interface_use_check(const char *root, const char *bdf, const char *name, struct 
 /* The kernel keeps its interfaces of a card whose driver it shares with DPDK. */
 static int shared_check(const char *root, const struct nic_spec *spec, struct fault *fault)
 {
-    char path[PATH_MAX];
-    DIR *folder = spec->force ? NULL : opendir(path_of(root, spec->device, "/net", path));
-    const struct dirent *entry = folder == NULL ? NULL : readdir(folder);
+    struct folder interfaces;
     int result = 0;
-    for (; entry != NULL && result == 0; entry = readdir(folder)) {
-        if (entry->d_name[0] != '.') {
-            result = interface_use_check(root, spec->device, entry->d_name, fault);
-        }
+    folder_open(&interfaces, CARD_PATH "/net", root, spec->device);
+    while (!spec->force && result == 0 && folder_next(&interfaces)) {
+        result = interface_use_check(root, spec->device, interfaces.name, fault);
     }
-    if (folder != NULL) {
-        (void)closedir(folder);
-    }
+    folder_close(&interfaces);
     return result;
 }
 
@@ -89,7 +67,8 @@ int card_check(const char *root, const struct nic_spec *spec, struct fault *faul
     const char *bdf = spec->device;
     char path[PATH_MAX];
     char driver[PATH_MAX];
-    if (access(path_of(root, bdf, "", path), F_OK) != 0) {
+    (void)snprintf(path, sizeof path, CARD_PATH, root, bdf);
+    if (access(path, F_OK) != 0) {
         fault_set(
             fault, FAULT_ENVIRONMENT,
             "there is no PCI device %s (an address looks like 0000:03:00.0). List the devices with",
@@ -97,8 +76,7 @@ int card_check(const char *root, const struct nic_spec *spec, struct fault *faul
         fault_remedy(fault, "dpdk-devbind.py --status");
         return -ENODEV;
     }
-    ssize_t bytes = readlink(path_of(root, bdf, "/driver", path), driver, sizeof(driver) - 1);
-    driver[bytes < 0 ? 0 : bytes] = '\0';
+    file_read_link(driver, sizeof driver, "%s/driver", path);
     const char *name = strrchr(driver, '/');
     name = name == NULL ? "no driver" : name + 1;
     if (is_one_of(name, user_drivers)) {
@@ -124,10 +102,9 @@ int card_numa_node(const char *root, const struct nic_spec *spec)
     } else if (spec->kind != NIC_PCI) {
         return CARD_NO_NODE;
     }
-    char path[PATH_MAX];
     char text[16];
     uint64_t node = 0;
-    bool is_known = host_first_line(path_of(root, bdf, "/numa_node", path), text, sizeof text) &&
+    bool is_known = file_read_line(text, sizeof text, CARD_PATH "/numa_node", root, bdf) &&
                     units_parse_number(text, 0, HOST_NUMA_NODES_MAX - 1, &node);
     return is_known ? (int)node : CARD_NO_NODE;
 }

@@ -2,10 +2,9 @@
 #define _GNU_SOURCE /* struct ifreq, getifaddrs */
 #include "net/kernel/interface.h"
 
-#include "engine/os/host.h"
+#include "engine/os/file.h"
 
 #include <arpa/inet.h>
-#include <dirent.h>
 #include <errno.h>
 #include <ifaddrs.h>
 #include <linux/ethtool.h>
@@ -19,8 +18,6 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
-
-#define LINE_BYTES 256u
 
 /* ---- State ---- */
 
@@ -45,20 +42,9 @@ bool interface_ethtool(const char *name, void *command)
 /* /sys may belong to another network namespace, so the interface there must have the same index. */
 static void queues_count(struct interface *interface)
 {
-    char path[LINE_BYTES];
-    char index[INTERFACE_TEXT_BYTES];
-    (void)snprintf(path, sizeof path, "/sys/class/net/%s/ifindex", interface->name);
-    bool is_same =
-        host_first_line(path, index, sizeof index) && strtoul(index, NULL, 10) == interface->index;
-    (void)snprintf(path, sizeof path, "/sys/class/net/%s/queues", interface->name);
-    DIR *folder = is_same ? opendir(path) : NULL;
-    const struct dirent *entry = folder == NULL ? NULL : readdir(folder);
-    for (; entry != NULL; entry = readdir(folder)) {
-        interface->rx_queues += strncmp(entry->d_name, "rx-", 3) == 0;
-        interface->tx_queues += strncmp(entry->d_name, "tx-", 3) == 0;
-    }
-    if (folder != NULL) {
-        (void)closedir(folder);
+    if (file_read_number(0, "/sys/class/net/%s/ifindex", interface->name) == interface->index) {
+        interface->rx_queues = folder_count("rx-", "/sys/class/net/%s/queues", interface->name);
+        interface->tx_queues = folder_count("tx-", "/sys/class/net/%s/queues", interface->name);
     }
 }
 
@@ -136,37 +122,34 @@ void interface_restore(const struct interface *before)
 
 bool interface_has_default_route(const char *name)
 {
-    FILE *file = fopen("/proc/net/route", "re");
-    char line[LINE_BYTES];
+    struct file_lines lines;
     bool found = false;
-    while (file != NULL && !found && fgets(line, sizeof(line), file) != NULL) {
+    file_lines_open(&lines, "/proc/net/route");
+    while (!found && file_lines_next(&lines)) {
         char device[INTERFACE_NAME_BYTES];
         char destination[9];
         char mask[9];
-        found = sscanf(line, "%15s %8s %*s %*s %*s %*s %*s %8s", device, destination, mask) == 3 &&
+        found = sscanf(lines.line, "%15s %8s %*s %*s %*s %*s %*s %8s", device, destination, mask) ==
+                    3 &&
                 strcmp(device, name) == 0 && strcmp(destination, "00000000") == 0 &&
                 strcmp(mask, "00000000") == 0;
     }
-    if (file != NULL) {
-        (void)fclose(file);
-    }
+    file_lines_close(&lines);
     return found;
 }
 
 bool interface_has_ipv6(const char *name)
 {
-    FILE *file = fopen("/proc/net/if_inet6", "re");
-    char line[LINE_BYTES];
+    struct file_lines lines;
     bool found = false;
-    while (file != NULL && !found && fgets(line, sizeof(line), file) != NULL) {
+    file_lines_open(&lines, "/proc/net/if_inet6");
+    while (!found && file_lines_next(&lines)) {
         char scope[3];
         char device[INTERFACE_NAME_BYTES];
-        found = sscanf(line, "%*s %*s %*s %2s %*s %15s", scope, device) == 2 &&
+        found = sscanf(lines.line, "%*s %*s %*s %2s %*s %15s", scope, device) == 2 &&
                 strcmp(device, name) == 0 && strcmp(scope, "20") != 0;
     }
-    if (file != NULL) {
-        (void)fclose(file);
-    }
+    file_lines_close(&lines);
     return found;
 }
 
@@ -195,23 +178,6 @@ int interface_kernel_address(uint32_t ipv4,
     }
     freeifaddrs(list);
     return found ? 1 : 0;
-}
-
-uint64_t interface_capabilities(void)
-{
-    unsigned long long rights = 0;
-    FILE *file = fopen("/proc/self/status", "re");
-    char line[LINE_BYTES];
-    while (file != NULL && fgets(line, sizeof(line), file) != NULL) {
-        if (strncmp(line, "CapEff:", 7) == 0) {
-            rights = strtoull(line + 7, NULL, 16);
-            break;
-        }
-    }
-    if (file != NULL) {
-        (void)fclose(file);
-    }
-    return rights;
 }
 
 /* ---- Sockets of drivers ---- */

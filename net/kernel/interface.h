@@ -52,9 +52,6 @@ MUST_USE int interface_kernel_address(uint32_t ipv4,
                                       char holder[INTERFACE_NAME_BYTES],
                                       char text[INTERFACE_ADDRESS_BYTES]);
 
-/* The effective capabilities of this process: bit N is capability N. */
-uint64_t interface_capabilities(void);
-
 /* What a port needs of its interface. */
 struct interface_needs {
     const struct nic_spec *spec; /* Its kind is NIC_AF_PACKET or NIC_AF_XDP. */

@@ -41,7 +41,7 @@ static int rights_check(const struct nic_spec *spec, struct fault *fault)
     bool is_xdp = spec->kind == NIC_AF_XDP;
     const struct right *needed = is_xdp ? xdp : packet;
     uint32_t count = is_xdp ? 4 : 2;
-    uint64_t rights = interface_capabilities();
+    uint64_t rights = host_capabilities();
     for (uint32_t i = 0; i < count; i++) {
         if ((rights >> needed[i].bit & 1u) == 0) {
             fault_set(fault, FAULT_ENVIRONMENT, "cannot open %s on %s: this process lacks %s. %s",
@@ -284,7 +284,7 @@ int interface_tap_check(const struct nic_spec *spec, struct fault *fault)
         fault_remedy(fault, "ip link del dev %s", spec->device);
         return -EEXIST;
     }
-    if ((interface_capabilities() >> CAP_NET_ADMIN & 1u) == 0) {
+    if ((host_capabilities() >> CAP_NET_ADMIN & 1u) == 0) {
         fault_set(
             fault, FAULT_ENVIRONMENT,
             "cannot create the interface %s: this process lacks CAP_NET_ADMIN. Run it as root, "

@@ -2,9 +2,10 @@
 #define _GNU_SOURCE /* flock, O_CLOEXEC */
 #include "net/kernel/xdp.h"
 
+#include "engine/os/file.h"
+
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
@@ -23,9 +24,8 @@
 #define PATH_BYTES    sizeof(((struct xdp_claim *)0)->path)
 #define WARNING_BYTES 160u
 
-#define LOCK_TRIES        10u
-#define LOCK_WAIT_NS      10000000
-#define CLAIMS_FOLDER_MAX 10000u /* Files to look at in that folder. */
+#define LOCK_TRIES   10u
+#define LOCK_WAIT_NS 10000000
 
 /* The latest warning of either library, which would print it otherwise. Only the thread that starts
  * a port writes here. */
@@ -138,20 +138,17 @@ static bool is_of_namespaces(const char *name, const uint64_t *namespaces, uint3
 uint32_t xdp_sweep(const uint64_t *namespaces, uint32_t namespace_count)
 {
     uint32_t left = 0;
-    DIR *folder = opendir(CLAIMS_FOLDER);
-    struct dirent *entry = folder != NULL ? readdir(folder) : NULL;
-    for (uint32_t i = 0; entry != NULL && i < CLAIMS_FOLDER_MAX; i++) {
-        char path[sizeof(CLAIMS_FOLDER) + sizeof(entry->d_name)];
-        (void)snprintf(path, sizeof(path), CLAIMS_FOLDER "/%s", entry->d_name);
-        bool is_claim = strncmp(entry->d_name, CLAIMS_PREFIX, strlen(CLAIMS_PREFIX)) == 0;
+    struct folder claims;
+    folder_open(&claims, CLAIMS_FOLDER);
+    while (folder_next(&claims)) {
+        char path[sizeof(CLAIMS_FOLDER) + NAME_MAX + 1];
+        (void)snprintf(path, sizeof(path), CLAIMS_FOLDER "/%s", claims.name);
+        bool is_claim = strncmp(claims.name, CLAIMS_PREFIX, strlen(CLAIMS_PREFIX)) == 0;
         if (is_claim && !stale_remove(path)) {
-            left += is_of_namespaces(entry->d_name, namespaces, namespace_count);
+            left += is_of_namespaces(claims.name, namespaces, namespace_count);
         }
-        entry = readdir(folder);
     }
-    if (folder != NULL) {
-        (void)closedir(folder);
-    }
+    folder_close(&claims);
     return left;
 }
 

@@ -2,7 +2,10 @@
 #define _GNU_SOURCE /* flock, strtok_r */
 #include "storage/kernel/disk_lock.h"
 
+#include "engine/base/clock.h"
 #include "engine/base/limits.h"
+#include "engine/os/file.h"
+#include "engine/os/process.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,9 +20,6 @@
 #include <sys/sysmacros.h>
 #include <time.h>
 #include <unistd.h>
-
-#define STAT_BYTES 512u /* Covers /proc/PID/stat up to the start time ... */
-#define STAT_BEGIN 19u  /* ... which is so many columns after the state. */
 
 enum holder_state {
     HOLDER_UNKNOWN, /* Not in /proc/locks, which omits other PID namespaces. */
@@ -53,54 +53,22 @@ static long line_pid(char *line, const char *inode, bool exclusive)
     return matches ? strtol(columns[LOCK_PID], NULL, 10) : 0;
 }
 
-/* The fields of /proc/PID/stat after the process's name, the state first. Returns "" if the file
- * cannot be read: the process belongs to another user, or has ended. */
-static const char *process_stat(long pid, char text[STAT_BYTES])
-{
-    char path[64];
-    (void)snprintf(path, sizeof(path), "/proc/%ld/stat", pid);
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return "";
-    }
-    const char *name_end = fgets(text, STAT_BYTES, file) == NULL ? NULL : strrchr(text, ')');
-    (void)fclose(file);
-    return name_end == NULL || strlen(name_end) < 3 ? "" : name_end + 2;
-}
-
-/* The state of a process as the kernel's letter; 'X': it has ended; '?': it runs, but its state
- * cannot be read. */
-static char process_state(long pid)
-{
-    char text[STAT_BYTES];
-    if (kill((pid_t)pid, 0) != 0 && errno == ESRCH) {
-        return 'X';
-    }
-    char state = process_stat(pid, text)[0];
-    return state == '\0' ? '?' : state;
-}
-
 /* Seconds since the process started; UINT64_MAX: unknown. */
-static uint64_t process_age_s(long pid)
+static uint64_t age_s(struct process_status process)
 {
-    char text[STAT_BYTES];
     struct timespec now;
-    const char *column = process_stat(pid, text);
-    for (uint32_t i = 0; i < STAT_BEGIN && column != NULL; i++) {
-        column = strchr(column + 1, ' ');
-    }
     long ticks_per_s = sysconf(_SC_CLK_TCK);
-    if (column == NULL || ticks_per_s <= 0 || clock_gettime(CLOCK_BOOTTIME, &now) != 0) {
+    if (!process.exists || ticks_per_s <= 0 || clock_gettime(CLOCK_BOOTTIME, &now) != 0) {
         return UINT64_MAX;
     }
-    uint64_t begin_s = strtoull(column, NULL, 10) / (uint64_t)ticks_per_s;
+    uint64_t begin_s = process.start / (uint64_t)ticks_per_s;
     return (uint64_t)now.tv_sec > begin_s ? (uint64_t)now.tv_sec - begin_s : 0;
 }
 
+/* /proc may hide the processes of other users, which then count as running. */
 static bool process_runs(long pid)
 {
-    char state = process_state(pid);
-    return state != 'Z' && state != 'X';
+    return (kill((pid_t)pid, 0) == 0 || errno != ESRCH) && !process_status(pid).has_ended;
 }
 
 /* Find a process that has locked the file, one that runs if there is any. `exclusive`: count only
@@ -109,28 +77,19 @@ static struct holder holder_find(const struct stat *status, bool exclusive)
 {
     struct holder holder = {.state = HOLDER_UNKNOWN};
     char inode[64];
-    char line[256];
+    struct file_lines locks;
     (void)snprintf(inode, sizeof(inode), "%02x:%02x:%ju", major(status->st_dev),
                    minor(status->st_dev), (uintmax_t)status->st_ino);
-    FILE *locks = fopen("/proc/locks", "re");
-    while (locks != NULL && holder.state != HOLDER_RUNS &&
-           fgets(line, sizeof(line), locks) != NULL) {
-        long pid = line_pid(line, inode, exclusive);
+    file_lines_open(&locks, "/proc/locks");
+    while (holder.state != HOLDER_RUNS && file_lines_next(&locks)) {
+        long pid = line_pid(locks.line, inode, exclusive);
         if (pid > 0) {
             holder.state = process_runs(pid) ? HOLDER_RUNS : HOLDER_EXITED;
             holder.pid = pid;
         }
     }
-    if (locks != NULL) {
-        (void)fclose(locks);
-    }
+    file_lines_close(&locks);
     return holder;
-}
-
-static void pause_briefly(void)
-{
-    const struct timespec pause = {.tv_nsec = DISK_LOCK_WAIT_NS};
-    (void)nanosleep(&pause, NULL);
 }
 
 static void busy_fault(const char *path, const struct holder *holder, struct fault *fault)
@@ -173,7 +132,7 @@ int disk_lock_acquire(int fd, const char *path, enum disk_access access, struct 
         }
         struct holder holder = holder_find(&status, false);
         if (try < (holder.state == HOLDER_RUNS ? DISK_LOCK_TRIES : DISK_LOCK_TRIES_EXITED)) {
-            pause_briefly();
+            clock_sleep_ns(DISK_LOCK_WAIT_NS);
             continue;
         }
         if (holder.state == HOLDER_EXITED) {
@@ -220,7 +179,7 @@ int disk_lock_open(const char *path, int flags, struct fault *fault)
         exited = exited || (locked && holder.state == HOLDER_EXITED);
         bool unknown = locked && holder.state == HOLDER_UNKNOWN;
         if (try < (exited || unknown ? DISK_LOCK_TRIES_EXITED : DISK_LOCK_TRIES)) {
-            pause_briefly();
+            clock_sleep_ns(DISK_LOCK_WAIT_NS);
             continue;
         }
         if (exited) {
@@ -249,9 +208,9 @@ bool disk_lock_owner_find(const char *path, struct disk_lock_owner *owner)
     if (holder.state != HOLDER_RUNS) {
         return false;
     }
-    char state = process_state(holder.pid);
+    struct process_status process = process_status(holder.pid);
     owner->pid = holder.pid;
-    owner->stopped = state == 'T' || state == 't';
-    owner->age_s = process_age_s(holder.pid);
+    owner->stopped = process.is_stopped;
+    owner->age_s = age_s(process);
     return true;
 }

@@ -2,12 +2,12 @@
 #define _GNU_SOURCE /* O_DIRECT */
 #include "storage/kernel/disk_survey.h"
 
+#include "engine/os/file.h"
 #include "engine/os/host.h"
 #include "storage/kernel/disk_content.h"
 #include "storage/kernel/disk_file.h"
 #include "storage/kernel/filesystem.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fiemap.h>
@@ -62,20 +62,13 @@ static void filesystem_find(struct disk_device *found,
 /* Find the first device below a stacked one. False: there is none. */
 static bool lower_device_find(const char *path, char name[DISK_SURVEY_NAME_BYTES])
 {
-    char folder[SYS_BYTES];
-    (void)snprintf(folder, sizeof(folder), "%s/slaves", path);
-    DIR *slaves = opendir(folder);
-    bool found = false;
-    const struct dirent *entry = slaves == NULL ? NULL : readdir(slaves);
-    for (; entry != NULL && !found; entry = readdir(slaves)) {
-        if (entry->d_name[0] != '.') {
-            (void)snprintf(name, DISK_SURVEY_NAME_BYTES, "%.63s", entry->d_name);
-            found = true;
-        }
+    struct folder slaves;
+    folder_open(&slaves, "%s/slaves", path);
+    bool found = folder_next(&slaves);
+    if (found) {
+        (void)snprintf(name, DISK_SURVEY_NAME_BYTES, "%.63s", slaves.name);
     }
-    if (slaves != NULL) {
-        (void)closedir(slaves);
-    }
+    folder_close(&slaves);
     return found;
 }
 
@@ -102,18 +95,12 @@ static void disk_find(struct disk_device *found, dev_t device)
 
 static void queue_read(const char *name, const char *what, char text[DISK_SURVEY_NAME_BYTES])
 {
-    char path[SYS_BYTES];
-    (void)snprintf(path, sizeof(path), "/sys/block/%s/queue/%s", name, what);
-    if (!host_first_line(path, text, DISK_SURVEY_NAME_BYTES)) {
-        text[0] = '\0';
-    }
+    file_read_line(text, DISK_SURVEY_NAME_BYTES, "/sys/block/%s/queue/%s", name, what);
 }
 
 static uint32_t queue_number(const char *name, const char *what)
 {
-    char text[DISK_SURVEY_NAME_BYTES];
-    queue_read(name, what, text);
-    return (uint32_t)strtoul(text, NULL, 10);
+    return (uint32_t)file_read_number(0, "/sys/block/%s/queue/%s", name, what);
 }
 
 /* In "none [mq-deadline] kyber" the word in brackets is in use. A single word has none. */
@@ -125,22 +112,6 @@ static void scheduler_read(struct disk_device *found)
     const char *word = open == NULL ? text : open + 1;
     (void)snprintf(found->scheduler, sizeof(found->scheduler), "%.*s", (int)strcspn(word, "] "),
                    word);
-}
-
-static uint32_t queues_count(const char *name)
-{
-    char path[SYS_BYTES];
-    (void)snprintf(path, sizeof(path), "/sys/block/%s/mq", name);
-    DIR *folder = opendir(path);
-    uint32_t count = 0;
-    const struct dirent *entry = folder == NULL ? NULL : readdir(folder);
-    for (; entry != NULL; entry = readdir(folder)) {
-        count += entry->d_name[0] != '.';
-    }
-    if (folder != NULL) {
-        (void)closedir(folder);
-    }
-    return count;
 }
 
 /* The interrupts are named after the driver's device: virtio1-req.0, nvme0q1. */
@@ -189,7 +160,7 @@ void disk_device_read(struct disk_device *device, const char *path)
     scheduler_read(device);
     device->logical_bytes = queue_number(name, "logical_block_size");
     device->physical_bytes = queue_number(name, "physical_block_size");
-    device->queue_count = queues_count(name);
+    device->queue_count = folder_count("", "/sys/block/%s/mq", name);
     device->interrupt_cpu = interrupt_cpu_find(name);
     ASSERT(device->interrupt_cpu >= -1);
 }

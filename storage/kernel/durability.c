@@ -2,9 +2,8 @@
 #define _DEFAULT_SOURCE /* realpath() */
 #include "storage/kernel/durability.h"
 
-#include "engine/os/host.h"
+#include "engine/os/file.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -40,11 +39,7 @@ static const char *base_name(const char *path)
 
 static void read_file(const char *folder, const char *file, char text[DURABILITY_NAME_BYTES])
 {
-    char path[SYS_BYTES + 32];
-    (void)snprintf(path, sizeof path, "%s/%s", folder, file);
-    if (!host_first_line(path, text, DURABILITY_NAME_BYTES)) {
-        text[0] = '\0';
-    }
+    file_read_line(text, DURABILITY_NAME_BYTES, "%s/%s", folder, file);
 }
 
 /* Parse "write back", or "write back, no read (daft)" of a SCSI disk. */
@@ -64,14 +59,12 @@ static enum cache virtio_cache(const char *disk)
 {
     char text[DURABILITY_NAME_BYTES];
     char features[2 * DURABILITY_NAME_BYTES];
-    char path[SYS_BYTES];
     read_file(disk, "cache_type", text);
     if (text[0] != '\0') {
         return cache_parse(text);
     }
-    (void)snprintf(path, sizeof path, "%s/device/features", disk);
-    if (!host_first_line(path, features, sizeof features) ||
-        strlen(features) <= VIRTIO_BLK_F_CONFIG_WCE || features[VIRTIO_BLK_F_CONFIG_WCE] == '1') {
+    file_read_line(features, sizeof features, "%s/device/features", disk);
+    if (strlen(features) <= VIRTIO_BLK_F_CONFIG_WCE || features[VIRTIO_BLK_F_CONFIG_WCE] == '1') {
         return CACHE_UNKNOWN;
     }
     return features[VIRTIO_BLK_F_FLUSH] == '1' ? CACHE_VOLATILE : CACHE_NOT_VOLATILE;
@@ -81,20 +74,13 @@ static enum cache virtio_cache(const char *disk)
  * file, it looks like a report, too. */
 static enum cache scsi_cache(const char *disk)
 {
-    char path[SYS_BYTES];
     char text[DURABILITY_NAME_BYTES] = "";
-    (void)snprintf(path, sizeof path, "%s/device/scsi_disk", disk);
-    DIR *folder = opendir(path);
-    const struct dirent *entry = folder == NULL ? NULL : readdir(folder);
-    for (; entry != NULL && text[0] == '\0'; entry = readdir(folder)) {
-        if (entry->d_name[0] != '.') {
-            (void)snprintf(path, sizeof path, "%s/device/scsi_disk/%s", disk, entry->d_name);
-            read_file(path, "cache_type", text);
-        }
+    struct folder folder;
+    folder_open(&folder, "%s/device/scsi_disk", disk);
+    while (text[0] == '\0' && folder_next(&folder)) {
+        file_read_line(text, sizeof text, "%s/device/scsi_disk/%s/cache_type", disk, folder.name);
     }
-    if (folder != NULL) {
-        (void)closedir(folder);
-    }
+    folder_close(&folder);
     return cache_parse(text);
 }
 
@@ -162,19 +148,14 @@ static bool layer_add(struct layer *layer, const char *path, const char *stopped
 /* Add the devices below a stacked one. Returns the new number of layers. */
 static uint32_t layers_add_below(struct layer *layers, uint32_t count, const struct layer *layer)
 {
-    char path[SYS_BYTES];
-    (void)snprintf(path, sizeof path, "%s/slaves", layer->path);
-    DIR *slaves = opendir(path);
-    const struct dirent *entry = slaves == NULL ? NULL : readdir(slaves);
-    for (; entry != NULL && count < DURABILITY_LAYERS_MAX; entry = readdir(slaves)) {
+    struct folder slaves;
+    folder_open(&slaves, "%s/slaves", layer->path);
+    while (count < DURABILITY_LAYERS_MAX && folder_next(&slaves)) {
         char slave[SYS_BYTES];
-        (void)snprintf(slave, sizeof slave, "%s/slaves/%s", layer->path, entry->d_name);
-        bool added = entry->d_name[0] != '.' && layer_add(&layers[count], slave, layer->stopped_at);
-        count += added;
+        (void)snprintf(slave, sizeof slave, "%s/slaves/%s", layer->path, slaves.name);
+        count += layer_add(&layers[count], slave, layer->stopped_at);
     }
-    if (slaves != NULL) {
-        (void)closedir(slaves);
-    }
+    folder_close(&slaves);
     return count;
 }
 
@@ -250,24 +231,17 @@ static void disks_examine(struct durability *found, const char *root, const char
  * line for each option in force. */
 static bool ext4_has_nobarrier(const char *root, const char *device)
 {
-    char path[SYS_BYTES];
-    char line[DURABILITY_NAME_BYTES];
     char real[PATH_MAX];
     if (realpath(device, real) == NULL) {
         return false;
     }
-    (void)snprintf(path, sizeof path, "%s/proc/fs/ext4/%s/options", root, base_name(real));
-    FILE *file = fopen(path, "re");
+    struct file_lines lines;
     bool found = false;
-    for (uint32_t i = 0; file != NULL && i < HOST_LINES_MAX && !found; i++) {
-        if (fgets(line, sizeof line, file) == NULL) {
-            break;
-        }
-        found = strcmp(line, "nobarrier\n") == 0;
+    file_lines_open(&lines, "%s/proc/fs/ext4/%s/options", root, base_name(real));
+    while (!found && file_lines_next(&lines)) {
+        found = strcmp(lines.line, "nobarrier") == 0;
     }
-    if (file != NULL) {
-        (void)fclose(file);
-    }
+    file_lines_close(&lines);
     return found;
 }
 

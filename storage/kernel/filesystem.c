@@ -2,7 +2,7 @@
 #define _GNU_SOURCE /* statx */
 #include "storage/kernel/filesystem.h"
 
-#include "engine/os/host.h"
+#include "engine/os/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -83,21 +83,14 @@ static bool mount_read(const char *line, uint64_t number, struct filesystem_moun
 
 bool filesystem_mount_find(const char *root, uint64_t number, struct filesystem_mount *mount)
 {
-    static char line[HOST_LINE_BYTES];
-    char path[PATH_MAX];
-    *mount = (struct filesystem_mount){0};
-    (void)snprintf(path, sizeof(path), "%s/proc/self/mountinfo", root);
-    FILE *file = fopen(path, "re");
+    struct file_lines lines;
     bool found = false;
-    for (uint32_t i = 0; file != NULL && i < HOST_LINES_MAX && !found; i++) {
-        if (fgets(line, sizeof(line), file) == NULL) {
-            break;
-        }
-        found = mount_read(line, number, mount);
+    *mount = (struct filesystem_mount){0};
+    file_lines_open(&lines, "%s/proc/self/mountinfo", root);
+    while (!found && file_lines_next(&lines)) {
+        found = mount_read(lines.line, number, mount);
     }
-    if (file != NULL) {
-        (void)fclose(file);
-    }
+    file_lines_close(&lines);
     return found;
 }
 

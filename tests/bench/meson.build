@@ -1,7 +1,7 @@
 # The benchmark. Each folder has the tests of one of its commands.
 foreach name, parts : {
   'bench_arithmetic': ['load/test_arithmetic.c', bench],
-  'bench_child': [['failover/test_child.c', '../../bench/processes/child.c'], base],
+  'bench_child': [['failover/test_child.c'], base],
   'bench_cost': ['results/test_cost.c', bench],
   'bench_intervals': ['results/test_intervals.c', bench],
   'bench_load': ['load/test_load.c', bench],

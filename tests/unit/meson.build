@@ -24,6 +24,7 @@ unit_tests = {
   'base_crc': [base],
   'base_entry': [base],
   'base_fault': [base],
+  'base_file': [base],
   'base_histogram': [base],
   'base_host': [base],
   'base_mem': [base],

@@ -39,25 +39,12 @@ static void host_read_finds_a_usable_cpu_of_this_machine(void **state)
     assert_true(host.kernel[0] != '\0');
 }
 
-static void first_line_is_read_without_newline_or_reported_missing(void **state)
-{
-    (void)state;
-    char line[8] = "before";
-    assert_false(host_first_line("/proc/there/is/none", line, sizeof(line)));
-    assert_string_equal(line, "");
-    assert_true(host_first_line("/proc/sys/kernel/ostype", line, sizeof(line)));
-    assert_string_equal(line, "Linux");
-    assert_true(host_first_line("/proc/sys/kernel/ostype", line, 4));
-    assert_string_equal(line, "Lin");
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(cpu_list_contains_exactly_its_members),
         cmocka_unit_test(invalid_cpu_list_ends_at_the_first_error),
         cmocka_unit_test(host_read_finds_a_usable_cpu_of_this_machine),
-        cmocka_unit_test(first_line_is_read_without_newline_or_reported_missing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

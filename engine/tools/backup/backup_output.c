@@ -3,6 +3,7 @@
 #include "engine/tools/backup/backup_output.h"
 
 #include "engine/config/config.h"
+#include "engine/os/file.h"
 #include "engine/tools/backup/backup_file.h"
 #include "engine/tools/common/command.h"
 #include "storage/kernel/disk_content.h"
@@ -153,7 +154,7 @@ void backup_output_name(struct backup_output *output, struct fault *fault)
         return;
     }
     output->is_named = fsync(fileno(output->file)) == 0 && rename(output->part, output->path) == 0;
-    if (!output->is_named || command_sync_folder(output->path) != 0) {
+    if (!output->is_named || file_sync_entry(output->path) != 0) {
         backup_output_fault(output, errno, fault);
     }
 }

@@ -1,6 +1,7 @@
 /* restore_place.c: see restore_place.h. */
 #include "engine/tools/backup/restore_place.h"
 
+#include "engine/os/file.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/tool_disk.h"
@@ -150,7 +151,7 @@ int restore_node(struct restore *restore, const struct config_node *node, struct
     ASSERT(fits); /* By restore_place_check(). */
     bool is_folder = strcmp(path, node->data) != 0;
     if (create_log_from(path, &source, fault) == 0 && is_folder &&
-        command_sync_folder(node->data) != 0) {
+        file_sync_entry(node->data) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "cannot make the folder %.200s durable: %s", node->data,
                   strerror(errno));
     }

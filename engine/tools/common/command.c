@@ -7,10 +7,6 @@
 #include "engine/base/text/units.h"
 #include "engine/tools/common/payload.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <libgen.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -89,25 +85,6 @@ int command_fail(const struct fault *fault)
     payload_print_name(stderr, fault->text); /* It may quote the user's input. */
     fprintf(stderr, "\n");
     return fault->code;
-}
-
-int command_sync_folder(const char *path)
-{
-    char folder[PATH_MAX];
-    int length = snprintf(folder, sizeof folder, "%s", path);
-    if (length < 0 || (size_t)length >= sizeof folder) {
-        errno = ENAMETOOLONG;
-        return -1;
-    }
-    int fd = open(dirname(folder), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) {
-        return -1;
-    }
-    int result = fsync(fd);
-    int error = errno;
-    (void)close(fd);
-    errno = error;
-    return result;
 }
 
 bool command_has_colors(FILE *stream)

@@ -63,9 +63,6 @@ error_t command_parse_config(int key, char *value, struct argp_state *state, con
 /* Parse the value of `--node`. If it is invalid, print a usage error and exit. */
 uint8_t command_parse_node(const struct argp_state *state, const char *value);
 
-/* Make the entry of `path` in its folder durable. Returns 0, or -1 with errno set. */
-int command_sync_folder(const char *path);
-
 /* Call `once`, which prints and returns an exit code. With `watch` repeat it every second until a
  * signal ends the program or `once` fails to print; on a terminal each output replaces the previous
  * one, unless it is JSON. Returns the last exit code. */

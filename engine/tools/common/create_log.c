@@ -2,12 +2,12 @@
 #define _GNU_SOURCE /* renameat2 */
 #include "engine/tools/common/create_log.h"
 
+#include "engine/os/file.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/tool_disk.h"
 #include "storage/kernel/disk_content.h"
 #include "storage/recovery/remains.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -41,27 +41,24 @@ uint64_t random_id(void)
 
 int create_log_check_folder(const char *data, const char *known, struct fault *fault)
 {
-    DIR *folder = opendir(data);
-    if (folder == NULL) {
-        int code = -errno;
+    struct folder folder;
+    int code = folder_open(&folder, "%s", data);
+    if (code != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "cannot read the folder %s: %s", data, strerror(-code));
         return code;
     }
     const char *allowed = known == NULL ? DATA_LOG_NAME DISK_FILE_UNFORMATTED : known;
     const char *found = NULL;
-    const struct dirent *entry = readdir(folder);
-    for (; entry != NULL && found == NULL; entry = readdir(folder)) {
-        bool ignored = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
-                       strcmp(entry->d_name, allowed) == 0 ||
-                       strcmp(entry->d_name, "lost+found") == 0;
-        found = ignored ? NULL : entry->d_name;
+    while (found == NULL && folder_next(&folder)) {
+        bool ignored = strcmp(folder.name, allowed) == 0 || strcmp(folder.name, "lost+found") == 0;
+        found = ignored ? NULL : folder.name;
     }
     if (found != NULL) {
         fault_set(fault, FAULT_ENVIRONMENT, "%s is not empty: it holds `%s`; name another folder%s",
                   data, found,
                   known == NULL ? ", or give --force to create the log beside these files" : "");
     }
-    (void)closedir(folder);
+    folder_close(&folder);
     return found != NULL ? -ENOTEMPTY : 0;
 }
 
@@ -180,7 +177,7 @@ int create_log_from(const char *path, const struct log_source *source, struct fa
     result = source->write(source->context, part, fault);
     if (result == 0 && !device &&
         (renameat2(AT_FDCWD, part, AT_FDCWD, path, RENAME_NOREPLACE) != 0 ||
-         command_sync_folder(path) != 0)) {
+         file_sync_entry(path) != 0)) {
         result = -errno;
         fault_set(fault, FAULT_ENVIRONMENT, "cannot rename %.200s to %.200s: %s", part, path,
                   strerror(-result));

@@ -54,6 +54,34 @@ json_t *payload_readers(const struct reader_position *readers, uint32_t count)
     return list;
 }
 
+json_t *payload_object(const struct payload_member *members)
+{
+    json_t *object = json_object();
+    bool is_complete = true;
+    for (; members->key != NULL; members++) {
+        is_complete = json_object_set_new(object, members->key, members->value) == 0 && is_complete;
+    }
+    if (!is_complete) {
+        json_decref(object);
+    }
+    return is_complete ? object : NULL;
+}
+
+json_t *payload_number(uint64_t number)
+{
+    return json_integer((json_int_t)number);
+}
+
+json_t *payload_number_if(bool is_known, uint64_t number)
+{
+    return is_known ? payload_number(number) : json_null();
+}
+
+json_t *payload_string(const char *text)
+{
+    return text != NULL ? json_string(text) : json_null();
+}
+
 json_t *payload_id(uint64_t id)
 {
     char text[24];

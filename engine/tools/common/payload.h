@@ -6,10 +6,27 @@
 #include "engine/base/reader_position.h"
 
 #include <jansson.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
 #define PAYLOAD_BASE64_BYTES ((RECORD_BYTES_MAX + 2u) / 3u * 4u + 1u)
+
+struct payload_member {
+    const char *key;
+    json_t *value;
+};
+
+/* Make an object of a list that ends with {0}; it owns the values. Like json_pack() it returns NULL
+ * if a value is NULL, because there was no memory for it. */
+json_t *payload_object(const struct payload_member *members);
+
+/* Return a count, an offset or a time as a number; the second returns null unless `is_known`. */
+json_t *payload_number(uint64_t number);
+json_t *payload_number_if(bool is_known, uint64_t number);
+
+/* Returns a string, or null if `text` is NULL. */
+json_t *payload_string(const char *text);
 
 /* Add a record to the object, as `data`, or as `data_base64` if it is not UTF-8. `base64` is
  * scratch memory of PAYLOAD_BASE64_BYTES. */

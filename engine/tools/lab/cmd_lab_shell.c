@@ -3,6 +3,7 @@
 #include "engine/tools/common/command.h"
 #include "engine/tools/lab/lab_arguments.h"
 
+#include "engine/os/file.h"
 #include "engine/tools/lab/host.h"
 
 #include <errno.h>
@@ -40,10 +41,8 @@ static void set_environment(const struct lab *lab)
 {
     char self[PATH_MAX];
     static char path[2 * PATH_MAX];
-    ssize_t bytes = readlink("/proc/self/exe", self, sizeof self - 1);
     lab_set_path();
-    if (bytes > 0) {
-        self[bytes] = '\0';
+    if (file_read_link(self, sizeof self, "/proc/self/exe")) {
         *strrchr(self, '/') = '\0';
         int length = snprintf(path, sizeof path, "%s:%s", self, getenv("PATH"));
         if (length > 0 && (size_t)length < sizeof path) {

@@ -2,6 +2,8 @@
 #define _GNU_SOURCE /* setns, memfd_create */
 #include "engine/tools/lab/host.h"
 
+#include "engine/os/file.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -17,9 +19,6 @@
 #define PATH_ADDED   ":/usr/sbin:/sbin:/usr/bin:/bin"
 #define EXIT_NO_TOOL 127
 #define EXIT_NO_HOST 126
-
-#define COMMAND_WORDS_MAX  8u
-#define COMMAND_WORD_BYTES 64u
 
 void lab_text_add(struct lab_text *text, const char *format, ...)
 {
@@ -113,14 +112,8 @@ exec_tool(const struct lab *lab, uint32_t host, const char *const *command, cons
         _exit(EXIT_NO_HOST);
     }
     lab_set_path();
-    char copies[COMMAND_WORDS_MAX][COMMAND_WORD_BYTES]; /* execvp() takes no const strings. */
-    char *words[COMMAND_WORDS_MAX + 1] = {NULL};
-    for (uint32_t i = 0; command[i] != NULL; i++) {
-        ASSERT(i < COMMAND_WORDS_MAX);
-        (void)snprintf(copies[i], sizeof copies[i], "%s", command[i]);
-        words[i] = copies[i];
-    }
-    (void)execvp(copies[0], words);
+    /* execvp() does not change its arguments; its type is older than `const`. */
+    (void)execvp(command[0], (char *const *)(uintptr_t)command);
     _exit(EXIT_NO_TOOL);
 }
 
@@ -189,16 +182,8 @@ static bool find_tool(const char *name)
     const char *path = getenv("PATH");
     char folders[2 * PATH_MAX];
     (void)snprintf(folders, sizeof folders, "%s%s", path != NULL ? path : "", PATH_ADDED);
-    char *rest = NULL;
-    for (char *folder = strtok_r(folders, ":", &rest); folder != NULL;
-         folder = strtok_r(NULL, ":", &rest)) {
-        char file[PATH_MAX];
-        int bytes = snprintf(file, sizeof file, "%s/%s", folder, name);
-        if (bytes > 0 && (size_t)bytes < sizeof file && access(file, X_OK) == 0) {
-            return true;
-        }
-    }
-    return false;
+    char file[PATH_MAX];
+    return file_search(folders, name, X_OK, file);
 }
 
 int lab_find_tools(struct fault *fault)

@@ -7,6 +7,8 @@
 #define _GNU_SOURCE /* clone flags, unshare, setns, close_range */
 #include "engine/tools/lab/keeper.h"
 
+#include "engine/os/file.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -26,33 +28,6 @@ struct report {
     int error;     /* 0, or an errno. */
     char step[64]; /* That failed. */
 };
-
-static bool write_file(const char *path, const char *text)
-{
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
-    ssize_t bytes = fd < 0 ? -1 : write(fd, text, strlen(text));
-    int error = errno;
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    errno = error;
-    return bytes == (ssize_t)strlen(text);
-}
-
-/* Map this user to root of the new user namespace. */
-static bool map_ids(uid_t uid, gid_t gid)
-{
-    char text[64];
-    if (!write_file("/proc/self/setgroups", "deny")) {
-        return false;
-    }
-    (void)snprintf(text, sizeof text, "0 %u 1\n", (unsigned)uid);
-    if (!write_file("/proc/self/uid_map", text)) {
-        return false;
-    }
-    (void)snprintf(text, sizeof text, "0 %u 1\n", (unsigned)gid);
-    return write_file("/proc/self/gid_map", text);
-}
 
 /* Create one network namespace for each host and hold it by a descriptor; then return to the
  * switch's. */
@@ -103,7 +78,7 @@ static void run_keeper(const struct lab *lab, int pipe_fd, const uid_t ids[2], b
     (void)signal(SIGINT, SIG_IGN);
     (void)signal(SIGTERM, SIG_IGN);
     const char *failed = NULL;
-    if (lab->user_namespace && !map_ids(ids[0], (gid_t)ids[1])) {
+    if (lab->user_namespace && process_map_to_root(ids[0], (gid_t)ids[1]) != 0) {
         failed = "mapping the user's id";
     } else if (tied && prctl(PR_SET_PDEATHSIG, SIGKILL) != 0) {
         failed = "tying it to its parent";
@@ -125,16 +100,6 @@ static void run_keeper(const struct lab *lab, int pipe_fd, const uid_t ids[2], b
     }
 }
 
-static bool starts_with(const char *path, char value)
-{
-    FILE *file = fopen(path, "re");
-    int first = file != NULL ? fgetc(file) : EOF;
-    if (file != NULL) {
-        (void)fclose(file);
-    }
-    return first == value;
-}
-
 /* Say which setting of this machine forbids the namespaces, and how to change it. */
 static void refusal_fault(const struct lab *lab, const char *step, int error, struct fault *fault)
 {
@@ -143,16 +108,16 @@ static void refusal_fault(const struct lab *lab, const char *step, int error, st
                   "cannot create the lab's namespaces: %s%s%s. Run it as root of the machine; in a "
                   "container it needs CAP_SYS_ADMIN (`--privileged`)",
                   step, step[0] != '\0' ? ": " : "", strerror(error));
-    } else if (starts_with("/proc/sys/kernel/unprivileged_userns_clone", '0')) {
+    } else if (file_read_number(1, "/proc/sys/kernel/unprivileged_userns_clone") == 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "user namespaces are switched off for ordinary users here: `sudo sysctl "
                   "kernel.unprivileged_userns_clone=1`, or run it as root");
-    } else if (starts_with("/proc/sys/user/max_user_namespaces", '0')) {
+    } else if (file_read_number(1, "/proc/sys/user/max_user_namespaces") == 0) {
         fault_set(
             fault, FAULT_ENVIRONMENT,
             "this machine allows no user namespaces: `sudo sysctl user.max_user_namespaces=10000`, "
             "or run it as root");
-    } else if (starts_with("/proc/sys/kernel/apparmor_restrict_unprivileged_userns", '1')) {
+    } else if (file_read_number(0, "/proc/sys/kernel/apparmor_restrict_unprivileged_userns") == 1) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "AppArmor forbids user namespaces to ordinary users here: `sudo sysctl "
                   "kernel.apparmor_restrict_unprivileged_userns=0`, or run it as root");

@@ -3,6 +3,7 @@
 #include "engine/tools/lab/lab.h"
 
 #include "engine/base/text/units.h"
+#include "engine/os/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -22,13 +23,7 @@
 
 static void read_boot_id(char boot[BOOT_BYTES])
 {
-    boot[0] = '\0';
-    FILE *file = fopen("/proc/sys/kernel/random/boot_id", "re");
-    if (file != NULL) {
-        (void)!fgets(boot, BOOT_BYTES, file);
-        boot[strcspn(boot, "\n")] = '\0';
-        (void)fclose(file);
-    }
+    file_read_line(boot, BOOT_BYTES, "/proc/sys/kernel/random/boot_id");
 }
 
 void lab_path(const struct lab *lab, const char *name, uint32_t number, char path[PATH_MAX])

@@ -35,7 +35,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"
 #include "engine/base/limits.h"
-#include "engine/tools/lab/process.h"
+#include "engine/os/process.h"
 #include "net/spec.h"
 
 #include <limits.h>

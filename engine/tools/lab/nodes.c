@@ -3,6 +3,7 @@
 #include "engine/tools/lab/nodes.h"
 
 #include "engine/base/clock.h"
+#include "engine/os/file.h"
 #include "engine/tools/cluster/health.h"
 #include "engine/tools/cluster/query.h"
 #include "engine/tools/common/create_log.h"
@@ -46,7 +47,7 @@ int nodes_write_config(const struct lab *lab,
             "[net]\nspec = %s\n[storage]\nsize = %" PRIu64 "\nsegment = 1MiB\ndurability = %s\n"
             "[raft]\nelection = 150ms-300ms\nheartbeat = 15ms\n",
             cluster->spec, cluster->size_bytes, cluster->durability);
-    if (fclose(file) != 0) {
+    if (file_close_written(file) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "cannot write %.300s: %s", path, strerror(errno));
         return -EIO;
     }
@@ -82,21 +83,8 @@ void nodes_last_line(const struct lab *lab, uint32_t number, char line[NODES_LIN
 {
     char path[PATH_MAX];
     char text[TAIL_BYTES];
-    line[0] = '\0';
     lab_path(lab, LAB_OUTPUT, number, path);
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return;
-    }
-    if (fseek(file, -(long)(sizeof text - 1), SEEK_END) != 0) {
-        rewind(file);
-    }
-    size_t bytes = fread(text, 1, sizeof text - 1, file);
-    (void)fclose(file);
-    while (bytes > 0 && text[bytes - 1] == '\n') {
-        bytes--;
-    }
-    text[bytes] = '\0';
+    file_read_end(text, sizeof text, path);
     const char *last = strrchr(text, '\n');
     (void)snprintf(line, NODES_LINE_BYTES, "%.*s", (int)NODES_LINE_BYTES - 1,
                    last != NULL ? last + 1 : text);
@@ -110,13 +98,12 @@ static void exec_node(const struct lab *lab, uint32_t number, int output)
     char self[PATH_MAX];
     char node[16];
     char slow[64];
-    ssize_t bytes = readlink("/proc/self/exe", self, sizeof self - 1);
+    bool is_known = file_read_link(self, sizeof self, "/proc/self/exe");
     int null = open("/dev/null", O_RDONLY);
-    if (bytes <= 0 || null < 0 || chdir(lab->dir) != 0 || dup2(null, 0) != 0 ||
+    if (!is_known || null < 0 || chdir(lab->dir) != 0 || dup2(null, 0) != 0 ||
         dup2(output, 1) != 1 || dup2(output, 2) != 2) {
         _exit(FAULT_ENVIRONMENT);
     }
-    self[bytes] = '\0';
     (void)close_range(3, ~0u, CLOSE_RANGE_CLOEXEC); /* The caller's open files. */
     (void)setsid();
     (void)snprintf(node, sizeof node, "%u", number);

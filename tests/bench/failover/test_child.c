@@ -1,5 +1,5 @@
 /* test_child.c: starting, watching and stopping a child process. */
-#include "bench/processes/child.h"
+#include "engine/os/child.h"
 
 #include "engine/base/clock.h"
 #include "tests/support/cmocka.h"

@@ -1,8 +1,9 @@
 /* child.c: see child.h. */
 #define _GNU_SOURCE /* close_range, pipe2 */
-#include "bench/processes/child.h"
+#include "engine/os/child.h"
 
 #include "engine/base/clock.h"
+#include "engine/os/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -87,22 +88,10 @@ static int spawn(struct child *child, const struct child_config *config, const i
  * this user. */
 static bool is_missing_from_path(const char *program)
 {
+    char path[PATH_MAX];
     const char *folders = getenv("PATH");
-    if (folders == NULL || strchr(program, '/') != NULL) {
-        return false;
-    }
-    for (bool more = true; more;) {
-        char path[PATH_MAX];
-        size_t bytes = strcspn(folders, ":");
-        (void)snprintf(path, sizeof path, "%.*s%s%s", (int)bytes, folders, bytes > 0 ? "/" : "",
-                       program);
-        if (access(path, F_OK) == 0) {
-            return false;
-        }
-        more = folders[bytes] == ':';
-        folders += bytes + more;
-    }
-    return true;
+    return folders != NULL && strchr(program, '/') == NULL &&
+           !file_search(folders, program, F_OK, path);
 }
 
 int child_start(struct child *child, const struct child_config *config, struct fault *fault)
@@ -239,35 +228,14 @@ const char *child_describe_end(const struct child *child, char text[CHILD_TEXT_B
     return text;
 }
 
-/* Read the end of a file. Returns the number of bytes. `whole` says whether that is all of it. */
-static size_t read_end(const char *path, char *text, size_t bytes_max, bool *whole)
-{
-    int file = open(path, O_RDONLY | O_CLOEXEC);
-    if (file < 0) {
-        return 0;
-    }
-    off_t end = lseek(file, 0, SEEK_END);
-    *whole = end <= (off_t)bytes_max;
-    ssize_t bytes = pread(file, text, bytes_max, *whole ? 0 : end - (off_t)bytes_max);
-    (void)close(file);
-    return bytes > 0 ? (size_t)bytes : 0;
-}
-
 const char *child_last_messages(const struct child *child, char text[CHILD_TEXT_BYTES])
 {
-    bool whole = true;
-    size_t bytes = read_end(child->messages, text, CHILD_TEXT_BYTES - 1, &whole);
-    while (bytes > 0 && (unsigned char)text[bytes - 1] <= ' ') {
-        bytes--;
-    }
-    const char *line_end = whole ? NULL : memchr(text, '\n', bytes);
-    size_t kept = 0; /* The first line is left out if its start is missing. */
-    for (size_t i = line_end != NULL ? (size_t)(line_end - text) + 1 : 0; i < bytes; i++) {
+    size_t bytes = file_read_end(text, CHILD_TEXT_BYTES, child->messages);
+    for (size_t i = 0; i < bytes; i++) {
         unsigned char character = (unsigned char)text[i];
-        text[kept++] = (char)(character < ' ' ? ' ' : character > '~' ? '?' : character);
+        text[i] = (char)(character < ' ' ? ' ' : character > '~' ? '?' : character);
     }
-    text[kept] = '\0';
-    if (kept == 0) {
+    if (bytes == 0) {
         (void)snprintf(text, CHILD_TEXT_BYTES, "no message");
     }
     return text;

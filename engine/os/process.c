@@ -1,8 +1,9 @@
 /* process.c: see process.h. */
 #define _GNU_SOURCE /* pidfd_open */
-#include "engine/tools/lab/process.h"
+#include "engine/os/process.h"
 
-#include <dirent.h>
+#include "engine/os/file.h"
+
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -13,71 +14,53 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define STAT_BYTES       1024u
-#define FIELD_START_TIME 22u
-#define PASSES_MAX       20u
-#define PARENTS_MAX      64u
+#define STAT_BYTES  2048u
+#define PASSES_MAX  20u
+#define PARENTS_MAX 64u
 
-/* Fields of /proc/PID/stat. */
-struct process_stat {
-    char state; /* 0: there is no such process. */
-    int64_t parent;
-    uint64_t start;
-};
+/* Fields of /proc/PID/stat, numbered as in proc(5). */
+enum { FIELD_STATE = 3, FIELD_PARENT = 4, FIELD_START_TIME = 22, FIELD_EXIT_CODE = 52 };
 
-/* Parse from the last `)`, because the command's name may contain any character. */
-static struct process_stat read_stat(int64_t pid)
+struct process_status process_status(int64_t pid)
 {
-    char path[64];
     char text[STAT_BYTES];
-    struct process_stat found = {0};
-    (void)snprintf(path, sizeof path, "/proc/%lld/stat", (long long)pid);
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return found;
-    }
-    size_t bytes = fread(text, 1, sizeof text - 1, file);
-    (void)fclose(file);
-    text[bytes] = '\0';
-    char *rest = strrchr(text, ')');
+    file_read(text, sizeof text, "/proc/%lld/stat", (long long)pid);
+    char *rest = strrchr(text, ')'); /* The command's name may contain any character. */
     char *word = rest == NULL ? NULL : strtok_r(rest + 1, " ", &rest);
-    for (uint32_t field = 3; word != NULL; field++) {
-        if (field == 3) {
-            found.state = word[0];
-        } else if (field == 4) {
-            found.parent = strtoll(word, NULL, 10);
+    struct process_status status = {.exists = word != NULL};
+    for (uint32_t field = FIELD_STATE; word != NULL; field++) {
+        if (field == FIELD_STATE) {
+            status.has_ended = word[0] == 'Z' || word[0] == 'X';
+            status.is_stopped = word[0] == 'T' || word[0] == 't';
+        } else if (field == FIELD_PARENT) {
+            status.parent = (pid_t)strtol(word, NULL, 10);
         } else if (field == FIELD_START_TIME) {
-            found.start = strtoull(word, NULL, 10);
-            break;
+            status.start = strtoull(word, NULL, 10);
+        } else if (field == FIELD_EXIT_CODE) {
+            status.exit_status = (int)strtol(word, NULL, 10);
         }
         word = strtok_r(NULL, " ", &rest);
     }
-    return found;
-}
-
-static bool is_ended(const struct process_stat *stat)
-{
-    return stat->state == '\0' || stat->state == 'Z' || stat->state == 'X';
+    return status;
 }
 
 struct process_id process_find(pid_t pid)
 {
-    struct process_stat stat = read_stat(pid);
-    return is_ended(&stat) ? (struct process_id){0}
-                           : (struct process_id){.pid = pid, .start = stat.start};
+    struct process_status status = process_status(pid);
+    bool runs = status.exists && !status.has_ended;
+    return runs ? (struct process_id){.pid = pid, .start = status.start} : (struct process_id){0};
 }
 
 bool process_is_alive(struct process_id process)
 {
-    struct process_stat stat = read_stat(process.pid);
-    return process.pid > 0 && !is_ended(&stat) && stat.start == process.start;
+    struct process_id found = process_find((pid_t)process.pid);
+    return found.pid > 0 && found.start == process.start;
 }
 
 bool process_is_stopped(struct process_id process)
 {
-    struct process_stat stat = read_stat(process.pid);
-    return process.pid > 0 && stat.start == process.start &&
-           (stat.state == 'T' || stat.state == 't');
+    struct process_status status = process_status(process.pid);
+    return status.is_stopped && status.start == process.start;
 }
 
 /* Returns a pidfd, or -ESRCH. */
@@ -119,24 +102,31 @@ bool process_wait_end(struct process_id process, int timeout_ms)
     return ended;
 }
 
-/* List this process and its ancestors. */
-static uint32_t find_ancestry(int64_t ancestry[PARENTS_MAX])
+/* Whether `ancestor` is `pid`, or its parent, or a parent of that. */
+static bool is_at_or_above(pid_t ancestor, pid_t pid)
 {
-    uint32_t count = 0;
-    for (int64_t pid = getpid(); pid > 0 && count < PARENTS_MAX; pid = read_stat(pid).parent) {
-        ancestry[count++] = pid;
+    for (uint32_t i = 0; i < PARENTS_MAX && pid > 0 && pid != ancestor; i++) {
+        pid = process_status(pid).parent;
     }
-    return count;
+    return pid == ancestor;
 }
 
-static bool is_one_of(int64_t pid, const int64_t *pids, uint32_t count)
+bool process_is_descendant(pid_t pid)
 {
-    for (uint32_t i = 0; i < count; i++) {
-        if (pids[i] == pid) {
-            return true;
-        }
-    }
-    return false;
+    struct process_status status = process_status(pid);
+    return !status.has_ended && is_at_or_above(getpid(), status.parent);
+}
+
+int process_map_to_root(uid_t user, gid_t group)
+{
+    char user_map[32];
+    char group_map[32];
+    (void)snprintf(user_map, sizeof user_map, "0 %u 1\n", (unsigned)user);
+    (void)snprintf(group_map, sizeof group_map, "0 %u 1\n", (unsigned)group);
+    bool is_mapped = file_write_setting("/proc/self/setgroups", "deny") == 0 &&
+                     file_write_setting("/proc/self/uid_map", user_map) == 0 &&
+                     file_write_setting("/proc/self/gid_map", group_map) == 0;
+    return is_mapped ? 0 : -errno;
 }
 
 static bool is_in(int64_t pid, const uint64_t *inodes, uint32_t inode_count)
@@ -157,27 +147,22 @@ static bool is_in(int64_t pid, const uint64_t *inodes, uint32_t inode_count)
 
 static uint32_t kill_once(const uint64_t *inodes, uint32_t inode_count)
 {
-    int64_t ancestry[PARENTS_MAX];
-    uint32_t ancestry_count = find_ancestry(ancestry);
     uint32_t killed = 0;
-    DIR *all = opendir("/proc");
-    if (all == NULL) {
-        return 0;
-    }
-    for (struct dirent *entry = readdir(all); entry != NULL; entry = readdir(all)) {
-        int64_t pid = strtoll(entry->d_name, NULL, 10);
-        if (pid <= 0 || is_one_of(pid, ancestry, ancestry_count) ||
-            !is_in(pid, inodes, inode_count)) {
+    struct folder all;
+    folder_open(&all, "/proc");
+    while (folder_next(&all)) {
+        pid_t pid = (pid_t)strtol(all.name, NULL, 10);
+        if (pid <= 0 || !is_in(pid, inodes, inode_count) || is_at_or_above(pid, getpid())) {
             continue;
         }
-        struct process_id process = process_find((pid_t)pid);
+        struct process_id process = process_find(pid);
         /* Check the namespace again: the pid may belong to another process by now. */
         if (process.pid > 0 && is_in(pid, inodes, inode_count)) {
             killed += process_signal(process, SIGKILL) == 0;
             (void)process_wait_end(process, 1000);
         }
     }
-    (void)closedir(all);
+    folder_close(&all);
     return killed;
 }
 

@@ -1,11 +1,11 @@
-/* child.h: a program that a run starts, watches and stops.
+/* child.h: a program that this process starts, watches and stops.
  *
  * A child has a process group of its own, so Ctrl-C reaches only the parent, which then stops its
  * children in order. The kernel kills a child when the thread that started it ends. This module
- * must not know what the program does. A server also needs free_ports.h and run_folder.h.
+ * must not know what the program does. process.h has the processes that others have started.
  */
-#ifndef BENCH_PROCESSES_CHILD_H
-#define BENCH_PROCESSES_CHILD_H
+#ifndef ENGINE_OS_CHILD_H
+#define ENGINE_OS_CHILD_H
 
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"
