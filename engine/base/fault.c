@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-void fault_set(struct fault *fault, int code, const char *format, ...)
+int fault_set(struct fault *fault, int code, const char *format, ...)
 {
     ASSERT(fault != NULL);
     ASSERT(code >= FAULT_FAILED);
@@ -22,6 +22,7 @@ void fault_set(struct fault *fault, int code, const char *format, ...)
     if (written < 0) {
         fault->text[0] = '\0';
     }
+    return code;
 }
 
 void fault_remedy(struct fault *fault, const char *format, ...)

@@ -25,8 +25,9 @@ struct fault {
     char remedy[FAULT_REMEDY_BYTES]; /* A command that resolves it, or "". `text` has it too. */
 };
 
-/* Set the code and the text, and remove the remedy. A text that is too long is truncated. */
-void fault_set(struct fault *fault, int code, const char *format, ...)
+/* Set the code and the text, and remove the remedy. A text that is too long is truncated.
+ * Returns `code`. */
+int fault_set(struct fault *fault, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* Add the command that resolves a fault that was just set. It is appended to the text in backticks,
