@@ -4,14 +4,14 @@
 python = find_program('python3')
 
 # The Python programs, by name. Each gets the path of `thole`, then its `args`.
-python_tests = {'runner': {'file': files('runner/test_runner.py'), 'suite': ['default']}}
+python_tests = {'runner': {'file': files('test_runner.py'), 'suite': ['default']}}
 foreach folder : ['support', 'trace', 'unit', 'fuzz', 'device', 'crash', 'cli', 'cluster', 'compat', 'bench', 'vm', 'platforms']
   subdir(folder)
 endforeach
 foreach name, one : python_tests
   test(
     name, python,
-    args: [one['file'], one.get('program', thole), one.get('args', [])],
+    args: [one['file'], thole, one.get('args', [])],
     depends: [libthole, one.get('depends', [])], env: one.get('env', {}),
     suite: one['suite'], is_parallel: not one.get('alone', false), priority: one.get('priority', 0),
     timeout: one.get('timeout', 300), workdir: meson.project_build_root(),

@@ -16,7 +16,6 @@ foreach name, parts : {
   )
 endforeach
 
-tests_folder = meson.project_source_root() / 'tests'
 foreach name, parts : {
   'compare': ['report/test_compare.py', ['default', 'asan']],
   'failover': ['failover/test_failover.py', ['default', 'asan']],
@@ -46,7 +45,6 @@ foreach name, parts : {
     'bench_' + name: {
       'file': files(parts[0]), 'suite': parts[1],
       'depends': name == 'library_speed' ? speed_programs : drivers,
-      'env': {'PYTHONPATH': ':'.join(tests_folder / 'cli', tests_folder / 'cluster')},
     },
   }
 endforeach

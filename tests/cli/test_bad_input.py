@@ -6,10 +6,10 @@ import os
 import resource
 import shutil
 import struct
-import subprocess
 
-import support
-from support import Case, PATIENCE_S, QUICK, has_records, thole
+import harness
+from harness import PATIENCE_S, has_records, thole
+from harness.commands import LATE, QUICK, CommandCase
 
 SYS_PWRITE64 = 18
 SYS_FALLOCATE = 285
@@ -38,7 +38,7 @@ def forbid_io_uring():
                   for call in range(SYS_IO_URING_SETUP, SYS_IO_URING_REGISTER + 1)})
 
 
-class Folder(Case):
+class Folder(CommandCase):
     """`thole log verify` on what is no whole log."""
 
     def assert_refused(self, data, *words):
@@ -136,7 +136,7 @@ class Folder(Case):
         return self.fail("no entry in the log")
 
 
-class Format(Case):
+class Format(CommandCase):
     def test_format_refuses_an_existing_log_and_force_replaces_it(self):
         self.formatted()
         again = ["format", "-c", self.configuration(), "--node", "1"]
@@ -211,10 +211,8 @@ class Format(Case):
                 ({**no_fallocate, SYS_PWRITE64: errno.EDQUOT}, ["quota"]),
                 ({SYS_PWRITE64: errno.EIO}, ["cannot pre-write", "Input/output error"]),
                 ({SYS_PWRITEV2: errno.EIO}, ["superblock", "Input/output error"])]:
-            process = subprocess.run(
-                [support.THOLE, "format", "-c", path, "--node", "1"], cwd=self.folder, text=True,
-                capture_output=True, timeout=PATIENCE_S, check=False,
-                preexec_fn=lambda answers=answers: refuse_calls(answers))
+            process = thole("format", "-c", path, "--node", "1", cwd=self.folder,
+                            preexec_fn=lambda answers=answers: refuse_calls(answers))
             if process.returncode == 125:
                 self.skipTest("seccomp filters are not allowed here")
             self.assert_exit(process, 3)
@@ -227,7 +225,7 @@ class Format(Case):
         self.assertEqual(os.listdir(self.folder), [], "nothing is left behind")
 
 
-class Machine(Case):
+class Machine(CommandCase):
     def test_a_filesystem_in_memory_is_3_and_says_what_mends_it(self):
         if not os.path.isdir("/dev/shm"):
             self.skipTest("no /dev/shm here")
@@ -243,11 +241,10 @@ class Machine(Case):
         # A ramfs; in a namespace of its own, so that an ordinary user can mount it too.
         mounted = self.path("ram")
         os.mkdir(mounted)
-        apart = ["unshare", "--mount"] if os.geteuid() == 0 else ["unshare", "-Ur", "--mount"]
         mount = f"mount -t ramfs none {mounted} || exit 125; exec \"$@\""
         try:
             process = thole("demo", *QUICK, "--dir", os.path.join(mounted, "d"), cwd=self.folder,
-                            before=[*apart, "sh", "-c", mount, "sh"])
+                            place=harness.Place([*harness.OWN_MOUNTS, "sh", "-c", mount, "sh"]))
         except FileNotFoundError:
             self.skipTest("unshare is not installed")
         if process.returncode == 125 or process.stderr.startswith("unshare:"):
@@ -256,8 +253,7 @@ class Machine(Case):
         self.assert_says(process, "thole: ", "put it on ext4 or xfs")
 
     def test_an_overlay_counts_as_what_it_writes_to(self):
-        if os.geteuid() != 0:
-            self.skipTest("mounting an overlay needs root")
+        harness.need_root("mounting an overlay")
         config = self.configuration()
         for name in ["ram", "low", "over", "n1"]:
             os.mkdir(self.path(name))
@@ -268,7 +264,8 @@ class Machine(Case):
             os.makedirs(self.path("over", "up"), exist_ok=True)
             os.makedirs(self.path("over", "work"), exist_ok=True)
             apart = ["unshare", "--mount", "sh", "-c", script.format(upper), "sh"]
-            process = thole("format", "-c", config, "--node", "1", cwd=self.folder, before=apart)
+            process = thole("format", "-c", config, "--node", "1", cwd=self.folder,
+                            place=harness.Place(apart))
             if process.returncode == 125:
                 self.skipTest("cannot mount an overlay here: " + process.stderr.strip())
             self.assert_exit(process, code)
@@ -276,9 +273,7 @@ class Machine(Case):
                 self.assert_says(process, "an overlay over tmpfs", "put it on ext4 or xfs")
 
     def test_a_kernel_without_io_uring_is_3_and_says_so(self):
-        process = subprocess.run([support.THOLE, "demo", *QUICK], cwd=self.folder, text=True,
-                                 capture_output=True, timeout=PATIENCE_S, check=False,
-                                 preexec_fn=forbid_io_uring)
+        process = thole("demo", *QUICK, cwd=self.folder, preexec_fn=forbid_io_uring)
         if process.returncode == 125:
             self.skipTest("seccomp filters are not allowed here")
         self.assert_exit(process, 3)
@@ -296,7 +291,7 @@ class Machine(Case):
         # that refuses writes. Python ignores the signal that comes with it, and so does its child.
         process = self.background("demo", *QUICK, "--rate", "1k", "--duration", "10min",
                                   restore_signals=False)
-        support.wait_for_load(process)
+        harness.wait_for_load(process)
         resource.prlimit(process.pid, resource.RLIMIT_FSIZE, (4096, resource.RLIM_INFINITY))
         _, error = process.communicate(timeout=PATIENCE_S)
         self.assertEqual(process.returncode, 5, error)
@@ -304,7 +299,7 @@ class Machine(Case):
         self.assertEqual(os.listdir(self.folder), [])
 
 
-class Load(Case):
+class Load(CommandCase):
     """Every record of a load gets a final outcome, also from a busy or full log."""
 
     BUSY = ["--size", "8000", "--outstanding", "900"]
@@ -313,7 +308,7 @@ class Load(Case):
 
     def run_load(self, enough, *arguments, first_ms=100):
         if "--retention" in arguments:
-            self.expected_reasons = support.LATE.pattern + "|the log was full"
+            self.expected_reasons = LATE.pattern + "|the log was full"
         found = self.run_until(enough, "demo", *QUICK, "--rate", "max", *arguments,
                                first_ms=first_ms)
         counts = found["counts"]
@@ -332,14 +327,14 @@ class Load(Case):
         found = self.run_load(has_records, *self.BUSY)
         self.assertEqual(found["counts"]["refused"]["busy"], 0)
 
-    @support.part("measure")
+    @harness.part("measure")
     def test_more_records_than_the_ports_hold_are_all_acknowledged(self):
         for size, outstanding in [("256", "65536"), ("8000", "8192"), ("60000", "2048")]:
             found = self.run_in_time("--size", size, "--outstanding", outstanding, "--log-size",
                                      "128MiB")  # So that it is never full.
             self.assertEqual(found["counts"]["acked"], found["counts"]["sent"])
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_without_outstanding_large_records_get_the_default(self):
         found = self.run_load(has_records, *self.LARGE)
         self.assertEqual(found["config"]["outstanding"], 1024)
@@ -349,11 +344,11 @@ class Load(Case):
                               first_ms=400)
         self.assertIs(found["valid"], False)
 
-    @support.part("measure")
+    @harness.part("measure")
     def test_a_busy_or_full_log_answers_every_request(self):
         for flags in [self.BUSY, self.LARGE, self.FULL]:
             self.run_in_time(*flags)
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

@@ -5,8 +5,8 @@ import shutil
 import subprocess
 import threading
 
-import support
-from support import Case, thole
+import harness
+from harness import Case, thole
 
 CLEAN = """[cluster]
 id = 9f3c0a4e5b6d7788
@@ -113,9 +113,7 @@ class Typed(Case):
 
     def test_a_configuration_may_come_through_a_pipe(self):
         clean = self.read(self.write(CLEAN))
-        process = subprocess.run([support.THOLE, "config", "-c", "/dev/stdin", "--json"],
-                                 input=CLEAN, capture_output=True, text=True, check=False,
-                                 timeout=support.PATIENCE_S)
+        process = thole("config", "-c", "/dev/stdin", "--json", input=CLEAN)
         self.assert_exit(process, 0)
         self.assertEqual(json.loads(process.stdout)["storage"], clean["storage"])
         fifo = self.path("fifo.ini")
@@ -130,9 +128,9 @@ class Typed(Case):
 
     def test_a_slow_writer_of_a_pipe_is_waited_for(self):
         """Such as `-c <(ssh HOST cat cluster.ini)`, which may ask for a password."""
-        source = f"{{ sleep 6; cat {self.write(CLEAN)}; }} | {support.THOLE} config -c /dev/stdin"
+        source = f"{{ sleep 6; cat {self.write(CLEAN)}; }} | {harness.THOLE} config -c /dev/stdin"
         process = subprocess.run(["sh", "-c", source], capture_output=True, text=True, check=False,
-                                 timeout=support.PATIENCE_S)
+                                 timeout=harness.PATIENCE_S)
         self.assert_exit(process, 0)
 
 
@@ -177,10 +175,10 @@ class Hosts(Case):
         own = self.path("hosts")
         with open(own, "w", encoding="ascii") as out:
             out.write(hosts)
-        apart = ["unshare", "--mount"] if os.geteuid() == 0 else ["unshare", "-Ur", "--mount"]
         script = f"mount --bind {own} /etc/hosts || exit 125; exec \"$@\""
         try:
-            process = thole(*arguments, before=[*apart, "sh", "-c", script, "sh"])
+            process = thole(*arguments,
+                            place=harness.Place([*harness.OWN_MOUNTS, "sh", "-c", script, "sh"]))
         except FileNotFoundError:
             self.skipTest("unshare is not installed")
         if process.returncode == 125 or process.stderr.startswith("unshare:"):
@@ -214,4 +212,4 @@ class Hosts(Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

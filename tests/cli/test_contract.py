@@ -8,8 +8,9 @@ import signal
 import subprocess
 import time
 
-import support
-from support import Case, PATIENCE_S, QUICK, SMALL, has_records, thole, wait_for
+import harness
+from harness import PATIENCE_S, has_records, thole, wait_for
+from harness.commands import QUICK, SMALL, CommandCase
 
 COMMANDS = [["demo"], ["bench", "run"], ["bench", "sweep"], ["bench", "failover"],
             ["report"], ["compare"], ["floor", "disk"], ["floor", "net"],
@@ -32,7 +33,7 @@ SCREEN_COLUMNS = 80
 QUICKSTART_LINES = 1  # What bench/quickstart.sh says before it starts the demo on a built tree.
 
 
-class Usage(Case):
+class Usage(CommandCase):
     def test_help_of_every_command_goes_to_stdout_and_ends_with_examples(self):
         for command in COMMANDS:
             process = thole(*command, "--help")
@@ -217,7 +218,7 @@ class Usage(Case):
         self.assertEqual(os.listdir(self.folder), [])
 
 
-class Version(Case):
+class Version(CommandCase):
     def test_version_json_names_what_it_stands_on(self):
         process = thole("version", "--json")
         self.assert_exit(process, 0)
@@ -235,7 +236,7 @@ def has_ring(pid):
     return False
 
 
-class Result(Case):
+class Result(CommandCase):
     def check_fields(self, found):
         for field in ["schema", "tool", "config", "durable", "valid", "invalid_reasons",
                       "offered_per_s", "achieved_per_s", "latency_ns", "stages_ns", "floors_ns",
@@ -268,7 +269,7 @@ class Result(Case):
         self.assertIsNotNone(found["latency_ns"]["response"]["p50"])
         self.assertEqual(os.listdir(self.folder), [], "the temporary folder is removed")
 
-    @support.part("measure")
+    @harness.part("measure")
     def test_the_floor_of_a_commit_is_above_that_of_an_echo(self):
         floors = self.run_json("demo", *SMALL, "--rate", "5k", "--duration", "1s")["floors_ns"]
         self.assertGreater(floors["commit_p50"], floors["client_echo_p50"])
@@ -289,7 +290,7 @@ class Result(Case):
         parent, child = pty.openpty()
         self.addCleanup(os.close, parent)
         environment = {name: value for name, value in os.environ.items() if name != "NO_COLOR"}
-        process = subprocess.Popen([support.THOLE, *arguments], cwd=self.folder, stdout=child,
+        process = subprocess.Popen([harness.THOLE, *arguments], cwd=self.folder, stdout=child,
                                    stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
                                    env=environment)
         os.close(child)
@@ -305,7 +306,7 @@ class Result(Case):
         process.wait(timeout=PATIENCE_S)
         return shown.decode()
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_not_durable_is_red_on_a_terminal(self):
         shown = self.on_a_terminal("demo", *QUICK, "--durability", "memory", "--rate", "1k")
         self.assertIn("\033[1;31mNOT DURABLE", shown)
@@ -340,7 +341,7 @@ class Result(Case):
         as if the host had stopped the machine."""
         process = self.background(*arguments, "--rate", "5k", "--duration", "3s", "--warmup", "0s",
                                   "--log-size", "64MiB", "--idle", "yield")
-        support.wait_for_load(process)
+        harness.wait_for_load(process)
         for _ in range(10):
             process.send_signal(signal.SIGSTOP)
             time.sleep(0.06)
@@ -349,7 +350,7 @@ class Result(Case):
         out, error = process.communicate(timeout=PATIENCE_S)
         return subprocess.CompletedProcess([], process.returncode, out, error)
 
-    @support.part("measure")
+    @harness.part("measure")
     def test_pauses_of_the_machine_spoil_latencies_and_not_the_run(self):
         process = self.stopped_again_and_again("demo", "--json")
         found = self.object_of(process)
@@ -394,24 +395,24 @@ class Result(Case):
     def demo_under_cpu_quota(self, *arguments):
         process = thole("demo", "--rate", "5k", "--duration", "2s", "--warmup", "200ms",
                         "--log-size", "64MiB", "--json", *arguments, cwd=self.folder,
-                        before=self.under_cpu_quota(100000))
+                        place=harness.Place(self.under_cpu_quota(100000)))
         found = self.object_of(process)
         self.assertEqual(found["invalid_reasons"], [])
         self.assert_exit(process, 0)
         return found
 
-    @support.part("measure")
+    @harness.part("measure")
     def test_a_run_under_a_cpu_quota_is_valid_and_shows_its_pauses(self):
         found = self.demo_under_cpu_quota("--idle", "yield")
         self.assertGreater(found["pauses"]["count"], 0)
         self.assertIs(found["latency_trusted"], False)
 
-    @support.part("measure")
+    @harness.part("measure")
     def test_under_a_cpu_quota_replicas_and_client_share_one_of_two_cpus(self):
         found = self.demo_under_cpu_quota()
         self.assertIs(found["config"]["cpu_time_limited"], len(os.sched_getaffinity(0)) == 2)
 
-    @support.part("measure")
+    @harness.part("measure")
     def test_strict_fails_on_a_machine_that_pauses_and_says_why(self):
         process = self.stopped_again_and_again("bench", "run", "--strict")
         self.assertEqual(process.returncode, 1, process.stderr)
@@ -419,7 +420,7 @@ class Result(Case):
         self.assertRegex(latency, r"^LATENCY: NOT TRUSTED: p\d+ is ")
         self.assertRegex(result, r"^RESULT: VALID, but --strict ")
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_idle_says_what_it_comes_to(self):
         found = self.run_json("demo", *QUICK, "--rate", "1k", "--durability", "memory")
         self.assertEqual(found["config"]["idle"], "auto (yield)")
@@ -442,28 +443,28 @@ class Result(Case):
         counts = found["counts"]
         self.assertEqual(counts["sent"], counts["acked"])
 
-    @support.part("measure")
+    @harness.part("measure")
     def test_a_closed_loop_gets_every_answer_in_its_first_run(self):
         found = self.run_json("bench", "run", "--local", "3", "--closed", "--clients", "1", *QUICK,
                               "--duration", "300ms")
         self.assertGreater(found["counts"]["acked"], 0)
         self.assertEqual(found["counts"]["sent"], found["counts"]["acked"])
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_rate_max_is_a_labelled_closed_loop(self):
         found = self.run_json("demo", *QUICK, "--rate", "max", "--outstanding", "64")
         self.assertEqual(found["config"]["load"], "closed")
         self.assertTrue(found["config"]["rate_max"])
         self.assertIsNone(found["offered_per_s"])
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_bench_run_alone_has_three_replicas_over_ring(self):
         found = self.run_json("bench", "run", "--net", "ring", "--rate", "1k", *QUICK)
         self.assertEqual(found["config"]["nodes"], 3)
         self.assertEqual((found["config"]["net"], found["config"]["mtu"]), ("ring", None))
         self.assertEqual(found["verify"]["lost"], 0)
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_any_number_of_replicas_up_to_seven_commits(self):
         for nodes in ["1", "2", "4", "5", "7"]:
             found = self.run_until(has_records, "bench", "run", "--local", nodes, "--closed",
@@ -504,7 +505,7 @@ class Result(Case):
         self.assert_exit(process, 3)
         self.assert_says(process, "holds a log already")
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_out_writes_the_result_and_the_distribution(self):
         process = thole("demo", *QUICK, "--rate", "2k", "--out", self.path("out"), cwd=self.folder)
         self.assertIn(process.returncode, [0, 1])
@@ -524,7 +525,7 @@ class Result(Case):
 
     def test_an_interrupt_ends_the_run_and_removes_its_folder(self):
         process = self.background("demo", *SMALL, "--rate", "5k", "--duration", "10min")
-        support.wait_for_load(process)
+        harness.wait_for_load(process)
         process.send_signal(signal.SIGINT)
         out, _ = process.communicate(timeout=PATIENCE_S)
         self.assertEqual(process.returncode, 1)
@@ -533,4 +534,4 @@ class Result(Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

@@ -13,15 +13,11 @@ import subprocess
 import sys
 import unittest
 
-import support
-from support import Case, REPOSITORY
+import harness
+from harness import REPOSITORY, Case
 
 GENERATOR = sys.argv.pop(2) if len(sys.argv) > 2 else None
-SEED = os.environ.get("THOLE_SEED", "1")
-if "--seed" in sys.argv:
-    at = sys.argv.index("--seed")
-    SEED = sys.argv[at + 1]
-    del sys.argv[at:at + 2]
+SEED = harness.take_option("--seed") or os.environ.get("THOLE_SEED", "1")
 
 DISSECTOR = os.path.join(REPOSITORY, "net", "thole.lua")
 FRAMES = 40  # Of every kind.
@@ -270,4 +266,4 @@ if __name__ == "__main__":
     if GENERATOR is None:
         sys.exit("usage: test_dissector.py THOLE WIRE_FRAMES [--seed N]")
     print(f"seed {SEED}", file=sys.stderr)
-    support.main()
+    harness.main()

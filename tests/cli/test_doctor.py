@@ -6,8 +6,9 @@ import shutil
 import socket
 import subprocess
 
-import support
-from support import Case, thole
+import harness
+from harness import thole
+from harness.commands import CommandCase
 
 SEVERITIES = ["ok", "note", "warning", "error"]
 MACHINE = ["CPUs", "poller's CPU", "hyperthreads", "CPU frequency", "TSC", "clock",
@@ -16,10 +17,11 @@ DISK = ["filesystem", "O_DIRECT, O_DSYNC", "space", "device", "log pre-written",
         "poller beside the disk"]
 
 
-class DoctorCase(Case):
+class DoctorCase(CommandCase):
     def examine(self, *arguments, before=()):
         """The rows by condition, after checking that the object is whole and fits the exit code."""
-        process = thole("doctor", *arguments, "--json", cwd=self.folder, before=before)
+        process = thole("doctor", *arguments, "--json", cwd=self.folder,
+                        place=harness.Place(before))
         self.assertEqual(process.stderr, "")
         found = self.object_of(process)
         rows = found["rows"]
@@ -115,8 +117,8 @@ class Doctor(DoctorCase):
         self.assertIn("belongs to cluster", self.examine("-c", other)["log whole"]["current"])
 
     def test_a_device_is_looked_at_and_left_as_it_is(self):
-        if os.geteuid() != 0 or shutil.which("losetup") is None:
-            self.skipTest("loop devices need root and losetup")
+        harness.need_root("a loop device")
+        harness.need_programs("losetup")
         image = self.path("image")
         with open(image, "wb") as out:
             out.truncate(32 << 20)
@@ -224,12 +226,9 @@ class Doctor(DoctorCase):
         self.assertIn(str(self.ports[0]), row["mend"])
 
     def test_whom_a_folder_is_shut_to_is_told_so(self):
-        if os.geteuid() != 0:
-            self.skipTest("becoming another user needs root")
+        harness.need_root("becoming another user")
         os.chmod(self.folder, 0o755)
-        plain = ["setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups",
-                 "--bounding-set", "-all", "--inh-caps", "-all", "--"]
-        row = self.examine(before=plain)["O_DIRECT, O_DSYNC"]
+        row = self.examine(before=harness.NOBODY)["O_DIRECT, O_DSYNC"]
         self.assertEqual(row["severity"], "note")
         self.assertEqual(row["mend"], "ls -ld .")
 
@@ -259,7 +258,7 @@ class Doctor(DoctorCase):
             self.assertEqual(process.stdout, "", arguments)
 
 
-class Net(Case):
+class Net(CommandCase):
     def test_ls_names_the_interfaces_of_this_machine(self):
         found = self.object_of(thole("net", "ls", "--json"))["interfaces"]
         self.assertEqual([one["name"] for one in found],
@@ -274,8 +273,7 @@ class Net(Case):
         self.assertEqual(len(table.stdout.splitlines()), len(found) + 1)
 
     def test_ls_sees_what_the_kernels_own_tool_sees(self):
-        if shutil.which("ip") is None:
-            self.skipTest("iproute2 is not installed")
+        harness.need_programs("ip")
         done = subprocess.run(["ip", "-json", "route", "show", "default"], text=True,
                               capture_output=True, check=False)
         routes = set(re.findall(r'"dev":"([^"]+)"', done.stdout))
@@ -317,4 +315,4 @@ class Net(Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

@@ -9,13 +9,12 @@ import shlex
 import shutil
 import subprocess
 import sys
-import tempfile
 import unittest
 
-import support
-from support import Case, thole
+import harness
+from harness import BUILD, thole
+from harness.commands import CommandCase, is_optimized_at_link_time
 
-BUILD = os.getcwd()
 VERSION = "0.3.0"
 SONAME = "libthole.so.0"
 SHELLS = {"bash": "share/bash-completion/completions/thole",
@@ -57,7 +56,7 @@ def offered(script, lines):
             for line, words in zip(lines, done.stdout.splitlines(), strict=True)}
 
 
-class Scripts(Case):
+class Scripts(CommandCase):
     def script(self, shell):
         done = thole("completion", shell)
         self.assert_exit(done, 0)
@@ -67,7 +66,7 @@ class Scripts(Case):
         return path
 
 
-@support.part("tools")
+@harness.part("tools")
 class Shells(Scripts):
     def test_shells_can_read_their_scripts(self):
         missing = [shell for shell in SHELLS if not shutil.which(shell)]
@@ -129,19 +128,18 @@ class Completion(Scripts):
             self.assertEqual(done.stdout, "")
 
 
-class Installation(Case):
+class Installation(CommandCase):
     """Installed once, in the scratch folder `root`, which stands for the root."""
 
     @classmethod
     def setUpClass(cls):
-        cls.root = tempfile.mkdtemp(prefix="thole-cli-", dir=BUILD)
-        cls.addClassCleanup(shutil.rmtree, cls.root, True)
+        cls.root = harness.scratch_folder(cls.addClassCleanup)
         # Without --no-rebuild this would start ninja, which may already run in that folder.
         subprocess.run(["meson", "install", "-C", BUILD, "--no-rebuild", "--destdir", cls.root],
                        check=True, capture_output=True, timeout=600)
         with open(os.path.join(BUILD, "meson-info", "intro-buildoptions.json"),
                   encoding="utf-8") as file:
-            prefix = next(option["value"] for option in support.json.load(file)
+            prefix = next(option["value"] for option in json.load(file)
                           if option["name"] == "prefix")
         cls.prefix = cls.root + prefix
 
@@ -149,7 +147,7 @@ class Installation(Case):
         return os.path.join(self.prefix, "lib", "systemd", "system", "thole@.service")
 
 
-@support.part("tools")
+@harness.part("tools")
 class Service(Installation):
     @unittest.skipUnless(shutil.which("systemd-analyze"), "systemd-analyze is not installed")
     def test_systemd_finds_no_fault_in_the_service(self):
@@ -202,7 +200,7 @@ class Installed(Installation):
         with open(os.path.join(self.prefix, "share", "thole", "thole.lua"),
                   encoding="utf-8") as file:
             installed = file.read()
-        with open(os.path.join(support.REPOSITORY, "net", "thole.lua"), encoding="utf-8") as file:
+        with open(os.path.join(harness.REPOSITORY, "net", "thole.lua"), encoding="utf-8") as file:
             self.assertEqual(installed, file.read())
 
     def test_the_installed_program_runs(self):
@@ -232,7 +230,7 @@ class Installed(Installation):
         for page in installed("thole*.[15]"):
             with open(page, encoding="utf-8") as file:
                 self.assertRegex(file.read(), rf'\n\.TH .* "thole {re.escape(VERSION)}" ', page)
-        with open(os.path.join(support.REPOSITORY, "docs", "reference", "changelog.md"),
+        with open(os.path.join(harness.REPOSITORY, "docs", "reference", "changelog.md"),
                   encoding="utf-8") as file:
             self.assertEqual(re.search(r"^## (\d\S*)$", file.read(), re.M)[1], VERSION)
 
@@ -251,7 +249,7 @@ class Installed(Installation):
         self.assertNotIn("5", prevented)
 
 
-class Program(Case):
+class Program(CommandCase):
     def test_gcc_optimizes_it_at_link_time(self):
         with open(os.path.join(BUILD, "meson-info", "intro-buildoptions.json"), "rb") as file:
             chosen = {option["name"]: option["value"] for option in json.load(file)}
@@ -259,10 +257,10 @@ class Program(Case):
         if (compiler != "gcc" or chosen["optimization"] not in ("2", "3") or chosen["b_lto"]
                 or chosen["b_sanitize"] != "none"):
             self.skipTest("this is not the default build")
-        self.assertTrue(support.is_optimized_at_link_time(support.THOLE))
+        self.assertTrue(is_optimized_at_link_time(harness.THOLE))
 
 
-class Library(Case):
+class Library(CommandCase):
     """The client library beside the program in the build folder."""
 
     FOLDER = os.path.join(BUILD, "engine", "client")
@@ -274,7 +272,7 @@ class Library(Case):
                               timeout=60).stdout
 
     def test_nothing_but_what_the_header_declares_can_be_seen(self):
-        header = os.path.join(support.REPOSITORY, "engine", "client", "thole.h")
+        header = os.path.join(harness.REPOSITORY, "engine", "client", "thole.h")
         with open(header, encoding="utf-8") as file:
             code = re.sub(r"/\*.*?\*/", "", file.read(), flags=re.S)
         declared = set(re.findall(r"\b(thole_[a-z_]+)\(", code))
@@ -301,8 +299,8 @@ class Library(Case):
         self.assertEqual((sections[".data"], sections[".bss"]), ("0", "0"))
 
 
-@support.part("tools")
-class Source(Case):
+@harness.part("tools")
+class Source(CommandCase):
     """The source tree for a program that wants the client library alone."""
 
     def meson(self, folder, *arguments):
@@ -312,20 +310,20 @@ class Source(Case):
 
     def introspect(self, folder, what):
         with open(self.path(folder, "meson-info", f"intro-{what}.json"), encoding="utf-8") as file:
-            return support.json.load(file)
+            return json.load(file)
 
     def repository(self):
         """A git repository of this tree, as it is now."""
         path = self.path("thole.git")
         names = ["engine", "net", "storage", "meson.build", "meson_options.txt"]
-        git = ["git", "--git-dir", path, "--work-tree", support.REPOSITORY, "-c", "user.name=test",
+        git = ["git", "--git-dir", path, "--work-tree", harness.REPOSITORY, "-c", "user.name=test",
                "-c", "user.email=test@localhost"]
         for command in [["init", "--quiet"], ["add", *names], ["commit", "--quiet", "-m", "test"]]:
-            subprocess.run([*git, *command], cwd=support.REPOSITORY, check=True, timeout=60)
+            subprocess.run([*git, *command], cwd=harness.REPOSITORY, check=True, timeout=60)
         return path
 
     def test_client_only_needs_the_libraries_of_a_client(self):
-        self.meson("build", support.REPOSITORY, "-Dclient_only=true")
+        self.meson("build", harness.REPOSITORY, "-Dclient_only=true")
         self.assertEqual({found["name"] for found in self.introspect("build", "dependencies")},
                          {"libisal"})
         installed = {os.path.basename(path)
@@ -337,7 +335,7 @@ class Source(Case):
     def test_the_static_library_has_its_code_if_gcc_optimizes_at_link_time(self):
         with open(self.path("gcc.ini"), "w", encoding="ascii") as out:
             out.write("[binaries]\nc = 'gcc'\n")
-        self.meson("build", support.REPOSITORY, "--native-file=gcc.ini", "-Dclient_only=true",
+        self.meson("build", harness.REPOSITORY, "--native-file=gcc.ini", "-Dclient_only=true",
                    "-Db_lto=true", "--buildtype=plain")
         library = os.path.relpath(Library.STATIC, BUILD)
         subprocess.run(["ninja", "-C", self.path("build"), library], check=True,
@@ -347,7 +345,7 @@ class Source(Case):
         self.assertIn(" T thole_open\n", names)
 
     def test_unless_tests_are_asked_for_only_the_program_is_linked(self):
-        self.meson("build", support.REPOSITORY)
+        self.meson("build", harness.REPOSITORY)
         self.assertEqual([target["name"] for target in self.introspect("build", "targets")
                           if target["type"] == "executable" and target["build_by_default"]],
                          ["thole"])
@@ -383,4 +381,4 @@ class Source(Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

@@ -4,8 +4,8 @@ import re
 import subprocess
 import time
 
-import support
-from support import Case
+import harness
+from harness import Case
 
 SECONDS = int(os.environ.get("THOLE_MEMORY_SECONDS", "60"))
 SETTLE_S = 5.0  # From here on it is counted.
@@ -14,7 +14,7 @@ HUGE_PAGE_KIB = 2048
 PROGRAM_KIB = 32 * 1024  # Code, libraries and EAL's own: what the table at start does not tell.
 
 
-@support.alone  # It keeps the CPUs and the disk as busy as it can.
+@harness.alone  # It keeps the CPUs and the disk as busy as it can.
 class Memory(Case):
     def resident_kib(self, process):
         try:
@@ -28,12 +28,12 @@ class Memory(Case):
         with open(self.path("out"), "w+", encoding="utf-8") as out, \
                 open(self.path("told"), "w+", encoding="utf-8") as told:
             process = subprocess.Popen(
-                [support.THOLE, "demo", "--rate", "max", "--duration", f"{SECONDS}s", "--warmup",
+                [harness.THOLE, "demo", "--rate", "max", "--duration", f"{SECONDS}s", "--warmup",
                  "0s", "--log-size", "64MiB", "--retention", "16MiB", "--no-floor",
                  "--verbose"],
                 cwd=self.folder, stdin=subprocess.DEVNULL, stdout=out, stderr=told)
             self.addCleanup(process.kill)
-            support.wait_for_load(process)
+            harness.wait_for_load(process)
             time.sleep(SETTLE_S)
             samples = []
             while process.poll() is None:
@@ -58,4 +58,4 @@ class Memory(Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

@@ -4,15 +4,12 @@ import glob
 import os
 import re
 import shutil
-import tempfile
 import unittest
 
-import support
-from support import REPOSITORY
-
-import debian_packages  # support.py has added its folder to the path.
-import debian_root
-from debian_root import APART, run
+import harness
+from harness import REPOSITORY, debian_packages, debian_root
+from harness.commands import is_optimized_at_link_time
+from harness.debian_root import APART, run
 
 # Make the folder $0 the root, and start systemd. It gets a control group of its own, and ends
 # with the unit test.service.
@@ -72,8 +69,7 @@ class Packages(unittest.TestCase):
     def setUpClass(cls):
         debian_root.skip_unless_possible()
         install_packages("packages_package_test")
-        cls.folder = tempfile.mkdtemp(prefix="thole-cli-", dir=os.getcwd())
-        cls.addClassCleanup(shutil.rmtree, cls.folder, True)
+        cls.folder = harness.scratch_folder(cls.addClassCleanup)
         clone = os.path.join(cls.folder, "clone")
         cls.root = os.path.join(cls.folder, "root")
         run("git", "clone", "--quiet", REPOSITORY, clone)
@@ -117,7 +113,7 @@ class Packages(unittest.TestCase):
         return said
 
     def test_program_is_optimized_at_link_time(self):
-        self.assertTrue(support.is_optimized_at_link_time(os.path.join(self.root, "usr/bin/thole")))
+        self.assertTrue(is_optimized_at_link_time(os.path.join(self.root, "usr/bin/thole")))
 
     def test_there_are_four_of_which_lintian_says_nothing(self):
         names = [os.path.basename(path).split("_")[0] for path in self.packages]
@@ -180,7 +176,7 @@ class Packages(unittest.TestCase):
                 sed '/^serving node 1/q'""")
 
 
-class Flags(support.Case):
+class Flags(harness.Case):
     def test_everything_compiles_with_the_flags_of_debian(self):
         if not shutil.which("apt-get"):
             self.skipTest("this machine is no Debian")
@@ -196,4 +192,4 @@ class Flags(support.Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

@@ -4,8 +4,8 @@ import os
 import shutil
 import subprocess
 
-import support
-from support import Case, REPOSITORY
+import harness
+from harness import REPOSITORY, Case
 
 
 def what_was_made(folder, names):
@@ -17,7 +17,7 @@ def what_was_made(folder, names):
 SCREEN_LINES = 40
 
 
-@support.alone  # The run must be valid.
+@harness.alone  # The run must be valid.
 class Quickstart(Case):
     def quickstart(self, tree):
         """The finished script, stderr in stdout."""
@@ -43,4 +43,4 @@ class Quickstart(Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

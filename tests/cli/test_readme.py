@@ -12,10 +12,9 @@ import os
 import re
 import shlex
 import subprocess
-import unittest
 
-import support
-from support import Case, REPOSITORY
+import harness
+from harness import REPOSITORY, Case
 
 PAGES = ["README.md", os.path.join("docs", "start.md")]
 ELSEWHERE = re.compile(r"^(sudo|apt|git|cd|meson|ninja|ssh)\b")
@@ -95,11 +94,11 @@ class Readme(Case):
 
     def prepare(self, configuration):
         own = re.sub(r"(?m)^(address = 127\.0\.0\.1):\d+$",
-                     lambda found: f"{found[1]}:{support.free_ports(1)[0]}", configuration)
+                     lambda found: f"{found[1]}:{harness.free_ports(1)[0]}", configuration)
         with open(self.path("cluster.ini"), "w", encoding="utf-8") as out:
             out.write(own)
         os.mkdir(self.path("build"))
-        os.symlink(support.THOLE, self.path("build", "thole"))
+        os.symlink(harness.THOLE, self.path("build", "thole"))
 
     def test_the_commands_of_a_cluster_run_with_small_logs_and_long_timeouts(self):
         small = re.sub(r"(?m)^size = .*", "size = 8MiB\nsegment = 1MiB", blocks("ini")[0])
@@ -107,7 +106,7 @@ class Readme(Case):
         script, = filter(starts_processes, blocks("sh"))
         self.run_script(script)
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_every_command_runs(self):
         self.prepare(blocks("ini")[0])
         self.assertGreaterEqual(len(blocks("sh")), 3)
@@ -125,4 +124,4 @@ class Readme(Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

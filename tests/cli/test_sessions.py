@@ -9,8 +9,9 @@ import struct
 import threading
 import time
 
-import support
-from support import Case, crc32c, thole
+import harness
+from harness import crc32c, thole
+from harness.commands import CommandCase
 
 CLUSTER = 0x9f3c0a4e5b6d7788
 HEADER = struct.Struct("<IHBBBBHIIIQQQQQQ16x")
@@ -131,7 +132,7 @@ class Node(threading.Thread):
         self.socket.close()
 
 
-class Commands(Case):
+class Commands(CommandCase):
     def run_with(self, cluster, *arguments, command="sessions"):
         """A command with a cluster of two nodes."""
         path = self.path("cluster.ini")
@@ -252,7 +253,7 @@ class Check(Commands):
             cluster.was_late = False
             done = self.run_with(cluster, command="check")
             return None if cluster.was_late else done
-        done = support.wait_for(run_in_time, "nodes that answer in time")
+        done = harness.wait_for(run_in_time, "nodes that answer in time")
         self.assert_exit(done, 0)
         self.assertTrue(done.stdout.startswith("healthy: node 1 leads 2 nodes in term 4"),
                         done.stdout)
@@ -281,4 +282,4 @@ class Check(Commands):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

@@ -1,25 +1,22 @@
-"""What this folder's tests say when they cannot run here: tests/run.sh reads it."""
+"""What a test program says when it cannot run here: tests/run.sh reads it."""
 import os
 import subprocess
 import sys
-import textwrap
 
-import support
-from support import Case
+import harness
+from harness import Case
 
 FILE = """
-import sys
-sys.path.insert(0, {folder!r})
-import support
+import harness
 
-class Some(support.Case):
+class Some(harness.Case):
     def test_first(self):
         self.skipTest("no device")
 
     def test_second(self):
         {second}
 
-support.main()
+harness.main()
 """
 
 
@@ -27,8 +24,8 @@ class Skips(Case):
     def run_file(self, second):
         path = self.path("test_some.py")
         with open(path, "w", encoding="utf-8") as out:
-            out.write(textwrap.dedent(FILE).format(folder=os.path.dirname(support.__file__),
-                                                   second=second))
+            out.write(FILE.format(second=second))
+        os.symlink(os.path.dirname(harness.__file__), self.path("harness"))
         return subprocess.run([sys.executable, path], cwd=self.folder, text=True, check=False,
                               capture_output=True, timeout=60)
 
@@ -47,4 +44,4 @@ class Skips(Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

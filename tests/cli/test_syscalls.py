@@ -7,10 +7,10 @@ way.
 
 import os
 import re
-import shutil
 
-import support
-from support import Case, QUICK, thole
+import harness
+from harness import thole
+from harness.commands import QUICK, CommandCase
 
 CALL = re.compile(r"^\d+\s+(\w+)\((.*)$")
 WRITES = ("write", "writev", "pwrite64", "pwritev", "pwritev2", "fsync", "fdatasync",
@@ -83,19 +83,18 @@ class Trace:
             self.serving[number] = path
 
 
-class Syscalls(Case):
+class Syscalls(CommandCase):
     def test_log_is_opened_direct_and_written_through_io_uring_alone(self):
         out = self.path("strace")
-        if shutil.which("strace") is None:
-            self.skipTest("strace is not installed")
+        harness.need_programs("strace")
         strace = ["strace", "-f", "--seccomp-bpf", "-o", out, "-s", "256", "-e",
                   "trace=openat,close,io_uring_enter," + ",".join(WRITES)]
-        if "ptrace" in thole("version", before=strace).stderr.lower():
+        if "ptrace" in thole("version", place=harness.Place(strace)).stderr.lower():
             self.skipTest("ptrace is not allowed here")
         # One record at a time, so that no two of them share a write.
         result = self.run_until(lambda result: result["counts"]["acked"] >= 3, "demo", *QUICK,
                                 "--rate", "max", "--outstanding", "1", keeps=self.path("logs"),
-                                before=strace)
+                                place=harness.Place(strace))
         self.assertTrue(result["durable"])
         self.assertGreater(result["verify"]["acked"], 0)
         for fate in ("lost", "duplicated", "out_of_order"):
@@ -133,4 +132,4 @@ class Syscalls(Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

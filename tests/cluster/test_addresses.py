@@ -2,9 +2,9 @@
 import copy
 import time
 
-import changing
-import cluster
-from changing import WAIT, Light
+import harness
+from harness import changing
+from harness.changing import WAIT, Light
 
 
 class Addresses(Light):
@@ -136,4 +136,4 @@ class IncompleteFiles(Addresses):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

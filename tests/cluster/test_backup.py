@@ -10,11 +10,10 @@ import struct
 import subprocess
 from pathlib import Path
 
-import cluster
-from cluster import main, thole
-from logfile import crc32c
-from records import NEW_ID, Records, Writer, renamed, run
-from sick import forbidden, stopped_in
+import harness
+from harness import cluster, crc32c, thole
+from harness.records import NEW_ID, Records, Writer, renamed, run
+from harness.sick import forbidden, stopped_in
 
 
 class Backups(Records):
@@ -46,8 +45,7 @@ class Backups(Records):
         for node in made.nodes:
             self.assertEqual(self.read(made, "--node", str(node.number), "--linearizable"), wanted)
         end = wanted[-1][0] + 1 if wanted else 0
-        done = subprocess.run([cluster.THOLE, "append", "-c", made.path], input=b"behind\n",
-                              capture_output=True, check=False, timeout=60)
+        done = thole("append", "-c", made.path, input=b"behind\n", text=False)
         self.assertEqual(done.stdout, b"%d\n" % end, done.stderr)
         for node in made.nodes:
             self.assertEqual(node.stop(), 0)
@@ -76,7 +74,7 @@ class Backups(Records):
         self.check_restored(new, wanted)
         self.assertEqual(self.read(made)[:len(wanted)], wanted)
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_a_trimmed_log_keeps_its_offsets_and_the_new_one_can_be_trimmed(self):
         made, _ = self.healthy(count=1, storage="retention = 2MiB\n")
         self.append(made, 3000)
@@ -101,7 +99,7 @@ class Backups(Records):
         new.start()
         new.wait_healthy()
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_records_beyond_the_retention_are_restored_with_a_warning(self):
         made, _ = self.healthy(count=1)
         path = self.fill(made)
@@ -112,7 +110,7 @@ class Backups(Records):
         self.assertEqual(new[1].stop(), 0)
         self.assert_exit(thole("log", "verify", new[1].data), 0)
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_a_full_log_is_restored_with_its_own_size(self):
         made, _ = self.healthy(count=1)
         path = self.fill(made)
@@ -121,7 +119,7 @@ class Backups(Records):
         new.start()
         self.assertTrue(self.read(new, "--linearizable") == self.read(made))
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_the_size_that_a_restore_asks_for_is_enough(self):
         made, _ = self.healthy(count=1, size="16MiB")
         path = self.fill(made)
@@ -146,15 +144,13 @@ class Backups(Records):
 
     def append(self, made, count):
         lines = b"".join(b"%d " % number + b"x" * 1500 + b"\n" for number in range(count))
-        done = subprocess.run([cluster.THOLE, "append", "-c", made.path], input=lines,
-                              capture_output=True, check=False, timeout=120)
+        done = thole("append", "-c", made.path, input=lines, text=False)
         self.assert_exit(done, 0)
 
     def small_backup(self, **more):
         made, _ = self.healthy(count=1, **more)
         lines = [b"", b"one", b"\xff\x00 no text", b"y" * 60000, b"last"]
-        done = subprocess.run([cluster.THOLE, "append", "-c", made.path],
-                              input=b"\n".join(lines) + b"\n", capture_output=True, check=False)
+        done = thole("append", "-c", made.path, input=b"\n".join(lines) + b"\n", text=False)
         self.assert_exit(done, 0)
         path, _ = self.backup(made)
         return made, path, list(enumerate(lines))
@@ -170,7 +166,7 @@ class Backups(Records):
         self.assertFalse(any(os.path.exists(node.data) for node in new.nodes))
         return at
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_a_damaged_byte_or_a_missing_end_is_refused_with_its_position(self):
         made, path, wanted = self.small_backup()
         with open(path, "rb") as file:
@@ -179,7 +175,7 @@ class Backups(Records):
         bad = path + ".bad"
         payload = 64 + 24 * 4 + sum(len(record) for _, record in wanted[:3])
         heads = list(range(64 + 24 + 24)) + list(range(len(whole) - 60, len(whole)))
-        sample = cluster.rng(self).sample(range(payload, payload + 60000), 40)
+        sample = harness.rng(self).sample(range(payload, payload + 60000), 40)
         for position in heads + sample:
             data = bytearray(whole)
             data[position] ^= 1 << position % 8
@@ -254,7 +250,7 @@ class Backups(Records):
         self.assert_exit(done, 0)
         return json.loads(done.stdout)["configuration"]["stores"]
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_nodes_restored_one_by_one_with_one_id_are_one_cluster(self):
         _, path, wanted = self.small_backup()
         new = self.new_cluster()
@@ -268,7 +264,7 @@ class Backups(Records):
         self.assertEqual(self.stores(new[1]), self.stores(new[3]))
         self.check_restored(new, wanted)
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_a_node_restored_anew_is_a_stranger(self):
         """The same backup in the same cluster; but the others never take it for its old self."""
         _, path, wanted = self.small_backup()
@@ -281,8 +277,7 @@ class Backups(Records):
         self.restore(new, path, "--node", "3")
         self.assertTrue(set(stores.values()).isdisjoint(self.stores(new[3]).values()))
         new[3].start()
-        done = subprocess.run([cluster.THOLE, "append", "-c", new.path], input=b"more\n",
-                              capture_output=True, check=False, timeout=60)
+        done = thole("append", "-c", new.path, input=b"more\n", text=False)
         self.assertEqual(done.stdout, b"%d\n" % (len(wanted) + 1), done.stderr)
         new.wait_status(lambda found: "node 3 has another store id" in found["notes"],
                         "the others say whose store id is wrong")
@@ -327,7 +322,7 @@ class Backups(Records):
         path, _ = self.backup(made)
         self.assert_exit(thole("restore", "-c", tight.path, path), 3, "size")
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_a_restore_needs_no_io_uring(self):
         _, path, wanted = self.small_backup()
         new = self.new_cluster()
@@ -342,24 +337,23 @@ class Backups(Records):
         with open(log, "xb") as file:
             file.write(b"mine")
         process.send_signal(signal.SIGCONT)
-        said = process.communicate(timeout=cluster.PATIENCE_S)[1]
+        said = process.communicate(timeout=harness.PATIENCE_S)[1]
         self.assertEqual(process.returncode, 3, said)
         self.assertIn(f"to {log}: File exists", said)
         with open(log, "rb") as file:
             self.assertEqual(file.read(), b"mine")
         self.assertFalse(os.path.exists(f"{log}.restoring"))
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_only_one_backup_at_a_time_writes_to_a_file(self):
         made, path, wanted = self.small_backup()
         command = ["backup", "-c", made.path, "--output", path]
         with open(f"{path}.part", "wb") as left:  # Of a backup that was killed.
             left.write(b"x" * 100000)
         stop_at_sync = ["-e", "trace=fsync", "-e", "inject=fsync:signal=STOP:when=1"]
-        if shutil.which("strace") is None:
-            self.skipTest("missing: strace")
+        harness.need_programs("strace")
         first = self.enterContext(subprocess.Popen(
-            ["strace", "-D", "-o", os.devnull, *stop_at_sync, cluster.THOLE, *command]))
+            ["strace", "-D", "-o", os.devnull, *stop_at_sync, harness.THOLE, *command]))
         self.addCleanup(first.kill)
         size = os.path.getsize(path)
         made.wait(lambda: os.path.getsize(f"{path}.part") == size, "the first has written all")
@@ -374,7 +368,7 @@ class Backups(Records):
         self.assertEqual(self.restore(self.new_cluster(count=1), path)["records"], len(wanted))
         self.assertEqual(self.backup(made)[1]["records"], len(wanted) + 1)
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_a_backup_replaces_neither_a_log_nor_a_special_file(self):
         made, _ = self.healthy(count=1)
         pipe = os.path.join(made.folder, "pipe")
@@ -385,7 +379,7 @@ class Backups(Records):
             self.assertEqual(os.stat(path).st_ino, inode)
             self.assertFalse(os.path.exists(f"{path}.part"))
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_a_node_that_lacks_records_is_not_copied_silently(self):
         made, found = self.healthy(raft=cluster.STEADY + "catchup = 1MiB\n", size="32MiB")
         node = made[found["leader"] % 3 + 1]
@@ -406,8 +400,7 @@ class Backups(Records):
 
     def test_a_backup_streams_to_stdout_and_an_empty_log_is_one_too(self):
         made, _ = self.healthy(count=1)
-        done = subprocess.run([cluster.THOLE, "backup", "-c", made.path], capture_output=True,
-                              check=False)
+        done = thole("backup", "-c", made.path, text=False)
         self.assert_exit(done, 0)
         path = os.path.join(made.folder, "streamed.bak")
         with open(path, "wb") as file:
@@ -425,4 +418,4 @@ class Backups(Records):
 
 
 if __name__ == "__main__":
-    main()
+    harness.main()

@@ -1,9 +1,10 @@
 """A follower that was away for long: behind the log start, and far behind its end."""
 import threading
 
-import cluster
-from cluster import Light, thole
-from records import Level, Stream, record_of, run
+import harness
+from harness import thole
+from harness.cluster import Light
+from harness.records import Level, Stream, record_of, run
 
 
 class Behind(Light):
@@ -47,7 +48,7 @@ class LogStart(Behind, Level):
         made.stop()
         self.assert_exit(thole("log", "verify", made[away].data), 0)
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_at_the_first_level_such_a_follower_is_named_until_an_upgrade(self):
         made = self.first_level(size="16MiB", storage="retention = 4MiB\n")
         away = made.status()["leader"] % 3 + 1
@@ -88,7 +89,7 @@ class LogStart(Behind, Level):
 
 
 class CatchUp(Behind):
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_what_a_follower_lacks_is_kept_beyond_the_retention_while_there_is_room(self):
         made, away = self.one_away(size="32MiB", storage="retention = 4MiB\n")
         self.append(made, [b"%d" % i + b"x" * 50000 for i in range(400)])
@@ -98,10 +99,10 @@ class CatchUp(Behind):
         made.wait_status(lambda found: found["healthy"] and all(
             node["log_start_offset"] > 0 for node in found["nodes"]), "all are in step and trim")
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_follower_away_for_100000_records_catches_up_under_load(self):
         made, away = self.one_away(size="256MiB", extra="catchup = 16MiB\n")
-        rng = cluster.rng(self)
+        rng = harness.rng(self)
         padding = rng.randbytes(4096).hex().encode()
         lines = [b"%d " % i + padding[:rng.randrange(400)] for i in range(100000)]
         self.append(made, lines)
@@ -143,4 +144,4 @@ class CatchUp(Behind):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

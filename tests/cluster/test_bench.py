@@ -6,11 +6,11 @@ not be measured is null and says why. Only the cases of `measure` need a machine
 import json
 import os
 import signal
-import subprocess
 import time
 
-import cluster
-from cluster import Light, thole
+import harness
+from harness import thole
+from harness.cluster import Light
 
 SHORT = ["--duration", "300ms", "--warmup", "0s", "--idle", "block"]
 ENDLESS = ["--rate", "50", "--duration", "120s", "--warmup", "0s", "--idle", "block"]
@@ -31,9 +31,9 @@ class Bench(Roomy):
 
     def bench(self, path, *arguments, first_ms=300):
         """The first run that has records. Each attempt takes twice as long as the one before."""
-        for duration in cluster.longer_and_longer(first_ms):
+        for duration in harness.longer_and_longer(first_ms):
             done = thole("bench", "run", "-c", path, *arguments, *duration, "--json")
-            if not cluster.none_was_answered(done) and cluster.has_records(self.object_of(done)):
+            if not harness.none_was_answered(done) and harness.has_records(self.object_of(done)):
                 return self.object_of(done)
 
     def assert_nothing_lost(self, found):
@@ -78,7 +78,7 @@ class Bench(Roomy):
             self.assertIsNone(found[unknown])
         self.assertEqual(self.folders(made), [["log"]] * 3, "the floor leaves no file")
 
-    @cluster.part("measure")
+    @harness.part("measure")
     def test_a_closed_loop_after_a_warm_up_has_rounds_of_its_floor(self):
         made, _ = self.healthy()
         found = self.bench(made.path, "--closed", "--warmup", "200ms", first_ms=1000)
@@ -101,11 +101,7 @@ class Bench(Roomy):
             self.assertIsNone(found["ratio_to_floor"]["p50"])
 
     def running(self, made, *arguments):
-        process = subprocess.Popen(
-            [cluster.THOLE, "bench", "run", "-c", made.path, "--json", *arguments], text=True,
-            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        self.addCleanup(process.wait)
-        self.addCleanup(process.kill)
+        process = self.background("bench", "run", "-c", made.path, "--json", *arguments)
         self.wait_progress(made)
         return process
 
@@ -121,14 +117,12 @@ class Bench(Roomy):
         return self.finished(process)
 
     def finished(self, process):
-        out, error = process.communicate(timeout=cluster.PATIENCE_S)
-        return self.object_of(subprocess.CompletedProcess([], process.returncode, out, error))
+        return self.object_of(super().finished(process))
 
     def test_records_of_another_client_are_told_apart(self):
         made, _ = self.healthy()
         process = self.running(made, *ENDLESS)
-        done = subprocess.run([cluster.THOLE, "append", "-c", made.path], text=True, check=False,
-                              input="a\nb\nc\n", capture_output=True, timeout=cluster.PATIENCE_S)
+        done = thole("append", "-c", made.path, input="a\nb\nc\n")
         self.assert_exit(done, 0)
         self.wait_progress(made)
         found = self.interrupted(process)
@@ -182,7 +176,7 @@ class Bench(Roomy):
         process = self.running(made, *ENDLESS)
         for node in made.nodes:
             node.kill()
-        out, error = process.communicate(timeout=cluster.PATIENCE_S)
+        out, error = process.communicate(timeout=harness.PATIENCE_S)
         self.assertEqual(process.returncode, 4, error)
         self.assertIn("no node takes appends", error)
         self.assertEqual(out, "")
@@ -210,7 +204,7 @@ class Bench(Roomy):
         self.wait_progress(made)
         self.assert_paused(self.interrupted(process))
 
-    @cluster.part("measure")
+    @harness.part("measure")
     def test_a_client_that_the_machine_pauses_leaves_the_run_valid(self):
         made, _ = self.healthy()
         process = self.running(made, "--rate", "500", "--duration", "2s", "--warmup", "0s",
@@ -239,15 +233,8 @@ class Bench(Roomy):
             children = [int(pid) for pid in file.read().split()]
         process.kill()
         process.communicate()
-        made.wait(lambda: not any(self.is_alive(pid) for pid in children), "the floor has ended")
+        made.wait(lambda: not any(map(harness.is_running, children)), "the floor has ended")
         self.assertEqual(self.folders(made), [["log"]] * 3)
-
-    def is_alive(self, pid):
-        try:
-            with open(f"/proc/{pid}/stat", encoding="ascii") as file:
-                return file.read().rsplit(")", 1)[1].split()[0] != "Z"
-        except FileNotFoundError:
-            return False
 
     def test_the_report_for_people_ends_with_the_verdict(self):
         made, _ = self.healthy()
@@ -260,4 +247,4 @@ class Bench(Roomy):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -7,9 +7,9 @@ import json
 import statistics
 import time
 
-import cluster
-from changing import Case
-from library import thole as binding
+import harness
+from harness.changing import Case
+from harness.library import thole as binding
 
 MIB = 1 << 20
 RATE_MIB = 8
@@ -21,7 +21,7 @@ RUNS = 5
 MARGIN = 0.2
 
 
-@cluster.part("measure")
+@harness.part("measure")
 class CatchUp(Case):
     def measure(self, made):
         """The records a second and the median latency in us of a client that waits for each."""
@@ -69,4 +69,4 @@ class CatchUp(Case):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -3,11 +3,10 @@ leaves the members as they were."""
 import signal
 import subprocess
 
-import changing
-import cluster
-from changing import WAIT, Light
-from cluster import thole
-from records import Level
+import harness
+from harness import changing, thole
+from harness.changing import WAIT, Light
+from harness.records import Level
 
 UNCHANGED = "nothing was changed"
 
@@ -144,7 +143,7 @@ class WrongMoments(Refusals):
 class OlderLevel(Level):
     def test_changes_and_positions_need_an_upgrade(self):
         made = self.first_level(size="8MiB")
-        free = f"127.0.0.1:{cluster.free_ports(1)[0]}"
+        free = f"127.0.0.1:{harness.free_ports(1)[0]}"
         for arguments in (["member", "add", f"4={free}"], ["member", "remove", "3"],
                           ["member", "promote", "3"], ["member", "move", f"3={free}"],
                           ["member", "replace", "3", f"4={free}"], ["position", "billing", "0"]):
@@ -159,7 +158,7 @@ class OlderLevel(Level):
         self.assert_exit(thole("member", "remove", "3", "-c", made.path), 0)
 
 
-@cluster.part("faults")
+@harness.part("faults")
 class RefusalsLong(Refusals):
     def test_a_change_without_a_leader_is_refused(self):
         made = self.serving()
@@ -219,7 +218,7 @@ class RefusalsLong(Refusals):
         self.join(made, made.launch(2))
         made.write(made.path, [made[1]], raft=changing.HASTY)
         made[2].pause()
-        with subprocess.Popen([cluster.THOLE, "member", "add", made.create(3).argument, "-c",
+        with subprocess.Popen([harness.THOLE, "member", "add", made.create(3).argument, "-c",
                                made.path], stdout=subprocess.DEVNULL) as first:
             made.wait(lambda: "a change is under way" in made.member("list").stdout, "it begins")
             done = made.member("add", made.create(4).argument)
@@ -243,7 +242,7 @@ class RefusalsLong(Refusals):
         made = self.serving(storage={"size": "32MiB"}, raft={"catchup": "1MiB"})
         self.append(made, [b"x" * 50000] * 350)
         node = made.launch(4)
-        with subprocess.Popen([cluster.THOLE, "member", "replace", "3", node.argument, "--wait",
+        with subprocess.Popen([harness.THOLE, "member", "replace", "3", node.argument, "--wait",
                                "2s", "-c", made.path], text=True, stderr=subprocess.PIPE) as one:
             made.wait(lambda: 4 in made.roles(), "the node is a learner")
             node.kill()
@@ -263,4 +262,4 @@ class RefusalsLong(Refusals):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -6,9 +6,9 @@ during each kind of change.
 import subprocess
 import time
 
-import changing
-import cluster
-from changing import WAIT, Case
+import harness
+from harness import changing
+from harness.changing import WAIT, Case
 
 KILL_WITHIN_S = 0.03  # A change takes about so long, once the command has found the leader.
 DOWN_MAX_S = 0.4  # Beyond the election timeout, so that another node may have to finish.
@@ -17,7 +17,7 @@ REMOVED = "was removed from the cluster"
 
 class UnderLoad(Case):
     def begin(self, count, size):
-        self.rng = cluster.rng(self)
+        self.rng = harness.rng(self)
         self.made = self.serving(count, storage={"size": size, "segment": "1MiB"},
                                  raft=changing.HASTY)
         self.traffic = changing.Traffic(self, self.made, self.rng)
@@ -33,7 +33,7 @@ class UnderLoad(Case):
         begin = time.monotonic()
         self.made.member("list")
         lookup_s = time.monotonic() - begin
-        one = subprocess.Popen([cluster.THOLE, "member", *arguments, "-c", self.made.path],
+        one = subprocess.Popen([harness.THOLE, "member", *arguments, "-c", self.made.path],
                                text=True, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
         time.sleep(self.rng.uniform(lookup_s / 2, lookup_s + KILL_WITHIN_S))
         return one
@@ -88,7 +88,7 @@ class UnderLoad(Case):
         self.made.enlist(new)
 
 
-@cluster.part("faults")
+@harness.part("faults")
 class LifeOfACluster(UnderLoad):
     def is_harmless(self, removed):
         """Restart a removed node, which says so again. Returns whether all terms stay."""
@@ -131,7 +131,7 @@ class LifeOfACluster(UnderLoad):
         self.traffic.finish()
 
 
-@cluster.part("faults")
+@harness.part("faults")
 class KillsLong(UnderLoad):
     def victim(self, turn, *others):
         """The leader first, then the followers, then the nodes that are no members."""
@@ -201,4 +201,4 @@ class KillsLong(UnderLoad):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -2,15 +2,12 @@
 what is refused, and by which name; what is told of caches."""
 import json
 import os
-import shutil
 import subprocess
 from pathlib import Path
 
-import blocks
-import cluster
-import network
-from cluster import thole
-from records import Records
+import harness
+from harness import blocks, cluster, thole
+from harness.records import Records
 
 MIB = 1 << 20
 BLOCKS = 512, 4096
@@ -32,24 +29,16 @@ SIGNATURES = {  # Offset and bytes, and what it is called.
 MENDING = "findmnt --types ext4,xfs"
 
 
-def made_with(tool):
-    """Why no filesystem can be made by this tool, or None."""
-    return None if shutil.which(tool) else f"missing: {tool}"
-
-
 class Devices(Records):
     def device(self, name, block_bytes, size_bytes=SIZE):
-        """Its file lies beside the clusters of this process, and is gone with its name."""
-        image = os.path.join(os.getcwd(), f"{cluster.FOLDER}{os.getpid()}-{name}.image")
-        self.addCleanup(os.unlink, image)
-        return blocks.make(self, image, size_bytes, block_bytes)
+        return blocks.make(self, self.path(f"{name}.image"), size_bytes, block_bytes)
 
     def on(self, devices, size="32MiB", **more):
         """A cluster, each node's log on one of them."""
         return self.cluster(len(devices), data=[device.path for device in devices], size=size,
                             **more)
 
-    def look(self, made, place=network.HERE):
+    def look(self, made, place=harness.HERE):
         """Doctor's rows about node 1."""
         done = thole("doctor", "-c", made.path, "--node", "1", "--json", place=place)
         found = json.loads(done.stdout)
@@ -101,7 +90,7 @@ class Raw(Devices):
         self.assertLess(listed["ring_bytes"], 32 * MIB)
         self.assertIn("record 499", thole("log", "dump", devices[0].path).stdout)
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_a_cluster_on_devices_of_512_bytes_a_block_serves_restarts_and_is_read(self):
         self.serves_restarts_and_is_read(512)
 
@@ -162,7 +151,7 @@ class Raw(Devices):
         self.assert_exit(thole("format", "-c", made.path, "--node", "1"), 3, in_use)
         self.assert_exit(thole("format", "-c", made.path, "--node", "1", "--force"), 3, in_use)
         self.assert_exit(thole("start", "-c", made.path, "--node", "1"), 3, in_use)
-        elsewhere = ["unshare", "--pid", "--fork", "--mount-proc", cluster.THOLE]
+        elsewhere = ["unshare", "--pid", "--fork", "--mount-proc", harness.THOLE]
         done = subprocess.run([*elsewhere, "start", "-c", made.path, "--node", "1"], text=True,
                               capture_output=True, check=False, timeout=60)
         self.assert_exit(done, 3, "another process, which /proc/locks does not show here")
@@ -241,15 +230,14 @@ class Content(Devices):
         self.assertEqual(self.look(made)[0]["space"]["severity"], "error")
 
     def test_a_mounted_device_is_refused_even_with_force(self):
-        if made_with("mkfs.ext4"):
-            self.skipTest(made_with("mkfs.ext4"))
+        harness.need_programs("mkfs.ext4")
         device = self.device("mounted", 4096)
         made = self.on([device])
         folder = os.path.join(made.folder, "mounted")
         os.mkdir(folder)
         subprocess.run(["mkfs.ext4", "-q", device.path], check=True)
         place = blocks.mounts(self, f"mount {device.path} {folder}")
-        for at in (network.HERE, place):
+        for at in (harness.HERE, place):
             for more in [], ["--force"]:
                 done = thole("format", "-c", made.path, "--node", "1", *more, place=at)
                 self.assert_exit(done, 3, f"{device.path} is in use: mounted")
@@ -262,8 +250,7 @@ class Filesystems(Devices):
         """One node whose data folder is a filesystem of its own; the place where it can be seen,
         and the device."""
         tool = make.split()[0]
-        if made_with(tool):
-            self.skipTest(made_with(tool))
+        harness.need_programs(tool)
         device = self.device(f"{name}{block_bytes}", block_bytes, 400 * MIB)
         made = self.cluster(1)
         os.mkdir(made[1].data)
@@ -312,7 +299,7 @@ class Filesystems(Devices):
         def force(size, *prefix):
             path = Path(made.folder, "sized.ini")
             path.write_text(Path(made.path).read_text().replace("size = 8MiB", f"size = {size}"))
-            return place.run(*prefix, cluster.THOLE, "format", "-c", path, "--node", "1", "--force",
+            return place.run(*prefix, harness.THOLE, "format", "-c", path, "--node", "1", "--force",
                              capture_output=True, text=True)
         before = store()
         self.assert_exit(force("16MiB"), 3, "does not fit")
@@ -327,7 +314,7 @@ class Filesystems(Devices):
             rows = self.serves(made, f"ext4 on {device.name} ")
             self.assertIn(f"blocks of {block_bytes} bytes", rows["device"]["current"])
 
-    @cluster.part("tools")
+    @harness.part("tools")
     def test_a_file_on_xfs_serves_with_both_sizes_of_blocks(self):
         for block_bytes in BLOCKS:
             made, device = self.on_filesystem("xfs", "mkfs.xfs -q", block_bytes)
@@ -362,12 +349,12 @@ class Filesystems(Devices):
         made.start()
         made.wait_healthy()
 
-    @cluster.part("tools")
+    @harness.part("tools")
     def test_btrfs_is_refused_by_name(self):
         made, _ = self.on_filesystem("btrfs", "mkfs.btrfs -q", 4096)
         self.refused(made, "btrfs", "copies on write")
 
-    @cluster.part("tools")
+    @harness.part("tools")
     def test_f2fs_is_refused_by_name(self):
         made, _ = self.on_filesystem("f2fs", "mkfs.f2fs -q", 4096)
         self.refused(made, "f2fs", "copies on write")
@@ -393,4 +380,4 @@ class Filesystems(Devices):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

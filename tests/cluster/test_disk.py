@@ -4,11 +4,11 @@ import resource
 import threading
 import time
 
-import cluster
-from cluster import thole
-from logfile import LogFile
-from records import Records, Stream
-from sick import Slowable, forbidden
+import harness
+from harness import cluster, thole
+from harness.logfile import LogFile
+from harness.records import Records, Stream
+from harness.sick import Slowable, forbidden
 
 TRIES = 6  # Of a machine that others use too.
 STALL_S = 0.5
@@ -69,7 +69,7 @@ class WithoutRing(Records):
         for node in made.nodes:
             self.assert_exit(thole("log", "verify", node.data), 0)
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_a_log_goes_from_one_disk_to_the_other_and_results_name_whose_is_degraded(self):
         made = self.cluster()
         made.format()
@@ -151,7 +151,7 @@ class Stalls(Slowable):
     def test_a_leader_whose_disk_stalls_hands_over_and_serves_on(self):
         self.stalled_leader_goes()
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_leader_whose_posix_disk_stalls_hands_over_too(self):
         self.stalled_leader_goes("--io", "posix")
 
@@ -167,7 +167,7 @@ class Stalls(Slowable):
         made.wait_healthy()
 
 
-@cluster.part("measure")
+@harness.part("measure")
 class Gap(Slowable):
     """The longest time without an acknowledgement, while one disk of three stalls."""
 
@@ -241,4 +241,4 @@ class Gap(Slowable):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -8,67 +8,13 @@ import subprocess
 import tempfile
 import time
 
-import cluster
-import network
-from cluster import Case, thole
+import harness
+from harness import NOBODY, cluster, thole
+from harness.cluster import Case
+from harness.ethernet import LINES, EthernetCase
 
 NODES = ["n1", "n2", "n3"]
 FOREIGN_PROGRAM = "/usr/lib/x86_64-linux-gnu/bpf/xsk_def_xdp_prog.o"  # Of libxdp1.
-PLAIN = ["setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups", "--bounding-set",
-         "-all", "--inh-caps", "-all", "--"]  # As nobody, without any right.
-LINES = [f"line {number}" for number in range(200)]
-
-
-class EthernetCase(Case):
-    def setUp(self):
-        super().setUp()
-        network.need()
-
-    def rigged(self, names=("n1", "n2", "n3", "home"), kernel=(), **more):
-        """A formatted cluster. The kernel of a node's host gives the address up to the node, but
-        for those in `kernel`."""
-        self.net = network.Network(list(names))
-        self.addCleanup(self.net.close)
-        made = self.cluster(len(names) - 1, net=self.net, **{"size": "8MiB", **more})
-        for name in names:
-            if name != "home" and name not in kernel:
-                self.ip(name, "address", "flush", "dev", "eth0")
-        if more.get("durability") != "memory":
-            made.format()
-        return made
-
-    def ip(self, name, *words):
-        done = self.net[name].run("ip", *words, text=True, capture_output=True)
-        self.assertEqual(done.returncode, 0, done.stderr)
-        return done.stdout
-
-    def link(self, name):
-        """All that there is to say of its interface, counters left out."""
-        return self.ip(name, "-details", "link", "show", "dev", "eth0")
-
-    def append(self, made, lines):
-        done = made.place.run(cluster.THOLE, "append", "-c", made.path, "--timeout", "30s",
-                              input="".join(line + "\n" for line in lines), text=True,
-                              capture_output=True)
-        self.assert_exit(done, 0)
-        return [int(word) for word in done.stdout.split()]
-
-    def read(self, made):
-        done = thole("read", "-c", made.path, "--linearizable", place=made.place)
-        self.assert_exit(done, 0)
-        return done.stdout.splitlines()
-
-    def ping(self, made, node):
-        for _ in range(2):  # After a first reply, ping would wait only two round trips for another.
-            done = made.place.run("ping", "-q", "-c", "1", "-W", "60", node.address.split(":")[0],
-                                  text=True, capture_output=True)
-            self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-
-    def start_refused(self, made, spec, *words, code=3, prefix=()):
-        node = made[1]
-        done = node.place.run(*prefix, cluster.THOLE, "start", "-c", made.path, "--node", "1",
-                              "--net", spec, text=True, capture_output=True)
-        self.assert_exit(done, code, *words)
 
 
 def port_counters(node):
@@ -107,18 +53,18 @@ class Serve(EthernetCase):
             self.assertNotIn("rx_arp_conflicts", counted)
         self.assertEqual({name: self.link(name) for name in NODES}, before)
 
-    @cluster.part("network")
+    @harness.part("network")
     def test_af_packet(self):
         self.serve("af_packet:eth0")
 
-    @cluster.part("network")
+    @harness.part("network")
     def test_af_packet_that_blocks_when_idle(self):
         self.serve("af_packet:eth0", "--idle", "block")
 
     def test_af_xdp(self):
         self.serve("af_xdp:eth0")
 
-    @cluster.part("network")
+    @harness.part("network")
     def test_af_xdp_that_blocks_when_idle(self):
         self.serve("af_xdp:eth0", "--idle", "block")
 
@@ -133,7 +79,7 @@ class Serve(EthernetCase):
             done = thole("read", "-c", made.path, "--node", str(node.number), place=made.place)
             self.assert_exit(done, 0)
 
-    @cluster.part("network")
+    @harness.part("network")
     def test_joined_frames_that_a_veth_does_not_split_are_repeated_singly(self):
         made = self.rigged(kernel=["n3"], size="32MiB", raft=cluster.STEADY)
         for name in NODES:
@@ -157,7 +103,7 @@ class Serve(EthernetCase):
         # Each record is two runs from the leader and two from the client, unless they pause.
         self.assertIn(af_packet["rx_short"], range(1, 3 * len(lines)))
 
-    @cluster.part("network")
+    @harness.part("network")
     def test_a_tap_is_a_link_to_the_kernel_beside_it(self):
         for spec in ["tap:thole0", "vdev:net_tap7,iface=thole0"]:
             made = self.rigged(["n1", "home"])
@@ -172,7 +118,7 @@ class Serve(EthernetCase):
             self.assertEqual(made[1].stop(), 0)
             self.assertNotIn("thole0", self.ip("n1", "link", "show"))
 
-    @cluster.part("network")
+    @harness.part("network")
     def test_an_idle_node_that_blocks_sleeps(self):
         for spec in ["af_packet:eth0", "af_xdp:eth0"]:
             made = self.rigged(["n1", "home"])
@@ -265,29 +211,25 @@ class Unprivileged(Case):
         within = ["unshare", "-Urn", "--pid", "--fork", "--mount-proc"]
         if subprocess.run([*within, "true"], capture_output=True, check=False).returncode != 0:
             self.skipTest("no user namespace here")
-        done = subprocess.run([*within, "python3", "-c", FANOUT, cluster.THOLE], text=True,
+        done = subprocess.run([*within, "python3", "-c", FANOUT, harness.THOLE], text=True,
                               check=False, capture_output=True)
         self.assert_exit(done, 3, "has the same number. Start again")
 
     def test_three_nodes_serve_in_a_user_namespace_without_any_privilege(self):
         made = self.cluster(size="8MiB")
         readdress(made, "10.0.0")
-        plain = []
-        if os.geteuid() == 0:  # Then as nobody.
+        harness.need_bridge()
+        plain = harness.PLAIN_USER
+        if plain:
             os.chown(made.folder, 65534, 65534)
-            plain = PLAIN
-        probe = subprocess.run([*plain, "unshare", "-Urn", "ip", "link", "add", "br0", "type",
-                                "bridge"], capture_output=True, text=True, check=False)
-        if probe.returncode != 0:
-            self.skipTest(f"no bridge in a user namespace here: {probe.stderr.strip()}")
         done = subprocess.run([*plain, "unshare", "-Urn", "sh", "-ec", USER_NAMESPACE],
-                              cwd=made.folder, env={**os.environ, "THOLE": cluster.THOLE},
+                              cwd=made.folder, env={**os.environ, "THOLE": harness.THOLE},
                               text=True, timeout=120, check=False, capture_output=True)
         self.assert_exit(done, 0)
         self.assertEqual(done.stdout.split(), ["0", "1", "one", "two"])
 
 
-@cluster.part("network")
+@harness.part("network")
 class Change(EthernetCase):
     def test_a_node_that_comes_back_with_another_mac_is_followed(self):
         for spec in ["af_packet:eth0", "af_xdp:eth0"]:
@@ -329,7 +271,7 @@ class Change(EthernetCase):
             made.wait_healthy()
 
 
-@cluster.part("network")
+@harness.part("network")
 class Manners(EthernetCase):
     def test_what_a_killed_node_left_is_replaced_and_what_is_anothers_is_not(self):
         made = self.rigged(["n1", "home"])
@@ -360,8 +302,8 @@ class Manners(EthernetCase):
         text = text.replace("durability = dsync", "durability = memory")
         with open(path, "w", encoding="ascii") as file:
             file.write(text.replace(made[1].address, "10.77.0.200:7001"))
-        done = made[1].place.run(cluster.THOLE, "start", "-c", path, "--node", "1", "--net",
-                                 "af_xdp:eth0", text=True, capture_output=True)
+        done = thole("start", "-c", path, "--node", "1", "--net", "af_xdp:eth0",
+                     place=made[1].place)
         self.assert_exit(done, 3, f"process {made[1].process.pid} uses AF_XDP")
 
     def test_what_the_kernel_uses_is_refused(self):
@@ -413,8 +355,8 @@ class Manners(EthernetCase):
             self.assertEqual(self.errors(made, spec), {})
             self.assertTrue(self.port_of(made, spec)["usable"])
         self.told(made, "af_packet:eth0,mtu=9000", "MTU", knows_address=False)
-        self.told(made, "af_packet:eth0", "capabilities", prefix=PLAIN)
-        self.told(made, "af_xdp:eth0", "capabilities", prefix=PLAIN)
+        self.told(made, "af_packet:eth0", "capabilities", prefix=NOBODY)
+        self.told(made, "af_xdp:eth0", "capabilities", prefix=NOBODY)
         self.told(made, "tap:eth0", "device of the port", knows_address=False)
         self.told(made, "vdev:net_nothing0", "driver of the port", knows_address=False)
         self.told(made, "af_packet:nowhere", "interface", knows_address=False)
@@ -435,7 +377,7 @@ class Manners(EthernetCase):
         self.assertEqual(self.shown(made)["xdp"]["program"], "ours")
         self.assertIsNone(self.shown(made)["xdp"]["process"])
         self.assertEqual(self.errors(made, "af_xdp:eth0"), {})
-        self.assertEqual(self.shown(made, prefix=PLAIN)["xdp"]["program"], "unknown")
+        self.assertEqual(self.shown(made, prefix=NOBODY)["xdp"]["program"], "unknown")
         made[1].start("--net", "af_xdp:eth0")
         self.assertEqual(made[1].stop(), 0)
         done = self.net["n1"].run("ip", "link", "set", "dev", "eth0", "xdp", "obj",
@@ -447,7 +389,7 @@ class Manners(EthernetCase):
 
     def json_of(self, made, *words, prefix=(), codes=(0,)):
         """What the program says in JSON on the node's host."""
-        done = made[1].place.run(*prefix, cluster.THOLE, *words, "--json", text=True,
+        done = made[1].place.run(*prefix, harness.THOLE, *words, "--json", text=True,
                                  capture_output=True)
         self.assertIn(done.returncode, codes, done.stderr)
         return json.loads(done.stdout)
@@ -484,16 +426,16 @@ class Manners(EthernetCase):
     def test_missing_rights_are_named(self):
         made = self.rigged(["n1", "home"], durability="memory")
         os.chmod(made.folder, 0o755)
-        self.start_refused(made, "af_packet:eth0", "CAP_NET_RAW", "unshare -Urn", prefix=PLAIN)
-        self.start_refused(made, "af_xdp:eth0", "CAP_NET_RAW", prefix=PLAIN)
-        self.start_refused(made, "tap:thole0", "CAP_NET_ADMIN", prefix=PLAIN)
+        self.start_refused(made, "af_packet:eth0", "CAP_NET_RAW", "unshare -Urn", prefix=NOBODY)
+        self.start_refused(made, "af_xdp:eth0", "CAP_NET_RAW", prefix=NOBODY)
+        self.start_refused(made, "tap:thole0", "CAP_NET_ADMIN", prefix=NOBODY)
 
     def test_two_rights_are_enough_for_af_packet(self):
         made = self.rigged(["n1", "home"], durability="memory")
         os.chmod(made.folder, 0o755)
         rights = "+net_raw,+net_admin"
         place = made[1].place
-        made[1].place = network.Place(
+        made[1].place = harness.Place(
             [*place.prefix, "setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups",
              "--inh-caps", f"-all,{rights}", "--ambient-caps", f"-all,{rights}",
              "--bounding-set", f"-all,{rights}", "--"])
@@ -515,9 +457,8 @@ class Manners(EthernetCase):
         made[1].start("--net", "af_packet:eth0", "--", "-m", "128")
         made.wait_healthy()
         self.assertEqual(made[1].stop(), 0)
-        done = made[1].place.run(cluster.THOLE, "start", "-c", made.path, "--node", "1", "--net",
-                                 "af_packet:eth0", "--", "--no-such-option", text=True,
-                                 stdin=subprocess.DEVNULL, capture_output=True)
+        done = thole("start", "-c", made.path, "--node", "1", "--net", "af_packet:eth0", "--",
+                     "--no-such-option", place=made[1].place)
         self.assert_exit(done, 2, "no-such-option")
         self.assertNotIn("EAL: Detected", made[1].said())
         made[1].start("--net", "af_packet:eth0", "--", "--log-level=info", "--no-pci")
@@ -526,4 +467,4 @@ class Manners(EthernetCase):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

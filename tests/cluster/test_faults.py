@@ -2,10 +2,9 @@
 import shutil
 import time
 
-import cluster
-import history
-import load
-from faults import FaultCase
+import harness
+from harness import history, load
+from harness.faults import FaultCase
 
 STILL_S = 10  # Of a leader that is stopped.
 
@@ -71,7 +70,7 @@ class Death(FaultCase):
     def test_restarts_in_any_order_under_load_lose_nothing(self):
         made = self.loaded()
         counts = {}
-        for _ in range(60 if cluster.LONG else 14):
+        for _ in range(60 if harness.LONG else 14):
             node = self.rng.choice(made.nodes)
             if node.process is None:
                 what = "start"
@@ -89,7 +88,7 @@ class Death(FaultCase):
         self.finish()
 
 
-@cluster.part("faults")
+@harness.part("faults")
 class Stillness(FaultCase):
     def test_a_leader_stopped_for_ten_seconds_serves_nothing_old(self):
         made = self.loaded()
@@ -104,16 +103,16 @@ class Stillness(FaultCase):
         self.finish()
 
 
-@cluster.part("faults")
+@harness.part("faults")
 class Absence(FaultCase):
     def write_many(self, made, name, count):
         """So many small records through one client, as fast as it goes; the end of the log then."""
         appends = [history.Append(name, i, b"%s %d" % (name.encode(), i), load.now())
                    for i in range(count)]
         self.besides.appends += appends
-        done = made.place.run(cluster.THOLE, "append", "-c", made.path, "--timeout", "30s",
-                              input=b"".join(one.payload + b"\n" for one in appends),
-                              capture_output=True)
+        done = harness.thole("append", "-c", made.path, "--timeout", "30s",
+                             input=b"".join(one.payload + b"\n" for one in appends),
+                             place=made.place, text=False)
         self.assertEqual(done.returncode, 0, done.stderr)
         offsets = done.stdout.split()
         self.assertEqual(len(offsets), count)
@@ -122,9 +121,9 @@ class Absence(FaultCase):
         return int(offsets[-1]) + 1
 
     def test_a_follower_away_for_many_records_catches_up(self):
-        count = 1000000 if cluster.LONG else 150000
-        made = self.loaded(size="512MiB" if cluster.LONG else "64MiB")
-        for turn in range(3 if cluster.LONG else 1):
+        count = 1000000 if harness.LONG else 150000
+        made = self.loaded(size="512MiB" if harness.LONG else "64MiB")
+        for turn in range(3 if harness.LONG else 1):
             away = self.follower()
             made[away].kill()
             begin = time.monotonic()
@@ -145,7 +144,7 @@ class Identity(FaultCase):
         lost = self.rng.choice([1, 2, 3])
         made[lost].kill()
         shutil.rmtree(made[lost].data)
-        done = cluster.thole("start", "-c", made.path, "--node", str(lost))
+        done = harness.thole("start", "-c", made.path, "--node", str(lost))
         self.assert_exit(done, 3, f"thole format -c {made.path} --node {lost}")
         made[lost].format()
         made[lost].start()
@@ -163,4 +162,4 @@ class Identity(FaultCase):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

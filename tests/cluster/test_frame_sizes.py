@@ -2,9 +2,9 @@
 frames that arrive, and the larger ones where they can."""
 import json
 
-import cluster
-from cluster import thole
-from test_ethernet import EthernetCase
+import harness
+from harness import cluster, thole
+from harness.ethernet import EthernetCase
 
 SPECS = ["af_packet:eth0", "af_xdp:eth0"]
 LARGE = 3400
@@ -16,7 +16,7 @@ FEW = 25 * RECORDS
 MANY = 35 * RECORDS
 
 
-@cluster.part("network")
+@harness.part("network")
 class FrameSizes(EthernetCase):
     def wide(self, spec, mtus):
         """A cluster whose node n has this MTU, behind a bridge that carries all; node 1 leads."""
@@ -115,4 +115,4 @@ class FrameSizes(EthernetCase):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -2,11 +2,10 @@
 come and go, and that a retention makes room again."""
 import json
 import re
-import subprocess
 
-import cluster
-from cluster import main, thole
-from records import Records, Stream
+import harness
+from harness import thole
+from harness.records import Records, Stream
 
 LINE = b"x" * 59990
 
@@ -14,9 +13,7 @@ LINE = b"x" * 59990
 class Full(Records):
     def append_until_refused(self, made, count):
         """How many of so many lines were appended before one was refused as full."""
-        done = subprocess.run([cluster.THOLE, "append", "-c", made.path],
-                              input=b"\n".join([LINE] * count), capture_output=True, check=False,
-                              timeout=120)
+        done = thole("append", "-c", made.path, input=b"\n".join([LINE] * count), text=False)
         if done.returncode != 0:
             self.assertEqual(done.returncode, 1, done.stderr)
             self.assertIn(b"full", done.stderr)
@@ -59,7 +56,7 @@ class Full(Records):
         self.assertEqual(len(done.stdout.splitlines()), count + 10 - start)
         self.check_equal(made)
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_trim_makes_room_when_elections_have_used_up_the_reserve(self):
         made = self.cluster(size="4MiB", segment="256KiB")
         made.format()
@@ -77,7 +74,7 @@ class Full(Records):
         self.assertEqual(self.append_until_refused(made, 5), 5)
         self.check_equal(made)
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_leaders_come_and_go_over_a_full_log_until_a_retention_makes_room(self):
         made = self.cluster(size="8MiB")
         made.format()
@@ -146,7 +143,7 @@ class Full(Records):
         self.assertEqual(room // 2 + room * 2 // 5 + left, room + 1 - 4)
         made.wait_full()
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_full_is_what_the_smallest_log_among_the_voters_is(self):
         made = self.cluster(size="16MiB")
         made[1].format()
@@ -174,4 +171,4 @@ class Full(Records):
 
 
 if __name__ == "__main__":
-    main()
+    harness.main()

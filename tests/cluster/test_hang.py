@@ -3,11 +3,10 @@ import os
 import signal
 import socket
 
-import cluster
-import network
-from cluster import thole
-from logfile import LogFile, dump
-from sick import Slowable, forbidden
+import harness
+from harness import thole
+from harness.logfile import LogFile, dump
+from harness.sick import Slowable, forbidden
 
 
 class Hangs(Slowable):
@@ -40,7 +39,7 @@ class Hangs(Slowable):
         for number in [signal.SIGTERM, signal.SIGINT]:
             with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
                 manager.bind("\0" + name)
-                manager.settimeout(cluster.PATIENCE_S)
+                manager.settimeout(harness.PATIENCE_S)
                 node.place = hanging
                 node.start("--io", "posix", waits=False,
                            env={**os.environ, "NOTIFY_SOCKET": "@" + name})
@@ -50,12 +49,12 @@ class Hangs(Slowable):
                 node.process.send_signal(number)
                 self.assertEqual(node.wait_end(), 0, node.said())
             self.assertIn("was stopped while it read its log", node.said())
-            node.place = network.HERE
+            node.place = harness.HERE
             node.start()
             made.wait_healthy()
             self.assertEqual(node.stop(), 0)
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_start_that_never_returns_from_a_submit_is_given_up_with_5_and_its_reason(self):
         made, _ = self.stopped()
         done = thole("start", "-c", made.path, "--node", "1", place=forbidden("HANG@submit"))
@@ -63,7 +62,7 @@ class Hangs(Slowable):
         made.start()
         made.wait_healthy()
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_start_whose_write_never_ends_is_given_up_with_5_and_its_reason(self):
         made, _ = self.stopped()
         done = thole("start", "-c", made.path, "--node", "1", "--slow-disk", "60s")
@@ -74,12 +73,12 @@ class Hangs(Slowable):
 
     def test_tools_do_not_take_a_disk_that_hangs_for_a_damaged_log(self):
         made, hanging = self.stopped()
-        for done in cluster.together(lambda name: thole("log", name, made[1].data, place=hanging),
+        for done in harness.together(lambda name: thole("log", name, made[1].data, place=hanging),
                                      ["ls", "dump", "verify"]):
             self.assert_exit(done, 3, "the log could not be read", self.HANGS)
         self.assert_exit(thole("log", "verify", made[1].data), 0)
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_node_that_mends_and_whose_write_never_ends_ends_with_5_and_its_reason(self):
         made, _ = self.slowable()
         self.append(made, b"one\n")
@@ -118,10 +117,10 @@ class Hangs(Slowable):
     def test_a_leader_whose_disk_never_answers_ends_with_5_and_its_reason(self):
         self.dead_disk_ends(of_leader=True)
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_follower_whose_disk_never_answers_ends_with_5_and_its_reason(self):
         self.dead_disk_ends(of_leader=False)
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

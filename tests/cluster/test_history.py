@@ -4,9 +4,9 @@ import sys
 import tempfile
 import unittest
 
-import cluster
-import history
-from history import FOREVER, OK, REFUSED, UNKNOWN, Append, History, Read
+import harness
+from harness import history
+from harness.history import FOREVER, OK, REFUSED, UNKNOWN, Append, History, Read
 
 
 def appended(name, invoked, returned, offset=None, session=None, sequence=1):
@@ -246,7 +246,7 @@ def random_history(rng):
 
 class Definition(unittest.TestCase):
     def test_its_verdict_is_that_of_trying_every_order(self):
-        rng = cluster.rng(self)
+        rng = harness.rng(self)
         verdicts = {True: 0, False: 0}
         for turn in range(6000):
             one, log = random_history(rng)
@@ -294,4 +294,4 @@ class Counter:
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

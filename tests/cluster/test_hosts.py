@@ -9,9 +9,8 @@ import re
 import subprocess
 import sys
 
-import cluster
-import library
-from network import Place
+import harness
+from harness import Place, cluster, library
 
 # Appends each line of its input through a client with a file, and through one with addresses.
 APPENDER = """
@@ -29,13 +28,12 @@ class Hosts(cluster.Light):
         self.made = self.cluster()
         self.hosts = os.path.join(self.made.folder, "hosts")
         self.tell({})
-        apart = ["unshare", "--mount"] if os.geteuid() == 0 else ["unshare", "-Ur", "--mount"]
         sources = os.path.join(self.made.folder, "nsswitch.conf")
         with open(sources, "w", encoding="ascii") as out:
             out.write("hosts: files\n")
         script = (f'mount --bind {self.hosts} /etc/hosts && '
                   f'mount --bind {sources} /etc/nsswitch.conf && exec "$@"')
-        place = Place([*apart, "sh", "-c", script, "sh"])
+        place = Place([*harness.OWN_MOUNTS, "sh", "-c", script, "sh"])
         try:
             tried = place.run("true", capture_output=True, text=True)
         except FileNotFoundError:
@@ -138,7 +136,7 @@ class Hosts(cluster.Light):
         made.start()
 
         def replicated():
-            done = cluster.thole("member", "list", "--json", "-c", made.path, place=made.place)
+            done = harness.thole("member", "list", "--json", "-c", made.path, place=made.place)
             members = json.loads(done.stdout)["members"] if done.returncode == 0 else []
             return [member["address"] for member in members]
         made.wait(lambda: replicated() == [node.address for node in made.nodes],
@@ -150,7 +148,7 @@ class Hosts(cluster.Light):
         self.format()
         made.start()
         made.wait_healthy()
-        watcher = made.place.popen(cluster.THOLE, "status", "--watch", "--json", "-c", made.path,
+        watcher = made.place.popen(harness.THOLE, "status", "--watch", "--json", "-c", made.path,
                                    stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         self.addCleanup(watcher.stdout.close)
         self.addCleanup(watcher.wait)
@@ -176,7 +174,7 @@ class Hosts(cluster.Light):
         path = made.path + ".new"
         with open(made.path, encoding="ascii") as file, open(path, "w", encoding="ascii") as out:
             out.write(file.read().replace(f"db{away.number}.test", "127.0.0.9"))
-        watcher = made.place.popen(cluster.THOLE, "status", "--watch", "--json", "-c", path,
+        watcher = made.place.popen(harness.THOLE, "status", "--watch", "--json", "-c", path,
                                    stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         self.addCleanup(watcher.stdout.close)
         self.addCleanup(watcher.wait)
@@ -196,19 +194,19 @@ class Hosts(cluster.Light):
         self.format()
         made.start()
         made.wait_healthy()
-        reader = made.place.popen(cluster.THOLE, "tail", "-f", "-c", made.path,
+        reader = made.place.popen(harness.THOLE, "tail", "-f", "-c", made.path,
                                   stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         self.addCleanup(reader.stdout.close)
         self.addCleanup(reader.wait)
         self.addCleanup(reader.kill)
-        append = [cluster.THOLE, "append", "-c", made.path]
+        append = [harness.THOLE, "append", "-c", made.path]
         made.place.run(*append, input=b"before\n", stdout=subprocess.DEVNULL)
         self.assertEqual(reader.stdout.readline(), b"before\n")
         self.move_all()
         made.place.run(*append, input=b"after\n", stdout=subprocess.DEVNULL)
         self.assertEqual(reader.stdout.readline(), b"after\n")
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_the_library_finds_nodes_that_have_all_moved(self):
         made = self.made
         self.tell_all()
@@ -231,7 +229,7 @@ class Hosts(cluster.Light):
         self.tell_all()
         self.format()
         self.tell({2: "127.0.0.2", 3: "127.0.0.3"})
-        done = cluster.thole("start", "-c", self.made.path, "--node", "1", place=self.made.place)
+        done = harness.thole("start", "-c", self.made.path, "--node", "1", place=self.made.place)
         self.assertEqual(done.returncode, 3, done.stderr)
         self.assertIn("the host db1.test of [node 1], line 4 of the configuration, is not found",
                       done.stderr)
@@ -240,10 +238,10 @@ class Hosts(cluster.Light):
         self.tell_all()
         self.format()
         doctor = ["doctor", "-c", self.made.path, "--node", "1", "--json"]
-        known = self.rows(cluster.thole(*doctor, place=self.made.place))
+        known = self.rows(harness.thole(*doctor, place=self.made.place))
         self.assertEqual(known["node's host"]["severity"], "ok")
         self.tell({2: "127.0.0.2", 3: "127.0.0.3"})
-        done = cluster.thole(*doctor, place=self.made.place)
+        done = harness.thole(*doctor, place=self.made.place)
         self.assertEqual(done.returncode, 1, done.stderr)
         rows = self.rows(done)
         self.assertEqual(rows.keys(), known.keys())
@@ -263,10 +261,10 @@ class Hosts(cluster.Light):
         made.start()
         leader = made.wait_healthy()["leader"]
         self.tell({leader: f"127.0.0.{leader}"})
-        done = made.place.run(cluster.THOLE, "append", "-c", made.path, input=b"one\n",
+        done = made.place.run(harness.THOLE, "append", "-c", made.path, input=b"one\n",
                               stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         self.assertEqual((done.returncode, done.stdout), (0, b"0\n"), done.stderr)
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

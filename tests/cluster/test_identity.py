@@ -7,10 +7,10 @@ import shutil
 import signal
 import time
 
-import cluster
-from cluster import main, thole
-from library import thole as library
-from records import NEW_ID, Records, Stream, renamed, run
+import harness
+from harness import cluster, thole
+from harness.library import thole as library
+from harness.records import NEW_ID, Records, Stream, renamed, run
 
 
 def lines(first, end):
@@ -68,7 +68,7 @@ class LostMajority(Logs):
 
         def ask(arguments):
             return run(*arguments, "-c", self.made.path)
-        for done in [*cluster.together(ask, [*reads, backup]), ask([*backup, "--node", "3"])]:
+        for done in [*harness.together(ask, [*reads, backup]), ask([*backup, "--node", "3"])]:
             self.assert_ran(done, 4)
             self.assertEqual(done.stdout, b"")
         with open(self.path, "rb") as file:
@@ -255,7 +255,7 @@ class Commands(Logs):
 
 
 class SameLog(Logs):
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_restarts_a_new_disk_and_a_trimmed_log_are_no_other_log(self):
         made = self.cluster(storage="retention = 2MiB\n")
         made.format()
@@ -397,4 +397,4 @@ class Library(Logs):
 
 
 if __name__ == "__main__":
-    main()
+    harness.main()

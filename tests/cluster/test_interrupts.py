@@ -11,9 +11,9 @@ import sys
 import threading
 import time
 
-import cluster
-from cluster import Light
-from library import thole
+import harness
+from harness.cluster import Light
+from harness.library import thole
 
 RECORDS = 30000
 LATEST_S = 0.003  # When a signal comes, at the latest.
@@ -58,7 +58,7 @@ class Bytecodes:
 
 class Interrupts(Light):
     def setUp(self):
-        self.random = cluster.rng(self)
+        self.random = harness.rng(self)
         self.raised = 0
         self.made = self.cluster(1, durability="memory", size="32MiB")  # Thousands of commits.
         self.made.start()
@@ -223,7 +223,7 @@ class Reads(Interrupts):
         writer.flush()
         found = []
         while len(found) < 3:
-            self.assertTrue(log.poll(cluster.PATIENCE_S))
+            self.assertTrue(log.poll(harness.PATIENCE_S))
             found.append(next(tail).offset)
         self.assertEqual(found, [1, 2, 3])
 
@@ -253,7 +253,7 @@ class Reads(Interrupts):
             if part < parts:
                 ctypes.pythonapi.PyThreadState_SetAsyncExc(
                     ctypes.c_ulong(reader.ident), ctypes.py_object(Interrupted))
-        reader.join(cluster.PATIENCE_S)
+        reader.join(harness.PATIENCE_S)
         self.assertEqual(found, list(range(RECORDS)))
 
 
@@ -270,7 +270,7 @@ class Appends(Interrupts):
                              list(range(offset, offset + len(appends))))
             offset += len(appends)
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_flush_goes_on_after_an_exception_at_each_bytecode(self):
         log = self.client()
         offsets = iter(range(0, BYTECODES_MAX * FEW, FEW))
@@ -300,7 +300,7 @@ class Appends(Interrupts):
         self.assertGreater(caught, 3)
         self.assertEqual([int(record.data) for record in log.read()], list(range(1, 20001)))
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_submit_is_interrupted_at_each_bytecode(self):
         log = self.client(session="counted", records_max=2)
         ends = iter(range(3, BYTECODES_MAX, 3))
@@ -339,7 +339,7 @@ class Clients(Interrupts):
     def descriptors():
         return len(os.listdir("/proc/self/fd"))
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_a_client_whose_opening_is_interrupted_is_closed(self):
         before = self.descriptors()
         opened = []
@@ -385,4 +385,4 @@ class Clients(Interrupts):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -4,10 +4,10 @@ import os
 import re
 import shutil
 
-import cluster
-from changing import WAIT, Light
-from cluster import thole
-from records import run
+import harness
+from harness import thole
+from harness.changing import WAIT, Light
+from harness.records import run
 
 LINE = b"x" * 50000
 
@@ -117,7 +117,7 @@ class LargerLog(Light):
             self.assertTrue(self.read(made, "--node", node.number) == [LINE] * (count + more))
 
 
-@cluster.part("faults")
+@harness.part("faults")
 class JoiningLong(Light):
     def test_a_node_that_missed_the_exchange_of_all_others_follows_the_new_ones(self):
         made = self.serving()
@@ -176,4 +176,4 @@ class JoiningLong(Light):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

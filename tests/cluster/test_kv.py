@@ -4,18 +4,19 @@ import subprocess
 import sys
 from pathlib import Path
 
-import cluster
-from cluster import Light, main
-from library import BUILD, CLIENT, thole
+import harness
+from harness import BUILD
+from harness.cluster import Light
+from harness.library import CLIENT, thole
 
 PROGRAMS = {"c": [os.path.join(BUILD, "tests", "cluster", "example_kv")],
             "python": [sys.executable, os.path.join(CLIENT, "example_kv.py")]}
-ROUNDS = 30 if cluster.LONG else 2
+ROUNDS = 30 if harness.LONG else 2
 
 
 class KeyValue(Light):
     def serve(self, count: int, storage: str = "") -> None:
-        self.made = self.cluster(count, storage=storage, size="64MiB" if cluster.LONG else "8MiB")
+        self.made = self.cluster(count, storage=storage, size="64MiB" if harness.LONG else "8MiB")
         self.made.format()
         self.made.start()
         self.log = self.enterContext(thole.Client(self.made.path))
@@ -42,7 +43,7 @@ class KeyValue(Light):
 
     def test_each_copy_reads_the_latest_write_of_any_copy_while_leaders_die(self) -> None:
         self.serve(3)
-        rng = cluster.rng(self)
+        rng = harness.rng(self)
         copies = [self.start(language, language) for language in PROGRAMS]
         model = {}
         for _ in range(ROUNDS):
@@ -60,10 +61,10 @@ class KeyValue(Light):
                     self.assertEqual(self.ask(copy, f"get {key}"), str(model[key]))
             leader.start()
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_increments_count_once_although_applications_and_nodes_are_killed(self) -> None:
         self.serve(3)
-        rng = cluster.rng(self)
+        rng = harness.rng(self)
         for round_number in range(1, ROUNDS + 1):
             self.append([b"incr n"] * 1000)  # So that each run saves a state.
             commands = "incr n\nget n\n" * 40 * round_number
@@ -112,4 +113,4 @@ class KeyValue(Light):
 
 
 if __name__ == "__main__":
-    main()
+    harness.main()

@@ -9,16 +9,12 @@ import shutil
 import signal
 import subprocess
 import sys
-import tempfile
-import time
 import unittest.mock
 
-import cluster
-import network
-from cluster import Case
+import harness
+from harness import cluster, network
+from harness.cluster import Case
 
-NOBODY = ["setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups", "--bounding-set",
-          "-all", "--inh-caps", "-all", "--"]
 LINES = [f"line {number}" for number in range(100)]
 SIZE = ["--size", "8MiB"]
 
@@ -50,24 +46,11 @@ sys.exit(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
 """
 
 
-def plain_user():
-    """What makes a command an ordinary user's."""
-    return NOBODY if os.geteuid() == 0 else []
-
-
-def why_no_user_namespace():
-    done = subprocess.run([*plain_user(), "unshare", "-Urn", "ip", "link", "add", "br0", "type",
-                           "bridge"], capture_output=True, text=True, check=False)
-    return None if done.returncode == 0 else done.stderr.strip()
-
-
 class LabCase(Case):
     prefix = []
 
     def setUp(self):
         super().setUp()
-        self.folder = tempfile.mkdtemp(prefix=f"{cluster.FOLDER}{os.getpid()}-", dir=os.getcwd())
-        self.addCleanup(shutil.rmtree, self.folder, ignore_errors=True)
         if self.prefix:
             os.chown(self.folder, 65534, 65534)
         self.dir = os.path.join(self.folder, "lab")
@@ -75,10 +58,8 @@ class LabCase(Case):
 
     def run_lab(self, what, *words, **more):
         more.setdefault("env", {**os.environ, "THOLE_LAB": self.dir})
-        more.setdefault("stdin", None if "input" in more else subprocess.DEVNULL)
-        return subprocess.run([*self.prefix, cluster.THOLE, "lab", what, *words], text=True,
-                              cwd=self.folder, timeout=120, check=False, capture_output=True,
-                              **{key: value for key, value in more.items() if value is not None})
+        return harness.thole("lab", what, *words, place=harness.Place(self.prefix),
+                             cwd=self.folder, **more)
 
     def lab(self, *words, code=0, says=(), **more):
         done = self.run_lab(*words, **more)
@@ -100,13 +81,10 @@ class LabCase(Case):
         return json.loads(self.run_lab("status", "--json").stdout)
 
     def wait_status(self, holds, what):
-        end = time.monotonic() + cluster.PATIENCE_S
-        while time.monotonic() < end:
+        def look():
             found = self.status()
-            if holds(found):
-                return found
-            time.sleep(0.1)
-        self.fail(f"waited {cluster.PATIENCE_S} s in vain until {what}; {found}")
+            return found if holds(found) else None
+        return harness.wait_for(look, what, self.status)
 
     def wait_healthy(self):
         return self.wait_status(lambda found: found["cluster"]["healthy"], "it is healthy")
@@ -244,13 +222,11 @@ class LabCase(Case):
     def crash(self, keeper):
         """Kill -9 of the keeper, which has begun to die when this returns."""
         os.kill(keeper, signal.SIGKILL)
-        end = time.monotonic() + cluster.PATIENCE_S
-        while os.path.exists(f"/proc/{keeper}/ns/net"):
-            self.assertLess(time.monotonic(), end)
-            time.sleep(0.001)
+        harness.wait_for(lambda: not os.path.exists(f"/proc/{keeper}/ns/net"), "the keeper dies",
+                         pause_max_s=0.001)
 
 
-@cluster.part("network")
+@harness.part("network")
 class AsRoot(LabCase):
     def setUp(self):
         network.need()
@@ -287,7 +263,7 @@ class AsRoot(LabCase):
 
     def test_a_lab_that_is_held_ends_with_its_holder(self):
         for number in [signal.SIGTERM, signal.SIGINT, signal.SIGKILL]:
-            with subprocess.Popen([cluster.THOLE, "lab", "up", "--hold", *SIZE, "--dir", self.dir],
+            with subprocess.Popen([harness.THOLE, "lab", "up", "--hold", *SIZE, "--dir", self.dir],
                                   stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                   text=True) as holder:
                 self.assertIn("healthy", holder.stdout.readline())
@@ -304,7 +280,7 @@ class AsRoot(LabCase):
 
     def test_whatever_runs_at_its_hosts_ends_with_it(self):
         self.lab("up", "--no-nodes", "--hosts", "a,b")
-        with subprocess.Popen([cluster.THOLE, "lab", "shell", "b", "--dir", self.dir, "--", "sh",
+        with subprocess.Popen([harness.THOLE, "lab", "shell", "b", "--dir", self.dir, "--", "sh",
                                "-c", "echo $THOLE_LAB; pwd; sleep 1000"],
                               stdout=subprocess.PIPE, text=True) as shell:
             self.assertEqual([shell.stdout.readline().strip() for _ in range(2)], [self.dir] * 2)
@@ -312,7 +288,7 @@ class AsRoot(LabCase):
             self.assertEqual(len(traces[1]), 3)
             self.inside("ping", "-q", "-c", "1", "-W", "5", "10.77.0.2")
             self.inside("sh", "-c", "thole lab down")  # Itself it lets end in peace.
-            self.assertEqual(shell.wait(timeout=cluster.PATIENCE_S), -9)
+            self.assertEqual(shell.wait(timeout=harness.PATIENCE_S), -9)
         self.assert_nothing_left(traces)
 
     def test_a_namespace_that_got_the_number_of_one_of_the_labs_is_spared(self):
@@ -334,7 +310,7 @@ class AsRoot(LabCase):
                             "--clients", "1", "--duration", duration, "--warmup", "50ms",
                             "--no-floor", *more).stdout
 
-    @cluster.part("measure")
+    @harness.part("measure")
     def test_results_against_a_slow_disk_say_so(self):
         self.lab("up", "--size", "128MiB", "--net", "udp")  # Room for a page a record.
         found = json.loads(self.bench("1s", "--json"))
@@ -372,12 +348,10 @@ class AsRoot(LabCase):
 
 
 class Unprivileged(LabCase):
-    prefix = plain_user()
+    prefix = harness.PLAIN_USER
 
     def setUp(self):
-        reason = why_no_user_namespace()
-        if reason:
-            self.skipTest(f"no bridge in a user namespace here: {reason}")
+        harness.need_bridge()
         # LeakSanitizer cannot find its threads in /proc from within the lab's PID namespace.
         options = f"{os.environ.get('LSAN_OPTIONS', '')}:detect_leaks=0"
         self.enterContext(unittest.mock.patch.dict(os.environ, LSAN_OPTIONS=options))
@@ -425,8 +399,8 @@ class Refusals(LabCase):
             if path is None:
                 self.skipTest(f"{tool} is not here at all")
             done = subprocess.run(
-                [*plain_user(), "unshare", "-Urm", "sh", "-c",
-                 'mount --bind /dev/null "$2" && exec "$0" lab up --dir "$1"', cluster.THOLE,
+                [*harness.PLAIN_USER, "unshare", "-Urm", "sh", "-c",
+                 'mount --bind /dev/null "$2" && exec "$0" lab up --dir "$1"', harness.THOLE,
                  self.dir, path], text=True, capture_output=True, check=False)
             if "mount:" in done.stderr or "unshare:" in done.stderr:
                 self.skipTest(f"no mount namespace here: {done.stderr.strip()}")
@@ -434,10 +408,9 @@ class Refusals(LabCase):
             self.assertFalse(os.path.exists(self.dir))
 
     def test_user_namespaces_that_are_switched_off_are_named(self):
-        if os.geteuid() != 0:
-            self.skipTest("only root can make a user namespace that allows no further one")
+        harness.need_root("a user namespace that allows no further one")
         os.chmod(self.folder, 0o777)
-        done = subprocess.run([sys.executable, "-c", NO_MORE, cluster.THOLE, "lab", "up", "--dir",
+        done = subprocess.run([sys.executable, "-c", NO_MORE, harness.THOLE, "lab", "up", "--dir",
                                self.dir], text=True, capture_output=True, check=False)
         if "NO_MORE" in done.stderr:
             self.skipTest(f"no such namespace here: {done.stderr.strip()}")
@@ -445,7 +418,7 @@ class Refusals(LabCase):
         self.assertFalse(os.path.exists(self.dir))
 
 
-@cluster.part("network")
+@harness.part("network")
 class Wrong(LabCase):
     """In one lab: words that make no sense there."""
 
@@ -476,19 +449,19 @@ class Wrong(LabCase):
         self.down()
 
 
-@cluster.part("commands")
+@harness.part("commands")
 class OtherClusters(cluster.Light):
     def test_a_cluster_that_no_lab_has_created_is_not_deleted(self):
         made = self.cluster(1)
         made.format()
         for _ in "with its cluster.ini", "without it":
             for words in ["down", "--remove"], ["up", "--nodes", "1"]:
-                self.assert_exit(cluster.thole("lab", *words, "--dir", made.folder), 3,
+                self.assert_exit(harness.thole("lab", *words, "--dir", made.folder), 3,
                                  "not created by a lab")
-                self.assert_exit(cluster.thole("log", "verify", made[1].data), 0)
+                self.assert_exit(harness.thole("log", "verify", made[1].data), 0)
             if os.path.exists(made.path):
                 os.remove(made.path)
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -1,9 +1,10 @@
 """`thole leader show` and `transfer` on real processes: who leads, and handing that over."""
 import json
 
-import cluster
-from cluster import Light, thole
-from records import Level, Stream, record_of, run
+import harness
+from harness import thole
+from harness.cluster import Light
+from harness.records import Level, Stream, record_of, run
 
 
 class Leader(Light):
@@ -192,4 +193,4 @@ class Transfer(Leader):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

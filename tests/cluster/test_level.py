@@ -10,9 +10,9 @@ import signal
 import socket
 import subprocess
 
-import cluster
-from cluster import thole
-from records import Level
+import harness
+from harness import thole
+from harness.records import Level
 
 NEWEST = 4
 
@@ -23,8 +23,7 @@ class Upgrade(Level):
         parent, child = pty.openpty()
         self.addCleanup(os.close, parent)
         os.write(parent, answer)
-        done = subprocess.run([cluster.THOLE, "upgrade", "-c", made.path], stdin=child, text=True,
-                              capture_output=True, check=False)
+        done = thole("upgrade", "-c", made.path, stdin=child)
         os.close(child)
         return done
 
@@ -117,7 +116,7 @@ class Upgrade(Level):
         for words in ["upgrade"], ["sessions"], ["trim", "--before", "0"]:
             with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as node:
                 node.bind((host, int(port)))
-                command = subprocess.Popen([cluster.THOLE, *words, "-c", made.path], text=True,
+                command = subprocess.Popen([harness.THOLE, *words, "-c", made.path], text=True,
                                            stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
                 self.addCleanup(command.kill)
                 node.recv(1)  # The command waits for an answer now.
@@ -137,4 +136,4 @@ class Upgrade(Level):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

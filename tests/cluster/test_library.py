@@ -14,9 +14,10 @@ import threading
 import time
 import unittest
 
-import cluster
-from cluster import Light
-from library import BUILD, CLIENT, thole
+import harness
+from harness import BUILD, cluster
+from harness.cluster import Light
+from harness.library import CLIENT, thole
 
 COMPILER = os.environ.get("CC", "cc").split()
 APPENDS = int(os.environ.get("THOLE_APPENDS", "6000"))
@@ -35,7 +36,7 @@ def run(*command, env=None):
     return done.stdout
 
 
-@cluster.unsanitized("a plain program cannot link a library with sanitizers")
+@harness.unsanitized("a plain program cannot link a library with sanitizers")
 class FromC(Light):
     """The example, compiled as a user would, from an installation in a folder of its own."""
 
@@ -89,7 +90,7 @@ class FromC(Light):
         said = self.run_example(shared, "first", 1500, env)
         self.assertIn("0 committed now, 0 not; 1500 found in the log", said)
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_a_cluster_that_is_not_there_is_named_with_what_mends_it(self):
         path = self.compile("example", *self.flags("--libs"))
         done = subprocess.run([path, self.made.path, "s", "1"], text=True, capture_output=True,
@@ -97,7 +98,7 @@ class FromC(Light):
                               timeout=120)
         self.assert_exit(done, 1, "no answer from 127.0.0.1:", f"thole start -c {self.made.path}")
 
-    @cluster.part("tools")
+    @harness.part("tools")
     @unittest.skipUnless(shutil.which("c++"), "no C++ compiler is installed")
     def test_the_header_is_also_cpp(self):
         path = os.path.join(self.made.folder, "user.cc")
@@ -333,7 +334,7 @@ class FromPython(Light):
         append = log.submit(b"x")
         log.poll(0)
         while not append.done():
-            ready, _, _ = select.select([log], [], [], log.wait_s() or cluster.PATIENCE_S)
+            ready, _, _ = select.select([log], [], [], log.wait_s() or harness.PATIENCE_S)
             self.assertTrue(ready or log.wait_s() is not None)
             log.poll(0)
         self.assertEqual(append.result(), 0)
@@ -371,7 +372,7 @@ class FromPython(Light):
         code = f"import sys, thole; print(thole.Client(sys.argv[1]).connect({LIMIT_S}).next)"
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as node:
             node.bind((host, int(port)))
-            node.settimeout(cluster.PATIENCE_S)
+            node.settimeout(harness.PATIENCE_S)
             process = self.enterContext(subprocess.Popen(
                 [sys.executable, "-c", code, made.path], stdout=subprocess.PIPE,
                 env={**os.environ, "PYTHONPATH": CLIENT}))
@@ -492,4 +493,4 @@ class LeadersKilled(Light):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

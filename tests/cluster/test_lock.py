@@ -7,21 +7,15 @@ import time
 import unittest
 from pathlib import Path
 
-import cluster
-from cluster import Light, main
-from library import thole
+import harness
+from harness import is_running
+from harness.cluster import Light
+from harness.library import thole
 
 FOREVER_S = 3600  # No test outlasts this lease.
 LEASE_S = 6  # For holders that must renew in time, also on a loaded machine.
 SHORT_S = 1  # For holders that may lose the lock at any time.
 SLEEPER = "sleep 600 & echo $! >&2; wait"
-
-
-def is_running(pid: int) -> bool:
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] not in "ZX"
-    except (FileNotFoundError, ProcessLookupError):
-        return False
 
 
 class Locks(Light):
@@ -37,13 +31,13 @@ class Locks(Light):
         return [record.data.decode() for record in self.client().read(linearizable=True)]
 
     def epoch(self, name: str) -> int:
-        done = cluster.thole("sessions", "-c", self.made.path, "--json")
+        done = harness.thole("sessions", "-c", self.made.path, "--json")
         self.assert_exit(done, 0)
         return {one["name"]: one["epoch"] for one in json.loads(done.stdout)["sessions"]}[name]
 
     def start(self, script: str, *flags: str, lease: int = FOREVER_S) -> "subprocess.Popen[str]":
         process = self.enterContext(subprocess.Popen(
-            [cluster.THOLE, "lock", "x", "--lease", f"{lease}s", *flags, "--", "sh", "-c", script],
+            [harness.THOLE, "lock", "x", "--lease", f"{lease}s", *flags, "--", "sh", "-c", script],
             cwd=self.made.folder, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
             stderr=subprocess.PIPE))
         self.addCleanup(process.kill)
@@ -110,7 +104,7 @@ class Library(Locks):
         self.client().lock("y", lease=SHORT_S)  # It does not renew.
         self.assertEqual(contender.lock("y", lease=FOREVER_S).token, 3)
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_a_holder_that_publishes_no_lease_has_that_of_the_contender(self) -> None:
         self.serve()
         self.client(session="lock:x").connect()  # As version 0.2.0 acquires the lock.
@@ -122,8 +116,8 @@ class Command(Locks):
         self.serve(3)
         holder = self.start("echo 0; read _; echo 1", "--append")
         self.assertEqual(holder.stdout.readline(), "0\n")
-        script = f"mkdir held && '{cluster.THOLE}' read --linearizable | wc -l && rmdir held"
-        contenders = [self.start(script, "--append") for _ in range(20 if cluster.LONG else 4)]
+        script = f"mkdir held && '{harness.THOLE}' read --linearizable | wc -l && rmdir held"
+        contenders = [self.start(script, "--append") for _ in range(20 if harness.LONG else 4)]
         self.made[self.made.wait_healthy()["leader"]].kill()
         for process in [holder, *contenders]:
             self.finish(process, 0)
@@ -133,7 +127,7 @@ class Command(Locks):
         self.serve()
         self.assertEqual(self.finish(self.start("echo $THOLE_LOCK_TOKEN; exit 7"), 7), "1\n")
         for program, code in [("./missing", 127), ("./cluster.ini", 126)]:
-            self.assert_exit(cluster.thole("lock", "x", "--", program, cwd=self.made.folder), code)
+            self.assert_exit(harness.thole("lock", "x", "--", program, cwd=self.made.folder), code)
         self.finish(self.start("printf 'a\\nhalf'; kill -9 $$", "--append"), 137)
         self.finish(self.start("echo; (sleep 0.2; printf b) & sleep 600 >&2 &", "--append"), 0)
         self.finish(self.start("printf 'c\\n%60001s\\nd\\n' x", "--append"), 1,
@@ -160,17 +154,17 @@ class Command(Locks):
         self.assertGreater(self.epoch("lease:x"), 2)
         self.assertEqual(self.client().append(b"first"), 0)
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_the_sessions_of_a_held_lock_are_ended_only_by_force(self) -> None:
         self.serve()
         self.client().lock("x", lease=FOREVER_S)
         end = ["sessions", "-c", self.made.path, "--end"]
         for name in "lock:x", "lease:x":
-            self.assert_exit(cluster.thole(*end, name), 1, "--force")
-        self.assert_exit(cluster.thole(*end, "lock:x", "--force"), 0)
+            self.assert_exit(harness.thole(*end, name), 1, "--force")
+        self.assert_exit(harness.thole(*end, "lock:x", "--force"), 0)
         self.finish(self.start("true"), 0)
         for name in "lock:x", "lease:x":
-            self.assert_exit(cluster.thole(*end, name), 0)
+            self.assert_exit(harness.thole(*end, name), 0)
 
     def test_bad_input_is_refused_and_runs_nothing(self) -> None:
         made = self.cluster(1)
@@ -180,7 +174,7 @@ class Command(Locks):
                 ("x --lease 1ms -- echo", 2, "--lease"), ("x --wait soon -- echo", 2, "--wait"),
                 ("x -c missing.ini -- echo", 2, "missing.ini"),
                 ("x --timeout 100ms -- echo", 4, "no answer")]:
-            done = cluster.thole("lock", *words.split(), cwd=made.folder)
+            done = harness.thole("lock", *words.split(), cwd=made.folder)
             self.assert_exit(done, code, said)
             self.assertEqual(done.stdout, "")
 
@@ -225,7 +219,7 @@ class Leases(Locks):
         self.made[1].kill()
         print(file=holder.stdin, flush=True)
         self.made.wait(lambda: not command.exists(), "the command ends")
-        self.made.wait(lambda: cluster.thread_states(holder.pid) == {"S"}, "the release waits")
+        self.made.wait(lambda: harness.thread_states(holder.pid) == {"S"}, "the release waits")
         holder.send_signal(signal.SIGSTOP)
         self.made[1].start()
         self.finish(self.start("true", lease=LEASE_S), 0)
@@ -262,7 +256,7 @@ class Leases(Locks):
             log.poll(0)
         self.assertEqual(log.append(b"held"), 0)
         self.client(session="lock:x").connect()
-        self.assertTrue(log.poll(cluster.PATIENCE_S))
+        self.assertTrue(log.poll(harness.PATIENCE_S))
         with self.assertRaisesRegex(thole.Error, "another client has broken it"):
             log.unlock()
 
@@ -274,9 +268,9 @@ class Leases(Locks):
 
 
 def load_tests(loader: unittest.TestLoader, *_: object) -> unittest.TestSuite:
-    cases = [Library, Command, Leases] if cluster.LONG else [Library, Command]
+    cases = [Library, Command, Leases] if harness.LONG else [Library, Command]
     return unittest.TestSuite(loader.loadTestsFromTestCase(case) for case in cases)
 
 
 if __name__ == "__main__":
-    main()
+    harness.main()

@@ -8,9 +8,9 @@ import pty
 import shutil
 import subprocess
 
-import cluster
-from cluster import thole
-from logfile import MARK, PAGE, PAYLOAD, SUPERBLOCKS, WATERMARKS, LogFile, dump, run_json
+import harness
+from harness import cluster, thole
+from harness.logfile import MARK, PAGE, PAYLOAD, SUPERBLOCKS, WATERMARKS, LogFile, dump, run_json
 
 WHOLE = ["ok", "apart"]
 
@@ -44,8 +44,7 @@ class Logs(cluster.Light):
 
     @classmethod
     def append(cls, stdin, *more):
-        done = subprocess.run([cluster.THOLE, "append", "-c", cls.made.path, *more], input=stdin,
-                              capture_output=True, check=False, timeout=60)
+        done = thole("append", "-c", cls.made.path, *more, input=stdin, text=False)
         assert done.returncode == 0, done.stderr
 
     def copied(self, number=1):
@@ -66,7 +65,7 @@ class Logs(cluster.Light):
         """The exit code with which a node refuses this folder, or 1 when it does not serve before
         others have mended it; 0: it serves."""
         process = subprocess.Popen(
-            [cluster.THOLE, "start", "-c", os.path.join(os.path.dirname(data), "cluster.ini"),
+            [harness.THOLE, "start", "-c", os.path.join(os.path.dirname(data), "cluster.ini"),
              "--node", "1"], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
         self.addCleanup(process.stderr.close)
         for line in process.stderr:
@@ -219,7 +218,7 @@ class Whole(Logs):
         self.assert_exit(done, 3, cluster.CLUSTER_ID, "0000000000000001")
 
 
-@cluster.part("commands")
+@harness.part("commands")
 class Damaged(Logs):
     """Each kind of damage: every command goes on, says what is where, and counts right."""
 
@@ -442,8 +441,7 @@ class Trimmed(cluster.Light):
         before = os.path.join(made.folder, "before")
         lines = b"\n".join(b"%d" % i + b"x" * 50000 for i in range(100))
         for _ in range(2):
-            done = subprocess.run([cluster.THOLE, "append", "-c", made.path], input=lines,
-                                  capture_output=True, check=False, timeout=60)
+            done = thole("append", "-c", made.path, input=lines, text=False)
             self.assertEqual(done.returncode, 0, done.stderr)
             if not os.path.exists(before):
                 self.assertEqual(made[1].stop(), 0)
@@ -492,17 +490,15 @@ class Terminal(cluster.Light):
         made.start()
         made.wait_healthy()
         sent = b"red \x1b[31m\ttab\n" + "gr\u00fc\u00dfe\n".encode() + b"\xff\\x\n"
-        subprocess.run([cluster.THOLE, "append", "-c", made.path], input=sent, check=True,
-                       stdout=subprocess.DEVNULL, timeout=60)
-        read = [cluster.THOLE, "read", "-c", made.path]
+        self.assert_exit(thole("append", "-c", made.path, input=sent, text=False), 0)
+        read = [harness.THOLE, "read", "-c", made.path]
         self.assertEqual(subprocess.run(read, capture_output=True, check=True,
                                         timeout=60).stdout, sent)
         self.assertEqual(self.on_terminal(read),
                          sent.replace(b"\x1b", b"\\x1b").replace(b"\xff", b"\\xff"))
 
         high = "a\x7fb\x9b31m gr\u00fc\u00dfe"  # JSON allows these; terminals obey them.
-        subprocess.run([cluster.THOLE, "append", "-c", made.path], input=high.encode(), check=True,
-                       stdout=subprocess.DEVNULL, timeout=60)
+        self.assert_exit(thole("append", "-c", made.path, input=high.encode(), text=False), 0)
         shown = self.on_terminal([*read, "--from", "3", "--json"]).decode()
         self.assertIn("a\\u007fb\\u009b31m gr\u00fc\u00dfe", shown)
         self.assertEqual(json.loads(shown)["data"], high)
@@ -516,4 +512,4 @@ class Terminal(cluster.Light):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -9,11 +9,10 @@ import shlex
 import shutil
 import subprocess
 
-import changing
-import cluster
-from cluster import thole
+import harness
+from harness import changing, thole
 
-PAGE = os.path.join(cluster.REPOSITORY, "docs", "operating", "cluster.md")
+PAGE = os.path.join(harness.REPOSITORY, "docs", "operating", "cluster.md")
 RECORDS = [b"record %d" % number for number in range(100)]
 
 
@@ -69,7 +68,7 @@ class Page(changing.Light):
         """`thole start ... &`: the next command does not wait for the node."""
         node = self.made.create(int(words[words.index("--node") + 1]))
         with open(node.said_path, "w", encoding="utf-8") as said:
-            node.process = node.place.popen("setpriv", "--pdeathsig", "KILL", "--", cluster.THOLE,
+            node.process = node.place.popen("setpriv", "--pdeathsig", "KILL", "--", harness.THOLE,
                                             *words, cwd=self.made.folder, stderr=said)
 
     def type(self, text):
@@ -119,7 +118,7 @@ class MachineDied(Page):
         self.follow("A majority is lost", [1, 4, 5], "new.ini")
 
 
-@cluster.part("faults")
+@harness.part("faults")
 class MachineDiedLong(Page):
     def test_below_feature_level_3(self):
         self.begin(first_level=True)
@@ -127,7 +126,7 @@ class MachineDiedLong(Page):
         self.follow("Below feature level 3", [1, 2, 4])
 
 
-@cluster.part("faults")
+@harness.part("faults")
 class LargerLog(changing.Light):
     def enlarge(self, made, node):
         """Run the recipe for a node, in the shell that has started it. Returns the exit code."""
@@ -136,7 +135,7 @@ class LargerLog(changing.Light):
         recipe = recipe.replace("1 1=10.0.0.1:7001", f"{node.number} {node.argument} --wait 1s")
         self.assertEqual(node.stop(), 0)
         script = f"thole start --node 1 & PID=$!; read _; {recipe} echo $?; read _; kill $!; wait"
-        programs = f"{os.path.dirname(cluster.THOLE)}:{os.environ['PATH']}"
+        programs = f"{os.path.dirname(harness.THOLE)}:{os.environ['PATH']}"
         shell = self.enterContext(subprocess.Popen(
             ["bash", "-c", script.replace("--node 1", f"--node {node.number}")], cwd=made.folder,
             env={**os.environ, "PATH": programs}, text=True, stdin=subprocess.PIPE,
@@ -161,4 +160,4 @@ class LargerLog(changing.Light):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -8,11 +8,11 @@ import subprocess
 import threading
 import time
 
-import cluster
-import network
-from cluster import CLUSTER_ID, Light, main, thole
-from records import Level, Records
-from sick import SlowDisk
+import harness
+from harness import cluster, network, thole
+from harness.cluster import CLUSTER_ID, Light
+from harness.records import Level, Records
+from harness.sick import SlowDisk
 
 MISMATCH = 2  # The exit code of `check --wait` where waiting is in vain.
 WAIT = "100s"  # A command gets 120 s.
@@ -44,9 +44,7 @@ class Files(Light):
         made.path = shared
 
     def append(self, made, path, *more):
-        done = network.HERE.run(
-            cluster.THOLE, "append", "-c", path, *more, input="line\n", text=True,
-            capture_output=True, cwd=made.folder)
+        done = thole("append", "-c", path, *more, input="line\n", cwd=made.folder)
         return done.stdout.split()
 
     def assert_mismatch(self, path, *words):
@@ -67,7 +65,7 @@ class Files(Light):
         """Node 1 leads, and each follower has a wrong address for the other. Returns their files
         and the wrong addresses of nodes 2 and 3."""
         self.assert_exit(thole("leader", "transfer", "1", "-c", made.path), 0)
-        wrong = [f"127.0.0.1:{port}" for port in cluster.free_ports(2)]
+        wrong = [f"127.0.0.1:{port}" for port in harness.free_ports(2)]
         paths = {2: self.write(made, "two.ini", [1, 2, 3], n3=wrong[1]),
                  3: self.write(made, "three.ini", [1, 2, 3], n2=wrong[0])}
         for number, path in paths.items():
@@ -151,7 +149,7 @@ class FirstStart(Files):
         made.start()
         made.wait_healthy()
         made[3].stop()
-        address = f"127.0.0.1:{cluster.free_ports(1)[0]}"
+        address = f"127.0.0.1:{harness.free_ports(1)[0]}"
         own = self.write(made, "own.ini", [1, 2, 3], n3=address)
         shared, made[3].address = made[3].address, address
         self.start(made, {3: own})
@@ -171,7 +169,7 @@ class FirstStart(Files):
 
     def test_a_wrong_address_of_the_leader_in_the_file_of_a_command_is_a_warning(self):
         made, found = self.healthy()
-        wrong = f"127.0.0.1:{cluster.free_ports(1)[0]}"
+        wrong = f"127.0.0.1:{harness.free_ports(1)[0]}"
         own = self.write(made, "own.ini", [1, 2, 3], **{f"n{found['leader']}": wrong})
         self.assert_warning(own, f"this file has an outdated address for node {found['leader']}")
         self.assertEqual(self.append(made, own), ["0"])
@@ -204,7 +202,7 @@ class FirstStart(Files):
         self.assertEqual(self.append(made, made.path), ["0"])
 
 
-@cluster.part("commands")
+@harness.part("commands")
 class FirstLevel(Files, Level):
     """Below feature level 3 the files alone say where the members are."""
 
@@ -229,7 +227,7 @@ class FirstLevel(Files, Level):
         made = self.first_level()
         found = made.status()
         number = found["leader"] % 3 + 1
-        wrong = f"127.0.0.1:{cluster.free_ports(1)[0]}"
+        wrong = f"127.0.0.1:{harness.free_ports(1)[0]}"
         own = self.write(made, "own.ini", [1, 2, 3], **{f"n{number}": wrong})
         self.assert_mismatch(own, f"the addresses differ: this file has {wrong} for node {number}, "
                                   f"but the file of node {found['leader']}, the leader, has "
@@ -241,7 +239,7 @@ class FirstLevel(Files, Level):
         self.assert_mismatch(own, "this file has no address for node 3")
         own = self.write(made, "own.ini", [1, 2, 3])
         with open(own, "a", encoding="ascii") as file:
-            file.write(f"[node 4]\naddress = 127.0.0.1:{cluster.free_ports(1)[0]}\ndata = n4\n")
+            file.write(f"[node 4]\naddress = 127.0.0.1:{harness.free_ports(1)[0]}\ndata = n4\n")
         self.assert_mismatch(own, "in this file, but not a member of the cluster: node 4")
 
 
@@ -252,7 +250,7 @@ class IdleClient(Files):
         three = self.write(made, "three.ini", [1, 2, 3])
         self.start(made, dict.fromkeys([1, 2, 3], three))
         leader = made.wait_healthy()["leader"]
-        with subprocess.Popen([cluster.THOLE, "append", "-c", three], stdin=subprocess.PIPE,
+        with subprocess.Popen([harness.THOLE, "append", "-c", three], stdin=subprocess.PIPE,
                               stdout=subprocess.PIPE, bufsize=0) as append:
             append.stdin.write(b"first\n")
             self.assertEqual(append.stdout.readline(), b"0\n")
@@ -271,8 +269,8 @@ class IdleClient(Files):
             nodes = [node.address for node in made.nodes]
             with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as listener:
                 listener.bind((host, int(port)))
-                listener.settimeout(cluster.PATIENCE_S)
-                end = time.monotonic() + cluster.PATIENCE_S
+                listener.settimeout(harness.PATIENCE_S)
+                end = time.monotonic() + harness.PATIENCE_S
                 while "{}:{}".format(*listener.recvfrom(1)[1]) in nodes:
                     self.assertLess(time.monotonic(), end, "the client never asks node 4")
             for node in others:
@@ -303,7 +301,7 @@ class Missing(Files):
         self.assertFalse(found["available"])
 
 
-@cluster.part("network")
+@harness.part("network")
 class Cuts(Light):
     """All nodes answer whoever asks, and one of them takes no part."""
 
@@ -334,7 +332,7 @@ class Cuts(Light):
         return done
 
 
-@cluster.part("measure")
+@harness.part("measure")
 class Restarts(Light):
     def test_check_blames_nothing_but_the_node_that_is_down(self):
         made, _ = self.healthy(raft=cluster.HASTY)
@@ -393,4 +391,4 @@ class Behind(Records):
 
 
 if __name__ == "__main__":
-    main()
+    harness.main()

@@ -5,11 +5,10 @@ back; and a disk that went back.
 import json
 import os
 import shutil
-import subprocess
 
-import cluster
-from cluster import thole
-from logfile import PAGE, LogFile, dump
+import harness
+from harness import cluster, thole
+from harness.logfile import PAGE, LogFile, dump
 
 
 class Mending(cluster.Light):
@@ -25,8 +24,7 @@ class Mending(cluster.Light):
         self.entries = [entry for entry in entries if entry["kind"] == "client"]
 
     def append(self, stdin):
-        done = subprocess.run([cluster.THOLE, "append", "-c", self.made.path], input=stdin,
-                              capture_output=True, check=False, timeout=60)
+        done = thole("append", "-c", self.made.path, input=stdin, text=False)
         self.assertEqual(done.returncode, 0, done.stderr)
 
     def assert_damaged(self, number, *indexes):
@@ -40,8 +38,8 @@ class Mending(cluster.Light):
         self.made.wait_healthy()
         for number in numbers:
             self.assertIn(f"node {number} has mended its log", self.made[number].said())
-        read = subprocess.run([cluster.THOLE, "read", "-c", self.made.path, "--linearizable"],
-                              capture_output=True, check=True, timeout=60)
+        read = thole("read", "-c", self.made.path, "--linearizable", text=False)
+        self.assert_exit(read, 0)
         self.assertEqual(read.stdout.splitlines(), self.lines)
         self.made.stop()
         for node in self.made.nodes:
@@ -63,7 +61,7 @@ class Mending(cluster.Light):
         entry = self.entries[len(self.entries) // 2]
         self.mend_one(lambda log: log.flip(entry["position"] + 200), entry["index"])
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_ten_entries_heads_and_bodies_are_mended(self):
         hurt = self.entries[1:40:4]
 
@@ -72,7 +70,7 @@ class Mending(cluster.Light):
                 log.flip(entry["position"] + [20, 100, 200, 3000][number % 4])
         self.mend_one(change)
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_pages_zeroed_swapped_and_of_another_node_are_mended(self):
         big = next(entry for entry in self.entries if entry["pages"] > 4)
         one, other, foreign, old = [self.entries[at] for at in (2, 5, 8, 11)]
@@ -117,7 +115,7 @@ class Mending(cluster.Light):
         self.made[2].wait_serving()
         self.assert_mended(1, 2)
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_node_that_is_killed_while_it_mends_goes_on_where_it_was(self):
         hurt = self.entries[2:50:3]
         log = LogFile(self.made[2].data)
@@ -166,7 +164,7 @@ class Mending(cluster.Light):
         for node in self.made.nodes:
             self.assert_exit(thole("log", "verify", node.data), 0)
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_suspect_node_helps_a_whole_one_to_lead(self):
         """Its vote is enough, as the other has all that it can have acknowledged, and more."""
         self.spoil_end(2)
@@ -183,7 +181,7 @@ class Mending(cluster.Light):
         self.made.wait(lambda: "node 2 has every entry again" in self.made[2].said(),
                        "the threshold is reached")
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_ends_that_all_have_lost_are_given_up_by_an_operator(self):
         for number in (1, 2, 3):
             self.spoil_end(number)
@@ -208,7 +206,7 @@ class Mending(cluster.Light):
         self.assert_exit(thole("start", "-c", self.made.path, "--node", "1", "--discard-damaged"),
                          2, "is only for a cluster of one")
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_an_old_copy_of_a_disk_counts_no_more_until_it_was_started_again(self):
         """What it lacks, it has acknowledged to the leader; which says so and goes on without. So
         does the next leader. Started again, the node counts as soon as it has caught up."""
@@ -278,15 +276,15 @@ class Mending(cluster.Light):
         self.assert_exit(done, 1)
         self.assertIn(words, done.stdout)
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_node_with_committed_entries_of_the_same_term_that_the_leader_lacks_is_told(self):
         self.assert_divergence_told(transfers=0)
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_node_with_other_committed_entries_than_the_leader_is_told(self):
         self.assert_divergence_told(transfers=3)
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_stranger_without_the_entries_mends_nobody(self):
         LogFile(self.made[2].data).flip(self.entries[4]["position"] + 200)
         shutil.rmtree(self.made[1].data)
@@ -304,8 +302,7 @@ class Alone(cluster.Light):
         made.format()
         made.start()
         made.wait_healthy()
-        done = subprocess.run([cluster.THOLE, "append", "-c", made.path], input=b"a\nb\nc\n",
-                              capture_output=True, check=False, timeout=60)
+        done = thole("append", "-c", made.path, input=b"a\nb\nc\n", text=False)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertEqual(made[1].stop(), 0)
         entries, _ = dump(made[1].data, "--headers")
@@ -314,9 +311,8 @@ class Alone(cluster.Light):
         log.write(end, os.urandom(PAGE))
         start = ["start", "-c", made.path, "--node", "1"]
         self.assert_exit(thole(*start), 1, "is suspect", "--discard-suspect")
-        service = subprocess.run([cluster.THOLE, *start, "--discard-suspect"], text=True,
-                                 capture_output=True, check=False, timeout=60,
-                                 env={**os.environ, "NOTIFY_SOCKET": f"{made.folder}/notify"})
+        service = thole(*start, "--discard-suspect",
+                        env={**os.environ, "NOTIFY_SOCKET": f"{made.folder}/notify"})
         self.assert_exit(service, 1, "--discard-suspect is ignored in a service", "is suspect")
         made[1].start("--discard-suspect")
         made.wait_healthy()
@@ -333,4 +329,4 @@ class Alone(cluster.Light):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -1,17 +1,15 @@
 """Nodes whose messages nothing reads: stderr is a full pipe. They start, serve, repair and end."""
 import os
-import subprocess
 import time
 
-import cluster
-from cluster import thole
-from logfile import LogFile, dump
+import harness
+from harness import cluster, thole
+from harness.logfile import LogFile, dump
 
 
 class Unread(cluster.Light):
     def append(self, made, stdin):
-        done = subprocess.run([cluster.THOLE, "append", "-c", made.path], input=stdin,
-                              capture_output=True, check=False, timeout=60)
+        done = thole("append", "-c", made.path, input=stdin, text=False)
         self.assertEqual(done.returncode, 0, done.stderr)
 
     def start_unread(self, node):
@@ -58,4 +56,4 @@ class Unread(cluster.Light):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -3,9 +3,9 @@ import os
 import re
 from subprocess import PIPE
 
-import cluster
-import network
-from cluster import Case
+import harness
+from harness import network
+from harness.cluster import Case
 
 SEND = """
 import socket, sys
@@ -31,7 +31,7 @@ except BlockingIOError:
 """
 
 
-@cluster.part("network")
+@harness.part("network")
 class Rig(Case):
     def setUp(self):
         network.need()
@@ -47,7 +47,7 @@ class Rig(Case):
             done = self.net[source].run("python3", "-c", SEND, self.net.address(target),
                                         str(count), capture_output=True, text=True)
             self.assertEqual(done.returncode, 0, done.stderr)
-            made = receiver.communicate("\n", timeout=cluster.PATIENCE_S)[0]
+            made = receiver.communicate("\n", timeout=harness.PATIENCE_S)[0]
         return [int(word) for word in made.split()]
 
     def assert_connected(self, *pairs):
@@ -100,7 +100,7 @@ class Rig(Case):
 
     def test_nothing_of_it_is_seen_outside_and_nothing_is_left(self):
         for command in ["ip", "-o", "link"], ["ip", "netns", "list"], ["nft", "list", "tables"]:
-            words = network.HERE.run(*command, capture_output=True, text=True).stdout
+            words = harness.HERE.run(*command, capture_output=True, text=True).stdout
             for name in [*self.net.names, "br0", "faults", "copies"]:
                 self.assertIsNone(re.search(rf"\b{name}[:@ \n]", words), words)
         keeper = self.net.lab["keeper"]["pid"]
@@ -111,7 +111,7 @@ class Rig(Case):
             left.stdout.readline()
             running = network.processes_in(inodes)
             self.net.close()
-            self.assertEqual(left.wait(timeout=cluster.PATIENCE_S), -9)
+            self.assertEqual(left.wait(timeout=harness.PATIENCE_S), -9)
         self.assertFalse(os.path.exists(f"/proc/{keeper}/ns/net"))
         self.assertGreaterEqual(len(running), 2)
         self.assertFalse(running & network.processes_in(inodes))
@@ -119,4 +119,4 @@ class Rig(Case):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -3,8 +3,8 @@ that loses and repeats, under the load of three clients."""
 import threading
 import time
 
-import cluster
-from faults import CLIENTS, NODES, FaultCase
+import harness
+from harness.faults import CLIENTS, NODES, FaultCase
 
 
 class PartitionCase(FaultCase):
@@ -24,10 +24,10 @@ class PartitionCase(FaultCase):
 
 
 class Cut(PartitionCase):
-    @cluster.part("network")
+    @harness.part("network")
     def test_a_leader_cut_off_with_a_client_takes_nothing_and_serves_nothing_old(self):
         made, net = self.rigged()
-        for client in self.rng.sample(CLIENTS, 2 if cluster.LONG else 1):
+        for client in self.rng.sample(CLIENTS, 2 if harness.LONG else 1):
             old = self.leader
             net.isolate([f"n{old}", client])
             self.wait_leader(old)
@@ -37,7 +37,7 @@ class Cut(PartitionCase):
             made.wait_status(lambda found: found["leader"] is None, "it has stepped down")
             mine = CLIENTS.index(client)
             acked = self.load.acked()[mine]
-            done = cluster.thole("read", "-c", made.path, place=made.place)
+            done = harness.thole("read", "-c", made.path, place=made.place)
             self.assert_exit(done, 4, "none of them leads")
             time.sleep(2)
             self.assertEqual(self.load.acked()[mine], acked)
@@ -51,7 +51,7 @@ class Cut(PartitionCase):
     def test_a_leader_that_wakes_up_cut_off_serves_nothing_old(self):
         # It slept through its replacement, and for an election timeout it still believes.
         made, net = self.rigged()
-        for client in self.rng.sample(CLIENTS, 3 if cluster.LONG or cluster.NET else 1):
+        for client in self.rng.sample(CLIENTS, 3 if harness.LONG or harness.NET else 1):
             old = self.leader
             made[old].pause()
             net.isolate([f"n{old}", client])
@@ -81,7 +81,7 @@ class Cut(PartitionCase):
                 self.besides.reads.append(one)
         client.guard(read)
 
-    @cluster.part("network")
+    @harness.part("network")
     def test_a_majority_cut_off_from_the_clients_takes_nothing(self):
         made, net = self.rigged()
         away = f"n{self.follower()}"
@@ -95,7 +95,7 @@ class Cut(PartitionCase):
         self.assert_counted("cut")
         self.finish()
 
-    @cluster.part("network")
+    @harness.part("network")
     def test_a_link_between_two_nodes_is_missed_by_nobody_else(self):
         _, net = self.rigged()
         for name in NODES:
@@ -111,7 +111,7 @@ class Cut(PartitionCase):
 
 
 class OneWay(PartitionCase):
-    @cluster.part("network")
+    @harness.part("network")
     def test_a_leader_that_only_hears_is_left_for_another(self):
         made, net = self.rigged()
         old = self.leader
@@ -134,7 +134,7 @@ class OneWay(PartitionCase):
         self.assert_counted("one_way_cut")
         self.finish()
 
-    @cluster.part("network")
+    @harness.part("network")
     def test_a_follower_that_only_speaks_disturbs_nobody(self):
         _, net = self.rigged()
         deaf = f"n{self.follower()}"
@@ -144,7 +144,7 @@ class OneWay(PartitionCase):
         self.assert_counted("one_way_cut")
         self.finish()
 
-    @cluster.part("network")
+    @harness.part("network")
     def test_clients_that_hear_no_answers_are_told_the_truth_later(self):
         _, net = self.rigged()
         for client in CLIENTS:
@@ -157,11 +157,11 @@ class OneWay(PartitionCase):
         self.finish()
 
 
-@cluster.part("network")
+@harness.part("network")
 class Flap(PartitionCase):
     def test_links_that_flap_lose_and_double_nothing(self):
         made, net = self.rigged()
-        for _ in range(12 if cluster.LONG else 3):
+        for _ in range(12 if harness.LONG else 3):
             net.flap(f"n{self.leader}", 700)  # Longer than an election takes.
             self.load.wait_progress()
             self.leader = made.wait_healthy()["leader"]
@@ -188,12 +188,12 @@ class Weather(PartitionCase):
         self.assert_counted("lost", "repeated")
         self.finish()
 
-    @cluster.part("network")
+    @harness.part("network")
     def test_everything_at_random_loses_and_doubles_nothing(self):
         # Each burst of each client may be an entry of 4 KiB, and the history needs them all.
-        made, net = self.rigged(size="512MiB" if cluster.LONG else "64MiB")
+        made, net = self.rigged(size="512MiB" if harness.LONG else "64MiB")
         chaos = Chaos(self, made, net)
-        end = time.monotonic() + (240 if cluster.LONG else 10)
+        end = time.monotonic() + (240 if harness.LONG else 10)
         turns = 0
         while time.monotonic() < end or turns == 0:
             for what in self.rng.sample(chaos.faults, len(chaos.faults)):
@@ -282,4 +282,4 @@ class Chaos:
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -7,18 +7,14 @@ even then. The cases of the part `measure` also need a valid run, and the floor'
 import json
 import os
 import re
-import shutil
 import signal
 import socket
 import subprocess
-import tempfile
 
-import cluster
-import network
-from cluster import Case
+import harness
+from harness import network
+from harness.cluster import Case
 
-NOBODY = ["setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups", "--bounding-set",
-          "-all", "--inh-caps", "-all", "--"]
 SHORT = ["--warmup", "300ms", "--log-size", "64MiB", "--seed", "7", "--json"]
 BRIEF = ["--duration", "300ms", "--warmup", "0s", "--log-size", "16MiB", "--idle", "block",
          "--seed", "7", "--json"]
@@ -26,42 +22,30 @@ ECHO = ["--duration", "100ms", "--json"]
 
 
 class PortsCase(Case):
-    def setUp(self):
-        super().setUp()
-        self.folder = tempfile.mkdtemp(prefix=f"{cluster.FOLDER}{os.getpid()}-", dir=os.getcwd())
-        self.addCleanup(shutil.rmtree, self.folder, True)
-
     def run_here(self, *arguments, before=()):
-        return subprocess.run([*before, cluster.THOLE, *arguments], cwd=self.folder, text=True,
-                              timeout=120, stdin=subprocess.DEVNULL, capture_output=True,
-                              check=False)
+        return harness.thole(*arguments, place=harness.Place(before), cwd=self.folder)
 
     def need_cards(self):
         """Skip where nobody may make virtual cards without privilege; what stands before a command
         that has none."""
-        plain = NOBODY if os.geteuid() == 0 else []
+        harness.need_bridge()
         os.chmod(self.folder, 0o777)
-        probe = subprocess.run([*plain, "unshare", "-Urn", "ip", "link", "add", "br0", "type",
-                                "bridge"], capture_output=True, text=True, check=False)
-        if probe.returncode != 0:
-            self.skipTest(f"no bridge in a user namespace here: {probe.stderr.strip()}")
-        return plain
+        return harness.PLAIN_USER
 
     def need_root(self):
-        if os.geteuid() != 0:
-            self.skipTest("af_xdp needs root")
+        harness.need_root("af_xdp")
         network.need()
 
 
 class Run(PortsCase):
     def measured(self, net, before=(), flags=BRIEF, first_ms=300):
         """A run over these ports, with its floor over the same."""
-        for duration in cluster.longer_and_longer(first_ms):
+        for duration in harness.longer_and_longer(first_ms):
             done = self.run_here("bench", "run", "--local", "3", "--net", net, "--closed", *flags,
                                  *duration, before=before)
             self.assertIn(done.returncode, [0, 1], done.stderr)
             found = json.loads(done.stdout)
-            if cluster.has_records(found):
+            if harness.has_records(found):
                 break
         self.assertIs(found["valid"], done.returncode == 0)
         self.assertEqual(found["config"]["net"], net)
@@ -88,19 +72,19 @@ class Run(PortsCase):
     def test_a_cluster_in_one_process_loses_nothing_over_sockets(self):
         self.measured("udp")
 
-    @cluster.unsanitized("ThreadSanitizer's thread rules out a user namespace", "thread")
+    @harness.unsanitized("ThreadSanitizer's thread rules out a user namespace", "thread")
     def test_a_cluster_in_one_process_loses_nothing_over_af_packet(self):
         self.measured("af_packet", before=self.need_cards())
 
-    @cluster.part("measure")
+    @harness.part("measure")
     def test_a_cluster_in_one_process_is_measured_over_sockets(self):
         self.valid("udp")
 
-    @cluster.part("measure")
+    @harness.part("measure")
     def test_a_cluster_in_one_process_is_measured_over_af_packet(self):
         self.valid("af_packet", before=self.need_cards())
 
-    @cluster.part("measure")
+    @harness.part("measure")
     def test_a_cluster_in_one_process_is_measured_over_af_xdp(self):
         self.need_root()
         self.valid("af_xdp,mtu=3000")
@@ -117,7 +101,7 @@ class Run(PortsCase):
         net.do(net["home"], ["ip", "-batch", "-"], words)
         return net, ["nsenter", f"--net={net.namespaces['home']}", "--"]
 
-    @cluster.part("network")
+    @harness.part("network")
     def test_interfaces_that_are_there_are_taken_by_their_numbers(self):
         net, inside = self.bridged()
         self.measured("af_packet:p%d", before=inside)
@@ -127,7 +111,7 @@ class Run(PortsCase):
         self.assert_exit(done, 3, "do not hear")
         self.assertEqual(os.listdir(self.folder), [])
 
-    @cluster.part("network")
+    @harness.part("network")
     def test_replicas_that_elect_nobody_exit_4(self):
         net, inside = self.bridged()
         # The ports hear each other, the nodes do not: whose datagrams begin with THOF.
@@ -140,7 +124,7 @@ class Run(PortsCase):
         self.assertEqual(os.listdir(self.folder), [])
 
 
-@cluster.part("measure")
+@harness.part("measure")
 class Beside(PortsCase):
     """A running cluster at hosts of its own, and its floor on a second card of each host."""
 
@@ -169,9 +153,9 @@ class Beside(PortsCase):
 
     def bench(self, made, net, *more):
         paths = ",".join(net.namespaces[name] for name in net.names[:3])
-        return made.place.run(cluster.THOLE, "bench", "run", "-c", made.path, "--closed",
-                              "--duration", "3s", "--warmup", "300ms", "--floor-ns", paths, *more,
-                              "--json", text=True, capture_output=True)
+        return harness.thole("bench", "run", "-c", made.path, "--closed", "--duration", "3s",
+                             "--warmup", "300ms", "--floor-ns", paths, *more, "--json",
+                             place=made.place)
 
     def measured(self, kind):
         made, net = self.rigged(kind)
@@ -229,7 +213,7 @@ class Echo(PortsCase):
         self.assertEqual(found["driver"], "net_af_packet")
         self.assertEqual(found["mtu"], 1500)
 
-    @cluster.part("network")
+    @harness.part("network")
     def test_frames_come_back_over_af_xdp(self):
         self.need_root()
         self.assertEqual(self.echoes("af_xdp,mtu=3000")["mtu"], 3000)
@@ -244,7 +228,7 @@ class Echo(PortsCase):
     def serving(self, spec, address, *more, before=()):
         """A server, once it serves."""
         process = subprocess.Popen(
-            [*before, cluster.THOLE, "floor", "net", "--serve", "--net", spec, "--address", address,
+            [*before, harness.THOLE, "floor", "net", "--serve", "--net", spec, "--address", address,
              *more], stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
         self.addCleanup(process.stderr.close)
         self.addCleanup(process.wait)
@@ -254,14 +238,14 @@ class Echo(PortsCase):
         return process, re.search(r" at (\S+) over ", line).group(1)
 
     def test_a_server_answers_the_floors_frames_alone_each_by_one_as_long(self):
-        process, at = self.serving("udp", "127.0.0.1:" + str(cluster.free_ports(1)[0]))
+        process, at = self.serving("udp", "127.0.0.1:" + str(harness.free_ports(1)[0]))
         found = self.judge(self.run_here("floor", "net", "--to", at, *ECHO), "udp", "client")
         ends = at.split(":")
         answers = self.answers((ends[0], int(ends[1])))
         self.assertEqual(len(answers), 1)
         self.assertEqual(len(answers[0]), 100)
         process.send_signal(signal.SIGTERM)
-        self.assertEqual(process.wait(timeout=cluster.PATIENCE_S), 0)
+        self.assertEqual(process.wait(timeout=harness.PATIENCE_S), 0)
         answered = int(re.search(r"answered (\d+) frames", process.stderr.read()).group(1))
         counted = sum(row["latency_ns"]["count"] for row in found["net"]["rows"])
         self.assertGreaterEqual(answered, counted + 1)
@@ -271,7 +255,7 @@ class Echo(PortsCase):
         magic, echo, reply = b"THFL", 5, 6  # bench/floor/floor_frame.h
         frame = magic + bytes([echo, 1]) + bytes(2) + (7).to_bytes(8, "little") + bytes(84)
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as own:
-            own.settimeout(cluster.PATIENCE_S)
+            own.settimeout(harness.PATIENCE_S)
             for wrong in [b"x", frame[:23], b"XXXX" + frame[4:],
                           magic + bytes([reply]) + frame[5:], bytes(100)]:
                 own.sendto(wrong, server)
@@ -284,7 +268,7 @@ class Echo(PortsCase):
             except TimeoutError:
                 return found
 
-    @cluster.part("network")
+    @harness.part("network")
     def test_two_processes_at_two_hosts_echo_over_ports_of_their_own(self):
         self.need_root()
         net = network.Network(["n1", "home"])
@@ -300,14 +284,14 @@ class Echo(PortsCase):
                                      "10.77.0.2:7000", *ECHO, before=inside["home"]),
                        spec, "client")
             process.send_signal(signal.SIGTERM)
-            self.assertEqual(process.wait(timeout=cluster.PATIENCE_S), 0)
+            self.assertEqual(process.wait(timeout=harness.PATIENCE_S), 0)
 
     def test_nobody_who_answers_exits_4(self):
-        at = "127.0.0.1:" + str(cluster.free_ports(1)[0])
+        at = "127.0.0.1:" + str(harness.free_ports(1)[0])
         done = self.run_here("floor", "net", "--to", at, "--idle", "block")
         self.assert_exit(done, 4, at, "--serve")
         self.assertEqual(done.stdout, "")
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

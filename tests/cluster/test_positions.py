@@ -2,9 +2,9 @@
 import errno
 import json
 
-import cluster
-from changing import Case
-from library import thole as binding
+import harness
+from harness.changing import Case
+from harness.library import thole as binding
 
 LINE = b"x" * 50000
 READERS_MAX = 64
@@ -143,4 +143,4 @@ class Warnings(Positions):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -11,8 +11,9 @@ import sys
 import termios
 import time
 
-import cluster
-from cluster import Light
+import harness
+from harness import cluster, is_running
+from harness.cluster import Light
 
 
 class Election(Light):
@@ -41,14 +42,14 @@ class Election(Light):
             self.assertIs(node["behind"], False)
             self.assertEqual(node["durability"], "dsync")
             self.assertGreaterEqual(node["commit_index"], 1)
-        done = cluster.thole("check", "-c", made.path)
+        done = harness.thole("check", "-c", made.path)
         self.assert_exit(done, 0)
         self.assertEqual(len(done.stdout.splitlines()), 1)
         self.assertIn("healthy", done.stdout)
 
     def test_watching_prints_an_object_a_line(self):
         made, _ = self.healthy()
-        watch = subprocess.Popen([cluster.THOLE, "status", "-c", made.path, "--watch", "--json"],
+        watch = subprocess.Popen([harness.THOLE, "status", "-c", made.path, "--watch", "--json"],
                                  stdout=subprocess.PIPE, text=True)
         self.addCleanup(watch.stdout.close)
         self.addCleanup(watch.wait)
@@ -58,7 +59,7 @@ class Election(Light):
 
     def test_the_table_fits_a_terminal_of_80_columns(self):
         made, _ = self.healthy()
-        wide = cluster.thole("status", "-c", made.path).stdout.splitlines()
+        wide = harness.thole("status", "-c", made.path).stdout.splitlines()
         for columns in [80, 200]:
             lines = self.in_terminal(columns, "status", "-c", made.path)
             self.assertEqual(len(lines), len(wide))
@@ -71,7 +72,7 @@ class Election(Light):
         """The lines that a command prints in a terminal of this width."""
         parent, child = pty.openpty()
         fcntl.ioctl(child, termios.TIOCSWINSZ, struct.pack("4H", 25, columns, 0, 0))
-        subprocess.run([cluster.THOLE, *arguments], stdout=child, check=False)
+        subprocess.run([harness.THOLE, *arguments], stdout=child, check=False)
         os.close(child)
         text = b""
         with contextlib.suppress(OSError):  # The end of a terminal is an error.
@@ -93,7 +94,7 @@ class Election(Light):
                       "log_end_offset", "durability"]:
             self.assertIsNone(gone[field], field)
         self.assertIn(f"node {old} does not answer: start it with", found["notes"])
-        done = cluster.thole("check", "-c", made.path)
+        done = harness.thole("check", "-c", made.path)
         self.assert_exit(done, 1)
         self.assertEqual(len(done.stdout.splitlines()), 1)
         made[old].start()
@@ -118,8 +119,8 @@ class Election(Light):
             self.assertIn(old, text)
             with open(other, "w", encoding="ascii") as file:
                 file.write(text.replace(old, new))
-            return cluster.thole("status", "-c", other, "--json").stderr
-        port = cluster.free_ports(1)[0]
+            return harness.thole("status", "-c", other, "--json").stderr
+        port = harness.free_ports(1)[0]
         wrong = made[2].address, f"127.0.0.1:{port}"
         self.assertIn("this file has an outdated address for node 2", notes(*wrong))
         for number in [1, 3]:  # Now no node reports the right address.
@@ -139,7 +140,7 @@ class Election(Light):
         for node in made.nodes:
             node.wait_end()
         order = [1, 2, 3]
-        cluster.rng(self).shuffle(order)
+        harness.rng(self).shuffle(order)
         for number in order:
             made[number].start()
         committed = max(node["commit_index"] for node in before["nodes"])
@@ -161,7 +162,7 @@ class Election(Light):
         stopped = (f"node {old} does not answer: its process {pid} is stopped; resume it with "
                    f"`kill -CONT {pid}`")
         self.assertIn(stopped, found["notes"])
-        self.assertIn(stopped, cluster.thole("check", "-c", made.path).stdout)
+        self.assertIn(stopped, harness.thole("check", "-c", made.path).stdout)
         time.sleep(max(0.0, 3 - (time.monotonic() - begin)))
         made[old].resume()
         found = made.wait_healthy()
@@ -184,7 +185,7 @@ class Bootstrap(Light):
             self.assertEqual(node["commit_index"], 0)
 
         def table():
-            done = cluster.thole("status", "-c", made.path)
+            done = harness.thole("status", "-c", made.path)
             self.assert_exit(done, 1)
             return done.stdout
         made.wait(lambda: "waits for node 3" in table(), "the table says it too")
@@ -240,7 +241,8 @@ class Tests(Light):
     """These tests themselves."""
 
     def test_nothing_runs_on_and_little_stays_when_a_test_is_killed(self):
-        script = "import cluster, sys, time\n" \
+        script = "import time\n" \
+                 "from harness import cluster\n" \
                  "made = cluster.Cluster()\n" \
                  "made.format()\n" \
                  "made.start()\n" \
@@ -248,8 +250,8 @@ class Tests(Light):
                  "time.sleep(1000)\n"
         with subprocess.Popen(
                 [sys.executable, "-c", script], stdout=subprocess.PIPE, text=True,
-                env={**os.environ, "THOLE": cluster.THOLE,
-                     "PYTHONPATH": os.path.dirname(cluster.__file__)}) as test:
+                env={**os.environ, "THOLE": harness.THOLE,
+                     "PYTHONPATH": os.path.join(harness.REPOSITORY, "tests")}) as test:
             folder, *pids = test.stdout.readline().split()
             self.assertEqual(len(pids), 3)
             test.kill()
@@ -258,14 +260,5 @@ class Tests(Light):
         made.wait(lambda: not any(is_running(pid) for pid in pids), "its nodes are gone")
 
 
-def is_running(pid):
-    """Whether this is a process, and not the remains of one that nobody has waited for."""
-    try:
-        with open(f"/proc/{pid}/stat", encoding="ascii") as file:
-            return file.read().rsplit(")", 1)[1].split()[0] != "Z"
-    except FileNotFoundError:
-        return False
-
-
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -1,9 +1,10 @@
 """Following the log while nodes die, and reads that must hold all that was committed before."""
 import time
 
-import cluster
-from cluster import Light, main
-from records import Records, Stream, Writer, record_of, run
+import harness
+from harness import cluster
+from harness.cluster import Light
+from harness.records import Records, Stream, Writer, record_of, run
 
 
 class Reads(Records):
@@ -83,7 +84,7 @@ class Reads(Records):
 class Linearizable(Records):
     def test_a_linearizable_read_holds_what_was_acknowledged_before_on_every_node(self):
         made, _ = self.healthy()
-        rng = cluster.rng(self)
+        rng = harness.rng(self)
         expected = []
         for turn in range(12):
             lines = [b"%d.%d" % (turn, i) for i in range(rng.randrange(1, 50))]
@@ -112,7 +113,7 @@ class Linearizable(Records):
         for node in made.nodes:
             if node.number != left:
                 node.kill()
-        for done in cluster.together(lambda more: run("read", "-c", made.path, *more),
+        for done in harness.together(lambda more: run("read", "-c", made.path, *more),
                                      [["--linearizable"], ["--linearizable", f"--node={left}"]]):
             self.assert_ran(done, 4, "none of them leads", "majority")
         self.assertEqual(self.read(made, "--node", str(left)), [(0, b"a")])
@@ -131,4 +132,4 @@ class Alone(Light):
 
 
 if __name__ == "__main__":
-    main()
+    harness.main()

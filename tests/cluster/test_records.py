@@ -5,8 +5,9 @@ import signal
 import subprocess
 import time
 
-import cluster
-from records import Records, Stream, record_of, run
+import harness
+from harness import cluster
+from harness.records import Records, Stream, record_of, run
 
 COMMANDS = "append", "read", "tail"
 
@@ -14,7 +15,7 @@ COMMANDS = "append", "read", "tail"
 class Content(Records):
     def test_lines_are_read_back_as_they_are_from_every_node(self):
         made, _ = self.healthy()
-        rng = cluster.rng(self)
+        rng = harness.rng(self)
         lines = [b"first", b"", b"", b"\xff\xfe\x00 binary", "h\u00e4nd \U0001f600 \u0000".encode(),
                  b'quote " and \\', b"\xed\xa0\x80", b"\r", b"x" * 60000, b"",
                  rng.randbytes(60000).replace(b"\n", b"-")]
@@ -37,7 +38,7 @@ class Content(Records):
 
     def test_a_closed_stdin_is_refused_and_the_socket_is_not_read_in_its_place(self):
         made, _ = self.healthy(count=1)
-        done = subprocess.run(["sh", "-c", 'exec "$@" <&-', "sh", cluster.THOLE, "append", "-c",
+        done = subprocess.run(["sh", "-c", 'exec "$@" <&-', "sh", harness.THOLE, "append", "-c",
                                made.path], timeout=120, check=False, capture_output=True)
         self.assert_ran(done, 3, "cannot read line 1 from stdin")
         self.assertEqual(self.read(made), [])
@@ -154,10 +155,10 @@ class Faults(Records):
         made.wait_healthy()
         self.read_everywhere(made, [b"before", b"after"])
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_leader_killed_under_load_loses_and_doubles_no_line(self):
         made, found = self.healthy(size="64MiB", raft=cluster.HASTY)
-        rng = cluster.rng(self)
+        rng = harness.rng(self)
         total = []  # In the log, from offset 0 on.
         for turn in range(4):
             stream = Stream(self, "append", "-c", made.path)
@@ -184,7 +185,7 @@ class Faults(Records):
                         "thole start")
         self.assertEqual(done.stdout, b"")
         commands = [["read"], ["read", "--node", "2"], ["tail"], ["tail", "--node", "2"]]
-        for done in cluster.together(lambda words: run(*words, "-c", made.path), commands):
+        for done in harness.together(lambda words: run(*words, "-c", made.path), commands):
             self.assert_ran(done, 4, "no answer")
             if "--node" not in done.args:
                 self.assert_ran(done, 4, "thole start")
@@ -249,13 +250,13 @@ class Absence(Records):
 
     def start_append(self, made, stdin, stdout, *more):
         process = subprocess.Popen(
-            [cluster.THOLE, "append", "-c", made.path, "--timeout", f"{self.LIMIT_S}s", *more],
+            [harness.THOLE, "append", "-c", made.path, "--timeout", f"{self.LIMIT_S}s", *more],
             stdin=stdin, stdout=stdout, stderr=subprocess.PIPE)
         self.addCleanup(process.kill)
         return process
 
     def assert_ended(self, process, code, *words):
-        said = process.communicate(timeout=cluster.PATIENCE_S)[1].decode()
+        said = process.communicate(timeout=harness.PATIENCE_S)[1].decode()
         self.assertEqual(process.returncode, code, said)
         for word in words:
             self.assertIn(word, said)
@@ -301,11 +302,11 @@ class Absence(Records):
         commands = [["read"], ["read"], ["tail", "-n", "5000"], ["tail", "-f", "--from", "0"]]
         readers = []
         for command in commands:
-            process = subprocess.Popen([cluster.THOLE, *command, "-c", made.path],
+            process = subprocess.Popen([harness.THOLE, *command, "-c", made.path],
                                        stdout=subprocess.PIPE, stderr=subprocess.PIPE)
             self.addCleanup(process.kill)
             readers.append((process, process.stdout.readline()))
-        backup = [cluster.THOLE, "backup", "-c", made.path]
+        backup = [harness.THOLE, "backup", "-c", made.path]
         copy = subprocess.Popen(backup, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         self.addCleanup(copy.kill)
         copied = copy.stdout.read(1000)
@@ -368,13 +369,13 @@ class Usage(Records):
     def test_a_reader_that_goes_away_ends_the_command(self):
         made, _ = self.healthy(count=1)
         self.append(made, b"\n".join([b"x" * 50000] * 40))
-        reader = subprocess.Popen([cluster.THOLE, "read", "-c", made.path],
+        reader = subprocess.Popen([harness.THOLE, "read", "-c", made.path],
                                   stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         reader.stdout.read(10)
         reader.stdout.close()
-        self.assertEqual(reader.wait(timeout=cluster.PATIENCE_S), -signal.SIGPIPE)
+        self.assertEqual(reader.wait(timeout=harness.PATIENCE_S), -signal.SIGPIPE)
         reader.stderr.close()
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

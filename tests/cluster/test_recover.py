@@ -5,15 +5,15 @@ import shutil
 import subprocess
 from pathlib import Path
 
-import cluster
-from cluster import Cluster, Light, Node, main, thole
-from logfile import PAYLOAD, LogFile, dump
-from records import NEW_ID, renamed
+import harness
+from harness import cluster, thole
+from harness.cluster import Cluster, Light, Node
+from harness.logfile import PAYLOAD, LogFile, dump
+from harness.records import NEW_ID, renamed
 
 
 def append(made: Cluster, text: str, *more: str) -> "subprocess.CompletedProcess[str]":
-    return subprocess.run([cluster.THOLE, "append", "-c", made.path, *more], input=text, text=True,
-                          capture_output=True, check=False, timeout=120)
+    return thole("append", "-c", made.path, *more, input=text)
 
 
 def log_bytes(node: Node) -> bytes:
@@ -135,4 +135,4 @@ class Recover(Light):
 
 
 if __name__ == "__main__":
-    main()
+    harness.main()

@@ -3,16 +3,16 @@ smaller `size`, and which changes they refuse."""
 import json
 import os
 
-import cluster
-from changing import WAIT, Light
-from cluster import thole
-from records import Level
+import harness
+from harness import thole
+from harness.changing import WAIT, Light
+from harness.records import Level
 
 LINE = b"x" * 50000
 SHORT = {"retention": "1MiB"}
 
 
-@cluster.part("commands")
+@harness.part("commands")
 class Members(Light):
     def start_offset(self, made):
         return json.loads(made.command("position", "--json").stdout)["log_start_offset"]
@@ -63,7 +63,7 @@ class Members(Light):
         made.wait(lambda: self.start_offset(made) > 0, "the log is trimmed")
 
 
-@cluster.part("commands")
+@harness.part("commands")
 class Upgrade(Level):
     def test_an_upgrade_is_refused_while_the_retentions_differ(self):
         made = self.first_level()
@@ -89,4 +89,4 @@ class Upgrade(Level):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

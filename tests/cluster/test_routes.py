@@ -1,16 +1,13 @@
 """Nodes on Ethernet ports of their own that are in a VLAN, or in subnets with a router between."""
 import subprocess
 
-import cluster
-import network
-import test_ethernet
-from cluster import thole
-
-LINES = test_ethernet.LINES
+import harness
+from harness import network, thole
+from harness.ethernet import LINES, EthernetCase
 
 
-@cluster.part("network")
-class Routes(test_ethernet.EthernetCase):
+@harness.part("network")
+class Routes(EthernetCase):
     def check(self, made):
         """The cluster works, and its nodes answer pings."""
         made.wait_healthy()
@@ -29,7 +26,7 @@ class Routes(test_ethernet.EthernetCase):
             # Otherwise the kernel removes the tag before an XDP program gets the packet.
             self.assertEqual(net.switch.run("ethtool", "-K", name, "txvlan", "off").returncode, 0)
         addresses = [f"{net.address(name)}:7001" for name in ["n1", "n2"]]
-        server = net["n1"].popen(cluster.THOLE, "floor", "net", "--serve", "--address",
+        server = net["n1"].popen(harness.THOLE, "floor", "net", "--serve", "--address",
                                  addresses[0], "--net", f"{port}:eth0,vlan={server_vlan}",
                                  stdout=subprocess.DEVNULL)
         self.addCleanup(server.wait)
@@ -74,4 +71,4 @@ class Routes(test_ethernet.EthernetCase):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

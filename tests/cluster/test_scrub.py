@@ -3,11 +3,10 @@ followers and the leader; and damage that waits for who has the entry, while all
 """
 import json
 import os
-import subprocess
 
-import cluster
-from cluster import thole
-from logfile import PAGE, LogFile, dump
+import harness
+from harness import cluster, thole
+from harness.logfile import PAGE, LogFile, dump
 
 SCRUB = "scrub = 64MiB\nscrub_every = 100ms\n"
 RARELY = "scrub = 64MiB\nscrub_every = 1h\n"  # Only what somebody meets is looked at.
@@ -34,9 +33,7 @@ class Scrub(cluster.Light):
         return self.made.wait_healthy()["leader"]
 
     def append(self, lines):
-        done = subprocess.run([cluster.THOLE, "append", "-c", self.made.path],
-                              input=b"\n".join(lines) + b"\n", capture_output=True, check=False,
-                              timeout=60)
+        done = thole("append", "-c", self.made.path, input=b"\n".join(lines) + b"\n", text=False)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.lines += lines
 
@@ -64,8 +61,8 @@ class Scrub(cluster.Light):
 
     def assert_clean(self):
         """Every line is there, and every log is whole."""
-        read = subprocess.run([cluster.THOLE, "read", "-c", self.made.path, "--linearizable"],
-                              capture_output=True, check=True, timeout=60)
+        read = thole("read", "-c", self.made.path, "--linearizable", text=False)
+        self.assert_exit(read, 0)
         self.assertEqual(read.stdout.splitlines(), self.lines)
         self.made.stop()
         for node in self.made.nodes:
@@ -87,7 +84,7 @@ class Scrub(cluster.Light):
         self.wait_mended(number, big, *hurt)
         self.wait_counted(number, len(hurt) + 1)
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_follower_mends_what_rots_while_it_serves(self):
         leader = self.begin(SCRUB)
         self.rot_and_mend(leader % 3 + 1)
@@ -99,7 +96,7 @@ class Scrub(cluster.Light):
         self.assertEqual(self.made.status()["leader"], leader)
         self.assert_clean()
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_two_nodes_mend_each_other(self):
         self.begin(SCRUB)
         self.made[3].kill()
@@ -115,7 +112,7 @@ class Scrub(cluster.Light):
         self.made.wait_healthy()
         self.assert_clean()
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_what_nobody_has_waits_and_the_rest_is_mended(self):
         leader = self.begin(SCRUB)
         away, hurt = [number for number in (1, 2, 3) if number != leader]
@@ -145,8 +142,8 @@ class Scrub(cluster.Light):
         entry = [entry for entry in self.entries if entry["record_count"] > 0][3]
         self.logs[leader].flip(entry["position"] + PAYLOAD_AT)
         self.assertEqual(self.counted(leader, "scrub_passes"), 0)
-        read = subprocess.run([cluster.THOLE, "read", "-c", self.made.path, "--linearizable"],
-                              capture_output=True, check=True, timeout=60)
+        read = thole("read", "-c", self.made.path, "--linearizable", text=False)
+        self.assert_exit(read, 0)
         self.assertEqual(read.stdout.splitlines(), self.lines)
         self.wait_mended(leader, entry)
         self.wait_counted(leader, 1)
@@ -156,4 +153,4 @@ class Scrub(cluster.Light):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

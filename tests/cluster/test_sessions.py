@@ -6,10 +6,10 @@ import json
 import os
 import re
 
-import cluster
-from cluster import thole
-from library import thole as library
-from records import Level, Records, Stream, run
+import harness
+from harness import cluster, thole
+from harness.library import thole as library
+from harness.records import Level, Records, Stream, run
 
 FIRST_NAMES_MAX = 256  # At feature level 1.
 UNNAMED_MIN = 256
@@ -32,7 +32,7 @@ class Sessions(Records):
         expected = [b"before", *lines, b"between", b"300", b"301"]
         self.assertEqual(self.read(made), list(enumerate(expected)))
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_offsets_that_the_session_no_longer_keeps_are_read_from_the_log(self):
         made, _ = self.healthy(count=1)
         lines = []
@@ -46,7 +46,7 @@ class Sessions(Records):
         self.assertEqual(again, b"".join(b'{"offset":%d}\n' % offset for offset in offsets))
         self.assertEqual(len(self.read(made)), 120)
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_more_forgotten_offsets_than_are_under_way_at_once_are_read_from_the_log(self):
         made, _ = self.healthy(count=1)
         lines, offsets = b"", b""
@@ -69,7 +69,7 @@ class Sessions(Records):
         self.assertEqual(done.stdout, b"")
         self.assertEqual(len(self.read(made)), 1)
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_a_forgotten_offset_that_was_trimmed_is_named(self):
         made, _ = self.healthy(count=1, storage="retention = 2MiB\n")
         for i in range(20):
@@ -132,10 +132,10 @@ class Conditions(Records):
 
 
 class Kills(Records):
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_leader_killed_twice_under_a_long_append_costs_no_line(self):
         made, found = self.healthy(size="32MiB", raft=cluster.HASTY)
-        rng = cluster.rng(self)
+        rng = harness.rng(self)
         lines = [b"%d " % i + b"x" * rng.randrange(200) for i in range(60000)]
         stream = Stream(self, "append", "-c", made.path, "--session", "long", "--first", "1")
         writer = stream.feed(lines)
@@ -155,7 +155,7 @@ class Kills(Records):
 
     def test_an_append_killed_and_repeated_appends_each_line_once(self):
         made, _ = self.healthy()
-        rng = cluster.rng(self)
+        rng = harness.rng(self)
         lines = [b"%d" % i for i in range(10000)]
         numbered = ["append", "-c", made.path, "--session", "s", "--first", "1"]
         for _ in range(3):
@@ -264,7 +264,7 @@ class Names(Records, Level):
         self.assertEqual([session["name"] for session in self.sessions(made)["sessions"]],
                          ["other", "orders"])
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_a_further_name_is_refused_until_a_session_is_ended(self):
         made = self.cluster(size="3328KiB", segment="256KiB", storage="retention = 256KiB\n")
         made.format()
@@ -294,7 +294,7 @@ class Names(Records, Level):
         made.wait(lambda: run(*command, stdin=b"line\n").returncode == 0, "the name is remembered")
         self.assertEqual(self.sessions(made)["names"], limit)
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_the_first_level_forgets_names_until_it_is_raised(self):
         made = self.first_level(size="16MiB")
         self.assertEqual(self.append(made, self.LINES, *self.NUMBERED), b"0\n1\n2\n")
@@ -330,7 +330,7 @@ class Unnamed(Records):
                 client.poll(0)
         self.assertEqual({append.outcome for append in appends}, {"committed"})
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_no_session_expires_for_more_clients_than_a_small_log_has_room_for(self):
         made, _ = self.healthy(count=1, size="32MiB")
         clients = self.connect_many(made, UNNAMED_MIN + 50)
@@ -339,7 +339,7 @@ class Unnamed(Records):
         self.assertEqual(json.loads(thole("log", "ls", made[1].data, "--json").stdout)["sessions"],
                          len(clients))
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_a_client_that_closes_makes_room_at_once(self):
         made, _ = self.healthy(count=1, size="8MiB")
         clients = self.connect_many(made, UNNAMED_MIN - 1)
@@ -360,4 +360,4 @@ class Unnamed(Records):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -7,9 +7,10 @@ import socket
 import subprocess
 import time
 
-import cluster
-from cluster import Case, Light, thole
-from sick import stopped_in
+import harness
+from harness import cluster, thole
+from harness.cluster import Case, Light
+from harness.sick import stopped_in
 
 SUPERBLOCK_SLOT_COPIES = [0, 128 << 10]  # Both copies of slot 0 (docs/reference/disk-format.md).
 
@@ -26,8 +27,8 @@ class Refused(Light):
 
     def test_a_disk_that_is_not_there_yet_gets_the_code_after_which_a_service_starts_again(self):
         made = self.cluster()
-        done = subprocess.run([cluster.THOLE, "start", "-c", made.path, "--node", "1"], text=True,
-                              capture_output=True, env={**os.environ, "NOTIFY_SOCKET": "@none"})
+        done = thole("start", "-c", made.path, "--node", "1",
+                     env={**os.environ, "NOTIFY_SOCKET": "@none"})
         self.assert_exit(done, 4, "may not be mounted yet")
         with open(made.path, encoding="utf-8") as file:
             text = file.read()
@@ -154,7 +155,7 @@ class Refused(Light):
         asked = ", ".join(node.address for node in made.nodes)
         commands = [["read"], ["backup", "--output", f"{made.folder}/log.bak"], ["net", "stat"],
                     ["read", "--node", "2"]]
-        *of_all, of_one = cluster.together(lambda words: thole(*words, "-c", made.path), commands)
+        *of_all, of_one = harness.together(lambda words: thole(*words, "-c", made.path), commands)
         for done in of_all:
             self.assert_exit(done, 4, f"no answer from {asked} for", "nothing runs there",
                              f"thole start -c {made.path} --node N")
@@ -234,29 +235,29 @@ class End(Light):
         name = f"thole-test-{os.getpid()}"
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
             manager.bind("\0" + name)
-            manager.settimeout(cluster.PATIENCE_S)
+            manager.settimeout(harness.PATIENCE_S)
             made[1].start(env={**os.environ, "NOTIFY_SOCKET": "@" + name})
             self.assertEqual(receive_ready(manager), b"READY=1")
 
     def test_the_command_of_the_service_tells_its_manager_when_it_serves(self):
         made = self.cluster(1)
         made.format()
-        service = os.path.join(cluster.REPOSITORY, "engine/package/node.service.in")
+        service = os.path.join(harness.REPOSITORY, "engine/package/node.service.in")
         with open(service, encoding="utf-8") as file:
             command = re.search(r"^ExecStart=@bindir@/thole (.*)$", file.read(), re.M).group(1)
         command = command.replace("/etc/thole/cluster.ini", made.path).replace("%i", "1")
         name = os.path.join(made.folder, "notify")
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
             manager.bind(name)
-            manager.settimeout(cluster.PATIENCE_S)
-            with subprocess.Popen([cluster.THOLE, *command.split()], stderr=subprocess.DEVNULL,
+            manager.settimeout(harness.PATIENCE_S)
+            with subprocess.Popen([harness.THOLE, *command.split()], stderr=subprocess.DEVNULL,
                                   env={**os.environ, "NOTIFY_SOCKET": name}) as process:
                 try:
                     self.assertEqual(receive_ready(manager), b"READY=1")
                     self.assertTrue(made.wait_healthy()["available"])
                 finally:
                     process.terminate()
-                self.assertEqual(process.wait(cluster.PATIENCE_S), 0)
+                self.assertEqual(process.wait(harness.PATIENCE_S), 0)
 
     def test_idle_modes_all_serve(self):
         made = self.cluster(raft=cluster.HASTY)  # They take much CPU time until one leads.
@@ -269,7 +270,7 @@ class End(Light):
         made.wait_healthy()
 
 
-@cluster.part("measure")
+@harness.part("measure")
 class Cost(Case):
     def test_three_idle_nodes_take_less_than_a_tenth_of_a_core(self):
         made, _ = self.healthy(raft=cluster.HASTY)
@@ -286,4 +287,4 @@ class Cost(Case):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -13,14 +13,14 @@ import re
 import signal
 import subprocess
 
-import cluster
-import network
-from cluster import Case, thole
+import harness
+from harness import cluster, network, thole
+from harness.cluster import Case
 
 NAMES = ["n1", "n2", "n3", "home", "stranger", "sink"]
 UNWANTED = "random,tiny,long,cluster"  # What a filter by the first bytes tells apart.
 CLEVER = "crc"  # What begins like a client's frame and is none.
-SECONDS = "6" if cluster.LONG else "1"
+SECONDS = "6" if harness.LONG else "1"
 KEPT = 0.8  # Of the rate, under the storm.
 TRIES = 3  # Of a machine that others use too.
 DATAGRAMS = 20000  # Of a stranger that is only to be heard.
@@ -37,7 +37,7 @@ time.sleep(3600)
 
 def pinned(place, cpus):
     """The same place, on these CPUs alone."""
-    return network.Place([*place.prefix, "taskset", "--cpu-list", cpus])
+    return harness.Place([*place.prefix, "taskset", "--cpu-list", cpus])
 
 
 class Hostile(Case):
@@ -45,7 +45,7 @@ class Hostile(Case):
         """Three healthy nodes on such ports, and on these CPUs; and where the strangers stand."""
         if spec == "udp":
             self.net = None
-            self.stranger = network.HERE
+            self.stranger = harness.HERE
         else:
             network.need()
             self.net = network.Network(NAMES)
@@ -64,7 +64,7 @@ class Hostile(Case):
     def open_sink(self):
         """The address of a port that no process reads."""
         if self.net is None:
-            place, host, port = network.HERE, "127.0.0.1", "0"
+            place, host, port = harness.HERE, "127.0.0.1", "0"
         else:
             place, host, port = self.net["sink"], self.net.address("sink"), "7001"
         process = place.popen(*MORTAL, "python3", "-c", SINK, host, port, stdout=subprocess.PIPE,
@@ -74,9 +74,9 @@ class Hostile(Case):
         return f"{host}:{process.stdout.readline().strip()}"
 
     def words(self, kinds, targets, *more):
-        program = os.path.join(os.path.dirname(cluster.THOLE), "tests", "cluster", "storm")
+        program = os.path.join(os.path.dirname(harness.THOLE), "tests", "cluster", "storm")
         return [program, "--to", ",".join(targets), "--cluster", cluster.CLUSTER_ID,
-                "--kinds", kinds, "--seed", str(cluster.SEED), "--listen", "0.2", *more]
+                "--kinds", kinds, "--seed", str(harness.SEED), "--listen", "0.2", *more]
 
     def resident(self, made):
         """KiB of memory of each node."""
@@ -93,8 +93,7 @@ class Hostile(Case):
     def nobody_answers(self, spec):
         """Every kind of stranger's words, to every node: silence, and no harm."""
         made = self.rigged(spec)
-        done = made.place.run(cluster.THOLE, "append", "-c", made.path, input="one\ntwo\n",
-                              text=True, capture_output=True)
+        done = thole("append", "-c", made.path, input="one\ntwo\n", place=made.place)
         self.assert_exit(done, 0)
         targets = [node.address for node in made.nodes]
         before = made.wait_healthy()
@@ -113,10 +112,9 @@ class Hostile(Case):
         self.assertEqual([node.stop() for node in made.nodes], [0, 0, 0])
 
     def bench(self, made, *arguments):
-        done = pinned(made.place, self.rest).run(
-            cluster.THOLE, "bench", "run", "-c", made.path, "--json", "--no-floor",
-            "--duration", f"{SECONDS}s", "--warmup", "300ms", *arguments,
-            text=True, capture_output=True)
+        done = thole("bench", "run", "-c", made.path, "--json", "--no-floor", "--duration",
+                     f"{SECONDS}s", "--warmup", "300ms", *arguments,
+                     place=pinned(made.place, self.rest))
         self.assertIn(done.returncode, [0, 1], done.stderr)
         return json.loads(done.stdout)
 
@@ -165,7 +163,7 @@ class Hostile(Case):
         everywhere = [node.address for node in made.nodes]
         kinds_and_targets = [(UNWANTED, [self.leader.address]),
                              (f"{UNWANTED},{CLEVER}", everywhere)]
-        if cluster.LONG:
+        if harness.LONG:
             kinds_and_targets.append((CLEVER, [self.leader.address]))
         for kinds, targets in kinds_and_targets:
             for _ in range(TRIES):
@@ -191,8 +189,8 @@ class Strangers(Hostile, cluster.Light):
         with self.stranger.popen(*MORTAL, *words, stdout=subprocess.PIPE, text=True) as storm:
             try:
                 made.wait(lambda: self.wrong_checksums(made), "the storm has begun")
-                done = made.place.run(cluster.THOLE, "append", "-c", made.path, "--timeout", "100s",
-                                      input=lines, text=True, capture_output=True)
+                done = thole("append", "-c", made.path, "--timeout", "100s", input=lines,
+                             place=made.place)
             finally:
                 storm.terminate()
             self.assertEqual(json.loads(storm.communicate()[0])["replies"], 0)
@@ -204,16 +202,16 @@ class Strangers(Hostile, cluster.Light):
         nodes = json.loads(thole("net", "stat", "-c", made.path, "--json").stdout)["nodes"]
         return sum(node["drops"]["frames.wrong_crc"] for node in nodes if node["reachable"])
 
-    @cluster.part("network")
+    @harness.part("network")
     def test_nobody_is_answered_by_af_packet(self):
         self.nobody_answers("af_packet")
 
-    @cluster.part("network")
+    @harness.part("network")
     def test_nobody_is_answered_by_af_xdp(self):
         self.nobody_answers("af_xdp")
 
 
-@cluster.part("measure")
+@harness.part("measure")
 class Storms(Hostile):
     def setUp(self):
         super().setUp()
@@ -232,4 +230,4 @@ class Storms(Hostile):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -3,12 +3,12 @@ id and answer at an address of a file."""
 import shutil
 import time
 
-import cluster
-from changing import WAIT, Light
-from cluster import thole
-from library import thole as library
-from logfile import LogFile, dump
-from records import Stream, run
+import harness
+from harness import thole
+from harness.changing import WAIT, Light
+from harness.library import thole as library
+from harness.logfile import LogFile, dump
+from harness.records import Stream, run
 
 
 class Strays(Light):
@@ -39,7 +39,7 @@ class Strays(Light):
 
 
 class Clients(Strays):
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_node_with_a_log_of_its_own_gets_nothing_from_new_and_running_clients(self):
         made = self.serving()
         running = self.client(made, session="orders")
@@ -52,7 +52,7 @@ class Clients(Strays):
             self.assertEqual(running.append(b"running"), offset + 1)
         self.assertEqual(self.read(made, path=stray.path), [b"stray"])
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_client_refuses_two_logs_without_a_majority_and_names_their_nodes(self):
         made, stray = self.removed_stray()
         path = made.write("two.ini", [made[1], stray])
@@ -65,7 +65,7 @@ class Clients(Strays):
         self.assertEqual(self.read(made), [b"first"])
         self.assertEqual(self.read(made, path=stray.path), [b"stray"])
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_client_passes_an_earlier_node_with_the_id_of_the_leader(self):
         made = self.serving()
         old = made[3]
@@ -83,7 +83,7 @@ class Clients(Strays):
         made.lead(made[1])
         self.assertEqual(self.read(made, "--node", 3, path=path), [b"record"])
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_copied_disk_at_another_address_does_not_lead_to_the_original(self):
         made = self.serving()
         self.append(made, [b"first"])
@@ -96,7 +96,7 @@ class Clients(Strays):
         self.assert_exit(bed.command("leader", "show"), 4)
         self.assertEqual(self.read(made), [b"first"])
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_a_lock_whose_command_runs_outlives_all_nodes_of_its_file(self):
         made = self.serving(1)
         stream = Stream(self, "lock", "-c", made.write("first.ini", made.nodes), "--lease", "600s",
@@ -110,7 +110,7 @@ class Clients(Strays):
 
 
 class Commands(Strays):
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_commands_use_the_log_of_the_majority_and_check_names_the_other(self):
         made, stray = self.removed_stray()
         for _ in range(10):  # So that the stray has the highest term.
@@ -127,7 +127,7 @@ class Commands(Strays):
         stray.stop()
         self.assert_exit(made.command("check", "--wait", WAIT), 0)
 
-    @cluster.part("commands")
+    @harness.part("commands")
     def test_check_fails_on_a_learner_that_was_formatted_anew(self):
         made = self.serving()
         learner = made.launch(4)
@@ -163,7 +163,7 @@ class Founder(Strays):
         entry = next(entry for entry in dump(self.founder.data)[0] if entry["kind"] == kind)
         LogFile(self.founder.data).flip(entry["position"] + 200)
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_it_repairs_from_members_that_the_damage_hides_and_discards_nothing(self):
         self.grow()
         for kind in "client", "configuration":
@@ -174,7 +174,7 @@ class Founder(Strays):
             self.made.wait_healthy()
             self.assertEqual(self.read(self.made, "--node", 1), [b"early", b"later"])
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_it_accepts_no_entry_of_another_log_at_the_address_of_a_member(self):
         self.grow()
         self.damage("configuration")
@@ -195,7 +195,7 @@ class Founder(Strays):
         other.stop()
         self.assert_exit(thole("log", "verify", self.founder.data), 1)
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_on_an_old_disk_it_stops_leading_when_it_hears_the_others_and_after_a_restart(self):
         made, founder = self.made, self.founder
         founder.stop()
@@ -222,7 +222,7 @@ class Founder(Strays):
         done = run("append", "-c", founder.path, "--timeout", "1s", stdin=b"lost\n")
         self.assertEqual((done.returncode, done.stdout), (4, b""))
 
-    @cluster.part("faults")
+    @harness.part("faults")
     def test_on_an_old_disk_it_stops_leading_when_a_later_learner_answers(self):
         made, founder = self.made, self.founder
         founder.stop()
@@ -240,4 +240,4 @@ class Founder(Strays):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -4,15 +4,14 @@ import json
 import os
 import pathlib
 import re
-import shutil
 import socket
 import struct
 import subprocess
 import time
 
-import cluster
-import network
-from cluster import Light, REPOSITORY, thole
+import harness
+from harness import REPOSITORY, cluster, network, thole
+from harness.cluster import Light
 
 DISSECTOR = os.path.join(REPOSITORY, "net", "thole.lua")
 LINES = [f"line {number}" for number in range(300)]
@@ -50,8 +49,7 @@ def statistics(path):
 
 class WireCase(Light):
     def tshark(self, path, *arguments):
-        if shutil.which("tshark") is None:
-            self.skipTest("there is no tshark (Debian: apt install tshark)")
+        harness.need_programs("tshark")
         done = subprocess.run(["tshark", "-X", "lua_script:" + DISSECTOR, "-r", path, *arguments],
                               text=True, capture_output=True, timeout=120, check=False)
         self.assertEqual(done.returncode, 0, done.stderr[-2000:])
@@ -68,9 +66,8 @@ class WireCase(Light):
         return os.path.join(made.folder, f"n{number}.pcapng")
 
     def append(self, made, lines):
-        done = made.place.run(cluster.THOLE, "append", "-c", made.path, "--timeout", "30s",
-                              input="".join(line + "\n" for line in lines), text=True,
-                              capture_output=True)
+        done = thole("append", "-c", made.path, "--timeout", "30s",
+                     input="".join(line + "\n" for line in lines), place=made.place)
         self.assert_exit(done, 0)
 
     def counted(self, node, word):
@@ -137,7 +134,7 @@ class Capture(WireCase):
         self.assertTrue(seen(leader, 32, 1), "requests")
         self.assertTrue(seen(leader, 33, 2), "replies")
 
-    @cluster.part("tools")
+    @harness.part("tools")
     def test_udp(self):
         made = self.cluster()
         self.serve_and_capture(made, "udp")
@@ -168,11 +165,11 @@ class Capture(WireCase):
         for told in ["ARP\t0x00000001\t", "ICMP\t0x00000001\t8", "ICMP\t0x00000002\t0"]:
             self.assertIn(told, protocols)
 
-    @cluster.part("tools")
+    @harness.part("tools")
     def test_af_packet(self):
         self.on_ethernet("af_packet:eth0")
 
-    @cluster.part("tools")
+    @harness.part("tools")
     def test_af_xdp(self):
         self.on_ethernet("af_xdp:eth0")
 
@@ -199,7 +196,7 @@ class Capture(WireCase):
         self.assertEqual(kept + dropped, self.counted(made[1], "rx_frames") +
                          self.counted(made[1], "tx_frames"))
 
-    @cluster.part("tools")
+    @harness.part("tools")
     def test_a_snap_keeps_that_much_of_every_packet(self):
         made = self.cluster(1)
         made.format()
@@ -230,7 +227,7 @@ class Capture(WireCase):
         path = self.capture_of_a_killed_node()
         self.assertGreater([kind for kind, _ in blocks(path)].count(PACKET), 10)
 
-    @cluster.part("tools")
+    @harness.part("tools")
     def test_tshark_reads_a_full_file_and_that_of_a_killed_node(self):
         for path in [self.pcap(self.overfilled()[0], 1), self.capture_of_a_killed_node()]:
             self.assertEqual(len(self.packets(path)),
@@ -333,7 +330,7 @@ class Stat(WireCase):
         made = self.cluster(1)
         made.format()
         made[1].start()
-        with subprocess.Popen([cluster.THOLE, "net", "stat", "-c", made.path, "--json", "--watch"],
+        with subprocess.Popen([harness.THOLE, "net", "stat", "-c", made.path, "--json", "--watch"],
                               stdout=subprocess.PIPE, text=True) as watch:
             counts = [json.loads(watch.stdout.readline())["nodes"][0]["counters"]["frames.ok"]
                       for _ in range(2)]
@@ -342,4 +339,4 @@ class Stat(WireCase):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

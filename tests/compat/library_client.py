@@ -1,4 +1,4 @@
-"""`thole append` and `thole read` by the client library, as far as tests/cluster/load.py needs
+"""`thole append` and `thole read` by the client library, as far as tests/harness/load.py needs
 them. Which library and which binding, the environment says: THOLE_LIBRARY and PYTHONPATH.
 
 An append ends with 1 when a line is refused or unknown: while a majority serves none should be.

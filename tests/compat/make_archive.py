@@ -28,15 +28,11 @@ import sys
 import tarfile
 import tempfile
 
+import harness
 import released
-from released import append, cluster
+from harness import changing, cluster, crc32c, folders, thole
+from released import append
 
-import changing  # In the folder of cluster.py.
-
-sys.path.insert(0, os.path.join(cluster.REPOSITORY, "tests", "cli"))
-from support import crc32c  # noqa: E402  pylint: disable=wrong-import-position
-
-thole = cluster.thole
 FILL_LINES = 40
 NAMES = 260  # Level 1 keeps 256.
 WRITERS = 16  # That open these names at the same time.
@@ -213,7 +209,7 @@ def keep_level(release, level, folder):
 def refuse_private(folder):
     """An archive is published, so it must not tell where it was made."""
     host = socket.gethostname()
-    words = [cluster.FOLDER, cluster.REPOSITORY + "/", *([host] if len(host) >= 6 else [])]
+    words = [folders.SCRATCH, harness.REPOSITORY + "/", *([host] if len(host) >= 6 else [])]
     for path in filter(pathlib.Path.is_file, folder.rglob("*")):
         content = path.read_bytes()
         for word in words:
@@ -236,11 +232,11 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("version", choices=releases)
-    parser.add_argument("thole", metavar="THOLE", nargs="?", default=cluster.THOLE,
+    parser.add_argument("thole", metavar="THOLE", nargs="?", default=harness.THOLE,
                         help="today's program (build/thole)")
     parser.add_argument("--output", metavar="FILE", help="instead of the archive in tests/compat")
     arguments = parser.parse_args()
-    cluster.THOLE = os.path.abspath(arguments.thole)
+    harness.THOLE = os.path.abspath(arguments.thole)
     release = releases[arguments.version].build(FRAMES)
     output = arguments.output or release.archive
     with tempfile.TemporaryDirectory(prefix="thole-archive-") as name:
@@ -249,7 +245,7 @@ def main():
                      os.devnull)
         for file in release.client_files:
             shutil.copy(os.path.join(release.client, file), folder)
-        cluster.THOLE = release.thole  # Last: the paths of a release depend on it.
+        harness.THOLE = release.thole  # Last: the paths of a release depend on it.
         (folder / "options.bash").write_text(thole("completion", "bash").stdout, encoding="ascii")
         for level in release.levels:
             keep_level(release, level, folder / released.level_folder(level))

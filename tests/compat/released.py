@@ -15,13 +15,11 @@ import shutil
 import subprocess
 import sys
 import tarfile
-import tempfile
 import unittest
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
-import cluster  # noqa: E402  pylint: disable=wrong-import-position
+import harness
 
+HERE = os.path.dirname(os.path.abspath(__file__))
 LIBRARY = os.path.join("engine", "client", "libthole.so.0")
 # The clusters whose logs are kept. Their ring wraps after 1.5 MiB.
 STORAGE = {"size": "4MiB", "segment": "256KiB", "retention": "256KiB"}
@@ -60,7 +58,7 @@ class Release:
 
     @property
     def folder(self):
-        return os.path.join(os.path.dirname(cluster.THOLE), "tests", "compat", self.commit[:7])
+        return os.path.join(os.path.dirname(harness.THOLE), "tests", "compat", self.commit[:7])
 
     @property
     def source(self):
@@ -86,8 +84,7 @@ class Release:
     def unpack(self, add_cleanup, level=None):
         """A new folder with the logs, backup and told.json of a level; without one, with all that
         is kept but logs."""
-        folder = tempfile.mkdtemp(prefix=f"{cluster.FOLDER}{os.getpid()}-kept-", dir=os.getcwd())
-        add_cleanup(shutil.rmtree, folder, True)
+        folder = harness.scratch_folder(add_cleanup)
         within = level_folder(level or 1)
         wanted = re.escape(within) + (r"(n\d+/)?[^/]+" if level else r"[^/]+")
         with tarfile.open(self.archive) as archive:
@@ -151,7 +148,7 @@ V0_2_0 = Release(
     commands=SINCE_0_2_0 + MEASURE, client_files=(*V0_1_0.client_files, "example_kv.c"))
 RELEASES = (V0_1_0, V0_2_0)
 
-GIT = ("git", "-c", "safe.directory=*", "-C", cluster.REPOSITORY)  # Whoever owns the repository.
+GIT = ("git", "-c", "safe.directory=*", "-C", harness.REPOSITORY)  # Whoever owns the repository.
 
 
 def level_folder(level):
@@ -181,9 +178,8 @@ def each_level(template):
 
 def append(made, lines, *more, code=0, program=None):
     """Append lines; their offsets."""
-    done = subprocess.run([program or cluster.THOLE, "append", "-c", made.path, *more], text=True,
-                          input="".join(line + "\n" for line in lines), capture_output=True,
-                          check=False, timeout=cluster.PATIENCE_S)
+    done = harness.thole("append", "-c", made.path, *more, program=program,
+                         input="".join(line + "\n" for line in lines))
     if done.returncode != code:
         raise AssertionError(f"append exits {done.returncode}: {done.stderr}")
     return [int(offset) for offset in done.stdout.split()]
@@ -206,7 +202,7 @@ def succeeds(*command):
 
 def run(*command):
     # The build folder may lie in today's repository, whose commit a release must not print.
-    ceiling = os.path.dirname(cluster.THOLE)
+    ceiling = os.path.dirname(harness.THOLE)
     done = subprocess.run(
         command, text=True, capture_output=True, check=False,
         env={**os.environ, "CCACHE_NOHASHDIR": "1", "GIT_CEILING_DIRECTORIES": ceiling})

@@ -2,8 +2,9 @@
 import os
 import subprocess
 
+import harness
 import released
-from released import cluster
+from harness import cluster
 
 FRAMES = os.path.join(os.getcwd(), "tests", "compat", "frames")
 
@@ -20,4 +21,4 @@ class Frames(cluster.Case):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

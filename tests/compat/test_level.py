@@ -4,12 +4,12 @@ levels of 0.2.0 brought works between its nodes and today's.
 """
 import json
 
+import harness
 import released
-from released import append, cluster
+from harness import changing, cluster
+from released import append
 
-import changing  # In the folder of cluster.py.
-
-thole = cluster.thole
+thole = harness.thole
 NEWEST = 4
 
 
@@ -47,15 +47,15 @@ class Level(cluster.Case):
         self.assertEqual(made.status()["level"], 1)
         self.lead(made, 2)
         self.assert_exit(self.upgrade(made), 1, "node 2 leads", "knows no feature levels")
-        self.change(made, 1, cluster.THOLE)
+        self.change(made, 1, harness.THOLE)
         self.lead(made, 1)
         self.assert_exit(self.upgrade(made), 1, "the version on nodes 2, 3", f"level {NEWEST}")
-        self.change(made, 2, cluster.THOLE)
+        self.change(made, 2, harness.THOLE)
         self.assert_exit(self.upgrade(made), 1, "the version on node 3")
-        self.change(made, 3, cluster.THOLE)
+        self.change(made, 3, harness.THOLE)
         self.assertEqual(made.status()["level"], 1, "nobody has asked for it")
         self.change(made, 2, self.old)  # There is a way back.
-        self.change(made, 2, cluster.THOLE)
+        self.change(made, 2, harness.THOLE)
         self.assert_exit(self.upgrade(made), 0)
         self.assertEqual(made.wait_healthy()["level"], NEWEST)
         made.stop()
@@ -69,11 +69,11 @@ class Level(cluster.Case):
 
     def test_a_node_of_500b0a7_that_the_upgrade_removes_does_not_count(self):
         made = self.old_cluster()
-        self.change(made, 1, cluster.THOLE)
+        self.change(made, 1, harness.THOLE)
         self.lead(made, 1)
         remove = ["upgrade", "-c", made.path, "--yes", "--remove", "3"]
         self.assert_exit(thole(*remove), 1, "the version on node 2 ")
-        self.change(made, 2, cluster.THOLE)
+        self.change(made, 2, harness.THOLE)
         self.lead(made, 1)
         self.assert_exit(thole(*remove), 0)
         made.wait_status(lambda found: found["available"] and found["level"] == NEWEST
@@ -115,7 +115,7 @@ class ThirdLevel(changing.Case):
             node.start()
         self.assertEqual(made.wait_healthy()["level"], 1)
         made.lead(made[programs.index(self.old) + 1])
-        self.assertEqual(self.ask(cluster.THOLE, "upgrade", "--yes")["level"], 3)
+        self.assertEqual(self.ask(harness.THOLE, "upgrade", "--yes")["level"], 3)
         made.wait_healthy()
 
     def use_the_level(self, leader, other):
@@ -152,19 +152,19 @@ class ThirdLevel(changing.Case):
                 self.assert_exit(thole("log", "verify", node.data, program=program), 0)
 
     def test_a_node_of_today_joins_a_trimmed_cluster_under_a_leader_of_0_2_0(self):
-        self.use_the_level(self.old, cluster.THOLE)
+        self.use_the_level(self.old, harness.THOLE)
 
     def test_a_node_of_0_2_0_joins_a_trimmed_cluster_under_a_leader_of_today(self):
-        self.use_the_level(cluster.THOLE, self.old)
+        self.use_the_level(harness.THOLE, self.old)
 
     def test_a_cluster_stays_at_level_3_until_no_node_runs_0_2_0_which_then_refuses_it(self):
         made = self.made
-        self.begin([cluster.THOLE, cluster.THOLE, self.old])
+        self.begin([harness.THOLE, harness.THOLE, self.old])
         made.lead(made[1])
         upgrade = ["upgrade", "-c", made.path, "--yes"]
         self.assert_exit(thole(*upgrade), 1, "stays at feature level 3", "the version on node 3")
         self.assertEqual(made[3].stop(), 0, made[3].said())
-        made[3].program = cluster.THOLE
+        made[3].program = harness.THOLE
         made[3].start()
         self.assertEqual(made.wait_healthy()["level"], 3)
         self.assertEqual(self.ask(self.old, "upgrade", "--yes")["level"], NEWEST)
@@ -189,4 +189,4 @@ class ThirdLevel(changing.Case):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -6,13 +6,13 @@ import re
 import subprocess
 import sys
 
+import harness
 import released
-from released import cluster
+from harness import BUILD, cluster
 
-BUILD = os.getcwd()
 LIBRARIES = os.path.join(BUILD, "engine", "client")
 COMPILER = os.environ.get("CC", "cc").split()
-thole = cluster.thole
+thole = harness.thole
 
 # Every key of the configuration, as version 0.1.0 described it.
 EVERY_KEY = """; a comment
@@ -108,16 +108,13 @@ class Programs(cluster.Case):
     def setUpClass(cls):
         cls.folder = cls.release.unpack(cls.addClassCleanup)
 
-    def path(self, name):
-        return os.path.join(self.folder, name)
-
     def kept(self, name):
         with open(self.path(name), encoding="ascii") as file:
             return file.read()
 
     def run_program(self, *command, stdin="", **env):
         done = subprocess.run(command, env={**os.environ, **env}, text=True, capture_output=True,
-                              input=stdin, check=False, timeout=cluster.PATIENCE_S)
+                              input=stdin, check=False, timeout=harness.PATIENCE_S)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout
 
@@ -173,7 +170,7 @@ class Library(Programs):
             out.write("#include <stdio.h>\n#include <thole.h>\nint main(void)\n{\n    " +
                       "\n    ".join(lines) + "\n    return 0;\n}\n")
         then = self.run_program(self.compile(source), LD_LIBRARY_PATH=LIBRARIES)
-        today = os.path.join(cluster.REPOSITORY, "engine", "client")
+        today = os.path.join(harness.REPOSITORY, "engine", "client")
         now = self.run_program(self.compile(source, today), LD_LIBRARY_PATH=LIBRARIES)
         self.assertEqual(now, then)
 
@@ -187,7 +184,7 @@ class Library(Programs):
         self.run_python(self.folder)
 
     def test_a_program_of_then_works_with_the_binding_of_today(self):
-        self.run_python(os.path.join(cluster.REPOSITORY, "engine", "client"))
+        self.run_python(os.path.join(harness.REPOSITORY, "engine", "client"))
 
 
 @released.each_release
@@ -253,9 +250,6 @@ class Configuration(cluster.Case):
         self.assert_exit(done, 0)
         return json.loads(done.stdout)
 
-    def path(self, name):
-        return os.path.join(self.folder, name)
-
     def test_a_file_with_the_forms_of_0_2_0_is_read_as_it_was(self):
         found = self.read(FORMS_OF_0_2_0)
         self.assertEqual([(node["node"], node["address"], node["data"]) for node in found["nodes"]],
@@ -283,4 +277,4 @@ class Configuration(cluster.Case):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -10,10 +10,12 @@ import re
 import shutil
 import struct
 
+import harness
 import released
-from released import append, cluster
+from harness import cluster
+from released import append
 
-thole = cluster.thole
+thole = harness.thole
 
 
 def payload(record):
@@ -222,4 +224,4 @@ class Backups(Stored):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

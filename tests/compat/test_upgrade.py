@@ -12,16 +12,12 @@ import shlex
 import subprocess
 import sys
 
+import harness
 import released
-from released import cluster
+from harness import HERE, cluster, faults, history, load
+from harness.logfile import LogFile, dump
 
-import faults  # In the folder of cluster.py.
-import history
-import load
-from logfile import LogFile, dump
-from network import HERE
-
-thole = cluster.thole
+thole = harness.thole
 LIBRARY_CLIENT = os.path.join(released.HERE, "library_client.py")
 CLIENTS = ["c1", "c2", "c3", "c4"]
 LINE_BYTES = 1000
@@ -34,9 +30,9 @@ class Versions(faults.FaultCase):
 
     def setUp(self):
         super().setUp()
-        self.rng = cluster.rng(self)
+        self.rng = harness.rng(self)
         self.old = self.release.build().thole
-        self.new = cluster.THOLE
+        self.new = harness.THOLE
         self.besides = history.History()
 
     def make(self, programs, **more):
@@ -61,7 +57,7 @@ class Versions(faults.FaultCase):
 
     def client_programs(self):
         """The commands of both versions, and programs with their libraries."""
-        today = os.path.join(cluster.REPOSITORY, "engine", "client")
+        today = os.path.join(harness.REPOSITORY, "engine", "client")
         library = os.path.join(os.path.dirname(self.new), released.LIBRARY)
         return [self.old, self.new,
                 self.write_client("old", self.release.client, self.release.library),
@@ -301,4 +297,4 @@ class Together(Versions):
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -23,12 +23,11 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-import cluster  # pylint: disable=wrong-import-position
-from cluster import thole  # pylint: disable=wrong-import-position
+import harness
+from harness import cluster, thole
 
-IMAGES = int(cluster.cases.take_option("--images") or "2700")
-RECORDS = int(cluster.cases.take_option("--records") or "5000")
+IMAGES = int(harness.take_option("--images") or "2700")
+RECORDS = int(harness.take_option("--records") or "5000")
 SEGMENT_BYTES = 256 * 1024  # The least.
 RETENTION_BYTES = 2 * SEGMENT_BYTES
 SIZE = "4608KiB"  # Room for it, beside what is not trimmed yet because a follower lags.
@@ -60,7 +59,7 @@ class Disks:
         # pylint: disable-next=consider-using-with
         self.process = subprocess.Popen(
             ["setpriv", "--pdeathsig", "TERM", "--", tool("recorder"), "--folder", self.folder,
-             "--journal", self.journal, "--clock", self.clock, "--seed", str(cluster.SEED),
+             "--journal", self.journal, "--clock", self.clock, "--seed", str(harness.SEED),
              "--delay-us", str(DELAY_US), *self.images], stdout=subprocess.PIPE, text=True)
         case.addCleanup(self.close)
         if self.process.stdout.readline() != "ready\n":
@@ -97,7 +96,7 @@ class Disks:
         while self.loops:
             os.close(self.loops.pop())
         self.process.terminate()
-        told = self.process.communicate(timeout=cluster.PATIENCE_S)[0]
+        told = self.process.communicate(timeout=harness.PATIENCE_S)[0]
         code, self.process = self.process.returncode, None
         return json.loads(told) if code == 0 else None
 
@@ -129,11 +128,11 @@ class Crash(cluster.Case):
         # pylint: disable-next=consider-using-with
         writer = subprocess.Popen(
             ["setpriv", "--pdeathsig", "KILL", "--", tool("writer"), "--config", made.path,
-             "--clock", disks.clock, "--acks", self.acks, "--seed", str(cluster.SEED),
+             "--clock", disks.clock, "--acks", self.acks, "--seed", str(harness.SEED),
              "--records", str(RECORDS)], stderr=subprocess.PIPE, text=True)
         self.addCleanup(writer.kill)
         self.disturb(made, writer)
-        said = writer.communicate(timeout=10 * cluster.PATIENCE_S)[1]
+        said = writer.communicate(timeout=10 * harness.PATIENCE_S)[1]
         self.assertEqual(writer.returncode, 0, said)
         made.wait_healthy()
         for node in made.nodes:
@@ -147,14 +146,12 @@ class Crash(cluster.Case):
 
     def wait_acked(self, count, writer):
         """It looks often: otherwise a fast writer would end before the faults."""
-        end = time.monotonic() + cluster.PATIENCE_S
-        while self.acked() < count and writer.poll() is None:
-            self.assertLess(time.monotonic(), end, f"{count} records are not acknowledged")
-            time.sleep(0.01)
+        harness.wait_for(lambda: self.acked() >= count or writer.poll() is not None,
+                         f"{count} records are acknowledged", pause_max_s=0.01)
 
     def disturb(self, made, writer):
         """Kill, stop and start nodes, one at a time, and hand over, at even parts of the run."""
-        random = cluster.rng(self)
+        random = harness.rng(self)
         for part in range(1, 7):
             self.wait_acked(RECORDS * part // 7, writer)
             node = made.nodes[random.randrange(len(made.nodes))]
@@ -170,8 +167,8 @@ class Crash(cluster.Case):
 
     def replay_command(self, journal, acks, images):
         return [tool("replay"), "--journal", journal, "--acks", acks,
-                "--cluster", cluster.CLUSTER_ID, "--writer-seed", str(cluster.SEED),
-                "--retention", str(RETENTION_BYTES), "--seed", str(cluster.SEED),
+                "--cluster", cluster.CLUSTER_ID, "--writer-seed", str(harness.SEED),
+                "--retention", str(RETENTION_BYTES), "--seed", str(harness.SEED),
                 "--images", str(IMAGES), *images]
 
     def replay(self, disks, *more):
@@ -244,5 +241,4 @@ def enter_namespace():
 if __name__ == "__main__":
     enter_namespace()
     TOOLS = os.path.abspath(sys.argv.pop(2))
-    sys.argv[1] = os.path.abspath(sys.argv[1])
-    cluster.main()
+    harness.main()

@@ -59,6 +59,6 @@ floor_probe = executable(
   override_options: gnu11,
 )
 python_tests += {
-  'floor_disk': {'file': files('test_floor_disk.py'), 'program': floor_probe, 'suite': ['measure']},
+  'floor_disk': {'file': files('test_floor_disk.py'), 'args': [floor_probe], 'suite': ['measure']},
   'echo_compare': {'file': files('test_echo_compare.py'), 'suite': ['measure'], 'timeout': 600},
 }

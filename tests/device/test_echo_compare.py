@@ -12,17 +12,15 @@ import subprocess
 import sys
 import unittest
 
-REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.insert(0, os.path.join(REPOSITORY, "tests", "support"))
-import cases  # noqa: E402
+import harness
 
 
-@cases.part("measure")
+@harness.part("measure")
 class Echo(unittest.TestCase):
     def test_a_node_echoes_nearly_as_fast_as_testpmd(self):
         done = subprocess.run(
-            [sys.executable, os.path.join(REPOSITORY, "bench", "echo_compare.py"), "--thole",
-             THOLE, "--rounds", "15", "--slice", "200", "--json"],
+            [sys.executable, os.path.join(harness.REPOSITORY, "bench", "echo_compare.py"),
+             "--thole", harness.THOLE, "--rounds", "15", "--slice", "200", "--json"],
             stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
         if done.returncode == 3:
             self.skipTest(done.stderr.strip())
@@ -36,7 +34,4 @@ class Echo(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    if len(sys.argv) < 2 or sys.argv[1].startswith("-"):
-        sys.exit("usage: test_echo_compare.py THOLE")
-    THOLE = os.path.abspath(sys.argv.pop(1))
-    cases.main()
+    harness.main()

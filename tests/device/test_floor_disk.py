@@ -4,7 +4,7 @@
 Rounds alternate (fio, floor, floor, fio, ...), so that both meet the same disk; the figure is the
 median of the rounds' ratios. On a machine with other work one series can be off: then two more are
 run, a while apart, and the median is of all three. Exits 77 without fio or a fit filesystem.
-usage: test_floor_disk.py FLOOR_PROBE
+usage: test_floor_disk.py THOLE FLOOR_PROBE
 """
 import json
 import os
@@ -16,9 +16,7 @@ import tempfile
 import time
 import unittest
 
-TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path.insert(0, os.path.join(TESTS, "support"))
-import cases  # noqa: E402
+import harness
 
 ROUNDS = 11
 SERIES_MAX = 3
@@ -83,7 +81,7 @@ def case_run(probe, path, depth, size):
     return False
 
 
-@cases.part("measure")
+@harness.part("measure")
 @unittest.skipIf(shutil.which("fio") is None, "fio is not installed (apt install fio)")
 class Floor(unittest.TestCase):
     def compare(self, depth, size):
@@ -104,7 +102,7 @@ class Floor(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    if len(sys.argv) < 2 or sys.argv[1].startswith("-"):
-        sys.exit("usage: test_floor_disk.py FLOOR_PROBE")
-    PROBE = os.path.abspath(sys.argv.pop(1))
-    cases.main()
+    if len(sys.argv) < 3 or sys.argv[2].startswith("-"):
+        sys.exit("usage: test_floor_disk.py THOLE FLOOR_PROBE")
+    PROBE = os.path.abspath(sys.argv.pop(2))
+    harness.main()

@@ -6,19 +6,14 @@ Debian's libraries for arm64 are unpacked, not installed. The build stays in bui
 `test_aarch64.py THOLE [CASE]`"""
 import os
 import pathlib
-import shutil
 import subprocess
-import sys
 import unittest
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "support"))
-import cases  # noqa: E402
-import debian_packages  # noqa: E402
-from debian_packages import output  # noqa: E402
+import harness
+from harness import debian_packages
+from harness.debian_packages import output
 
-THOLE = pathlib.Path(sys.argv.pop(1)).resolve()
-REPOSITORY = HERE.parents[1]
+REPOSITORY = pathlib.Path(harness.REPOSITORY)
 BUILD = REPOSITORY / "build-aarch64"
 COMPILER = "aarch64-linux-gnu-gcc"
 MODES = ["", "--members", "--mistakes", "--back", "--full", "--rot"]
@@ -56,9 +51,7 @@ def libraries():
 class Aarch64(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        for program in [COMPILER, "qemu-aarch64"]:
-            if shutil.which(program) is None:
-                raise unittest.SkipTest(f"missing: {program}")
+        harness.need_programs(COMPILER, "qemu-aarch64")
         root = debian_packages.unpack(
             debian_packages.Selection((debian_packages.own_release(),), libraries(), "arm64"))
         cls.emulator = ["qemu-aarch64", "-cpu", "neoverse-n1", "-L", str(root)]
@@ -74,7 +67,7 @@ class Aarch64(unittest.TestCase):
         for path in [BUILD / "thole", next(BUILD.rglob("libthole.so"))]:
             self.assertIn("AArch64", output("readelf", "--file-header", path))
         self.assertEqual(output(*self.emulator, BUILD / "thole", "--version").split()[:2],
-                         output(THOLE, "--version").split()[:2])
+                         output(harness.THOLE, "--version").split()[:2])
 
     def test_the_unit_tests_pass(self):
         done = subprocess.run(["meson", "test", "-C", BUILD, "--suite", "unit", "--print-errorlogs",
@@ -84,13 +77,13 @@ class Aarch64(unittest.TestCase):
         self.assertRegex(done.stdout, r"\nOk: +\d{3}")
 
     def test_the_simulator_gives_the_same_hashes(self):
-        for folder in [BUILD, THOLE.parent]:
+        for folder in [BUILD, pathlib.Path(harness.THOLE).parent]:
             output("ninja", "-C", folder, "tests/sim")
         for mode in MODES:
             arguments = ["--seeds", "900:6", "--hash", *mode.split()]
             hashes = [[line for line in output(*command, *arguments).splitlines()
                        if line.startswith("seed ")]
-                      for command in [[THOLE.parent / "tests/sim"],
+                      for command in [[pathlib.Path(harness.THOLE).parent / "tests/sim"],
                                       [*self.emulator, BUILD / "tests/sim"]]]
             self.assertEqual(len(hashes[0]), 6)
             self.assertEqual(hashes[0], hashes[1], mode)
@@ -98,4 +91,4 @@ class Aarch64(unittest.TestCase):
 
 if __name__ == "__main__":
     os.environ.pop("LD_LIBRARY_PATH", None)
-    cases.main()
+    harness.main()

@@ -3,29 +3,21 @@ guest whose node drives a card. It tests the commit that is checked out.
 
 `test_debian_13.py THOLE [CASE]`"""
 import os
-import shutil
 import stat
-import sys
-import tempfile
 import unittest
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "support"))
-import cases  # noqa: E402
-import debian_root  # noqa: E402
-
-sys.argv.pop(1)
+import harness
+from harness import debian_root
 
 
 class Debian13(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         debian_root.skip_unless_possible()
-        cls.root = tempfile.mkdtemp(prefix="thole-debian-13-", dir=os.getcwd())
-        cls.addClassCleanup(shutil.rmtree, cls.root, True)
+        cls.root = harness.scratch_folder(cls.addClassCleanup)
         os.chmod(cls.root, 0o755)
         debian_root.make(cls.root, "trixie")
-        debian_root.run("git", "clone", "--quiet", os.path.join(HERE, "..", ".."),
+        debian_root.run("git", "clone", "--quiet", harness.REPOSITORY,
                         os.path.join(cls.root, "thole"))
         cls.demo = cls.enter("./bench/quickstart.sh")
 
@@ -55,4 +47,4 @@ class Debian13(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    cases.main()
+    harness.main()

@@ -3,29 +3,25 @@
 `test_guests.py THOLE [CASE]`"""
 import os
 import re
-import shutil
 import subprocess
 import sys
 import unittest
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "support"))
-import cases  # noqa: E402
+import harness
 
-THOLE = os.path.abspath(sys.argv.pop(1))
+VM = os.path.join(os.path.dirname(os.path.abspath(__file__)), "vm.py")
 ALL_READ = re.compile(r"^4500 of them read back", re.M)
 
 
 class Guests(unittest.TestCase):
     def setUp(self):
-        if shutil.which("qemu-system-x86_64") is None:
-            self.skipTest("missing: qemu-system-x86_64 (Debian package qemu-system-x86)")
+        harness.need_programs("qemu-system-x86_64")
 
     def run_guests(self, *options, code=0, typed="", emulated=True):
         """Returns what the run printed. Where KVM does not work, trying it takes 20 s."""
         options += ("--accel", "tcg") if emulated else ()
-        done = subprocess.run([sys.executable, os.path.join(HERE, "vm.py"), "--thole", THOLE,
-                               *options], input=typed, text=True, capture_output=True, timeout=800)
+        done = subprocess.run([sys.executable, VM, "--thole", harness.THOLE, *options],
+                              input=typed, text=True, capture_output=True, timeout=800)
         print(done.stdout)
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done.stdout + done.stderr
@@ -108,4 +104,4 @@ class Guests(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    cases.main()
+    harness.main()

@@ -21,13 +21,13 @@ import termios
 import time
 import tty
 
-REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(REPOSITORY / "tests/support"))
-import image  # noqa: E402
-import load  # noqa: E402
-import machine  # noqa: E402
-from guest_cluster import GuestCluster  # noqa: E402
+import harness
+import image
+import load
+import machine
+from guest_cluster import GuestCluster
 
+REPOSITORY = pathlib.Path(harness.REPOSITORY)
 EMULATED = "tcg,thread=multi"
 STOP_SECONDS = 120
 LEAVE = b"\x1d"  # Ctrl-]

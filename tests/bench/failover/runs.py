@@ -1,24 +1,15 @@
 """What the tests of commands that start nodes share: a run in the background, and its processes."""
 import glob
 import os
-import subprocess
 
-import support
-from support import PATIENCE_S, wait_for
+import harness
+from harness import command_line, wait_for
+from harness.commands import CommandCase
 
 SMALL_LOG = ["--log-size", "16MiB"]
 
 
-def command_line(pid):
-    """The words of a process; none if it has ended."""
-    try:
-        with open(f"/proc/{pid}/cmdline", "rb") as file:
-            return [os.fsdecode(word) for word in file.read().split(b"\0")]
-    except OSError:
-        return []
-
-
-class NodesCase(support.Case):
+class NodesCase(CommandCase):
     """A test whose command runs in the scratch folder."""
 
     def nodes(self):
@@ -38,12 +29,8 @@ class NodesCase(support.Case):
         """Wait until the run has appended a record. Returns the path of its configuration."""
         path = wait_for(lambda: glob.glob(self.path("*", "cluster.ini")), "the configuration")[0]
         wait_for(lambda: len(self.nodes()) == 3, "the nodes")
-        wait_for(lambda: support.thole("tail", "-c", path, "-n", "1", "--json").stdout, "a record")
+        wait_for(lambda: harness.thole("tail", "-c", path, "-n", "1", "--json").stdout, "a record")
         return path
-
-    def finish(self, process):
-        stdout, stderr = process.communicate(timeout=PATIENCE_S)
-        return subprocess.CompletedProcess(process.args, process.returncode, stdout, stderr)
 
     def assert_nothing_is_left(self):
         self.assertEqual(self.nodes(), {})

@@ -6,9 +6,9 @@ import signal
 import statistics
 import subprocess
 
-import support
-from runs import NodesCase, SMALL_LOG
-from support import thole
+import harness
+from harness import thole
+from runs import SMALL_LOG, NodesCase
 
 # An election needs durable writes, which take long on a busy host. At this rate the log holds 20 s.
 RUN = ["bench", "failover", *SMALL_LOG, "--rate", "100", "--at", "50ms", "--election", "500-900 ms",
@@ -57,14 +57,14 @@ class Failover(NodesCase):
         run = self.start(*RUN, "--repeat", "1000", "--fault", "pause")
         path = self.wait_for_records()
         # The run may stop the nodes before this command gets its answer.
-        append = subprocess.Popen([support.THOLE, "append", "-c", path, "--timeout", "10min"],
+        append = subprocess.Popen([harness.THOLE, "append", "-c", path, "--timeout", "10min"],
                                   stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
                                   stderr=subprocess.DEVNULL)
         self.addCleanup(append.wait)
         self.addCleanup(append.kill)
         with append.stdin:
             append.stdin.write(b"foreign\n")
-        process = self.finish(run)
+        process = self.finished(run)
         self.assert_exit(process, 1)
         self.assertRegex(process.stdout, r"0 lost, 0 duplicated, .* [1-3] damaged\n")
         self.assertIn("RESULT: INVALID: the logs differ", process.stdout)
@@ -74,7 +74,7 @@ class Failover(NodesCase):
         run = self.start(*RUN, "--repeat", "1000", "--fault", "pause")
         self.assertTrue(any(line.endswith(" correct\n") for line in run.stdout))
         os.killpg(run.pid, signal.SIGINT)
-        process = self.finish(run)
+        process = self.finished(run)
         self.assert_exit(process, 1)
         self.assert_says(process, "interrupted")
         self.assertRegex(process.stdout, r"(?s)median +\d+\.\d ms.*worst.*BOUND: .*RESULT: INVALID")
@@ -102,4 +102,4 @@ class Failover(NodesCase):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

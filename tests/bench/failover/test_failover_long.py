@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """`thole bench failover`: after each kind of fault the outage lasts about one election timeout."""
-import support
+import harness
+from harness import thole
 from runs import NodesCase
-from support import thole
 
 
 class Bound(NodesCase):
@@ -44,4 +44,4 @@ class Bound(NodesCase):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

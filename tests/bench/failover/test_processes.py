@@ -5,9 +5,9 @@ import os
 import shutil
 import signal
 
-import support
-from runs import NodesCase, SMALL_LOG, command_line
-from support import thole, wait_for
+import harness
+from harness import command_line, thole, wait_for
+from runs import SMALL_LOG, NodesCase
 
 RUN = ["bench", "run", "--processes", *SMALL_LOG, "--warmup", "0", "--closed"]
 SHORT = [*RUN, "--duration", "100ms", "--json"]
@@ -16,12 +16,12 @@ ENDLESS = [*RUN, "--duration", "1h", "--no-floor", "--idle", "block"]
 
 class Processes(NodesCase):
     def test_a_run_is_durable_verified_and_has_a_floor(self):
-        for duration in support.longer_and_longer():
+        for duration in harness.longer_and_longer():
             process = thole(*SHORT, *duration, cwd=self.folder)
-            if not support.none_was_answered(process):
+            if not harness.none_was_answered(process):
                 result = self.object_of(process)
                 self.assert_at_worst_late(process, result)
-                if support.has_records(result):
+                if harness.has_records(result):
                     break
         self.assertEqual((result["config"]["nodes"], result["config"]["net"]), (3, "udp"))
         self.assertTrue(result["durable"])
@@ -34,12 +34,12 @@ class Processes(NodesCase):
         os.mkdir(self.path("kept"))
         with open(self.path("kept", "cluster.ini"), "w", encoding="ascii") as file:
             file.write("mine")
-        for duration in support.longer_and_longer():
+        for duration in harness.longer_and_longer():
             for folder in glob.glob(self.path("kept", "*/")):  # Of the attempt before.
                 shutil.rmtree(folder)
             process = thole(*SHORT, *duration, "--no-floor", "--nodes", "2", "--durability",
                             "memory", "--retention", "5MiB", "--dir", "kept", cwd=self.folder)
-            if not support.none_was_answered(process):
+            if not harness.none_was_answered(process):
                 break
         self.assert_at_worst_late(process, self.object_of(process))
         self.assertFalse(self.object_of(process)["durable"])
@@ -60,7 +60,7 @@ class Processes(NodesCase):
             self.assertEqual(command_line(pid)[6:10], ["--idle", "block", "--cpu", cpu])
             self.assertNotEqual(os.getpgid(pid), run.pid)
         os.killpg(run.pid, signal.SIGINT)
-        process = self.finish(run)
+        process = self.finished(run)
         self.assert_exit(process, 1)
         self.assertIn("interrupted", process.stdout + process.stderr)
         self.assert_nothing_is_left()
@@ -88,4 +88,4 @@ class Processes(NodesCase):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

@@ -1,21 +1,21 @@
 """bench/library_speed.py runs every scenario. Its figures are not judged here."""
 import os
-import shutil
 import subprocess
 
-import support
+import harness
 
-SCRIPT = os.path.join(support.REPOSITORY, "bench", "library_speed.py")
+SCRIPT = os.path.join(harness.REPOSITORY, "bench", "library_speed.py")
 
 
-@support.alone
-class Script(support.Case):
+@harness.alone
+class Script(harness.Case):
     def test_every_scenario_has_figures_and_no_file_is_left(self):
-        if os.geteuid() != 0 or not os.path.exists("/dev/net/tun") or \
-                not all(map(shutil.which, ["fio", "ip", "tc"])):
-            self.skipTest("needs root, /dev/net/tun, fio and iproute2")
+        harness.need_root("a TAP device")
+        harness.need_programs("fio", "ip", "tc")
+        if not os.path.exists("/dev/net/tun"):
+            self.skipTest("missing: /dev/net/tun")
         process = subprocess.run(
-            [SCRIPT, "--build", os.path.dirname(support.THOLE), "--rounds", "1", "--seconds", "0.6",
+            [SCRIPT, "--build", os.path.dirname(harness.THOLE), "--rounds", "1", "--seconds", "0.6",
              "--log-mib", "64", "--json"], cwd=self.folder, text=True, capture_output=True,
             timeout=600, check=False)
         self.assert_exit(process, 0)
@@ -31,4 +31,4 @@ class Script(support.Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

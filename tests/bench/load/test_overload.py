@@ -13,9 +13,9 @@ import subprocess
 import sys
 import time
 
-import cluster
-import support
-from cluster import Light, thole
+import harness
+from harness import thole
+from harness.cluster import Light
 
 QUEUE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "queue_system.py")
 PLAIN = ["--warmup", "0s", "--no-floor", "--idle", "block"]
@@ -33,10 +33,10 @@ def assert_all_counted(case, found):
     case.assertEqual(counts["scheduled"], waited + sum(counts["refused"].values()))
 
 
-class OtherSystem(support.Case):
+class OtherSystem(harness.Case):
     def test_an_overload_is_invalid_and_its_rate_is_the_capacity(self):
         before = time.time()
-        done = support.thole("bench", "run", *queue("capacity=100"), "--rate", "300", "--duration",
+        done = harness.thole("bench", "run", *queue("capacity=100"), "--rate", "300", "--duration",
                              "600ms", "--out", "out", "--json", cwd=self.folder)
         self.assert_exit(done, 1)
         found = self.object_of(done)
@@ -60,28 +60,28 @@ class OtherSystem(support.Case):
         self.addCleanup(os.close, ours)
         self.addCleanup(os.close, theirs)
         process = subprocess.Popen(
-            [support.THOLE, "bench", "run", *queue(), "--rate", "50", "--duration", "1h", "--json"],
+            [harness.THOLE, "bench", "run", *queue(), "--rate", "50", "--duration", "1h", "--json"],
             cwd=self.folder, stdout=subprocess.PIPE, stderr=theirs)
         self.addCleanup(process.kill)
         seen = b""
         while seen.count(b"\n") < 2:
             seen += os.read(ours, 4096)
         process.send_signal(signal.SIGINT)
-        self.assertIn("valid", json.loads(process.communicate(timeout=support.PATIENCE_S)[0]))
+        self.assertIn("valid", json.loads(process.communicate(timeout=harness.PATIENCE_S)[0]))
         self.assertRegex(seen.decode(), r"\A( *\d+ s: +\d+ records/s, p99 \S.*\n){2}")
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_records_that_are_never_answered_count_with_their_wait(self):
-        done = support.thole("bench", "run", *queue("loses=100"), "--rate", "500",
+        done = harness.thole("bench", "run", *queue("loses=100"), "--rate", "500",
                              "--outstanding", "8", "--duration", "400ms", "--json", cwd=self.folder)
         found = self.object_of(done)
         assert_all_counted(self, found)
         self.assertEqual((found["counts"]["acked"], found["counts"]["unanswered"]), (198, 2))
         self.assertGreaterEqual(found["latency_ns"]["response"]["max"], 10e9)
 
-    @support.part("measure")
+    @harness.part("measure")
     def test_a_sweep_settles_below_the_capacity_whatever_its_objective_allows(self):
-        done = support.thole("bench", "sweep", *queue("capacity=400"), "--duration", "2s",
+        done = harness.thole("bench", "sweep", *queue("capacity=400"), "--duration", "2s",
                              "--rate", "100", "--objective", "p50<1min", "--json",
                              cwd=self.folder)
         self.assert_exit(done, 0)
@@ -99,7 +99,7 @@ class Cluster(Light):
     def test_a_frozen_node_shows_with_the_whole_length_of_its_stall(self):
         made = self.one_node(size="32MiB")
         process = subprocess.Popen(
-            [cluster.THOLE, "bench", "run", "-c", made.path, *PLAIN, "--rate", "50", "--duration",
+            [harness.THOLE, "bench", "run", "-c", made.path, *PLAIN, "--rate", "50", "--duration",
              "1h", "--json"], stdout=subprocess.PIPE)
         self.addCleanup(process.kill)
 
@@ -112,7 +112,7 @@ class Cluster(Light):
         made[1].resume()
         made.wait(lambda: end() > before + 150, "the records of the stall")
         process.send_signal(signal.SIGINT)
-        found = json.loads(process.communicate(timeout=cluster.PATIENCE_S)[0])
+        found = json.loads(process.communicate(timeout=harness.PATIENCE_S)[0])
         assert_all_counted(self, found)
         self.assertGreater(found["latency_ns"]["response"]["max"], 1.5e9)
         self.assertEqual(found["cluster"]["file"], made.path)
@@ -124,7 +124,7 @@ class Cluster(Light):
 
     def test_a_full_log_gives_no_valid_rate(self):
         made = self.one_node(size="8MiB")
-        for duration in cluster.longer_and_longer(200):
+        for duration in harness.longer_and_longer(200):
             done = thole("bench", "run", "-c", made.path, *PLAIN, "--closed", "--clients", "2",
                          "--size", "60000", *duration, "--out", os.path.join(made.folder, "out"))
             with open(os.path.join(made.folder, "out", "result.json"), encoding="utf-8") as file:
@@ -138,7 +138,7 @@ class Cluster(Light):
                                sum(found["counts"]["refused"].values()) / found["counts"]["sent"])
         self.assertIn("% refused", done.stdout.splitlines()[0])
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_records_beyond_the_memory_of_the_writer_wait_and_none_is_refused(self):
         made = self.one_node(size="128MiB")
         done = thole("bench", "run", "-c", made.path, *PLAIN, "--closed", "--clients", "1200",
@@ -149,11 +149,11 @@ class Cluster(Light):
         self.assertEqual(found["verify"]["acked"], found["counts"]["acked"])
         self.assertEqual(found["verify"]["lost"], 0)
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_the_load_continues_in_a_new_session_when_a_full_log_has_room_again(self):
         made = self.one_node(size="8MiB")
         process = subprocess.Popen(
-            [cluster.THOLE, "bench", "run", "-c", made.path, *PLAIN, "--rate", "200", "--size",
+            [harness.THOLE, "bench", "run", "-c", made.path, *PLAIN, "--rate", "200", "--size",
              "60000", "--duration", "1h", "--readers", "1", "--json"], stdout=subprocess.PIPE)
         self.addCleanup(process.kill)
 
@@ -164,7 +164,7 @@ class Cluster(Light):
         self.assert_exit(thole("trim", "-c", made.path, "--before", str(end - 1)), 0)
         made.wait(lambda: node()["log_end_offset"] > end + 10, "records of the next session")
         process.send_signal(signal.SIGINT)
-        found = json.loads(process.communicate(timeout=cluster.PATIENCE_S)[0])
+        found = json.loads(process.communicate(timeout=harness.PATIENCE_S)[0])
         assert_all_counted(self, found)
         self.assertGreater(found["counts"]["refused"]["full"], 0)
         self.assertGreater(found["verify"]["acked"], end + 10)
@@ -174,7 +174,7 @@ class Cluster(Light):
             self.assertEqual(found["readers"][wrong], 0, found["readers"])
 
     def check_wrapping_run(self, path, by):
-        for duration in cluster.longer_and_longer(500):
+        for duration in harness.longer_and_longer(500):
             found = json.loads(thole("bench", "run", "-c", path, *PLAIN, "--closed", "--clients",
                                      "16", "--size", "30000", *duration, "--json").stdout)
             verify = found["verify"]
@@ -193,23 +193,23 @@ class Cluster(Light):
             out.writelines(line for line in config if not line.startswith("data"))
         self.check_wrapping_run(path, "reads")
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_records_that_the_log_loses_before_they_are_read_count_as_unread(self):
         made = self.one_node(size="8MiB", storage="retention = 2MiB\n")
         process = subprocess.Popen(
-            [cluster.THOLE, "bench", "run", "-c", made.path, *PLAIN, "--rate", "5", "--duration",
+            [harness.THOLE, "bench", "run", "-c", made.path, *PLAIN, "--rate", "5", "--duration",
              "1h", "--json"], stdout=subprocess.PIPE)
         self.addCleanup(process.kill)
         made.wait(lambda: (made.status()["nodes"][0]["log_end_offset"] or 0) > 2, "the load")
         process.send_signal(signal.SIGSTOP)
-        subprocess.run([cluster.THOLE, "append", "-c", made.path], check=True,
+        subprocess.run([harness.THOLE, "append", "-c", made.path], check=True,
                        input=(b"x" * 50000 + b"\n") * 300, stdout=subprocess.DEVNULL)
         process.send_signal(signal.SIGINT)
         process.send_signal(signal.SIGCONT)
-        verify = json.loads(process.communicate(timeout=cluster.PATIENCE_S)[0])["verify"]
+        verify = json.loads(process.communicate(timeout=harness.PATIENCE_S)[0])["verify"]
         self.assertGreater(verify["unread"], 0)
         self.assertEqual((verify["by"], verify["lost"]), ("log files", 0))
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

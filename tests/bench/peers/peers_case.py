@@ -3,15 +3,16 @@ import glob
 import os
 import subprocess
 
-import support
+import harness
+from harness import processes_in
 
-PEERS = os.path.join(support.REPOSITORY, "bench", "peers")
+PEERS = os.path.join(harness.REPOSITORY, "bench", "peers")
 SMALL_THOLE = "thole:--log-size 16MiB"
 
 
-class PeersCase(support.Case):
+class PeersCase(harness.Case):
     def peers_command(self, *arguments):
-        return [PEERS, "--thole", support.THOLE, "--out", "out", "--duration", "100ms", "--warmup",
+        return [PEERS, "--thole", harness.THOLE, "--out", "out", "--duration", "100ms", "--warmup",
                 "0", *arguments]
 
     def peers(self, *arguments, env=None):
@@ -20,15 +21,7 @@ class PeersCase(support.Case):
                               check=False)
 
     def start(self, command):
-        process = subprocess.Popen(command, cwd=self.folder, text=True, stdin=subprocess.DEVNULL,
-                                   stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        self.addCleanup(process.communicate)
-        self.addCleanup(process.kill)
-        return process
-
-    def finish(self, process):
-        output, errors = process.communicate(timeout=support.PATIENCE_S)
-        return subprocess.CompletedProcess(process.args, process.returncode, output, errors)
+        return self.background(*command[1:], program=command[0])
 
     def script(self, name, text):
         """An executable shell script; returns its path."""
@@ -41,21 +34,6 @@ class PeersCase(support.Case):
         with open(self.path(*names), encoding="utf-8") as file:
             return file.read()
 
-    def processes(self):
-        """The processes that work in the test's folder or below it: {pid: name}."""
-        found = {}
-        for entry in glob.glob("/proc/[0-9]*"):
-            try:
-                if os.readlink(f"{entry}/cwd").startswith(os.path.realpath(self.folder)):
-                    with open(f"{entry}/comm", encoding="utf-8", errors="replace") as file:
-                        found[int(os.path.basename(entry))] = file.read().strip()
-            except OSError:
-                pass  # It has ended, or belongs to another user.
-        return found
-
-    def await_true(self, condition, what):
-        support.wait_for(condition, what)
-
     def assert_nothing_is_left(self):
-        self.assertEqual(self.processes(), {})
+        self.assertEqual(processes_in(self.folder), {})
         self.assertEqual(glob.glob(self.path("thole-*")), [])

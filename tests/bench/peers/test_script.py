@@ -3,15 +3,13 @@ import glob
 import json
 import os
 import signal
-import sys
 
-import support
+import harness
+from harness import processes_in, wait_for
 from peers_case import SMALL_THOLE, PeersCase
 
-sys.path.insert(0, os.path.join(support.REPOSITORY, "bench"))
-import peers_table  # noqa: E402
-
-EXAMPLE = "exec:" + os.path.join(support.REPOSITORY, "bench", "targets", "example.py")
+peers_table = harness.import_file("bench", "peers_table.py")
+EXAMPLE = "exec:" + os.path.join(harness.REPOSITORY, "bench", "targets", "example.py")
 
 
 def run_with(rate, valid=True, p99=9000, proved=True):
@@ -22,7 +20,7 @@ def run_with(rate, valid=True, p99=9000, proved=True):
     return peers_table.Run("a|b", "1 client", 1, "folder", 0 if valid else 1, result, "")
 
 
-class Table(support.Case):
+class Table(harness.Case):
     def test_failed_and_invalid_runs_are_listed_and_are_in_no_figure(self):
         failed = peers_table.Run("a|b", "1 client", 5, "folder", 3, None, "no disk \x1b[2J")
         rows = peers_table.rows_of([run_with(4000), run_with(1000), run_with(9e6, valid=False),
@@ -45,8 +43,8 @@ class Table(support.Case):
 
 
 class Script(PeersCase):
-    @support.part("commands")
-    @support.alone  # Every run must be valid.
+    @harness.part("commands")
+    @harness.alone  # Every run must be valid.
     def test_systems_alternate_and_the_table_has_the_figures_of_their_runs(self):
         process = self.peers(SMALL_THOLE, f"one file={EXAMPLE}", "--clients", " 4, ", "--rounds",
                              "2", "--seed", "5", "--", "--no-floor")
@@ -86,7 +84,7 @@ class Script(PeersCase):
         self.assertEqual((good["system"], good["valid_count"]), ("example.py", 1))
         self.assertRegex(self.read("out", "peers.txt"), r"1 client +etcd +FAILED .* 0 of 1")
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_wrong_input_is_refused_before_anything_runs(self):
         for arguments, code, message in [
                 (["zookeeper"], 2, "is none of thole, libraft, etcd, redis"),
@@ -117,17 +115,17 @@ class Script(PeersCase):
             with self.subTest(number.name):
                 process = self.start(self.peers_command(EXAMPLE, "--duration", "10min", "--out",
                                                         number.name))
-                self.await_true(lambda: glob.glob(self.path("thole-*", "log")), "the run")
+                wait_for(lambda: glob.glob(self.path("thole-*", "log")), "the run")
                 process.send_signal(number)
-                self.assert_exit(self.finish(process), 1 if number == signal.SIGTERM else -number)
-                self.await_true(lambda: not self.processes(), "the end of the processes")
+                self.assert_exit(self.finished(process), 1 if number == signal.SIGTERM else -number)
+                wait_for(lambda: not processes_in(self.folder), "the end of the processes")
                 self.assert_nothing_is_left()
 
 
 class Clients(PeersCase):
     def test_a_missing_server_is_exit_code_3_with_the_command_that_gets_it(self):
         for system in ["etcd", "redis"]:
-            process = support.thole("bench", "run", "--target", system, cwd=self.folder,
+            process = harness.thole("bench", "run", "--target", system, cwd=self.folder,
                                     env={**os.environ, "PATH": self.folder})
             self.assert_exit(process, 3)
             self.assert_says(process, f"bench/peers --prepare {system}",
@@ -137,11 +135,11 @@ class Clients(PeersCase):
     def test_an_etcd_that_must_flush_refuses_memory_mode(self):
         old = self.script("etcd", "echo 'flag provided but not defined: -unsafe-no-fsync' >&2\n"
                                   "seq 1000 >&2; exit 2")
-        process = support.thole("bench", "run", "--target", f"etcd:{old}", "--durability", "memory",
+        process = harness.thole("bench", "run", "--target", f"etcd:{old}", "--durability", "memory",
                                 cwd=self.folder)
         self.assert_exit(process, 3)
         self.assert_says(process, "this etcd always flushes")
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

@@ -9,13 +9,14 @@ import signal
 import subprocess
 import time
 
-import support
+import harness
+from harness import processes_in, wait_for
 from peers_case import PEERS, SMALL_THOLE, PeersCase
 
 
 @functools.cache
 def program_of(system):
-    prepared = subprocess.run([PEERS, "--thole", support.THOLE, "--prepare", "--json", system],
+    prepared = subprocess.run([PEERS, "--thole", harness.THOLE, "--prepare", "--json", system],
                               stdout=subprocess.PIPE, check=True)
     return json.loads(prepared.stdout)[system]
 
@@ -41,12 +42,12 @@ class Server:
     """The tests that both systems pass."""
 
     def command(self, *flags, program=None):
-        return [support.THOLE, "bench", "run", "--target",
+        return [harness.THOLE, "bench", "run", "--target",
                 f"{self.system}:{program or program_of(self.system)}", "--closed", "--duration",
                 "300ms", "--warmup", "0", "--no-floor", "--json", *flags]
 
     def valid_run(self, *flags, env=None):
-        process = support.thole(*self.command(*flags)[1:], cwd=self.folder, env=env)
+        process = harness.thole(*self.command(*flags)[1:], cwd=self.folder, env=env)
         self.assert_exit(process, 0)
         result = self.object_of(process)
         self.assertGreater(result["counts"]["acked"], 0)
@@ -56,16 +57,16 @@ class Server:
         return result
 
     def servers(self):
-        return sorted(pid for pid, name in self.processes().items() if self.system in name)
+        return sorted(pid for pid, name in processes_in(self.folder).items() if self.system in name)
 
     def await_load(self, process):
         # The run starts its first thread after the servers take records.
-        self.await_true(lambda: process.poll() is not None or
-                        len(os.listdir(f"/proc/{process.pid}/task")) > 1, "the load")
+        wait_for(lambda: process.poll() is not None or
+                 len(os.listdir(f"/proc/{process.pid}/task")) > 1, "the load")
 
     def assert_running(self, process):
         if process.poll() is not None:
-            self.fail(f"the run ended with {process.returncode}: {self.finish(process).stderr}")
+            self.fail(f"the run ended with {process.returncode}: {self.finished(process).stderr}")
 
     def start_long_run(self):
         """Returns the run and its servers once the load has begun."""
@@ -93,7 +94,7 @@ class Server:
         process, servers = self.start_long_run()
         self.assertEqual(listening_addresses(servers), {"0100007F"})
         os.kill(servers[-1], signal.SIGKILL)
-        finished = self.finish(process)
+        finished = self.finished(process)
         self.assert_exit(finished, 4)
         self.assert_says(finished, "was killed by signal 9")
         self.assert_nothing_is_left()
@@ -101,7 +102,7 @@ class Server:
     def test_servers_end_when_the_run_is_killed(self):
         process, _ = self.start_long_run()
         process.kill()
-        self.await_true(lambda: not self.processes(), "the end of the servers")
+        wait_for(lambda: not processes_in(self.folder), "the end of the servers")
 
 
 class Etcd(Server, PeersCase):
@@ -109,7 +110,7 @@ class Etcd(Server, PeersCase):
 
     def test_a_put_that_etcd_rejects_fails_the_run_with_its_reason(self):
         strict = self.script("etcd", f'exec "{program_of("etcd")}" "$@" --max-request-bytes 1000')
-        process = self.finish(self.start(self.command("--size", "2000", program=strict)))
+        process = self.finished(self.start(self.command("--size", "2000", program=strict)))
         self.assert_exit(process, 1)
         self.assert_says(process, "request is too large")
 
@@ -131,9 +132,9 @@ class Etcd(Server, PeersCase):
         hasty = self.script("etcd", f'exec "{program_of("etcd")}" "$@" --election-timeout 1000')
         process = self.start(self.command("--duration", "10min", program=hasty))
         self.await_load(process)
-        self.await_true(lambda: self.stall_in_turn(self.servers()) or process.poll() is not None,
-                        "the end of the run")
-        finished = self.finish(process)
+        wait_for(lambda: self.stall_in_turn(self.servers()) or process.poll() is not None,
+                 "the end of the run")
+        finished = self.finished(process)
         self.assert_exit(finished, 1)
         self.assert_says(finished, "held an election")
 
@@ -143,11 +144,11 @@ class Redis(Server, PeersCase):
 
     def test_no_record_is_acknowledged_while_all_replicas_are_stopped(self):
         process, servers = self.start_long_run()
-        self.await_true(self.growth_of_primary, "records")
+        wait_for(self.growth_of_primary, "records")
         for pid in servers:
             if not os.readlink(f"/proc/{pid}/cwd").endswith("/n1"):
                 os.kill(pid, signal.SIGSTOP)
-        self.await_true(lambda: not self.growth_of_primary(), "the client to wait")
+        wait_for(lambda: not self.growth_of_primary(), "the client to wait")
         self.assertIsNone(process.poll())
 
     def growth_of_primary(self):
@@ -159,13 +160,13 @@ class Redis(Server, PeersCase):
 
     def test_full_memory_fails_the_run_with_a_remedy(self):
         small = self.script("redis", f'exec "{program_of("redis")}" "$@" --maxmemory 8mb')
-        process = self.finish(self.start(self.command("--size", "60000", "--duration", "1min",
-                                                      program=small)))
+        process = self.finished(self.start(self.command("--size", "60000", "--duration", "1min",
+                                                        program=small)))
         self.assert_exit(process, 3)
         self.assert_says(process, "shorter --duration")
 
 
-@support.alone  # Every run must be valid, and have enough records for its figures.
+@harness.alone  # Every run must be valid, and have enough records for its figures.
 class AllSystems(PeersCase):
     def test_thole_and_etcd_get_a_table_and_a_page_under_the_default_loads(self):
         process = self.peers("thole", "etcd", "--rounds", "1", "--duration", "300ms", "--",
@@ -198,4 +199,4 @@ class AllSystems(PeersCase):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

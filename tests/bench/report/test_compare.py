@@ -6,14 +6,15 @@ import random
 import shutil
 
 import fixtures
-import support
+import harness
 from fixtures import INVALID, REFUSING, result, save, save_repetitions
-from support import Case, thole
+from harness import thole
+from harness.commands import CommandCase
 
 SEED = 18
 
 
-class Sides(Case):
+class Sides(CommandCase):
     def sides(self, a_p50s_ns, b_p50s_ns, **b_arguments):
         save_repetitions(self.path("a"), a_p50s_ns)
         save_repetitions(self.path("b"), b_p50s_ns, **b_arguments)
@@ -221,7 +222,7 @@ class Matching(Sides):
         save(self.path("a"), result())
         run = self.background("bench", "run", "--durability", "memory", "--duration", "10min",
                               "--out", "b")
-        support.wait_for(lambda: os.path.exists(self.path("b/result.json.partial")), "the run")
+        harness.wait_for(lambda: os.path.exists(self.path("b/result.json.partial")), "the run")
         run.kill()
         run.wait()
         self.assertIn("INVALID: b: no result", self.compare("--fail-if=p99>+10%", code=1).stdout)
@@ -474,4 +475,4 @@ class Input(Sides):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

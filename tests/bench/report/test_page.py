@@ -3,10 +3,10 @@ import json
 import os
 
 import fixtures
-import support
+import harness
 from browser import Browser
 from fixtures import INVALID, LOADS, REFUSING, SYSTEMS, result, save, save_repetitions
-from support import Case, thole
+from harness import Case, thole
 
 # What dygraphs holds of a chart, and for each point whether the canvas has the colour of its series
 # there. A dash or a dot may be a few pixels away, and is blended at its edges.
@@ -169,7 +169,7 @@ class Systems(PageCase):
                          ["p99", "thole: 800 µs", "etcd: 6.00 ms"])
 
 
-@support.alone  # Its real runs must be valid, and have enough records for their percentiles.
+@harness.alone  # Its real runs must be valid, and have enough records for their percentiles.
 class OtherRuns(PageCase):
     def test_a_real_run_is_drawn_with_the_figures_of_its_result(self):
         self.assert_exit(thole(*fixtures.REAL_RUN, "--clients", "16", "--out", "run",
@@ -372,4 +372,4 @@ class OtherRuns(PageCase):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

@@ -4,9 +4,10 @@ import json
 import os
 
 import fixtures
-import support
+import harness
 from fixtures import INVALID, result, save, save_repetitions
-from support import Case, thole
+from harness import thole
+from harness.commands import CommandCase
 
 LIBRARY = "/usr/share/javascript/dygraphs/dygraph.min.js"
 
@@ -29,7 +30,7 @@ class Page(html.parser.HTMLParser):
             self.scripts.append(data)
 
 
-class Report(Case):
+class Report(CommandCase):
     def report(self, *words, code=0):
         process = thole("report", *words, cwd=self.folder)
         self.assert_exit(process, code)
@@ -170,14 +171,14 @@ class Report(Case):
         self.report("run", "-o", self.path("disk.img"), code=2)
         self.assertEqual(os.path.getsize(self.path("disk.img")), 8192)
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_the_log_of_a_node_is_not_overwritten(self):
         save(self.path("run"), result())
         data = self.formatted()
         self.report("run", "-o", os.path.join(data, "log"), code=2)
         self.assert_exit(thole("log", "verify", data), 0)
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_more_results_than_the_limit_are_refused(self):
         text = json.dumps(fixtures.released_result())
         for number in range(2001):
@@ -187,4 +188,4 @@ class Report(Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

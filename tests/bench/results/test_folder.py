@@ -8,8 +8,9 @@ import re
 import struct
 import zlib
 
-import support
-from support import Case, thole
+import harness
+from harness import thole
+from harness.commands import CommandCase
 
 SHORT = ["--warmup", "100ms", "--log-size", "16MiB", "--rate", "10k", "--size", "1024"]
 TINY = ["--duration", "20ms", "--warmup", "0s", "--log-size", "16MiB", "--durability", "memory",
@@ -52,14 +53,14 @@ def percentile(histogram, at):
     return None
 
 
-class Folder(Case):
+class Folder(CommandCase):
     def bench(self, *arguments, out="out"):
         process = thole("bench", "run", *arguments, "--out", out, cwd=self.folder)
         self.assertIn(process.returncode, [0, 1], process.stderr)
         return process, json.loads(self.read(out, "result.json"))
 
     def bench_until(self, records, *arguments, first_ms):
-        for duration in support.longer_and_longer(first_ms):
+        for duration in harness.longer_and_longer(first_ms):
             process, found = self.bench(*arguments, *duration)
             self.assert_at_worst_late(process, found)
             if found["counts"]["acked"] >= records:
@@ -120,7 +121,7 @@ class Folder(Case):
         # A record travels to the leader, and from there to at least one follower.
         self.assertGreater(cost["wire_bytes"], 2 * 1024)
 
-    @support.part("measure")
+    @harness.part("measure")
     def test_the_costs_of_a_record_are_those_of_the_load_alone(self):
         _, found = self.bench(*SHORT, "--duration", "300ms")
         cost, acked = found["cost_per_record"], found["counts"]["acked"]
@@ -152,7 +153,7 @@ class Folder(Case):
         intervals = self.check_intervals(found)
         self.assertIn((0, None), [(interval["acked"], interval["p50"]) for interval in intervals])
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_a_second_run_removes_files_of_the_first_and_keeps_those_of_the_user(self):
         os.makedirs(self.path("a/b"))
         for name in ["floor.hgrm", "tail.hgrm", "result.json", "notes.txt"]:
@@ -163,7 +164,7 @@ class Folder(Case):
                          ["intervals.ndjson", "machine.json", "notes.txt", "response.hgrm",
                           "response.hlog", "result.json"])
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_parents_are_created_and_any_bytes_may_be_in_the_command_line(self):
         _, found = self.bench(*TINY, out=os.fsdecode(b"new/caf\xe9"))
         self.assertEqual(found["command_line"][-2:], ["--out", "new/caf\\xe9"])
@@ -189,4 +190,4 @@ class Folder(Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

@@ -2,13 +2,13 @@
 import csv
 import subprocess
 
-import support
-from support import Case, thole
+import harness
+from harness import Case, thole
 
 JAR = "/usr/share/java/hdrhistogram.jar"  # Of Debian's libhdrhistogram-java.
 
 
-@support.alone  # A late end of the load changes the intervals.
+@harness.alone  # A late end of the load changes the intervals.
 class Java(Case):
     def rows(self, name):
         with open(self.path(name), encoding="ascii") as file:
@@ -33,4 +33,4 @@ class Java(Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

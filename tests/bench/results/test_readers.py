@@ -4,9 +4,9 @@ import os
 import signal
 import subprocess
 
-import cluster
-import support
-from cluster import Case, thole
+import harness
+from harness import thole
+from harness.cluster import Case
 
 SHORT = ["--warmup", "50ms", "--no-floor", "--idle", "block"]
 RECORDS_MIN = 100  # Enough for a median.
@@ -24,9 +24,9 @@ class Readers(Case):
     def bench(self, made, *arguments, records=RECORDS_MIN):
         """The report and the result of a run in which so many records were acknowledged."""
         out = os.path.join(made.folder, "out")
-        for duration in support.longer_and_longer(400):
+        for duration in harness.longer_and_longer(400):
             done = thole("bench", "run", "-c", made.path, *arguments, *duration, "--out", out)
-            if support.none_was_answered(done):
+            if harness.none_was_answered(done):
                 continue
             self.assertIn(done.returncode, [0, 1], done.stderr)
             with open(os.path.join(out, "result.json"), encoding="utf-8") as file:
@@ -64,7 +64,7 @@ class Readers(Case):
         if found["counts"]["unanswered"] == 0:
             self.assertEqual(readers["tail_latency_ns"]["count"], 2 * found["counts"]["acked"])
         # A record arrives after it was due, and before the run gives up its reader.
-        self.assertTrue(0 < readers["tail_latency_ns"]["p50"] < cluster.PATIENCE_S * 1e9)
+        self.assertTrue(0 < readers["tail_latency_ns"]["p50"] < harness.PATIENCE_S * 1e9)
         self.assertEqual(catch_up["start_s"], found["config"]["duration_s"] / 2)
         self.assertGreaterEqual(catch_up["backlog"], first["verify"]["acked"])
         if catch_up["reached_end"]:
@@ -79,7 +79,7 @@ class Readers(Case):
             self.assertIn(words, report)
         self.assertGreater(self.check_costs(found)["disk_bytes"], 2 * 64)
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_a_late_reader_of_a_log_that_wraps_begins_at_its_start(self):
         made = self.started(size="16MiB", storage="retention = 4MiB\n")
         self.bench(made, *SHORT, "--rate", "1k", "--size", "30000", records=300)
@@ -97,19 +97,19 @@ class Readers(Case):
         def last_record():
             return thole("tail", "-c", made.path, "-n", "1", "--json").stdout
         before = last_record()
-        process = subprocess.Popen([cluster.THOLE, "bench", "run", "-c", made.path, "--no-floor",
+        process = subprocess.Popen([harness.THOLE, "bench", "run", "-c", made.path, "--no-floor",
                                     "--rate", "1k", "--duration", "1h", "--warmup", "0s",
                                     "--readers", "1", "--catch-up"],
                                    stdout=subprocess.PIPE, text=True)
         self.addCleanup(process.kill)
-        support.wait_for(lambda: support.thread_names(process.pid).count("thole-reader") == 2,
+        harness.wait_for(lambda: harness.thread_names(process.pid).count("thole-reader") == 2,
                          "the readers")
-        support.wait_for(lambda: last_record() not in ("", before), "the load")
+        harness.wait_for(lambda: last_record() not in ("", before), "the load")
         process.send_signal(signal.SIGINT)
-        report, _ = process.communicate(timeout=cluster.PATIENCE_S)
+        report, _ = process.communicate(timeout=harness.PATIENCE_S)
         self.assertEqual(process.returncode, 1)
         self.assertIn("interrupted", report)
 
 
 if __name__ == "__main__":
-    cluster.main()
+    harness.main()

@@ -1,21 +1,22 @@
 """`bench run --slow-disk`: a commit does not wait for the one disk that is slow."""
-import support
-from support import Case, QUICK, thole
+import harness
+from harness import thole
+from harness.commands import QUICK, CommandCase
 
 DELAY_NS = 100_000_000
 RUN = ["bench", "run", "--closed", *QUICK, "--json"]
 
 
-class SlowDisk(Case):
+class SlowDisk(CommandCase):
     def run_with(self, nodes, first_ms):
-        result = self.run_until(support.has_records, *RUN, "--local", str(nodes), "--slow-disk",
+        result = self.run_until(harness.has_records, *RUN, "--local", str(nodes), "--slow-disk",
                                 f"{DELAY_NS}ns", first_ms=first_ms)
         self.assertEqual(result["config"]["slow_disks"], list(range(1, nodes + 1)))
         self.assertEqual(result["config"]["slow_disk"],
                          {"delay_ns": DELAY_NS, "share_percent": 100})
         return result
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_the_result_has_the_delay_and_the_share_or_null(self):
         for flags, expected in [(["--slow-disk", "5ms,share=0.5"],
                                  {"delay_ns": 5_000_000, "share_percent": 0.5}), ([], None)]:
@@ -27,7 +28,7 @@ class SlowDisk(Case):
         self.assertGreaterEqual(one["latency_ns"]["response"]["max"], DELAY_NS)
         self.run_with(3, first_ms=50)
 
-    @support.part("measure")
+    @harness.part("measure")
     def test_three_replicas_commit_past_the_slow_disk_that_one_replica_waits_for(self):
         one, three = self.run_with(1, first_ms=800), self.run_with(3, first_ms=800)
         self.assertTrue(one["valid"] and three["valid"])
@@ -42,4 +43,4 @@ class SlowDisk(Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

@@ -1,8 +1,8 @@
 """The flags of `bench run` and `bench sweep` that are refused before anything starts."""
 import os
 
-import support
-from support import Case, thole
+import harness
+from harness import Case, thole
 
 
 class Refused(Case):
@@ -91,4 +91,4 @@ class Out(Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

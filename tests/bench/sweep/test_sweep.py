@@ -8,8 +8,9 @@ import signal
 import statistics
 import subprocess
 
-import support
-from support import Case, PATIENCE_S, thole, wait_for
+import harness
+from harness import PATIENCE_S, Case, thole, wait_for
+from harness.commands import LATE
 
 # Without DPDK a run starts sooner.
 BRIEF = ["--duration", "50ms", "--warmup", "0", "--no-floor", "--durability", "memory", "--net",
@@ -64,7 +65,7 @@ class Lists(SweepCase):
                          r" +1 +\d+ .* yes +(yes\*?|NO)\n +3 +\d+ .* yes +(yes\*?|NO)\n")
         reasons = re.findall(r"^invalid at .*", process.stdout, re.M)
         for reason in reasons:
-            self.assertRegex(reason, support.LATE)
+            self.assertRegex(reason, LATE)
         self.assert_exit(process, 1 if reasons else 0)
         self.assertRegex(process.stderr, r"\A(thole: invalid runs: .*\n)?\Z",
                          "no progress without a terminal")
@@ -106,12 +107,8 @@ class Objective(SweepCase):
 
 class Running(SweepCase):
     def start(self, *flags, stderr=subprocess.PIPE):
-        process = subprocess.Popen([support.THOLE, "bench", "sweep", *flags], cwd=self.folder,
-                                   stdout=subprocess.PIPE, stderr=stderr, text=True,
-                                   env={**os.environ, "TERM": "xterm"})
-        self.addCleanup(process.communicate)
-        self.addCleanup(process.kill)
-        return process
+        return self.background("bench", "sweep", *flags, stderr=stderr,
+                               env={**os.environ, "TERM": "xterm"})
 
     def child_of(self, process):
         def children():
@@ -164,15 +161,8 @@ class Running(SweepCase):
         process = self.start("--repeat", "2", *BRIEF, "--rate", "10", "--duration", "10min")
         child = self.child_of(process)
         process.kill()
-
-        def has_ended():
-            try:
-                with open(f"/proc/{child}/stat", encoding="ascii") as file:
-                    return file.read().rsplit(") ", 1)[1].startswith("Z")
-            except (FileNotFoundError, ProcessLookupError):
-                return True
-        wait_for(has_ended, "the end of the run")
+        wait_for(lambda: not harness.is_running(child), "the end of the run")
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

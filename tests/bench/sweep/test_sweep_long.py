@@ -5,15 +5,16 @@ import signal
 import subprocess
 import sys
 
-import support
-from support import Case, thole
+import harness
+from harness import thole
+from harness.commands import CommandCase
 
 BRIEF = ["--duration", "200ms", "--warmup", "0", "--no-floor"]
 LIMITED = shlex.join([sys.executable, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                                    "limited_system.py")])
 
 
-class Sweeps(Case):
+class Sweeps(CommandCase):
     def sweep(self, *flags):
         process = thole("bench", "sweep", *flags, "--json", cwd=self.folder)
         self.assert_exit(process, 0)
@@ -51,7 +52,7 @@ class Sweeps(Case):
     def test_a_running_cluster_serves_every_run(self):
         config = self.configuration(size="64MiB")
         self.assert_exit(thole("format", "-c", config, "--node", "1"), 0)
-        node = subprocess.Popen([support.THOLE, "start", "-c", config, "--node", "1"],
+        node = subprocess.Popen([harness.THOLE, "start", "-c", config, "--node", "1"],
                                 stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.addCleanup(node.wait)
         self.addCleanup(node.send_signal, signal.SIGTERM)
@@ -75,4 +76,4 @@ class Sweeps(Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

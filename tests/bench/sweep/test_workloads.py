@@ -4,8 +4,8 @@ import glob
 import os
 import re
 
-import support
-from support import Case, thole
+import harness
+from harness import Case, thole
 
 # Without DPDK a run starts sooner.
 BRIEF = ["--duration", "20ms", "--warmup", "0", "--no-floor", "--durability", "memory", "--net",
@@ -48,9 +48,9 @@ class Workloads(Case):
                                            "--closed", "--local", "1", *BRIEF))["config"]
         self.assertEqual([config["outstanding"], config["rate_max"]], [1, False])
 
-    @support.part("commands")
+    @harness.part("commands")
     def test_the_shipped_workloads_are_built_in(self):
-        paths = glob.glob(os.path.join(support.REPOSITORY, "bench", "workloads", "*.ini"))
+        paths = glob.glob(os.path.join(harness.REPOSITORY, "bench", "workloads", "*.ini"))
         self.assertEqual(len(paths), 3)
         loads = {}
         for path in paths:
@@ -104,4 +104,4 @@ class Workloads(Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

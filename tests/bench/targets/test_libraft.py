@@ -3,8 +3,9 @@ import glob
 import os
 import signal
 
-import support
-from target_case import ENDLESS, TargetCase, processes_in
+import harness
+from harness import processes_in, wait_for
+from target_case import ENDLESS, TargetCase
 
 
 class Libraft(TargetCase):
@@ -33,8 +34,8 @@ class Libraft(TargetCase):
         process = self.start("libraft", "--closed", "--clients", "32", "--size", "60000",
                              "--duration", "100s", "--no-floor", "--idle", "block", "--json")
         first = self.path("*", "node1", "0000000000000001-*")
-        self.wait_until(lambda: glob.glob(self.path("*", "node1", "snapshot-*.meta"))
-                        and not glob.glob(first))
+        wait_for(lambda: glob.glob(self.path("*", "node1", "snapshot-*.meta"))
+                 and not glob.glob(first), "a snapshot")
         self.assertIsNone(process.poll())
         process.send_signal(signal.SIGINT)
         self.assertEqual(self.object_of(self.finished(process))["invalid_reasons"][0],
@@ -48,7 +49,7 @@ class Libraft(TargetCase):
     def loaded(self):
         process = self.start("libraft", *ENDLESS, "--no-floor")
         # The watcher's thread starts with the load.
-        self.wait_until(lambda: len(os.listdir(f"/proc/{process.pid}/task")) > 1)
+        wait_for(lambda: len(os.listdir(f"/proc/{process.pid}/task")) > 1, "the threads of the run")
         return process
 
     def test_a_killed_follower_ends_the_run(self):
@@ -66,8 +67,8 @@ class Libraft(TargetCase):
         process = self.loaded()
         self.assertEqual(len(processes_in(self.folder)), 4)
         process.kill()
-        self.wait_until(lambda: not processes_in(self.folder))
+        wait_for(lambda: not processes_in(self.folder), "the end of the processes")
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

@@ -4,7 +4,8 @@ import subprocess
 import sys
 import tempfile
 
-import support
+import harness
+from harness import wait_for
 from target_case import TargetCase, mock
 
 # Root keeps its files, and loses the right to trace any process.
@@ -19,7 +20,8 @@ while True:
 
 class Proof(TargetCase):
     def proof_of(self, target, *flags, durable):
-        result = self.result_of(target, "--duration", "1ms", *flags, before=UNPRIVILEGED)
+        result = self.result_of(target, "--duration", "1ms", *flags,
+                                place=harness.Place(UNPRIVILEGED))
         proof = result["durability_proof"]
         self.assertEqual((result["durable"], proof["proved"]), (durable, durable), proof)
         self.assertEqual(proof["why_not"] is None, durable)
@@ -40,14 +42,14 @@ class Proof(TargetCase):
     def test_flushes_of_another_program_do_not_count(self):
         with subprocess.Popen([sys.executable, "-c", NEIGHBOUR], cwd=self.folder) as neighbour:
             try:
-                self.wait_until(lambda: os.path.exists(self.path("neighbour")))
+                wait_for(lambda: os.path.exists(self.path("neighbour")), "the neighbour")
                 proof = self.proof_of(mock("no_flush"), durable=False)
             finally:
                 neighbour.kill()
         self.assertEqual((proof["records"], proof["flushes"]), (48, [0]))
 
     # Only the time between them distinguishes such a flush from that of the next record.
-    @support.part("measure")
+    @harness.part("measure")
     def test_a_flush_after_the_answer_does_not_count(self):
         self.assertLess(self.proof_of(mock("flushes_late"), durable=False)["records_flushed"], 48)
 
@@ -72,4 +74,4 @@ class Proof(TargetCase):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

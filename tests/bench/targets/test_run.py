@@ -7,15 +7,16 @@ import signal
 import unittest.mock
 import zlib
 
-import support
-from target_case import ENDLESS, EXAMPLE, SHORT, TargetCase, mock, processes_in, python_target
+import harness
+from harness import processes_in, wait_for
+from target_case import ENDLESS, EXAMPLE, SHORT, TargetCase, mock, python_target
 
 
 class Run(TargetCase):
     def test_the_example_gives_a_whole_result(self):
-        for duration in support.longer_and_longer():
+        for duration in harness.longer_and_longer():
             shutil.rmtree(self.path("my data"), ignore_errors=True)
-            process = support.thole(
+            process = harness.thole(
                 "bench", "run", "--target", python_target(EXAMPLE), "--closed", "--clients", "4",
                 *duration, "--warmup", "20ms", "--size", "100", "--dir", "my data", "--out", "out",
                 cwd=self.folder)
@@ -41,7 +42,7 @@ class Run(TargetCase):
         self.assertGreater(len(zlib.compress(log)), len(log))
 
     def test_an_open_loop_offers_its_rate(self):
-        result = self.run_until(support.has_records, "bench", "run", "--target", mock("no_flush"),
+        result = self.run_until(harness.has_records, "bench", "run", "--target", mock("no_flush"),
                                 *SHORT, "--rate", "1000", "--arrivals", "uniform")
         self.assertAlmostEqual(result["offered_per_s"], 1000, delta=15)
         self.assertGreaterEqual(result["latency_ns"]["response"]["max"],
@@ -80,8 +81,8 @@ class Run(TargetCase):
         self.assert_nothing_is_left()
 
     def test_a_missing_driver_of_libraft_is_explained(self):
-        alone = shutil.copy(support.THOLE, self.path("thole"))
-        with unittest.mock.patch.object(support, "THOLE", alone):
+        alone = shutil.copy(harness.THOLE, self.path("thole"))
+        with unittest.mock.patch.object(harness, "THOLE", alone):
             process = self.run_target("libraft", env={**os.environ, "PATH": self.folder})
         self.assert_exit(process, 3)
         self.assert_says(process, "libraft-dev", "ninja -C build thole-libraft")
@@ -89,7 +90,7 @@ class Run(TargetCase):
     def started(self):
         process = self.start(mock("no_flush", "3", "0"), *ENDLESS)
         logs = self.path("*", "log0")
-        self.wait_until(lambda: any(os.path.getsize(log) > 0 for log in glob.glob(logs)))
+        wait_for(lambda: any(os.path.getsize(log) > 0 for log in glob.glob(logs)), "records")
         return process
 
     def test_an_interrupt_leaves_no_process_and_no_file(self):
@@ -104,7 +105,7 @@ class Run(TargetCase):
         process = self.started()
         self.assertGreaterEqual(len(processes_in(self.folder)), 4)
         process.kill()
-        self.wait_until(lambda: not processes_in(self.folder))
+        wait_for(lambda: not processes_in(self.folder), "the end of the processes")
 
 
 class Protocol(TargetCase):
@@ -170,4 +171,4 @@ class Protocol(TargetCase):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

@@ -1,5 +1,5 @@
 """A system that stops answering. These tests wait for the run's timeouts."""
-import support
+import harness
 from target_case import ENDLESS, TargetCase, mock
 
 
@@ -17,4 +17,4 @@ class Silence(TargetCase):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

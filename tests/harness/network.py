@@ -6,35 +6,17 @@ socket or an XDP program sees comes before any filter in the host itself). `thol
 it (engine/tools/lab/lab.h) and takes it away; what is here keeps it for as long as a test
 lives, and runs programs in its hosts.
 """
+import functools
 import glob
 import json
 import os
 import shutil
 import subprocess
-import tempfile
 import unittest
 
-REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-THOLE = os.environ.get("THOLE", os.path.join(REPOSITORY, "build", "thole"))
-FOLDER = "thole-cluster-"  # What the names of the tests' folders begin with, before a process.
-
-
-class Place:
-    """Where a program runs: what stands before its command."""
-
-    def __init__(self, prefix=()):
-        self.prefix = list(prefix)
-
-    def run(self, *command, timeout=120, **more):
-        """Run it to its end."""
-        return subprocess.run([*self.prefix, *command], timeout=timeout, check=False, **more)
-
-    def popen(self, *command, **more):
-        """Start it; its process id is the program's own, whatever stands before the command."""
-        return subprocess.Popen([*self.prefix, *command], **more)
-
-
-HERE = Place()
+import harness
+from harness import Place, thole
+from harness.processes import stat_fields
 
 
 def place_in(namespace):
@@ -42,12 +24,9 @@ def place_in(namespace):
     return Place(["nsenter", f"--net={namespace}", "--"])
 
 
+@functools.cache
 def why_not():
-    """The reason why no such network can be made here, or None."""
-    if os.geteuid() != 0:
-        return "programs in hosts of a network need root"
-    if shutil.which("nsenter") is None:
-        return "missing: nsenter (Debian package util-linux)"
+    """The reason why the lab fails here, or None."""
     try:
         Network(["a", "b"]).close()
     except OSError as error:
@@ -55,15 +34,12 @@ def why_not():
     return None
 
 
-_reason = []
-
-
 def need():
     """Skip the test, with the reason, where no such network can be made."""
-    if not _reason:
-        _reason.append(why_not())
-    if _reason[0]:
-        raise unittest.SkipTest(_reason[0])
+    harness.need_root("running programs in hosts of a network")
+    harness.need_programs("nsenter")
+    if why_not():
+        raise unittest.SkipTest(why_not())
 
 
 def processes_in(inodes):
@@ -73,8 +49,7 @@ def processes_in(inodes):
     for path in glob.glob("/proc/[0-9]*"):
         try:
             if os.stat(f"{path}/ns/net").st_ino in inodes:
-                with open(f"{path}/stat", encoding="ascii", errors="replace") as file:
-                    found.add((path, file.read().rsplit(")", 1)[1].split()[19]))
+                found.add((path, stat_fields(path)[19]))
         except OSError:
             pass  # It has ended meanwhile, or is another user's.
     return found
@@ -89,10 +64,10 @@ class Network:
 
     def __init__(self, names):
         self.names = list(names)
-        self.folder = tempfile.mkdtemp(prefix=f"{FOLDER}{os.getpid()}-lab-", dir=os.getcwd())
+        self.folder = harness.scratch_folder()
         self.process = subprocess.Popen(
-            ["setpriv", "--pdeathsig", "KILL", "--", THOLE, "lab", "up", "--no-nodes", "--hold",
-             "--hosts", ",".join(names), "--dir", self.folder],
+            ["setpriv", "--pdeathsig", "KILL", "--", harness.THOLE, "lab", "up", "--no-nodes",
+             "--hold", "--hosts", ",".join(names), "--dir", self.folder],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         if not self.process.stdout.readline():  # It says one line when all is there.
             said = self.process.stderr.read().strip()
@@ -127,8 +102,7 @@ class Network:
 
     def order(self, *words):
         """A command of the lab; what it prints."""
-        done = HERE.run(THOLE, "lab", *words, "--dir", self.folder, text=True,
-                        stdin=subprocess.DEVNULL, capture_output=True)
+        done = thole("lab", *words, "--dir", self.folder)
         if done.returncode != 0:
             raise OSError(f"lab {' '.join(words)}: {done.stderr.strip()}")
         return done.stdout

@@ -5,24 +5,21 @@ import os
 import threading
 import types
 
-import cluster
-import history
-import load
-import network
-from cluster import thole
-from records import Stream, run
+import harness
+from harness import cluster, history, load, thole
+from harness.records import Stream, run
 
 STEADY, HASTY = (dict(line.split(" = ") for line in text.splitlines())
                  for text in (cluster.STEADY, cluster.HASTY))
 SETTINGS = {"storage": {"size": "8MiB", "segment": "512KiB"}, "raft": STEADY}
-WAIT = f"{cluster.PATIENCE_S}s"
+WAIT = f"{harness.PATIENCE_S}s"
 WRITER_PAUSE_S = 0.03
 
 
 def free_address(taken):
     """An address of loopback that no socket has now, and that is not in `taken`."""
     while True:
-        address = f"127.0.0.1:{cluster.free_ports(1)[0]}"
+        address = f"127.0.0.1:{harness.free_ports(1)[0]}"
         if address not in taken:
             taken.add(address)
             return address
@@ -34,7 +31,7 @@ class Node(cluster.Node):
     def __init__(self, made, number, address):
         self.path = os.path.join(made.folder, f"n{number}.ini")
         own = types.SimpleNamespace(folder=made.folder, path=self.path, wait=made.wait)
-        super().__init__(own, number, address, network.HERE)
+        super().__init__(own, number, address, harness.HERE)
 
     @property
     def argument(self):
@@ -209,7 +206,7 @@ class Traffic:
         self.stopped = threading.Event()
         self.thread = threading.Thread(target=self.write)
         self.thread.start()
-        self.load = load.Load(made, rng, {"c1": network.HERE})
+        self.load = load.Load(made, rng, {"c1": harness.HERE})
         case.addCleanup(self.stop)
 
     def write(self):

@@ -1,4 +1,8 @@
 """A run of the benchmark ends after a time, but a test needs an amount of work from it."""
+import re
+
+from .processes import thread_names
+from .waiting import wait_for
 
 DURATION_MAX_MS = 30000
 
@@ -19,3 +23,15 @@ def none_was_answered(process):
 
 def has_records(result):
     return result["counts"]["acked"] > 0
+
+
+def wait_for_load(process):
+    """Wait until the replicas in the process of a durable run have written some records."""
+    def written_bytes():
+        assert process.poll() is None, process.communicate()
+        with open(f"/proc/{process.pid}/io", encoding="ascii") as file:
+            return int(re.search(r"^write_bytes: (\d+)", file.read(), re.M)[1])
+    # The watcher starts when the logs are formatted. An election writes only a few pages.
+    wait_for(lambda: written_bytes() and "thole-watcher" in thread_names(process.pid), "the logs")
+    formatted_bytes = written_bytes()
+    wait_for(lambda: written_bytes() > formatted_bytes + 100 * 4096, "records")

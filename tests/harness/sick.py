@@ -5,24 +5,23 @@ import struct
 import subprocess
 import sys
 
-import cluster
-import network
-from records import Records
+import harness
+from harness.records import Records
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+FORBID = os.path.join(os.path.dirname(os.path.abspath(__file__)), "forbid.py")
 
 
 def forbidden(error="EPERM"):
     """A place where io_uring is refused, or reads at an offset fail or never end."""
-    return network.Place([sys.executable, os.path.join(HERE, "forbid.py"), error])
+    return harness.Place([sys.executable, FORBID, error])
 
 
 def stopped_in(case, made, path, *arguments):
     """The process of a command, stopped while it fills the file `path`."""
     process = case.enterContext(forbidden(f"STOP@{path}").popen(
-        cluster.THOLE, *arguments, stderr=subprocess.PIPE, text=True))
+        harness.THOLE, *arguments, stderr=subprocess.PIPE, text=True))
     case.addCleanup(process.kill)
-    made.wait(lambda: process.poll() is not None or "T" in cluster.thread_states(process.pid),
+    made.wait(lambda: process.poll() is not None or "T" in harness.thread_states(process.pid),
               f"{path} is being made")
     if process.poll() is not None:
         case.fail(f"it ended with {process.returncode}: {process.stderr.read()}")

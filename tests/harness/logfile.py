@@ -2,13 +2,8 @@
 import json
 import os
 import struct
-import sys
 
-import cluster
-from cluster import thole
-
-sys.path.insert(0, os.path.join(cluster.REPOSITORY, "tests", "cli"))
-from support import crc32c  # pylint: disable=wrong-import-position
+from harness import cluster, crc32c, thole
 
 PAGE = 4096
 PAYLOAD = 184  # Where the payload of an entry's first record begins ...

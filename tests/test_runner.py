@@ -5,20 +5,16 @@ import os
 import re
 import subprocess
 import sys
-import time
 
-sys.path[0] = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path.append(os.path.join(sys.path[0], "cli"))
-import support  # noqa: E402
-from runner import ROOT, catalog, parts, plan  # noqa: E402
-from runner.job import Job  # noqa: E402
-from runner.report import Report  # noqa: E402
-from runner.scheduler import Scheduler  # noqa: E402
+import harness
+from runner import ROOT, catalog, parts, plan
+from runner.job import Job
+from runner.report import Report
+from runner.scheduler import Scheduler
 
 PROGRAM = """
-import sys, unittest
-sys.path.insert(0, {folder!r})
-import cases
+import unittest
+from harness import cases
 
 class Some(unittest.TestCase):
     def test_passes(self):
@@ -47,15 +43,7 @@ def shell(name, script, **more):
     return Job(name, ["sh", "-c", script], **more)
 
 
-def has_ended(pid):
-    try:
-        with open(f"/proc/{pid}/stat", encoding="ascii") as file:
-            return file.read().rsplit(")", 1)[1].split()[0] == "Z"
-    except (FileNotFoundError, ProcessLookupError):
-        return True
-
-
-class RunnerCase(support.Case):
+class RunnerCase(harness.Case):
     def run_jobs(self, *jobs):
         """The exit code of a run of these jobs, and the lines that it prints."""
         report = Report()
@@ -70,9 +58,10 @@ class RunnerCase(support.Case):
     def program(self, *suites):
         """A Python program in these suites, with its cases listed."""
         with open(self.path("test_some.py"), "w", encoding="ascii") as out:
-            out.write(PROGRAM.format(folder=os.path.join(ROOT, "tests", "support")))
+            out.write(PROGRAM)
         test = catalog.test_of({
-            "name": "some", "cmd": [sys.executable, self.path("test_some.py")], "env": {},
+            "name": "some", "cmd": [sys.executable, self.path("test_some.py")],
+            "env": {"PYTHONPATH": os.path.join(ROOT, "tests")},
             "workdir": self.folder, "suite": [f"thole:{suite}" for suite in suites], "depends": [],
             "timeout": 60, "priority": 0, "is_parallel": True}, {})
         catalog.list_cases([test], self.folder)
@@ -134,8 +123,7 @@ class Order(RunnerCase):
     def test_process_that_a_job_leaves_behind_ends(self):
         job = shell("leaves", "sleep 1000 & echo $!")
         self.run_jobs(job)
-        while not has_ended(int(job.output())):
-            time.sleep(0.01)
+        harness.wait_for(lambda: not harness.is_running(int(job.output())), "it ends")
 
 
 class Choosing(RunnerCase):
@@ -161,7 +149,7 @@ class Choosing(RunnerCase):
                          ["some Some.test_passes"])
 
 
-class CommandLine(support.Case):
+class CommandLine(harness.Case):
     def run_sh(self, *arguments):
         return subprocess.run([os.path.join(ROOT, "tests", "run.sh"), *arguments], text=True,
                               capture_output=True, check=False)
@@ -182,4 +170,4 @@ class CommandLine(support.Case):
 
 
 if __name__ == "__main__":
-    support.main()
+    harness.main()

@@ -1,85 +1,26 @@
 """A cluster of real `thole start` processes, over loopback or in the namespaces of
-tests/cluster/network.py, in a scratch folder beside the build.
+tests/harness/network.py, in a scratch folder beside the build.
 
-Starts, stops, kills and pauses only processes that it started itself; they die with it. A test
-that cannot run here skips with its reason. Every program of tests takes `--seed N` (or THOLE_SEED),
-`--long`, for more rounds and records, and `--net SPEC`, the port of nodes in namespaces.
+Starts, stops, kills and pauses only processes that it started itself; they die with it.
 """
-import concurrent.futures
-import contextlib
-import glob
 import json
 import os
-import random
 import re
 import shutil
 import signal
 import subprocess
-import sys
-import tempfile
-import time
-import unittest
 
-import network
+import harness
+from harness import HERE, NET, PATIENCE_S, free_ports, thole, thread_states
+from harness.processes import stat_fields
 
-sys.path.insert(0, os.path.join(network.REPOSITORY, "tests", "support"))
-import cases
-from cases import alone, part, unsanitized
-from loads import has_records, longer_and_longer, none_was_answered
-from ports import free_ports
-
-REPOSITORY = network.REPOSITORY
-THOLE = network.THOLE
-PATIENCE_S = 120  # Of every wait: what has not come by then never will.
-POLL_MIN_S = 0.01
-POLL_MAX_S = 0.25
 CLUSTER_ID = "9f3c0a4e5b6d7788"
-FOLDER = network.FOLDER
 PORT = 7001  # Of every node that has a namespace of its own.
 
 # The [raft] keys of a cluster. With STEADY a busy host does not change the leader. HASTY has the
 # program's defaults: for cases that tolerate an election at any time, or that need many.
 STEADY = "election = 1s-2s\nheartbeat = 100ms\ndisk_stall = 5s\n"
 HASTY = "election = 150ms-300ms\nheartbeat = 15ms\n"
-
-SEED = int(cases.take_option("--seed") or os.environ.get("THOLE_SEED", "0"))
-SEED = SEED or random.SystemRandom().randrange(1, 1 << 31)
-NET = cases.take_option("--net")  # Instead of a kernel socket, whose kernel gives the address up.
-LONG = cases.take_flag("--long")
-
-
-def rng(case):
-    """The random numbers of a test: of the seed and its name, so that it can run alone."""
-    return random.Random(f"{SEED} {case.id().split('.', 1)[1]}")
-
-
-def thole(*arguments, cwd=None, place=network.HERE, program=None):
-    """Run a command to its end; returns the finished process with text output."""
-    return place.run(program or THOLE, *arguments, cwd=cwd, text=True,
-                     stdin=subprocess.DEVNULL, capture_output=True)
-
-
-def together(function, items):
-    """`function` of each item, all at once: for commands that each wait out a time limit."""
-    with concurrent.futures.ThreadPoolExecutor(len(items)) as pool:
-        return list(pool.map(function, items))
-
-
-def thread_states(pid):
-    """The letters that `ps` shows for the threads of a process."""
-    states = set()
-    for path in glob.glob(f"/proc/{pid}/task/*/stat"):
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # It has ended.
-            with open(path, encoding="ascii") as file:
-                states.add(file.read().rsplit(")", 1)[1].split()[0])
-    return states
-
-
-def remove_left_behind():
-    """Folders of tests that were killed: their names begin with a process that is no more."""
-    for path in glob.glob(f"{FOLDER}[0-9]*-*"):
-        if not os.path.exists(f"/proc/{path[len(FOLDER):].split('-')[0]}"):
-            shutil.rmtree(path, ignore_errors=True)
 
 
 class Node:
@@ -100,7 +41,7 @@ class Node:
         with open(self.said_path, encoding="utf-8", errors="replace") as file:
             return file.read()
 
-    def format(self, *more, place=network.HERE):
+    def format(self, *more, place=HERE):
         done = thole("format", "-c", self.cluster.path, "--node", str(self.number), *more,
                      place=place, program=self.program)
         if done.returncode != 0:
@@ -109,13 +50,13 @@ class Node:
     def start(self, *more, env=None, waits=True):
         """Start it, and return when it serves; without `waits`, at once: it has a log to mend."""
         assert self.process is None
-        if NET and self.place is not network.HERE:
+        if NET and self.place is not HERE:
             self.place.run("ip", "address", "flush", "dev", "eth0")
             more = ["--net", NET, *more]
         with open(self.said_path, "w", encoding="utf-8") as said:
             self.process = self.place.popen(  # It dies with the thread that calls this.
                 "setpriv", "--pdeathsig", "KILL", "--",
-                self.program or THOLE, "start", "-c", self.cluster.path,
+                self.program or harness.THOLE, "start", "-c", self.cluster.path,
                 "--node", str(self.number), *self.flags, *more,
                 stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=said,
                 env=env, restore_signals=False)
@@ -155,8 +96,7 @@ class Node:
         self.process.send_signal(signal.SIGCONT)
 
     def cpu_seconds(self):
-        with open(f"/proc/{self.process.pid}/stat", encoding="ascii") as file:
-            fields = file.read().rsplit(")", 1)[1].split()
+        fields = stat_fields(f"/proc/{self.process.pid}")
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
@@ -171,12 +111,11 @@ class Cluster:
 
     def __init__(self, count=3, durability="dsync", extra="", storage="",
                  size="32MiB", segment="1MiB", net=None, data=None, raft=STEADY):
-        remove_left_behind()
-        self.folder = tempfile.mkdtemp(prefix=f"{FOLDER}{os.getpid()}-", dir=os.getcwd())
+        self.folder = harness.scratch_folder()
         self.path = os.path.join(self.folder, "cluster.ini")
         if net is None:
-            self.place = network.HERE
-            self.nodes = [Node(self, number, f"127.0.0.1:{port}", network.HERE)
+            self.place = HERE
+            self.nodes = [Node(self, number, f"127.0.0.1:{port}", HERE)
                           for number, port in enumerate(free_ports(count), 1)]
         else:
             self.place = net["home"]
@@ -229,17 +168,8 @@ class Cluster:
         return found
 
     def wait(self, holds, what):
-        """Until `holds()` is true; its value. It asks less and less often, because many
-        conditions start a process."""
-        end = time.monotonic() + PATIENCE_S
-        pause_s = POLL_MIN_S
-        while time.monotonic() < end:
-            value = holds()
-            if value:
-                return value
-            time.sleep(pause_s)
-            pause_s = min(pause_s * 1.5, POLL_MAX_S)
-        raise AssertionError(f"waited {PATIENCE_S} s in vain until {what}; {self.describe()}")
+        """Until `holds()` is true; its value. A failure describes the cluster."""
+        return harness.wait_for(holds, what, self.describe)
 
     def wait_status(self, holds, what):
         """Until the status is as wanted; that status."""
@@ -273,7 +203,7 @@ class Cluster:
         return "\n".join(words)
 
 
-class Case(unittest.TestCase):
+class Case(harness.Case):
     """A test with clusters of its own."""
 
     def cluster(self, *arguments, **more):
@@ -288,11 +218,6 @@ class Case(unittest.TestCase):
         made.start()
         return made, made.wait_healthy()
 
-    def assert_exit(self, done, code, *words):
-        self.assertEqual(done.returncode, code, f"{done.stdout[-2000:]}\n{done.stderr[-20000:]}")
-        for word in words:
-            self.assertIn(word, done.stderr)
-
 
 class Light(Case):
     """A test that puts no load on its clusters. Their logs are small, because a format writes all
@@ -303,27 +228,3 @@ class Light(Case):
         for node in made.nodes:
             node.flags = ["--idle", "block"]
         return made
-
-
-def become_root_within():
-    """What an ordinary user lacks for nodes on af_packet in hosts of a network, a user namespace
-    gives: begin again in one, where there may be one."""
-    if os.geteuid() == 0 or NET is None or not NET.startswith("af_packet"):
-        return
-    within = ["unshare", "--user", "--map-root-user", "--"]
-    try:
-        possible = subprocess.run([*within, "true"], capture_output=True, check=False)
-    except FileNotFoundError:
-        return
-    if possible.returncode == 0:
-        os.execvp(within[0], [*within, *sys.orig_argv])
-
-
-def main():
-    """Run the tests of the calling file on the program named first; 77 when all were skipped."""
-    global THOLE
-    become_root_within()
-    if len(sys.argv) > 1 and not sys.argv[1].startswith("-"):
-        THOLE = network.THOLE = os.path.abspath(sys.argv.pop(1))
-    print(f"seed {SEED}", flush=True)
-    cases.main()

@@ -8,7 +8,8 @@ import shutil
 import subprocess
 import unittest
 
-import debian_packages
+import harness
+from harness import debian_packages
 
 # A command whose mounts and processes end with it.
 APART = ["unshare", "--mount", "--pid", "--fork", "--kill-child"]
@@ -37,8 +38,7 @@ def run(*command, timeout=600, **options):
 
 
 def skip_unless_possible():
-    if os.geteuid() != 0:
-        raise unittest.SkipTest("debootstrap, which makes the clean system, needs root")
+    harness.need_root("debootstrap, which makes the clean system,")
     if not debian_packages.own_release() or not shutil.which("apt-get"):
         raise unittest.SkipTest("this machine has no release of Debian")
 

@@ -1,14 +1,14 @@
 """Concurrent clients that append and read through the programs while things go wrong, and record
-what they asked and were told (tests/cluster/history.py)."""
-import base64
+what they asked and were told (tests/harness/history.py)."""
 import json
 import re
 import threading
 import time
 from subprocess import DEVNULL, PIPE
 
-import cluster
-import history
+import harness
+from harness import history
+from harness.records import record_of
 
 TIMEOUT = "1s"  # Of an append without an acknowledgement.
 LINES_UNDER_WAY_MAX = 64
@@ -21,14 +21,6 @@ def now():
     return time.monotonic_ns()
 
 
-def parse_record(line):
-    """(offset, bytes) of a line of `thole read --json`."""
-    found = json.loads(line)
-    if "data" in found:
-        return found["offset"], found["data"].encode()
-    return found["offset"], base64.b64decode(found["data_base64"], validate=True)
-
-
 class Stream:
     """One process of `thole append`: lines go in, acknowledgements come out in their order."""
 
@@ -38,7 +30,7 @@ class Stream:
         self.appends = []  # Of the lines written, in their order.
         self.acked = 0
         self.process = client.place.popen(
-            client.program or cluster.THOLE, "append", "-c", client.path,
+            client.program or harness.THOLE, "append", "-c", client.path,
             "--timeout", TIMEOUT, "--json", *session, stdin=PIPE, stdout=PIPE, stderr=PIPE)
         self.changed = threading.Condition()
         self.thread = threading.Thread(target=self.collect)
@@ -197,7 +189,7 @@ class Client:
             more = [*more, "--linearizable"]
         invoked = now()
         done = self.place.run(
-            self.program or cluster.THOLE, "read", "-c", self.path,
+            self.program or harness.THOLE, "read", "-c", self.path,
             "--json", "--from", str(first), *more, stdin=DEVNULL, capture_output=True)
         returned = now()
         if done.returncode == 4:
@@ -209,7 +201,7 @@ class Client:
         if trimmed:
             self.end = int(trimmed[1]) + READ_BACK
             return None
-        records = [parse_record(line) for line in done.stdout.splitlines()]
+        records = [record_of(line) for line in done.stdout.splitlines()]
         if (done.returncode != 0
                 or [offset for offset, _ in records] != list(range(first, first + len(records)))):
             raise AssertionError(f"{self.name}: read from {first} on exits {done.returncode}: "
@@ -291,11 +283,11 @@ class Load:
 
 def read_all(made, number):
     """(start offset, payloads, what was printed) of a node's committed log."""
-    done = made.place.run(cluster.THOLE, "read", "-c", made.path, "--json", "--node", str(number),
-                          stdin=DEVNULL, capture_output=True)
+    done = harness.thole("read", "-c", made.path, "--json", "--node", str(number), stdin=DEVNULL,
+                         place=made.place, text=False)
     if done.returncode != 0:
         raise AssertionError(f"read of node {number} exits {done.returncode}: {done.stderr}")
-    records = [parse_record(line) for line in done.stdout.splitlines()]
+    records = [record_of(line) for line in done.stdout.splitlines()]
     start = records[0][0] if records else 0
     if [offset for offset, _ in records] != list(range(start, start + len(records))):
         raise AssertionError(f"offsets of node {number} are not consecutive")

@@ -2,10 +2,8 @@
 import os
 import time
 
-import cluster
-import history
-import load
-import network
+import harness
+from harness import cluster, history, load, network
 
 NODES = ["n1", "n2", "n3"]
 CLIENTS = ["c1", "c2", "c3"]
@@ -29,19 +27,19 @@ class FaultCase(cluster.Case):
         """A healthy cluster of three, its load at work; nodes with ports of their own need hosts
         of their own. Elections are quick, and may happen at any time: `leader` is the last one
         that was seen, and no verdict may rely on it."""
-        self.rng = cluster.rng(self)
-        if net is None and cluster.NET:
+        self.rng = harness.rng(self)
+        if net is None and harness.NET:
             net = self.network()
         self.besides = history.History()  # What the test itself appended.
         self.made = self.cluster(size=more.pop("size", "64MiB"), net=net, raft=cluster.HASTY,
                                  **more)
-        if not cluster.LONG and not cluster.NET:  # Polling nodes would take a whole CPU.
+        if not harness.LONG and not harness.NET:  # Polling nodes would take a whole CPU.
             for node in self.made.nodes:
                 node.flags = ["--idle", "block"]
         self.made.format()
         self.made.start()
         self.leader = self.made.wait_healthy()["leader"]
-        places = {name: network.HERE if net is None else net[name] for name in CLIENTS}
+        places = {name: harness.HERE if net is None else net[name] for name in CLIENTS}
         self.load = load.Load(self.made, self.rng, places)
         self.addCleanup(self.load.stop)
         self.load.wait_progress()
@@ -81,17 +79,17 @@ class FaultCase(cluster.Case):
             self.assertTrue(not client.named or fates == {history.OK}, f"{client.name}: {fates}")
         for node in self.made.nodes:
             self.assertEqual(node.stop(), 0, node.said())
-            self.assert_exit(cluster.thole("log", "verify", node.data), 0)
+            self.assert_exit(harness.thole("log", "verify", node.data), 0)
         self.say(f"{self.load.summary()}; {len(payloads)} records")
 
     def check_history(self, whole, start, payloads):
         found = history.check(whole, start, payloads)
         if not found:
             return
-        path = os.path.abspath(f"cluster-history-{self.id()}-{cluster.SEED}")
+        path = os.path.abspath(f"cluster-history-{self.id()}-{harness.SEED}")
         whole.save(path, start, payloads)
         shown = "\n".join(f"{kind}: {words}" for kind, words in found[:20])
-        self.fail(f"seed {cluster.SEED}: {len(found)} violations, history in {path}\n{shown}")
+        self.fail(f"seed {harness.SEED}: {len(found)} violations, history in {path}\n{shown}")
 
 
 def is_settled(found, numbers):

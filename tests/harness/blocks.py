@@ -8,7 +8,7 @@ import os
 import struct
 import subprocess
 
-import network
+import harness
 
 CTL_GET_FREE, CONFIGURE = 0x4c82, 0x4c0a
 FLAG_AUTOCLEAR, FLAG_DIRECT_IO = 4, 16
@@ -103,4 +103,4 @@ def mounts(case, *commands):
     case.addCleanup(close)
     if holder.stdout.readline() != "made\n":
         case.skipTest(f"cannot mount here: {holder.communicate()[1].strip()}")
-    return network.Place(["nsenter", f"--mount=/proc/{holder.pid}/ns/mnt", "--"])
+    return harness.Place(["nsenter", f"--mount=/proc/{holder.pid}/ns/mnt", "--"])

@@ -6,8 +6,9 @@ import subprocess
 import threading
 import time
 
-import cluster
-from cluster import Light, thole
+import harness
+from harness import cluster, thole
+from harness.cluster import Light
 
 NEW_ID = "00000000000000b7"
 
@@ -23,15 +24,14 @@ def renamed(made, old=cluster.CLUSTER_ID, new=NEW_ID):
 
 def run(*arguments, stdin=b""):
     """Run a command on bytes; returns the finished process with bytes output."""
-    return subprocess.run([cluster.THOLE, *arguments], input=stdin, timeout=120, check=False,
-                          capture_output=True)
+    return thole(*arguments, input=stdin, text=False)
 
 
 class Stream:
     """A command that runs on: lines go in and come out while it does."""
 
     def __init__(self, case, *arguments):
-        self.process = subprocess.Popen([cluster.THOLE, *arguments], stdin=subprocess.PIPE,
+        self.process = subprocess.Popen([harness.THOLE, *arguments], stdin=subprocess.PIPE,
                                         stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         self.lines = []
         self.changed = threading.Condition()
@@ -48,7 +48,7 @@ class Stream:
     def wait_lines(self, count):
         """Until it has printed so many lines, and no longer, so that a fault can hit its load."""
         with self.changed:
-            if not self.changed.wait_for(lambda: len(self.lines) >= count, cluster.PATIENCE_S):
+            if not self.changed.wait_for(lambda: len(self.lines) >= count, harness.PATIENCE_S):
                 raise AssertionError(f"{self.process.args} has printed {len(self.lines)} of "
                                      f"{count} lines; exit code {self.process.poll()}")
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What clients did and were told, and a check in linear time that it is linearizable.
 
-Usage: tests/cluster/history.py FILE...     check saved histories; exit 1 on a violation
+Usage: tests/harness/history.py FILE...     check saved histories; exit 1 on a violation
 
 The object is one log. append(payload) puts a record at its end and returns the record's offset, the
 number of records before it. read() returns the log, or a part of it and where it ends. Whether a

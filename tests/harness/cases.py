@@ -1,13 +1,17 @@
 """The main() of every Python test program, and the marks that tests/run.sh schedules a case by.
 
-Beside unittest's own arguments a program takes `--list`, which prints its cases as JSON, and
-`--case NAME`, which runs one of them. The cases of a class with a setUpClass() share what it
-makes, so that class is listed and run as one case.
+A program takes the path of `thole`, the options of options.py, and unittest's own arguments.
+`--list` prints its cases as JSON, and `--case NAME` runs one of them. The cases of a class with a
+setUpClass() share what it makes, so that class is listed and run as one case.
 """
 import json
 import os
+import subprocess
 import sys
 import unittest
+
+import harness
+from .options import NET, PARSER, SEED
 
 SKIPPED = 77
 
@@ -103,8 +107,27 @@ class Program(unittest.TestProgram):
         super().runTests()
 
 
+def become_root_within():
+    """What an ordinary user lacks for nodes on af_packet in hosts of a network, a user namespace
+    gives: begin again in one, where there may be one."""
+    if os.geteuid() == 0 or NET is None or not NET.startswith("af_packet"):
+        return
+    within = ["unshare", "--user", "--map-root-user", "--"]
+    try:
+        possible = subprocess.run([*within, "true"], capture_output=True, check=False)
+    except FileNotFoundError:
+        return
+    if possible.returncode == 0:
+        os.execvp(within[0], [*within, *sys.orig_argv])
+
+
 def main():
     """Run the cases of the calling file. If all skip, exit with 77 and end with their reasons."""
+    become_root_within()
+    _, sys.argv[1:] = PARSER.parse_known_args()
+    if len(sys.argv) > 1 and not sys.argv[1].startswith("-"):
+        harness.THOLE = os.path.abspath(sys.argv.pop(1))
+    print(f"seed {SEED}", flush=True)
     result = Program().result
     if not result.wasSuccessful():
         sys.exit(1)

@@ -1,0 +1,38 @@
+"""What the Python tests share. Each folder of tests has a link to this one, so `import harness`
+works wherever a test program is started.
+
+This file has the names that most tests use. The other modules are imported by name:
+
+    commands                 commands that need no running cluster
+    cluster, changing        nodes as processes; with members that change
+    records, library         records through the commands; the Python binding
+    faults, load, history    a cluster under load, and the check of what its clients were told
+    network, ethernet        hosts in namespaces; nodes on Ethernet ports of their own
+    logfile, sick, blocks    damaged logs; slow and failing disks; loop devices
+    debian_packages, debian_root    files and systems of other Debian releases
+"""
+import os
+
+from .benchmark import has_records, longer_and_longer, none_was_answered, wait_for_load
+from .case import Case
+from .cases import alone, main, part, take_option, unsanitized
+from .crc import crc32c
+from .folders import BUILD, REPOSITORY, import_file, scratch_folder
+from .needs import need_bridge, need_programs, need_root
+from .options import LONG, NET, SEED, rng
+from .places import HERE, NOBODY, OWN_MOUNTS, PLAIN_USER, Place, thole, together
+from .ports import free_ports
+from .processes import command_line, is_running, processes_in, thread_names, thread_states
+from .waiting import PATIENCE_S, wait_for
+
+# The program under test. main() replaces it by the first argument, so do not import it by name.
+THOLE = os.environ.get("THOLE", os.path.join(REPOSITORY, "build", "thole"))
+
+__all__ = [
+    "BUILD", "Case", "HERE", "LONG", "NET", "NOBODY", "OWN_MOUNTS", "PATIENCE_S", "PLAIN_USER",
+    "Place", "REPOSITORY", "SEED", "alone", "command_line", "crc32c", "free_ports", "has_records",
+    "import_file", "is_running", "longer_and_longer", "main", "need_bridge", "need_programs",
+    "need_root", "none_was_answered", "part", "processes_in", "rng", "scratch_folder",
+    "take_option", "thole", "thread_names", "thread_states", "together", "unsanitized", "wait_for",
+    "wait_for_load",
+]

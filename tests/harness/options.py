@@ -1,0 +1,19 @@
+"""The options of every test program. Decorators use them, so they are read at import."""
+import argparse
+import os
+import random
+
+PARSER = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+PARSER.add_argument("--seed", type=int, default=os.environ.get("THOLE_SEED", "0"))
+PARSER.add_argument("--long", action="store_true")
+PARSER.add_argument("--net", metavar="SPEC")
+GIVEN, _ = PARSER.parse_known_args()
+
+SEED = GIVEN.seed or random.SystemRandom().randrange(1, 1 << 31)
+LONG = GIVEN.long  # More rounds and records.
+NET = GIVEN.net  # The port of nodes in namespaces, instead of a kernel socket.
+
+
+def rng(case):
+    """The random numbers of a test: of the seed and its name, so that it can run alone."""
+    return random.Random(f"{SEED} {case.id().split('.', 1)[1]}")
