@@ -117,6 +117,8 @@ FORBIDDEN = re.compile(r'\b(TODO|FIXME|XXX|HACK)\b')
 PATH_WORD = re.compile(r'(?<![\w./~*$}-])(?:\./)?((?:%s)/[\w./*-]*\w)' % '|'.join(FOLDERS))
 PATH_ENDINGS = ['', '.c', '.h', '.py', '.sh', '.md']
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]')
+PYTHON_IMPORT = re.compile(r'^[ \t]*(?:import|from [\w.]+ import) (?:\([^)]*\)|.*)', re.M)
+SEARCH_PATH_ALLOWED = ['tests/runner/job.py']  # It does what Python does at a start.
 CODE_TOKEN = re.compile(r'/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|\'(?:\\.|[^\'\\\n])*\'', re.S)
 BLOCK_WORDS = {'if', 'for', 'while', 'switch', 'else', 'do'}
 
@@ -550,11 +552,28 @@ def check_counters(tree):
                     tree.find('counters', source.path, line, f'{COUNTERS_MANUAL} has no `{name}`')
 
 
+def check_test_imports(tree):
+    """No file imports a test program, and every test finds the harness by its folder's link."""
+    scripts = {path: text for path, text in tree.texts if matches(path, ['tests/*.py'])}
+    modules = {os.path.basename(path)[:-len('.py')] for path in scripts}
+    programs = {name for name in modules if name.startswith('test_')}
+    for path, text in scripts.items():
+        for match in PYTHON_IMPORT.finditer(text):
+            for name in sorted(programs & set(re.findall(r'\w+', match[0]))):
+                tree.find('test-imports', path, line_of(text, match.start()),
+                          f'imports {name}: move what both need to tests/harness')
+        for match in re.finditer(r'^[ \t]*sys\.path\b', text, re.M):
+            if path not in SEARCH_PATH_ALLOWED:
+                tree.find('test-imports', path, line_of(text, match.start()),
+                          'changes sys.path: link tests/harness into this folder instead')
+
+
 CHECKS = [check_top_level, check_folder_size, check_layers, check_include_gates,
           check_pure_includes, check_pure_calls, check_pure_state, check_allocation,
           check_function_length, check_nesting, check_file_length, check_columns,
           check_white_space, check_macros, check_conditionals, check_contract, check_typedefs,
-          check_words, check_retired_words, check_paths, check_links, check_counters]
+          check_words, check_retired_words, check_paths, check_links, check_counters,
+          check_test_imports]
 
 
 def run(root):
@@ -595,6 +614,8 @@ GOOD_TREE = {
     'storage/s.c': '/* s.c: see storage/s.c. */\n#include "engine/base/a.h"\n',
     'bench/cmd.h': '/* cmd.h: commands. */\n#ifndef BENCH_CMD_H\n#define BENCH_CMD_H\n#endif\n',
     'tests/a.c': '/* a.c: a test. */\n#include <cmocka.h>\n',
+    'tests/cli/test_one.py': 'import harness\nfrom harness import Case\n',
+    'tests/cli/test_two.py': '"""Like test_one."""\n',
     **{f'bench/full/{number}.ini': '' for number in range(FOLDER_FILES_MAX)},
 }
 
@@ -645,6 +666,10 @@ FAULTS = [
     ('words', 'storage/s.c', '/* ' + 'TO' + 'DO: later */\n'),
     ('retired-words', 'storage/s.c', '/* ' + 'Who' + 'ever asks gets it. */\n'),
     ('counters', 'net/nic.h', '#define MORE_COUNTERS(X) X(frames) \\\n    X(losses)\n'),
+    ('test-imports', 'tests/cli/test_two.py', 'import os, test_one\n'),
+    ('test-imports', 'tests/cli/test_two.py', 'def f():\n    from test_one import Case\n'),
+    ('test-imports', 'tests/vm/vm.py', 'from cli import (other,\n                 test_one)\n'),
+    ('test-imports', 'tests/cli/test_two.py', 'sys.path.insert(0, "..")\n'),
     ('paths', 'README.md', 'Also read `engine/gone.c`.\n'),
     ('links', 'README.md', 'See [this](#gone).\n'),
     ('paths', 'storage/s.c', '/* As engine/gone.h says. */\n'),
