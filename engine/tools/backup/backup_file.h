@@ -4,7 +4,7 @@
  *     record (24 + payload), one for each offset, in order
  *     trailer (48)  the number of records, and a checksum of everything before it
  *
- * All integers are little endian, all checksums CRC-32C; docs/operating/backup.md has the tables.
+ * All integers are little endian, all checksums CRC-32C; see docs/reference/disk-format.md.
  * The header implies the number of records, so that truncation is detected wherever the file ends.
  *
  * Does not know where the records come from, or what the reader does with them.
