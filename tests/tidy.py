@@ -41,6 +41,13 @@ INCLUDE_GATES = [
 # engine/base/. A layer is a folder with the folders below it that have no entry of their own. It
 # uses only layers that stand above it here, so there are no cycles, and the engine uses no tool.
 REPLICA_PARTS_USE = ['engine/raft', 'engine/log', 'engine/wire', 'engine/context']
+REPLICA_USES = [*REPLICA_PARTS_USE, 'engine/identity', 'engine/replication', 'engine/requests',
+                'engine/repair', 'engine/config/config.h', 'net', 'storage']
+# The folders of a replica. Each uses those before it, and the loop in engine/replica uses all.
+REPLICA_FOLDERS = ['engine/replica/shared', 'engine/replica/members', 'engine/replica/space',
+                   'engine/replica/status', 'engine/replica/proposals', 'engine/replica/store',
+                   'engine/replica']
+REPLICA_HEADER = 'engine/replica/replica.h'  # All of these define some of its functions.
 TOOLS_USE = ['engine/os', 'net', 'storage', 'engine/raft', 'engine/config', 'engine/log',
              'engine/wire', 'engine/identity', 'engine/client', 'engine/node']
 COMMANDS_USE = [*TOOLS_USE, 'engine/tools/common', 'engine/tools/cluster']
@@ -60,11 +67,9 @@ FOLDER_USES = {
     'engine/replication': REPLICA_PARTS_USE,
     'engine/requests': REPLICA_PARTS_USE,
     'engine/repair': [*REPLICA_PARTS_USE, 'storage'],
-    'engine/replica': [*REPLICA_PARTS_USE, 'engine/identity', 'engine/replication',
-                       'engine/requests', 'engine/repair', 'engine/config/config.h', 'net',
-                       'storage'],
-    'engine/node': ['engine/os', 'engine/config', 'engine/wire', 'engine/replica', 'net',
-                    'storage'],
+    **{folder: REPLICA_USES + REPLICA_FOLDERS[:at] for at, folder in enumerate(REPLICA_FOLDERS)},
+    'engine/node': ['engine/os', 'engine/config', 'engine/wire', 'engine/replica',
+                    'engine/replica/members/peer_address.h', 'net', 'storage'],
     'engine/tools/common': TOOLS_USE,
     'engine/tools/cluster': [*TOOLS_USE, 'engine/tools/common'],
     'engine/tools/start': COMMANDS_USE,
@@ -119,6 +124,7 @@ PATH_ENDINGS = ['', '.c', '.h', '.py', '.sh', '.md']
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]')
 PYTHON_IMPORT = re.compile(r'^[ \t]*(?:import|from [\w.]+ import) (?:\([^)]*\)|.*)', re.M)
 SEARCH_PATH_ALLOWED = ['tests/runner/job.py']  # It does what Python does at a start.
+REPLICA_DEFINITION = re.compile(r'\b(replica_\w+)\([^;{}]*\)\n\{')
 CODE_TOKEN = re.compile(r'/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|\'(?:\\.|[^\'\\\n])*\'', re.S)
 BLOCK_WORDS = {'if', 'for', 'while', 'switch', 'else', 'do'}
 
@@ -230,12 +236,39 @@ def folder_of(path):
 def may_include(path, name):
     folder = folder_of(path)
     used = FOLDER_USES[folder]
+    if folder_of(name) in REPLICA_FOLDERS and name.endswith('internal.h'):
+        return folder_of(name) == folder  # It has the state of that folder.
+    if folder in REPLICA_FOLDERS and name == REPLICA_HEADER:
+        return True
     if folder == 'tests':
         return name.startswith(tuple(f'{one}/' for one in used))
     return folder_of(name) in [folder, 'engine/base', *used] or name in used
 
 
+def check_replica_calls(tree):
+    """REPLICA_HEADER declares functions of every layer, so includes alone do not show who calls
+    whom. A file of a replica calls only folders that it may use, and no file that calls it."""
+    sources = [source for source in tree.sources if folder_of(source.path) in REPLICA_FOLDERS]
+    homes = {name: source.path for source in sources if source.path.endswith('.c')
+             for name in REPLICA_DEFINITION.findall(source.bare)}
+    calls = {source.path: {} for source in sources}  # File: {called file: line of a call}
+    for source in sources:
+        for match in re.finditer(r'\breplica_\w+', source.bare if source.path[-1] == 'c' else ''):
+            if homes.get(match[0], source.path) != source.path:
+                calls[source.path][homes[match[0]]] = line_of(source.bare, match.start())
+    for path, called in calls.items():
+        for other, line in called.items():
+            reached = [other]
+            for one in reached:
+                reached += [file for file in calls[one] if file not in reached]
+            if folder_of(other) not in [folder_of(path), *FOLDER_USES[folder_of(path)]]:
+                tree.find('layers', path, line, f'calls {other}, which is in a higher layer')
+            elif path in reached:
+                tree.find('layers', path, line, f'calls {other}, whose calls lead back here')
+
+
 def check_layers(tree):
+    check_replica_calls(tree)
     above = []
     for folder, used in FOLDER_USES.items():
         for name in used:
@@ -601,6 +634,10 @@ GOOD_TREE = {
                                    '#include "engine/wire/wire.h"\n'
                                    '#include "engine/log/log.h"\n#endif\n',
     'engine/replica/drain.c': '/* drain.c: out. */\n#include "engine/replication/stream.h"\n',
+    'engine/replica/loop.c': '/* loop.c: in. */\nvoid replica_poll(void)\n{\n'
+                             '    replica_drain();\n}\n',
+    'engine/replica/space/a.c': '/* a.c: a part. */\n#include "engine/replica/replica.h"\n'
+                                '#include "engine/replica/members/members.h"\n',
     'engine/node/node.c': '/* node.c: a process. */\n#include "engine/replica/replica.h"\n',
     'engine/client/thole.h': '/* thole.h: the public header. */\n'
                              '#ifndef ENGINE_CLIENT_THOLE_H\n#define ENGINE_CLIENT_THOLE_H\n'
@@ -638,6 +675,10 @@ FAULTS = [
     ('layers', 'engine/replica/drain.c', '#include "engine/node/poll_loop.h"\n'),
     ('layers', 'bench/part/a.c', '/* a.c: x. */\n#include "engine/tools/records/job.h"\n'),
     ('layers', 'engine/replica/drain.c', '#include "bench/part/a.h"\n'),
+    ('layers', 'engine/replica/space/a.c', '#include "engine/replica/store/store.h"\n'),
+    ('layers', 'engine/replica/space/a.c', '#include "engine/replica/members/a_internal.h"\n'),
+    ('layers', 'engine/replica/space/a.c', 'void f(void)\n{\n    replica_poll();\n}\n'),
+    ('layers', 'engine/replica/drain.c', 'void replica_drain(void)\n{\n    replica_poll();\n}\n'),
     ('layers', 'engine/new/a.c', '/* a.c: a folder without an entry. */\n'),
     ('include-gates', 'storage/s.c', '#include <rte_ethdev.h>\n'),
     ('include-gates', 'net/n.h', '#include <liburing.h>\n'),

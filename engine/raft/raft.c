@@ -384,7 +384,7 @@ static void raft_on_transfer(struct raft *r, uint8_t to)
 
 enum raft_result raft_step(struct raft *r, const struct raft_event *event)
 {
-    enum raft_result result = RAFT_REFUSED;
+    enum raft_result result = RAFT_ACCEPTED;
 
     ASSERT(event->now_ns >= r->now_ns);
     r->now_ns = event->now_ns;

@@ -269,11 +269,11 @@ struct raft_event {
     };
 };
 
-/* What raft_step() did with an ENTRY, SNAPSHOT, PROPOSE, READ, NEW_LOG or REPORT. Other events give
- * RAFT_REFUSED. */
+/* What raft_step() did with an ENTRY, SNAPSHOT, PROPOSE, READ, NEW_LOG or REPORT. It always accepts
+ * the other events. */
 enum raft_result {
     RAFT_REFUSED,  /* Not now or not at all, for example from an older term: drop the bytes. */
-    RAFT_ACCEPTED, /* The entry is the log's new last one: keep the bytes. */
+    RAFT_ACCEPTED, /* An entry is now the log's last one: keep the bytes. */
     RAFT_KNOWN,    /* The log has this entry already: drop the bytes. */
     RAFT_WAIT,     /* A truncation or another write must end first: pass the event again then. */
 };

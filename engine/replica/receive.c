@@ -3,34 +3,6 @@
  */
 #include "engine/replica/internal.h"
 
-/* Note the store and the incarnation of the sender. Returns whether the core accepts its requests.
- */
-static bool note_peer(struct replica *r, const struct wire_header *header, struct nic_address from)
-{
-    const struct raft_member sender = {header->from, header->from_store};
-    bool is_member = raft_is_member(r->raft, sender);
-    bool is_heard = raft_hears(r->raft, sender);
-    raft_set bit = set_of(sender.id);
-    r->other_stores = is_member ? r->other_stores & ~bit : r->other_stores | bit;
-    if (UNLIKELY(!is_heard)) {
-        replica_discover(r, sender.id, from);
-    }
-    if (UNLIKELY(!is_heard) && !replica_knows(r, sender)) {
-        if (!set_has(configuration_members(raft_configuration(r->raft)), sender.id)) {
-            replica_note_outsider(r, sender.id);
-        }
-        return false;
-    }
-    /* Incarnations only rise within a store. A log that was formatted anew starts again. */
-    if (r->peer_stores[sender.id] != sender.store ||
-        header->from_incarnation > r->peer_incarnations[sender.id]) {
-        r->peer_incarnations[sender.id] = header->from_incarnation;
-    }
-    r->peer_stores[sender.id] = sender.store;
-    replica_peer_heard(r, sender.id, from);
-    return is_heard;
-}
-
 static void step_message(struct replica *r, const struct raft_message *message)
 {
     replica_notify(r, (struct raft_event){.kind = RAFT_EVENT_MESSAGE, .message = message});
@@ -42,15 +14,19 @@ static void receive_ack(struct replica *r, const struct wire_frame *frame)
     struct raft_message message;
     wire_ack_message(frame, &message);
     step_message(r, &message);
-    uint32_t place = replica_peer_place(r, from);
+    uint32_t slot = replica_peer_slot(r, from);
     struct raft_replication replication = raft_replication(r->raft, from);
-    if (place < r->context.peer_count && raft_is_leader(r->raft) &&
-        !set_has(r->other_stores, from) && frame->header.term == raft_term(r->raft) &&
-        frame->header.from_incarnation == replication.incarnation) {
-        r->snapshot_out.due |= replication.behind ? set_of(from) : 0;
-        stream_out_ack(&r->outs[place], &r->context, &frame->ack);
-        replica_stage_ended(r, STAGE_FOLLOWER_DURABLE, frame->ack.durable_index);
+    bool is_of_peer = slot < r->context.peer_count && !set_has(replica_other_stores(r), from);
+    bool is_current = frame->header.term == raft_term(r->raft) &&
+                      frame->header.from_incarnation == replication.incarnation;
+    if (!raft_is_leader(r->raft) || !is_of_peer || !is_current) {
+        return;
     }
+    if (UNLIKELY(replication.behind)) {
+        replica_snapshot_request(r, from);
+    }
+    stream_out_ack(&r->outs[slot], &r->context, &frame->ack);
+    replica_stage_ended(r, STAGE_FOLLOWER_DURABLE, frame->ack.durable_index);
 }
 
 static void receive_entry(struct replica *r, const struct wire_frame *frame)
@@ -92,31 +68,6 @@ receive_request(struct replica *r, const struct wire_frame *frame, struct nic_ad
     }
 }
 
-bool replica_decode(struct replica *r, const struct nic_frame *received, struct wire_frame *frame)
-{
-    enum wire_reason reason =
-        wire_decode(&r->self, received->data, received->bytes, frame, &r->wire_counters);
-    if (reason != WIRE_DROP_ok) {
-        r->counters.frames_dropped++;
-        if (reason == WIRE_DROP_unknown_sender && frame->header.from != 0) {
-            replica_note_outsider(r, frame->header.from);
-            replica_discover(r, frame->header.from, received->from);
-        }
-        return false;
-    }
-    if (frame->header.from == 0) {
-        return true; /* A client. */
-    }
-    bool known = replica_is_address_of(r, frame->header.from, received->from);
-    r->counters.frames_dropped += !known;
-    r->counters.frames_foreign += !known;
-    if (UNLIKELY(!known)) {
-        r->elsewhere = (struct elsewhere){frame->header.from, received->from, r->context.now_ns};
-        replica_discover(r, frame->header.from, received->from);
-    }
-    return known;
-}
-
 /* A reply to the scrubber. Another log may have an entry of the same term and index. */
 static void receive_repair(struct replica *r, const struct wire_frame *frame, bool is_heard)
 {
@@ -146,28 +97,11 @@ static void receive_stream(struct replica *r, const struct wire_frame *frame, bo
     }
 }
 
-/* Whether the frame asks this node to follow or to vote. */
-static bool is_from_rival(uint8_t kind)
+static void receive_from_node(struct replica *r,
+                              const struct wire_frame *frame,
+                              struct nic_address from,
+                              bool is_heard)
 {
-    return kind == WIRE_PRE_VOTE || kind == WIRE_VOTE || kind == WIRE_APPEND ||
-           kind == WIRE_ENTRY || kind == WIRE_PROBE || kind == WIRE_SNAPSHOT;
-}
-
-static void
-receive_from_node(struct replica *r, const struct wire_frame *frame, struct nic_address from)
-{
-    if (UNLIKELY(r->kept.is_superseded != 0)) {
-        r->counters.frames_dropped++;
-        return;
-    }
-    /* If the sender is right, this node runs on an old disk, and its entries may differ. */
-    if ((is_from_rival(frame->header.kind) && replica_leads_alone(r)) ||
-        replica_awaits_report(r, frame->header.from)) {
-        r->counters.frames_dropped++;
-        replica_discover(r, frame->header.from, from);
-        return;
-    }
-    bool is_heard = note_peer(r, &frame->header, from);
     switch (frame->header.kind) {
     case WIRE_ACK:
         receive_ack(r, frame);
@@ -190,12 +124,21 @@ receive_from_node(struct replica *r, const struct wire_frame *frame, struct nic_
     }
 }
 
+/* The requests of clients that neither append nor read records. */
+static void (*const answers[])(struct replica *, const struct wire_frame *, struct nic_address) = {
+    [WIRE_STATUS] = replica_answer_status,     [WIRE_STATS] = replica_answer_stats,
+    [WIRE_PATH] = replica_answer_path,         [WIRE_SESSIONS] = replica_answer_sessions,
+    [WIRE_MEMBERS] = replica_answer_members,   [WIRE_TRIM] = replica_answer_trim,
+    [WIRE_TRANSFER] = replica_answer_transfer, [WIRE_CHANGE] = replica_answer_change,
+    [WIRE_UPGRADE] = replica_answer_upgrade,   [WIRE_POSITION] = replica_answer_position,
+};
+
 /* wire_decode() has dropped replies to clients. */
 static void
 receive_from_client(struct replica *r, const struct wire_frame *frame, struct nic_address from)
 {
     bool is_read = frame->header.kind == WIRE_READ || frame->header.kind == WIRE_READ_RANGE;
-    if (UNLIKELY(r->kept.is_superseded != 0) && is_read) {
+    if (UNLIKELY(replica_is_superseded(r)) && is_read) {
         r->counters.frames_dropped++;
         return;
     }
@@ -216,51 +159,80 @@ receive_from_client(struct replica *r, const struct wire_frame *frame, struct ni
                        (struct session_user){frame->end.session, frame->header.from_store});
         break;
     default:
-        replica_answer(r, frame, from);
+        ASSERT(frame->header.kind < sizeof answers / sizeof answers[0]);
+        ASSERT(answers[frame->header.kind] != NULL);
+        answers[frame->header.kind](r, frame, from);
     }
 }
 
-/* False: the frame was dropped. */
-static bool receive(struct replica *r, const struct nic_frame *received)
+bool replica_receive_reply(struct replica *r, const struct nic_frame *received)
 {
-    struct wire_frame frame;
-    if (replica_query_receive(r, received)) {
-        replica_short_polls_end(r);
-        return true;
-    }
-    if (!replica_decode(r, received, &frame)) {
-        replica_short_polls_end(r); /* Its sender may have to be queried. */
+    struct wire_frame reply;
+    if (LIKELY(!replica_decode_reply(r, received, &reply))) {
         return false;
     }
-    uint8_t kind = frame.header.kind;
-    if (UNLIKELY(kind != WIRE_REQUEST && kind != WIRE_ENTRY && kind != WIRE_ACK)) {
-        replica_short_polls_end(r);
+    if (reply.header.kind == WIRE_MEMBERS_REPLY) {
+        replica_discovery_receive(r, &reply, received->from);
+        return true;
     }
-    if (frame.header.from != 0) {
-        receive_from_node(r, &frame, received->from);
-    } else {
-        receive_from_client(r, &frame, received->from);
+    uint8_t peer = reply.header.from;
+    if (replica_peer_slot(r, peer) == r->context.peer_count ||
+        !nic_address_equal(replica_address_of(r, peer), received->from)) {
+        return true;
     }
+    if (reply.header.kind == WIRE_STATUS_REPLY) {
+        replica_bootstrap_receive(r, peer, &reply.status_reply);
+    }
+    if (!replica_knows(r, (struct raft_member){peer, reply.header.from_store})) {
+        return true;
+    }
+    if (reply.header.kind == WIRE_STATS_REPLY) {
+        replica_report_receive(r, &reply);
+    }
+    replica_full_receive(r, &reply);
     return true;
 }
 
-uint32_t replica_receive(struct replica *r)
+/* Process one frame, and add it to `result`. */
+static void receive(struct replica *r, const struct nic_frame *received, struct received *result)
+{
+    struct wire_frame frame;
+    bool is_reply = replica_receive_reply(r, received);
+    if (UNLIKELY(is_reply || !replica_decode(r, received, &frame))) {
+        result->count += is_reply;
+        result->has_other = true; /* The sender of a dropped frame may have to be queried. */
+        return;
+    }
+    uint8_t kind = frame.header.kind;
+    result->count++;
+    result->has_other |= kind != WIRE_REQUEST && kind != WIRE_ENTRY && kind != WIRE_ACK;
+    if (frame.header.from == 0) {
+        receive_from_client(r, &frame, received->from);
+    } else if (LIKELY(!replica_drops(r, &frame.header, received->from))) {
+        enum sender sender = replica_note_sender(r, &frame.header, received->from);
+        result->has_other |= sender == SENDER_OUTSIDER;
+        receive_from_node(r, &frame, received->from, sender == SENDER_HEARD);
+    }
+}
+
+struct received replica_receive(struct replica *r)
 {
     struct nic_frame frames[RX_BURST_MAX];
     r->repair.answered = 0;
-    uint32_t accepted = 0;
+    struct received result = {0};
     uint32_t count = RX_BURST_MAX;
     /* Dropped frames cost little, so further bursts follow until about one burst was accepted. */
-    for (uint32_t i = 0; i < RX_BURSTS_MAX && count == RX_BURST_MAX && accepted < RX_BURST_MAX;
+    for (uint32_t i = 0; i < RX_BURSTS_MAX && count == RX_BURST_MAX && result.count < RX_BURST_MAX;
          i++) {
         count = nic_rx_burst(r->nic, frames, RX_BURST_MAX);
         for (uint32_t k = 0; k < count; k++) {
-            accepted += receive(r, &frames[k]);
+            receive(r, &frames[k], &result);
         }
         if (count > 0) {
             nic_rx_release(r->nic, frames, count);
         }
     }
     /* Dropped frames are no work that keeps a loop awake, but frames that still wait are. */
-    return accepted == 0 && count == RX_BURST_MAX ? 1 : accepted;
+    result.count += result.count == 0 && count == RX_BURST_MAX;
+    return result;
 }

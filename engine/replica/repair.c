@@ -47,61 +47,10 @@ void replica_repair_progress(const struct replica *r, struct replica_repair *pro
     }
 }
 
-void replica_repair_status(const struct replica *r, struct replica_status *status)
-{
-    const struct recovery *found = &r->repair.log_repair.found;
-    *status = (struct replica_status){
-        .id = r->config.self,
-        .role = RAFT_FOLLOWER,
-        .leader = RAFT_NO_NODE,
-        .term = found->hard.term,
-        .durable_index = found->last.index,
-        .last_index = found->last.index,
-        .epoch = found->epoch,
-        .incarnation = r->repair.log_repair.incarnation,
-        .store = found->store,
-        .log_start_offset = found->start.offset,
-        .log_end_offset = found->start.offset,
-        .log_start_position = found->start.position,
-        .log_durable_position = found->end_position,
-        .commit_position = found->start.position,
-        .durable = r->disk->durable,
-        .failed = r->failed,
-    };
-}
-
-static void
-answer_status(struct replica *r, const struct wire_frame *frame, struct nic_address from)
-{
-    struct replica_status status;
-    replica_repair_status(r, &status);
-    raft_set voters = set_of(r->config.self);
-    for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        voters |= r->context.peers[i].is_learner ? 0 : set_of(r->context.peers[i].id);
-    }
-    struct wire_frame reply = replica_reply(r, frame, WIRE_STATUS_REPLY);
-    reply.status_reply = (struct wire_status_reply){
-        .role = WIRE_FOLLOWER,
-        .durable = status.durable,
-        .bootstrapped = r->repair.log_repair.found.hard.bootstrapped,
-        .faulty = true,
-        .slowed = disk_is_slowed(r->disk),
-        .posix = r->disk->posix,
-        .term = status.term,
-        .durable_index = status.durable_index,
-        .start_offset = status.log_start_offset,
-        .end_offset = status.log_end_offset,
-        .voters = voters,
-        .waiting = r->repair.requester.waits_for & voters,
-        .frames_dropped = r->counters.frames_dropped,
-    };
-    outbox_put(&r->outbox, from, &reply);
-}
-
 static void receive(struct replica *r, const struct nic_frame *received)
 {
     struct wire_frame frame;
-    if (replica_query_receive(r, received) || !replica_decode(r, received, &frame)) {
+    if (replica_receive_reply(r, received) || !replica_decode(r, received, &frame)) {
         return;
     }
     /* Another log may have an entry of the same term and index. */
@@ -125,7 +74,7 @@ static void receive(struct replica *r, const struct nic_frame *received)
         repair_refused(&r->repair, &r->context, &frame);
         return;
     case WIRE_STATUS:
-        answer_status(r, &frame, received->from);
+        replica_answer_status(r, &frame, received->from);
         return;
     case WIRE_STATS:
         replica_answer_stats(r, &frame, received->from);

@@ -117,6 +117,10 @@ MUST_USE int replica_open(struct replica *replica, uint64_t now_ns, struct fault
  * amount of work. */
 uint32_t replica_poll(struct replica *replica, uint64_t now_ns);
 
+/* Assert what must hold between iterations, in all parts of the replica. The simulator calls it
+ * after every event that reaches a replica. */
+void replica_check_invariants(const struct replica *replica);
+
 /* A replica with a damaged log requests the missing entries from its peers. Meanwhile it only
  * answers STATUS, STATS and the repair requests of other nodes. When the log is whole, or no peer
  * can supply the rest, replica_poll() opens the log, which blocks like replica_open(), and the

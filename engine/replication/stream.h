@@ -90,6 +90,7 @@ struct stream_out {
     uint64_t retransmitted_index;
     uint64_t poll_ns; /* When to request an ACK; UINT64_MAX: everything is acknowledged. */
     uint64_t poll_interval_ns;
+    uint64_t snapshot_sent_ns; /* When the peer last got pieces of a snapshot; 0: never. */
     struct stream_fetch fetch;
     struct frame_size frame_size;
     struct path_test path_test;

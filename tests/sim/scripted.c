@@ -189,12 +189,14 @@ void operator_stop_node(struct sim *sim, uint32_t number)
     SIM_TRACE(sim, "node %u is stopped", number + 1);
     sim->nodes[number].stops = true;
     replica_stop(sim->nodes[number].replica);
+    replica_check_invariants(sim->nodes[number].replica);
     node_wake(sim, number);
 }
 
 static void node_transfer(struct sim *sim, uint32_t number, uint8_t to)
 {
     enum raft_transfer outcome = replica_transfer(sim->nodes[number].replica, to);
+    replica_check_invariants(sim->nodes[number].replica);
     SIM_TRACE(sim, "node %u is asked to transfer leadership to node %u: %d", number + 1, to,
               (int)outcome);
     node_wake(sim, number);

@@ -185,6 +185,7 @@ void stray_node_poll(struct sim *sim)
     struct replica_status status;
     uint32_t signs = stray->signs;
     uint32_t work = replica_poll(stray->replica, sim->now_ns);
+    replica_check_invariants(stray->replica);
     replica_status(stray->replica, &status);
     if (signs >= SIGNS_MAX && status.role == RAFT_LEADER) {
         sim_violation(sim, "the old disk of node %u leads although it knows of later voters",

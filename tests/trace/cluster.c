@@ -491,7 +491,7 @@ void cluster_event(struct cluster *c, uint8_t id, enum raft_event_kind kind)
         event.time_lost.lost_ns = c->now_ns - c->nodes[id].last_run_ns;
     }
     enum raft_result result = cluster_step(c, id, &event);
-    check(c, result == RAFT_REFUSED, id, "this event returns no result");
+    check(c, result == RAFT_ACCEPTED, id, "the core always accepts this event");
 }
 
 enum raft_result

@@ -270,7 +270,7 @@ static void pending_reads_get_busy_when_their_confirmation_is_lost(void **state)
     send_read(f, linearizable);
     struct raft_event event = {
         .kind = RAFT_EVENT_TRANSFER, .now_ns = core.now_ns, .transfer = {.to = 2}};
-    assert_int_equal(core_step(&event), RAFT_REFUSED);
+    assert_int_equal(core_step(&event), RAFT_ACCEPTED);
     assert_int_equal(serve(f), 1);
     assert_reply(f, WIRE_BUSY);
 }

@@ -121,7 +121,7 @@ enum raft_result core_step(const struct raft_event *event)
 void core_event(enum raft_event_kind kind)
 {
     struct raft_event event = {.kind = kind, .now_ns = core.now_ns};
-    assert_int_equal(core_step(&event), RAFT_REFUSED);
+    assert_int_equal(core_step(&event), RAFT_ACCEPTED);
 }
 
 void core_lose_time(uint64_t ns)
@@ -129,13 +129,13 @@ void core_lose_time(uint64_t ns)
     core.now_ns += ns;
     struct raft_event event = {
         .kind = RAFT_EVENT_TIME_LOST, .now_ns = core.now_ns, .time_lost = {.lost_ns = ns}};
-    assert_int_equal(core_step(&event), RAFT_REFUSED);
+    assert_int_equal(core_step(&event), RAFT_ACCEPTED);
 }
 
 void core_receive(const struct raft_message *m)
 {
     struct raft_event event = {.kind = RAFT_EVENT_MESSAGE, .now_ns = core.now_ns, .message = m};
-    assert_int_equal(core_step(&event), RAFT_REFUSED);
+    assert_int_equal(core_step(&event), RAFT_ACCEPTED);
 }
 
 enum raft_result core_entry(uint8_t from, struct entry_id id, uint64_t previous_term)
@@ -161,14 +161,14 @@ void core_trim(struct entry_id start)
 {
     struct raft_event event = {
         .kind = RAFT_EVENT_TRIMMED, .now_ns = core.now_ns, .trimmed = {.start = start}};
-    assert_int_equal(core_step(&event), RAFT_REFUSED);
+    assert_int_equal(core_step(&event), RAFT_ACCEPTED);
 }
 
 void core_transfer(uint8_t to)
 {
     struct raft_event event = {
         .kind = RAFT_EVENT_TRANSFER, .now_ns = core.now_ns, .transfer = {.to = to}};
-    assert_int_equal(core_step(&event), RAFT_REFUSED);
+    assert_int_equal(core_step(&event), RAFT_ACCEPTED);
 }
 
 void core_log_durable(uint64_t epoch, uint64_t index)
@@ -177,7 +177,7 @@ void core_log_durable(uint64_t epoch, uint64_t index)
 
     event.log_durable.epoch = epoch;
     event.log_durable.index = index;
-    assert_int_equal(core_step(&event), RAFT_REFUSED);
+    assert_int_equal(core_step(&event), RAFT_ACCEPTED);
 }
 
 void core_truncate_durable(uint64_t epoch)
@@ -185,7 +185,7 @@ void core_truncate_durable(uint64_t epoch)
     struct raft_event event = {.kind = RAFT_EVENT_TRUNCATE_DURABLE, .now_ns = core.now_ns};
 
     event.truncate_durable.epoch = epoch;
-    assert_int_equal(core_step(&event), RAFT_REFUSED);
+    assert_int_equal(core_step(&event), RAFT_ACCEPTED);
 }
 
 void core_elapse(uint64_t ns)
@@ -263,7 +263,7 @@ static void core_complete(const struct raft_effect *effect)
 
     if (effect->kind == RAFT_EFFECT_WRITE_STATE) {
         event.state_durable = effect->write_state;
-        assert_int_equal(core_step(&event), RAFT_REFUSED);
+        assert_int_equal(core_step(&event), RAFT_ACCEPTED);
     } else if (effect->kind == RAFT_EFFECT_WRITE_LOG) {
         core_log_durable(effect->write_log.epoch, effect->write_log.last_index);
     } else if (effect->kind == RAFT_EFFECT_TRUNCATE_LOG) {

@@ -18,9 +18,12 @@
  * their clients expect more than one disk, so it accepts no appends. From LEVEL_MEMBERS on that
  * holds only before its first record: later such nodes are waiting to be added (discovery.c).
  */
-#include "engine/replica/internal.h"
+#include "engine/replica/members/members_internal.h"
 
 #include <errno.h>
+
+/* How long a new leader waits for silent voters before replica_missing() names them. */
+#define BOOTSTRAP_PATIENCE_NS 3000000000ull
 
 static raft_set own_voters(const struct replica *r)
 {
@@ -30,16 +33,16 @@ static raft_set own_voters(const struct replica *r)
 
 bool replica_joins_late(const struct replica *r)
 {
-    return UNLIKELY(r->bootstrap.leaderless != 0) && raft_last(r->raft).index == 0;
+    return UNLIKELY(r->members->bootstrap.leaderless != 0) && raft_last(r->raft).index == 0;
 }
 
 bool replica_voters_agree(const struct replica *r)
 {
-    if (r->bootstrap.started != 0 || own_voters(r) == 0) {
+    if (r->members->bootstrap.started != 0 || own_voters(r) == 0) {
         return false;
     }
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        if (r->bootstrap.voters[r->outs[i].peer] != own_voters(r)) {
+        if (r->members->reports[r->outs[i].peer].voters != own_voters(r)) {
             return false;
         }
     }
@@ -54,29 +57,36 @@ static bool needs_replies(const struct replica *r)
 
 uint64_t replica_bootstrap_deadline_ns(const struct replica *r)
 {
-    return needs_replies(r) ? r->bootstrap.query_ns : UINT64_MAX;
+    return needs_replies(r) ? r->members->bootstrap.query_ns : UINT64_MAX;
+}
+
+/* These peers must reply again. */
+static void forget_voters(struct replica *r, raft_set peers)
+{
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        if (set_has(peers, r->outs[i].peer)) {
+            r->members->reports[r->outs[i].peer].voters = 0;
+        }
+    }
 }
 
 /* Note since when this node leads. What was found about unopened logs applies to one term of
  * leadership. */
 static void watch_leadership(struct replica *r)
 {
-    struct bootstrap *bootstrap = &r->bootstrap;
+    struct bootstrap *bootstrap = &r->members->bootstrap;
     if (!raft_is_leader(r->raft)) {
         bootstrap->leading_ns = 0;
+        forget_voters(r, bootstrap->unopened);
+        bootstrap->unopened = 0;
     } else if (bootstrap->leading_ns == 0) {
         bootstrap->leading_ns = r->context.now_ns;
     }
-    for (uint32_t i = 0; bootstrap->leading_ns == 0 && i < r->context.peer_count; i++) {
-        bool unopened = set_has(bootstrap->unopened, r->outs[i].peer);
-        bootstrap->voters[r->outs[i].peer] = unopened ? 0 : bootstrap->voters[r->outs[i].peer];
-    }
-    bootstrap->unopened = bootstrap->leading_ns == 0 ? 0 : bootstrap->unopened;
 }
 
 raft_set replica_missing(const struct replica *r)
 {
-    const struct bootstrap *bootstrap = &r->bootstrap;
+    const struct bootstrap *bootstrap = &r->members->bootstrap;
     if (LIKELY(bootstrap->leading_ns == 0) || !r->opened || raft_bootstrapped(r->raft) ||
         r->context.now_ns - bootstrap->leading_ns < BOOTSTRAP_PATIENCE_NS) {
         return 0;
@@ -84,40 +94,66 @@ raft_set replica_missing(const struct replica *r)
     raft_set missing =
         raft_silent_members(r->raft, 2 * r->config.election_max_ns) & ~bootstrap->unopened;
     for (uint32_t i = 0; raft_last(r->raft).index == 0 && i < r->context.peer_count; i++) {
-        missing &= bootstrap->voters[r->outs[i].peer] == 0 ? ~0ull : ~set_of(r->outs[i].peer);
+        missing &=
+            r->members->reports[r->outs[i].peer].voters == 0 ? ~0ull : ~set_of(r->outs[i].peer);
     }
     return missing;
 }
 
-void replica_unused(struct replica *r, uint8_t node, uint64_t store)
+void replica_bootstrap_without(struct replica *r, struct raft_member voter)
 {
-    if (!set_has(replica_missing(r), node)) {
-        return; /* It has replied meanwhile. */
-    }
-    replica_short_polls_end(r);
+    ASSERT(set_has(replica_missing(r), voter.id));
     struct raft_event event = {
         .kind = RAFT_EVENT_NEW_LOG,
-        .new_log = {.node = node, .store = store},
+        .new_log = {.node = voter.id, .store = voter.store},
     };
     if (replica_step(r, &event) != RAFT_ACCEPTED) {
         return; /* The voter has reported another store id before. */
     }
-    r->bootstrap.voters[node] = own_voters(r);
-    r->bootstrap.unopened |= set_of(node);
+    r->members->reports[voter.id].voters = own_voters(r);
+    r->members->bootstrap.unopened |= set_of(voter.id);
+}
+
+uint32_t replica_level_first(const struct replica *r)
+{
+    uint32_t level = replica_level_newest(r);
+    bool all_known = true;
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        bool unopened = set_has(r->members->bootstrap.unopened, r->outs[i].peer);
+        uint32_t known = unopened ? LEVEL_FIRST : replica_peer_level(r, r->outs[i].peer);
+        all_known = all_known && known != 0;
+        level = known != 0 && known < level ? known : level;
+    }
+    return all_known || level == LEVEL_FIRST ? level : 0;
+}
+
+raft_set replica_bootstrap_waits_for(const struct replica *r)
+{
+    raft_set waiting = 0;
+    const struct raft_configuration *configuration = raft_configuration(r->raft);
+    if (!raft_is_leader(r->raft) || raft_bootstrapped(r->raft)) {
+        return 0;
+    }
+    bool created = raft_last(r->raft).index > 0;
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        uint8_t id = r->outs[i].peer;
+        struct raft_replication replication = raft_replication(r->raft, id);
+        bool agrees = r->members->reports[id].voters == configuration->voters;
+        bool ready = created ? replication.match_index > 0 : replication.incarnation != 0 && agrees;
+        waiting |= ready ? 0 : set_of(id);
+    }
+    return waiting & configuration->voters;
 }
 
 /* Voters with started logs that are silent now must reply again. */
 static void expire_started(struct replica *r)
 {
-    struct bootstrap *bootstrap = &r->bootstrap;
+    struct bootstrap *bootstrap = &r->members->bootstrap;
     if (bootstrap->started == 0 ||
         r->context.now_ns - bootstrap->started_ns <= 2 * r->config.election_max_ns) {
         return;
     }
-    for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        bool started = set_has(bootstrap->started, r->outs[i].peer);
-        bootstrap->voters[r->outs[i].peer] = started ? 0 : bootstrap->voters[r->outs[i].peer];
-    }
+    forget_voters(r, bootstrap->started);
     bootstrap->started = 0;
     bootstrap->leaderless = 0;
 }
@@ -125,8 +161,9 @@ static void expire_started(struct replica *r)
 /* A file with more nodes than a cluster can have voters serves only to join a cluster. */
 static void refuse_too_many(struct replica *r)
 {
-    if (own_voters(r) == 0 && r->bootstrap.served == 0 && r->discovery.reported_ns == 0 &&
-        r->context.now_ns - r->bootstrap.opened_ns > BOOTSTRAP_PATIENCE_NS) {
+    if (own_voters(r) == 0 && r->members->bootstrap.served == 0 &&
+        r->members->discovery.reported_ns == 0 &&
+        r->context.now_ns - r->members->bootstrap.opened_ns > BOOTSTRAP_PATIENCE_NS) {
         r->failed = -EINVAL;
         fault_set(&r->fault, FAULT_USAGE,
                   "the configuration lists %u nodes, and none that answers belongs to a cluster. A "
@@ -138,7 +175,7 @@ static void refuse_too_many(struct replica *r)
 
 uint32_t replica_bootstrap_query(struct replica *r)
 {
-    struct bootstrap *bootstrap = &r->bootstrap;
+    struct bootstrap *bootstrap = &r->members->bootstrap;
     if (LIKELY(raft_bootstrapped(r->raft))) {
         return 0;
     }
@@ -148,30 +185,29 @@ uint32_t replica_bootstrap_query(struct replica *r)
     if (!needs_replies(r) || r->context.now_ns < bootstrap->query_ns) {
         return 0;
     }
-    uint32_t count = 0;
+    raft_set peers = 0;
     bootstrap->query_ns = r->context.now_ns + r->config.heartbeat_ns;
-    replica_query_begin(r);
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         bool started = set_has(bootstrap->started, r->outs[i].peer);
-        if (bootstrap->voters[r->outs[i].peer] != own_voters(r) || started || own_voters(r) == 0) {
-            replica_query(r, i, WIRE_STATUS);
-            count++;
+        if (r->members->reports[r->outs[i].peer].voters != own_voters(r) || started ||
+            own_voters(r) == 0) {
+            peers |= set_of(r->outs[i].peer);
         }
     }
-    return count;
+    return replica_query_peers(r, peers, 0);
 }
 
 /* A log with other members is a dispute. This node does not wait for it. */
 static void note_started(struct replica *r, uint8_t peer, const struct wire_status_reply *status)
 {
     raft_set bit = set_of(peer);
-    r->bootstrap.started &= ~bit;
-    r->bootstrap.leaderless &= ~bit;
+    r->members->bootstrap.started &= ~bit;
+    r->members->bootstrap.leaderless &= ~bit;
     if (status->voters == own_voters(r) && (status->bootstrapped || status->durable_index > 0)) {
         bool has_leader = status->leader != 0 && status->leader != r->config.self;
-        r->bootstrap.started |= bit;
-        r->bootstrap.leaderless |= has_leader ? 0 : bit;
-        r->bootstrap.started_ns = r->context.now_ns;
+        r->members->bootstrap.started |= bit;
+        r->members->bootstrap.leaderless |= has_leader ? 0 : bit;
+        r->members->bootstrap.started_ns = r->context.now_ns;
     }
 }
 
@@ -179,20 +215,19 @@ void replica_bootstrap_receive(struct replica *r,
                                uint8_t peer,
                                const struct wire_status_reply *status)
 {
-    r->bootstrap.voters[peer] = status->voters;
-    r->bootstrap.served &= ~set_of(peer);
+    r->members->reports[peer].voters = status->voters;
+    r->members->bootstrap.served &= ~set_of(peer);
     note_started(r, peer, status);
     if (status->bootstrapped && raft_last(r->raft).index == 0) {
-        r->bootstrap.served |= set_of(peer);
-        replica_discover(r, peer, r->addresses[peer].current);
+        r->members->bootstrap.served |= set_of(peer);
+        replica_discover(r, peer, r->members->addresses[peer].current);
     }
 }
 
 void replica_note_outsider(struct replica *r, uint8_t node)
 {
-    r->bootstrap.outsiders = replica_outsiders(r) | set_of(node);
-    r->bootstrap.outsider_ns = r->context.now_ns;
-    replica_short_polls_end(r);
+    r->members->bootstrap.outsiders = replica_outsiders(r) | set_of(node);
+    r->members->bootstrap.outsider_ns = r->context.now_ns;
 }
 
 /* Where the members can change, nodes outside of them are normal: removed ones, and new ones. */
@@ -208,14 +243,14 @@ static bool expects_outsiders(const struct replica *r)
 raft_set replica_outsiders(const struct replica *r)
 {
     uint64_t patience_ns = 2 * r->config.election_max_ns;
-    bool heard = r->context.now_ns - r->bootstrap.outsider_ns <= patience_ns;
-    return heard && !expects_outsiders(r) ? r->bootstrap.outsiders : 0;
+    bool heard = r->context.now_ns - r->members->bootstrap.outsider_ns <= patience_ns;
+    return heard && !expects_outsiders(r) ? r->members->bootstrap.outsiders : 0;
 }
 
 bool replica_is_claimed(const struct replica *r)
 {
-    return UNLIKELY(r->bootstrap.outsiders != 0) && own_voters(r) == set_of(r->config.self) &&
-           replica_outsiders(r) != 0;
+    return UNLIKELY(r->members->bootstrap.outsiders != 0) &&
+           own_voters(r) == set_of(r->config.self) && replica_outsiders(r) != 0;
 }
 
 void replica_dispute(const struct replica *r, struct replica_dispute *dispute)
@@ -229,10 +264,10 @@ void replica_dispute(const struct replica *r, struct replica_dispute *dispute)
         dispute->outsiders = replica_outsiders(r);
     }
     /* A cluster that has served may be one to join: that takes a moment to find out. */
-    bool is_early = r->context.now_ns - r->bootstrap.opened_ns < r->config.election_max_ns;
-    bool may_join = dispute->own == 0 || (is_early && r->bootstrap.served != 0);
+    bool is_early = r->context.now_ns - r->members->bootstrap.opened_ns < r->config.election_max_ns;
+    bool may_join = dispute->own == 0 || (is_early && r->members->bootstrap.served != 0);
     for (uint32_t i = 0; needs_replies(r) && !may_join && i < r->context.peer_count; i++) {
-        raft_set listed = r->bootstrap.voters[r->outs[i].peer];
+        raft_set listed = r->members->reports[r->outs[i].peer].voters;
         if (listed != 0 && listed != dispute->own && dispute->peer == 0) {
             dispute->peer = r->outs[i].peer;
             dispute->listed = listed;

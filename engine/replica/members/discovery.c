@@ -14,22 +14,11 @@
  * A report counts only if it is of the same log. It changes whom this node hears, and never which
  * votes and acknowledgements count (engine/raft/senders.c).
  */
-#include "engine/replica/internal.h"
+#include "engine/replica/members/members_internal.h"
 
 static bool has_empty_log(const struct replica *r)
 {
     return r->opened && r->log.last.index == 0;
-}
-
-const struct raft_report *replica_newer_report(const struct replica *r)
-{
-    const struct raft_report *report = &r->discovery.report;
-    if (LIKELY(report->configuration.member_count == 0) || (r->opened && raft_is_leader(r->raft))) {
-        return NULL;
-    }
-    /* The report of the same configuration shows that a damaged log has lost no newer one. */
-    uint64_t index = r->begun ? replicated_configuration(&r->replicated)->core.index : 0;
-    return report->configuration.index > index || !r->opened ? report : NULL;
 }
 
 static void ask(struct replica *r, uint8_t node, struct nic_address address)
@@ -38,13 +27,12 @@ static void ask(struct replica *r, uint8_t node, struct nic_address address)
         .header = {.kind = WIRE_MEMBERS, .to = node},
         .members = {.address_of = node, .joiner = has_empty_log(r) ? r->config.self : 0},
     };
-    replica_query_begin(r);
     replica_query_at(r, &request, address);
 }
 
 void replica_discover(struct replica *r, uint8_t node, struct nic_address address)
 {
-    uint64_t *query_ns = &r->discovery.query_ns[node];
+    uint64_t *query_ns = &r->members->discovery.query_ns[node];
     bool is_needed =
         r->context.leader == RAFT_NO_NODE || has_empty_log(r) || (r->opened && replica_is_alone(r));
     if (is_needed && r->context.now_ns >= *query_ns && replica_level_newest(r) >= LEVEL_MEMBERS) {
@@ -56,7 +44,7 @@ void replica_discover(struct replica *r, uint8_t node, struct nic_address addres
 /* Ask a node at each of its addresses, if it has at least `count_min` different ones. */
 static uint32_t ask_everywhere(struct replica *r, uint8_t node, uint32_t count_min)
 {
-    const struct node_addresses *known = &r->addresses[node];
+    const struct node_addresses *known = &r->members->addresses[node];
     struct nic_address addresses[] = {known->current, known->listed, known->member,
                                       known->reported};
     uint32_t count = 0;
@@ -81,16 +69,16 @@ static bool log_names_leader(const struct replica *r)
 {
     const struct raft_configuration *configuration = raft_configuration(r->raft);
     uint8_t leader = raft_leader(r->raft);
-    uint32_t place = configuration_place(configuration, leader);
+    uint32_t slot = configuration_place(configuration, leader);
     return leader == r->config.self ||
-           (place < configuration->member_count &&
-            configuration->members[place].store == r->peer_stores[leader]);
+           (slot < configuration->member_count &&
+            configuration->members[slot].store == r->members->peer_stores[leader]);
 }
 
 /* A node with an empty log forgets a cluster that is silent: it may be formatted anew. */
 static void expire_report(struct replica *r)
 {
-    struct discovery *discovery = &r->discovery;
+    struct discovery *discovery = &r->members->discovery;
     if (!r->opened || discovery->report.configuration.member_count == 0) {
         return;
     }
@@ -110,12 +98,12 @@ static bool is_lost(const struct replica *r)
     }
     return has_empty_log(r)
                ? raft_is_joining(r->raft) || raft_bootstrapped(r->raft)
-               : r->context.now_ns - r->discovery.led_ns > 2 * r->config.election_max_ns;
+               : r->context.now_ns - r->members->discovery.led_ns > 2 * r->config.election_max_ns;
 }
 
 uint32_t replica_discovery_poll(struct replica *r)
 {
-    struct discovery *discovery = &r->discovery;
+    struct discovery *discovery = &r->members->discovery;
     if (LIKELY(r->context.now_ns < discovery->round_ns)) {
         return 0;
     }
@@ -155,9 +143,9 @@ is_same_log(const struct replica *r, uint64_t log_id, const struct raft_configur
     if (own_id != 0 || has_empty_log(r)) {
         return own_id == 0 || own_id == log_id;
     }
-    uint32_t place = configuration_place(reported, r->config.self);
-    return place < reported->member_count &&
-           reported->members[place].store == r->context.header.from_store;
+    uint32_t slot = configuration_place(reported, r->config.self);
+    return slot < reported->member_count &&
+           reported->members[slot].store == r->context.header.from_store;
 }
 
 /* While the log is repaired there is no core to decide. A leader's report then also replaces an
@@ -168,11 +156,12 @@ static bool accept_report(struct replica *r, const struct raft_report *report, b
         struct raft_event event = {.kind = RAFT_EVENT_REPORT, .report = report};
         return replica_step(r, &event) == RAFT_ACCEPTED;
     }
-    const struct raft_configuration *known = &r->discovery.report.configuration;
+    const struct raft_configuration *known = &r->members->discovery.report.configuration;
     const struct configuration *before =
         r->begun ? replicated_configuration_before(&r->replicated) : NULL;
     uint64_t index = report->configuration.index;
-    bool is_newer = index >= known->index || (is_of_leader && !r->discovery.report.committed);
+    bool is_newer =
+        index >= known->index || (is_of_leader && !r->members->discovery.report.committed);
     return is_newer && (before == NULL || index > before->core.index);
 }
 
@@ -185,9 +174,9 @@ static void note_addresses(struct replica *r, const struct wire_frame *reply)
     for (uint32_t i = 0; i < report.reply->count; i++) {
         const struct wire_member *member = &report.members[i];
         if (is_at_home || member->id != report.sender.node) {
-            r->addresses[member->id].reported = wire_member_address(member);
+            r->members->addresses[member->id].reported = wire_member_address(member);
         } else if (report.logged.port != 0) {
-            r->addresses[member->id].reported = report.logged;
+            r->members->addresses[member->id].reported = report.logged;
         }
     }
 }
@@ -206,13 +195,13 @@ static void receive_report(struct replica *r, const struct wire_frame *reply)
     if (r->opened) {
         replica_check_superseded(r, &claim);
     }
-    if ((r->opened && r->kept.is_superseded != 0) ||
+    if ((r->opened && replica_is_superseded(r)) ||
         !accept_report(r, &report, claim.leader == report.sender.id)) {
         return;
     }
-    r->discovery.report = report;
-    r->discovery.log_id = members->log_id;
-    r->discovery.reported_ns = r->context.now_ns;
+    r->members->discovery.report = report;
+    r->members->discovery.log_id = members->log_id;
+    r->members->discovery.reported_ns = r->context.now_ns;
     note_addresses(r, reply);
     replica_peers_update(r);
 }
@@ -232,4 +221,16 @@ void replica_discovery_receive(struct replica *r,
             log_claim_of(log_sender_of(&reply->header), &reply->members_reply);
         replica_note_learner(r, sender.id, &claim);
     }
+}
+
+bool replica_is_waiting(const struct replica *r)
+{
+    const struct raft_configuration *reported = &r->members->discovery.report.configuration;
+    if (LIKELY(!raft_is_joining(r->raft))) {
+        return false;
+    }
+    uint32_t slot = configuration_place(reported, r->config.self);
+    return slot == reported->member_count ||
+           (reported->members[slot].store != 0 &&
+            reported->members[slot].store != wal_store_id(r->wal));
 }

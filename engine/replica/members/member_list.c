@@ -3,7 +3,7 @@
  * A node that is not at home may run on a copy of a disk. It reports no address but its own,
  * because the others would lead its clients to the original cluster.
  */
-#include "engine/replica/internal.h"
+#include "engine/replica/members/members_internal.h"
 
 #include <string.h>
 
@@ -37,7 +37,7 @@ static bool find_list(const struct replica *r, struct member_list *list)
     bool has_entries = r->begun && r->log.last.index > 0;
     bool is_led = r->context.leader != RAFT_NO_NODE || (r->opened && replica_leads_alone(r));
     if (report != NULL && (!is_led || !has_entries)) {
-        *list = (struct member_list){&report->configuration, NULL, r->discovery.log_id,
+        *list = (struct member_list){&report->configuration, NULL, r->members->discovery.log_id,
                                      report->committed};
         return true;
     }
@@ -50,21 +50,21 @@ static bool find_list(const struct replica *r, struct member_list *list)
 static struct nic_address
 expected_address(const struct replica *r, const struct member_list *list, uint8_t node)
 {
-    const struct node_addresses *addresses = &r->addresses[node];
+    const struct node_addresses *addresses = &r->members->addresses[node];
     struct nic_address named = list->own != NULL ? addresses->member : addresses->reported;
     bool is_there = node == r->config.self || replica_peer_is_heard(r, node);
     return is_there || named.port == 0 ? addresses->current : named;
 }
 
 static struct wire_member
-describe(const struct replica *r, const struct member_list *list, uint32_t place)
+describe(const struct replica *r, const struct member_list *list, uint32_t slot)
 {
-    uint8_t node = list->members->members[place].id;
+    uint8_t node = list->members->members[slot].id;
     struct nic_address address = node == r->config.self || replica_is_at_home(r)
                                      ? expected_address(r, list, node)
                                      : (struct nic_address){0};
     struct wire_member member = {
-        .store = list->members->members[place].store,
+        .store = list->members->members[slot].store,
         .ipv4 = address.port == 0 ? 0 : address.ipv4,
         .port = address.ipv4 == 0 ? 0 : address.port,
         .id = node,
@@ -169,7 +169,7 @@ void replica_answer_members(struct replica *r,
         replica_note_outsider(r, frame->members.joiner);
     }
     struct member_list list;
-    bool has_list = r->kept.is_superseded == 0 && find_list(r, &list);
+    bool has_list = !replica_is_superseded(r) && find_list(r, &list);
     send_list(r, frame, from, has_list ? &list : NULL);
     if (has_list && r->begun) {
         send_committed(r, frame, from, &list);

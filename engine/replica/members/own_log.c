@@ -6,7 +6,7 @@
  * node is *superseded*. It may have committed entries under the same terms and indexes as the
  * cluster, so it neither leads nor follows again, serves no reads, and claims no log.
  */
-#include "engine/replica/internal.h"
+#include "engine/replica/members/members_internal.h"
 
 #include <errno.h>
 #include <string.h>
@@ -18,22 +18,32 @@ static raft_set all_voters(const struct raft_configuration *configuration)
 
 static bool names(const struct raft_configuration *configuration, struct raft_member node)
 {
-    uint32_t place = configuration_place(configuration, node.id);
-    return place < configuration->member_count && configuration->members[place].store == node.store;
+    uint32_t slot = configuration_place(configuration, node.id);
+    return slot < configuration->member_count && configuration->members[slot].store == node.store;
+}
+
+const struct kept_members *replica_kept_members(const struct replica *r)
+{
+    return &r->members->kept;
+}
+
+bool replica_is_superseded(const struct replica *r)
+{
+    return r->members->kept.is_superseded != 0;
 }
 
 uint64_t replica_log_id(const struct replica *r)
 {
     uint64_t log_id = r->begun ? replicated_configuration(&r->replicated)->log_id : 0;
-    return log_id != 0 || r->opened ? log_id : r->kept.log_id;
+    return log_id != 0 || r->opened ? log_id : r->members->kept.log_id;
 }
 
 /* After a restart only the superblock may know of the commit. */
 bool replica_is_committed(const struct replica *r, const struct raft_configuration *configuration)
 {
     uint64_t index = r->opened ? raft_commit_index(r->raft) : r->replicated.applied_index;
-    return configuration->index > 0 &&
-           (configuration->index <= index || configuration->index == r->kept.committed_index);
+    return configuration->index > 0 && (configuration->index <= index ||
+                                        configuration->index == r->members->kept.committed_index);
 }
 
 /* ---- A node that is alone. ---- */
@@ -47,19 +57,22 @@ bool replica_is_alone(const struct replica *r)
 
 bool replica_has_lost_voters(const struct replica *r)
 {
-    return UNLIKELY(r->kept.committed_index >
+    return UNLIKELY(r->members->kept.committed_index >
                     replicated_configuration(&r->replicated)->core.index) &&
-           r->kept.committed_voters != set_of(r->config.self) && replica_is_alone(r);
+           r->members->kept.committed_voters != set_of(r->config.self) && replica_is_alone(r);
 }
 
 /* Such a node needs no other one to lead, and no other one can lead without it. A node that has
  * lost entries or sessions is the exception. */
 bool replica_leads_alone(const struct replica *r)
 {
+    if (LIKELY(!replica_is_alone(r))) {
+        return false;
+    }
     const struct configuration *last = replicated_configuration(&r->replicated);
-    return UNLIKELY(replica_is_alone(r)) && replica_is_committed(r, &last->core) &&
-           raft_vote_threshold(r->raft).index == 0 && !replica_has_lost_voters(r) &&
-           r->fitness != FITNESS_LACKS_SESSIONS && r->fitness != FITNESS_TOO_SMALL;
+    bool has_lost_entries = raft_vote_threshold(r->raft).index != 0 || replica_has_lost_voters(r);
+    bool loses_sessions = r->fitness == FITNESS_LACKS_SESSIONS || r->fitness == FITNESS_TOO_SMALL;
+    return replica_is_committed(r, &last->core) && !has_lost_entries && !loses_sessions;
 }
 
 /* A learner may have followed later leaders. One of them may have used the term that an old disk
@@ -67,7 +80,7 @@ bool replica_leads_alone(const struct replica *r)
  */
 bool replica_awaits_report(const struct replica *r, uint8_t learner)
 {
-    return UNLIKELY(set_has(r->discovery.unanswered, learner)) && replica_is_alone(r) &&
+    return UNLIKELY(set_has(r->members->discovery.unanswered, learner)) && replica_is_alone(r) &&
            raft_vote_threshold(r->raft).index == 0;
 }
 
@@ -75,7 +88,7 @@ bool replica_awaits_report(const struct replica *r, uint8_t learner)
  * have a higher index than this log's last one. */
 static bool is_later(const struct replica *r, const struct log_claim *claim)
 {
-    const struct kept_members *kept = &r->kept;
+    const struct kept_members *kept = &r->members->kept;
     bool is_alone = claim->voters == set_of(r->config.self);
     return claim->log_id == kept->log_id && kept->alone_index != 0 &&
            claim->index > (is_alone ? kept->highest_index : kept->alone_index);
@@ -85,7 +98,7 @@ static bool is_later(const struct replica *r, const struct log_claim *claim)
 static bool is_superseded_by(const struct replica *r, const struct log_claim *claim)
 {
     bool is_former = set_count(claim->voters) == 1 && claim->voters != set_of(r->config.self) &&
-                     (claim->voters & r->kept.all_voters) != 0;
+                     (claim->voters & r->members->kept.all_voters) != 0;
     return is_later(r, claim) && claim->committed && !is_former;
 }
 
@@ -96,25 +109,24 @@ void replica_check_superseded(struct replica *r, const struct log_claim *claim)
         return; /* It has not led, and gets the later entries as a follower. */
     }
     if (is_superseded_by(r, claim)) {
-        r->kept.is_superseded = 1;
-        wal_set_members(r->wal, &r->kept);
-        replica_short_polls_end(r);
+        r->members->kept.is_superseded = 1;
+        wal_set_members(r->wal, &r->members->kept);
     }
 }
 
 /* A later configuration that stays uncommitted may be one that a crash has taken from this log. The
- * learner's report of the one before it follows, and must not end the doubt. */
+ * learner's report of the one before it follows, and must not end the wait. */
 void replica_note_learner(struct replica *r, uint8_t learner, const struct log_claim *claim)
 {
-    uint64_t *doubt_end_ns = &r->discovery.doubt_end_ns[learner];
-    if (!set_has(r->discovery.unanswered, learner)) {
+    uint64_t *wait_end_ns = &r->members->discovery.wait_end_ns[learner];
+    if (!set_has(r->members->discovery.unanswered, learner)) {
         return;
     }
-    if (is_later(r, claim) && *doubt_end_ns == 0) {
-        *doubt_end_ns = r->context.now_ns + IDENTITY_PATIENCE_NS;
+    if (is_later(r, claim) && *wait_end_ns == 0) {
+        *wait_end_ns = r->context.now_ns + IDENTITY_PATIENCE_NS;
     }
-    if (r->context.now_ns >= *doubt_end_ns && !(is_later(r, claim) && claim->committed)) {
-        r->discovery.unanswered &= ~set_of(learner);
+    if (r->context.now_ns >= *wait_end_ns && !(is_later(r, claim) && claim->committed)) {
+        r->members->discovery.unanswered &= ~set_of(learner);
     }
 }
 
@@ -125,7 +137,7 @@ void replica_note_learner(struct replica *r, uint8_t learner, const struct log_c
 static void keep_history(struct replica *r)
 {
     const struct raft_configuration *last = &replicated_configuration(&r->replicated)->core;
-    struct kept_members *kept = &r->kept;
+    struct kept_members *kept = &r->members->kept;
     kept->highest_index = last->index > kept->highest_index ? last->index : kept->highest_index;
     kept->all_voters |= all_voters(last);
     if (kept->committed_voters != set_of(r->config.self) && kept->committed_voters != 0) {
@@ -140,10 +152,10 @@ void replica_keep_members(struct replica *r)
 {
     const struct configuration *last = replicated_configuration(&r->replicated);
     const struct configuration *applied = replicated_configuration_applied(&r->replicated);
-    if (last->log_id == 0 || r->kept.is_superseded != 0 || replica_has_lost_voters(r)) {
+    if (last->log_id == 0 || replica_is_superseded(r) || replica_has_lost_voters(r)) {
         return;
     }
-    struct kept_members *kept = &r->kept;
+    struct kept_members *kept = &r->members->kept;
     /* After a restart a node may know less about what is committed. */
     if (kept->log_id != last->log_id || kept->committed_index > last->core.index ||
         kept->committed_index <= applied->core.index) {
@@ -157,7 +169,7 @@ void replica_keep_members(struct replica *r)
     memset(kept->members, 0, sizeof kept->members);
     for (uint32_t i = 0; i < last->core.member_count; i++) {
         const struct raft_member member = last->core.members[i];
-        const struct node_addresses *known = &r->addresses[member.id];
+        const struct node_addresses *known = &r->members->addresses[member.id];
         const struct nic_address address = known->member.port != 0 ? known->member : known->listed;
         kept->members[i] =
             (struct kept_member){member.store, address.ipv4, address.port, member.id};
@@ -207,14 +219,14 @@ static bool is_named_despite_damage(const struct replica *r, struct raft_member 
 {
     const struct configuration *last = r->begun ? replicated_configuration(&r->replicated) : NULL;
     bool has_configuration = last != NULL && last->log_id != 0;
-    bool is_named = names(&r->discovery.report.configuration, node) ||
+    bool is_named = names(&r->members->discovery.report.configuration, node) ||
                     (has_configuration && names(&last->core, node));
     for (uint32_t i = 0; i < NODES_MAX; i++) {
-        const struct kept_member *member = &r->kept.members[i];
+        const struct kept_member *member = &r->members->kept.members[i];
         is_named = is_named || (member->id == node.id && member->store == node.store);
     }
     /* Below LEVEL_MEMBERS there are no reports, so nothing replaces what earlier versions lost. */
-    return is_named || (!has_configuration && r->kept.log_id == 0 &&
+    return is_named || (!has_configuration && r->members->kept.log_id == 0 &&
                         r->found.version < layout_version(LEVEL_MEMBERS));
 }
 

@@ -7,30 +7,24 @@
  * member move`, the log after all nodes were started with a new file. So a node's frames are
  * accepted from each of these addresses, and frames to it go to the one from which it is heard.
  */
-#include "engine/replica/internal.h"
+#include "engine/replica/members/members_internal.h"
 
 #include "engine/base/crc.h"
 #include "engine/config/config.h"
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
-uint32_t replica_peer_place(const struct replica *r, uint8_t node)
+const struct raft_report *replica_newer_report(const struct replica *r)
 {
-    uint32_t place = 0;
-    while (place < r->context.peer_count && r->context.peers[place].id != node) {
-        place++;
+    const struct raft_report *report = &r->members->discovery.report;
+    if (LIKELY(report->configuration.member_count == 0) || (r->opened && raft_is_leader(r->raft))) {
+        return NULL;
     }
-    return place;
-}
-
-raft_set replica_listed_nodes(const struct replica *r)
-{
-    raft_set nodes = 0;
-    for (uint32_t i = 0; i < r->config.node_count; i++) {
-        nodes |= set_of(r->config.nodes[i].id);
-    }
-    return nodes;
+    /* The report of the same configuration shows that a damaged log has lost no newer one. */
+    uint64_t index = r->begun ? replicated_configuration(&r->replicated)->core.index : 0;
+    return report->configuration.index > index || !r->opened ? report : NULL;
 }
 
 void replica_listed_text(const struct replica *r, uint8_t node, char text[MEMBER_ADDRESS_BYTES])
@@ -66,9 +60,14 @@ static const char *member_text(const struct replica *r, uint8_t node)
 
 /* ---- Addresses. ---- */
 
+struct nic_address replica_address_of(const struct replica *r, uint8_t node)
+{
+    return r->members->addresses[node].current;
+}
+
 static void use_address(struct replica *r, uint8_t node, struct nic_address address)
 {
-    struct node_addresses *addresses = &r->addresses[node];
+    struct node_addresses *addresses = &r->members->addresses[node];
     if (node == r->config.self || address.port == 0 ||
         nic_address_equal(addresses->current, address)) {
         return;
@@ -76,10 +75,10 @@ static void use_address(struct replica *r, uint8_t node, struct nic_address addr
     addresses->current = address;
     addresses->heard_ns = 0;
     r->self.peers |= set_of(node);
-    uint32_t place = replica_peer_place(r, node);
-    if (place < r->context.peer_count) {
-        r->context.peers[place].address = address;
-        r->outs[place].address = address;
+    uint32_t slot = replica_peer_slot(r, node);
+    if (slot < r->context.peer_count) {
+        r->context.peers[slot].address = address;
+        r->outs[slot].address = address;
     }
 }
 
@@ -97,7 +96,7 @@ static bool is_bound_to_address(const struct replica *r, uint8_t node)
 
 bool replica_is_address_of(const struct replica *r, uint8_t node, struct nic_address address)
 {
-    const struct node_addresses *addresses = &r->addresses[node];
+    const struct node_addresses *addresses = &r->members->addresses[node];
     if (UNLIKELY(is_bound_to_address(r, node))) {
         return nic_address_equal(addresses->member, address);
     }
@@ -109,14 +108,14 @@ bool replica_is_address_of(const struct replica *r, uint8_t node, struct nic_add
 
 bool replica_peer_is_heard(const struct replica *r, uint8_t node)
 {
-    uint64_t heard_ns = r->addresses[node].heard_ns;
+    uint64_t heard_ns = r->members->addresses[node].heard_ns;
     return heard_ns != 0 && r->context.now_ns - heard_ns < r->config.election_min_ns;
 }
 
 /* A late frame from an old address must not divert the frames to a node that is heard. */
 void replica_peer_heard(struct replica *r, uint8_t node, struct nic_address address)
 {
-    struct node_addresses *addresses = &r->addresses[node];
+    struct node_addresses *addresses = &r->members->addresses[node];
     if (UNLIKELY(!nic_address_equal(addresses->current, address))) {
         if (addresses->heard_ns != 0 &&
             r->context.now_ns - addresses->heard_ns < r->config.election_min_ns / 4) {
@@ -130,9 +129,9 @@ void replica_peer_heard(struct replica *r, uint8_t node, struct nic_address addr
 /* A host name stays unresolved until replica_resolve_member(). */
 static void update_member_address(struct replica *r, uint8_t node, const char *text)
 {
-    struct node_addresses *addresses = &r->addresses[node];
+    struct node_addresses *addresses = &r->members->addresses[node];
     uint32_t text_crc = crc32c(0, text, strlen(text));
-    bool is_added = !set_has(r->addressed, node);
+    bool is_added = !set_has(r->members->addressed, node);
     if (is_added || text_crc != addresses->text_crc) {
         addresses->text_crc = text_crc;
         addresses->is_newer_than_file = r->opened;
@@ -152,12 +151,13 @@ static void update_member_address(struct replica *r, uint8_t node, const char *t
 
 bool replica_file_differs(const struct replica *r, uint8_t node)
 {
-    const struct node_addresses *addresses = &r->addresses[node];
+    const struct node_addresses *addresses = &r->members->addresses[node];
     return !addresses->awaits_lookup && addresses->listed.port != 0 &&
            !nic_address_equal(addresses->member, addresses->listed);
 }
 
-bool replica_had_listed_address(const struct replica *r, uint8_t node)
+/* Whether a recent configuration had the address of the file for the node. */
+static bool had_listed_address(const struct replica *r, uint8_t node)
 {
     char listed[MEMBER_ADDRESS_BYTES];
     bool had = false;
@@ -172,10 +172,40 @@ bool replica_had_listed_address(const struct replica *r, uint8_t node)
 bool replica_is_at_home(const struct replica *r)
 {
     uint8_t self = r->config.self;
-    const struct node_addresses *own = &r->addresses[self];
+    const struct node_addresses *own = &r->members->addresses[self];
     return member_text(r, self)[0] == '\0' || nic_address_equal(own->member, own->listed) ||
-           (own->is_own_host && r->context.leader != RAFT_NO_NODE) ||
-           replica_had_listed_address(r, self);
+           (own->is_own_host && r->context.leader != RAFT_NO_NODE) || had_listed_address(r, self);
+}
+
+static bool runs_at(const struct replica *r, uint8_t node, struct nic_address address)
+{
+    return nic_address_equal(r->members->addresses[node].current, address) &&
+           (node == r->config.self || replica_peer_is_heard(r, node));
+}
+
+raft_set replica_members_at(const struct replica *r, struct nic_address address, const char *text)
+{
+    const struct configuration *last = replicated_configuration(&r->replicated);
+    raft_set members = 0;
+    for (uint32_t i = 0; i < last->core.member_count; i++) {
+        uint8_t node = last->core.members[i].id;
+        bool is_logged_there = nic_address_equal(r->members->addresses[node].member, address) ||
+                               strcasecmp(last->addresses[i], text) == 0;
+        members |= is_logged_there || runs_at(r, node, address) ? set_of(node) : 0;
+    }
+    return members;
+}
+
+/* The file is not the newer one while a node is still to move after a RAFT_MOVE, even if this node
+ * has restarted since. It is if this node itself has started at another address. */
+bool replica_has_moved_by_file(const struct replica *r, uint8_t node)
+{
+    const struct node_addresses *addresses = &r->members->addresses[node];
+    if (!replica_file_differs(r, node) || !runs_at(r, node, addresses->listed)) {
+        return false;
+    }
+    return !addresses->is_newer_than_file &&
+           (r->members->started_elsewhere || !had_listed_address(r, node));
 }
 
 static void update_addresses(struct replica *r)
@@ -183,8 +213,8 @@ static void update_addresses(struct replica *r)
     const struct raft_report *report = replica_newer_report(r);
     for (uint32_t i = 0; report != NULL && i < report->configuration.member_count; i++) {
         uint8_t node = report->configuration.members[i].id;
-        if (r->addresses[node].current.port == 0) {
-            use_address(r, node, r->addresses[node].reported);
+        if (r->members->addresses[node].current.port == 0) {
+            use_address(r, node, r->members->addresses[node].reported);
         }
     }
     if (!r->begun) {
@@ -194,12 +224,12 @@ static void update_addresses(struct replica *r)
     for (uint32_t i = 0; i < last->core.member_count; i++) {
         update_member_address(r, last->core.members[i].id, last->addresses[i]);
     }
-    r->addressed = configuration_members(&last->core);
+    r->members->addressed = configuration_members(&last->core);
     for (uint8_t node = 1; node <= NODE_ID_MAX; node++) {
         struct nic_address address;
-        if (r->addresses[node].member.port == 0 &&
+        if (r->members->addresses[node].member.port == 0 &&
             config_parse_address(member_text(r, node), &address)) {
-            r->addresses[node].member = address;
+            r->members->addresses[node].member = address;
         }
     }
 }
@@ -209,33 +239,32 @@ static void update_addresses(struct replica *r)
 static void add_peer(struct replica *r, uint8_t node)
 {
     ASSERT(r->context.peer_count < PEERS_MAX);
-    uint32_t place = r->context.peer_count++;
-    stream_out_reuse(&r->outs[place], node);
-    r->outs[place].address = r->addresses[node].current;
-    r->context.peers[place] = (struct replica_peer){node, r->addresses[node].current};
-    r->levels.replied_ns[node] = 0;
-    r->log_sizes.peers[node].incarnation = 0;
-    r->snapshot_out.sent_ns[node] = 0;
-    r->other_stores &= ~set_of(node);
+    uint32_t slot = r->context.peer_count++;
+    stream_out_reuse(&r->outs[slot], node);
+    r->outs[slot].address = r->members->addresses[node].current;
+    r->context.peers[slot] = (struct replica_peer){node, r->members->addresses[node].current};
+    r->members->reports[node].received_ns = 0;
+    r->members->reports[node].incarnation = 0;
+    r->members->other_stores &= ~set_of(node);
 }
 
-/* The streams change places, because each owns its buffers. */
-static void remove_peer(struct replica *r, uint32_t place)
+/* The streams change slots, because each owns its buffers. */
+static void remove_peer(struct replica *r, uint32_t slot)
 {
     uint32_t last = --r->context.peer_count;
-    const struct stream_out removed = r->outs[place];
-    r->outs[place] = r->outs[last];
+    const struct stream_out removed = r->outs[slot];
+    r->outs[slot] = r->outs[last];
     r->outs[last] = removed;
-    r->context.peers[place] = r->context.peers[last];
+    r->context.peers[slot] = r->context.peers[last];
 }
 
-static void set_peers(struct replica *r, raft_set members, raft_set learners)
+void replica_set_peers(struct replica *r, raft_set members, raft_set learners)
 {
     raft_set missing = members & ~set_of(r->config.self);
-    for (uint32_t place = r->context.peer_count; place > 0; place--) {
-        uint8_t node = r->context.peers[place - 1].id;
+    for (uint32_t slot = r->context.peer_count; slot > 0; slot--) {
+        uint8_t node = r->context.peers[slot - 1].id;
         if (!set_has(missing, node)) {
-            remove_peer(r, place - 1);
+            remove_peer(r, slot - 1);
         }
         missing &= ~set_of(node);
     }
@@ -252,9 +281,9 @@ static void set_peers(struct replica *r, raft_set members, raft_set learners)
 static raft_set use_kept_members(struct replica *r)
 {
     raft_set nodes = 0;
-    for (uint32_t i = 0; i < NODES_MAX && r->kept.members[i].id != 0; i++) {
-        const struct kept_member *member = &r->kept.members[i];
-        struct node_addresses *addresses = &r->addresses[member->id];
+    for (uint32_t i = 0; i < NODES_MAX && r->members->kept.members[i].id != 0; i++) {
+        const struct kept_member *member = &r->members->kept.members[i];
+        struct node_addresses *addresses = &r->members->addresses[member->id];
         if (addresses->reported.port == 0) {
             addresses->reported = (struct nic_address){member->ipv4, member->port};
         }
@@ -278,32 +307,17 @@ void replica_peers_update(struct replica *r)
                                  : replica_listed_nodes(r) |
                                        (recover_is_whole(&r->found) ? 0 : use_kept_members(r));
     if (r->opened && r->log.last.index == 0) {
-        set_peers(r, replica_listed_nodes(r), 0);
+        replica_set_peers(r, replica_listed_nodes(r), 0);
     } else if (report != NULL) {
-        set_peers(r, configuration_members(&report->configuration), report->configuration.learners);
+        replica_set_peers(r, configuration_members(&report->configuration),
+                          report->configuration.learners);
     } else if (r->begun) {
         const struct raft_configuration *last = &replicated_configuration(&r->replicated)->core;
-        set_peers(r, configuration_members(last) | helpers,
-                  r->opened ? last->learners : last->learners & ~r->kept.voters);
+        replica_set_peers(r, configuration_members(last) | helpers,
+                          r->opened ? last->learners : last->learners & ~r->members->kept.voters);
     } else {
-        set_peers(r, helpers, 0);
+        replica_set_peers(r, helpers, 0);
     }
-}
-
-void replica_peers_init(struct replica *r, struct mem *mem)
-{
-    ASSERT(set_has(replica_listed_nodes(r), r->config.self));
-    stream_out_init(r->outs, PEERS_MAX, mem);
-    for (uint32_t i = 0; i < PEERS_MAX; i++) {
-        r->fetch_buffers[i] = r->outs[i].fetch.buffer;
-    }
-    for (uint32_t i = 0; i < r->config.node_count; i++) {
-        const struct replica_node *node = &r->config.nodes[i];
-        r->addresses[node->id] =
-            (struct node_addresses){.current = node->address, .listed = node->address};
-    }
-    r->self.peers = replica_listed_nodes(r) & ~set_of(r->config.self);
-    set_peers(r, r->self.peers, 0);
 }
 
 /* ---- Host names: see peer_address.h. ---- */
@@ -317,10 +331,10 @@ enum replica_reach replica_reach(const struct replica *replica, uint8_t peer)
         return REPLICA_REACHED;
     }
     if (!raft_is_leader(replica->raft) ||
-        replica_peer_place(replica, peer) == replica->context.peer_count) {
+        replica_peer_slot(replica, peer) == replica->context.peer_count) {
         return REPLICA_UNPROVEN;
     }
-    uint64_t heard_ns = replica->addresses[peer].heard_ns;
+    uint64_t heard_ns = replica->members->addresses[peer].heard_ns;
     bool heard = heard_ns != 0 && replica->context.now_ns - heard_ns < REPLICA_REACH_NS;
     return heard ? REPLICA_REACHED : REPLICA_LOST;
 }
@@ -329,9 +343,9 @@ void replica_move_peer(struct replica *replica, uint8_t peer, struct nic_address
 {
     ASSERT(peer != replica->config.self);
     ASSERT(address.port != 0);
-    replica->addresses[peer].listed = address;
+    replica->members->addresses[peer].listed = address;
     if (is_listed_text(replica, peer, member_text(replica, peer))) {
-        replica->addresses[peer].member = address;
+        replica->members->addresses[peer].member = address;
     }
     use_address(replica, peer, address);
 }
@@ -345,13 +359,13 @@ const char *replica_member_address(const struct replica *replica, uint8_t node)
 /* A failed lookup does not show that this node has moved, so `started_elsewhere` stays. */
 void replica_member_not_found(struct replica *replica, uint8_t node)
 {
-    replica->addresses[node].awaits_lookup = false;
+    replica->members->addresses[node].awaits_lookup = false;
 }
 
 void replica_resolve_member(struct replica *replica, uint8_t node, struct nic_address address)
 {
     ASSERT(address.port != 0);
-    struct node_addresses *addresses = &replica->addresses[node];
+    struct node_addresses *addresses = &replica->members->addresses[node];
     bool is_self = node == replica->config.self;
     if (is_self && nic_is_loopback(address.ipv4) && !nic_is_loopback(addresses->listed.ipv4)) {
         addresses->is_own_host = true;
@@ -360,7 +374,7 @@ void replica_resolve_member(struct replica *replica, uint8_t node, struct nic_ad
     addresses->member = address;
     addresses->awaits_lookup = false;
     if (is_self && !addresses->is_newer_than_file) {
-        replica->started_elsewhere = replica_file_differs(replica, node);
+        replica->members->started_elsewhere = replica_file_differs(replica, node);
     }
     if (addresses->current.port == 0 || is_bound_to_address(replica, node)) {
         use_address(replica, node, address);

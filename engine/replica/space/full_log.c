@@ -17,7 +17,7 @@
  * with a log that it had filled as a follower, or interrupted trims have used up the reserve. It
  * discards only what it is about to trim.
  */
-#include "engine/replica/internal.h"
+#include "engine/replica/space/space_internal.h"
 
 /* With a retention the reserve stays free if this node may become the leader, which needs it to
  * restate sessions before it can trim. */
@@ -34,13 +34,13 @@ static bool is_full(const struct replica *r)
 static uint64_t leader_discardable_index(const struct replica *r)
 {
     if (LIKELY(r->log.end_position + SESSIONS_RESTATED_ENTRY_BYTES <= replica_own_space(r)) ||
-        r->hold_trim_position != UINT64_MAX) {
+        r->space->hold_trim_position != UINT64_MAX) {
         return 0;
     }
     if (replica_trims(r)) {
         return UINT64_MAX;
     }
-    return replica_trim_is_requested(r) ? r->trim_request.start.last.index : 0;
+    return replica_trim_is_requested(r) ? r->space->trim_request.start.last.index : 0;
 }
 
 void replica_full_discard(struct replica *r)
@@ -52,14 +52,14 @@ void replica_full_discard(struct replica *r)
     if (index != 0) {
         replicated_discard(&r->replicated, 0, index);
     } else if (is_full(r) && raft_leader(r->raft) != RAFT_NO_NODE) {
-        replicated_discard(&r->replicated, r->full_log.discardable_offset,
-                           r->full_log.discardable_index);
+        replicated_discard(&r->replicated, r->space->full_log.discardable_offset,
+                           r->space->full_log.discardable_index);
     }
 }
 
 uint64_t replica_full_deadline_ns(const struct replica *r)
 {
-    return is_full(r) ? r->full_log.query_ns : UINT64_MAX;
+    return is_full(r) ? r->space->full_log.query_ns : UINT64_MAX;
 }
 
 uint32_t replica_full_query(struct replica *r)
@@ -68,13 +68,9 @@ uint32_t replica_full_query(struct replica *r)
         return 0;
     }
     /* An earlier leader may have had a retention that the present one lacks. */
-    r->full_log = (struct full_log){.query_ns = r->context.now_ns + r->config.election_min_ns};
-    replica_query_begin(r);
-    for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        replica_query(r, i, WIRE_STATUS);
-        replica_query(r, i, WIRE_STATS);
-    }
-    return 2 * r->context.peer_count;
+    r->space->full_log =
+        (struct full_log){.query_ns = r->context.now_ns + r->config.election_min_ns};
+    return replica_query_peers(r, ~0ull, ~0ull);
 }
 
 /* A disk that was formatted anew has another log. */
@@ -84,20 +80,10 @@ static bool is_same_log(const struct replica *r, const struct wire_header *heade
            raft_hears(r->raft, (struct raft_member){header->from, header->from_store});
 }
 
-static bool is_larger_leader(const struct replica *r, const struct wire_frame *stats)
-{
-    struct wire_item retention;
-    bool is_reported =
-        wire_item_find(stats->payload, stats->payload_bytes, REPLICA_IN_FORCE_FACT, &retention) ||
-        wire_item_find(stats->payload, stats->payload_bytes, REPLICA_RETENTION_FACT, &retention);
-    return stats->header.from == raft_leader(r->raft) && is_reported && retention.value != 0 &&
-           replica_fact_value(stats, REPLICA_RING_FACT) > wal_ring_bytes(r->wal);
-}
-
 /* A node of version 0.1.0 reports only in STATUS where its log starts, as an offset. */
 void replica_full_receive(struct replica *r, const struct wire_frame *reply)
 {
-    struct full_log *full_log = &r->full_log;
+    struct full_log *full_log = &r->space->full_log;
     if (!is_same_log(r, &reply->header)) {
         return;
     }
@@ -107,9 +93,12 @@ void replica_full_receive(struct replica *r, const struct wire_frame *reply)
             offset > full_log->discardable_offset ? offset : full_log->discardable_offset;
         return;
     }
-    uint64_t index =
-        is_larger_leader(r, reply) ? UINT64_MAX : replica_fact_value(reply, REPLICA_START_FACT);
-    uint64_t requested = replica_fact_value(reply, REPLICA_TRIM_FACT);
+    const struct peer_report *report = replica_peer_report(r, reply->header.from);
+    bool is_larger_leader = reply->header.from == raft_leader(r->raft) &&
+                            report->retention_bytes != 0 &&
+                            report->ring_bytes > wal_ring_bytes(r->wal);
+    uint64_t index = is_larger_leader ? UINT64_MAX : report->start_index;
+    uint64_t requested = report->trim_index;
     index = requested > index ? requested : index;
     full_log->discardable_index =
         index > full_log->discardable_index ? index : full_log->discardable_index;

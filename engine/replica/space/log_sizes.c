@@ -4,19 +4,19 @@
  * above the leader's. A leader needs the size to know how much of its log to keep. So it queries
  * the STATS of each peer once per incarnation.
  */
-#include "engine/replica/internal.h"
+#include "engine/replica/space/space_internal.h"
 
-static bool is_known(const struct replica *r, uint32_t place)
+static bool is_known(const struct replica *r, uint32_t slot)
 {
-    const struct stream_out *out = &r->outs[place];
-    return r->log_sizes.peers[out->peer].incarnation == out->incarnation;
+    const struct stream_out *out = &r->outs[slot];
+    return replica_peer_report(r, out->peer)->incarnation == out->incarnation;
 }
 
 /* Whether to query this peer: it is connected, and its log may count. */
-static bool is_wanted(const struct replica *r, uint32_t place)
+static bool is_wanted(const struct replica *r, uint32_t slot)
 {
-    const struct stream_out *out = &r->outs[place];
-    return out->active && !out->is_learner && out->space_position != 0 && !is_known(r, place);
+    const struct stream_out *out = &r->outs[slot];
+    return out->active && !out->is_learner && out->space_position != 0 && !is_known(r, slot);
 }
 
 uint64_t replica_sizes_deadline_ns(const struct replica *r)
@@ -25,7 +25,7 @@ uint64_t replica_sizes_deadline_ns(const struct replica *r)
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         is_any_wanted = is_any_wanted || is_wanted(r, i);
     }
-    return is_any_wanted && raft_is_leader(r->raft) ? r->log_sizes.query_ns : UINT64_MAX;
+    return is_any_wanted && raft_is_leader(r->raft) ? r->space->sizes_query_ns : UINT64_MAX;
 }
 
 uint32_t replica_sizes_query(struct replica *r)
@@ -33,41 +33,30 @@ uint32_t replica_sizes_query(struct replica *r)
     if (LIKELY(r->context.now_ns < replica_sizes_deadline_ns(r))) {
         return 0;
     }
-    uint32_t count = 0;
-    r->log_sizes.query_ns = r->context.now_ns + r->config.heartbeat_ns;
-    replica_query_begin(r);
+    raft_set peers = 0;
+    r->space->sizes_query_ns = r->context.now_ns + r->config.heartbeat_ns;
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
         if (is_wanted(r, i)) {
-            replica_query(r, i, WIRE_STATS);
-            count++;
+            peers |= set_of(r->outs[i].peer);
         }
     }
-    return count;
+    return replica_query_peers(r, 0, peers);
+}
+
+bool replica_peer_has_retention(const struct replica *r, uint32_t slot, uint64_t retention_bytes)
+{
+    const struct stream_out *out = &r->outs[slot];
+    return out->active && is_known(r, slot) && replica_peer_is_heard(r, out->peer) &&
+           replica_peer_report(r, out->peer)->file_retention_bytes == retention_bytes;
 }
 
 /* A log can only begin at a boundary of its segments. If these are larger than the leader's, it
  * begins up to the difference before the leader's log, so it has that much less room. */
-void replica_sizes_receive(struct replica *r, const struct wire_frame *stats)
+uint64_t replica_peer_ring_bytes(const struct replica *r, uint32_t slot)
 {
-    uint64_t ring_bytes = replica_fact_value(stats, REPLICA_RING_FACT);
-    uint64_t segment_bytes = replica_fact_value(stats, REPLICA_SEGMENT_FACT);
+    const struct peer_report *report = replica_peer_report(r, r->outs[slot].peer);
     uint64_t own_bytes = r->replicated.segment_bytes;
-    uint64_t lost_bytes = segment_bytes > own_bytes ? segment_bytes - own_bytes : 0;
-    r->log_sizes.peers[stats->header.from] = (struct log_size){
-        .incarnation = stats->header.from_incarnation,
-        .ring_bytes = ring_bytes > lost_bytes ? ring_bytes - lost_bytes : 0,
-        .retention_bytes = replica_fact_value(stats, REPLICA_RETENTION_FACT),
-    };
-}
-
-bool replica_peer_has_retention(const struct replica *r, uint32_t place, uint64_t retention_bytes)
-{
-    const struct stream_out *out = &r->outs[place];
-    return out->active && is_known(r, place) && replica_peer_is_heard(r, out->peer) &&
-           r->log_sizes.peers[out->peer].retention_bytes == retention_bytes;
-}
-
-uint64_t replica_peer_ring_bytes(const struct replica *r, uint32_t place)
-{
-    return is_known(r, place) ? r->log_sizes.peers[r->outs[place].peer].ring_bytes : 0;
+    uint64_t lost_bytes = report->segment_bytes > own_bytes ? report->segment_bytes - own_bytes : 0;
+    return is_known(r, slot) && report->ring_bytes > lost_bytes ? report->ring_bytes - lost_bytes
+                                                                : 0;
 }

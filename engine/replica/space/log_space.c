@@ -1,16 +1,33 @@
-/* log_space.c: how much room the logs of the voters have, and what the members still need of the
- * leader's log.
+/* log_space.c: how much room the logs of the voters have.
  *
  * A voter reports in every ACK where its log is full. A voter that is down, far behind or stuck
  * must not stop the others, so its log does not count, nor that of a learner. Without a retention
  * only an operator makes room; then the log of a stuck voter does count.
  * docs/internals/protocol.md, "Log space", has the rules.
  */
-#include "engine/replica/internal.h"
+#include "engine/replica/space/space_internal.h"
+
+uint64_t replica_space_memory_bytes(void)
+{
+    return sizeof(struct space_state);
+}
+
+void replica_space_init(struct replica *r, struct mem *mem)
+{
+    r->space = mem_alloc(mem, "log space", 1, sizeof *r->space, 64);
+    r->space->hold_trim_position = UINT64_MAX;
+}
+
+void replica_space_check(const struct replica *r)
+{
+    ASSERT(r->space->trim_goal.position <= r->context.commit_position);
+    ASSERT(r->space->smallest_ring_bytes <= wal_ring_bytes(r->wal));
+    ASSERT(r->context.durable_position <= replica_own_space(r));
+}
 
 bool replica_trims(const struct replica *r)
 {
-    return r->retention_bytes != 0;
+    return r->space->retention_bytes != 0;
 }
 
 uint64_t replica_own_space(const struct replica *r)
@@ -30,17 +47,17 @@ bool replica_restates_sessions(const struct replica *r, uint64_t ring_bytes)
 
 /* A voter's log may be too small for all sessions, if many were opened while it was down. A
  * voter of version 0.1.0 does not report the size, but its log begins no later than this one. */
-static bool is_too_small(const struct replica *r, uint32_t place, uint64_t space)
+static bool is_too_small(const struct replica *r, uint32_t slot, uint64_t space)
 {
-    uint64_t ring_bytes = replica_peer_ring_bytes(r, place);
+    uint64_t ring_bytes = replica_peer_ring_bytes(r, slot);
     uint64_t start_position = r->log.start.position;
     uint64_t most_bytes = space > start_position ? space - start_position : 0;
     return !replica_restates_sessions(r, ring_bytes != 0 ? ring_bytes : most_bytes);
 }
 
-uint64_t replica_peer_space(const struct replica *r, uint32_t place)
+uint64_t replica_peer_space(const struct replica *r, uint32_t slot)
 {
-    const struct stream_out *out = &r->outs[place];
+    const struct stream_out *out = &r->outs[slot];
     if (UNLIKELY(out->is_learner)) {
         return UINT64_MAX;
     }
@@ -49,7 +66,7 @@ uint64_t replica_peer_space(const struct replica *r, uint32_t place)
     /* Stuck: the log has no room for what the voter missed, or its disk makes no progress. A new
      * leader needs one longest election timeout to learn that a log is small. It then trims for
      * that log, which must still count, so the limit is two timeouts. */
-    bool is_stuck = space < r->log.end_position || is_too_small(r, place, space) ||
+    bool is_stuck = space < r->log.end_position || is_too_small(r, slot, space) ||
                     out->progress_ns < time_before(r, 2 * r->config.election_max_ns);
     return replica_trims(r) && is_stuck ? UINT64_MAX : space;
 }
@@ -59,7 +76,8 @@ uint64_t replica_peer_space(const struct replica *r, uint32_t place)
  * this node. */
 static uint64_t estimated_ring(const struct replica *r, uint64_t space)
 {
-    return replica_trims(r) ? r->retention.ring_bytes : space - wal_start_durable(r->wal).position;
+    return replica_trims(r) ? r->space->retention.ring_bytes
+                            : space - wal_start_durable(r->wal).position;
 }
 
 void replica_update_limits(struct replica *r)
@@ -87,7 +105,7 @@ void replica_update_limits(struct replica *r)
     ring_bytes = is_known ? ring_bytes : 0;
     uint64_t sessions_bytes = sessions_reserve_bytes(&r->replicated.sessions);
     bool trims = replica_trims(r) || replica_trim_is_requested(r);
-    r->smallest_ring_bytes = ring_bytes;
+    r->space->smallest_ring_bytes = ring_bytes;
     r->batcher.limits = (struct batcher_limits){
         .space_position = space,
         .ring_bytes = ring_bytes != 0 ? ring_bytes : estimated_ring(r, space),
@@ -122,36 +140,4 @@ uint64_t replica_quorum_space(const struct replica *r)
         spaces[out->peer] = reported ? out->space_position : 0;
     }
     return quorum_value(raft_configuration(r->raft), spaces);
-}
-
-uint64_t replica_position_after(const struct replica *r, uint64_t index)
-{
-    const struct log *log = &r->log;
-    if (index >= log->last.index) {
-        return log->end_position;
-    }
-    const struct log_entry *next = log_entry(log, index + 1);
-    return next != NULL ? next->position : log_find_index(log, index + 1).position;
-}
-
-struct retention_needs replica_retention_needs(const struct replica *r)
-{
-    raft_set members = configuration_members(raft_configuration(r->raft));
-    uint64_t durable_position = wal_durable(r->wal).position;
-    struct retention_needs needs = {.members = durable_position, .in_step = durable_position};
-    for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        uint8_t peer = r->outs[i].peer;
-        struct raft_replication replication = raft_replication(r->raft, peer);
-        bool can_follow = set_has(members & ~r->other_stores, peer) &&
-                          (!replication.behind || replica_snapshot_is_under_way(r, i));
-        if (!can_follow) {
-            continue;
-        }
-        uint64_t position = replica_position_after(r, replication.match_index);
-        needs.members = position < needs.members ? position : needs.members;
-        if (replica_peer_space(r, i) != UINT64_MAX && position < needs.in_step) {
-            needs.in_step = position;
-        }
-    }
-    return needs;
 }

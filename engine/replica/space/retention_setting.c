@@ -5,9 +5,9 @@
  * all voters run with that value. It acts on it at once, because a full log has room for the new
  * configuration only if its leader may trim.
  */
-#include "engine/replica/internal.h"
+#include "engine/replica/space/space_internal.h"
 
-static bool adopts(const struct replica *r)
+bool replica_adopts_retention(const struct replica *r)
 {
     const struct configuration *last = replicated_configuration(&r->replicated);
     if (LIKELY(last->retention_bytes == r->config.retention_bytes) ||
@@ -24,15 +24,22 @@ static bool adopts(const struct replica *r)
 
 uint64_t replica_retention_in_force(const struct replica *r)
 {
-    if (!r->opened || replicated_last_level(&r->replicated) < LEVEL_RETENTION || adopts(r)) {
+    if (!r->opened || replicated_last_level(&r->replicated) < LEVEL_RETENTION ||
+        replica_adopts_retention(r)) {
         return r->config.retention_bytes;
     }
     return replicated_configuration(&r->replicated)->retention_bytes;
 }
 
+void replica_follow_retention(struct replica *r)
+{
+    r->space->retention_bytes = replica_retention_in_force(r);
+}
+
 static uint64_t reported_retention(const struct replica *r, uint8_t node)
 {
-    return node == r->config.self ? r->config.retention_bytes : r->levels.retention_bytes[node];
+    return node == r->config.self ? r->config.retention_bytes
+                                  : replica_peer_report(r, node)->file_retention_bytes;
 }
 
 /* If the files of a new cluster differ, the one that keeps most counts. */
@@ -57,14 +64,4 @@ bool replica_retentions_are_equal(const struct replica *r, raft_set voters)
             are_equal && reported_retention(r, set_first(rest)) == r->config.retention_bytes;
     }
     return are_equal;
-}
-
-bool replica_propose_retention(struct replica *r)
-{
-    if (LIKELY(!adopts(r)) || !raft_accepts_configurations(r->raft)) {
-        return false;
-    }
-    struct configuration next = *replicated_configuration(&r->replicated);
-    next.retention_bytes = r->config.retention_bytes;
-    return next.core.outgoing == 0 && replica_propose_configuration(r, &next);
 }

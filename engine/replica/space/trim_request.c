@@ -1,14 +1,14 @@
 /* trim_request.c: an operator's request to trim the log (TRIM).
  *
- * This file chooses the new start. proposals.c proposes it like a trim that the retention requires.
+ * This file chooses the new start. The leader proposes it like a trim that the retention requires.
  * The operator repeats the request until it is done, so it survives a change of leader. It does not
  * wait for members that are down, because these get a snapshot later.
  */
-#include "engine/replica/internal.h"
+#include "engine/replica/space/space_internal.h"
 
 static enum wire_trim_outcome request_trim(struct replica *r, uint64_t before)
 {
-    struct trim_request *request = &r->trim_request;
+    struct trim_request *request = &r->space->trim_request;
     if (!raft_is_leader(r->raft)) {
         return WIRE_TRIM_NOT_LEADER;
     }
@@ -46,4 +46,9 @@ void replica_answer_trim(struct replica *r, const struct wire_frame *frame, stru
         .end_offset = r->log.next_offset,
     };
     outbox_put(&r->outbox, from, &reply);
+}
+
+uint64_t replica_requested_trim_index(const struct replica *r)
+{
+    return r->space->trim_request.start.last.index;
 }

@@ -1,39 +1,5 @@
-/* answers.c: replies to operators and monitoring. Each request gets one frame.
- *
- * UPGRADE is in feature_level.c, TRIM in trim_request.c, SESSIONS in session_list.c, MEMBERS in
- * member_list.c, CHANGE in member_change.c, POSITION in reader_positions.c.
- */
-#include "engine/replica/internal.h"
-
-struct wire_frame
-replica_reply(const struct replica *r, const struct wire_frame *request, enum wire_kind kind)
-{
-    struct wire_frame reply = {.header = r->context.header};
-    reply.header.kind = (uint8_t)kind;
-    reply.header.to_incarnation = request->header.from_incarnation;
-    reply.header.token = request->header.token;
-    return reply;
-}
-
-/* First start: voters that the leader needs before it can create the first entry, or that do not
- * have that entry on disk yet. */
-static raft_set bootstrap_waits_for(const struct replica *r)
-{
-    raft_set waiting = 0;
-    const struct raft_configuration *configuration = raft_configuration(r->raft);
-    if (!raft_is_leader(r->raft) || raft_bootstrapped(r->raft)) {
-        return 0;
-    }
-    bool created = raft_last(r->raft).index > 0;
-    for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        uint8_t id = r->outs[i].peer;
-        struct raft_replication replication = raft_replication(r->raft, id);
-        bool agrees = r->bootstrap.voters[id] == configuration->voters;
-        bool ready = created ? replication.match_index > 0 : replication.incarnation != 0 && agrees;
-        waiting |= ready ? 0 : set_of(id);
-    }
-    return waiting & configuration->voters;
-}
+/* answers.c: replies to operators and monitoring. Each request gets one frame. */
+#include "engine/replica/status/status_internal.h"
 
 /* Nodes that need entries which this leader has trimmed. */
 static raft_set left_behind(const struct replica *r)
@@ -86,15 +52,49 @@ static uint8_t smallest_log(const struct replica *r)
  * repeats it with every heartbeat. */
 static bool is_diverged(const struct replica *r)
 {
-    return r->kept.is_superseded != 0 ||
-           (r->violation_ns != 0 &&
-            r->context.now_ns - r->violation_ns <= 2 * r->config.election_max_ns);
+    return replica_is_superseded(r) ||
+           (r->status->violation_ns != 0 &&
+            r->context.now_ns - r->status->violation_ns <= 2 * r->config.election_max_ns);
+}
+
+static void answer_status_during_repair(struct replica *r,
+                                        const struct wire_frame *frame,
+                                        struct nic_address from)
+{
+    struct replica_status status;
+    replica_status(r, &status);
+    raft_set voters = set_of(r->config.self);
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        voters |= r->context.peers[i].is_learner ? 0 : set_of(r->context.peers[i].id);
+    }
+    struct wire_frame reply = replica_reply(r, frame, WIRE_STATUS_REPLY);
+    reply.status_reply = (struct wire_status_reply){
+        .role = WIRE_FOLLOWER,
+        .durable = status.durable,
+        .bootstrapped = r->repair.log_repair.found.hard.bootstrapped,
+        .faulty = true,
+        .slowed = disk_is_slowed(r->disk),
+        .posix = r->disk->posix,
+        .term = status.term,
+        .durable_index = status.durable_index,
+        .start_offset = status.log_start_offset,
+        .end_offset = status.log_end_offset,
+        .voters = voters,
+        .waiting = r->repair.requester.waits_for & voters,
+        .frames_dropped = r->counters.frames_dropped,
+    };
+    outbox_put(&r->outbox, from, &reply);
 }
 
 /* This is no log or client work, so an idle node that is monitored stays idle. */
-static void
-answer_status(struct replica *r, const struct wire_frame *frame, struct nic_address from)
+void replica_answer_status(struct replica *r,
+                           const struct wire_frame *frame,
+                           struct nic_address from)
 {
+    if (r->repair.active) {
+        answer_status_during_repair(r, frame, from);
+        return;
+    }
     struct replica_status status;
     replica_status(r, &status);
     const struct raft_configuration *configuration = raft_configuration(r->raft);
@@ -110,7 +110,7 @@ answer_status(struct replica *r, const struct wire_frame *frame, struct nic_addr
         .durable = status.durable,
         .bootstrapped = raft_bootstrapped(r->raft),
         .accepts_proposals = accepts,
-        .degraded = r->stalled,
+        .degraded = r->status->stalled,
         /* A leader has reached its threshold, though it keeps it until its first commit. */
         .has_threshold = raft_vote_threshold(r->raft).index != 0 && wire_role(r) != WIRE_LEADER,
         .slowed = disk_is_slowed(r->disk),
@@ -125,26 +125,11 @@ answer_status(struct replica *r, const struct wire_frame *frame, struct nic_addr
         .start_offset = status.log_start_offset,
         .end_offset = status.log_end_offset,
         .voters = voters != 0 ? voters : replica_listed_nodes(r),
-        .waiting = bootstrap_waits_for(r),
-        .strangers = (r->other_stores & members) | replica_outsiders(r),
+        .waiting = replica_bootstrap_waits_for(r),
+        .strangers = (replica_other_stores(r) & members) | replica_outsiders(r),
         .behind = left_behind(r),
         .frames_dropped = r->counters.frames_dropped,
         .rolled_back = raft_rolled_back(r->raft),
-    };
-    outbox_put(&r->outbox, from, &reply);
-}
-
-/* The reply says whether a transfer began. STATUS shows how it ended. */
-static void
-answer_transfer(struct replica *r, const struct wire_frame *frame, struct nic_address from)
-{
-    r->working = true;
-    enum raft_transfer outcome = replica_transfer(r, frame->transfer.to);
-    struct wire_frame reply = replica_reply(r, frame, WIRE_TRANSFER_REPLY);
-    reply.transfer_reply = (struct wire_transfer_reply){
-        .outcome = (uint8_t)outcome,
-        .leader = raft_leader(r->raft),
-        .to = raft_transfer_target(r->raft),
     };
     outbox_put(&r->outbox, from, &reply);
 }
@@ -154,7 +139,8 @@ void replica_answer_stats(struct replica *r,
                           struct nic_address from)
 {
     ASSERT(frame->header.kind == WIRE_STATS);
-    (void)outbox_flush(&r->outbox); /* An earlier reply may still use the items in r->stats. */
+    (void)outbox_flush(
+        &r->outbox); /* An earlier reply may still use the items in r->status->stats. */
     struct replica_facts facts;
     replica_fill_facts(r, &facts);
     const struct stats_sources sources = {
@@ -165,13 +151,13 @@ void replica_answer_stats(struct replica *r,
         .replica = &r->counters,
     };
     struct wire_frame reply = replica_reply(r, frame, WIRE_STATS_REPLY);
-    reply.payload = r->stats;
-    reply.payload_bytes =
-        stats_write(&sources, frame->stats.first, r->stats, STATS_BYTES_MAX, &reply.stats_reply);
+    reply.payload = r->status->stats;
+    reply.payload_bytes = stats_write(&sources, frame->stats.first, r->status->stats,
+                                      STATS_BYTES_MAX, &reply.stats_reply);
     outbox_put(&r->outbox, from, &reply);
 }
 
-static void answer_path(struct replica *r, const struct wire_frame *frame, struct nic_address from)
+void replica_answer_path(struct replica *r, const struct wire_frame *frame, struct nic_address from)
 {
     struct wire_frame reply = replica_reply(r, frame, WIRE_PATH_REPLY);
     struct wire_path_reply *found = &reply.path_reply;
@@ -188,40 +174,4 @@ static void answer_path(struct replica *r, const struct wire_frame *frame, struc
     uint32_t bytes = wire_head_bytes(WIRE_PATH) + frame->payload_bytes;
     wire_pad(&reply, bytes < found->frame_bytes ? bytes : found->frame_bytes);
     outbox_put(&r->outbox, from, &reply);
-}
-
-void replica_answer(struct replica *r, const struct wire_frame *frame, struct nic_address from)
-{
-    switch (frame->header.kind) {
-    case WIRE_STATUS:
-        answer_status(r, frame, from);
-        return;
-    case WIRE_TRANSFER:
-        answer_transfer(r, frame, from);
-        return;
-    case WIRE_STATS:
-        replica_answer_stats(r, frame, from);
-        return;
-    case WIRE_PATH:
-        answer_path(r, frame, from);
-        return;
-    case WIRE_UPGRADE:
-        replica_answer_upgrade(r, frame, from);
-        return;
-    case WIRE_TRIM:
-        replica_answer_trim(r, frame, from);
-        return;
-    case WIRE_MEMBERS:
-        replica_answer_members(r, frame, from);
-        return;
-    case WIRE_CHANGE:
-        replica_answer_change(r, frame, from);
-        return;
-    case WIRE_POSITION:
-        replica_answer_position(r, frame, from);
-        return;
-    default:
-        ASSERT(frame->header.kind == WIRE_SESSIONS);
-        replica_answer_sessions(r, frame, from);
-    }
 }

@@ -4,18 +4,40 @@
  * them, while other nodes or its superblock dispute that it is a cluster of its own, or while it
  * joins a cluster that began without it (rule B8, design D11).
  */
-#include "engine/replica/internal.h"
+#include "engine/replica/status/status_internal.h"
 
 #include <errno.h>
+
+uint64_t replica_status_memory_bytes(void)
+{
+    return sizeof(struct status_state);
+}
+
+void replica_status_init(struct replica *r, struct mem *mem)
+{
+    r->status = mem_alloc(mem, "status", 1, sizeof *r->status, 64);
+}
+
+void replica_health_begin(struct replica *r)
+{
+    r->status->expected_ns = r->context.now_ns;
+    r->status->last_submit_ns = r->disk->submit_ns;
+}
+
+void replica_expect_poll(struct replica *r, uint64_t due_ns)
+{
+    r->status->expected_ns = due_ns > r->context.now_ns ? due_ns : r->context.now_ns;
+}
 
 /* Time in which this node did not run. It counts neither in elections nor as a delay of the disk.
  */
 static void watch_lost_time(struct replica *r)
 {
-    uint64_t lost_ns = r->context.now_ns > r->expected_ns ? r->context.now_ns - r->expected_ns : 0;
+    uint64_t lost_ns =
+        r->context.now_ns > r->status->expected_ns ? r->context.now_ns - r->status->expected_ns : 0;
     if (lost_ns > r->config.election_min_ns / 2) {
         r->counters.time_lost++;
-        stall_time_lost(&r->stall, r->context.now_ns, lost_ns);
+        stall_time_lost(&r->status->stall, r->context.now_ns, lost_ns);
         replica_notify(r, (struct raft_event){.kind = RAFT_EVENT_TIME_LOST,
                                               .time_lost = {.lost_ns = lost_ns}});
     }
@@ -25,12 +47,12 @@ static void watch_lost_time(struct replica *r)
  * requests does not show it. The disk counts as stalled for some time afterwards. */
 static bool submits_stall(struct replica *r)
 {
-    uint64_t submit_ns = r->disk->submit_ns - r->last_submit_ns;
-    r->last_submit_ns = r->disk->submit_ns;
+    uint64_t submit_ns = r->disk->submit_ns - r->status->last_submit_ns;
+    r->status->last_submit_ns = r->disk->submit_ns;
     if (UNLIKELY(submit_ns > r->config.disk_stall_ns)) {
-        r->submit_stalled_ns = r->context.now_ns + r->config.disk_stall_ns;
+        r->status->submit_stalled_ns = r->context.now_ns + r->config.disk_stall_ns;
     }
-    return r->context.now_ns < r->submit_stalled_ns;
+    return r->context.now_ns < r->status->submit_stalled_ns;
 }
 
 static enum fitness judge_fitness(const struct replica *r, bool is_disputed)
@@ -45,14 +67,15 @@ static enum fitness judge_fitness(const struct replica *r, bool is_disputed)
     if (is_disputed || replica_joins_late(r)) {
         return FITNESS_UNSETTLED;
     }
-    return r->stalled ? FITNESS_STALLED : FITNESS_FIT;
+    return r->status->stalled ? FITNESS_STALLED : FITNESS_FIT;
 }
 
 static void watch_violations(struct replica *r)
 {
     uint64_t count = raft_counters(r->raft)->protocol_violations + r->counters.entries_unfit;
-    r->violation_ns = count != r->protocol_violations ? r->context.now_ns : r->violation_ns;
-    r->protocol_violations = count;
+    r->status->violation_ns =
+        count != r->status->protocol_violations ? r->context.now_ns : r->status->violation_ns;
+    r->status->protocol_violations = count;
 }
 
 void replica_watch_health(struct replica *r)
@@ -62,31 +85,21 @@ void replica_watch_health(struct replica *r)
     uint64_t oldest_ns = wal_oldest_write_ns(r->wal);
     uint64_t oldest_read_ns = wal_oldest_read_ns(r->wal);
     oldest_ns = oldest_read_ns < oldest_ns ? oldest_read_ns : oldest_ns;
-    uint64_t age_ns = stall_age_ns(&r->stall, r->context.now_ns, oldest_ns);
+    uint64_t age_ns = stall_age_ns(&r->status->stall, r->context.now_ns, oldest_ns);
     bool stalled = submits_stall(r) || age_ns > r->config.disk_stall_ns;
     if (raft_is_leader(r->raft)) {
         uint64_t pending_bytes = r->log.end_position - wal_durable(r->wal).position;
         stalled = stalled || pending_bytes > r->log.ring_bytes / 2;
     }
-    r->counters.disk_stalls += stalled && !r->stalled;
-    r->stalled = stalled;
-    r->context.claimed = replica_is_claimed(r);
-    /* From LEVEL_MEMBERS on a claimed node leads, so that the others can be added. */
-    bool is_disputed = r->context.claimed && replicated_last_level(&r->replicated) < LEVEL_MEMBERS;
-    if (UNLIKELY(r->kept.is_superseded != 0 || replica_has_lost_voters(r))) {
-        r->context.claimed = true;
-        is_disputed = true;
-    }
-    bool was_unfit = r->fitness != FITNESS_FIT;
+    r->counters.disk_stalls += stalled && !r->status->stalled;
+    r->status->stalled = stalled;
+    bool has_outsiders = replica_is_claimed(r);
+    bool lacks_voters = replica_is_superseded(r) || replica_has_lost_voters(r);
+    /* From LEVEL_MEMBERS on a node with outsiders leads, so that they can be added. */
+    bool is_disputed =
+        lacks_voters || (has_outsiders && replicated_last_level(&r->replicated) < LEVEL_MEMBERS);
+    r->context.claimed = has_outsiders || lacks_voters;
     r->fitness = judge_fitness(r, is_disputed);
-    bool unfit = r->fitness != FITNESS_FIT;
-    if (unfit != was_unfit) {
-        if (unfit) {
-            replica_seal_accepted(r);
-        }
-        replica_notify(
-            r, (struct raft_event){.kind = unfit ? RAFT_EVENT_UNHEALTHY : RAFT_EVENT_HEALTHY});
-    }
     if (age_ns > DISK_DEAD_NS) {
         r->failed = -ETIMEDOUT;
     }

@@ -3,7 +3,7 @@
  * Each reply scans all sessions, so one iteration of the poll loop sends at most one. A client
  * without a reply repeats its request.
  */
-#include "engine/replica/internal.h"
+#include "engine/replica/status/status_internal.h"
 
 #include <string.h>
 
@@ -48,11 +48,11 @@ void replica_answer_sessions(struct replica *r,
                              const struct wire_frame *frame,
                              struct nic_address from)
 {
-    if (r->sessions_answered_ns == r->context.now_ns) {
+    if (r->status->sessions_answered_ns == r->context.now_ns) {
         r->counters.frames_dropped++;
         return;
     }
-    r->sessions_answered_ns = r->context.now_ns;
+    r->status->sessions_answered_ns = r->context.now_ns;
     struct wire_frame reply = replica_reply(r, frame, WIRE_SESSIONS_REPLY);
     reply.sessions_reply.leader = raft_leader(r->raft);
     if (raft_is_leader(r->raft)) {
@@ -68,7 +68,7 @@ void replica_answer_sessions(struct replica *r,
             }
         }
         replica_update_limits(r);
-        struct wire_session *listed = r->sessions_page;
+        struct wire_session *listed = r->status->sessions_page;
         for (uint32_t i = 0; i < page.count; i++) {
             listed[i] = describe(&table->slots[page.slots[i]]);
         }

@@ -3,22 +3,22 @@
  * The clock is read once an iteration, so what one iteration hands to the disk and to the port is
  * timed at the start of the next one.
  */
-#include "engine/replica/internal.h"
+#include "engine/replica/status/status_internal.h"
 
 #include <string.h>
 
 void replica_stages_reset(struct replica *r)
 {
-    memset(r->times, 0, sizeof r->times);
+    memset(r->status->times, 0, sizeof r->status->times);
     for (uint32_t stage = 0; stage < STAGE_COUNT; stage++) {
-        r->stage_next[stage] = r->log.last.index + 1;
+        r->status->stage_next[stage] = r->log.last.index + 1;
     }
 }
 
 void replica_stage_sealed(struct replica *r, uint64_t index, uint64_t received_ns)
 {
-    if (r->tracing) {
-        r->times[index % STAGE_ENTRIES] =
+    if (r->status->tracing) {
+        r->status->times[index % STAGE_ENTRIES] =
             (struct stage_times){.index = index, .received_ns = received_ns};
         replica_stage_ended(r, STAGE_RECEIVE, index);
     }
@@ -36,33 +36,43 @@ static void end_stage(struct replica *r, struct stage_times *times, enum replica
     uint64_t begin_ns = stage == STAGE_RECEIVE ? times->received_ns : times->end_ns[before[stage]];
     if (times->end_ns[stage] == 0 && begin_ns != 0) {
         times->end_ns[stage] = r->context.now_ns;
-        histogram_record(&r->stages[stage], r->context.now_ns - begin_ns);
+        histogram_record(&r->status->stages[stage], r->context.now_ns - begin_ns);
     }
 }
 
 void replica_stage_ended(struct replica *r, enum replica_stage stage, uint64_t index)
 {
-    uint64_t next = r->stage_next[stage];
-    if (!r->tracing || next > index || !raft_is_leader(r->raft)) {
+    uint64_t next = r->status->stage_next[stage];
+    if (!r->status->tracing || next > index || !raft_is_leader(r->raft)) {
         return;
     }
     if (index >= STAGE_ENTRIES && next < index - STAGE_ENTRIES + 1) {
         next = index - STAGE_ENTRIES + 1;
     }
     for (; next <= index; next++) {
-        struct stage_times *times = &r->times[next % STAGE_ENTRIES];
+        struct stage_times *times = &r->status->times[next % STAGE_ENTRIES];
         if (times->index == next) { /* Only entries with records of clients are timed. */
             end_stage(r, times, stage);
         }
     }
-    r->stage_next[stage] = next;
+    r->status->stage_next[stage] = next;
 }
 
-void replica_stages_poll(struct replica *r)
+void replica_stages_poll(struct replica *r, uint64_t queued_index)
 {
-    if (!r->tracing || !r->was_leader) {
+    if (!r->status->tracing || !r->was_leader) {
         return;
     }
-    replica_stage_ended(r, STAGE_SUBMIT, r->write_first - 1);
+    replica_stage_ended(r, STAGE_SUBMIT, queued_index);
     replica_stage_ended(r, STAGE_REPLY, raft_commit_index(r->raft));
+}
+
+void replica_trace_stages(struct replica *r, bool on)
+{
+    r->status->tracing = on;
+}
+
+const struct histogram *replica_stages(const struct replica *r)
+{
+    return r->status->stages;
 }

@@ -1,27 +1,38 @@
 /* status.c: what a replica reports about itself: its status, and its facts for STATS. */
-#include "engine/replica/internal.h"
+#include "engine/replica/status/status_internal.h"
 
 #include "storage/layout/segment.h"
 
 #include <stdio.h>
 #include <string.h>
 
-static bool is_waiting(const struct replica *r)
+static void status_during_repair(const struct replica *r, struct replica_status *status)
 {
-    const struct raft_configuration *reported = &r->discovery.report.configuration;
-    if (LIKELY(!raft_is_joining(r->raft))) {
-        return false;
-    }
-    uint32_t place = configuration_place(reported, r->config.self);
-    return place == reported->member_count ||
-           (reported->members[place].store != 0 &&
-            reported->members[place].store != wal_store_id(r->wal));
+    const struct recovery *found = &r->repair.log_repair.found;
+    *status = (struct replica_status){
+        .id = r->config.self,
+        .role = RAFT_FOLLOWER,
+        .leader = RAFT_NO_NODE,
+        .term = found->hard.term,
+        .durable_index = found->last.index,
+        .last_index = found->last.index,
+        .epoch = found->epoch,
+        .incarnation = r->repair.log_repair.incarnation,
+        .store = found->store,
+        .log_start_offset = found->start.offset,
+        .log_end_offset = found->start.offset,
+        .log_start_position = found->start.position,
+        .log_durable_position = found->end_position,
+        .commit_position = found->start.position,
+        .durable = r->disk->durable,
+        .failed = r->failed,
+    };
 }
 
 void replica_status(const struct replica *r, struct replica_status *status)
 {
     if (r->repair.active) {
-        replica_repair_status(r, status);
+        status_during_repair(r, status);
         return;
     }
     struct wal_durable durable = wal_durable(r->wal);
@@ -43,9 +54,9 @@ void replica_status(const struct replica *r, struct replica_status *status)
         .commit_position = r->context.commit_position,
         .durable = r->disk->durable,
         .accepts_proposals = raft_accepts_proposals(r->raft),
-        .is_waiting = is_waiting(r),
+        .is_waiting = replica_is_waiting(r),
         .is_removed = raft_is_removed(r->raft),
-        .is_superseded = r->kept.is_superseded != 0,
+        .is_superseded = replica_is_superseded(r),
         .level = replicated_level(&r->replicated),
         .vote_threshold = raft_vote_threshold(r->raft),
         .failed = r->failed,
@@ -75,12 +86,13 @@ static const char *write_address(char text[NIC_ADDRESS_BYTES], struct nic_addres
 /* Write which peer sent from another address than the configured one, and from where. */
 static void write_elsewhere(char text[STATS_TEXT_MAX + 1], const struct replica *r)
 {
-    const struct elsewhere *heard = &r->elsewhere;
-    char address[NIC_ADDRESS_BYTES];
+    struct nic_address address;
+    char address_text[NIC_ADDRESS_BYTES];
+    uint8_t peer = replica_peer_elsewhere(r, &address);
     (void)snprintf(text, STATS_TEXT_MAX + 1, "none");
-    if (heard->node != 0 && r->context.now_ns - heard->heard_ns <= 2 * r->config.election_max_ns) {
-        (void)snprintf(text, STATS_TEXT_MAX + 1, "%u %s", heard->node,
-                       write_address(address, heard->address));
+    if (peer != 0) {
+        (void)snprintf(text, STATS_TEXT_MAX + 1, "%u %s", peer,
+                       write_address(address_text, address));
     }
 }
 
@@ -134,7 +146,7 @@ void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
     (void)add_fact(facts, REPLICA_IN_FORCE_FACT, replica_retention_in_force(r));
     (void)add_fact(facts, REPLICA_START_FACT,
                    r->opened ? r->log.start.last.index : r->found.start.last.index);
-    (void)add_fact(facts, REPLICA_TRIM_FACT, r->trim_request.start.last.index);
+    (void)add_fact(facts, REPLICA_TRIM_FACT, replica_requested_trim_index(r));
     (void)add_fact(facts, REPLICA_RING_FACT, r->found.ring_bytes);
     (void)add_fact(facts, REPLICA_SEGMENT_FACT, r->found.segment_bytes);
     write_set(add_fact(facts, "peers.unheard", 0), unheard);
@@ -150,7 +162,7 @@ void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
         const struct replica_node *node = &r->config.nodes[i];
         char name[STATS_NAME_MAX + 1];
         (void)snprintf(name, sizeof name, "address.%u", node->id);
-        (void)write_address(add_fact(facts, name, 0), r->addresses[node->id].current);
+        (void)write_address(add_fact(facts, name, 0), replica_address_of(r, node->id));
     }
     add_departures(r, facts);
     for (uint32_t i = 0; i < facts->count; i++) {
@@ -193,16 +205,6 @@ const struct wire_counters *replica_wire_counters(const struct replica *r)
 const struct raft *replica_raft(const struct replica *r)
 {
     return r->raft;
-}
-
-const struct histogram *replica_stages(const struct replica *r)
-{
-    return r->stages;
-}
-
-struct replica_write_profile replica_write_profile(const struct replica *r)
-{
-    return r->profile;
 }
 
 void replica_sessions(const struct replica *r, struct replica_sessions *sessions)

@@ -1,5 +1,5 @@
-/* open.c: the start of a replica: recover the log, rebuild the replicated state, start the core. */
-#include "engine/replica/internal.h"
+/* open_log.c: recover the log, rebuild the replicated state, start the core. */
+#include "engine/replica/store/store_internal.h"
 
 #include <errno.h>
 #include <string.h>
@@ -68,29 +68,30 @@ static void visit_entry(void *context, const uint8_t *entry)
     if (header->commit_index > r->replicated.applied_index) {
         replica_apply(r, header->commit_index);
     }
-    uint32_t count = r->recovered_run_count;
-    if (count > 0 && r->recovered_runs[count - 1].term == header->term) {
+    uint32_t count = r->store->recovered_run_count;
+    if (count > 0 && r->store->recovered_runs[count - 1].term == header->term) {
         return;
     }
     if (count == TERM_RUNS_MAX) {
-        r->recovered_floor = (struct entry_id){.term = r->recovered_runs[0].term,
-                                               .index = r->recovered_runs[1].first_index - 1};
-        memmove(r->recovered_runs, r->recovered_runs + 1,
+        r->store->recovered_floor =
+            (struct entry_id){.term = r->store->recovered_runs[0].term,
+                              .index = r->store->recovered_runs[1].first_index - 1};
+        memmove(r->store->recovered_runs, r->store->recovered_runs + 1,
                 (count - 1) * sizeof(struct raft_term_run));
         count--;
     }
-    r->recovered_runs[count] =
+    r->store->recovered_runs[count] =
         (struct raft_term_run){.term = header->term, .first_index = header->index};
-    r->recovered_run_count = count + 1;
+    r->store->recovered_run_count = count + 1;
 }
 
 /* The core, the log in memory and the disk have the same entries. */
 static void begin_writing(struct replica *r)
 {
-    r->reported_durable = wal_durable(r->wal);
-    r->reported_start = wal_start_durable(r->wal);
-    r->write_first = r->log.last.index + 1;
-    r->write_last = r->log.last.index;
+    r->store->reported_durable = wal_durable(r->wal);
+    r->store->reported_start = wal_start_durable(r->wal);
+    r->store->write_first = r->log.last.index + 1;
+    r->store->write_last = r->log.last.index;
     replicated_opened(&r->replicated, r->log.end_position);
 }
 
@@ -112,9 +113,9 @@ static void start_core(struct replica *r, uint64_t now_ns)
         .start = r->log.start.last,
         .last = r->log.last,
         .commit_index = r->replicated.applied_index,
-        .runs = r->recovered_runs,
-        .run_count = r->recovered_run_count,
-        .floor = r->recovered_floor,
+        .runs = r->store->recovered_runs,
+        .run_count = r->store->recovered_run_count,
+        .floor = r->store->recovered_floor,
         .configuration = replicated_configuration(&r->replicated)->core,
     };
     const struct configuration *before = replicated_configuration_before(&r->replicated);
@@ -123,7 +124,7 @@ static void start_core(struct replica *r, uint64_t now_ns)
         recovered.configuration_before = before->core;
     }
     raft_init(r->raft, &config, &recovered, now_ns);
-    r->reported_hard = hard;
+    r->store->reported_hard = hard;
     begin_writing(r);
 }
 
@@ -143,9 +144,9 @@ static bool members_have_addresses(const struct replica *r, struct fault *fault)
 {
     const struct raft_configuration *last = &replicated_configuration(&r->replicated)->core;
     raft_set missing = configuration_members(last) & ~replica_listed_nodes(r);
-    uint32_t place = configuration_place(last, r->config.self);
-    if (missing == 0 || configuration_level(last) >= LEVEL_MEMBERS || place == last->member_count ||
-        last->members[place].store != r->found.store) {
+    uint32_t slot = configuration_place(last, r->config.self);
+    bool is_member = slot < last->member_count && last->members[slot].store == r->found.store;
+    if (missing == 0 || configuration_level(last) >= LEVEL_MEMBERS || !is_member) {
         return true;
     }
     fault_set(fault, FAULT_USAGE,
@@ -155,33 +156,18 @@ static bool members_have_addresses(const struct replica *r, struct fault *fault)
     return false;
 }
 
-void replica_identify(struct replica *r, uint64_t store, uint64_t incarnation)
-{
-    r->self.cluster = r->config.cluster;
-    r->self.group = r->config.group;
-    r->self.node = r->config.self;
-    r->self.incarnation = incarnation;
-    r->context.header = (struct wire_header){
-        .from = r->config.self,
-        .group = r->config.group,
-        .cluster = r->config.cluster,
-        .from_store = store,
-        .from_incarnation = incarnation,
-    };
-}
-
 /* A log is read more than once if it is damaged. */
 static struct recover_visitor begin_visit(struct replica *r)
 {
     r->begun = false;
-    r->recovered_run_count = 0;
-    r->recovered_floor = (struct entry_id){0};
+    r->store->recovered_run_count = 0;
+    r->store->recovered_floor = (struct entry_id){0};
     return (struct recover_visitor){.entry = visit_entry, .snapshot = visit_snapshot, .context = r};
 }
 
 /* Only the sole voter may give up durable entries. Its file may lack the other voters, so the log
  * is read first. */
-static int check_discard(struct replica *r, struct fault *fault)
+int replica_log_check_discard(struct replica *r, struct fault *fault)
 {
     const struct recover_visitor visitor = begin_visit(r);
     const struct recover_config config = {
@@ -199,7 +185,7 @@ int replica_log_open(struct replica *r, enum wal_accept accept, struct fault *fa
     ASSERT(!r->opened);
     const struct recover_visitor visitor = begin_visit(r);
     int result = wal_open(r->wal, accept, &visitor, &r->found, fault);
-    r->kept = r->found.members;
+    replica_members_recovered(r);
     if (result != 0) {
         return result;
     }
@@ -212,45 +198,23 @@ int replica_log_open(struct replica *r, enum wal_accept accept, struct fault *fa
         return -EINVAL;
     }
     /* No later entry says that the last configuration is committed, but the superblock may. */
-    if (replicated_configuration(&r->replicated)->core.index == r->kept.committed_index) {
-        replica_apply(r, r->kept.committed_index);
+    if (replicated_configuration(&r->replicated)->core.index ==
+        replica_kept_members(r)->committed_index) {
+        replica_apply(r, replica_kept_members(r)->committed_index);
     }
     start_core(r, r->context.now_ns);
     replica_identify(r, wal_store_id(r->wal), wal_incarnation(r->wal));
-    r->expected_ns = r->context.now_ns;
-    r->last_submit_ns = r->disk->submit_ns;
+    replica_health_begin(r);
     replica_count_snapshots(r);
     if (r->config.scrub_bytes_per_s > 0) {
         scrub_begin(&r->scrub, r->context.now_ns, r->config.scrub_every_ns,
                     r->config.scrub_bytes_per_s);
     }
-    r->discovery.report = (struct raft_report){0}; /* The core does not have it. */
-    r->discovery.led_ns = r->context.now_ns;
-    r->bootstrap.opened_ns = r->context.now_ns;
-    replica_peers_update(r); /* Before `opened`: these addresses are older than the file. */
-    r->started_elsewhere = replica_file_differs(r, r->config.self);
+    replica_members_begin(r);
     r->opened = true;
-    r->discovery.unanswered = replica_is_alone(r) ? raft_configuration(r->raft)->learners : 0;
     replica_peers_update(r);
     r->context.repairing = false;
     r->context.leader = raft_leader(r->raft);
     replica_follow_disk(r);
     return 0;
-}
-
-int replica_open(struct replica *r, uint64_t now_ns, struct fault *fault)
-{
-    r->context.now_ns = now_ns;
-    int result = r->config.accept == WAL_DISCARD_DAMAGED ? check_discard(r, fault) : 0;
-    if (result == 0) {
-        result = replica_log_open(r, r->config.accept, fault);
-    }
-    if (result == -EBADMSG) {
-        replica_peers_update(r);
-    }
-    if (result == -EBADMSG && replica_may_repair(r)) {
-        *fault = (struct fault){0};
-        result = replica_repair_begin(r, fault);
-    }
-    return result;
 }

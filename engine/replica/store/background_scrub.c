@@ -4,7 +4,7 @@
  * Invariant: the scrubber has at most one request in flight, for entries above the durable start
  * that are committed and durable on this node.
  */
-#include "engine/replica/internal.h"
+#include "engine/replica/store/store_internal.h"
 
 static void start_read(struct replica *r)
 {

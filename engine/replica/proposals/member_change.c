@@ -3,10 +3,10 @@
  * The core decides which changes are allowed (engine/raft/change.c). This file adds the addresses,
  * and checks that a leader that leaves has a successor (rule I17).
  */
-#include "engine/replica/internal.h"
+#include "engine/replica/members/peer_address.h"
+#include "engine/replica/proposals/proposals_internal.h"
 
 #include <string.h>
-#include <strings.h>
 
 /* Members without an address, as in the first entry or before an upgrade, get that of the file. */
 static void derive(const struct replica *r,
@@ -31,25 +31,6 @@ bool replica_propose_members(struct replica *r, const struct raft_configuration 
     return replica_propose_configuration(r, &next);
 }
 
-/* The other members that have this address, or still answer there. */
-static raft_set
-find_holders(const struct replica *r, const struct wire_change *change, const char *text)
-{
-    const struct configuration *last = replicated_configuration(&r->replicated);
-    raft_set holders = 0;
-    for (uint32_t i = 0; i < last->core.member_count; i++) {
-        uint8_t node = last->core.members[i].id;
-        const struct node_addresses *addresses = &r->addresses[node];
-        bool is_there = nic_address_equal(addresses->current, change->address) &&
-                        (node == r->config.self || replica_peer_is_heard(r, node));
-        if (is_there || nic_address_equal(addresses->member, change->address) ||
-            strcasecmp(last->addresses[i], text) == 0) {
-            holders |= set_of(node);
-        }
-    }
-    return holders & ~set_of(change->what.node);
-}
-
 static struct wire_change_reply propose_change(struct replica *r,
                                                const struct wire_frame *frame,
                                                const struct raft_configuration *members)
@@ -60,9 +41,9 @@ static struct wire_change_reply propose_change(struct replica *r,
     wire_address_text(frame, text);
     derive(r, members, &next);
     if (text[0] != '\0') {
-        raft_set holders = find_holders(r, change, text);
-        if (holders != 0) {
-            return (struct wire_change_reply){WIRE_CHANGE_ADDRESS_TAKEN, holders};
+        raft_set others = replica_members_at(r, change->address, text) & ~set_of(change->what.node);
+        if (others != 0) {
+            return (struct wire_change_reply){WIRE_CHANGE_ADDRESS_TAKEN, others};
         }
         configuration_set_address(&next, change->what.node, text);
     }
@@ -83,8 +64,10 @@ static struct wire_change_reply check_successor(struct replica *r, raft_set vote
     }
     raft_set candidates = voters & raft_current_members(r->raft);
     raft_set reported = replica_require_reports(r, candidates);
-    if ((reported & ~r->levels.unfit) != 0) {
-        return (struct wire_change_reply){RAFT_CHANGE_OK};
+    for (raft_set rest = reported; rest != 0; rest &= rest - 1) {
+        if (replica_peer_report(r, set_first(rest))->may_lead) {
+            return (struct wire_change_reply){RAFT_CHANGE_OK};
+        }
     }
     /* Commands of version 0.2.0 drop a reply with an outcome that they do not know. */
     return reported == candidates ? (struct wire_change_reply){RAFT_CHANGE_NO_QUORUM, voters}
@@ -124,24 +107,12 @@ void replica_answer_change(struct replica *r,
     outbox_put(&r->outbox, from, &reply);
 }
 
-/* Whether a member runs at the address of the file and not at the replicated one, and the file is
- * the newer of the two. It is not while a node is still to move after a RAFT_MOVE, even if this
- * node has restarted since. It is if this node itself has started at another address. */
-static bool has_moved_by_file(const struct replica *r, uint8_t node)
-{
-    const struct node_addresses *addresses = &r->addresses[node];
-    return !addresses->is_newer_than_file && replica_file_differs(r, node) &&
-           nic_address_equal(addresses->current, addresses->listed) &&
-           (node == r->config.self || replica_peer_is_heard(r, node)) &&
-           (r->started_elsewhere || !replica_had_listed_address(r, node));
-}
-
 bool replica_propose_addresses(struct replica *r)
 {
-    if (LIKELY(r->context.now_ns < r->readdress_ns)) {
+    if (LIKELY(r->context.now_ns < r->proposals->readdress_ns)) {
         return false;
     }
-    r->readdress_ns = r->context.now_ns + r->config.election_min_ns;
+    r->proposals->readdress_ns = r->context.now_ns + r->config.election_min_ns;
     const struct configuration *last = replicated_configuration(&r->replicated);
     if (configuration_level(&last->core) < LEVEL_MEMBERS || last->core.outgoing != 0 ||
         !raft_accepts_configurations(r->raft)) {
@@ -150,7 +121,7 @@ bool replica_propose_addresses(struct replica *r)
     struct configuration next = *last;
     bool differs = false;
     for (uint32_t i = 0; i < last->core.member_count; i++) {
-        if (has_moved_by_file(r, last->core.members[i].id)) {
+        if (replica_has_moved_by_file(r, last->core.members[i].id)) {
             replica_listed_text(r, last->core.members[i].id, next.addresses[i]);
             differs = differs || strcmp(next.addresses[i], last->addresses[i]) != 0;
         }

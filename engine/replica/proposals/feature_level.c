@@ -1,114 +1,12 @@
-/* feature_level.c: choose the cluster's first feature level (engine/base/level.h), and raise it.
+/* feature_level.c: raise the cluster's feature level (engine/base/level.h).
  *
  * The first entry of a log names the newest level that every voter knows. A voter that never ran
  * counts as one that knows only LEVEL_FIRST. Later only an operator raises the level (UPGRADE), by
  * a configuration with the same members, or without one that cannot be upgraded. So neither a
  * restart nor a new program version raises it, and until then every node can go back to an older
- * version.
- *
- * Nodes report the newest level that they know in STATS; older versions report none. A report is
- * valid for a limited time and for one incarnation, because a node may restart with another
- * version.
+ * version. members/reports.c knows the levels of the peers.
  */
-#include "engine/replica/internal.h"
-
-#include <string.h>
-
-uint32_t replica_level_newest(const struct replica *r)
-{
-    return r->config.level_newest == 0 ? LEVEL_NEWEST : r->config.level_newest;
-}
-
-static bool has_replied(const struct replica *r, uint8_t peer, uint64_t within_ns)
-{
-    const struct levels *levels = &r->levels;
-    uint64_t replied_ns = levels->replied_ns[peer];
-    return replied_ns != 0 && r->context.now_ns - replied_ns <= within_ns &&
-           levels->incarnations[peer] >= r->peer_incarnations[peer];
-}
-
-/* The newest level that a peer knows; 0: no valid report. */
-static uint32_t known_by(const struct replica *r, uint8_t peer)
-{
-    return has_replied(r, peer, 2 * r->config.election_max_ns) ? r->levels.known[peer] : 0;
-}
-
-/* Reports are renewed when half of the time for which they are valid has passed. */
-static bool needs_replies(const struct replica *r)
-{
-    bool first = raft_last(r->raft).index == 0 && replica_level_newest(r) > LEVEL_FIRST &&
-                 !raft_is_joining(r->raft);
-    bool stale = false;
-    for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        stale = stale || !has_replied(r, r->outs[i].peer, r->config.election_max_ns);
-    }
-    return stale && (first || r->context.now_ns < r->levels.wanted_ns);
-}
-
-uint64_t replica_level_deadline_ns(const struct replica *r)
-{
-    bool idle = raft_bootstrapped(r->raft) && r->context.now_ns >= r->levels.wanted_ns;
-    return LIKELY(idle) || !needs_replies(r) ? UINT64_MAX : r->levels.query_ns;
-}
-
-uint32_t replica_level_query(struct replica *r)
-{
-    if (r->context.now_ns < replica_level_deadline_ns(r)) {
-        return 0;
-    }
-    uint32_t count = 0;
-    r->levels.query_ns = r->context.now_ns + r->config.heartbeat_ns;
-    replica_query_begin(r);
-    for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        if (!has_replied(r, r->outs[i].peer, r->config.election_max_ns)) {
-            replica_query(r, i, WIRE_STATS);
-            count++;
-        }
-    }
-    return count;
-}
-
-void replica_level_receive(struct replica *r, const struct wire_frame *stats)
-{
-    ASSERT(stats->header.kind == WIRE_STATS_REPLY);
-    struct wire_item item;
-    uint32_t known = LEVEL_FIRST;
-    if (wire_item_find(stats->payload, stats->payload_bytes, LEVEL_KNOWN_FACT, &item) &&
-        item.value > known) {
-        known = item.value < UINT32_MAX ? (uint32_t)item.value : UINT32_MAX;
-    }
-    uint8_t peer = stats->header.from;
-    r->levels.known[peer] = known;
-    r->levels.retention_bytes[peer] = replica_fact_value(stats, REPLICA_RETENTION_FACT);
-    r->levels.replied_ns[peer] = r->context.now_ns;
-    r->levels.incarnations[peer] = stats->header.from_incarnation;
-    r->levels.unfit &= ~set_of(peer);
-    r->levels.unfit |= replica_fact_value(stats, FITNESS_FACT) != FITNESS_FIT ? set_of(peer) : 0;
-}
-
-raft_set replica_require_reports(struct replica *r, raft_set peers)
-{
-    raft_set reported = 0;
-    for (raft_set rest = peers; rest != 0; rest &= rest - 1) {
-        uint8_t peer = set_first(rest);
-        reported |= has_replied(r, peer, r->config.election_max_ns) ? set_of(peer) : 0;
-    }
-    r->levels.wanted_ns = r->context.now_ns + 2 * r->config.election_max_ns;
-    return reported;
-}
-
-uint32_t replica_level_first(const struct replica *r)
-{
-    uint32_t level = replica_level_newest(r);
-    bool all_known = true;
-    for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        bool unopened = set_has(r->bootstrap.unopened, r->outs[i].peer);
-        uint32_t known = unopened ? LEVEL_FIRST : known_by(r, r->outs[i].peer);
-        all_known = all_known && known != 0;
-        level = known != 0 && known < level ? known : level;
-    }
-    return all_known || level == LEVEL_FIRST ? level : 0;
-}
+#include "engine/replica/proposals/proposals_internal.h"
 
 /* Members that do not know a level, and members without a valid report. */
 struct unready {
@@ -126,7 +24,7 @@ static struct unready unready_for(const struct replica *r, uint32_t level, uint8
     for (uint32_t i = 0; i < configuration->member_count; i++) {
         uint8_t id = configuration->members[i].id;
         if (id != r->config.self && id != removed) {
-            uint32_t known = known_by(r, id);
+            uint32_t known = replica_peer_level(r, id);
             unready.silent |= known == 0 ? set_of(id) : 0;
             unready.older |= known != 0 && known < level ? set_of(id) : 0;
         }
@@ -201,7 +99,7 @@ static struct wire_upgrade_reply upgrade(struct replica *r, struct wire_upgrade 
     } else if (unready.silent != 0) {
         reply.outcome = WIRE_UPGRADE_ASKING;
         reply.nodes = unready.silent;
-        r->levels.wanted_ns = r->context.now_ns + 2 * r->config.election_max_ns;
+        (void)replica_require_reports(r, unready.silent);
     } else if (!has_room(r)) { /* With a retention there will be room soon. */
         reply.outcome = r->config.retention_bytes == 0 ? WIRE_UPGRADE_FULL : WIRE_UPGRADE_BUSY;
     } else if (!raft_accepts_configurations(r->raft) || !keeps_quorum(r, request.remove) ||
@@ -212,7 +110,7 @@ static struct wire_upgrade_reply upgrade(struct replica *r, struct wire_upgrade 
         reply.outcome = WIRE_UPGRADE_POSSIBLE;
     } else {
         reply.outcome = WIRE_UPGRADE_UNDER_WAY;
-        r->levels.raise = request;
+        r->proposals->raise = request;
     }
     return reply;
 }
@@ -229,12 +127,12 @@ void replica_answer_upgrade(struct replica *r,
 
 bool replica_level_raise(struct replica *r, struct raft_configuration *configuration)
 {
-    const struct wire_upgrade request = r->levels.raise;
+    const struct wire_upgrade request = r->proposals->raise;
     const struct unready unready = unready_for(r, request.level, request.remove);
     const struct raft_configuration *current = raft_configuration(r->raft);
     if ((unready.older | unready.silent) != 0 || configuration_level(current) >= request.level ||
         retention_is_open(r, request.level, request.remove)) {
-        r->levels.raise.level = 0; /* It is done, or the operator must repeat the request. */
+        r->proposals->raise.level = 0; /* It is done, or the operator must repeat the request. */
         return false;
     }
     *configuration = *current;

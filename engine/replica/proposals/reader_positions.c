@@ -3,10 +3,7 @@
  * At most one entry with positions is uncommitted. The client repeats its request until the
  * committed table has what it wants, so the request survives a change of leader.
  */
-#include "engine/replica/internal.h"
-
-/* The retention threatens a position when a fifth of it, or a segment, is left. */
-#define THREAT_SHARE 5u
+#include "engine/replica/proposals/proposals_internal.h"
 
 /* Half of the reserve is open to readers, so that they can report their progress in a full log. */
 static bool has_room(struct replica *r)
@@ -75,19 +72,6 @@ static enum wire_position_outcome carry_out(struct replica *r, const struct wire
     return WIRE_POSITION_UNDER_WAY;
 }
 
-static uint64_t threatened_offset(const struct replica *r)
-{
-    uint64_t kept_bytes = r->retention_bytes;
-    uint64_t segment_bytes = r->replicated.segment_bytes;
-    uint64_t margin_bytes =
-        kept_bytes / THREAT_SHARE > segment_bytes ? kept_bytes / THREAT_SHARE : segment_bytes;
-    uint64_t end = r->log.end_position + margin_bytes;
-    struct log_start start;
-    bool trims = kept_bytes != 0 && end > kept_bytes &&
-                 replicated_boundary_below(&r->replicated, end - kept_bytes, &start);
-    return trims ? start.offset : r->replicated.wanted_start.offset;
-}
-
 void replica_answer_position(struct replica *r,
                              const struct wire_frame *frame,
                              struct nic_address from)
@@ -108,7 +92,7 @@ void replica_answer_position(struct replica *r,
         .count = (uint8_t)count,
         .has_more = count < rest,
         .start_offset = r->log.start.offset,
-        .threatened_offset = threatened_offset(r),
+        .threatened_offset = replica_threatened_offset(r),
         .end_offset = is_uncommitted ? r->log.next_offset : r->context.committed_offset,
     };
     reply.payload = (const uint8_t *)(positions->readers + first);

@@ -5,13 +5,13 @@
  * returns a cookie when a read has ended. Cookies number the streams first, then the reads of the
  * reader's cache, the repair jobs, and the scrubber's read.
  */
-#include "engine/replica/internal.h"
+#include "engine/replica/store/store_internal.h"
 
-/* Streams change their places when the members change, but they keep their buffers. */
+/* Streams change their slots when the members change, but they keep their buffers. */
 static uint32_t stream_cookie(const struct replica *r, const struct stream_out *out)
 {
     uint32_t cookie = 0;
-    while (r->fetch_buffers[cookie] != out->fetch.buffer) {
+    while (r->store->fetch_buffers[cookie] != out->fetch.buffer) {
         cookie++;
     }
     return cookie;
@@ -22,7 +22,7 @@ static void report_read(struct replica *r, uint32_t cookie)
 {
     if (cookie < PEERS_MAX) {
         struct stream_out *out = r->outs;
-        while (out->fetch.buffer != r->fetch_buffers[cookie]) {
+        while (out->fetch.buffer != r->store->fetch_buffers[cookie]) {
             out++;
         }
         out->fetch.state = FETCH_READY;
@@ -64,12 +64,12 @@ static void watch_commits(struct replica *r)
 {
     uint64_t commit_index = raft_commit_index(r->raft);
     bool has_uncommitted = raft_is_leader(r->raft) && raft_last(r->raft).index > commit_index;
-    if (!has_uncommitted || commit_index != r->last_commit_index) {
-        r->last_commit_index = commit_index;
-        r->commit_progress_ns = r->context.now_ns;
+    if (!has_uncommitted || commit_index != r->store->last_commit_index) {
+        r->store->last_commit_index = commit_index;
+        r->store->commit_progress_ns = r->context.now_ns;
     }
-    r->context.commits_wait =
-        has_uncommitted && r->context.now_ns - r->commit_progress_ns >= CATCHUP_COMMIT_WAIT_NS;
+    r->context.commits_wait = has_uncommitted && r->context.now_ns - r->store->commit_progress_ns >=
+                                                     CATCHUP_COMMIT_WAIT_NS;
 }
 
 static void start_catchup_reads(struct replica *r)

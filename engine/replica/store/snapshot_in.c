@@ -5,7 +5,7 @@
  * log. The disk changes first, and the core and the log in memory follow in one step.
  */
 #include "engine/base/crc.h"
-#include "engine/replica/internal.h"
+#include "engine/replica/store/store_internal.h"
 
 #include <string.h>
 
@@ -28,7 +28,7 @@ static void begin_collecting(struct snapshot_in *in, const struct wire_snapshot 
 
 void replica_snapshot_receive(struct replica *r, const struct wire_frame *frame)
 {
-    struct snapshot_in *in = &r->snapshot_in;
+    struct snapshot_in *in = &r->store->snapshot_in;
     struct wal_snapshot *snapshot = in->snapshot;
     const struct wire_snapshot *piece = &frame->snapshot;
     if (frame->header.from != raft_leader(r->raft) || frame->header.term != raft_term(r->raft)) {
@@ -62,8 +62,8 @@ static bool contradicts_log(const struct replica *r, const struct snapshot_in *i
 {
     const struct log_start *start = &in->snapshot->start;
     uint64_t index = in->decoded.configuration.index; /* 0 below LEVEL_MEMBERS. */
-    bool has_older_members = index != 0 && index < r->kept.committed_index &&
-                             r->kept.committed_index <= start->last.index;
+    uint64_t kept_index = replica_kept_members(r)->committed_index;
+    bool has_older_members = index != 0 && index < kept_index && kept_index <= start->last.index;
     return start->last.index > r->replicated.applied_index &&
            (start->position <= r->context.commit_position ||
             start->offset < r->context.committed_offset || has_older_members);
@@ -71,7 +71,7 @@ static bool contradicts_log(const struct replica *r, const struct snapshot_in *i
 
 void replica_snapshot_install(struct replica *r)
 {
-    struct snapshot_in *in = &r->snapshot_in;
+    struct snapshot_in *in = &r->store->snapshot_in;
     if (LIKELY(in->state != SNAPSHOT_IN_COMPLETE) || r->context.stopping || !wal_is_idle(r->wal)) {
         return;
     }
@@ -98,7 +98,7 @@ void replica_snapshot_install(struct replica *r)
 
 void replica_snapshot_follow(struct replica *r)
 {
-    struct snapshot_in *in = &r->snapshot_in;
+    struct snapshot_in *in = &r->store->snapshot_in;
     if (LIKELY(in->state != SNAPSHOT_IN_WRITING) || wal_epoch(r->wal) == raft_epoch(r->raft)) {
         return;
     }

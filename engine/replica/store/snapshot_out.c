@@ -6,13 +6,13 @@
  * matches ends this, and begins an ordinary stream.
  */
 #include "engine/base/crc.h"
-#include "engine/replica/internal.h"
+#include "engine/replica/store/store_internal.h"
 
-static uint32_t send_pieces(struct replica *r, uint32_t place)
+static uint32_t send_pieces(struct replica *r, uint32_t slot)
 {
-    struct snapshot_out *out = &r->snapshot_out;
+    struct snapshot_out *out = &r->store->snapshot_out;
     const struct wal_snapshot *snapshot = out->snapshot;
-    const struct replica_peer *peer = &r->context.peers[place];
+    const struct replica_peer *peer = &r->context.peers[slot];
     struct wire_frame frame = {
         .header = replica_context_header(&r->context, WIRE_SNAPSHOT, peer->id),
         .snapshot = {.last = snapshot->start.last,
@@ -34,21 +34,19 @@ static uint32_t send_pieces(struct replica *r, uint32_t place)
         frame.payload_bytes = wire_snapshot_piece_bytes(&frame.snapshot);
         outbox_put(&r->outbox, peer->address, &frame);
     }
-    out->sent_ns[peer->id] = r->context.now_ns;
+    r->outs[slot].snapshot_sent_ns = r->context.now_ns;
     r->counters.snapshot_pieces_sent += count;
     return count;
 }
 
-/* The level is that of the last configuration, committed or not. All members knew it when it was
- * proposed, and its commit may need the very peer that is behind. */
-bool replica_has_snapshots(const struct replica *r)
+void replica_snapshot_request(struct replica *r, uint8_t peer)
 {
-    return replicated_last_level(&r->replicated) >= LEVEL_SNAPSHOTS;
+    r->store->snapshot_out.due |= set_of(peer);
 }
 
 uint32_t replica_snapshot_send(struct replica *r)
 {
-    struct snapshot_out *out = &r->snapshot_out;
+    struct snapshot_out *out = &r->store->snapshot_out;
     if (LIKELY(out->due == 0) || !replica_has_snapshots(r)) {
         return 0;
     }
@@ -66,10 +64,4 @@ uint32_t replica_snapshot_send(struct replica *r)
     }
     out->due = 0;
     return count;
-}
-
-bool replica_snapshot_is_under_way(const struct replica *r, uint32_t place)
-{
-    uint64_t sent_ns = r->snapshot_out.sent_ns[r->outs[place].peer];
-    return sent_ns != 0 && r->context.now_ns - sent_ns <= 2 * r->config.election_max_ns;
 }

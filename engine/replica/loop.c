@@ -1,0 +1,298 @@
+/* loop.c: one iteration of a replica, and when the next one is due.
+ *
+ * Every iteration has three steps:
+ *
+ *     receive   frames from the port, and completions from the disk
+ *     step      pass them to the Raft core, with the entries to propose and the time
+ *     drain     execute what the core wants now: send, write, apply, reply
+ *
+ * A *full* iteration also watches health, trims, serves readers and queries peers. These checks
+ * find nothing almost every time, but cost more than a commit itself. So a *short* iteration leaves
+ * them out while only requests, entries and ACKs arrive, the disk only appends, and no deadline has
+ * come. Only this file chooses between the two. It calls the parts, and no part calls it.
+ *
+ * Invariant: what a short iteration leaves out is delayed, never lost. A full one follows within
+ * SHORT_POLLS_NS in a loop that polls, and within SHORT_POLLS_SLEEP_NS in a loop that sleeps. No
+ * safety rule depends on that time.
+ */
+#include "engine/replica/internal.h"
+
+struct loop_state {
+    uint64_t short_until_ns; /* From then on iterations are full ones; 0: already now. */
+    uint64_t deadline_ns;    /* replica_deadline_ns(), unless short_until_ns is 0. */
+    uint64_t worked_ns;      /* When replica_is_working() was last true. */
+    bool has_more;           /* The last iteration may have left work that a commit waits for. */
+    bool disk_stopping;      /* wal_stop_begin() was called. */
+    uint64_t stop_due_ns;    /* A replica that stops waits for its successor until then. */
+};
+
+static bool short_iteration(struct replica *r, uint32_t *work);
+static uint32_t full_iteration(struct replica *r, uint32_t work);
+
+static void require_full_iteration(struct replica *r)
+{
+    r->loop->short_until_ns = 0;
+}
+
+uint32_t replica_poll(struct replica *r, uint64_t now_ns)
+{
+    ASSERT(r->opened || r->repair.active);
+    ASSERT(now_ns >= r->context.now_ns);
+    if (r->failed != 0) {
+        return 0;
+    }
+    r->context.now_ns = now_ns;
+    if (r->repair.active) {
+        return replica_repair_poll(r); /* With a damaged log there is no core to step. */
+    }
+    r->working = false;
+    replica_stages_poll(r, replica_queued_index(r));
+    const struct received received = replica_receive(r);
+    if (UNLIKELY(received.has_other)) {
+        require_full_iteration(r);
+    }
+    uint32_t work = received.count;
+    if (!short_iteration(r, &work) || reader_is_due(&r->reader, &r->context)) {
+        work = full_iteration(r, work);
+    }
+    replica_expect_poll(r, replica_deadline_ns(r)); /* An idle loop sleeps so long. */
+    r->working =
+        r->working || (r->disk->in_flight > 0 && wal_oldest_write_ns(r->wal) != UINT64_MAX);
+    r->loop->worked_ns = r->working ? now_ns : r->loop->worked_ns;
+    return work;
+}
+
+/* ---- When the next iteration is due. ---- */
+
+static uint64_t earlier_ns(uint64_t a_ns, uint64_t b_ns)
+{
+    return a_ns < b_ns ? a_ns : b_ns;
+}
+
+/* The earliest deadline of the modules that a commit passes. */
+static uint64_t commit_deadline_ns(const struct replica *r)
+{
+    uint64_t due_ns = earlier_ns(raft_deadline_ns(r->raft), wal_deadline_ns(r->wal));
+    if (!raft_is_leader(r->raft)) {
+        return earlier_ns(due_ns, stream_in_deadline_ns(&r->in));
+    }
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        due_ns = earlier_ns(due_ns, stream_out_deadline_ns(&r->outs[i]));
+    }
+    return due_ns;
+}
+
+uint64_t replica_deadline_ns(const struct replica *r)
+{
+    if (LIKELY(r->loop->short_until_ns != 0)) {
+        return r->loop->deadline_ns;
+    }
+    if (r->repair.active) {
+        return repair_deadline_ns(&r->repair);
+    }
+    /* A loop must wake up often to notice how much time it lost. Heartbeats arrive more often than
+     * this, so it costs nothing while there is a leader. */
+    uint64_t due_ns = r->context.now_ns + r->config.election_min_ns / 4;
+    due_ns = earlier_ns(due_ns, commit_deadline_ns(r));
+    due_ns = earlier_ns(due_ns, repair_read_deadline_ns(&r->repair));
+    due_ns = earlier_ns(due_ns, reader_deadline_ns(&r->reader, &r->context));
+    due_ns = earlier_ns(due_ns, replica_bootstrap_deadline_ns(r));
+    due_ns = earlier_ns(due_ns, replica_level_deadline_ns(r));
+    due_ns = earlier_ns(due_ns, replica_full_deadline_ns(r));
+    due_ns = earlier_ns(due_ns, replica_sizes_deadline_ns(r));
+    return r->context.stopping ? due_ns : earlier_ns(due_ns, scrub_deadline_ns(&r->scrub));
+}
+
+/* Short iterations end at this deadline, or now if the disk has other work than entries. */
+static void limit_short_iterations(struct replica *r, uint64_t deadline_ns)
+{
+    struct loop_state *loop = r->loop;
+    loop->deadline_ns = deadline_ns;
+    loop->short_until_ns =
+        replica_only_appends(r) ? earlier_ns(loop->short_until_ns, deadline_ns) : 0;
+}
+
+/* A full iteration has done this much work. Decide whether short ones may follow. */
+static void allow_short_iterations(struct replica *r, uint32_t work)
+{
+    uint64_t now_ns = r->context.now_ns;
+    bool did_other_work = work > 0 && !r->working; /* Than commits. It may have more steps. */
+    /* A trim can be proposed only while no entry is open, which under load is only in the iteration
+     * that has sealed one. */
+    if (r->context.stopping || did_other_work || batcher_is_open(&r->batcher)) {
+        return;
+    }
+    uint64_t deadline_ns = replica_deadline_ns(r);
+    r->loop->short_until_ns = now_ns + SHORT_POLLS_NS;
+    r->loop->has_more = work > 0;
+    limit_short_iterations(r, work > 0 ? earlier_ns(deadline_ns, now_ns + SHORT_POLLS_SLEEP_NS)
+                                       : deadline_ns);
+}
+
+/* ---- A short iteration. ---- */
+
+/* Move records and entries as far towards their commit as they can go. Returns the work done. */
+static uint32_t step_and_drain(struct replica *r)
+{
+    replica_report_durable(r);
+    uint32_t work = replica_propose_records(r);
+    return work + replica_drain(r);
+}
+
+/* Finish an iteration that has received `*work` frames, and add what it does. False: the iteration
+ * must be a full one. */
+static bool short_iteration(struct replica *r, uint32_t *work)
+{
+    struct loop_state *loop = r->loop;
+    uint64_t now_ns = r->context.now_ns;
+    if (now_ns >= loop->short_until_ns) {
+        return false;
+    }
+    *work += r->disk->in_flight > 0 ? replica_poll_disk(r) : 0;
+    if (*work == 0 && !loop->has_more) {
+        return true;
+    }
+    /* The ACKs of an idle cluster's heartbeats must not cost a wake-up for a full iteration. */
+    bool is_idle = !r->working && now_ns - loop->worked_ns > SHORT_POLLS_SLEEP_NS;
+    bool has_new_role = raft_is_leader(r->raft) != r->was_leader;
+    if (UNLIKELY(is_idle || has_new_role || wal_failed(r->wal) != 0)) {
+        return false;
+    }
+    uint32_t done = step_and_drain(r);
+    /* A fast disk has finished already. The ACK need not wait for another look at the port. */
+    uint32_t completed = !r->was_leader && r->disk->in_flight > 0 ? replica_poll_disk(r) : 0;
+    if (completed > 0 && wal_failed(r->wal) == 0) {
+        done += step_and_drain(r);
+    }
+    *work += completed + done;
+    /* A stream has stopped at its limit, or the end of the drain has caused further work. */
+    loop->has_more = done >= STREAM_FRAGMENTS_PER_DRAIN || raft_needs_drain(r->raft) ||
+                     replica_has_new_durable(r);
+    uint64_t deadline_ns = earlier_ns(loop->deadline_ns, now_ns + SHORT_POLLS_SLEEP_NS);
+    limit_short_iterations(r, earlier_ns(deadline_ns, commit_deadline_ns(r)));
+    return true;
+}
+
+/* ---- A full iteration. ---- */
+
+/* Tell the core when this node must not lead, and when it may again. */
+static void step_health(struct replica *r)
+{
+    bool could_lead = r->fitness == FITNESS_FIT;
+    replica_watch_health(r);
+    bool may_lead = r->fitness == FITNESS_FIT;
+    if (could_lead && !may_lead) {
+        replica_seal_accepted(r); /* A leader proposes the records that it has accepted first. */
+        replica_notify(r, (struct raft_event){.kind = RAFT_EVENT_UNHEALTHY});
+    } else if (may_lead && !could_lead) {
+        replica_notify(r, (struct raft_event){.kind = RAFT_EVENT_HEALTHY});
+    }
+}
+
+/* On shutdown a leader waits for its successor, at most one election timeout. */
+static void stop_disk(struct replica *r)
+{
+    if (!r->opened) {
+        return; /* A log under repair has no writes of its own. */
+    }
+    uint8_t leader = raft_leader(r->raft);
+    bool has_successor = leader != RAFT_NO_NODE && leader != r->config.self;
+    if (r->context.stopping && !r->loop->disk_stopping &&
+        (has_successor || r->context.now_ns >= r->loop->stop_due_ns)) {
+        r->loop->disk_stopping = true;
+        wal_stop_begin(r->wal);
+    }
+}
+
+/* Finish an iteration that has done `work` so far. Returns all of its work. */
+static uint32_t full_iteration(struct replica *r, uint32_t work)
+{
+    require_full_iteration(r);
+    replica_follow_retention(r);
+
+    /* Step: what the disk has completed, health, a leader's snapshot, new entries, the time. */
+    work += replica_collect(r);
+    step_health(r);
+    if (r->failed != 0) {
+        return work;
+    }
+    replica_snapshot_install(r);
+    work += replica_propose(r);
+    if (r->context.now_ns >= raft_deadline_ns(r->raft)) {
+        replica_notify(r, (struct raft_event){.kind = RAFT_EVENT_TICK});
+        work++;
+    }
+
+    /* Ask other nodes for what this one needs to know. */
+    work += replica_bootstrap_query(r);
+    work += replica_discovery_poll(r);
+    work += replica_level_query(r);
+    work += replica_full_query(r);
+    work += replica_sizes_query(r);
+
+    /* Drain. Readers and the scrubber come last, because no commit waits for them. */
+    work += replica_drain(r);
+    work += reader_serve(&r->reader, &r->context);
+    (void)outbox_flush(&r->outbox);
+    stop_disk(r);
+    replica_start_reads(r);
+    work += replica_scrub(r);
+    work += replica_submit(r); /* A loop must not sleep while a read waits to be submitted. */
+    allow_short_iterations(r, work);
+    return work;
+}
+
+/* ---- Calls between iterations. A full iteration carries out what they begin. ---- */
+
+enum raft_transfer replica_transfer(struct replica *r, uint8_t to)
+{
+    ASSERT(r->opened);
+    if (raft_transfer_check(r->raft, to) == RAFT_TRANSFER_OK) {
+        require_full_iteration(r);
+    }
+    return replica_begin_transfer(r, to);
+}
+
+void replica_unused(struct replica *r, uint8_t node, uint64_t store)
+{
+    if (set_has(replica_missing(r), node)) { /* Otherwise it has replied meanwhile. */
+        require_full_iteration(r);
+        replica_bootstrap_without(r, (struct raft_member){node, store});
+    }
+}
+
+void replica_hold_trim(struct replica *r, uint64_t position)
+{
+    require_full_iteration(r);
+    replica_limit_trims(r, position);
+}
+
+void replica_stop(struct replica *r)
+{
+    if (r->context.stopping) {
+        return;
+    }
+    r->context.stopping = true;
+    require_full_iteration(r);
+    enum raft_transfer outcome =
+        r->opened && r->failed == 0 ? replica_transfer(r, RAFT_NO_NODE) : RAFT_TRANSFER_NOT_LEADER;
+    bool transfers = outcome == RAFT_TRANSFER_OK || outcome == RAFT_TRANSFER_UNDER_WAY;
+    r->loop->stop_due_ns = r->context.now_ns + (transfers ? r->config.election_max_ns : 0);
+    stop_disk(r);
+}
+
+bool replica_is_stopped(const struct replica *r)
+{
+    bool repairing = r->context.stopping && !r->opened;
+    return r->failed != 0 || repairing || (r->loop->disk_stopping && wal_is_idle(r->wal));
+}
+
+uint64_t replica_loop_memory_bytes(void)
+{
+    return sizeof(struct loop_state);
+}
+
+void replica_loop_init(struct replica *r, struct mem *mem)
+{
+    r->loop = mem_alloc(mem, "loop", 1, sizeof *r->loop, 64);
+}

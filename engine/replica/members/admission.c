@@ -1,0 +1,97 @@
+/* admission.c: which frames of other nodes count, and what they show about their senders. */
+#include "engine/replica/members/members_internal.h"
+
+bool replica_decode(struct replica *r, const struct nic_frame *received, struct wire_frame *frame)
+{
+    enum wire_reason reason =
+        wire_decode(&r->self, received->data, received->bytes, frame, &r->wire_counters);
+    if (reason != WIRE_DROP_ok) {
+        r->counters.frames_dropped++;
+        if (reason == WIRE_DROP_unknown_sender && frame->header.from != 0) {
+            replica_note_outsider(r, frame->header.from);
+            replica_discover(r, frame->header.from, received->from);
+        }
+        return false;
+    }
+    if (frame->header.from == 0) {
+        return true; /* A client. */
+    }
+    bool known = replica_is_address_of(r, frame->header.from, received->from);
+    r->counters.frames_dropped += !known;
+    r->counters.frames_foreign += !known;
+    if (UNLIKELY(!known)) {
+        r->members->elsewhere =
+            (struct elsewhere){frame->header.from, received->from, r->context.now_ns};
+        replica_discover(r, frame->header.from, received->from);
+    }
+    return known;
+}
+
+/* Whether the frame asks this node to follow or to vote. */
+static bool is_from_rival(uint8_t kind)
+{
+    return kind == WIRE_PRE_VOTE || kind == WIRE_VOTE || kind == WIRE_APPEND ||
+           kind == WIRE_ENTRY || kind == WIRE_PROBE || kind == WIRE_SNAPSHOT;
+}
+
+bool replica_drops(struct replica *r, const struct wire_header *header, struct nic_address from)
+{
+    if (UNLIKELY(replica_is_superseded(r))) {
+        r->counters.frames_dropped++;
+        return true;
+    }
+    /* If the sender is right, this node runs on an old disk, and its entries may differ. */
+    bool is_challenged = is_from_rival(header->kind) && replica_leads_alone(r);
+    if (is_challenged || replica_awaits_report(r, header->from)) {
+        r->counters.frames_dropped++;
+        replica_discover(r, header->from, from);
+        return true;
+    }
+    return false;
+}
+
+enum sender
+replica_note_sender(struct replica *r, const struct wire_header *header, struct nic_address from)
+{
+    struct members_state *members = r->members;
+    const struct raft_member sender = {header->from, header->from_store};
+    bool is_member = raft_is_member(r->raft, sender);
+    bool is_heard = raft_hears(r->raft, sender);
+    raft_set bit = set_of(sender.id);
+    members->other_stores = is_member ? members->other_stores & ~bit : members->other_stores | bit;
+    if (UNLIKELY(!is_heard)) {
+        replica_discover(r, sender.id, from);
+    }
+    if (UNLIKELY(!is_heard) && !replica_knows(r, sender)) {
+        if (set_has(configuration_members(raft_configuration(r->raft)), sender.id)) {
+            return SENDER_IGNORED;
+        }
+        replica_note_outsider(r, sender.id);
+        return SENDER_OUTSIDER;
+    }
+    /* Incarnations only rise within a store. A log that was formatted anew starts again. */
+    if (members->peer_stores[sender.id] != sender.store ||
+        header->from_incarnation > members->peer_incarnations[sender.id]) {
+        members->peer_incarnations[sender.id] = header->from_incarnation;
+    }
+    members->peer_stores[sender.id] = sender.store;
+    replica_peer_heard(r, sender.id, from);
+    return is_heard ? SENDER_HEARD : SENDER_IGNORED;
+}
+
+uint64_t replica_peer_incarnation(const struct replica *r, uint8_t node)
+{
+    return r->members->peer_incarnations[node];
+}
+
+raft_set replica_other_stores(const struct replica *r)
+{
+    return r->members->other_stores;
+}
+
+uint8_t replica_peer_elsewhere(const struct replica *r, struct nic_address *address)
+{
+    const struct elsewhere *heard = &r->members->elsewhere;
+    *address = heard->address;
+    return r->context.now_ns - heard->heard_ns <= 2 * r->config.election_max_ns ? heard->node : 0;
+}

@@ -1,0 +1,160 @@
+/* members.h: who the other nodes of the cluster are, where they are, and what they report.
+ *
+ * Must not know how much room a log has, or how entries are proposed and written.
+ */
+#ifndef ENGINE_REPLICA_MEMBERS_MEMBERS_H
+#define ENGINE_REPLICA_MEMBERS_MEMBERS_H
+
+#include "engine/replica/shared/shared.h"
+
+/* members.c */
+
+uint64_t replica_members_memory_bytes(void);
+void replica_members_init(struct replica *r, struct mem *mem);
+/* Recovery has read the superblock, also if the log is damaged. */
+void replica_members_recovered(struct replica *r);
+/* The core has started. Call this before `opened` is set. */
+void replica_members_begin(struct replica *r);
+void replica_members_check(const struct replica *r);
+
+/* peers.c */
+
+/* Call this when the last configuration, the accepted report or the leadership has changed. */
+void replica_peers_update(struct replica *r);
+/* The address of a node as the configuration file has it; "": the file lacks the node. */
+void replica_listed_text(const struct replica *r, uint8_t node, char text[MEMBER_ADDRESS_BYTES]);
+/* Whether one came within the shortest election timeout. */
+bool replica_peer_is_heard(const struct replica *r, uint8_t node);
+/* Where frames to a node go. Port 0: its host is not resolved yet. */
+struct nic_address replica_address_of(const struct replica *r, uint8_t node);
+/* The members that have this address in the log, resolved or as `text`, or still answer there. */
+raft_set replica_members_at(const struct replica *r, struct nic_address address, const char *text);
+/* Whether a member runs at the address of the file, and the log has an older one for it. */
+bool replica_has_moved_by_file(const struct replica *r, uint8_t node);
+
+/* admission.c */
+
+enum sender {
+    SENDER_HEARD,   /* The core accepts its requests. */
+    SENDER_IGNORED, /* A member whose requests the core ignores. */
+    SENDER_OUTSIDER /* No member has its id. */
+};
+
+/* Decode a frame. False: it was dropped and counted. A frame with a node's id must come from that
+ * node's configured address: replies go there, so another sender would not get them. */
+MUST_USE bool
+replica_decode(struct replica *r, const struct nic_frame *received, struct wire_frame *frame);
+/* Whether to ignore a decoded frame of another node. If so, it was counted. */
+MUST_USE bool
+replica_drops(struct replica *r, const struct wire_header *header, struct nic_address from);
+/* Note the store, the incarnation and the address of the node that has sent a frame. */
+enum sender
+replica_note_sender(struct replica *r, const struct wire_header *header, struct nic_address from);
+/* The highest incarnation in the frames of a node. */
+uint64_t replica_peer_incarnation(const struct replica *r, uint8_t node);
+/* Nodes whose last frame had another store id than the configuration. */
+raft_set replica_other_stores(const struct replica *r);
+/* The peer whose id a frame from an unknown address recently had, and that address; 0: none. */
+uint8_t replica_peer_elsewhere(const struct replica *r, struct nic_address *address);
+
+/* reports.c */
+
+/* The facts in STATS that nodes read from each other. Version 0.1.0 has only the first. */
+#define REPLICA_RETENTION_FACT "log.retention_bytes"
+#define REPLICA_IN_FORCE_FACT  "log.retention_in_force"
+#define REPLICA_START_FACT     "log.start_index"
+#define REPLICA_TRIM_FACT      "log.trim_index"
+#define REPLICA_RING_FACT      "log.ring_bytes"
+#define REPLICA_SEGMENT_FACT   "log.segment_bytes"
+
+/* What a peer has last reported about itself. What its version does not report is 0. */
+struct peer_report {
+    raft_set voters; /* That it knows, from STATUS; 0: it has not replied. */
+
+    /* From STATS, and only of a store that this node's log names. */
+    uint64_t received_ns; /* 0: there is no report. */
+    uint64_t incarnation; /* That has sent the report. */
+    uint32_t level_newest;
+    bool may_lead;
+    uint64_t file_retention_bytes;
+    uint64_t retention_bytes; /* In force. */
+    uint64_t start_index;     /* The last entry that it has trimmed. */
+    uint64_t trim_index;      /* The last entry that an operator has asked it to trim. */
+    uint64_t ring_bytes;
+    uint64_t segment_bytes;
+};
+
+const struct peer_report *replica_peer_report(const struct replica *r, uint8_t peer);
+/* The newest feature level that a peer knows; 0: it has no valid report. */
+uint32_t replica_peer_level(const struct replica *r, uint8_t peer);
+/* Those of `peers` whose reports are recent. All reports are renewed for some time from now on. */
+raft_set replica_require_reports(struct replica *r, raft_set peers);
+uint32_t replica_query_peers(struct replica *r, raft_set status, raft_set stats);
+/* Query the peers' levels while they are needed. Returns the number of frames. */
+uint32_t replica_level_query(struct replica *r);
+uint64_t replica_level_deadline_ns(const struct replica *r);
+/* Decode a reply to a query of this node. False: the frame is none. */
+MUST_USE bool
+replica_decode_reply(struct replica *r, const struct nic_frame *received, struct wire_frame *reply);
+void replica_report_receive(struct replica *r, const struct wire_frame *reply);
+
+/* discovery.c */
+
+/* Query the nodes whose replies are needed, if a round is due. Returns the number of frames. */
+uint32_t replica_discovery_poll(struct replica *r);
+/* A node that may know a newer configuration has sent a frame from this address. */
+void replica_discover(struct replica *r, uint8_t node, struct nic_address address);
+void replica_discovery_receive(struct replica *r,
+                               const struct wire_frame *reply,
+                               struct nic_address from);
+/* Whether this node's log is empty, and the cluster that it has found lacks it. */
+bool replica_is_waiting(const struct replica *r);
+
+/* own_log.c */
+
+/* The members as the superblock has them, or will have them. */
+const struct kept_members *replica_kept_members(const struct replica *r);
+/* Whether this node was the only voter, and its log has later voters on other nodes. */
+bool replica_is_superseded(const struct replica *r);
+/* Whether this node is the only voter just because its log has lost a committed configuration. */
+bool replica_has_lost_voters(const struct replica *r);
+/* Whether the node is the only voter, and must not replicate to this learner before its report. */
+bool replica_awaits_report(const struct replica *r, uint8_t learner);
+/* Whether the log that was just read may give up durable entries. 0, or -EINVAL with `fault` set.
+ */
+MUST_USE int replica_check_discard(const struct replica *r, struct fault *fault);
+/* Whether a configuration of this log names the node and its store. */
+bool replica_knows(const struct replica *r, struct raft_member node);
+
+/* bootstrap.c */
+
+/* Whether every voter knows the same voters, so that the first entry may be created. */
+bool replica_voters_agree(const struct replica *r);
+/* Query the peers while the log is empty and they do not agree. Returns the number of frames. */
+uint32_t replica_bootstrap_query(struct replica *r);
+uint64_t replica_bootstrap_deadline_ns(const struct replica *r);
+void replica_bootstrap_receive(struct replica *r,
+                               uint8_t peer,
+                               const struct wire_status_reply *status);
+/* The feature level for the cluster's first entry; 0: not known yet. */
+uint32_t replica_level_first(const struct replica *r);
+/* Voters that the leader needs before it can create that entry, or that lack it on disk. */
+raft_set replica_bootstrap_waits_for(const struct replica *r);
+/* Begin without a voter of replica_missing(), whose log was never opened. */
+void replica_bootstrap_without(struct replica *r, struct raft_member voter);
+/* Nodes that are no members and recently sent to this node, while that shows a mistake in a file.
+ */
+raft_set replica_outsiders(const struct replica *r);
+/* This node is the only voter of its cluster, and other nodes count it among theirs. */
+bool replica_is_claimed(const struct replica *r);
+/* This node's log is empty, and a voter whose log is not empty has no leader: that one must lead.
+ */
+bool replica_joins_late(const struct replica *r);
+
+/* member_list.c */
+
+void replica_answer_members(struct replica *r,
+                            const struct wire_frame *frame,
+                            struct nic_address from);
+
+#endif

@@ -1,0 +1,116 @@
+/* members_internal.h: the state behind members.h, and what its files offer each other. */
+#ifndef ENGINE_REPLICA_MEMBERS_MEMBERS_INTERNAL_H
+#define ENGINE_REPLICA_MEMBERS_MEMBERS_INTERNAL_H
+
+#include "engine/identity/log_identity.h"
+#include "engine/replica/members/members.h"
+#include "engine/replica/members/peer_address.h"
+
+/* Requests that this node sends to its peers as a client; see reports.c. */
+struct queries {
+    uint64_t token;      /* Of the newest requests. */
+    uint64_t timeout_ns; /* Replies are accepted until then. */
+    uint64_t query_ns;   /* When the next round may begin. */
+    uint64_t wanted_ns;  /* An operator needs recent reports until then. */
+};
+
+/* What the peers report before the cluster's first entry is committed; see bootstrap.c. */
+struct bootstrap {
+    raft_set served;      /* Peers that know of a committed entry. */
+    uint64_t opened_ns;   /* When this node opened its log. */
+    uint64_t query_ns;    /* When the next queries are due. */
+    raft_set outsiders;   /* No members here, but they send to this node as to a member. */
+    uint64_t outsider_ns; /* When the last frame of one arrived. */
+    uint64_t leading_ns;  /* Since when this node leads; 0: it does not. */
+    raft_set unopened;    /* Silent voters whose logs were never opened. */
+    raft_set started;     /* Voters whose logs are not empty, while this node's is. */
+    raft_set leaderless;  /* Those of them that have no leader, or follow this node. */
+    uint64_t started_ns;  /* When one of them replied last. */
+};
+
+/* Where a node may be; see peers.c. Port 0: not known. */
+struct node_addresses {
+    struct nic_address current;  /* Frames go here. */
+    struct nic_address listed;   /* In the configuration file. */
+    struct nic_address member;   /* In the replicated configuration, resolved. */
+    struct nic_address reported; /* By a node with a newer configuration. */
+    uint32_t text_crc;           /* Of the replicated address as typed. */
+    bool is_newer_than_file;     /* That text has changed since this node started. */
+    bool awaits_lookup;          /* That text names a host, and no lookup has had a result yet. */
+    bool is_own_host;            /* That text names this machine, by a loopback address. */
+    uint64_t heard_ns;           /* When a frame last came from `current`; 0: never. */
+};
+
+/* What other nodes have reported about the members; see discovery.c. */
+struct discovery {
+    struct raft_report report; /* The accepted one; no members: none. */
+    uint64_t log_id;           /* Of that report. */
+    uint64_t reported_ns;      /* When a node last confirmed that the cluster exists; 0: never. */
+    uint64_t led_ns;           /* When this node last knew a leader, or started. */
+    uint64_t round_ns;         /* When the next round of queries is due. */
+    uint64_t alone_ns;         /* When the only voter asks the other nodes next. */
+    raft_set unanswered; /* Learners of the only voter that have not answered since it started. */
+    uint64_t wait_end_ns[NODE_ID_MAX + 1]; /* A second after one first reported later members. */
+    uint64_t query_ns[NODE_ID_MAX + 1];    /* When an unknown sender may be queried again. */
+};
+
+/* The newest frame with a peer's id that came from another address than the configured one. */
+struct elsewhere {
+    uint8_t node; /* 0: there was none. */
+    struct nic_address address;
+    uint64_t heard_ns;
+};
+
+struct members_state {
+    /* Each peer's stream has its `current` address. */
+    struct node_addresses addresses[NODE_ID_MAX + 1];
+    raft_set addressed;     /* The members whose replicated addresses are in `addresses`. */
+    bool started_elsewhere; /* This node's log had another address for it than its file. */
+    uint64_t peer_stores[NODE_ID_MAX + 1];       /* In the last frame of each node that is known. */
+    uint64_t peer_incarnations[NODE_ID_MAX + 1]; /* The highest seen of that store. */
+    raft_set other_stores;                       /* See replica_other_stores(). */
+    struct elsewhere elsewhere;
+    struct kept_members kept; /* See replica_kept_members(). */
+    struct peer_report reports[NODE_ID_MAX + 1];
+    struct queries queries;
+    struct discovery discovery;
+    struct bootstrap bootstrap;
+};
+
+/* own_log.c */
+
+/* The id of this node's log; 0: not known. */
+uint64_t replica_log_id(const struct replica *r);
+/* Whether the last configuration of the open log makes this node the only voter. */
+bool replica_is_alone(const struct replica *r);
+/* Another node claims a log with these voters. */
+void replica_check_superseded(struct replica *r, const struct log_claim *claim);
+bool replica_is_committed(const struct replica *r, const struct raft_configuration *configuration);
+bool replica_leads_alone(const struct replica *r);
+void replica_note_learner(struct replica *r, uint8_t learner, const struct log_claim *claim);
+/* Call this when the last configuration has changed, or may have been committed. */
+void replica_keep_members(struct replica *r);
+
+/* peers.c */
+
+/* Give each other member a stream, and no other node. */
+void replica_set_peers(struct replica *r, raft_set members, raft_set learners);
+/* The accepted report, if it is newer than the last configuration of the log; else NULL. */
+const struct raft_report *replica_newer_report(const struct replica *r);
+/* Whether the file is known to have another address for the node than the log. A host name that is
+ * not found counts as another address. */
+bool replica_file_differs(const struct replica *r, uint8_t node);
+/* Whether this node runs at the address that its log has, or last had, for it. */
+bool replica_is_at_home(const struct replica *r);
+/* Whether frames of this node may come from there. */
+bool replica_is_address_of(const struct replica *r, uint8_t node, struct nic_address address);
+/* A frame of this node, with the right store id, has come from such an address. */
+void replica_peer_heard(struct replica *r, uint8_t node, struct nic_address address);
+
+/* reports.c: send `request`, which has its kind, its receiver and its body, to any address. */
+void replica_query_at(struct replica *r, struct wire_frame *request, struct nic_address address);
+
+/* bootstrap.c: a node that is no member here sent a frame to this node as to a member. */
+void replica_note_outsider(struct replica *r, uint8_t node);
+
+#endif

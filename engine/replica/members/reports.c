@@ -1,0 +1,170 @@
+/* reports.c: what the peers report about themselves, and the query for it.
+ *
+ * A node asks as a client would, with STATUS and STATS, because nodes of every version answer
+ * these. This file alone knows the names of the facts in a reply. A report of a feature level is
+ * valid for a limited time and for one incarnation, because a node may restart with another
+ * version.
+ */
+#include "engine/replica/members/members_internal.h"
+
+const struct peer_report *replica_peer_report(const struct replica *r, uint8_t peer)
+{
+    ASSERT(peer != r->config.self);
+    return &r->members->reports[peer];
+}
+
+static bool has_reported(const struct replica *r, uint8_t peer, uint64_t within_ns)
+{
+    const struct peer_report *report = replica_peer_report(r, peer);
+    return report->received_ns != 0 && r->context.now_ns - report->received_ns <= within_ns &&
+           report->incarnation >= r->members->peer_incarnations[peer];
+}
+
+uint32_t replica_peer_level(const struct replica *r, uint8_t peer)
+{
+    bool is_valid = has_reported(r, peer, 2 * r->config.election_max_ns);
+    return is_valid ? replica_peer_report(r, peer)->level_newest : 0;
+}
+
+/* Reports are renewed when half of the time for which they are valid has passed. */
+static raft_set stale_peers(const struct replica *r)
+{
+    raft_set stale = 0;
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        uint8_t peer = r->context.peers[i].id;
+        stale |= has_reported(r, peer, r->config.election_max_ns) ? 0 : set_of(peer);
+    }
+    return stale;
+}
+
+raft_set replica_require_reports(struct replica *r, raft_set peers)
+{
+    raft_set reported = 0;
+    for (raft_set rest = peers; rest != 0; rest &= rest - 1) {
+        uint8_t peer = set_first(rest);
+        reported |= has_reported(r, peer, r->config.election_max_ns) ? set_of(peer) : 0;
+    }
+    r->members->queries.wanted_ns = r->context.now_ns + 2 * r->config.election_max_ns;
+    return reported;
+}
+
+uint64_t replica_level_deadline_ns(const struct replica *r)
+{
+    bool is_required = r->context.now_ns < r->members->queries.wanted_ns;
+    if (LIKELY(!is_required && raft_bootstrapped(r->raft))) {
+        return UINT64_MAX;
+    }
+    bool chooses_level = raft_last(r->raft).index == 0 && replica_level_newest(r) > LEVEL_FIRST &&
+                         !raft_is_joining(r->raft);
+    return (is_required || chooses_level) && stale_peers(r) != 0 ? r->members->queries.query_ns
+                                                                 : UINT64_MAX;
+}
+
+uint32_t replica_level_query(struct replica *r)
+{
+    if (r->context.now_ns < replica_level_deadline_ns(r)) {
+        return 0;
+    }
+    r->members->queries.query_ns = r->context.now_ns + r->config.heartbeat_ns;
+    return replica_query_peers(r, 0, stale_peers(r));
+}
+
+/* ---- Queries. ---- */
+
+static void begin_round(struct replica *r)
+{
+    r->members->queries.token++;
+    r->members->queries.timeout_ns = r->context.now_ns + r->config.election_max_ns;
+}
+
+static void send_request(struct replica *r, struct wire_frame *request, struct nic_address address)
+{
+    struct wire_header header = r->context.header;
+    header.kind = request->header.kind;
+    header.from = 0; /* A client. */
+    header.to = request->header.to;
+    header.token = r->members->queries.token;
+    request->header = header;
+    outbox_put(&r->outbox, address, request);
+}
+
+void replica_query_at(struct replica *r, struct wire_frame *request, struct nic_address address)
+{
+    begin_round(r);
+    send_request(r, request, address);
+}
+
+uint32_t replica_query_peers(struct replica *r, raft_set status, raft_set stats)
+{
+    uint32_t count = 0;
+    begin_round(r);
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        const struct replica_peer *peer = &r->context.peers[i];
+        if (set_has(status, peer->id)) {
+            send_request(r, &(struct wire_frame){.header = {.kind = WIRE_STATUS, .to = peer->id}},
+                         peer->address);
+            count++;
+        }
+        if (set_has(stats, peer->id)) {
+            send_request(r, &(struct wire_frame){.header = {.kind = WIRE_STATS, .to = peer->id}},
+                         peer->address);
+            count++;
+        }
+    }
+    return count;
+}
+
+/* ---- Replies. ---- */
+
+bool replica_decode_reply(struct replica *r,
+                          const struct nic_frame *received,
+                          struct wire_frame *reply)
+{
+    if (LIKELY(r->context.now_ns >= r->members->queries.timeout_ns) ||
+        !wire_claims_client_reply(received->data, received->bytes)) {
+        return false;
+    }
+    const struct wire_self client = {
+        .cluster = r->self.cluster,
+        .group = r->self.group,
+        .incarnation = r->self.incarnation,
+    };
+    struct wire_counters ignored = {0}; /* replica_decode() counts frames that are no reply. */
+    if (wire_decode(&client, received->data, received->bytes, reply, &ignored) != WIRE_DROP_ok ||
+        reply->header.token > r->members->queries.token) {
+        return false;
+    }
+    uint8_t kind = reply->header.kind;
+    bool is_report = kind == WIRE_STATUS_REPLY || kind == WIRE_STATS_REPLY;
+    return kind == WIRE_MEMBERS_REPLY || (is_report && r->opened);
+}
+
+/* The value of a fact, or `missing` if the sender's version lacks it. */
+static uint64_t fact(const struct wire_frame *stats, const char *name, uint64_t missing)
+{
+    struct wire_item item;
+    return wire_item_find(stats->payload, stats->payload_bytes, name, &item) ? item.value : missing;
+}
+
+static void read_stats(const struct wire_frame *stats, struct peer_report *report)
+{
+    uint64_t level = fact(stats, LEVEL_KNOWN_FACT, LEVEL_FIRST);
+    level = level > LEVEL_FIRST ? level : LEVEL_FIRST;
+    report->incarnation = stats->header.from_incarnation;
+    report->level_newest = level < UINT32_MAX ? (uint32_t)level : UINT32_MAX;
+    report->may_lead = fact(stats, FITNESS_FACT, FITNESS_FIT) == FITNESS_FIT;
+    report->file_retention_bytes = fact(stats, REPLICA_RETENTION_FACT, 0);
+    report->retention_bytes = fact(stats, REPLICA_IN_FORCE_FACT, report->file_retention_bytes);
+    report->start_index = fact(stats, REPLICA_START_FACT, 0);
+    report->trim_index = fact(stats, REPLICA_TRIM_FACT, 0);
+    report->ring_bytes = fact(stats, REPLICA_RING_FACT, 0);
+    report->segment_bytes = fact(stats, REPLICA_SEGMENT_FACT, 0);
+}
+
+void replica_report_receive(struct replica *r, const struct wire_frame *reply)
+{
+    ASSERT(reply->header.kind == WIRE_STATS_REPLY);
+    struct peer_report *report = &r->members->reports[reply->header.from];
+    report->received_ns = r->context.now_ns;
+    read_stats(reply, report);
+}

@@ -1,0 +1,147 @@
+/* leadership.c: what a leader proposes on its own, from the first entry of its term to the transfer
+ * that ends it.
+ */
+#include "engine/replica/proposals/proposals_internal.h"
+
+uint64_t replica_proposals_memory_bytes(void)
+{
+    return sizeof(struct proposals_state);
+}
+
+void replica_proposals_init(struct replica *r, struct mem *mem)
+{
+    r->proposals = mem_alloc(mem, "proposals", 1, sizeof *r->proposals, 64);
+}
+
+static bool propose_level(struct replica *r)
+{
+    struct raft_configuration configuration;
+    return UNLIKELY(r->proposals->raise.level != 0) && replica_level_raise(r, &configuration) &&
+           replica_propose_members(r, &configuration);
+}
+
+static bool propose_retention(struct replica *r)
+{
+    if (LIKELY(!replica_adopts_retention(r)) || !raft_accepts_configurations(r->raft)) {
+        return false;
+    }
+    struct configuration next = *replicated_configuration(&r->replicated);
+    next.retention_bytes = r->config.retention_bytes;
+    return next.core.outgoing == 0 && replica_propose_configuration(r, &next);
+}
+
+/* Drop the records in the open entry: they belong to an earlier term of leadership. So does what
+ * this node knows about idle sessions. */
+static void drop_open(struct replica *r)
+{
+    batcher_reset(&r->batcher);
+    sessions_truncate(&r->replicated.sessions, r->log.last.index);
+    sessions_use_all(&r->replicated.sessions, r->context.now_ns);
+}
+
+/* The no-op of a term. Without a retention only an operator makes room, and any number of
+ * elections must leave some in the logs of a quorum for a leader that trims. So a no-op that
+ * follows another one waits until a quorum has reported its free space. */
+static bool propose_noop(struct replica *r)
+{
+    replica_update_limits(r);
+    struct batcher_limits *limits = &r->batcher.limits;
+    const struct log_entry *last = log_entry(&r->log, r->log.last.index);
+    bool is_repeated = last == NULL || last->kind == ENTRY_NOOP;
+    if (!limits->trims && is_repeated) {
+        uint64_t reserve_bytes = replica_own_space(r) - limits->create_position;
+        uint64_t space = replica_quorum_space(r);
+        space = space > reserve_bytes ? space - reserve_bytes : 0;
+        limits->create_position = space < limits->create_position ? space : limits->create_position;
+    }
+    const struct batcher_content content = {.kind = ENTRY_NOOP};
+    bool proposed = replica_propose_entry(r, &content, NULL) != NULL;
+    r->proposals->noop_term = proposed ? 0 : raft_term(r->raft);
+    return proposed;
+}
+
+void replica_create_entry(struct replica *r, const struct raft_effect *effect)
+{
+    switch (effect->create.what) {
+    case RAFT_CREATE_LEAVE_JOINT:
+        if (!r->context.stopping) {
+            (void)replica_propose_members(r, &effect->create.configuration);
+        }
+        return;
+    case RAFT_CREATE_NOOP:
+        drop_open(r);
+        (void)propose_noop(r);
+        return;
+    case RAFT_CREATE_FIRST_CONFIGURATION: {
+        drop_open(r);
+        struct raft_configuration first = effect->create.configuration;
+        first.level = replica_level_first(r);
+        /* Otherwise the core repeats this effect with the next heartbeat. */
+        if (replica_voters_agree(r) && first.level != 0) {
+            (void)replica_propose_members(r, &first);
+        }
+        return;
+    }
+    }
+}
+
+uint32_t replica_propose(struct replica *r)
+{
+    bool leader = raft_is_leader(r->raft);
+    if (leader != r->was_leader) {
+        r->was_leader = leader;
+        r->leading_ns = r->context.now_ns;
+        r->proposals->raise.level = 0;
+        r->proposals->trim_index = 0;
+        replica_peers_update(r);
+        replica_trim_reset(r);
+        drop_open(r);
+        replica_stages_reset(r);
+    }
+    if (!leader || r->context.stopping) {
+        return 0;
+    }
+    replica_watch_space(r);
+    uint32_t count = 0;
+    if (UNLIKELY(r->proposals->noop_term == raft_term(r->raft)) &&
+        raft_transfer_target(r->raft) == RAFT_NO_NODE) {
+        count += propose_noop(r);
+    }
+    replica_update_limits(r);
+    count += replica_propose_records(r);
+    count += propose_level(r);
+    count += replica_propose_addresses(r);
+    count += propose_retention(r);
+    return count + replica_propose_trim(r);
+}
+
+enum raft_transfer replica_begin_transfer(struct replica *r, uint8_t to)
+{
+    ASSERT(r->opened);
+    enum raft_transfer outcome = raft_transfer_check(r->raft, to);
+    if (outcome != RAFT_TRANSFER_OK) {
+        return outcome;
+    }
+    replica_seal_accepted(r);
+    replica_notify(r, (struct raft_event){.kind = RAFT_EVENT_TRANSFER, .transfer = {.to = to}});
+    /* raft_transfer_check() judged by the time of the core's last event. The best voter may have
+     * been silent for too long by now. */
+    bool begun = raft_transfer_target(r->raft) != RAFT_NO_NODE;
+    return begun ? RAFT_TRANSFER_OK : RAFT_TRANSFER_NO_VOTER_HEARD;
+}
+
+/* The reply says whether a transfer began. STATUS shows how it ended. */
+void replica_answer_transfer(struct replica *r,
+                             const struct wire_frame *frame,
+                             struct nic_address from)
+{
+    r->working = true;
+    enum raft_transfer outcome = replica_begin_transfer(r, frame->transfer.to);
+    struct wire_frame reply = replica_reply(r, frame, WIRE_TRANSFER_REPLY);
+    reply.transfer_reply = (struct wire_transfer_reply){
+        .outcome = (uint8_t)outcome,
+        .leader = raft_leader(r->raft),
+        .to = raft_transfer_target(r->raft),
+    };
+    outbox_put(&r->outbox, from, &reply);
+}

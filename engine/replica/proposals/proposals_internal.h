@@ -1,0 +1,39 @@
+/* proposals_internal.h: the state behind proposals.h, and what its files offer each other. */
+#ifndef ENGINE_REPLICA_PROPOSALS_PROPOSALS_INTERNAL_H
+#define ENGINE_REPLICA_PROPOSALS_PROPOSALS_INTERNAL_H
+
+#include "engine/replica/proposals/proposals.h"
+
+struct proposals_state {
+    uint64_t noop_term;        /* The no-op of this term is due, but had no room yet. */
+    uint64_t trim_index;       /* The next trim waits until this entry is committed. */
+    uint64_t readdress_ns;     /* When a leader next compares the addresses with its file. */
+    struct wire_upgrade raise; /* The feature level to propose; level 0: none. */
+};
+
+/* proposals.c */
+
+/* Create an entry that does not come from clients, and propose it. NULL: it has no room now.
+ * `configuration` is that of a configuration entry, NULL for other kinds. */
+const uint8_t *replica_propose_entry(struct replica *r,
+                                     const struct batcher_content *content,
+                                     const struct raft_configuration *configuration);
+/* Propose an entry after the accepted records. False: it has no room now. */
+bool replica_propose_configuration(struct replica *r, struct configuration *configuration);
+bool replica_propose_positions(struct replica *r, const struct positions *positions);
+/* Propose the next trim, or the sessions that must be restated first. False: neither is due. */
+bool replica_propose_trim(struct replica *r);
+
+/* member_change.c */
+
+/* Propose a configuration with these members and their addresses. False: it has no room now. */
+bool replica_propose_members(struct replica *r, const struct raft_configuration *members);
+/* Leader: propose the addresses of the configuration file if the members have moved there. */
+bool replica_propose_addresses(struct replica *r);
+
+/* feature_level.c */
+
+/* The configuration that raises the level, if one can be proposed now. */
+MUST_USE bool replica_level_raise(struct replica *r, struct raft_configuration *configuration);
+
+#endif

@@ -1,0 +1,74 @@
+/* space.h: how much room the logs of the voters have, and what to trim or discard for more.
+ *
+ * Must not know how entries are proposed and written.
+ */
+#ifndef ENGINE_REPLICA_SPACE_SPACE_H
+#define ENGINE_REPLICA_SPACE_SPACE_H
+
+#include "engine/replica/members/members.h"
+
+/* log_space.c */
+
+uint64_t replica_space_memory_bytes(void);
+void replica_space_init(struct replica *r, struct mem *mem);
+void replica_space_check(const struct replica *r);
+/* Set how far the logs of the voters allow new entries. */
+void replica_update_limits(struct replica *r);
+/* Whether a retention is in force, so that a full log is trimmed. */
+bool replica_trims(const struct replica *r);
+/* The position at which the log of this node is full. */
+uint64_t replica_own_space(const struct replica *r);
+/* The same for a peer; UINT64_MAX: its log does not count. */
+uint64_t replica_peer_space(const struct replica *r, uint32_t slot);
+/* Whether a log of this size has room to restate all sessions while it is trimmed. */
+bool replica_restates_sessions(const struct replica *r, uint64_t ring_bytes);
+/* Leader, once an iteration: note which peers have everything on disk. */
+void replica_watch_space(struct replica *r);
+/* Leader: entries up to this position fit the logs of a quorum. Peers that have not reported their
+ * space count as full. */
+uint64_t replica_quorum_space(const struct replica *r);
+
+/* log_sizes.c: a leader queries the voters for the sizes of their logs. */
+uint32_t replica_sizes_query(struct replica *r);
+uint64_t replica_sizes_deadline_ns(const struct replica *r);
+
+/* retention_setting.c */
+
+/* How much of the log this node keeps if it leads; 0: everything. */
+uint64_t replica_retention_in_force(const struct replica *r);
+/* Call this at the start of a full iteration: replica_trims() follows the retention in force. */
+void replica_follow_retention(struct replica *r);
+/* The retention for the first configuration that has one, which has these voters. */
+uint64_t replica_retention_first(const struct replica *r, raft_set voters);
+/* Whether the files of these voters had one retention when they last reported their levels. */
+bool replica_retentions_are_equal(const struct replica *r, raft_set voters);
+/* Whether this node leads, all voters have the retention of its file, and the log has another. */
+bool replica_adopts_retention(const struct replica *r);
+
+/* trim_goal.c: where a leader wants the log to start. */
+
+/* A term of leadership begins or ends. */
+void replica_trim_reset(struct replica *r);
+/* The log's next start, which stays until replica_trim_proposed(). False: nothing is to trim. */
+MUST_USE bool replica_trim_goal(struct replica *r, struct log_start *goal);
+void replica_trim_proposed(struct replica *r);
+/* See replica_hold_trim(). */
+void replica_limit_trims(struct replica *r, uint64_t position);
+/* The retention will soon trim the records below this offset. */
+uint64_t replica_threatened_offset(const struct replica *r);
+
+/* trim_request.c */
+
+void replica_answer_trim(struct replica *r,
+                         const struct wire_frame *frame,
+                         struct nic_address from);
+/* The last entry that an operator has asked this leader to trim; 0: none. */
+uint64_t replica_requested_trim_index(const struct replica *r);
+
+/* full_log.c: a node whose log is full discards old segments. A follower asks its peers first. */
+void replica_full_discard(struct replica *r);
+uint32_t replica_full_query(struct replica *r);
+uint64_t replica_full_deadline_ns(const struct replica *r);
+void replica_full_receive(struct replica *r, const struct wire_frame *reply);
+
+#endif

@@ -1,0 +1,46 @@
+/* space_internal.h: the state behind space.h, and what its files offer each other. */
+#ifndef ENGINE_REPLICA_SPACE_SPACE_INTERNAL_H
+#define ENGINE_REPLICA_SPACE_SPACE_INTERNAL_H
+
+#include "engine/log/retention.h"
+#include "engine/replica/space/space.h"
+
+/* What the peers of a follower with a full log have reported; see full_log.c. */
+struct full_log {
+    uint64_t discardable_offset;
+    uint64_t discardable_index;
+    uint64_t query_ns; /* When to query them again. */
+};
+
+/* The last trim that an operator has requested from this leader; see trim_request.c. */
+struct trim_request {
+    uint64_t before;        /* The offset in the request. */
+    struct log_start start; /* Where the log is to begin. */
+    uint64_t until_ns;      /* The leader expects room until then; 0: there was no request. */
+};
+
+struct space_state {
+    uint64_t retention_bytes;     /* replica_retention_in_force() in the last full iteration. */
+    uint64_t smallest_ring_bytes; /* Of the voters in step; 0: the size of one is unknown. */
+    uint64_t hold_trim_position;  /* See replica_hold_trim(). */
+    struct log_start trim_goal;   /* Only committed entries lie below it. Position 0: none. */
+    struct trim_request trim_request;
+    struct retention retention;
+    struct full_log full_log;
+    uint64_t sizes_query_ns;
+};
+
+/* Whether a requested trim is under way, or the followers may still be carrying it out. */
+static inline bool replica_trim_is_requested(const struct replica *r)
+{
+    return UNLIKELY(r->context.now_ns < r->space->trim_request.until_ns);
+}
+
+/* log_sizes.c */
+
+/* The size of the log of the peer at `slot`; 0: unknown. */
+uint64_t replica_peer_ring_bytes(const struct replica *r, uint32_t slot);
+/* Whether the peer at `slot` runs, with this retention in its file. */
+bool replica_peer_has_retention(const struct replica *r, uint32_t slot, uint64_t retention_bytes);
+
+#endif

@@ -1,0 +1,161 @@
+/* trim_goal.c: a leader chooses the next start of the log, by an operator's request or by the
+ * retention. proposals/proposals.c proposes it.
+ */
+#include "engine/replica/space/space_internal.h"
+
+/* The retention threatens a position when a fifth of it, or a segment, is left. */
+#define THREAT_SHARE 5u
+
+static struct retention_view retention_view(const struct replica *r)
+{
+    return (struct retention_view){
+        .start_position = r->log.start.position,
+        .end_position = r->log.end_position,
+        .space_position = r->batcher.limits.space_position,
+        .ring_bytes = r->space->smallest_ring_bytes,
+        .reserve_bytes = sessions_reserve_bytes(&r->replicated.sessions),
+        .now_ns = r->context.now_ns,
+    };
+}
+
+void replica_trim_reset(struct replica *r)
+{
+    replica_update_limits(r);
+    struct retention_view view = retention_view(r);
+    r->space->trim_request = (struct trim_request){0};
+    r->space->trim_goal = (struct log_start){0};
+    r->space->retention = (struct retention){
+        .segment_bytes = r->replicated.segment_bytes,
+        .own_ring_bytes = wal_ring_bytes(r->wal),
+        .patience_ns = r->config.election_max_ns,
+    };
+    retention_begin(&r->space->retention, &view);
+}
+
+/* Whether a peer is receiving the snapshot, so that the log should keep its start. */
+static bool receives_snapshot(const struct replica *r, const struct stream_out *out)
+{
+    return out->snapshot_sent_ns != 0 &&
+           r->context.now_ns - out->snapshot_sent_ns <= 2 * r->config.election_max_ns;
+}
+
+/* Which entries the members and the voters in step still need. */
+static struct retention_needs find_needs(const struct replica *r)
+{
+    raft_set members = configuration_members(raft_configuration(r->raft));
+    uint64_t durable_position = wal_durable(r->wal).position;
+    struct retention_needs needs = {.members = durable_position, .in_step = durable_position};
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        uint8_t peer = r->outs[i].peer;
+        struct raft_replication replication = raft_replication(r->raft, peer);
+        bool can_follow = set_has(members & ~replica_other_stores(r), peer) &&
+                          (!replication.behind || receives_snapshot(r, &r->outs[i]));
+        if (!can_follow) {
+            continue;
+        }
+        uint64_t position = replica_position_after(r, replication.match_index);
+        needs.members = position < needs.members ? position : needs.members;
+        if (replica_peer_space(r, i) != UINT64_MAX && position < needs.in_step) {
+            needs.in_step = position;
+        }
+    }
+    return needs;
+}
+
+/* Find the last boundary up to `limit` at which the log may start. False: none is above the start.
+ */
+static bool find_start(const struct replica *r, uint64_t limit, struct log_start *start)
+{
+    return replicated_boundary_below(&r->replicated, limit, start) && start->last.index != 0 &&
+           start->position > r->space->retention.start_position;
+}
+
+/* The next step towards the start that an operator has requested: at most half of the log. An
+ * earlier trim may have restated the sessions into the reserve of a full log. A step that ends
+ * below these entries makes room to restate them again. If this node has discarded everything up
+ * to that start (full_log.c), the other nodes still need the trim. */
+static bool find_requested_goal(struct replica *r)
+{
+    uint64_t limit = r->space->trim_request.start.position;
+    if (LIKELY(limit == 0) || limit <= replicated_last_trim_position(&r->replicated) ||
+        limit > r->context.commit_position) {
+        return false;
+    }
+    uint64_t half = r->replicated.wanted_start.position + wal_ring_bytes(r->wal) / 2;
+    struct log_start start = r->space->trim_request.start;
+    if (limit > r->replicated.wanted_start.position &&
+        !find_start(r, half < limit ? half : limit, &start)) {
+        return false;
+    }
+    r->space->trim_goal = start;
+    return true;
+}
+
+/* Choose the log's next start. False: nothing is to be trimmed. */
+static bool find_trim_goal(struct replica *r)
+{
+    if (find_requested_goal(r)) {
+        return true;
+    }
+    struct retention_view view = retention_view(r);
+    r->space->retention.kept_bytes = replica_retention_in_force(r);
+    uint64_t limit = retention_limit(&r->space->retention, &view);
+    if (limit == 0) {
+        return false;
+    }
+    limit = r->context.commit_position < limit ? r->context.commit_position : limit;
+    limit = r->space->hold_trim_position < limit ? r->space->hold_trim_position : limit;
+    struct log_start start;
+    if (!find_start(r, limit, &start)) {
+        return false; /* The usual case, which saves the search for what members need. */
+    }
+    limit = retention_held(&r->space->retention, &view, limit, find_needs(r));
+    if (!find_start(r, limit, &start)) {
+        return false;
+    }
+    r->space->trim_goal = start;
+    return true;
+}
+
+bool replica_trim_goal(struct replica *r, struct log_start *goal)
+{
+    struct space_state *space = r->space;
+    ASSERT(raft_is_leader(r->raft));
+    if (space->trim_goal.position == 0 && !find_trim_goal(r)) {
+        return false;
+    }
+    if (space->trim_goal.position > space->hold_trim_position) {
+        space->trim_goal = (struct log_start){0};
+        return false;
+    }
+    *goal = space->trim_goal;
+    return true;
+}
+
+void replica_trim_proposed(struct replica *r)
+{
+    struct space_state *space = r->space;
+    ASSERT(space->trim_goal.position != 0);
+    if (space->trim_goal.position > space->retention.start_position) {
+        retention_trimmed(&space->retention, space->trim_goal.position, r->context.now_ns);
+    }
+    space->trim_goal = (struct log_start){0};
+}
+
+void replica_limit_trims(struct replica *r, uint64_t position)
+{
+    r->space->hold_trim_position = position;
+}
+
+uint64_t replica_threatened_offset(const struct replica *r)
+{
+    uint64_t kept_bytes = r->space->retention_bytes;
+    uint64_t segment_bytes = r->replicated.segment_bytes;
+    uint64_t margin_bytes =
+        kept_bytes / THREAT_SHARE > segment_bytes ? kept_bytes / THREAT_SHARE : segment_bytes;
+    uint64_t end = r->log.end_position + margin_bytes;
+    struct log_start start;
+    bool trims = kept_bytes != 0 && end > kept_bytes &&
+                 replicated_boundary_below(&r->replicated, end - kept_bytes, &start);
+    return trims ? start.offset : r->replicated.wanted_start.offset;
+}

@@ -1,0 +1,54 @@
+/* status_internal.h: the state behind status.h, and what its files offer each other. */
+#ifndef ENGINE_REPLICA_STATUS_STATUS_INTERNAL_H
+#define ENGINE_REPLICA_STATUS_STATUS_INTERNAL_H
+
+#include "engine/replica/status/disk_stall.h"
+#include "engine/replica/status/stats.h"
+#include "engine/replica/status/status.h"
+
+/* Entries whose stages are timed: more than can be uncommitted. */
+#define STAGE_ENTRIES 64u
+
+/* When an entry reached the end of each stage; 0: not yet. */
+struct stage_times {
+    uint64_t index;
+    uint64_t received_ns;
+    uint64_t end_ns[STAGE_COUNT];
+};
+
+struct status_state {
+    /* Health. */
+    uint64_t expected_ns; /* The next poll was due then. */
+    bool tracing;         /* See replica_trace_stages(). */
+    bool stalled;         /* This node's disk is too slow for a leader. */
+    struct stall stall;
+    uint64_t last_submit_ns;      /* disk->submit_ns at the last poll. */
+    uint64_t submit_stalled_ns;   /* A slow submit counts as a stalled disk until then. */
+    uint64_t protocol_violations; /* Counted so far. */
+    uint64_t violation_ns;        /* When that number last grew; 0: never. */
+
+    /* Stages. */
+    uint64_t stage_next[STAGE_COUNT]; /* Entries below it have ended the stage. */
+    struct stage_times times[STAGE_ENTRIES];
+    struct histogram stages[STAGE_COUNT];
+
+    uint8_t stats[STATS_BYTES_MAX]; /* Items of a STATS_REPLY, until the outbox is flushed. */
+    struct wire_session sessions_page[WIRE_SESSIONS_MAX]; /* The same for a SESSIONS_REPLY. */
+    uint64_t sessions_answered_ns;                        /* When that was sent. */
+};
+
+/* Facts that a replica reports in STATS before its counters, so that the first reply has all of
+ * them. The last ones are the addresses of the nodes. */
+#define REPLICA_FACTS_MAX (15u + NODES_MAX)
+
+struct replica_facts {
+    uint32_t count;
+    struct wire_item items[REPLICA_FACTS_MAX + REPLICA_PORT_FACTS_MAX]; /* The port's come last. */
+    char names[REPLICA_FACTS_MAX][STATS_NAME_MAX + 1];
+    char texts[REPLICA_FACTS_MAX][STATS_TEXT_MAX + 1];
+};
+
+/* status.c: the items point into `facts`, those of the port into the configuration. */
+void replica_fill_facts(const struct replica *r, struct replica_facts *facts);
+
+#endif

@@ -1,0 +1,105 @@
+/* disk_writes.c: hand entries, truncations and snapshots to the wal. */
+#include "engine/replica/store/store_internal.h"
+
+void replica_follow_disk(struct replica *r)
+{
+    struct replica_context *context = &r->context;
+    context->start = wal_start_durable(r->wal);
+    context->durable_position = wal_durable(r->wal).position;
+    context->space_position = replica_own_space(r);
+    /* Entries must also leave room for the snapshots of the boundaries among them. */
+    uint64_t room = replicated_room_position(&r->replicated);
+    uint64_t below = room > r->log.ring_bytes ? room - r->log.ring_bytes : 0;
+    context->reusable_position =
+        below < context->durable_position ? below : context->durable_position;
+}
+
+void replica_release_entries(struct replica *r, const struct raft_effect *effect)
+{
+    ASSERT(effect->write_log.first_index == r->store->write_last + 1);
+    ASSERT(effect->write_log.last_index <= r->log.last.index);
+    ASSERT(effect->write_log.epoch == wal_epoch(r->wal));
+    r->store->write_last = effect->write_log.last_index;
+}
+
+/* Truncate the log in memory now. The wal truncates the disk when no write is in flight. */
+void replica_truncate_log(struct replica *r, const struct raft_effect *effect)
+{
+    ASSERT(effect->truncate_log.keep.index >= r->replicated.applied_index);
+    struct log_end end;
+    bool known = log_end_at(&r->log, effect->truncate_log.keep.index, &end);
+    ASSERT(known); /* The memory knows far more entries than can be truncated. */
+    ASSERT(end.last.term == effect->truncate_log.keep.term);
+    log_truncate(&r->log, &end);
+    replicated_truncate(&r->replicated, end.last.index, end.position);
+    replica_peers_update(r);
+    r->store->write_last =
+        r->store->write_last > end.last.index ? end.last.index : r->store->write_last;
+    r->store->write_first =
+        r->store->write_first > end.last.index + 1 ? end.last.index + 1 : r->store->write_first;
+    ASSERT(r->store->write_first == r->store->write_last + 1);
+    wal_truncate(r->wal, end.last, end.position);
+    r->store->truncate_requested = true;
+    r->store->truncate_epoch = effect->truncate_log.epoch;
+    ASSERT(r->store->truncate_epoch == wal_epoch(r->wal) + 1);
+    r->counters.cuts++;
+}
+
+void replica_write_snapshot(struct replica *r)
+{
+    const struct replicated_snapshot *due = replicated_snapshot_due(&r->replicated);
+    if (due != NULL && wal_put_snapshot(r->wal, &due->boundary, due->state, due->bytes)) {
+        replicated_snapshot_written(&r->replicated);
+        r->counters.states_written++;
+    }
+}
+
+/* Entries that are adjacent in memory are one write. */
+uint32_t replica_write_log(struct replica *r)
+{
+    uint32_t writes = 0;
+    while (r->store->write_first <= r->store->write_last) {
+        const struct log_entry *first = log_entry(&r->log, r->store->write_first);
+        ASSERT(first != NULL);
+        uint8_t *slot = log_slot(&r->log, first->position);
+        uint32_t bytes = log_entry_bytes(first);
+        uint64_t last = r->store->write_first;
+        const struct log_entry *at = first;
+        while (last < r->store->write_last) {
+            const struct log_entry *next = log_entry(&r->log, last + 1);
+            bool follows = log_slot(&r->log, next->position) == slot + bytes;
+            if (!follows || bytes + log_entry_bytes(next) > WRITE_BYTES_MAX) {
+                break;
+            }
+            bytes += log_entry_bytes(next);
+            at = next;
+            last++;
+        }
+        struct wal_write write = {
+            .bytes = slot,
+            .position = first->position,
+            .byte_count = bytes,
+            .first = {.term = first->term, .index = r->store->write_first},
+            .last = {.term = at->term, .index = last},
+        };
+        if (!wal_write(r->wal, &write)) {
+            break;
+        }
+        r->store->write_first = last + 1;
+        r->store->profile.writes++;
+        r->store->profile.pages += bytes / PAGE_BYTES;
+        r->store->profile.in_flight_sum += wal_writes_in_flight(r->wal);
+        writes++;
+    }
+    return writes;
+}
+
+uint64_t replica_queued_index(const struct replica *r)
+{
+    return r->store->write_first - 1;
+}
+
+struct replica_write_profile replica_write_profile(const struct replica *r)
+{
+    return r->store->profile;
+}

@@ -1,0 +1,68 @@
+/* store_internal.h: the state behind store.h, and what its files offer each other. */
+#ifndef ENGINE_REPLICA_STORE_STORE_INTERNAL_H
+#define ENGINE_REPLICA_STORE_STORE_INTERNAL_H
+
+#include "engine/replica/store/store.h"
+
+/* The wal returns this number when the scrubber's read ends. */
+#define REPLICA_SCRUB_COOKIE (PEERS_MAX + READ_CACHE_IOS + REPAIR_READS)
+
+/* The snapshot that a leader sends; see snapshot_out.c. */
+struct snapshot_out {
+    raft_set due;                          /* Peers whose last ACK showed that they need it. */
+    uint32_t pieces_sent[NODE_ID_MAX + 1]; /* Selects the next piece for each peer. */
+    struct wal_snapshot *snapshot;         /* As last read from the disk. */
+};
+
+enum snapshot_in_state { SNAPSHOT_IN_COLLECTING, SNAPSHOT_IN_COMPLETE, SNAPSHOT_IN_WRITING };
+
+/* The snapshot that a follower receives; see snapshot_in.c. */
+struct snapshot_in {
+    enum snapshot_in_state state;
+    struct wire_snapshot first; /* The first piece that arrived. */
+    uint64_t missing;           /* Bit i: piece i. 0: no snapshot is being collected. */
+    struct wal_snapshot *snapshot;
+    struct raft_snapshot decoded; /* From COMPLETE on. */
+};
+
+struct store_state {
+    /* Entries that the core released for writing and the wal has not accepted yet. All are in the
+     * log in memory. None: write_first is write_last + 1. */
+    uint64_t write_first;
+    uint64_t write_last;
+    struct replica_write_profile profile;
+
+    /* What the core knows of the disk. It never counts an entry as durable before the wal does. */
+    struct wal_durable reported_durable;
+    uint64_t reported_update_count; /* wal_update_count() when reported_hard was checked. */
+    struct hard_state reported_hard;
+    struct log_start reported_start; /* The log in memory starts here, too. */
+    bool truncate_requested;         /* The core waits for truncate_epoch. */
+    uint64_t truncate_epoch;
+
+    struct snapshot_out snapshot_out;
+    struct snapshot_in snapshot_in;
+
+    /* Reads. */
+    const uint8_t *fetch_buffers[PEERS_MAX]; /* Of the streams, in an order that never changes. */
+    uint64_t last_commit_index;              /* At the last poll. */
+    uint64_t commit_progress_ns;             /* When that rose, or nothing was uncommitted. */
+
+    /* Used only while the log is opened. */
+    struct raft_term_run *recovered_runs; /* TERM_RUNS_MAX */
+    uint32_t recovered_run_count;
+    struct entry_id recovered_floor; /* The entry before the first of these runs. */
+};
+
+/* Update what the context knows of the disk, whose state changes only in wal_poll(). */
+void replica_follow_disk(struct replica *r);
+/* The disk has replaced the log with this snapshot: do the same in memory. */
+void replica_log_replace(struct replica *r, const struct wal_snapshot *snapshot);
+/* Collect the reads that have ended. Returns their number. */
+uint32_t replica_collect_reads(struct replica *r);
+/* Copy the wal's counters of bad snapshots. */
+void replica_count_snapshots(struct replica *r);
+/* Call this after every wal_poll(): the snapshot may be durable now. */
+void replica_snapshot_follow(struct replica *r);
+
+#endif
