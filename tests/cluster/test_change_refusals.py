@@ -37,11 +37,11 @@ class WrongChanges(Refusals):
             (["move", "4=127.0.0.1:65536"], "is not IPV4:PORT or HOST:PORT"),
             (["move", f"4={'a' * 300}:7001"], "is not IPV4:PORT or HOST:PORT"),
             (["promote"], "ID is missing"),
-            (["promote", "four"], "1 to 63"),
+            (["promote", "four"], "not a whole number"),
             (["promote", "4", "--wait", "soon"], "--wait"),
             (["remove", "2", "3"], "`3`"),
             (["replace", "3"], "ID=ADDRESS is missing"),
-            (["replace", "4=127.0.0.1:7001"], "1 to 63"),
+            (["replace", "4=127.0.0.1:7001"], "OLD: "),
             (["list", "3"], "`3`"),
         ]:
             with self.subTest(arguments=arguments):

@@ -124,8 +124,8 @@ class Transfer(Leader):
         said = json.loads(self.transfer(made, "9", "--json").stdout)
         self.assertFalse(said["transferred"])
         for wrong in ["0", "64", "x", "1x", "-1", ""]:
-            self.assert_exit(self.transfer(made, "--", wrong), 2, "is not a node's number")
-        self.assert_exit(self.transfer(made, "1", "2"), 2, "only one ID is allowed")
+            self.assert_exit(self.transfer(made, "--", wrong), 2, f"ID: `{wrong}`")
+        self.assert_exit(self.transfer(made, "1", "2"), 2, "one argument too many")
         self.assert_exit(self.transfer(made, "--timeout", "10"), 2, "--timeout")
         self.assertEqual(self.show(made), before)
 

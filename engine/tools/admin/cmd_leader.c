@@ -5,11 +5,9 @@
  * another node leads in a newer term; or the old leader accepts appends again in its old term,
  * which it does not do during a transfer.
  */
-#include "engine/base/clock.h"
 #include "engine/base/level.h"
 #include "engine/base/text/units.h"
 #include "engine/tools/cluster/cluster_query.h"
-#include "engine/tools/cluster/examine.h"
 #include "engine/tools/cluster/health_retention.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/payload.h"
@@ -17,22 +15,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define LEADER_TIMEOUT_NS 10000000000u
-#define LEADER_QUERY_NS   100000000u /* Longest wait for the answers to one query. */
-#define LEADER_PAUSE_NS   10000000   /* Between two queries. */
-
-struct leader_arguments {
-    const char *path;
-    uint8_t to; /* 0: the leader chooses. */
-    uint64_t timeout_ns;
-    bool json;
-};
-
-enum { KEY_TIMEOUT = 256 };
+#define TRANSFER_TIMEOUT_NS 10000000000u
+#define TRANSFER_QUERY_NS   100000000u /* Longest wait for the answers to one query. */
 
 struct transfer {
-    struct leader_arguments arguments;
-    struct cluster_query cluster;
+    struct cluster_flags flags;
+    uint8_t to; /* 0: the leader chooses. */
+    uint64_t timeout_ns;
     uint8_t from;   /* The leader that was asked for the transfer; 0: none yet. */
     uint64_t term;  /* Its term. */
     uint8_t target; /* The node that is to lead; 0: the leader has not accepted the request. */
@@ -40,74 +29,19 @@ struct transfer {
     bool transferred;
 };
 
-static error_t leader_parse(int key, char *value, struct argp_state *state)
-{
-    struct leader_arguments *arguments = state->input;
-    switch (key) {
-    case 'j':
-        arguments->json = true;
-        return 0;
-    default:
-        return command_parse_config(key, value, state, &arguments->path);
-    }
-}
-
-static error_t transfer_parse(int key, char *value, struct argp_state *state)
-{
-    struct leader_arguments *arguments = state->input;
-    uint64_t node = 0;
-    switch (key) {
-    case KEY_TIMEOUT:
-        if (!units_parse_duration(value, &arguments->timeout_ns) || arguments->timeout_ns == 0) {
-            argp_error(state, "--timeout: `%s` is not " UNITS_DURATION_FORM, value);
-        }
-        return 0;
-    case ARGP_KEY_ARG:
-        if (arguments->to != 0) {
-            argp_error(state, "`%s`: only one ID is allowed", value);
-        }
-        if (!units_parse_number(value, 1, NODE_ID_MAX, &node)) {
-            argp_error(state, "ID: `%s` is not a node's number, 1 to %u", value, NODE_ID_MAX);
-        }
-        arguments->to = (uint8_t)node;
-        return 0;
-    default:
-        return leader_parse(key, value, state);
-    }
-}
-
-static const struct argp_option show_options[] = {
-    COMMAND_OPTION_CONFIG,
-    {"json", 'j', NULL, 0, "Print one JSON object", 0},
+static const struct option_row show_options[] = {
+    OPTION_CONFIG(struct cluster_flags, path),
+    OPTION_JSON(struct cluster_flags, json),
     {0},
 };
 
-static const struct argp show_argp = {
-    .options = show_options,
-    .parser = leader_parse,
-    .args_doc = "[-c FILE]",
-    .doc = "Show which node is the leader, and its term. Exits with 4 when there is no leader."
-           "\vExample:\n  thole leader show -c cluster.ini",
-};
-
-static const struct argp_option transfer_options[] = {
-    COMMAND_OPTION_CONFIG,
-    {"timeout", KEY_TIMEOUT, "DURATION", 0, "Wait up to DURATION for the transfer to end (10s)", 0},
-    {"json", 'j', NULL, 0, "Print one JSON object", 0},
+static const struct option_row transfer_options[] = {
+    {NULL, "ID", NULL, OPTION_NODE(struct transfer, to)},
+    OPTION_CONFIG(struct transfer, flags.path),
+    {"timeout", "DURATION", "Wait up to DURATION for the transfer to end (10s)",
+     OPTION_DURATION(struct transfer, timeout_ns, 1, UINT64_MAX)},
+    OPTION_JSON(struct transfer, flags.json),
     {0},
-};
-
-static const struct argp transfer_argp = {
-    .options = transfer_options,
-    .parser = transfer_parse,
-    .args_doc = "[ID] [-c FILE]",
-    .doc = "Transfer leadership to node ID, or without ID to the voter that has most of the log, "
-           "and wait until that node leads. Nothing is lost: the old leader first answers the "
-           "appends that it has accepted, and further appends wait. If the other node does not "
-           "take over within an election timeout, the old leader continues."
-           "\vExit codes: 0 the other node leads, or did already; 1 the old leader continues, or "
-           "ID cannot lead; 4 there is no leader, or the transfer did not end within --timeout.\n\n"
-           "Example:\n  thole leader transfer 2 -c cluster.ini",
 };
 
 /* `waited` ends the first part of the text: "" or " (waited 10 s)". */
@@ -133,40 +67,48 @@ static void fault_no_leader(struct cluster_query *cluster, const char *waited)
     }
 }
 
-static int show_run(int argc, char **argv)
+static bool find_leader(struct cluster_query *cluster, void *context)
 {
-    struct leader_arguments arguments = {0};
-    static struct cluster_query cluster;
-    command_parse_arguments(&show_argp, argc, argv, &arguments);
-    int code = cluster_query_open(&cluster, arguments.path, false);
-    if (code != 0) {
-        return code;
+    (void)context;
+    cluster_query_status(cluster, QUERY_TIMEOUT_NS);
+    if (cluster->health.leader == 0) {
+        fault_no_leader(cluster, "");
     }
-    cluster_query_status(&cluster, QUERY_TIMEOUT_NS);
-    const struct health *health = &cluster.health;
-    if (arguments.json) {
+    return true;
+}
+
+static int print_leader(struct cluster_query *cluster, void *context)
+{
+    const struct cluster_flags *flags = context;
+    const struct health *health = &cluster->health;
+    if (flags->json) {
         json_t *leader = health->leader != 0 ? json_integer(health->leader) : json_null();
-        code = payload_print_json(json_pack("{s:o, s:I, s:b}", "leader", leader, "term",
+        return payload_print_json(json_pack("{s:o, s:I, s:b}", "leader", leader, "term",
                                             (json_int_t)health->term, "available",
                                             (int)health->available),
                                   JSON_COMPACT);
-    } else if (health->leader != 0) {
+    }
+    if (health->leader != 0) {
         printf("node %u leads in term %" PRIu64 "%s\n", health->leader, health->term,
                health->available ? "" : ", and does not accept appends yet");
     }
-    if (health->leader == 0) {
-        fault_no_leader(&cluster, "");
-    }
-    return cluster_query_close(&cluster, code);
+    return 0;
+}
+
+static int show_run(void *flags)
+{
+    return cluster_run(flags, find_leader, print_leader, flags);
 }
 
 /* Evaluate the leader's answer. Neither `target` nor a fault is set when the request is worth
  * repeating. */
-static void handle_reply(struct transfer *transfer, const struct wire_transfer_reply *reply)
+static void handle_reply(struct cluster_query *cluster,
+                         struct transfer *transfer,
+                         const struct wire_transfer_reply *reply)
 {
-    uint8_t to = transfer->arguments.to;
-    const char *path = transfer->arguments.path;
-    struct fault *fault = &transfer->cluster.fault;
+    uint8_t to = transfer->to;
+    const char *path = cluster->path;
+    struct fault *fault = &cluster->fault;
     switch ((enum raft_transfer)reply->outcome) {
     case RAFT_TRANSFER_OK:
         transfer->target = reply->to;
@@ -209,9 +151,7 @@ static void warn_retention(struct cluster_query *cluster)
     if (cluster->members.reply.level >= LEVEL_RETENTION) {
         return;
     }
-    examine_facts(&cluster->query,
-                  query_select(&cluster->config, cluster->answers, query_is_reachable),
-                  cluster->answers);
+    cluster_query_facts(cluster);
     if (retention_survey_collect(&survey, &cluster->config, cluster->answers,
                                  cluster->health.leader) &&
         retention_differs(&survey, survey.voters, text)) {
@@ -220,10 +160,10 @@ static void warn_retention(struct cluster_query *cluster)
 }
 
 /* Ask the current leader for the transfer, unless the wanted node leads. */
-static void request_transfer(struct transfer *transfer)
+static void request_transfer(struct cluster_query *cluster, struct transfer *transfer)
 {
-    const struct health *health = &transfer->cluster.health;
-    uint8_t to = transfer->arguments.to;
+    const struct health *health = &cluster->health;
+    uint8_t to = transfer->to;
     bool is_first = transfer->from == 0;
     /* The answer to an earlier request may be lost, although the transfer took place. */
     bool has_moved = !is_first && health->term > transfer->term && health->leader != transfer->from;
@@ -233,32 +173,32 @@ static void request_transfer(struct transfer *transfer)
         return;
     }
     if (is_first) {
-        warn_retention(&transfer->cluster);
+        warn_retention(cluster);
     }
     transfer->from = health->leader;
     transfer->term = health->term;
-    struct wire_transfer_reply reply;
-    if (query_transfer(&transfer->cluster.query, health->leader, to, LEADER_QUERY_NS, &reply)) {
-        handle_reply(transfer, &reply);
+    struct wire_frame frame = {.header.kind = WIRE_TRANSFER, .transfer.to = to};
+    if (query_exchange(&cluster->query, health->leader, TRANSFER_QUERY_NS, &frame)) {
+        handle_reply(cluster, transfer, &frame.transfer_reply);
     }
 }
 
 /* A transfer is under way: find out whether it has ended, and how. */
-static void check_transfer(struct transfer *transfer)
+static void check_transfer(struct cluster_query *cluster, struct transfer *transfer)
 {
-    const struct health *health = &transfer->cluster.health;
-    const char *path = transfer->arguments.path;
+    const struct health *health = &cluster->health;
+    const char *path = cluster->path;
     if (health->leader == transfer->target) {
         transfer->ended = true;
         transfer->transferred = true;
     } else if (health->term > transfer->term) {
-        fault_set(&transfer->cluster.fault, FAULT_FAILED,
+        fault_set(&cluster->fault, FAULT_FAILED,
                   "node %u leads now, in term %" PRIu64
                   ": there was another election, and node %u did not win it. Try again, or see the "
                   "state of the nodes with `thole status -c %.100s`",
                   health->leader, health->term, transfer->target, path);
     } else if (health->leader == transfer->from && health->available) {
-        fault_set(&transfer->cluster.fault, FAULT_FAILED,
+        fault_set(&cluster->fault, FAULT_FAILED,
                   "node %u remains the leader in term %" PRIu64
                   ": node %u did not take over within an election timeout. It is down, cannot be "
                   "reached, or lacks too much of the log: see `thole status -c %.100s`",
@@ -266,13 +206,12 @@ static void check_transfer(struct transfer *transfer)
     }
 }
 
-static void fault_timeout(struct transfer *transfer)
+static void fault_timeout(struct cluster_query *cluster, const struct transfer *transfer)
 {
-    struct cluster_query *cluster = &transfer->cluster;
     char duration[UNITS_TEXT_BYTES];
     char waited[UNITS_TEXT_BYTES + 16];
     (void)snprintf(waited, sizeof waited, " (waited %s)",
-                   units_format_duration(transfer->arguments.timeout_ns, duration));
+                   units_format_duration(transfer->timeout_ns, duration));
     if (cluster->health.leader == 0) {
         fault_no_leader(cluster, waited);
         return;
@@ -283,34 +222,35 @@ static void fault_timeout(struct transfer *transfer)
               cluster->health.leader, waited, cluster->path);
 }
 
-/* Query the nodes, and act on their answers, until the transfer has ended or time is up. */
-static void run_transfer(struct transfer *transfer)
+/* The status of the nodes shows how a transfer ends, so every attempt needs a new one. */
+static enum attempt try_transfer(struct cluster_query *cluster, uint8_t leader, void *context)
 {
-    struct cluster_query *cluster = &transfer->cluster;
-    uint64_t begin_ns = query_waited_ns(&cluster->query);
-    while (!transfer->ended && cluster->fault.code == 0) {
-        cluster_query_status(cluster, LEADER_QUERY_NS);
-        if (cluster->health.leader == 0) {
-            /* Wait for a leader. */
-        } else if (transfer->target == 0) {
-            request_transfer(transfer);
-        } else {
-            check_transfer(transfer);
-        }
-        if (query_waited_ns(&cluster->query) - begin_ns >= transfer->arguments.timeout_ns) {
-            break;
-        }
-        clock_sleep_ns(LEADER_PAUSE_NS);
+    struct transfer *transfer = context;
+    ASSERT(leader == cluster->health.leader);
+    if (transfer->target == 0) {
+        request_transfer(cluster, transfer);
+    } else {
+        check_transfer(cluster, transfer);
     }
-    if (!transfer->ended && cluster->fault.code == 0) {
-        fault_timeout(transfer);
-    }
+    return transfer->ended || cluster->fault.code != 0 ? ATTEMPT_FINAL : ATTEMPT_RETRY;
 }
 
-static int print_transfer(const struct transfer *transfer)
+/* With --json a transfer that has failed has a result too: the node that leads. */
+static bool transfer_leadership(struct cluster_query *cluster, void *context)
 {
-    const struct health *health = &transfer->cluster.health;
-    if (!transfer->arguments.json) {
+    struct transfer *transfer = context;
+    cluster->status_timeout_ns = TRANSFER_QUERY_NS;
+    if (!cluster_ask_leader(cluster, transfer->timeout_ns, try_transfer, transfer)) {
+        fault_timeout(cluster, transfer);
+    }
+    return cluster->health.leader != 0 && (transfer->ended || transfer->flags.json);
+}
+
+static int print_transfer(struct cluster_query *cluster, void *context)
+{
+    const struct transfer *transfer = context;
+    const struct health *health = &cluster->health;
+    if (!transfer->flags.json) {
         printf("node %u leads%s in term %" PRIu64 "\n", health->leader,
                transfer->transferred ? "" : " already,", health->term);
         return 0;
@@ -322,31 +262,36 @@ static int print_transfer(const struct transfer *transfer)
                               JSON_COMPACT);
 }
 
-static int transfer_run(int argc, char **argv)
+static int transfer_run(void *arguments)
 {
-    static struct transfer transfer = {.arguments.timeout_ns = LEADER_TIMEOUT_NS};
-    command_parse_arguments(&transfer_argp, argc, argv, &transfer.arguments);
-    int code = cluster_query_open(&transfer.cluster, transfer.arguments.path, false);
-    if (code != 0) {
-        return code;
-    }
-    run_transfer(&transfer);
-    if (transfer.cluster.health.leader != 0 && (transfer.ended || transfer.arguments.json)) {
-        code = print_transfer(&transfer);
-    }
-    return cluster_query_close(&transfer.cluster, code);
+    struct transfer *transfer = arguments;
+    return cluster_run(&transfer->flags, transfer_leadership, print_transfer, transfer);
 }
 
 const struct command command_leader_show = {
     .name = "leader show",
     .summary = "Show which node is the leader",
-    .argp = &show_argp,
-    .run_argv = show_run,
+    .usage = "[-c FILE]",
+    .help = "Show which node is the leader, and its term. Exits with 4 when there is no leader."
+            "\vExample:\n  thole leader show -c cluster.ini",
+    .options = show_options,
+    .arguments = &(struct cluster_flags){0},
+    .run = show_run,
 };
 
 const struct command command_leader_transfer = {
     .name = "leader transfer",
     .summary = "Transfer leadership to another node",
-    .argp = &transfer_argp,
-    .run_argv = transfer_run,
+    .usage = "[ID] [-c FILE]",
+    .help =
+        "Transfer leadership to node ID, or without ID to the voter that has most of the log, "
+        "and wait until that node leads. Nothing is lost: the old leader first answers the "
+        "appends that it has accepted, and further appends wait. If the other node does not "
+        "take over within an election timeout, the old leader continues."
+        "\vExit codes: 0 the other node leads, or did already; 1 the old leader continues, or "
+        "ID cannot lead; 4 there is no leader, or the transfer did not end within --timeout.\n\n"
+        "Example:\n  thole leader transfer 2 -c cluster.ini",
+    .options = transfer_options,
+    .arguments = &(struct transfer){.timeout_ns = TRANSFER_TIMEOUT_NS},
+    .run = transfer_run,
 };

@@ -12,103 +12,91 @@
 #include <string.h>
 
 #define REPLACE_WAIT_NS 10000000000ull
-
-enum member_argument { MEMBER_END, MEMBER_ID, MEMBER_OLD, MEMBER_ID_ADDRESS };
+#define ID_TEXT_BYTES   128u
 
 struct member_command {
-    enum member_argument expected[3];
-    const char *path;
-    bool json;
-    uint8_t old;
+    struct cluster_flags flags;
     struct member_steps steps;
+    bool (*act)(struct member_steps *steps); /* False: the fault is set. */
 };
 
 /* ---- Arguments. ---- */
 
-enum { KEY_JSON = 256, KEY_WAIT, KEY_ACCEPT_TRIM };
-
-#define MEMBER_JSON                                                                                \
-    {                                                                                              \
-        "json", KEY_JSON, NULL, 0, "Print the members as one JSON object", 0                       \
-    }
-
-static const struct argp_option member_options[] = {COMMAND_OPTION_CONFIG, MEMBER_JSON, {0}};
-
-#define OPTION_ACCEPT_TRIM                                                                         \
-    {                                                                                              \
-        "accept-trim", KEY_ACCEPT_TRIM, NULL, 0,                                                   \
-            "Also if the change makes all nodes delete old records", 0                             \
-    }
-
-static const struct argp_option remove_options[] = {
-    COMMAND_OPTION_CONFIG, OPTION_ACCEPT_TRIM, MEMBER_JSON, {0}};
-
-static const struct argp_option waiting_options[] = {
-    COMMAND_OPTION_CONFIG,
-    {"wait", KEY_WAIT, "DURATION", 0,
-     "Wait for the node to catch up; give up after DURATION without progress", 0},
-    OPTION_ACCEPT_TRIM,
-    MEMBER_JSON,
-    {0},
-};
-
-static uint8_t parse_id(struct argp_state *state, const char *value)
+/* Read ID=ADDRESS into a struct member_steps. */
+static int
+read_node(const struct option_row *row, const char *text, void *member, struct fault *fault)
 {
-    uint64_t id = 0;
-    if (!units_parse_number(value, 1, NODE_ID_MAX, &id)) {
-        argp_error(state, "`%s` is not a node's number, 1 to %u", value, NODE_ID_MAX);
-    }
-    return (uint8_t)id;
-}
-
-static void parse_id_address(struct argp_state *state, char *value, struct member_steps *steps)
-{
+    (void)row;
+    struct member_steps *steps = member;
+    char number[ID_TEXT_BYTES];
     char host[CONFIG_HOST_BYTES];
+    uint64_t id = 0;
     uint16_t port = 0;
-    char *equals = strchr(value, '=');
+    const char *equals = strchr(text, '=');
     if (equals == NULL) {
-        argp_error(state, "`%s` is not ID=ADDRESS, e.g. 4=10.0.0.4:7001", value);
-        return;
+        return option_refuse(fault, "is not ID=ADDRESS, e.g. 4=10.0.0.4:7001");
     }
-    *equals = '\0';
-    steps->node = parse_id(state, value);
+    if (snprintf(number, sizeof number, "%.*s", (int)(equals - text), text) >= (int)sizeof number ||
+        !units_parse_number(number, 1, NODE_ID_MAX, &id)) {
+        return option_refuse(fault, "has an ID that is not a node's number, 1 to %u", NODE_ID_MAX);
+    }
+    steps->node = (uint8_t)id;
     bool is_plain = ascii_text(equals + 1, steps->text, sizeof steps->text);
     if (is_plain && config_parse_address(steps->text, &steps->address)) {
         (void)nic_address_text(steps->address, steps->text);
     } else if (!is_plain || !config_host_parse(steps->text, host, &port)) {
-        argp_error(state, "`%s` is not IPV4:PORT or HOST:PORT, e.g. 10.0.0.4:7001", equals + 1);
+        return option_refuse(
+            fault, "has an address that is not IPV4:PORT or HOST:PORT, e.g. 10.0.0.4:7001");
     } else if (!config_resolve_address(steps->text, &steps->address)) {
-        argp_error(state, "the host %s is not found: check it with `getent ahostsv4 %s`", host,
-                   host);
-    }
-}
-
-static error_t member_parse(int key, char *value, struct argp_state *state)
-{
-    static const char *const names[] = {
-        [MEMBER_ID] = "ID", [MEMBER_OLD] = "OLD", [MEMBER_ID_ADDRESS] = "ID=ADDRESS"};
-    struct member_command *command = state->input;
-    bool takes_next = key == ARGP_KEY_ARG || key == ARGP_KEY_END;
-    enum member_argument next = takes_next ? command->expected[state->arg_num] : MEMBER_END;
-    if (key == KEY_JSON) {
-        command->json = true;
-    } else if (key == KEY_ACCEPT_TRIM) {
-        command->steps.accepts_trim = true;
-    } else if (key == KEY_WAIT) {
-        if (!units_parse_duration(value, &command->steps.wait_ns)) {
-            argp_error(state, "--wait: `%s` is not " UNITS_DURATION_FORM, value);
-        }
-    } else if (next == MEMBER_END) {
-        return command_parse_config(key, value, state, &command->path);
-    } else if (key == ARGP_KEY_END) {
-        argp_error(state, "%s is missing", names[next]);
-    } else if (next == MEMBER_ID_ADDRESS) {
-        parse_id_address(state, value, &command->steps);
-    } else {
-        *(next == MEMBER_OLD ? &command->old : &command->steps.node) = parse_id(state, value);
+        return option_refuse(
+            fault, "has a host that is not found: check it with `getent ahostsv4 %s`", host);
     }
     return 0;
 }
+
+static const struct option_row list_options[] = {
+    OPTION_CONFIG(struct member_command, flags.path),
+    {"json", NULL, "Print the members as one JSON object",
+     OPTION_SWITCH(struct member_command, flags.json), .letter = 'j'},
+    {0},
+};
+
+static const struct option_row address_options[] = {
+    {NULL, "ID=ADDRESS", NULL, OPTION_READ(struct member_command, steps, read_node),
+     .required = true},
+    OPTION_TABLE(list_options),
+    {0},
+};
+
+static const struct option_row trim_options[] = {
+    {"accept-trim", NULL, "Also if the change makes all nodes delete old records",
+     OPTION_SWITCH(struct member_command, steps.accepts_trim)},
+    {0},
+};
+
+static const struct option_row wait_options[] = {
+    {"wait", "DURATION", "Wait for the node to catch up; give up after DURATION without progress",
+     OPTION_DURATION(struct member_command, steps.wait_ns, 0, UINT64_MAX)},
+    {0},
+};
+
+static const struct option_row remove_options[] = {
+    {NULL, "ID", NULL, OPTION_NODE(struct member_command, steps.node), .required = true},
+    OPTION_TABLE(list_options),
+    OPTION_TABLE(trim_options),
+    {0},
+};
+
+static const struct option_row promote_options[] = {
+    OPTION_TABLE(remove_options), OPTION_TABLE(wait_options), {0}};
+
+static const struct option_row replace_options[] = {
+    {NULL, "OLD", NULL, OPTION_NODE(struct member_command, steps.old), .required = true},
+    OPTION_TABLE(address_options),
+    OPTION_TABLE(trim_options),
+    OPTION_TABLE(wait_options),
+    {0},
+};
 
 /* ---- The list of members. ---- */
 
@@ -162,15 +150,12 @@ static json_t *members_json(struct cluster_query *cluster)
 /* The leader notices only after an election timeout that a member has stopped. */
 static bool answers_here(const struct cluster_query *cluster, const struct wire_member *member)
 {
-    for (uint32_t i = 0; i < cluster->config.node_count; i++) {
-        if (cluster->config.nodes[i].id == member->id) {
-            return cluster->answers[i].reachable && cluster->answers[i].store == member->store;
-        }
-    }
-    return false;
+    const struct query_answer *answer =
+        query_answer_of(&cluster->config, cluster->answers, member->id);
+    return answer != NULL && answer->reachable && answer->store == member->store;
 }
 
-static void print_members(struct cluster_query *cluster)
+static void print_table(struct cluster_query *cluster)
 {
     const struct query_members *view = &cluster->members;
     bool leads = view->reply.leader == view->from;
@@ -200,41 +185,15 @@ static void print_members(struct cluster_query *cluster)
 
 /* ---- Commands. ---- */
 
-static struct member_command command; /* Large. */
-
-/* Parse the arguments, run `act`, and print the members if it succeeds. */
-static int member_run(const struct argp *argp, int argc, char **argv, bool (*act)(void))
+static bool list(struct member_steps *steps)
 {
-    struct cluster_query *cluster = &command.steps.cluster;
-    command_parse_arguments(argp, argc, argv, &command);
-    int code = cluster_query_open(cluster, command.path, false);
-    if (code != 0) {
-        return code;
-    }
-    if (!act()) {
-        ASSERT(cluster->fault.code != 0);
-        return cluster_query_close(cluster, code);
-    }
-    member_warn_retention(&command.steps);
-    if (command.json) {
-        code = payload_print_json(members_json(cluster), JSON_COMPACT);
-    } else {
-        print_members(cluster);
-    }
-    return cluster_query_close(cluster, code);
+    cluster_query_status(steps->cluster, QUERY_TIMEOUT_NS);
+    steps->has_changed = true; /* A fault need not say that nothing was changed. */
+    return steps->cluster->members.reply.count > 0 || member_find_leader(steps);
 }
 
-static bool list(void)
+static bool add(struct member_steps *steps)
 {
-    struct cluster_query *cluster = &command.steps.cluster;
-    cluster_query_status(cluster, QUERY_TIMEOUT_NS);
-    command.steps.has_changed = true; /* A fault need not say that nothing was changed. */
-    return cluster->members.reply.count > 0 || member_find_leader(&command.steps);
-}
-
-static bool add(void)
-{
-    struct member_steps *steps = &command.steps;
     if (!member_find_leader(steps) || !member_examine_node(steps) ||
         !member_change(steps, RAFT_ADD, steps->node, 0)) {
         return false;
@@ -247,171 +206,133 @@ static bool add(void)
     return true;
 }
 
-static bool promote(void)
+static bool promote(struct member_steps *steps)
 {
-    return member_change(&command.steps, RAFT_PROMOTE, command.steps.node, 0);
+    return member_change(steps, RAFT_PROMOTE, steps->node, 0);
 }
 
-static bool remove_member(void)
+static bool remove_member(struct member_steps *steps)
 {
-    if (!member_change(&command.steps, RAFT_REMOVE, command.steps.node, 0)) {
+    if (!member_change(steps, RAFT_REMOVE, steps->node, 0)) {
         return false;
     }
-    fprintf(stderr, "removed node %u: stop it if it runs\n", command.steps.node);
+    fprintf(stderr, "removed node %u: stop it if it runs\n", steps->node);
     return true;
 }
 
-static bool replace(void)
+static bool move(struct member_steps *steps)
 {
-    return member_replace(&command.steps, command.old);
-}
-
-static bool move(void)
-{
-    if (!member_change(&command.steps, RAFT_MOVE, command.steps.node, 0)) {
+    if (!member_change(steps, RAFT_MOVE, steps->node, 0)) {
         return false;
     }
     fprintf(stderr, "node %u has the address %s now: start it there, with that in its file\n",
-            command.steps.node, command.steps.text);
+            steps->node, steps->text);
     return true;
+}
+
+static bool act_on_members(struct cluster_query *cluster, void *context)
+{
+    struct member_command *command = context;
+    command->steps.cluster = cluster;
+    cluster->status_timeout_ns = QUERY_RESEND_NS; /* The node to remove is often dead. */
+    if (!command->act(&command->steps)) {
+        return false;
+    }
+    member_warn_retention(&command->steps);
+    return true;
+}
+
+static int print_members(struct cluster_query *cluster, void *context)
+{
+    const struct member_command *command = context;
+    if (command->flags.json) {
+        return payload_print_json(members_json(cluster), JSON_COMPACT);
+    }
+    print_table(cluster);
+    return 0;
+}
+
+static int member_run(void *arguments)
+{
+    struct member_command *command = arguments;
+    return cluster_run(&command->flags, act_on_members, print_members, command);
 }
 
 #define EXIT_CODES                                                                                 \
     "\vExit codes: 0 the change is committed; 1 it is refused; 4 there is no leader, or no "       \
     "confirmation in time.\n\n"
 
-static const struct argp list_argp = {
-    .options = member_options,
-    .parser = member_parse,
-    .args_doc = "[-c FILE]",
-    .doc = "Show the members of the cluster, their roles and addresses, and how much of the log "
-           "each lacks. The file needs to list only one node that answers. Exits with 4 if none "
-           "does.\vExample:\n  thole member list -c cluster.ini",
+const struct command command_member_list = {
+    .name = "member list",
+    .summary = "Show the members of a cluster",
+    .usage = "[-c FILE]",
+    .help = "Show the members of the cluster, their roles and addresses, and how much of the log "
+            "each lacks. The file needs to list only one node that answers. Exits with 4 if none "
+            "does.\vExample:\n  thole member list -c cluster.ini",
+    .options = list_options,
+    .arguments = &(struct member_command){.act = list},
+    .run = member_run,
 };
 
-static const struct argp add_argp = {
-    .options = member_options,
-    .parser = member_parse,
-    .args_doc = "ID=ADDRESS [-c FILE]",
-    .doc = "Add a node as a learner, which gets the log but does not vote. Format and start the "
-           "node before or afterwards, with a file that lists it and a member." EXIT_CODES
-           "Example:\n  thole member add 4=10.0.0.4:7001 -c cluster.ini",
+const struct command command_member_add = {
+    .name = "member add",
+    .summary = "Add a node as a learner",
+    .usage = "ID=ADDRESS [-c FILE]",
+    .help = "Add a node as a learner, which gets the log but does not vote. Format and start the "
+            "node before or afterwards, with a file that lists it and a member." EXIT_CODES
+            "Example:\n  thole member add 4=10.0.0.4:7001 -c cluster.ini",
+    .options = address_options,
+    .arguments = &(struct member_command){.act = add},
+    .run = member_run,
 };
 
-static const struct argp promote_argp = {
-    .options = waiting_options,
-    .parser = member_parse,
-    .args_doc = "ID [-c FILE]",
-    .doc =
+const struct command command_member_promote = {
+    .name = "member promote",
+    .summary = "Make a learner a voter",
+    .usage = "ID [-c FILE]",
+    .help =
         "Make a learner a voter. Without --wait this is refused until it has caught up." EXIT_CODES
         "Example:\n  thole member promote 4 --wait 30s -c cluster.ini",
+    .options = promote_options,
+    .arguments = &(struct member_command){.act = promote},
+    .run = member_run,
 };
 
-static const struct argp remove_argp = {
+const struct command command_member_remove = {
+    .name = "member remove",
+    .summary = "Remove a member",
+    .usage = "ID [-c FILE]",
+    .help = "Remove a voter or a learner. A leader that is removed transfers leadership." EXIT_CODES
+            "Example:\n  thole member remove 3 -c cluster.ini",
     .options = remove_options,
-    .parser = member_parse,
-    .args_doc = "ID [-c FILE]",
-    .doc = "Remove a voter or a learner. A leader that is removed transfers leadership." EXIT_CODES
-           "Example:\n  thole member remove 3 -c cluster.ini",
+    .arguments = &(struct member_command){.act = remove_member},
+    .run = member_run,
 };
 
-static const struct argp replace_argp = {
-    .options = waiting_options,
-    .parser = member_parse,
-    .args_doc = "OLD ID=ADDRESS [-c FILE]",
-    .doc =
+const struct command command_member_replace = {
+    .name = "member replace",
+    .summary = "Replace a member, such as a dead machine",
+    .usage = "OLD ID=ADDRESS [-c FILE]",
+    .help =
         "Replace the member OLD by a node that is formatted and started. The new node joins as a "
         "learner; when it has caught up, it gets the role of OLD, and OLD is removed. A node that "
         "makes no progress for --wait (10s) is removed again. If it has the id or the address of "
         "OLD, that is removed first, and the new node stays in any case. After an interruption, "
         "repeat the command." EXIT_CODES
         "Example:\n  thole member replace 3 4=10.0.0.4:7001 -c cluster.ini",
-};
-
-static const struct argp move_argp = {
-    .options = member_options,
-    .parser = member_parse,
-    .args_doc = "ID=ADDRESS [-c FILE]",
-    .doc = "Change the address of a member, which keeps its log. Restart the node at the new "
-           "address, before or afterwards." EXIT_CODES
-           "Example:\n  thole member move 2=db2.example:7001 -c cluster.ini",
-};
-
-static int list_run(int argc, char **argv)
-{
-    return member_run(&list_argp, argc, argv, list);
-}
-
-static int add_run(int argc, char **argv)
-{
-    command.expected[0] = MEMBER_ID_ADDRESS;
-    return member_run(&add_argp, argc, argv, add);
-}
-
-static int promote_run(int argc, char **argv)
-{
-    command.expected[0] = MEMBER_ID;
-    return member_run(&promote_argp, argc, argv, promote);
-}
-
-static int remove_run(int argc, char **argv)
-{
-    command.expected[0] = MEMBER_ID;
-    return member_run(&remove_argp, argc, argv, remove_member);
-}
-
-static int replace_run(int argc, char **argv)
-{
-    command.expected[0] = MEMBER_OLD;
-    command.expected[1] = MEMBER_ID_ADDRESS;
-    command.steps.wait_ns = REPLACE_WAIT_NS;
-    return member_run(&replace_argp, argc, argv, replace);
-}
-
-static int move_run(int argc, char **argv)
-{
-    command.expected[0] = MEMBER_ID_ADDRESS;
-    return member_run(&move_argp, argc, argv, move);
-}
-
-const struct command command_member_list = {
-    .name = "member list",
-    .summary = "Show the members of a cluster",
-    .argp = &list_argp,
-    .run_argv = list_run,
-};
-
-const struct command command_member_add = {
-    .name = "member add",
-    .summary = "Add a node as a learner",
-    .argp = &add_argp,
-    .run_argv = add_run,
-};
-
-const struct command command_member_promote = {
-    .name = "member promote",
-    .summary = "Make a learner a voter",
-    .argp = &promote_argp,
-    .run_argv = promote_run,
-};
-
-const struct command command_member_remove = {
-    .name = "member remove",
-    .summary = "Remove a member",
-    .argp = &remove_argp,
-    .run_argv = remove_run,
-};
-
-const struct command command_member_replace = {
-    .name = "member replace",
-    .summary = "Replace a member, such as a dead machine",
-    .argp = &replace_argp,
-    .run_argv = replace_run,
+    .options = replace_options,
+    .arguments = &(struct member_command){.act = member_replace, .steps.wait_ns = REPLACE_WAIT_NS},
+    .run = member_run,
 };
 
 const struct command command_member_move = {
     .name = "member move",
     .summary = "Change the address of a member",
-    .argp = &move_argp,
-    .run_argv = move_run,
+    .usage = "ID=ADDRESS [-c FILE]",
+    .help = "Change the address of a member, which keeps its log. Restart the node at the new "
+            "address, before or afterwards." EXIT_CODES
+            "Example:\n  thole member move 2=db2.example:7001 -c cluster.ini",
+    .options = address_options,
+    .arguments = &(struct member_command){.act = move},
+    .run = member_run,
 };

@@ -101,10 +101,12 @@ static enum attempt try_trim(struct cluster_query *cluster, uint8_t leader, void
     if (cluster->fault.code != 0) {
         return ATTEMPT_FINAL;
     }
+    struct wire_frame frame = {.header.kind = WIRE_TRIM, .trim = trim->request};
     if (!trim->readers_are_checked ||
-        !query_trim(&cluster->query, leader, trim->request, &trim->reply)) {
+        !query_exchange(&cluster->query, leader, QUERY_TIMEOUT_NS, &frame)) {
         return ATTEMPT_RETRY;
     }
+    trim->reply = frame.trim_reply; /* The reply has replaced the request in `frame`. */
     switch (trim->reply.outcome) {
     case WIRE_TRIM_NOT_LEADER:
         return ATTEMPT_RETRY;

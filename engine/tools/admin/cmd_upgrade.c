@@ -8,9 +8,7 @@
  */
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
-#include "engine/base/text/units.h"
 #include "engine/tools/cluster/cluster_query.h"
-#include "engine/tools/cluster/examine.h"
 #include "engine/tools/cluster/health_retention.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/payload.h"
@@ -19,71 +17,31 @@
 #include <unistd.h>
 
 #define UPGRADE_TIMEOUT_S 5u /* For each of the two requests. */
-#define UPGRADE_QUERY_NS  500000000u
-#define UPGRADE_PAUSE_NS  20000000
 
 struct upgrade {
-    const char *path;
-    bool confirmed; /* By --yes. */
-    bool json;
-    uint8_t remove; /* By --remove; 0: no node. */
-    struct cluster_query cluster;
+    struct cluster_flags flags;
+    bool confirmed;              /* By --yes. */
+    struct wire_upgrade request; /* With level 0 it only asks whether the level can be raised. */
     struct wire_upgrade_reply reply; /* The latest; level 0: none was received. */
     bool raised;                     /* By this command. */
 };
 
-enum { KEY_JSON = 256, KEY_YES, KEY_REMOVE };
-
-static const struct argp_option upgrade_options[] = {
-    COMMAND_OPTION_CONFIG,
-    {"yes", KEY_YES, NULL, 0, "Do not ask for a confirmation", 0},
-    {"remove", KEY_REMOVE, "ID", 0,
-     "Also remove this member, so that it need not answer or know the level", 0},
-    {"json", KEY_JSON, NULL, 0, "Print one JSON object", 0},
-    {0},
-};
-
-static error_t upgrade_parse(int key, char *value, struct argp_state *state)
+static int
+read_removed_node(const struct option_row *row, const char *text, void *node, struct fault *fault)
 {
-    struct upgrade *upgrade = state->input;
-    uint64_t node = 0;
-    switch (key) {
-    case KEY_YES:
-        upgrade->confirmed = true;
-        return 0;
-    case KEY_REMOVE:
-        if (upgrade->remove != 0) {
-            argp_error(state, "--remove: an upgrade removes at most one member");
-        }
-        if (!units_parse_number(value, 1, NODE_ID_MAX, &node)) {
-            argp_error(state, "--remove: `%s` is not a node's number, 1 to %u", value, NODE_ID_MAX);
-        }
-        upgrade->remove = (uint8_t)node;
-        return 0;
-    case KEY_JSON:
-        upgrade->json = true;
-        return 0;
-    default:
-        return command_parse_config(key, value, state, &upgrade->path);
+    if (*(uint8_t *)node != 0) {
+        return option_refuse(fault, "is one too many: an upgrade removes at most one member");
     }
+    return option_read_number(row, text, node, fault);
 }
 
-static const struct argp upgrade_argp = {
-    .options = upgrade_options,
-    .parser = upgrade_parse,
-    .args_doc = "[-c FILE]",
-    .doc = "Raise the feature level of a cluster to the newest one that its leader knows, if the "
-           "versions of all members know it. The level cannot be lowered again: older versions "
-           "cannot open the logs of a cluster at the new level, nor join it. Before that every "
-           "node can return to the previous version. On a terminal the command asks for a "
-           "confirmation; elsewhere it needs --yes. If the cluster is at that level already, "
-           "nothing changes. docs/operating/upgrading.md describes an upgrade."
-           "\vExit codes: 0 the level is in force; 1 a member does not know the level, the log is "
-           "full, the voters differ in `retention`, the member cannot be removed, or the upgrade "
-           "was not confirmed; 2 neither a "
-           "terminal nor --yes; 4 there is no "
-           "leader, a member does not answer, or the level was not seen in force in time.\n\n"
-           "Example:\n  thole upgrade -c cluster.ini",
+static const struct option_row upgrade_options[] = {
+    OPTION_CONFIG(struct upgrade, flags.path),
+    {"yes", NULL, "Do not ask for a confirmation", OPTION_SWITCH(struct upgrade, confirmed)},
+    {"remove", "ID", "Also remove this member, so that it need not answer or know the level",
+     OPTION_WITHIN(struct upgrade, request.remove, read_removed_node, 1, NODE_ID_MAX)},
+    OPTION_JSON(struct upgrade, flags.json),
+    {0},
 };
 
 /* No reply was received. */
@@ -109,7 +67,7 @@ static const char *removal_refusal(const struct upgrade *upgrade)
 {
     switch (upgrade->reply.outcome) {
     case WIRE_UPGRADE_NO_FOLLOWER:
-        return upgrade->remove == upgrade->reply.leader
+        return upgrade->request.remove == upgrade->reply.leader
                    ? "it leads. Run `thole leader transfer` first"
                    : "it is not a member, or only a learner. `thole status` lists the members";
     case WIRE_UPGRADE_TOO_FEW:
@@ -122,15 +80,14 @@ static const char *removal_refusal(const struct upgrade *upgrade)
 }
 
 /* The reply says why the level is not raised. */
-static void fault_refused(struct upgrade *upgrade)
+static void fault_refused(struct cluster_query *cluster, const struct upgrade *upgrade)
 {
     const struct wire_upgrade_reply *reply = &upgrade->reply;
-    struct cluster_query *cluster = &upgrade->cluster;
     struct fault *fault = &cluster->fault;
     char names[HEALTH_NAMES_BYTES];
     if (removal_refusal(upgrade) != NULL) {
         fault_set(fault, FAULT_FAILED, "nothing was changed, because node %u cannot be removed: %s",
-                  upgrade->remove, removal_refusal(upgrade));
+                  upgrade->request.remove, removal_refusal(upgrade));
     } else if (reply->outcome == WIRE_UPGRADE_OLDER) {
         fault_set(fault, FAULT_FAILED,
                   "the cluster stays at feature level %u: the version on %s does not know level "
@@ -154,12 +111,12 @@ static void fault_refused(struct upgrade *upgrade)
                   "some space in it. Set `retention` in [storage] on every node, restart them one "
                   "by one, then repeat this command",
                   reply->level, reply->wanted);
-    } else if (reply->outcome == WIRE_UPGRADE_BUSY && upgrade->remove != 0) {
+    } else if (reply->outcome == WIRE_UPGRADE_BUSY && upgrade->request.remove != 0) {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "the cluster stays at feature level %u: the voters other than node %u have not "
                   "caught up, or the leader is busy. See `thole status -c %.100s`, then repeat "
                   "this command",
-                  reply->level, upgrade->remove, cluster->path);
+                  reply->level, upgrade->request.remove, cluster->path);
     } else {
         fault_set(fault, FAULT_UNAVAILABLE,
                   "feature level %u was not seen in force within %u s, but it may still come into "
@@ -168,76 +125,71 @@ static void fault_refused(struct upgrade *upgrade)
     }
 }
 
-/* Sets the fault if the voters' retentions differ. A leader of this version is busy meanwhile. */
-static bool refuse_retentions(struct upgrade *upgrade)
+/* Set the fault if the voters' retentions differ. A leader of this version is busy meanwhile. */
+static void check_retentions(struct cluster_query *cluster, const struct upgrade *upgrade)
 {
-    struct cluster_query *cluster = &upgrade->cluster;
     struct retention_survey survey;
     char text[HEALTH_NOTE_BYTES];
-    examine_facts(&cluster->query,
-                  query_select(&cluster->config, cluster->answers, query_is_reachable),
-                  cluster->answers);
-    if (!retention_survey_collect(&survey, &cluster->config, cluster->answers,
-                                  cluster->health.leader) ||
-        !retention_differs(&survey, survey.voters & ~(1ull << upgrade->remove), text)) {
-        return false;
+    cluster_query_facts(cluster);
+    if (retention_survey_collect(&survey, &cluster->config, cluster->answers,
+                                 cluster->health.leader) &&
+        retention_differs(&survey, survey.voters & ~(1ull << upgrade->request.remove), text)) {
+        fault_set(&cluster->fault, FAULT_FAILED, "the cluster stays at feature level %u: %s",
+                  upgrade->reply.level, text);
     }
-    fault_set(&cluster->fault, FAULT_FAILED, "the cluster stays at feature level %u: %s",
-              upgrade->reply.level, text);
-    return true;
 }
 
-/* Ask the leader to raise the level to `level`, or with 0 only whether it can be raised, until the
- * reply is final or time is up. Returns whether the answer is yes; otherwise the fault is set. */
-static bool request_upgrade(struct upgrade *upgrade, uint32_t level)
+static enum attempt try_upgrade(struct cluster_query *cluster, uint8_t leader, void *context)
 {
-    struct cluster_query *cluster = &upgrade->cluster;
-    const struct wire_upgrade request = {.level = level, .remove = upgrade->remove};
-    uint64_t end_ns = query_waited_ns(&cluster->query) + UPGRADE_TIMEOUT_S * CLOCK_NS_PER_S;
+    struct upgrade *upgrade = context;
+    struct wire_frame frame = {.header.kind = WIRE_UPGRADE, .upgrade = upgrade->request};
+    if (!query_exchange(&cluster->query, leader, QUERY_TIMEOUT_NS, &frame)) {
+        return ATTEMPT_RETRY;
+    }
+    upgrade->reply = frame.upgrade_reply;
+    uint8_t outcome = upgrade->reply.outcome;
+    if (outcome == WIRE_UPGRADE_OLDER || outcome == WIRE_UPGRADE_FULL ||
+        removal_refusal(upgrade) != NULL) {
+        fault_refused(cluster, upgrade);
+    } else if (outcome == WIRE_UPGRADE_POSSIBLE || outcome == WIRE_UPGRADE_BUSY) {
+        check_retentions(cluster, upgrade);
+    }
+    bool is_accepted = outcome == WIRE_UPGRADE_DONE || outcome == WIRE_UPGRADE_POSSIBLE;
+    return is_accepted || cluster->fault.code != 0 ? ATTEMPT_FINAL : ATTEMPT_RETRY;
+}
+
+/* Ask the leader to raise the level to `level`, or with 0 only whether it can be raised. Returns
+ * whether the answer is yes; otherwise the fault is set. */
+static bool request_level(struct cluster_query *cluster, struct upgrade *upgrade, uint32_t level)
+{
+    upgrade->request.level = level;
     upgrade->reply = (struct wire_upgrade_reply){0};
-    while (query_waited_ns(&cluster->query) < end_ns) {
-        struct wire_upgrade_reply reply;
-        cluster_query_status(cluster, UPGRADE_QUERY_NS);
-        uint8_t leader = cluster->health.leader;
-        if (leader != 0 &&
-            query_upgrade(&cluster->query, leader, request, UPGRADE_QUERY_NS, &reply)) {
-            upgrade->reply = reply;
-            if (reply.outcome == WIRE_UPGRADE_DONE || reply.outcome == WIRE_UPGRADE_POSSIBLE) {
-                return reply.outcome == WIRE_UPGRADE_DONE || !refuse_retentions(upgrade);
-            }
-            if (reply.outcome == WIRE_UPGRADE_OLDER || reply.outcome == WIRE_UPGRADE_FULL ||
-                removal_refusal(upgrade) != NULL) {
-                break;
-            }
-            if (reply.outcome == WIRE_UPGRADE_BUSY && refuse_retentions(upgrade)) {
-                return false;
-            }
-        }
-        clock_sleep_ns(UPGRADE_PAUSE_NS);
+    if (cluster_ask_leader(cluster, UPGRADE_TIMEOUT_S * CLOCK_NS_PER_S, try_upgrade, upgrade)) {
+        return cluster->fault.code == 0;
     }
     if (upgrade->reply.level == 0) {
         fault_no_answer(cluster);
     } else {
-        fault_refused(upgrade);
+        fault_refused(cluster, upgrade);
     }
     return false;
 }
 
 /* Ask the user for a confirmation, unless --yes gave it. False: the fault is set. */
-static bool confirm(struct upgrade *upgrade)
+static bool confirm(struct cluster_query *cluster, const struct upgrade *upgrade)
 {
     const struct wire_upgrade_reply *reply = &upgrade->reply;
     if (upgrade->confirmed) {
         return true;
     }
-    if (upgrade->remove != 0) {
+    if (upgrade->request.remove != 0) {
         fprintf(stderr,
                 "The upgrade removes node %u. The cluster may tolerate fewer failures until you "
                 "add\nanother one with `thole member add`.\n",
-                upgrade->remove);
+                upgrade->request.remove);
     }
     if (isatty(STDIN_FILENO) != 1) {
-        fault_set(&upgrade->cluster.fault, FAULT_USAGE,
+        fault_set(&cluster->fault, FAULT_USAGE,
                   "the cluster stays at feature level %u: every member knows level %u, but there "
                   "is no way back from it. Confirm the upgrade with --yes",
                   reply->level, reply->wanted);
@@ -254,11 +206,21 @@ static bool confirm(struct upgrade *upgrade)
         rest = getchar();
     }
     if (answer != 'y' && answer != 'Y') {
-        fault_set(&upgrade->cluster.fault, FAULT_FAILED, "the cluster stays at feature level %u",
+        fault_set(&cluster->fault, FAULT_FAILED, "the cluster stays at feature level %u",
                   reply->level);
         return false;
     }
     return true;
+}
+
+static bool raise_level(struct cluster_query *cluster, void *context)
+{
+    struct upgrade *upgrade = context;
+    if (request_level(cluster, upgrade, 0) && upgrade->reply.outcome == WIRE_UPGRADE_POSSIBLE &&
+        confirm(cluster, upgrade)) {
+        upgrade->raised = request_level(cluster, upgrade, upgrade->reply.wanted);
+    }
+    return cluster->fault.code == 0 || (upgrade->flags.json && upgrade->reply.level != 0);
 }
 
 /* The nodes of a reply with this outcome; of another reply none. */
@@ -273,10 +235,11 @@ static json_t *nodes_json(const struct wire_upgrade_reply *reply, enum wire_upgr
     return list;
 }
 
-static int print_result(const struct upgrade *upgrade)
+static int print_level(struct cluster_query *cluster, void *context)
 {
+    const struct upgrade *upgrade = context;
     const struct wire_upgrade_reply *reply = &upgrade->reply;
-    if (upgrade->json) {
+    if (upgrade->flags.json) {
         return payload_print_json(
             json_pack("{s:I, s:I, s:b, s:o, s:o}", "level", (json_int_t)reply->level, "newest",
                       (json_int_t)reply->wanted, "raised", (int)upgrade->raised, "older",
@@ -284,38 +247,40 @@ static int print_result(const struct upgrade *upgrade)
                       nodes_json(reply, WIRE_UPGRADE_ASKING)),
             JSON_COMPACT);
     }
-    if (upgrade->cluster.fault.code == 0) {
-        printf("the cluster is at feature level %u%s\n", reply->level,
-               upgrade->raised ? "" : " already");
-    }
-    if (upgrade->cluster.fault.code == 0 &&
-        (query_all_nodes(&upgrade->cluster.config) >> upgrade->remove & 1) != 0) {
+    uint8_t removed = upgrade->request.remove;
+    printf("the cluster is at feature level %u%s\n", reply->level,
+           upgrade->raised ? "" : " already");
+    if (set_has(query_all_nodes(&cluster->config), removed)) {
         printf("node %u is not a member: stop it, and delete [node %u] from every configuration "
                "file\n",
-               upgrade->remove, upgrade->remove);
+               removed, removed);
     }
     return 0;
 }
 
-static int upgrade_run(int argc, char **argv)
+static int upgrade_run(void *arguments)
 {
-    static struct upgrade upgrade; /* Large. */
-    command_parse_arguments(&upgrade_argp, argc, argv, &upgrade);
-    int code = cluster_query_open(&upgrade.cluster, upgrade.path, false);
-    if (code != 0) {
-        return code;
-    }
-    if (request_upgrade(&upgrade, 0) && upgrade.reply.outcome == WIRE_UPGRADE_POSSIBLE &&
-        confirm(&upgrade)) {
-        upgrade.raised = request_upgrade(&upgrade, upgrade.reply.wanted);
-    }
-    code = upgrade.reply.level != 0 ? print_result(&upgrade) : 0;
-    return cluster_query_close(&upgrade.cluster, code);
+    struct upgrade *upgrade = arguments;
+    return cluster_run(&upgrade->flags, raise_level, print_level, upgrade);
 }
 
 const struct command command_upgrade = {
     .name = "upgrade",
     .summary = "Raise the feature level when every node runs a new version",
-    .argp = &upgrade_argp,
-    .run_argv = upgrade_run,
+    .usage = "[-c FILE]",
+    .help = "Raise the feature level of a cluster to the newest one that its leader knows, if the "
+            "versions of all members know it. The level cannot be lowered again: older versions "
+            "cannot open the logs of a cluster at the new level, nor join it. Before that every "
+            "node can return to the previous version. On a terminal the command asks for a "
+            "confirmation; elsewhere it needs --yes. If the cluster is at that level already, "
+            "nothing changes. docs/operating/upgrading.md describes an upgrade."
+            "\vExit codes: 0 the level is in force; 1 a member does not know the level, the log is "
+            "full, the voters differ in `retention`, the member cannot be removed, or the upgrade "
+            "was not confirmed; 2 neither a "
+            "terminal nor --yes; 4 there is no "
+            "leader, a member does not answer, or the level was not seen in force in time.\n\n"
+            "Example:\n  thole upgrade -c cluster.ini",
+    .options = upgrade_options,
+    .arguments = &(struct upgrade){.confirmed = false},
+    .run = upgrade_run,
 };

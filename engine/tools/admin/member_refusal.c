@@ -20,7 +20,7 @@ static void refuse(struct member_steps *steps, int code, const char *format, ...
     va_start(arguments, format);
     (void)vsnprintf(why, sizeof why, format, arguments);
     va_end(arguments);
-    fault_set(&steps->cluster.fault, code, "%s%.480s",
+    fault_set(&steps->cluster->fault, code, "%s%.480s",
               steps->has_changed ? "" : "nothing was changed: ", why);
 }
 
@@ -29,16 +29,15 @@ static void refuse_old_level(struct member_steps *steps)
     refuse(steps, FAULT_FAILED,
            "this needs feature level %u. Raise it with `thole upgrade -c %.100s`; if a member is "
            "lost, add --remove ID",
-           LEVEL_MEMBERS, steps->cluster.path);
+           LEVEL_MEMBERS, steps->cluster->path);
 }
 
 void member_fault_no_leader(struct member_steps *steps)
 {
-    struct cluster_query *cluster = &steps->cluster;
+    struct cluster_query *cluster = steps->cluster;
     const struct health *health = &cluster->health;
     char line[HEALTH_LINE_BYTES];
-    cluster_query_examine(cluster);
-    if (health->level != 0 && health->level < LEVEL_MEMBERS && health->leader != 0) {
+    if (cluster_is_below_level(cluster, LEVEL_MEMBERS) && health->leader != 0) {
         refuse_old_level(steps); /* Older versions do not answer. */
     } else if (health->reachable_count == 0 || health->leader != 0 || health->unknown_leader != 0 ||
                2 * health->reachable_count > health->node_count) {
@@ -75,7 +74,7 @@ static const char *lag_remedy(const struct member_steps *steps, const struct wir
 
 static void refuse_lagging(struct member_steps *steps, uint8_t node)
 {
-    const struct wire_member *learner = member_view_find(&steps->cluster.members, node);
+    const struct wire_member *learner = member_view_find(&steps->cluster->members, node);
     char size[UNITS_TEXT_BYTES];
     if (learner == NULL) {
         refuse(steps, FAULT_FAILED, "node %u has not caught up: see `thole member list`", node);
@@ -88,9 +87,9 @@ static void refuse_lagging(struct member_steps *steps, uint8_t node)
 }
 
 /* False: the leader names voters for another reason than that they cannot lead. */
-static bool refuse_unfit(struct member_steps *steps, raft_set voters)
+static bool refuse_no_successor(struct member_steps *steps, raft_set voters)
 {
-    struct cluster_query *cluster = &steps->cluster;
+    struct cluster_query *cluster = steps->cluster;
     cluster_query_examine(cluster);
     for (uint32_t i = 0; i < cluster->config.node_count; i++) {
         uint8_t id = cluster->config.nodes[i].id;
@@ -108,7 +107,7 @@ static bool refuse_unfit(struct member_steps *steps, raft_set voters)
 static bool
 lacks_successor(const struct member_steps *steps, const struct raft_change *change, raft_set named)
 {
-    const struct query_members *view = &steps->cluster.members;
+    const struct query_members *view = &steps->cluster->members;
     uint8_t leaving = change->kind == RAFT_REMOVE ? change->node : change->old;
     return leaving == view->from && (view->reply.voters & ~(1ull << leaving) & ~named) == 0;
 }
@@ -117,7 +116,7 @@ lacks_successor(const struct member_steps *steps, const struct raft_change *chan
 static void refuse_no_quorum(struct member_steps *steps, raft_set idle)
 {
     char names[HEALTH_NAMES_BYTES];
-    raft_set lagging = idle & member_view_working(&steps->cluster.members);
+    raft_set lagging = idle & member_view_working(&steps->cluster->members);
     if (lagging != 0) {
         refuse(steps, FAULT_FAILED,
                "commits would stop, because the new quorum has not caught up: it needs %s. Repeat "
@@ -210,7 +209,8 @@ void member_fault_refused(struct member_steps *steps,
             "has ended");
         return;
     case RAFT_CHANGE_NO_QUORUM:
-        if (!lacks_successor(steps, change, reply->nodes) || !refuse_unfit(steps, reply->nodes)) {
+        if (!lacks_successor(steps, change, reply->nodes) ||
+            !refuse_no_successor(steps, reply->nodes)) {
             refuse_no_quorum(steps, reply->nodes);
         }
         return;
@@ -226,9 +226,9 @@ void member_fault_refused(struct member_steps *steps,
         refuse(steps, FAULT_FAILED, "the log is full. Make room with `thole trim`");
         return;
     default:
-        fault_set(&steps->cluster.fault, FAULT_UNAVAILABLE,
+        fault_set(&steps->cluster->fault, FAULT_UNAVAILABLE,
                   "no leader has accepted the change in time: see `thole status -c %.100s` and "
                   "`thole member list`",
-                  steps->cluster.path);
+                  steps->cluster->path);
     }
 }

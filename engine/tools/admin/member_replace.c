@@ -1,7 +1,7 @@
 /* member_replace.c: replace a member by a new node with the same role. See member_steps.h.
  *
- * The command keeps no state: after an interruption it finds its place from the members, and from
- * the role with which the old node has left them.
+ * The command keeps no state: after an interruption it finds the next step from the members, and
+ * from the role with which the old node has left them.
  */
 #include "engine/tools/admin/member_steps.h"
 
@@ -13,11 +13,11 @@
 
 static bool wait_for_node(struct member_steps *steps)
 {
-    uint64_t end_ns = query_waited_ns(&steps->cluster.query) + steps->wait_ns;
+    uint64_t end_ns = query_waited_ns(&steps->cluster->query) + steps->wait_ns;
     for (uint32_t round = 0; member_examine_node(steps) && steps->store == 0; round++) {
-        if (query_waited_ns(&steps->cluster.query) >= end_ns) {
+        if (query_waited_ns(&steps->cluster->query) >= end_ns) {
             fault_set(
-                &steps->cluster.fault, FAULT_UNAVAILABLE,
+                &steps->cluster->fault, FAULT_UNAVAILABLE,
                 "nothing was changed: node %u does not answer at %s. Run `thole format --node "
                 "%u` and `thole start --node %u` there, then repeat this command",
                 steps->node, steps->text, steps->node, steps->node);
@@ -27,7 +27,7 @@ static bool wait_for_node(struct member_steps *steps)
             fprintf(stderr, "waiting for node %u to answer at %s\n", steps->node, steps->text);
         }
     }
-    return steps->cluster.fault.code == 0;
+    return steps->cluster->fault.code == 0;
 }
 
 static bool is_learner(const struct query_members *view, uint8_t id)
@@ -38,10 +38,10 @@ static bool is_learner(const struct query_members *view, uint8_t id)
 /* Remove the learner again, and keep the reason in the fault. */
 static bool undo_learner(struct member_steps *steps)
 {
-    struct fault *fault = &steps->cluster.fault;
+    struct fault *fault = &steps->cluster->fault;
     const struct fault reason = *fault;
     *fault = (struct fault){0};
-    bool is_undone = is_learner(&steps->cluster.members, steps->node) &&
+    bool is_undone = is_learner(&steps->cluster->members, steps->node) &&
                      member_change(steps, RAFT_REMOVE, steps->node, 0);
     *fault = (struct fault){0};
     fault_set(fault, reason.code, "%.400s. %s", reason.text,
@@ -52,8 +52,8 @@ static bool undo_learner(struct member_steps *steps)
 /* An earlier run may have added the node already. */
 static bool is_added(const struct member_steps *steps, uint8_t old)
 {
-    const struct wire_member *member = member_view_find(&steps->cluster.members, steps->node);
-    return member != NULL && strcmp(steps->cluster.members.address, steps->text) == 0 &&
+    const struct wire_member *member = member_view_find(&steps->cluster->members, steps->node);
+    return member != NULL && strcmp(steps->cluster->members.address, steps->text) == 0 &&
            (member->store == steps->store || (member->store == 0 && old != steps->node));
 }
 
@@ -61,36 +61,30 @@ static bool is_added(const struct member_steps *steps, uint8_t old)
 static bool find_role(struct member_steps *steps, uint8_t old, bool *stays_learner)
 {
     static struct query_stats stats[NODES_MAX]; /* Large. */
-    struct cluster_query *cluster = &steps->cluster;
+    struct cluster_query *cluster = steps->cluster;
     bool is_member = member_view_find(&cluster->members, old) != NULL;
     *stays_learner = is_learner(&cluster->members, old);
     if (is_member && !(*stays_learner && old == steps->node && is_added(steps, old))) {
         return true;
     }
-    uint32_t place = 0;
-    while (cluster->config.nodes[place].id != cluster->members.from) {
-        place++;
-        ASSERT(place < cluster->config.node_count);
-    }
+    uint32_t leader = query_index_of(&cluster->config, cluster->members.from);
+    ASSERT(leader < cluster->config.node_count);
     query_stats(&cluster->query, 1ull << cluster->members.from, QUERY_TIMEOUT_NS, stats);
-    if (!stats[place].reachable) {
+    if (!stats[leader].reachable) {
         member_fault_no_leader(steps);
         return false;
     }
     /* A leader of version 0.2.0 reports neither. Then no learner is promoted on a guess. */
-    const struct query_item *voters =
-        query_find_item(&stats[place], CONFIGURATION_LEFT_VOTERS_FACT);
-    const struct query_item *learners =
-        query_find_item(&stats[place], CONFIGURATION_LEFT_LEARNERS_FACT);
-    *stays_learner = is_member ? voters == NULL || (voters->value >> old & 1) == 0
-                               : learners != NULL && (learners->value >> old & 1) != 0;
+    raft_set left_voters = query_item_value(&stats[leader], CONFIGURATION_LEFT_VOTERS_FACT, 0);
+    raft_set left_learners = query_item_value(&stats[leader], CONFIGURATION_LEFT_LEARNERS_FACT, 0);
+    *stays_learner = is_member ? !set_has(left_voters, old) : set_has(left_learners, old);
     return true;
 }
 
 /* Refuse before the first step what a later one would refuse. */
 static bool check_replacement(struct member_steps *steps, uint8_t old, bool stays_learner)
 {
-    const struct query_members *view = &steps->cluster.members;
+    const struct query_members *view = &steps->cluster->members;
     const struct raft_change change = {RAFT_REPLACE, steps->node, old};
     bool is_member = member_view_find(view, steps->node) != NULL;
     bool is_other = old != steps->node;
@@ -122,12 +116,12 @@ static bool check_replacement(struct member_steps *steps, uint8_t old, bool stay
 /* Two members cannot have one id or one address, so the old one then leaves first. */
 static bool make_room(struct member_steps *steps, uint8_t old)
 {
-    const struct wire_member *member = member_view_find(&steps->cluster.members, old);
+    const struct wire_member *member = member_view_find(&steps->cluster->members, old);
     if (member == NULL ||
         (old != steps->node && !nic_address_equal(wire_member_address(member), steps->address))) {
         return true;
     }
-    bool is_leader = old == steps->cluster.members.from; /* Its facts would be the new node's. */
+    bool is_leader = old == steps->cluster->members.from; /* Its facts would be the new node's. */
     if ((!is_leader && !member_check_room(steps)) || !member_change(steps, RAFT_REMOVE, old, 0)) {
         return false;
     }
@@ -138,14 +132,14 @@ static bool make_room(struct member_steps *steps, uint8_t old)
 /* An earlier run has added the node as a learner, and its log was formatted anew since. */
 static bool remove_stale_learner(struct member_steps *steps, uint8_t old)
 {
-    return old == steps->node || !is_learner(&steps->cluster.members, steps->node) ||
+    return old == steps->node || !is_learner(&steps->cluster->members, steps->node) ||
            member_change(steps, RAFT_REMOVE, steps->node, 0);
 }
 
-/* The new node is a member. Give it the place of the learner `old`. */
+/* The new node is a member. Let it replace the learner `old`. */
 static bool finish_learner(struct member_steps *steps, uint8_t old)
 {
-    bool old_stays = old != steps->node && is_learner(&steps->cluster.members, old);
+    bool old_stays = old != steps->node && is_learner(&steps->cluster->members, old);
     if (!member_await_learner(steps)) {
         return old_stays && undo_learner(steps);
     }
@@ -162,7 +156,7 @@ static bool finish_learner(struct member_steps *steps, uint8_t old)
 /* The same for a voter. */
 static bool finish_voter(struct member_steps *steps, uint8_t old)
 {
-    const struct wire_members_reply *members = &steps->cluster.members.reply;
+    const struct wire_members_reply *members = &steps->cluster->members.reply;
     if (old != steps->node && (members->voters >> old & 1) != 0) {
         return member_change(steps, RAFT_REPLACE, steps->node, old) || undo_learner(steps);
     }
@@ -172,16 +166,17 @@ static bool finish_voter(struct member_steps *steps, uint8_t old)
     }
     /* The old voter is gone, so nothing can be undone. The learner stays, and may still catch up.
      */
-    const struct fault reason = steps->cluster.fault;
-    fault_set(&steps->cluster.fault, reason.code,
+    const struct fault reason = steps->cluster->fault;
+    fault_set(&steps->cluster->fault, reason.code,
               "%.350s. The cluster has one voter less: replace no other node until `thole member "
               "promote %u --wait 30s` has succeeded",
               reason.text, steps->node);
     return false;
 }
 
-bool member_replace(struct member_steps *steps, uint8_t old)
+bool member_replace(struct member_steps *steps)
 {
+    uint8_t old = steps->old;
     bool stays_learner = false;
     steps->is_replacing = true;
     /* The role may depend on the new node's store id, which is known only when that answers. */
@@ -194,7 +189,7 @@ bool member_replace(struct member_steps *steps, uint8_t old)
     if (!stays_learner && member_check_trim(steps, &whole) == MEMBER_TRIM_FORCED) {
         return false;
     }
-    if (old != steps->node && member_view_find(&steps->cluster.members, old) == NULL) {
+    if (old != steps->node && member_view_find(&steps->cluster->members, old) == NULL) {
         fprintf(stderr, "node %u is not a member, so no node is removed\n", old);
     }
     if (!is_added(steps, old)) {

@@ -2,6 +2,7 @@
 #include "engine/tools/admin/member_steps.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/level.h"
 #include "engine/base/text/units.h"
 
 #include <stdio.h>
@@ -14,50 +15,46 @@
 
 static uint64_t waited_ns(struct member_steps *steps)
 {
-    return query_waited_ns(&steps->cluster.query);
+    return query_waited_ns(&steps->cluster->query);
 }
 
-/* Ask the node that was asked last, if it leads. */
-static bool ask_leader(struct member_steps *steps)
+/* Versions that cannot list the members get no request, because they would not answer. */
+static enum attempt get_members(struct cluster_query *cluster, uint8_t leader, void *context)
 {
-    struct cluster_query *cluster = &steps->cluster;
+    const struct member_steps *steps = context;
     struct query_members *view = &cluster->members;
-    return view->from != 0 && view->reply.leader == view->from &&
-           query_members(&cluster->query, view->from, steps->node, STEP_QUERY_NS, view) &&
-           view->reply.leader == view->from && view->reply.bootstrapped;
-}
-
-/* Look for a leader until `end_ns`. */
-static bool wait_for_leader(struct member_steps *steps, uint64_t end_ns)
-{
-    while (!ask_leader(steps)) {
-        if (waited_ns(steps) >= end_ns) {
-            return false;
-        }
-        clock_sleep_ns(STEP_PAUSE_NS);
-        cluster_query_status(&steps->cluster, QUERY_RESEND_NS);
-    }
-    return true;
+    bool leads = view->from == leader && view->reply.leader == leader &&
+                 query_members(&cluster->query, leader, steps->node, STEP_QUERY_NS, view) &&
+                 view->reply.leader == leader && view->reply.bootstrapped;
+    return leads ? ATTEMPT_FINAL : ATTEMPT_RETRY;
 }
 
 bool member_find_leader(struct member_steps *steps)
 {
-    uint64_t limit_ns = STEP_LEADER_NS + 4 * steps->cluster.config.election_max_ns;
-    if (!wait_for_leader(steps, waited_ns(steps) + limit_ns)) {
+    uint64_t limit_ns = STEP_LEADER_NS + 4 * steps->cluster->config.election_max_ns;
+    if (!cluster_ask_leader(steps->cluster, limit_ns, get_members, steps)) {
         member_fault_no_leader(steps);
         return false;
     }
     return true;
 }
 
+/* The newest feature level that the query's only node knows; 0: it reports none. */
+static uint64_t level_known(struct query *query)
+{
+    static struct query_stats stats[NODES_MAX]; /* Large. */
+    query_stats_first(query, query_all_nodes(query->config), STEP_QUERY_NS, stats);
+    return query_item_value(&stats[0], LEVEL_KNOWN_FACT, 0);
+}
+
 bool member_examine_node(struct member_steps *steps)
 {
     static struct config config; /* Large. */
     static struct query_answer answers[NODES_MAX];
-    struct fault *fault = &steps->cluster.fault;
+    struct fault *fault = &steps->cluster->fault;
     struct query_members view = {0};
     struct query query;
-    config.cluster = steps->cluster.config.cluster;
+    config.cluster = steps->cluster->config.cluster;
     config.node_count = 1;
     config.nodes[0] = (struct config_node){.id = steps->node, .address = steps->address};
     if (query_open(&query, &config, fault) != 0) {
@@ -68,8 +65,8 @@ bool member_examine_node(struct member_steps *steps)
         answers[0].reachable && query_members(&query, steps->node, 0, QUERY_TIMEOUT_NS, &view);
     bool is_old = answers[0].reachable && !replied &&
                   query_status_again(&query, 1ull << steps->node, STEP_QUERY_NS, answers) != 0;
-    uint64_t known = replied ? member_view_level_known(&query, 0) : 0;
-    uint32_t level = steps->cluster.members.reply.level;
+    uint64_t known = replied ? level_known(&query) : 0;
+    uint32_t level = steps->cluster->members.reply.level;
     query_close(&query);
     steps->store = replied ? answers[0].store : 0;
     if (is_old || (known != 0 && known < level)) {
@@ -78,7 +75,7 @@ bool member_examine_node(struct member_steps *steps)
                   "level %u: install a newer one there",
                   steps->node, steps->text, level);
     } else if (view.reply.count > 0 && !view.reply.empty &&
-               view.reply.log_id != steps->cluster.members.reply.log_id) {
+               view.reply.log_id != steps->cluster->members.reply.log_id) {
         fault_set(fault, FAULT_FAILED,
                   "nothing was changed: node %u at %s has begun another log, so it cannot join. "
                   "Stop it, list a member of this cluster in its file, run `thole format --node %u "
@@ -92,7 +89,7 @@ bool member_examine_node(struct member_steps *steps)
 
 static bool has_effect(const struct member_steps *steps, const struct raft_change *change)
 {
-    const struct query_members *view = &steps->cluster.members;
+    const struct query_members *view = &steps->cluster->members;
     bool is_member = member_view_find(view, change->node) != NULL;
     bool votes = (view->reply.voters >> change->node & 1) != 0;
     switch (change->kind) {
@@ -113,14 +110,14 @@ struct change_state {
     bool is_sent;           /* A leader may have accepted the request. */
     uint64_t refused_ns;    /* Since when it is refused without progress; 0: it is not. */
     uint64_t missing_bytes; /* The least that a learner has lacked. */
-    uint64_t told_ns;
+    uint64_t printed_ns;    /* When the learner's progress was last printed. */
 };
 
 /* How long to repeat a request that is refused for this reason. A new leader needs a moment to hear
  * its members. */
 static uint64_t patience_ns(const struct member_steps *steps, uint8_t outcome)
 {
-    uint64_t moment_ns = 2 * steps->cluster.config.election_max_ns;
+    uint64_t moment_ns = 2 * steps->cluster->config.election_max_ns;
     switch (outcome) {
     case RAFT_CHANGE_LAGS:
         return steps->wait_ns > moment_ns ? steps->wait_ns : moment_ns;
@@ -139,20 +136,20 @@ static uint64_t patience_ns(const struct member_steps *steps, uint8_t outcome)
 }
 
 /* A learner that gains on the leader gets more time. */
-static void watch_learner(struct member_steps *steps, struct change_state *attempt)
+static void watch_learner(struct member_steps *steps, struct change_state *state)
 {
-    const struct wire_member *learner = member_view_find(&steps->cluster.members, steps->node);
+    const struct wire_member *learner = member_view_find(&steps->cluster->members, steps->node);
     uint64_t now_ns = waited_ns(steps);
     char size[UNITS_TEXT_BYTES];
     if (learner == NULL || steps->wait_ns == 0) {
         return;
     }
-    if (learner->missing_bytes < attempt->missing_bytes) {
-        attempt->missing_bytes = learner->missing_bytes;
-        attempt->refused_ns = now_ns;
+    if (learner->missing_bytes < state->missing_bytes) {
+        state->missing_bytes = learner->missing_bytes;
+        state->refused_ns = now_ns;
     }
-    if (now_ns - attempt->told_ns >= CLOCK_NS_PER_S) {
-        attempt->told_ns = now_ns;
+    if (now_ns - state->printed_ns >= CLOCK_NS_PER_S) {
+        state->printed_ns = now_ns;
         fprintf(stderr, "node %u lacks %s\n", steps->node,
                 units_format_size(learner->missing_bytes, size));
     }
@@ -161,38 +158,52 @@ static void watch_learner(struct member_steps *steps, struct change_state *attem
 /* Whether the leader might promote the node now. Otherwise it knows the better refusal. */
 static bool is_promotable(const struct member_steps *steps, const struct raft_change *change)
 {
-    const struct wire_members_reply *members = &steps->cluster.members.reply;
-    bool has_place = change->kind == RAFT_REPLACE ||
-                     (uint32_t)__builtin_popcountll(members->voters) < VOTERS_MAX;
-    return (members->learners >> change->node & 1) != 0 && has_place;
+    const struct wire_members_reply *members = &steps->cluster->members.reply;
+    bool has_room = change->kind == RAFT_REPLACE ||
+                    (uint32_t)__builtin_popcountll(members->voters) < VOTERS_MAX;
+    return (members->learners >> change->node & 1) != 0 && has_room;
+}
+
+/* The request may arrive twice, so WIRE_CHANGE_STALE may follow a success. No reply counts as that.
+ */
+static struct wire_change_reply send_change(struct member_steps *steps,
+                                            const struct wire_change *request)
+{
+    struct cluster_query *cluster = steps->cluster;
+    struct wire_frame frame = {
+        .header.kind = WIRE_CHANGE,
+        .change = *request,
+        .payload = (const uint8_t *)steps->text,
+        .payload_bytes = request->address.port != 0 ? (uint32_t)strlen(steps->text) : 0,
+    };
+    bool replied = query_exchange(&cluster->query, cluster->members.from, QUERY_TIMEOUT_NS, &frame);
+    return replied ? frame.change_reply : (struct wire_change_reply){WIRE_CHANGE_STALE};
 }
 
 /* Send the request once, unless it might force a trim. False: it is refused for good. */
-static bool request_change(struct member_steps *steps, struct change_state *attempt)
+static bool request_change(struct member_steps *steps, struct change_state *state)
 {
-    struct cluster_query *cluster = &steps->cluster;
     struct wire_change_reply reply;
-    attempt->request.base_index = cluster->members.reply.index;
-    enum member_trim trim = member_check_trim(steps, &attempt->request.what);
+    state->request.base_index = steps->cluster->members.reply.index;
+    enum member_trim trim = member_check_trim(steps, &state->request.what);
     if (trim == MEMBER_TRIM_FORCED) {
         return false;
     }
     if (trim == MEMBER_TRIM_LEADER_SILENT) {
         reply = (struct wire_change_reply){RAFT_CHANGE_NOT_LEADER};
-    } else if (trim == MEMBER_TRIM_NODE_SILENT && is_promotable(steps, &attempt->request.what)) {
+    } else if (trim == MEMBER_TRIM_NODE_SILENT && is_promotable(steps, &state->request.what)) {
         reply = (struct wire_change_reply){RAFT_CHANGE_LAGS};
-    } else if (!query_change(&cluster->query, cluster->members.from, &attempt->request,
-                             attempt->request.address.port != 0 ? steps->text : "", &reply)) {
-        reply.outcome = WIRE_CHANGE_STALE;
+    } else {
+        reply = send_change(steps, &state->request);
     }
-    attempt->is_sent |= reply.outcome == RAFT_CHANGE_OK || reply.outcome == WIRE_CHANGE_STALE;
-    attempt->refused_ns = attempt->refused_ns == 0 ? waited_ns(steps) : attempt->refused_ns;
+    state->is_sent |= reply.outcome == RAFT_CHANGE_OK || reply.outcome == WIRE_CHANGE_STALE;
+    state->refused_ns = state->refused_ns == 0 ? waited_ns(steps) : state->refused_ns;
     if (reply.outcome == RAFT_CHANGE_LAGS) {
-        watch_learner(steps, attempt);
+        watch_learner(steps, state);
     }
     if (reply.outcome != RAFT_CHANGE_OK &&
-        waited_ns(steps) - attempt->refused_ns >= patience_ns(steps, reply.outcome)) {
-        member_fault_refused(steps, &attempt->request.what, &reply);
+        waited_ns(steps) - state->refused_ns >= patience_ns(steps, reply.outcome)) {
+        member_fault_refused(steps, &state->request.what, &reply);
         return false;
     }
     return true;
@@ -200,10 +211,10 @@ static bool request_change(struct member_steps *steps, struct change_state *atte
 
 static bool fail_unconfirmed(struct member_steps *steps)
 {
-    fault_set(&steps->cluster.fault, FAULT_UNAVAILABLE,
+    fault_set(&steps->cluster->fault, FAULT_UNAVAILABLE,
               "no leader has confirmed the change, but it may still take effect when a majority of "
               "the voters runs: see `thole status -c %.100s`, and then `thole member list`",
-              steps->cluster.path);
+              steps->cluster->path);
     return false;
 }
 
@@ -212,21 +223,24 @@ bool member_change(struct member_steps *steps,
                    uint8_t node,
                    uint8_t old)
 {
-    const struct wire_members_reply *members = &steps->cluster.members.reply;
-    struct change_state attempt = {
+    const struct wire_members_reply *members = &steps->cluster->members.reply;
+    struct change_state state = {
         .request = {.what = {kind, node, old, kind == RAFT_ADD ? steps->store : 0}},
         .missing_bytes = UINT64_MAX,
-        .told_ns = waited_ns(steps),
+        .printed_ns = waited_ns(steps),
     };
     if (kind == RAFT_ADD || kind == RAFT_MOVE) {
-        attempt.request.address = steps->address;
+        state.request.address = steps->address;
     }
     uint64_t end_ns = 0;
     for (;;) {
-        if (attempt.is_sent ? !wait_for_leader(steps, end_ns) : !member_find_leader(steps)) {
-            return attempt.is_sent && fail_unconfirmed(steps);
+        uint64_t now_ns = waited_ns(steps);
+        uint64_t left_ns = end_ns > now_ns ? end_ns - now_ns : 0;
+        if (state.is_sent ? !cluster_ask_leader(steps->cluster, left_ns, get_members, steps)
+                          : !member_find_leader(steps)) {
+            return state.is_sent && fail_unconfirmed(steps);
         }
-        bool is_begun = attempt.is_sent && has_effect(steps, &attempt.request.what);
+        bool is_begun = state.is_sent && has_effect(steps, &state.request.what);
         if (is_begun && members->committed && members->outgoing == 0) {
             steps->has_changed = true;
             return true;
@@ -235,7 +249,7 @@ bool member_change(struct member_steps *steps,
             return fail_unconfirmed(steps);
         }
         if (!is_begun) {
-            if (!request_change(steps, &attempt)) {
+            if (!request_change(steps, &state)) {
                 return false;
             }
             end_ns = waited_ns(steps) + STEP_COMMIT_NS;
@@ -249,24 +263,21 @@ bool member_change(struct member_steps *steps,
 /* The commit index of the leader; 0: it does not answer. */
 static uint64_t ask_commit_index(struct member_steps *steps)
 {
-    struct cluster_query *cluster = &steps->cluster;
+    struct cluster_query *cluster = steps->cluster;
     uint8_t leader = cluster->members.from;
     bool replied =
         query_status_again(&cluster->query, 1ull << leader, STEP_QUERY_NS, cluster->answers) != 0;
-    for (uint32_t i = 0; replied && i < cluster->config.node_count; i++) {
-        if (cluster->config.nodes[i].id == leader) {
-            return cluster->answers[i].status.commit_index;
-        }
-    }
-    return 0;
+    const struct query_answer *answer = query_answer_of(&cluster->config, cluster->answers, leader);
+    return replied && answer != NULL ? answer->status.commit_index : 0;
 }
 
 /* Under load a learner always lacks the newest entries, so the goal is fixed at the beginning. */
 bool member_await_learner(struct member_steps *steps)
 {
     const struct raft_change change = {RAFT_ADD, steps->node};
-    struct change_state attempt = {
-        .missing_bytes = UINT64_MAX, .refused_ns = waited_ns(steps), .told_ns = waited_ns(steps)};
+    struct change_state state = {.missing_bytes = UINT64_MAX,
+                                 .refused_ns = waited_ns(steps),
+                                 .printed_ns = waited_ns(steps)};
     uint64_t goal_index = 0;
     for (;;) {
         uint64_t commit_index = ask_commit_index(steps);
@@ -274,13 +285,13 @@ bool member_await_learner(struct member_steps *steps)
         if (!member_find_leader(steps)) {
             return false;
         }
-        const struct wire_member *learner = member_view_find(&steps->cluster.members, steps->node);
+        const struct wire_member *learner = member_view_find(&steps->cluster->members, steps->node);
         if (learner != NULL && learner->is_working && goal_index != 0 &&
             commit_index >= goal_index + learner->missing_entries) {
             return true;
         }
-        watch_learner(steps, &attempt);
-        if (waited_ns(steps) - attempt.refused_ns >= patience_ns(steps, RAFT_CHANGE_LAGS)) {
+        watch_learner(steps, &state);
+        if (waited_ns(steps) - state.refused_ns >= patience_ns(steps, RAFT_CHANGE_LAGS)) {
             member_fault_refused(steps, &change, &(struct wire_change_reply){RAFT_CHANGE_LAGS});
             return false;
         }

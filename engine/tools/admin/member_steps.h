@@ -1,5 +1,5 @@
 /* member_steps.h: the steps of the commands that change the members. Each returns false with
- * cluster.fault set.
+ * cluster->fault set.
  *
  * A request names the configuration that it changes, so it can be repeated to any leader. A step
  * ends when a leader reports a committed configuration that has its effect.
@@ -9,10 +9,10 @@
 
 #include "engine/tools/cluster/cluster_query.h"
 
-/* Large: one a process. */
 struct member_steps {
-    struct cluster_query cluster;    /* Its `members` are those that the leader reported last. */
+    struct cluster_query *cluster;   /* Its `members` are those that the leader reported last. */
     uint8_t node;                    /* The node that the command is about. */
+    uint8_t old;                     /* The member that it replaces; 0: none. */
     char text[MEMBER_ADDRESS_BYTES]; /* Its address as typed, if the command has one; else "". */
     struct nic_address address;
     uint64_t store;    /* Of the node that answers there; 0: none does. */
@@ -35,8 +35,9 @@ member_change(struct member_steps *steps, enum raft_change_kind kind, uint8_t no
 /* Wait until the learner steps->node has what is committed now. */
 MUST_USE bool member_await_learner(struct member_steps *steps);
 
-/* member_replace.c: add steps->node, wait until it has caught up, and give it the role of `old`. */
-MUST_USE bool member_replace(struct member_steps *steps, uint8_t old);
+/* member_replace.c: add steps->node, wait until it has caught up, and give it the role of
+ * steps->old. */
+MUST_USE bool member_replace(struct member_steps *steps);
 
 /* member_trim.c */
 

@@ -5,22 +5,19 @@
  */
 #include "engine/tools/admin/member_steps.h"
 
-#include "engine/raft/quorum.h"
 #include "engine/tools/cluster/examine.h"
 #include "engine/tools/cluster/health_retention.h"
 
 #include <stdio.h>
+#include <string.h>
 
 /* The address at which the command has reached a member, or else the one that the leader uses. */
 static struct nic_address address_of(const struct cluster_query *cluster,
                                      const struct wire_member *member)
 {
-    for (uint32_t i = 0; i < cluster->config.node_count; i++) {
-        if (cluster->config.nodes[i].id == member->id && cluster->answers[i].reachable) {
-            return cluster->config.nodes[i].address;
-        }
-    }
-    return wire_member_address(member);
+    uint32_t i = query_index_of(&cluster->config, member->id);
+    bool is_reached = i < cluster->config.node_count && cluster->answers[i].reachable;
+    return is_reached ? cluster->config.nodes[i].address : wire_member_address(member);
 }
 
 /* Ask the members that work, and a new node that has answered. False: the leader is silent. */
@@ -28,10 +25,10 @@ static bool survey_members(struct member_steps *steps, struct retention_survey *
 {
     static struct config config; /* Large. */
     static struct query_answer answers[NODES_MAX];
-    const struct query_members *view = &steps->cluster.members;
+    const struct query_members *view = &steps->cluster->members;
     struct fault fault = {0};
     struct query query;
-    config.cluster = steps->cluster.config.cluster;
+    config.cluster = steps->cluster->config.cluster;
     config.node_count = 0;
     if (steps->store != 0) {
         config.nodes[config.node_count++] =
@@ -41,12 +38,10 @@ static bool survey_members(struct member_steps *steps, struct retention_survey *
         const struct wire_member *member = &view->list[i];
         if (member->is_working && (steps->store == 0 || member->id != steps->node)) {
             config.nodes[config.node_count++] = (struct config_node){
-                .id = member->id, .address = address_of(&steps->cluster, member)};
+                .id = member->id, .address = address_of(steps->cluster, member)};
         }
     }
-    for (uint32_t i = 0; i < config.node_count; i++) {
-        answers[i] = (struct query_answer){0};
-    }
+    memset(answers, 0, sizeof answers);
     if (config.node_count == 0 || query_open(&query, &config, &fault) != 0) {
         return false;
     }
@@ -60,7 +55,7 @@ static bool survey_members(struct member_steps *steps, struct retention_survey *
 
 enum member_trim member_check_trim(struct member_steps *steps, const struct raft_change *change)
 {
-    raft_set voters = steps->cluster.members.reply.voters;
+    raft_set voters = steps->cluster->members.reply.voters;
     bool promotes = change->kind == RAFT_PROMOTE || change->kind == RAFT_REPLACE;
     raft_set joining = promotes ? set_of(change->node) : 0;
     raft_set leaving = voters & 1ull << (change->kind == RAFT_REMOVE ? change->node : change->old);
@@ -79,7 +74,7 @@ enum member_trim member_check_trim(struct member_steps *steps, const struct raft
     if (!retention_forces_trim(&survey, (voters & ~leaving) | joining, text)) {
         return MEMBER_TRIM_NONE;
     }
-    fault_set(&steps->cluster.fault, FAULT_FAILED, "%s%s, or accept that with --accept-trim",
+    fault_set(&steps->cluster->fault, FAULT_FAILED, "%s%s, or accept that with --accept-trim",
               steps->has_changed ? "" : "nothing was changed: ", text);
     return MEMBER_TRIM_FORCED;
 }
@@ -89,14 +84,14 @@ bool member_check_room(struct member_steps *steps)
     struct retention_survey survey;
     char text[HEALTH_NOTE_BYTES];
     if (!survey_members(steps, &survey) || !set_has(survey.known, steps->node)) {
-        fault_set(&steps->cluster.fault, FAULT_UNAVAILABLE,
+        fault_set(&steps->cluster->fault, FAULT_UNAVAILABLE,
                   "nothing was changed: the leader or node %u has not reported the size of its "
                   "log. Repeat this command",
                   steps->node);
     } else if (retention_outgrows_log(&survey, steps->node, text)) {
-        fault_set(&steps->cluster.fault, FAULT_FAILED, "nothing was changed: %s", text);
+        fault_set(&steps->cluster->fault, FAULT_FAILED, "nothing was changed: %s", text);
     }
-    return steps->cluster.fault.code == 0;
+    return steps->cluster->fault.code == 0;
 }
 
 void member_warn_retention(struct member_steps *steps)

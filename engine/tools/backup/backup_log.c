@@ -68,12 +68,9 @@ static int copy_records(struct backup_log *backup, struct fault *fault)
             "offset %" PRIu64
             " in %.200s cannot be read any more, although it could be a moment ago: check the disk",
             backup->writer.next_offset, backup->offline.path);
-    } else if (backup_end(&backup->writer) != 0) {
-        backup_output_fault(&backup->output, backup->writer.error, fault);
-    } else {
-        backup_output_name(&backup->output, fault);
+        return fault->code;
     }
-    return fault->code;
+    return backup_output_finish(&backup->output, &backup->writer, fault);
 }
 
 int backup_log_copy(struct backup_log *backup, const char *path, bool replace, struct fault *fault)

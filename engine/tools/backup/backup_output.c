@@ -4,7 +4,6 @@
 
 #include "engine/config/config.h"
 #include "engine/os/file.h"
-#include "engine/tools/backup/backup_file.h"
 #include "engine/tools/common/command.h"
 #include "storage/kernel/disk_content.h"
 
@@ -17,7 +16,29 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-void backup_output_fault(const struct backup_output *output, int error, struct fault *fault)
+const struct option_row backup_output_options[] = {
+    {"output", "FILE", "Write to this file, - for stdout (-)",
+     OPTION_TEXT(struct backup_flags, path), .letter = 'o'},
+    {"replace", NULL,
+     "Replace FILE even if it holds a backup that reaches further, or one of another cluster",
+     OPTION_SWITCH(struct backup_flags, replace)},
+    {"json", NULL, "Print a summary as one JSON object; needs --output FILE",
+     OPTION_SWITCH(struct backup_flags, json), .letter = 'j'},
+    {0},
+};
+
+int backup_check_flags(void *arguments, struct fault *fault)
+{
+    struct backup_flags *flags = arguments;
+    flags->path = flags->path != NULL ? flags->path : "-";
+    if (flags->json && strcmp(flags->path, "-") == 0) {
+        return option_refuse(
+            fault, "--json: the backup goes to stdout; write it to a file with --output FILE");
+    }
+    return 0;
+}
+
+static void write_fault(const struct backup_output *output, int error, struct fault *fault)
 {
     fault_set(fault, FAULT_ENVIRONMENT, "cannot write the backup to %.200s: %s",
               output->to_stdout ? "stdout" : output->part, strerror(error));
@@ -99,9 +120,9 @@ static int open_part(struct backup_output *output, struct fault *fault)
                   "has ended, or name another file",
                   output->path);
     } else if (fd < 0) {
-        backup_output_fault(output, -fd, fault);
+        write_fault(output, -fd, fault);
     } else if (ftruncate(fd, 0) != 0 || (output->file = fdopen(fd, "wb")) == NULL) {
-        backup_output_fault(output, errno, fault);
+        write_fault(output, errno, fault);
         (void)close(fd);
     }
     return fault->code;
@@ -148,15 +169,21 @@ int backup_output_open(struct backup_output *output,
     return fault->code;
 }
 
-void backup_output_name(struct backup_output *output, struct fault *fault)
+int backup_output_finish(struct backup_output *output,
+                         struct backup_writer *writer,
+                         struct fault *fault)
 {
-    if (output->to_stdout) {
-        return;
+    if (backup_end(writer) != 0) {
+        write_fault(output, writer->error, fault);
+    }
+    if (writer->error != 0 || output->to_stdout) {
+        return fault->code;
     }
     output->is_named = fsync(fileno(output->file)) == 0 && rename(output->part, output->path) == 0;
     if (!output->is_named || file_sync_entry(output->path) != 0) {
-        backup_output_fault(output, errno, fault);
+        write_fault(output, errno, fault);
     }
+    return fault->code;
 }
 
 void backup_output_close(struct backup_output *output)

@@ -8,13 +8,21 @@
 #ifndef ENGINE_TOOLS_BACKUP_BACKUP_OUTPUT_H
 #define ENGINE_TOOLS_BACKUP_BACKUP_OUTPUT_H
 
-#include "engine/base/assert.h"
-#include "engine/base/fault.h"
+#include "engine/tools/backup/backup_file.h"
+#include "engine/tools/common/option.h"
 
 #include <limits.h>
-#include <stdbool.h>
-#include <stdint.h>
-#include <stdio.h>
+
+/* The first member of the struct of `thole backup` and `thole log backup`. */
+struct backup_flags {
+    const char *path; /* NULL or "-": stdout. */
+    bool replace;
+    bool json;
+};
+
+/* The rows of these flags, and the `check` of a command that has them. */
+extern const struct option_row backup_output_options[];
+int backup_check_flags(void *arguments, struct fault *fault);
 
 struct backup_output {
     const char *path; /* "-": stdout. */
@@ -39,13 +47,13 @@ MUST_USE int backup_output_open(struct backup_output *output,
                                 const struct backup_extent *extent,
                                 struct fault *fault);
 
-/* Give the complete file its name, durably. Sets `fault` if that fails. */
-void backup_output_name(struct backup_output *output, struct fault *fault);
+/* Write the trailer, and give the complete file its name, durably. Returns 0, or the code of the
+ * fault that it set, also for an earlier write that failed. */
+int backup_output_finish(struct backup_output *output,
+                         struct backup_writer *writer,
+                         struct fault *fault);
 
 /* Close the output, and delete the file unless it has its name. */
 void backup_output_close(struct backup_output *output);
-
-/* Set the fault for a write that failed with `error`, an errno. */
-void backup_output_fault(const struct backup_output *output, int error, struct fault *fault);
 
 #endif

@@ -7,10 +7,8 @@
  * Without a leader, a node cannot know whether the last entries on its disk are committed. Reads do
  * not return them, so the command reports how many it left out.
  */
-#include "engine/tools/backup/backup_file.h"
 #include "engine/tools/backup/backup_output.h"
-#include "engine/tools/backup/backup_source.h"
-#include "engine/tools/cluster/query.h"
+#include "engine/tools/cluster/cluster_query.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/payload.h"
 #include "engine/tools/records/pull.h"
@@ -18,85 +16,84 @@
 #include "engine/base/text/units.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 struct backup {
+    struct backup_flags flags; /* First: the shared flags fill it. */
     struct pull pull;
-    const char *output_path;
-    bool replace;
     const struct config *config;
     const struct fetch *fetch;
     struct backup_output output;
     struct backup_writer writer;
-    bool begun;                      /* The header is written. */
-    struct backup_furthest furthest; /* Before the copy began; only with --node. */
+    bool begun; /* The header is written. */
+    /* Only with --node: the member that knew of the most committed records before the copy began.
+     */
+    uint8_t furthest_node;
+    uint64_t furthest_offset;
     bool lacks_leader;
     bool left_out_known;
     uint64_t left_out_count; /* Entries on the node's disk that are not known to be committed. */
 };
 
-enum { KEY_NODE = 256, KEY_LINEARIZABLE, KEY_REPLACE };
-
-static const struct argp_option backup_options[] = {
-    COMMAND_OPTION_CONFIG,
-    {"node", KEY_NODE, "N", 0, "Copy from this node (the leader)", 0},
-    {"output", 'o', "FILE", 0, "Write to this file, - for stdout (-)", 0},
-    {"linearizable", KEY_LINEARIZABLE, NULL, 0,
+static const struct option_row backup_options[] = {
+    OPTION_CONFIG(struct backup, pull.path),
+    {"node", "N", "Copy from this node (the leader)", OPTION_NODE(struct backup, pull.read.node)},
+    {"linearizable", NULL,
      "Copy all records that were committed before the call: a leader confirms its leadership and "
      "says where the log ends (what the node knows to be committed)",
-     0},
-    {"replace", KEY_REPLACE, NULL, 0,
-     "Replace FILE even if it holds a backup that reaches further, or one of another cluster", 0},
-    {"json", 'j', NULL, 0, "Print a summary as one JSON object; needs --output FILE", 0},
+     OPTION_SWITCH(struct backup, pull.read.linearizable)},
+    OPTION_TABLE(backup_output_options),
     {0},
 };
 
-static error_t backup_parse(int key, char *value, struct argp_state *state)
+/* Without a list of members, every node of the file that serves the log counts. */
+static bool has_member_log(const struct cluster_query *cluster, uint32_t i)
 {
-    struct backup *backup = state->input;
-    switch (key) {
-    case KEY_NODE:
-        backup->pull.read.node = command_parse_node(state, value);
-        return 0;
-    case 'o':
-        backup->output_path = value;
-        return 0;
-    case KEY_LINEARIZABLE:
-        backup->pull.read.linearizable = true;
-        return 0;
-    case KEY_REPLACE:
-        backup->replace = true;
-        return 0;
-    case 'j':
-        backup->pull.json = true;
-        return 0;
-    case ARGP_KEY_END:
-        if (backup->pull.json && strcmp(backup->output_path, "-") == 0) {
-            argp_error(state,
-                       "--json: the backup goes to stdout; write it to a file with --output FILE");
-        }
-        return command_parse_config(key, value, state, &backup->pull.path);
-    default:
-        return command_parse_config(key, value, state, &backup->pull.path);
+    const struct query_answer *answer = &cluster->answers[i];
+    const struct wire_member *member =
+        member_view_find(&cluster->members, cluster->config.nodes[i].id);
+    if (answer->stray != QUERY_NO_STRAY || answer->status.diverged) {
+        return false;
     }
+    return answer->member == QUERY_UNDECIDED ||
+           (member != NULL && (member->store == 0 || member->store == answer->store));
 }
 
-static const struct argp backup_argp = {
-    .options = backup_options,
-    .parser = backup_parse,
-    .args_doc = "[-c FILE]",
-    .doc = "Copy the records of a running cluster to one file: from the log start to the last "
-           "record that the node knows to be committed when the copy begins. `thole restore` "
-           "creates a new cluster from it, with every record at its offset. FILE gets its name "
-           "when it is complete, and `thole restore` recognises an incomplete backup. Without a "
-           "leader, entries at the end of the node's log that are not known to be committed are "
-           "left out, and their number is reported."
-           "\vExit codes: 0 copied; 1 the first records were trimmed before they were copied, or "
-           "--node is no member and lacks records; 3 "
-           "cannot write, or FILE holds a backup that reaches further; 4 there is no leader, or no "
-           "answer.\n\n"
-           "Example:\n  thole backup -c cluster.ini --output cluster.bak",
-};
+/* Compare the node of --node with the other members, so that a part of the log does not pass for
+ * the whole. Refuses a log that lacks committed records and will never get them, because it is not
+ * that of a member. Returns the code of the fault. */
+static int check_source(struct backup *backup, struct fault *fault)
+{
+    static struct cluster_query cluster; /* Large. */
+    uint8_t node = backup->pull.read.node;
+    const struct wire_status_reply *outsider = NULL;
+    if (config_load(&cluster.config, backup->pull.path, fault) != 0 ||
+        query_open(&cluster.query, &cluster.config, fault) != 0) {
+        return fault->code;
+    }
+    cluster_query_status(&cluster, QUERY_TIMEOUT_NS);
+    query_close(&cluster.query);
+    for (uint32_t i = 0; i < cluster.config.node_count; i++) {
+        const struct wire_status_reply *status = &cluster.answers[i].status;
+        uint8_t id = cluster.config.nodes[i].id;
+        if (!cluster.answers[i].reachable) {
+            continue;
+        }
+        if (!has_member_log(&cluster, i)) {
+            outsider = id == node ? status : outsider;
+        } else if (status->end_offset >= backup->furthest_offset) {
+            backup->furthest_node = id;
+            backup->furthest_offset = status->end_offset;
+        }
+    }
+    if (outsider != NULL && outsider->end_offset < backup->furthest_offset) {
+        fault_set(fault, FAULT_FAILED,
+                  "nothing was copied: node %u was removed, or has a new log. Its records end "
+                  "before offset %" PRIu64 ", and those of node %u before %" PRIu64
+                  ". Name a node of `thole member list`, or leave out --node",
+                  node, outsider->end_offset, backup->furthest_node, backup->furthest_offset);
+    }
+    return fault->code;
+}
 
 static void begin(struct backup *backup, uint64_t first_offset)
 {
@@ -143,8 +140,7 @@ static void count_left_out(struct backup *backup)
     const struct wire_status_reply *status = &answers[0].status;
     backup->left_out_known = answers[0].reachable;
     backup->lacks_leader = answers[0].reachable && status->leader == 0;
-    if (answers[0].reachable && status->leader == 0 &&
-        status->durable_index > status->commit_index) {
+    if (backup->lacks_leader && status->durable_index > status->commit_index) {
         backup->left_out_count = status->durable_index - status->commit_index;
     }
 }
@@ -166,19 +162,14 @@ static int copy(struct backup *backup, struct fault *fault)
     if (!backup->begun) {
         begin(backup, fetch->offset);
     }
-    if (backup_end(&backup->writer) != 0) {
-        backup_output_fault(&backup->output, backup->writer.error, fault);
-    } else {
-        backup_output_name(&backup->output, fault);
-    }
-    return fault->code;
+    return backup_output_finish(&backup->output, &backup->writer, fault);
 }
 
 /* Committed records that another member had when the copy began. */
 static uint64_t count_missing(const struct backup *backup)
 {
     uint64_t end_offset = backup->writer.end_offset;
-    return backup->furthest.end_offset > end_offset ? backup->furthest.end_offset - end_offset : 0;
+    return backup->furthest_offset > end_offset ? backup->furthest_offset - end_offset : 0;
 }
 
 static void report_missing(const struct backup *backup)
@@ -188,7 +179,7 @@ static void report_missing(const struct backup *backup)
         fprintf(stderr,
                 "thole: node %u is behind: the backup lacks %" PRIu64 " committed records that "
                 "node %u has. To get all, give --linearizable, or leave out --node\n",
-                node, count_missing(backup), backup->furthest.node);
+                node, count_missing(backup), backup->furthest_node);
     } else if (backup->lacks_leader) {
         fprintf(stderr,
                 "thole: node %u follows no leader, so the backup may lack records that other nodes "
@@ -201,10 +192,8 @@ static void report_left_out(const struct backup *backup)
 {
     const struct config *config = backup->config;
     uint8_t node = backup->fetch->view.node;
-    const char *data = "";
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        data = config->nodes[i].id == node ? config->nodes[i].data : data;
-    }
+    uint32_t i = query_index_of(config, node);
+    const char *data = i < config->node_count ? config->nodes[i].data : "";
     if (!backup->left_out_known) {
         fprintf(stderr,
                 "thole: node %u did not answer whether its disk holds further entries, which are "
@@ -225,7 +214,7 @@ static int print_summary(const struct backup *backup)
     const struct backup_writer *writer = &backup->writer;
     uint64_t first_offset = writer->end_offset - writer->record_count;
     char size[UNITS_TEXT_BYTES];
-    if (!backup->pull.json) {
+    if (!backup->flags.json) {
         fprintf(stderr,
                 "backed up %" PRIu64 " records of node %u, offsets %" PRIu64 " to before %" PRIu64
                 ", %s\n",
@@ -245,42 +234,55 @@ static int print_summary(const struct backup *backup)
         JSON_INDENT(2));
 }
 
-static int backup_run(int argc, char **argv)
+static int backup_run(void *arguments)
 {
-    static struct backup backup; /* Large. */
+    struct backup *backup = arguments;
     struct fault fault = {0};
-    backup.output_path = "-";
-    backup.pull.read =
-        (struct thole_read){.from = THOLE_START, .on_record = write_record, .context = &backup};
-    command_parse_arguments(&backup_argp, argc, argv, &backup);
-    uint8_t node = backup.pull.read.node;
-    if ((node != 0 && backup_source_check(backup.pull.path, node, &backup.furthest, &fault) != 0) ||
-        pull_open(&backup.pull, &fault) != 0) {
+    backup->pull.read.from = THOLE_START;
+    backup->pull.read.on_record = write_record;
+    backup->pull.read.context = backup;
+    if ((backup->pull.read.node != 0 && check_source(backup, &fault) != 0) ||
+        pull_open(&backup->pull, &fault) != 0) {
         return command_fail(&fault);
     }
-    backup.config = thole_config(backup.pull.client);
-    backup.fetch = thole_reader_fetch(backup.pull.client);
-    const struct backup_extent extent = {.cluster = backup.config->cluster,
-                                         .end_offset = backup.pull.view.committed_offset};
+    backup->config = thole_config(backup->pull.client);
+    backup->fetch = thole_reader_fetch(backup->pull.client);
+    const struct backup_extent extent = {.cluster = backup->config->cluster,
+                                         .end_offset = backup->pull.view.committed_offset};
     int code = 0;
-    if (backup_output_open(&backup.output, backup.output_path, backup.replace ? NULL : &extent,
-                           &fault) == 0) {
-        count_left_out(&backup);
-        (void)copy(&backup, &fault);
-        backup_output_close(&backup.output);
+    if (backup_output_open(&backup->output, backup->flags.path,
+                           backup->flags.replace ? NULL : &extent, &fault) == 0) {
+        count_left_out(backup);
+        (void)copy(backup, &fault);
+        backup_output_close(&backup->output);
         if (fault.code == 0) {
-            code = print_summary(&backup);
-            report_missing(&backup);
-            report_left_out(&backup);
+            code = print_summary(backup);
+            report_missing(backup);
+            report_left_out(backup);
         }
     }
-    thole_close(backup.pull.client);
+    thole_close(backup->pull.client);
     return fault.code != 0 ? command_fail(&fault) : code;
 }
 
 const struct command command_backup = {
     .name = "backup",
     .summary = "Copy the committed records to one file",
-    .argp = &backup_argp,
-    .run_argv = backup_run,
+    .usage = "[-c FILE]",
+    .help =
+        "Copy the records of a running cluster to one file: from the log start to the last "
+        "record that the node knows to be committed when the copy begins. `thole restore` "
+        "creates a new cluster from it, with every record at its offset. FILE gets its name "
+        "when it is complete, and `thole restore` recognises an incomplete backup. Without a "
+        "leader, entries at the end of the node's log that are not known to be committed are "
+        "left out, and their number is reported."
+        "\vExit codes: 0 copied; 1 the first records were trimmed before they were copied, or "
+        "--node is no member and lacks records; 3 "
+        "cannot write, or FILE holds a backup that reaches further; 4 there is no leader, or no "
+        "answer.\n\n"
+        "Example:\n  thole backup -c cluster.ini --output cluster.bak",
+    .options = backup_options,
+    .arguments = &(struct backup){.flags = {0}},
+    .check = backup_check_flags,
+    .run = backup_run,
 };

@@ -7,71 +7,17 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 struct log_backup {
-    const char *data; /* Folder or device of the log. */
-    const char *path; /* Of the backup. */
-    bool replace;
-    bool json;
+    struct backup_flags flags; /* First: the shared flags fill it. */
+    const char *data;
     struct backup_log log;
 };
 
-enum { KEY_REPLACE = 256 };
-
-static const struct argp_option log_backup_options[] = {
-    {"output", 'o', "FILE", 0, "Write to this file, - for stdout (-)", 0},
-    {"replace", KEY_REPLACE, NULL, 0,
-     "Replace FILE even if it holds a backup that reaches further, or one of another cluster", 0},
-    {"json", 'j', NULL, 0, "Print a summary as one JSON object; needs --output FILE", 0},
+static const struct option_row log_backup_options[] = {
+    {NULL, "DATA", OFFLINE_DATA_HELP, OPTION_TEXT(struct log_backup, data), .required = true},
+    OPTION_TABLE(backup_output_options),
     {0},
-};
-
-static error_t log_backup_parse(int key, char *value, struct argp_state *state)
-{
-    struct log_backup *backup = state->input;
-    switch (key) {
-    case 'o':
-        backup->path = value;
-        return 0;
-    case KEY_REPLACE:
-        backup->replace = true;
-        return 0;
-    case 'j':
-        backup->json = true;
-        return 0;
-    case ARGP_KEY_ARG:
-        if (backup->data != NULL) {
-            argp_error(state, "`%s`: one argument too many", value);
-        }
-        backup->data = value;
-        return 0;
-    case ARGP_KEY_END:
-        if (backup->data == NULL) {
-            argp_error(state, "DATA is missing: the folder or block device of a log");
-        }
-        if (backup->json && strcmp(backup->path, "-") == 0) {
-            argp_error(state,
-                       "--json: the backup goes to stdout; write it to a file with --output FILE");
-        }
-        return 0;
-    default:
-        return ARGP_ERR_UNKNOWN;
-    }
-}
-
-static const struct argp log_backup_argp = {
-    .options = log_backup_options,
-    .parser = log_backup_parse,
-    .args_doc = "DATA",
-    .doc = "Copy all records in the log of a stopped node to one file, including the last ones, "
-           "which may not be committed. `thole restore` creates a new cluster from it. This is for "
-           "the last remaining log of a cluster; while the cluster runs, use `thole backup`. Of a "
-           "damaged log the records before the damage are copied."
-           "\vExit codes: 0 copied; 1 the log is damaged, and the records before the damage are "
-           "copied; 3 DATA is not a log or is open in a running node, or FILE cannot be written or "
-           "holds a backup that reaches further.\n\n"
-           "Example:\n  thole log backup n1 --output cluster.bak",
 };
 
 static int print_summary(const struct log_backup *backup)
@@ -83,7 +29,7 @@ static int print_summary(const struct log_backup *backup)
         fprintf(stderr, "thole: records from offset %" PRIu64 " on are left out: %s\n",
                 writer->end_offset, found->what);
     }
-    if (!backup->json) {
+    if (!backup->flags.json) {
         fprintf(stderr,
                 "copied %" PRIu64 " records of node %u, offsets %" PRIu64 " to before %" PRIu64
                 ", %s; the last %" PRIu64 " of them are not known to be committed\n",
@@ -98,32 +44,43 @@ static int print_summary(const struct log_backup *backup)
                   "records", (json_int_t)writer->record_count, "records_uncommitted",
                   (json_int_t)backup->log.uncommitted_count, "payload_bytes",
                   (json_int_t)writer->payload_bytes, "file_bytes", (json_int_t)writer->file_bytes,
-                  "whole", recover_is_whole(found), "file", payload_path(backup->path)),
+                  "whole", recover_is_whole(found), "file", payload_path(backup->flags.path)),
         JSON_INDENT(2));
 }
 
-static int log_backup_run(int argc, char **argv)
+static int log_backup_run(void *arguments)
 {
-    static struct log_backup backup = {.path = "-"};
+    struct log_backup *backup = arguments;
     struct fault fault = {0};
-    command_parse_arguments(&log_backup_argp, argc, argv, &backup);
-    if (backup_log_open(&backup.log, backup.data, &fault) != 0) {
+    if (backup_log_open(&backup->log, backup->data, &fault) != 0) {
         return command_fail(&fault);
     }
-    int code = backup_log_copy(&backup.log, backup.path, backup.replace, &fault);
+    int code = backup_log_copy(&backup->log, backup->flags.path, backup->flags.replace, &fault);
     if (code == 0) {
-        code = print_summary(&backup);
+        code = print_summary(backup);
     }
-    if (code == 0 && !recover_is_whole(&backup.log.offline.found)) {
+    if (code == 0 && !recover_is_whole(&backup->log.offline.found)) {
         code = FAULT_FAILED;
     }
-    code = offline_close(&backup.log.offline, code, &fault);
+    code = offline_close(&backup->log.offline, code, &fault);
     return fault.code != 0 ? command_fail(&fault) : code;
 }
 
 const struct command command_log_backup = {
     .name = "log backup",
     .summary = "Copy all records of a stopped node's log to one file",
-    .argp = &log_backup_argp,
-    .run_argv = log_backup_run,
+    .usage = "DATA",
+    .help =
+        "Copy all records in the log of a stopped node to one file, including the last ones, "
+        "which may not be committed. `thole restore` creates a new cluster from it. This is for "
+        "the last remaining log of a cluster; while the cluster runs, use `thole backup`. Of a "
+        "damaged log the records before the damage are copied."
+        "\vExit codes: 0 copied; 1 the log is damaged, and the records before the damage are "
+        "copied; 3 DATA is not a log or is open in a running node, or FILE cannot be written or "
+        "holds a backup that reaches further.\n\n"
+        "Example:\n  thole log backup n1 --output cluster.bak",
+    .options = log_backup_options,
+    .arguments = &(struct log_backup){.flags = {0}},
+    .check = backup_check_flags,
+    .run = log_backup_run,
 };

@@ -24,70 +24,33 @@ struct recover_command {
     struct restore restore;
 };
 
-enum { KEY_ACCEPT_DAMAGE = 256, KEY_REPLACE };
-
-static const struct argp_option recover_options[] = {
-    {"config", 'c', "FILE", 0, "The new cluster's configuration, with an `id` of its own", 0},
-    {"node", RESTORE_KEY_NODE, "N", 0, "Create only the log of this node (of all nodes)", 0},
-    {"output", 'o', "FILE", 0,
-     "Write the backup for the other machines to this file (" RECOVER_OUTPUT_DEFAULT ")", 0},
-    {"replace", KEY_REPLACE, NULL, 0,
+static const struct option_row recover_options[] = {
+    {NULL, "DATA", "the folder or block device of the surviving log",
+     OPTION_TEXT(struct recover_command, data), .required = true},
+    {"output", "FILE",
+     "Write the backup for the other machines to this file (" RECOVER_OUTPUT_DEFAULT ")",
+     OPTION_TEXT(struct recover_command, arguments.backup_path), .letter = 'o'},
+    {"replace", NULL,
      "Replace that file even if it holds a backup that reaches further, or one of another cluster",
-     0},
-    {"accept-damage", KEY_ACCEPT_DAMAGE, NULL, 0,
-     "If the log is damaged, recover only the records before the damage", 0},
-    {"restore-id", RESTORE_KEY_ID, "ID", 0,
-     "Continue the interrupted recovery that printed this id (a new recovery)", 0},
-    {"json", 'j', NULL, 0, "Print a summary as one JSON object", 0},
+     OPTION_SWITCH(struct recover_command, replace)},
+    {"accept-damage", NULL, "If the log is damaged, recover only the records before the damage",
+     OPTION_SWITCH(struct recover_command, accepts_damage)},
+    {"restore-id", "ID", "Continue the interrupted recovery that printed this id (a new recovery)",
+     OPTION_READ(struct recover_command, arguments.id, restore_read_id)},
+    OPTION_TABLE_IN(struct recover_command, arguments, restore_flags),
     {0},
 };
 
-static error_t recover_parse(int key, char *value, struct argp_state *state)
+static int recover_check(void *arguments, struct fault *fault)
 {
-    struct recover_command *command = state->input;
-    switch (key) {
-    case 'o':
-        if (strcmp(value, "-") == 0) {
-            argp_error(state, "--output: name a file, because the command reads the backup again");
-        }
-        command->arguments.backup_path = value;
-        return 0;
-    case KEY_REPLACE:
-        command->replace = true;
-        return 0;
-    case KEY_ACCEPT_DAMAGE:
-        command->accepts_damage = true;
-        return 0;
-    case ARGP_KEY_ARG:
-        if (command->data != NULL) {
-            argp_error(state, "`%s`: one argument too many", value);
-        }
-        command->data = value;
-        return 0;
-    case ARGP_KEY_NO_ARGS:
-        argp_error(state, "DATA is missing: the folder or block device of the surviving log");
-        return 0;
-    default:
-        return restore_parse_option(key, value, state, &command->arguments);
+    const char **path = &((struct recover_command *)arguments)->arguments.backup_path;
+    *path = *path != NULL ? *path : RECOVER_OUTPUT_DEFAULT;
+    if (strcmp(*path, "-") == 0) {
+        return option_refuse(fault,
+                             "--output: name a file, because the command reads the backup again");
     }
+    return 0;
 }
-
-static const struct argp recover_argp = {
-    .options = recover_options,
-    .parser = recover_parse,
-    .args_doc = "[-c FILE] DATA",
-    .doc = "Create a new cluster from DATA, the log of a stopped node, after a majority of the old "
-           "cluster is lost for good. Every record keeps its offset. Records that only the lost "
-           "nodes had are lost, even acknowledged ones; the command prints where they begin. It "
-           "does not change DATA. The new configuration needs another `id` and empty data folders. "
-           "If the nodes have machines of their own, give --node: the command prints what to run "
-           "on the others."
-           "\vExit codes: 0 recovered; 1 the log is damaged or has no entries; 2 the configuration "
-           "has the old `id`, or it or --output names DATA; 3 DATA is not a log or is open in a "
-           "running node, the backup cannot be written, or a data folder is not empty or too "
-           "small.\n\n"
-           "Example:\n  thole recover -c new.ini n1 --node 1",
-};
 
 /* Check that the new cluster shares neither its id nor a log with the old one. */
 static int check_config(const struct recover_command *command, struct fault *fault)
@@ -197,38 +160,52 @@ static void print_next_steps(const struct recover_command *command, FILE *out)
     fprintf(out, "Start each node with `thole start -c %s --node N`.\n", arguments->path);
 }
 
-static int recover_run(int argc, char **argv)
+static int recover_run(void *arguments)
 {
-    static struct recover_command command; /* Large. */
+    struct recover_command *command = arguments;
     struct fault fault = {0};
-    command.arguments.backup_path = RECOVER_OUTPUT_DEFAULT;
-    command_parse_arguments(&recover_argp, argc, argv, &command);
-    if (restore_load_config(&command.config, &command.arguments, &fault) != 0 ||
-        copy_survivor(&command, &fault) != 0) {
+    if (restore_load_config(&command->config, &command->arguments, &fault) != 0 ||
+        copy_survivor(command, &fault) != 0) {
         return command_fail(&fault);
     }
-    json_t *summary = restore_nodes(&command.restore, &command.config, &command.arguments, &fault);
+    json_t *summary =
+        restore_nodes(&command->restore, &command->config, &command->arguments, &fault);
     if (summary == NULL) {
         return command_fail(&fault);
     }
-    FILE *out = command.arguments.json ? stderr : stdout;
-    print_losses(&command, out);
-    print_next_steps(&command, out);
-    if (!command.arguments.json) {
+    FILE *out = command->arguments.json ? stderr : stdout;
+    print_losses(command, out);
+    print_next_steps(command, out);
+    if (!command->arguments.json) {
         json_decref(summary);
         return 0;
     }
-    const struct backup_log *survivor = &command.survivor;
+    const struct backup_log *survivor = &command->survivor;
     json_object_set_new(summary, "records_uncommitted",
                         json_integer((json_int_t)survivor->uncommitted_count));
     json_object_set_new(summary, "whole", json_boolean(recover_is_whole(&survivor->offline.found)));
-    json_object_set_new(summary, "file", payload_path(command.arguments.backup_path));
+    json_object_set_new(summary, "file", payload_path(command->arguments.backup_path));
     return payload_print_json(summary, JSON_INDENT(2));
 }
 
 const struct command command_recover = {
     .name = "recover",
     .summary = "Create a new cluster from the log of a surviving node",
-    .argp = &recover_argp,
-    .run_argv = recover_run,
+    .usage = "[-c FILE] DATA",
+    .help =
+        "Create a new cluster from DATA, the log of a stopped node, after a majority of the old "
+        "cluster is lost for good. Every record keeps its offset. Records that only the lost "
+        "nodes had are lost, even acknowledged ones; the command prints where they begin. It "
+        "does not change DATA. The new configuration needs another `id` and empty data folders. "
+        "If the nodes have machines of their own, give --node: the command prints what to run "
+        "on the others."
+        "\vExit codes: 0 recovered; 1 the log is damaged or has no entries; 2 the configuration "
+        "has the old `id`, or it or --output names DATA; 3 DATA is not a log or is open in a "
+        "running node, the backup cannot be written, or a data folder is not empty or too "
+        "small.\n\n"
+        "Example:\n  thole recover -c new.ini n1 --node 1",
+    .options = recover_options,
+    .arguments = &(struct recover_command){.data = NULL},
+    .check = recover_check,
+    .run = recover_run,
 };

@@ -3,42 +3,42 @@
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/payload.h"
 
-static const struct argp_option restore_options[] = {
-    {"config", 'c', "FILE", 0, "The new cluster's configuration, with an `id` of its own", 0},
-    {"node", RESTORE_KEY_NODE, "N", 0, "Create only the log of this node (of all nodes)", 0},
-    {"restore-id", RESTORE_KEY_ID, "ID", 0,
+static const struct option_row restore_options[] = {
+    {NULL, "BACKUP", "a file that `thole backup` wrote",
+     OPTION_TEXT(struct restore_arguments, backup_path), .required = true},
+    {"restore-id", "ID",
      "Continue the restore that printed this id, on another machine or after an interruption (a "
      "new restore)",
-     0},
-    {"json", 'j', NULL, 0, "Print a summary as one JSON object", 0},
+     OPTION_READ(struct restore_arguments, id, restore_read_id)},
+    OPTION_TABLE(restore_flags),
     {0},
 };
 
-static error_t restore_parse(int key, char *value, struct argp_state *state)
+static int restore_run(void *context)
 {
-    struct restore_arguments *arguments = state->input;
-    switch (key) {
-    case ARGP_KEY_ARG:
-        if (arguments->backup_path != NULL) {
-            return command_parse_config(key, value, state, &arguments->path);
-        }
-        arguments->backup_path = value;
-        return 0;
-    case ARGP_KEY_END:
-        if (arguments->backup_path == NULL) {
-            argp_error(state, "BACKUP is missing: a file that `thole backup` wrote");
-        }
-        return command_parse_config(key, value, state, &arguments->path);
-    default:
-        return restore_parse_option(key, value, state, arguments);
+    const struct restore_arguments *arguments = context;
+    static struct config config;   /* Large. */
+    static struct restore restore; /* Large. */
+    struct fault fault = {0};
+    if (restore_load_config(&config, arguments, &fault) != 0) {
+        return command_fail(&fault);
     }
+    json_t *summary = restore_nodes(&restore, &config, arguments, &fault);
+    if (summary == NULL) {
+        return command_fail(&fault);
+    }
+    if (arguments->json) {
+        return payload_print_json(summary, JSON_INDENT(2));
+    }
+    json_decref(summary);
+    return 0;
 }
 
-static const struct argp restore_argp = {
-    .options = restore_options,
-    .parser = restore_parse,
-    .args_doc = "[-c FILE] BACKUP",
-    .doc =
+const struct command command_restore = {
+    .name = "restore",
+    .summary = "Create a new cluster's logs from a backup",
+    .usage = "[-c FILE] BACKUP",
+    .help =
         "Create the logs of a new cluster from a backup, with every record at its offset. The "
         "nodes must not run. The whole backup is checked before anything is written. If the nodes "
         "have machines of their own, run this on each with --node, the same backup and the same "
@@ -49,32 +49,7 @@ static const struct argp restore_argp = {
         "the cluster in the backup, or --restore-id belongs to another backup or configuration; 3 "
         "a data folder is not empty, or too small.\n\n"
         "Example:\n  thole restore -c new.ini cluster.bak",
-};
-
-static int restore_run(int argc, char **argv)
-{
-    struct restore_arguments arguments = {0};
-    static struct config config;   /* Large. */
-    static struct restore restore; /* Large. */
-    struct fault fault = {0};
-    command_parse_arguments(&restore_argp, argc, argv, &arguments);
-    if (restore_load_config(&config, &arguments, &fault) != 0) {
-        return command_fail(&fault);
-    }
-    json_t *summary = restore_nodes(&restore, &config, &arguments, &fault);
-    if (summary == NULL) {
-        return command_fail(&fault);
-    }
-    if (arguments.json) {
-        return payload_print_json(summary, JSON_INDENT(2));
-    }
-    json_decref(summary);
-    return 0;
-}
-
-const struct command command_restore = {
-    .name = "restore",
-    .summary = "Create a new cluster's logs from a backup",
-    .argp = &restore_argp,
-    .run_argv = restore_run,
+    .options = restore_options,
+    .arguments = &(struct restore_arguments){0},
+    .run = restore_run,
 };

@@ -6,7 +6,7 @@
  * configuration file and the restore's id (restore_id.h), so the nodes can be restored on different
  * machines and at different times.
  *
- * Does not know where the logs are created: restore_place.h does.
+ * Does not know where the logs are created: restore_nodes.h does.
  */
 #ifndef ENGINE_TOOLS_BACKUP_RESTORE_LOG_H
 #define ENGINE_TOOLS_BACKUP_RESTORE_LOG_H

@@ -1,35 +1,39 @@
 /* restore_nodes.c: see restore_nodes.h. */
 #include "engine/tools/backup/restore_nodes.h"
 
-#include "engine/tools/backup/restore_place.h"
-#include "engine/tools/common/command.h"
+#include "engine/os/file.h"
+#include "engine/tools/common/create_log.h"
 #include "engine/tools/common/payload.h"
+#include "engine/tools/common/tool_disk.h"
+#include "storage/kernel/disk_content.h"
+#include "storage/kernel/disk_survey.h"
+#include "storage/layout/superblock.h"
 
+#include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
-error_t restore_parse_option(int key,
-                             char *value,
-                             struct argp_state *state,
-                             struct restore_arguments *arguments)
+const struct option_row restore_flags[] = {
+    {"config", "FILE", "The new cluster's configuration, with an `id` of its own",
+     OPTION_TEXT(struct restore_arguments, path), .letter = 'c',
+     .if_absent = option_default_config},
+    {"node", "N", "Create only the log of this node (of all nodes)",
+     OPTION_NODE(struct restore_arguments, node)},
+    {"json", NULL, "Print a summary as one JSON object",
+     OPTION_SWITCH(struct restore_arguments, json), .letter = 'j'},
+    {0},
+};
+
+int restore_read_id(const struct option_row *row, const char *text, void *id, struct fault *fault)
 {
-    switch (key) {
-    case RESTORE_KEY_NODE:
-        arguments->node = command_parse_node(state, value);
-        return 0;
-    case RESTORE_KEY_ID:
-        if (!restore_id_parse(value, &arguments->id)) {
-            argp_error(state, "--restore-id: `%s` is not an id that `thole restore` printed",
-                       value);
-        }
-        arguments->has_id = true;
-        return 0;
-    case 'j':
-        arguments->json = true;
-        return 0;
-    default:
-        return command_parse_config(key, value, state, &arguments->path);
-    }
+    (void)row;
+    return restore_id_parse(text, id)
+               ? 0
+               : option_refuse(fault, "is not an id that `thole restore` printed");
 }
 
 int restore_load_config(struct config *config,
@@ -52,8 +56,161 @@ int restore_load_config(struct config *config,
     return 0;
 }
 
-/* Create the logs of the chosen nodes, after a check that all of their places are free, and append
- * each to `list`. Returns the code of the fault. */
+/* ---- One node. ---- */
+
+/* Check that a device without superblocks holds nothing but an unfinished restore. Returns 0, or
+ * -errno with the fault set. */
+static int check_device(const char *path, struct fault *fault)
+{
+    struct disk_file file;
+    int result = disk_file_open(path, DISK_ACCESS_READ, &file, fault);
+    if (result != 0) {
+        return result;
+    }
+    enum disk_content content = DISK_CONTENT_NONE;
+    const char *name = "";
+    result = disk_content_identify(&file, path, &content, &name, fault);
+    disk_file_close(&file);
+    if (result == 0 && content == DISK_CONTENT_NONE) {
+        result = create_log_check_remains(
+            path, "keep a copy of it, and name another device, or clear this one with", fault);
+    } else if (result == 0 && content != DISK_CONTENT_UNFINISHED) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%.200s holds %s: name another device, or clear this one with", path, name);
+        result = -EEXIST;
+    }
+    if (result == -EEXIST) {
+        fault_remedy(fault, "blkdiscard --zeroout %s", path);
+    }
+    return result;
+}
+
+/* Check what is at the path of a log. Returns 0 and sets `already`, or -errno with the fault set.
+ */
+static int
+check_path(const char *path, const struct format_config *format, bool *already, struct fault *fault)
+{
+    struct stat status;
+    struct tool_disk tool;
+    struct superblock_set set = {0};
+    struct fault unreadable = {0};
+    if (stat(path, &status) != 0) {
+        return 0;
+    }
+    int result = tool_disk_open(&tool, path, DISK_ACCESS_READ_SHARED, PAGE_BYTES, fault);
+    if (result != 0) {
+        return result;
+    }
+    uint8_t *page = mem_alloc(&tool.mem, "superblock", 1, PAGE_BYTES, PAGE_BYTES);
+    bool readable = superblock_load(tool.disk, page, &set, &unreadable) == 0;
+    tool_disk_close(&tool);
+    if (!superblock_set_any_valid(&set) && S_ISBLK(status.st_mode)) {
+        return check_device(path, fault);
+    }
+    bool same_node =
+        readable && set.newest.cluster == format->cluster && set.newest.node == format->node;
+    *already = same_node && set.newest.store == format->store;
+    if (*already) {
+        return 0;
+    }
+    if (same_node) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%.200s is a log of this node already, but not of this restore: to continue an "
+                  "interrupted one, give the --restore-id that it printed; else remove the log",
+                  path);
+    } else {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%.200s holds another log: name another folder for node %u, or remove it", path,
+                  format->node);
+    }
+    return -EEXIST;
+}
+
+static struct format_config format_of(const struct restore *restore, const struct config_node *node)
+{
+    return (struct format_config){
+        .cluster = restore->config->cluster,
+        .store = restore_id_store(&restore->id, node->id),
+        .node = node->id,
+        .segment_bytes = restore->config->segment_bytes,
+        .window_bytes = WRITE_WINDOW_BYTES,
+        .log_bytes = restore->config->size_bytes / PAGE_BYTES * PAGE_BYTES,
+        .first_offset = restore->source.first_offset,
+        .entry_term = RESTORE_TERM,
+    };
+}
+
+/* Check that a node's log can be created. `already` tells whether this very restore has created it
+ * before. Writes nothing. Returns the code of the fault. */
+static int check_node(const struct restore *restore,
+                      const struct config_node *node,
+                      bool *already,
+                      struct fault *fault)
+{
+    const struct format_config format = format_of(restore, node);
+    char path[PATH_MAX];
+    struct stat status;
+    *already = false;
+    if (disk_durability_check(node->data, restore->config->cache_protected, fault) != 0) {
+        return fault->code;
+    }
+    if (!data_log_path(node->data, path, sizeof path - sizeof DISK_FILE_UNFINISHED)) {
+        fault_set(fault, FAULT_ENVIRONMENT, "the name %.64s... is too long", node->data);
+        return fault->code;
+    }
+    int result = check_path(path, &format, already, fault);
+    if (result == 0 && !*already && stat(node->data, &status) == 0 && S_ISDIR(status.st_mode)) {
+        result = create_log_check_folder(node->data, DATA_LOG_NAME DISK_FILE_UNFINISHED, fault);
+    }
+    ASSERT((result != 0) == (fault->code != 0));
+    return fault->code;
+}
+
+struct write_context {
+    struct restore *restore;
+    struct format_config format;
+};
+
+static int write_log(void *context, const char *path, struct fault *fault)
+{
+    const struct write_context *write = context;
+    return restore_log_write(write->restore, path, &write->format, fault);
+}
+
+/* Create the log durably. Returns 0, or the code of the fault, with no new file left. */
+static int
+restore_node(struct restore *restore, const struct config_node *node, struct fault *fault)
+{
+    struct write_context context = {.restore = restore, .format = format_of(restore, node)};
+    const struct log_source source = {
+        .bytes = context.format.log_bytes,
+        .suffix = DISK_FILE_UNFINISHED,
+        .write = write_log,
+        .context = &context,
+    };
+    char path[PATH_MAX];
+    bool created;
+    if (create_log_folder(node->data, &created, fault) != 0) {
+        return fault->code;
+    }
+    bool fits = data_log_path(node->data, path, sizeof path);
+    ASSERT(fits); /* By check_node(). */
+    bool is_folder = strcmp(path, node->data) != 0;
+    if (create_log_from(path, &source, fault) == 0 && is_folder &&
+        file_sync_entry(node->data) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot make the folder %.200s durable: %s", node->data,
+                  strerror(errno));
+    }
+    if (fault->code != 0 && created) {
+        (void)rmdir(node->data);
+    }
+    return fault->code;
+}
+
+/* ---- All chosen nodes. ---- */
+
+/* Check that the logs of all chosen nodes can be created, then create them, and append each to
+ * `list`. Returns the code of the fault. */
 static int create_logs(struct restore *restore,
                        const struct restore_arguments *arguments,
                        json_t *list,
@@ -70,7 +227,7 @@ static int create_logs(struct restore *restore,
         }
         chosen[count] = config_node_of(config, id, fault);
         if (chosen[count] == NULL ||
-            restore_place_check(restore, chosen[count], &already[count], fault) != 0) {
+            check_node(restore, chosen[count], &already[count], fault) != 0) {
             return fault->code;
         }
         count++;
@@ -116,7 +273,7 @@ json_t *restore_nodes(struct restore *restore,
     json_t *nodes = json_array();
     json_t *summary = NULL;
     if (restore_check(restore, config, arguments->path, arguments->backup_path, fault) == 0 &&
-        restore_join(restore, arguments->has_id ? &arguments->id : NULL, fault) == 0 &&
+        restore_join(restore, arguments->id.number != 0 ? &arguments->id : NULL, fault) == 0 &&
         create_logs(restore, arguments, nodes, fault) == 0) {
         summary = summarize(restore, nodes);
         ASSERT(summary != NULL);

@@ -1,31 +1,28 @@
 /* restore_nodes.h: the steps of a restore that `thole restore` and `thole recover` share.
  *
- * Invariant: no log is written before the backup and the places of all chosen nodes are checked.
+ * Invariants: no log is written before the backup and the folders or devices of all chosen nodes
+ * are checked. Every command refuses a log until it is complete: in a folder the file has a
+ * temporary name until then; on a device, as in that file, a mark replaces the last superblock.
  */
 #ifndef ENGINE_TOOLS_BACKUP_RESTORE_NODES_H
 #define ENGINE_TOOLS_BACKUP_RESTORE_NODES_H
 
 #include "engine/tools/backup/restore_log.h"
+#include "engine/tools/common/option.h"
 
-#include <argp.h>
 #include <jansson.h>
 
 struct restore_arguments {
     const char *path; /* Of the new cluster's configuration. */
     const char *backup_path;
-    uint32_t node; /* 0: all. */
-    struct restore_id id;
-    bool has_id;
+    uint32_t node;        /* 0: all. */
+    struct restore_id id; /* Number 0: a new restore. */
     bool json;
 };
 
-enum { RESTORE_KEY_NODE = 512, RESTORE_KEY_ID };
-
-/* The `default` case of a command's parser: handles the two keys above, 'c' and 'j'. */
-error_t restore_parse_option(int key,
-                             char *value,
-                             struct argp_state *state,
-                             struct restore_arguments *arguments);
+/* The rows of --config, --node and --json, and the reader of a struct restore_id. */
+extern const struct option_row restore_flags[];
+option_reader restore_read_id;
 
 /* Load the new cluster's configuration, and check that the chosen nodes have logs. Returns 0, or
  * the code of the fault that it set. */

@@ -122,12 +122,6 @@ static void parse_moved(const char *text, struct query_facts *facts)
     }
 }
 
-static uint64_t read_value(const struct query_stats *stats, const char *name, uint64_t otherwise)
-{
-    const struct query_item *item = query_find_item(stats, name);
-    return item != NULL ? item->value : otherwise;
-}
-
 static void
 read_facts(const struct config *config, const struct query_stats *stats, struct query_facts *facts)
 {
@@ -143,14 +137,13 @@ read_facts(const struct config *config, const struct query_stats *stats, struct 
         .known = true,
         .log_room_bytes = room->value,
         .log_used_bytes = used->value,
-        .ring_bytes = read_value(stats, "log.ring_bytes", 0),
-        .segment_bytes = read_value(stats, "log.segment_bytes", 0),
-        .retention_bytes = read_value(stats, "log.retention_in_force", retention->value),
+        .ring_bytes = query_item_value(stats, "log.ring_bytes", 0),
+        .segment_bytes = query_item_value(stats, "log.segment_bytes", 0),
+        .retention_bytes = query_item_value(stats, "log.retention_in_force", retention->value),
         .file_retention_bytes = retention->value,
         .unheard = parse_set(unheard->text),
+        .fitness = query_item_value(stats, FITNESS_FACT, FITNESS_FIT),
     };
-    const struct query_item *fitness = query_find_item(stats, FITNESS_FACT);
-    facts->fitness = fitness != NULL ? fitness->value : FITNESS_FIT;
     parse_moved(moved->text, facts);
     for (uint32_t i = 0; i < config->node_count; i++) {
         char name[STATS_NAME_MAX + 1];

@@ -15,9 +15,15 @@ static uint32_t smaller_of(uint32_t a, uint32_t b)
     return a < b ? a : b;
 }
 
-static bool ask_small(struct query *query, uint8_t node, bool begins, struct wire_path_reply *reply)
+/* Send a PATH of at least `bytes`. Versions before 0.3.0 never reply. */
+static bool ask_path(
+    struct query *query, uint8_t node, bool begins, uint32_t bytes, struct wire_path_reply *reply)
 {
-    return query_path(query, node, (struct wire_path){.begins = begins}, 0, reply);
+    struct wire_frame frame = {.header.kind = WIRE_PATH, .path.begins = begins};
+    wire_pad(&frame, bytes);
+    bool replied = query_exchange(query, node, QUERY_TIMEOUT_NS, &frame);
+    *reply = frame.path_reply;
+    return replied;
 }
 
 /* A lost frame counts only if the node answers a small one afterwards. */
@@ -25,8 +31,8 @@ static bool loses_frames(struct query *query, uint8_t node, uint32_t bytes)
 {
     struct wire_path_reply reply;
     for (uint32_t i = 0; i < LOST_ROUNDS; i++) {
-        if (query_path(query, node, (struct wire_path){.begins = false}, bytes, &reply) ||
-            !ask_small(query, node, false, &reply)) {
+        if (ask_path(query, node, false, bytes, &reply) ||
+            !ask_path(query, node, false, 0, &reply)) {
             return false;
         }
     }
@@ -56,12 +62,12 @@ static bool
 test_paths(struct query *query, uint8_t node, raft_set reachable, struct query_answer *answer)
 {
     struct wire_path_reply reply;
-    if (!ask_small(query, node, true, &reply)) {
+    if (!ask_path(query, node, true, 0, &reply)) {
         return false;
     }
     test_own_path(query, node, reply.frame_bytes, answer);
     uint64_t end_ns = query_waited_ns(query) + TEST_NS;
-    while (ask_small(query, node, false, &reply)) {
+    while (ask_path(query, node, false, 0, &reply)) {
         if ((reply.testing & reachable) == 0 || query_waited_ns(query) >= end_ns) {
             answer->lossy_peers = reply.lossy;
             answer->narrow_peers = reply.narrow;

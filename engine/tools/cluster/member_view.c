@@ -28,14 +28,6 @@ raft_set member_view_working(const struct query_members *view)
     return working;
 }
 
-uint64_t member_view_level_known(struct query *query, uint32_t place)
-{
-    static struct query_stats stats[NODES_MAX]; /* Large. */
-    query_stats_first(query, 1ull << query->config->nodes[place].id, VIEW_TIMEOUT_NS, stats);
-    const struct query_item *known = query_find_item(&stats[place], "level.known");
-    return known != NULL ? known->value : 0;
-}
-
 static bool leads(const struct query_answer *answer)
 {
     return answer->reachable && answer->status.role == WIRE_LEADER;

@@ -30,10 +30,6 @@ const struct wire_member *member_view_find(const struct query_members *view, uin
 /* The members that follow the leader, if that has reported the view. */
 raft_set member_view_working(const struct query_members *view);
 
-/* The newest feature level that the node at this place of the query's configuration knows; 0: it
- * does not answer, or reports none. */
-uint64_t member_view_level_known(struct query *query, uint32_t place);
-
 /* Make the nodes of `config` the voters of the running cluster, if a node reports them. Returns 0,
  * or -errno with the fault set. */
 MUST_USE int member_view_keep_voters(struct config *config, struct fault *fault);

@@ -71,7 +71,7 @@ static void update_addresses(const struct query *query)
     for (uint32_t i = 0; query->followed != NULL && i < query->followed->node_count; i++) {
         struct nic_address address;
         struct config_node *node = &query->followed->nodes[i];
-        /* A member that the file lacks may have taken the place of a node with a host name. */
+        /* A member that the file lacks may have replaced a node with a host name. */
         if (host_watch_collect(i, &address) && node->given != 0) {
             node->address = address;
             node->is_learned = false;
@@ -82,16 +82,17 @@ static void update_addresses(const struct query *query)
 
 /* One request to some nodes, and where its replies go. */
 struct query_round {
-    struct wire_frame request;         /* Its kind and fixed part; send_requests() adds the rest. */
-    raft_set pending;                  /* Nodes that have not replied yet. */
-    struct wire_frame reply;           /* The last one, without its payload. */
-    struct query_answer *answers;      /* For WIRE_STATUS; by place in the configuration. */
-    struct query_stats *stats;         /* For WIRE_STATS; likewise. */
-    struct query_members *lists;       /* For WIRE_MEMBERS; likewise. */
-    struct query_sessions *sessions;   /* For WIRE_SESSIONS, sent to one node. */
-    struct query_members *members;     /* For WIRE_MEMBERS, likewise. */
-    struct query_positions *positions; /* For WIRE_POSITION, likewise. */
+    struct wire_frame request; /* Its kind and fixed part; send_requests() adds the rest. */
+    raft_set pending;          /* Nodes that have not replied yet. */
+    void (*store)(const struct wire_frame *reply, void *answer);
+    void *answers;       /* In the order of the configuration's nodes, ... */
+    size_t answer_bytes; /* ... or with 0 a single one. */
 };
+
+static void *answer_at(const struct query_round *round, uint32_t i)
+{
+    return (char *)round->answers + i * round->answer_bytes;
+}
 
 static uint8_t reply_kind(const struct query_round *round)
 {
@@ -99,16 +100,32 @@ static uint8_t reply_kind(const struct query_round *round)
     return kind == WIRE_END ? WIRE_OPEN_REPLY : (uint8_t)(kind + 1);
 }
 
-static void copy_sessions(const struct wire_frame *frame, struct query_sessions *sessions)
+static void copy_frame(const struct wire_frame *frame, void *answer)
 {
+    *(struct wire_frame *)answer = *frame;
+}
+
+static void copy_status(const struct wire_frame *frame, void *answer)
+{
+    struct query_answer *node = answer;
+    node->reachable = true;
+    node->status = frame->status_reply;
+    node->store = frame->header.from_store;
+    node->incarnation = frame->header.from_incarnation;
+}
+
+static void copy_sessions(const struct wire_frame *frame, void *answer)
+{
+    struct query_sessions *sessions = answer;
     sessions->reply = frame->sessions_reply;
     for (uint32_t i = 0; i < frame->sessions_reply.count; i++) {
         sessions->list[i] = wire_session_at(frame, i);
     }
 }
 
-static void copy_members(const struct wire_frame *frame, struct query_members *members)
+static void copy_members(const struct wire_frame *frame, void *answer)
 {
+    struct query_members *members = answer;
     members->from = frame->header.from;
     members->sender = log_sender_of(&frame->header);
     members->reply = frame->members_reply;
@@ -119,8 +136,9 @@ static void copy_members(const struct wire_frame *frame, struct query_members *m
 }
 
 /* A further page begins with the last reader of the one before. */
-static void append_positions(const struct wire_frame *frame, struct query_positions *positions)
+static void append_positions(const struct wire_frame *frame, void *answer)
 {
+    struct query_positions *positions = answer;
     positions->reply = frame->position_reply;
     for (uint32_t i = 0; i < frame->position_reply.count && positions->count < READERS_MAX; i++) {
         const struct reader_position reader = wire_reader_at(frame, i);
@@ -132,8 +150,9 @@ static void append_positions(const struct wire_frame *frame, struct query_positi
 }
 
 /* Append the items of a reply, unless they do not continue those that have arrived. */
-static void append_items(const struct wire_frame *frame, struct query_stats *stats)
+static void append_items(const struct wire_frame *frame, void *answer)
 {
+    struct query_stats *stats = answer;
     bool continues = frame->stats_reply.first == stats->count && frame->stats_reply.count > 0;
     bool is_first = stats->count == 0;
     if (!continues || (!is_first && (frame->header.from_incarnation != stats->incarnation ||
@@ -173,10 +192,9 @@ static void send_requests(struct query *query, const struct query_round *round)
         frame.header.from_store = query->id;
         frame.header.from_incarnation = query->id;
         frame.header.token = query->token;
-        if (round->stats != NULL) {
-            frame.stats.first = (uint16_t)round->stats[i].count;
-        }
-        if (round->lists != NULL) {
+        if (frame.header.kind == WIRE_STATS) { /* Each node goes on after its last page. */
+            frame.stats.first = (uint16_t)((struct query_stats *)answer_at(round, i))->count;
+        } else if (frame.header.kind == WIRE_MEMBERS && round->answer_bytes != 0) {
             frame.members.address_of = id;
         }
         sends[count] = (struct nic_send){
@@ -192,42 +210,7 @@ static void send_requests(struct query *query, const struct query_round *round)
     (void)nic_tx_burst(query->nic, sends, count);
 }
 
-/* Accept a reply of this round, once from each node. */
-static void
-accept_reply(const struct query *query, struct query_round *round, const struct wire_frame *frame)
-{
-    for (uint32_t i = 0; i < query->config->node_count; i++) {
-        uint8_t id = query->config->nodes[i].id;
-        if (id != frame->header.from || (round->pending >> id & 1) == 0) {
-            continue;
-        }
-        round->reply = *frame;
-        round->pending &= ~(1ull << id);
-        if (round->answers != NULL) {
-            round->answers[i].reachable = true;
-            round->answers[i].status = frame->status_reply;
-            round->answers[i].store = frame->header.from_store;
-            round->answers[i].incarnation = frame->header.from_incarnation;
-        }
-        if (round->lists != NULL) {
-            copy_members(frame, &round->lists[i]);
-        }
-        if (round->members != NULL) {
-            copy_members(frame, round->members);
-        }
-        if (round->positions != NULL) {
-            append_positions(frame, round->positions);
-        }
-        if (round->stats != NULL) {
-            append_items(frame, &round->stats[i]);
-        }
-        if (round->sessions != NULL) {
-            copy_sessions(frame, round->sessions);
-        }
-    }
-}
-
-/* Receive one burst, and drop what is no reply of this round. */
+/* Receive one burst. Accept one reply of this round from each node, and drop all other frames. */
 static void receive_replies(struct query *query, struct query_round *round)
 {
     struct wire_self self = {.cluster = query->config->cluster, .incarnation = query->id};
@@ -235,10 +218,15 @@ static void receive_replies(struct query *query, struct query_round *round)
     uint32_t count = nic_rx_burst(query->nic, frames, RX_BURST_MAX);
     for (uint32_t i = 0; i < count; i++) {
         struct wire_frame frame;
-        if (wire_decode(&self, frames[i].data, frames[i].bytes, &frame, &query->counters) ==
-                WIRE_DROP_ok &&
-            frame.header.kind == reply_kind(round) && frame.header.token == query->token) {
-            accept_reply(query, round, &frame);
+        if (wire_decode(&self, frames[i].data, frames[i].bytes, &frame, &query->counters) !=
+                WIRE_DROP_ok ||
+            frame.header.kind != reply_kind(round) || frame.header.token != query->token) {
+            continue;
+        }
+        uint32_t sender = query_index_of(query->config, frame.header.from);
+        if (sender < query->config->node_count && set_has(round->pending, frame.header.from)) {
+            round->pending &= ~set_of(frame.header.from);
+            round->store(&frame, answer_at(round, sender));
         }
     }
     nic_rx_release(query->nic, frames, count);
@@ -282,10 +270,7 @@ raft_set query_status_again(struct query *query,
                             struct query_answer answers[NODES_MAX])
 {
     struct query_round round = {
-        .request = {.header = {.kind = WIRE_STATUS}},
-        .pending = nodes,
-        .answers = answers,
-    };
+        {.header.kind = WIRE_STATUS}, nodes, copy_status, answers, sizeof *answers};
     (void)query_round(query, timeout_ns, &round);
     return nodes & ~round.pending;
 }
@@ -296,64 +281,13 @@ void query_status(struct query *query, uint64_t timeout_ns, struct query_answer 
     (void)query_status_again(query, query_all_nodes(query->config), timeout_ns, answers);
 }
 
-/* Send the request `frame` to one node, and replace it by the reply. Returns false without one. */
-static bool
-query_one(struct query *query, uint8_t node, uint64_t timeout_ns, struct wire_frame *frame)
-{
-    ASSERT(node != 0);
-    struct query_round round = {.request = *frame, .pending = 1ull << node};
-    bool replied = query_round(query, timeout_ns, &round);
-    *frame = round.reply;
-    return replied;
-}
-
-bool query_transfer(struct query *query,
+bool query_exchange(struct query *query,
                     uint8_t node,
-                    uint8_t to,
                     uint64_t timeout_ns,
-                    struct wire_transfer_reply *reply)
+                    struct wire_frame *frame)
 {
-    ASSERT(to <= NODE_ID_MAX);
-    struct wire_frame frame = {.header = {.kind = WIRE_TRANSFER}, .transfer = {.to = to}};
-    bool replied = query_one(query, node, timeout_ns, &frame);
-    *reply = frame.transfer_reply;
-    return replied;
-}
-
-bool query_upgrade(struct query *query,
-                   uint8_t node,
-                   struct wire_upgrade request,
-                   uint64_t timeout_ns,
-                   struct wire_upgrade_reply *reply)
-{
-    struct wire_frame frame = {.header = {.kind = WIRE_UPGRADE}, .upgrade = request};
-    bool replied = query_one(query, node, timeout_ns, &frame);
-    *reply = frame.upgrade_reply;
-    return replied;
-}
-
-bool query_trim(struct query *query,
-                uint8_t node,
-                struct wire_trim request,
-                struct wire_trim_reply *reply)
-{
-    struct wire_frame frame = {.header = {.kind = WIRE_TRIM}, .trim = request};
-    bool replied = query_one(query, node, QUERY_TIMEOUT_NS, &frame);
-    *reply = frame.trim_reply;
-    return replied;
-}
-
-bool query_path(struct query *query,
-                uint8_t node,
-                struct wire_path request,
-                uint32_t frame_bytes,
-                struct wire_path_reply *reply)
-{
-    struct wire_frame frame = {.header = {.kind = WIRE_PATH}, .path = request};
-    wire_pad(&frame, frame_bytes);
-    bool replied = query_one(query, node, QUERY_TIMEOUT_NS, &frame);
-    *reply = frame.path_reply;
-    return replied;
+    struct query_round round = {*frame, set_of(node), copy_frame, frame};
+    return query_round(query, timeout_ns, &round);
 }
 
 bool query_members(struct query *query,
@@ -362,12 +296,9 @@ bool query_members(struct query *query,
                    uint64_t timeout_ns,
                    struct query_members *answer)
 {
-    ASSERT(node != 0);
-    struct query_round round = {
-        .request = {.header = {.kind = WIRE_MEMBERS}, .members = {.address_of = address_of}},
-        .pending = 1ull << node,
-        .members = answer,
-    };
+    const struct wire_frame request = {.header.kind = WIRE_MEMBERS,
+                                       .members.address_of = address_of};
+    struct query_round round = {request, set_of(node), copy_members, answer};
     return query_round(query, timeout_ns, &round);
 }
 
@@ -378,28 +309,8 @@ void query_members_of(struct query *query,
 {
     memset(answers, 0, NODES_MAX * sizeof answers[0]);
     struct query_round round = {
-        .request = {.header = {.kind = WIRE_MEMBERS}},
-        .pending = nodes,
-        .lists = answers,
-    };
+        {.header.kind = WIRE_MEMBERS}, nodes, copy_members, answers, sizeof *answers};
     (void)query_round(query, timeout_ns, &round);
-}
-
-bool query_change(struct query *query,
-                  uint8_t node,
-                  const struct wire_change *request,
-                  const char *address,
-                  struct wire_change_reply *reply)
-{
-    struct wire_frame frame = {
-        .header = {.kind = WIRE_CHANGE},
-        .change = *request,
-        .payload = (const uint8_t *)address,
-        .payload_bytes = (uint32_t)strlen(address),
-    };
-    bool replied = query_one(query, node, QUERY_TIMEOUT_NS, &frame);
-    *reply = frame.change_reply;
-    return replied;
 }
 
 bool query_positions(struct query *query,
@@ -408,15 +319,11 @@ bool query_positions(struct query *query,
                      uint64_t timeout_ns,
                      struct query_positions *answer)
 {
-    ASSERT(node != 0);
     answer->count = 0;
     for (;;) {
         uint32_t count = answer->count;
-        struct query_round round = {
-            .request = {.header = {.kind = WIRE_POSITION}, .position = request},
-            .pending = 1ull << node,
-            .positions = answer,
-        };
+        const struct wire_frame frame = {.header.kind = WIRE_POSITION, .position = request};
+        struct query_round round = {frame, set_of(node), append_positions, answer};
         if (!query_round(query, timeout_ns, &round)) {
             return false;
         }
@@ -448,12 +355,8 @@ bool query_sessions(struct query *query,
                     uint64_t timeout_ns,
                     struct query_sessions *answer)
 {
-    ASSERT(node != 0);
-    struct query_round round = {
-        .request = {.header = {.kind = WIRE_SESSIONS}, .sessions = {.after = after}},
-        .pending = 1ull << node,
-        .sessions = answer,
-    };
+    const struct wire_frame request = {.header.kind = WIRE_SESSIONS, .sessions.after = after};
+    struct query_round round = {request, set_of(node), copy_sessions, answer};
     return query_round(query, timeout_ns, &round);
 }
 
@@ -464,7 +367,7 @@ bool query_end_session(struct query *query,
                        struct wire_open_reply *reply)
 {
     struct wire_frame frame = {.header = {.kind = WIRE_END}, .end = {.session = session}};
-    bool replied = query_one(query, node, timeout_ns, &frame);
+    bool replied = query_exchange(query, node, timeout_ns, &frame);
     *reply = frame.open_reply;
     return replied;
 }
@@ -479,16 +382,19 @@ const struct query_item *query_find_item(const struct query_stats *stats, const 
     return NULL;
 }
 
+uint64_t query_item_value(const struct query_stats *stats, const char *name, uint64_t otherwise)
+{
+    const struct query_item *item = query_find_item(stats, name);
+    return item != NULL ? item->value : otherwise;
+}
+
 static void query_stats_page(struct query *query,
                              raft_set nodes,
                              uint64_t timeout_ns,
                              struct query_stats *answers)
 {
     struct query_round round = {
-        .request = {.header = {.kind = WIRE_STATS}},
-        .pending = nodes,
-        .stats = answers,
-    };
+        {.header.kind = WIRE_STATS}, nodes, append_items, answers, sizeof *answers};
     (void)query_round(query, timeout_ns, &round);
 }
 

@@ -193,36 +193,13 @@ raft_set query_status_again(struct query *query,
                             uint64_t timeout_ns,
                             struct query_answer answers[NODES_MAX]);
 
-/* Ask `node` to transfer leadership to node `to`, or with 0 to the follower that it prefers. The
- * request may arrive twice, so the reply "a transfer is under way" may mean this transfer. Returns
- * false without a reply in time; the transfer may be under way all the same. */
-MUST_USE bool query_transfer(struct query *query,
-                             uint8_t node,
-                             uint8_t to,
-                             uint64_t timeout_ns,
-                             struct wire_transfer_reply *reply);
-
-/* Ask `node` to raise the feature level; for level 0 it only reports what is possible.
- * Returns false without a reply in time; versions without feature levels never reply. */
-MUST_USE bool query_upgrade(struct query *query,
-                            uint8_t node,
-                            struct wire_upgrade request,
-                            uint64_t timeout_ns,
-                            struct wire_upgrade_reply *reply);
-
-/* Ask `node` to trim the log below an offset. Returns false without a reply in time. */
-MUST_USE bool query_trim(struct query *query,
-                         uint8_t node,
-                         struct wire_trim request,
-                         struct wire_trim_reply *reply);
-
-/* Send `node` a PATH of at least `frame_bytes`. Returns false without a reply in time. Versions
- * before 0.3.0 never reply. */
-MUST_USE bool query_path(struct query *query,
-                         uint8_t node,
-                         struct wire_path request,
-                         uint32_t frame_bytes,
-                         struct wire_path_reply *reply);
+/* Send `node` the request in `frame`, of which the caller sets the kind, the fixed part and the
+ * payload, and replace it by the reply without its payload. A request may arrive twice.
+ *
+ * Returns false without a reply in time; the request may have taken effect all the same. A version
+ * that does not know the kind of request never replies. */
+MUST_USE bool
+query_exchange(struct query *query, uint8_t node, uint64_t timeout_ns, struct wire_frame *frame);
 
 /* The configuration that one node has reported. */
 struct query_members {
@@ -247,14 +224,6 @@ void query_members_of(struct query *query,
                       raft_set nodes,
                       uint64_t timeout_ns,
                       struct query_members answers[NODES_MAX]);
-
-/* Ask `node` to change the members. `address` is as typed, or "". The request may arrive twice, so
- * WIRE_CHANGE_STALE may follow a success. Returns false without a reply within QUERY_TIMEOUT_NS. */
-MUST_USE bool query_change(struct query *query,
-                           uint8_t node,
-                           const struct wire_change *request,
-                           const char *address,
-                           struct wire_change_reply *reply);
 
 /* The stored positions of readers. */
 struct query_positions {
@@ -316,6 +285,9 @@ struct query_stats {
 
 /* The item with this name, or NULL. */
 const struct query_item *query_find_item(const struct query_stats *stats, const char *name);
+
+/* The value of the item with this name, or `otherwise`. */
+uint64_t query_item_value(const struct query_stats *stats, const char *name, uint64_t otherwise);
 
 /* Ask `nodes` for all their statistics, which take several replies; answers[i] belongs to
  * config->nodes[i]. Waits up to `timeout_ns` for each reply. A node that restarts meanwhile counts

@@ -18,16 +18,17 @@
 
 /* One of the two logs. */
 struct side {
+    const char *data;
     struct offline offline;
     struct walk walk;
     struct walk_item item; /* The next entry to compare. */
     bool ended;
     bool follows_gap; /* Directly before `item` is something other than a readable entry. */
-    uint64_t damage;  /* Damaged places. */
+    uint64_t damage;  /* Damaged items of the walk. */
 };
 
 struct diff {
-    struct offline_options options; /* First: the parser's input. */
+    struct offline_options options; /* First: the shared flags fill it. */
     struct side sides[2];
     uint64_t compared; /* Entries. */
     bool differs;
@@ -37,31 +38,11 @@ struct diff {
     json_t *damage;
 };
 
-static error_t diff_parse(int key, char *value, struct argp_state *state)
-{
-    (void)value;
-    struct diff *diff = state->input;
-    if (key == ARGP_KEY_INIT) {
-        offline_begin(state, &diff->options, 2);
-        return 0;
-    }
-    return ARGP_ERR_UNKNOWN;
-}
-
-static const struct argp diff_argp = {
-    .parser = diff_parse,
-    .children = offline_flags,
-    .args_doc = "A B",
-    .doc =
-        "Compare the logs of two stopped nodes byte by byte, without each node's own headers, and "
-        "show the first entry in which they differ. Committed entries never differ. The last "
-        "entries of a log may be uncommitted and may differ: the next leader replaces them in one "
-        "of the logs. Entries that only one log has, because the other one is shorter or was "
-        "trimmed, do not count as a difference, and neither do damaged entries; both are reported."
-        "\vExit codes: 0 all entries that both logs have are equal; 1 the logs differ, or no copy "
-        "of a superblock can be read; 3 A or B is not a log, is of another cluster or version, or "
-        "is open in a running node.\n\n"
-        "Example:\n  thole log diff n1 n2",
+static const struct option_row diff_options[] = {
+    {NULL, "A", OFFLINE_DATA_HELP, OPTION_TEXT(struct diff, sides[0].data), .required = true},
+    {NULL, "B", OFFLINE_DATA_HELP, OPTION_TEXT(struct diff, sides[1].data), .required = true},
+    OPTION_TABLE(offline_flags),
+    {0},
 };
 
 /* Whether the item is an entry of its log. In a whole log only entries that recovery has proven
@@ -223,15 +204,15 @@ static json_t *entry_json(const struct diff *diff, uint32_t number)
 static int print_json(struct diff *diff)
 {
     json_t *byte = diff->byte != 0 ? json_integer(diff->byte) : json_null();
-    json_t *place = json_pack("{s:I, s:I, s:o, s:o, s:o}", "index", (json_int_t)diff->index,
-                              "position", (json_int_t)diff->position, "byte", byte, "a",
-                              entry_json(diff, 0), "b", entry_json(diff, 1));
-    json_t *object = json_pack("{s:b, s:I, s:o, s:o, s:o, s:O}", "equal", !diff->differs,
-                               "compared", (json_int_t)diff->compared, "difference",
-                               diff->differs ? place : json_null(), "a", side_json(&diff->sides[0]),
-                               "b", side_json(&diff->sides[1]), "damage", diff->damage);
+    json_t *difference = json_pack("{s:I, s:I, s:o, s:o, s:o}", "index", (json_int_t)diff->index,
+                                   "position", (json_int_t)diff->position, "byte", byte, "a",
+                                   entry_json(diff, 0), "b", entry_json(diff, 1));
+    json_t *object = json_pack(
+        "{s:b, s:I, s:o, s:o, s:o, s:O}", "equal", !diff->differs, "compared",
+        (json_int_t)diff->compared, "difference", diff->differs ? difference : json_null(), "a",
+        side_json(&diff->sides[0]), "b", side_json(&diff->sides[1]), "damage", diff->damage);
     if (!diff->differs) {
-        json_decref(place);
+        json_decref(difference);
     }
     return payload_print_json(object, JSON_INDENT(2));
 }
@@ -336,19 +317,18 @@ static int diff_logs(struct diff *diff, struct fault *fault)
     return code == 0 && diff->differs ? FAULT_FAILED : code;
 }
 
-static int diff_run(int argc, char **argv)
+static int diff_run(void *arguments)
 {
-    static struct diff diff;
+    struct diff *diff = arguments;
     struct fault fault = {0};
-    command_parse_arguments(&diff_argp, argc, argv, &diff);
-    struct side *sides = diff.sides;
-    int code = offline_open(&sides[0].offline, diff.options.data[0], NULL, 0, &fault);
+    struct side *sides = diff->sides;
+    int code = offline_open(&sides[0].offline, sides[0].data, NULL, 0, &fault);
     if (code != 0) {
         return command_fail(&fault);
     }
-    code = offline_open(&sides[1].offline, diff.options.data[1], NULL, 0, &fault);
+    code = offline_open(&sides[1].offline, sides[1].data, NULL, 0, &fault);
     if (code == 0) {
-        code = diff_logs(&diff, &fault);
+        code = diff_logs(diff, &fault);
         code = offline_close(&sides[1].offline, code, &fault);
     }
     code = offline_close(&sides[0].offline, code, &fault);
@@ -358,6 +338,19 @@ static int diff_run(int argc, char **argv)
 const struct command command_log_diff = {
     .name = "log diff",
     .summary = "Compare the logs of two stopped nodes",
-    .argp = &diff_argp,
-    .run_argv = diff_run,
+    .usage = "A B",
+    .help =
+        "Compare the logs of two stopped nodes byte by byte, without each node's own headers, and "
+        "show the first entry in which they differ. Committed entries never differ. The last "
+        "entries of a log may be uncommitted and may differ: the next leader replaces them in one "
+        "of the logs. Entries that only one log has, because the other one is shorter or was "
+        "trimmed, do not count as a difference, and neither do damaged entries; both are reported."
+        "\vExit codes: 0 all entries that both logs have are equal; 1 the logs differ, or no copy "
+        "of a superblock can be read; 3 A or B is not a log, is of another cluster or version, or "
+        "is open in a running node.\n\n"
+        "Example:\n  thole log diff n1 n2",
+    .options = diff_options,
+    .arguments = &(struct diff){.options = {0}},
+    .check = offline_check_range,
+    .run = diff_run,
 };

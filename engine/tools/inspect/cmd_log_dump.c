@@ -13,7 +13,7 @@
 #include <string.h>
 
 struct dump {
-    struct offline_options options; /* First: the parser's input. */
+    struct offline_options options; /* First: the shared flags fill it. */
     bool headers;
     bool hex;
     bool all;
@@ -23,60 +23,16 @@ struct dump {
     char *base64;     /* PAYLOAD_BASE64_BYTES. */
 };
 
-enum { KEY_HEADERS = 256, KEY_HEX, KEY_TEXT, KEY_ALL };
-
-static const struct argp_option dump_options[] = {
-    {"headers", KEY_HEADERS, NULL, 0, "Print one line for each entry, without its records", 0},
-    {"text", KEY_TEXT, NULL, 0, "Print records as text, other bytes as \\xNN (the default)", 0},
-    {"hex", KEY_HEX, NULL, 0, "Print records in hexadecimal", 0},
-    {"all", KEY_ALL, NULL, 0, "Also print stale entries and pages that hold no entry", 0},
+static const struct option_row dump_options[] = {
+    {"headers", NULL, "Print one line for each entry, without its records",
+     OPTION_SWITCH(struct dump, headers)},
+    {"text", NULL, "Print records as text, other bytes as \\xNN (the default)",
+     OPTION_SET(struct dump, hex, false)},
+    {"hex", NULL, "Print records in hexadecimal", OPTION_SWITCH(struct dump, hex)},
+    {"all", NULL, "Also print stale entries and pages that hold no entry",
+     OPTION_SWITCH(struct dump, all)},
+    OPTION_TABLE(offline_flags_and_data),
     {0},
-};
-
-static error_t dump_parse(int key, char *value, struct argp_state *state)
-{
-    (void)value;
-    struct dump *dump = state->input;
-    switch (key) {
-    case ARGP_KEY_INIT:
-        offline_begin(state, &dump->options, 1);
-        return 0;
-    case KEY_HEADERS:
-        dump->headers = true;
-        return 0;
-    case KEY_HEX:
-        dump->hex = true;
-        return 0;
-    case KEY_TEXT:
-        dump->hex = false;
-        return 0;
-    case KEY_ALL:
-        dump->all = true;
-        return 0;
-    default:
-        return ARGP_ERR_UNKNOWN;
-    }
-}
-
-static const struct argp dump_argp = {
-    .options = dump_options,
-    .parser = dump_parse,
-    .children = offline_flags,
-    .args_doc = "DATA",
-    .doc = "Print the entries of a stopped node's log, each with its status and its records. The "
-           "command continues after damage: it reports pages in which it recognises no entry, and "
-           "skips to the next page that begins one. docs/operating/repair.md explains each status. "
-           "The last "
-           "entries may be uncommitted. The last line sums up the whole log, not only the range. "
-           "With --json each line is an object whose `type` is entry, pages or summary. An entry's "
-           "`records` have offset, session, sequence, and data, or data_base64 if the bytes are "
-           "not UTF-8; and where they apply, `opens`: the session that the record opens, "
-           "`refuses`: how many appends were refused, `restates`: a copy of a session whose "
-           "earlier records may be trimmed."
-           "\vExit codes: 0 printed, also if the log is damaged (`thole log verify` checks that); "
-           "1 no copy of the superblock can be read; 3 DATA is not a log, is of another version, "
-           "or is open in a running node.\n\n"
-           "Example:\n  thole log dump n1 --from 100 --to 120 --hex",
 };
 
 static const char *record_kind_name(uint8_t kind)
@@ -394,24 +350,41 @@ static int dump_log(struct dump *dump)
     return code == 0 ? print_summary(dump) : code;
 }
 
-static int dump_run(int argc, char **argv)
+static int dump_run(void *arguments)
 {
-    static struct dump dump;
+    struct dump *dump = arguments;
     struct fault fault = {0};
-    command_parse_arguments(&dump_argp, argc, argv, &dump);
     uint64_t extra_bytes = RECORD_BYTES_MAX + PAYLOAD_BASE64_BYTES + PAGE_BYTES;
-    if (offline_open(&dump.offline, dump.options.data[0], NULL, extra_bytes, &fault) != 0) {
+    if (offline_open(&dump->offline, dump->options.data, NULL, extra_bytes, &fault) != 0) {
         return command_fail(&fault);
     }
-    dump.payload = mem_alloc(&dump.offline.tool.mem, "payload", 1, RECORD_BYTES_MAX, 64);
-    dump.base64 = mem_alloc(&dump.offline.tool.mem, "base64", 1, PAYLOAD_BASE64_BYTES, 64);
-    int code = offline_close(&dump.offline, dump_log(&dump), &fault);
+    dump->payload = mem_alloc(&dump->offline.tool.mem, "payload", 1, RECORD_BYTES_MAX, 64);
+    dump->base64 = mem_alloc(&dump->offline.tool.mem, "base64", 1, PAYLOAD_BASE64_BYTES, 64);
+    int code = offline_close(&dump->offline, dump_log(dump), &fault);
     return fault.code != 0 ? command_fail(&fault) : code;
 }
 
 const struct command command_log_dump = {
     .name = "log dump",
     .summary = "Print the entries of a stopped node's log, also after damage",
-    .argp = &dump_argp,
-    .run_argv = dump_run,
+    .usage = "DATA",
+    .help =
+        "Print the entries of a stopped node's log, each with its status and its records. The "
+        "command continues after damage: it reports pages in which it recognises no entry, and "
+        "skips to the next page that begins one. docs/operating/repair.md explains each status. "
+        "The last "
+        "entries may be uncommitted. The last line sums up the whole log, not only the range. "
+        "With --json each line is an object whose `type` is entry, pages or summary. An entry's "
+        "`records` have offset, session, sequence, and data, or data_base64 if the bytes are "
+        "not UTF-8; and where they apply, `opens`: the session that the record opens, "
+        "`refuses`: how many appends were refused, `restates`: a copy of a session whose "
+        "earlier records may be trimmed."
+        "\vExit codes: 0 printed, also if the log is damaged (`thole log verify` checks that); "
+        "1 no copy of the superblock can be read; 3 DATA is not a log, is of another version, "
+        "or is open in a running node.\n\n"
+        "Example:\n  thole log dump n1 --from 100 --to 120 --hex",
+    .options = dump_options,
+    .arguments = &(struct dump){.options = {0}},
+    .check = offline_check_range,
+    .run = dump_run,
 };

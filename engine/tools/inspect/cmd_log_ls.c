@@ -29,7 +29,7 @@ struct ls_segment {
     uint64_t number;
     uint64_t entries;
     uint64_t records;
-    uint64_t damage;       /* Damaged places. */
+    uint64_t damage;       /* Damaged items of the walk. */
     bool in_range;         /* Part of it is in the range of --from and --to. */
     struct entry_id first; /* Index 0: no entry has readable headers. */
     struct entry_id last;
@@ -39,38 +39,13 @@ struct ls_segment {
 };
 
 struct ls {
-    struct offline_options options; /* First: the parser's input. */
+    struct offline_options options; /* First: the shared flags fill it. */
     struct offline offline;
     struct offline_totals totals;
     struct ls_state state;
     struct superblock_set superblocks;
     uint8_t *pages; /* SNAPSHOT_COPIES * SNAPSHOT_SLOT_BYTES, page aligned. */
     json_t *segments;
-};
-
-static error_t ls_parse(int key, char *value, struct argp_state *state)
-{
-    (void)value;
-    struct ls *ls = state->input;
-    if (key == ARGP_KEY_INIT) {
-        offline_begin(state, &ls->options, 1);
-        return 0;
-    }
-    return ARGP_ERR_UNKNOWN;
-}
-
-static const struct argp ls_argp = {
-    .parser = ls_parse,
-    .children = offline_flags,
-    .args_doc = "DATA",
-    .doc = "Show a summary of a stopped node's log: its node and cluster, records, space, members "
-           "and sessions; then its superblock, its start, its end, how far it is durable, and one "
-           "line for each segment that has entries in the range. Of a damaged log it shows what "
-           "can be read. `thole log dump --headers` lists single entries."
-           "\vExit codes: 0 printed, also if the log is damaged (`thole log verify` checks that); "
-           "1 no copy of the superblock can be read; 3 DATA is not a log, is of another version, "
-           "or is open in a running node.\n\n"
-           "Example:\n  thole log ls n1",
 };
 
 static struct replicated_origin make_origin(const struct recovery *found)
@@ -228,7 +203,7 @@ static void print_segments(struct ls *ls)
     print_segment(ls, &segment);
 }
 
-static json_t *place_json(uint64_t position, struct entry_id last)
+static json_t *position_json(uint64_t position, struct entry_id last)
 {
     return json_pack("{s:I, s:I, s:I}", "position", (json_int_t)position, "index",
                      (json_int_t)last.index, "term", (json_int_t)last.term);
@@ -263,7 +238,7 @@ static json_t *superblock_json(const struct ls *ls)
                   newest->vote != 0 ? json_integer((json_int_t)newest->vote) : json_null(),
                   "entry_term", (json_int_t)newest->entry_term, "epoch", (json_int_t)newest->epoch,
                   "bootstrapped", newest->bootstrapped != 0, "cut",
-                  place_json(newest->truncate_position, ls->offline.found.truncate_last),
+                  position_json(newest->truncate_position, ls->offline.found.truncate_last),
                   "vote_bound", threshold_json(newest), "copies", copies);
     payload_add_name(object, "boot", "incarnation");
     payload_add_name(object, "cut", "truncation");
@@ -299,7 +274,7 @@ static json_t *watermarks_json(struct ls *ls)
         struct watermark mark;
         const char *status = check_watermark(ls, i, &mark);
         const struct entry_id last = {.term = mark.last_term, .index = mark.last_index};
-        json_t *object = place_json(mark.position, last);
+        json_t *object = position_json(mark.position, last);
         json_object_set_new(object, "epoch", json_integer((json_int_t)mark.epoch));
         json_object_set_new(object, "status", json_string(status));
         json_array_append_new(list, object);
@@ -346,8 +321,8 @@ static json_t *ls_json(struct ls *ls)
         (json_int_t)found->window_bytes);
     json_t *second = json_pack(
         "{s:o, s:o, s:o, s:I, s:I, s:o, s:o, s:o, s:o, s:o}", "superblock", superblock_json(ls),
-        "start", place_json(found->start.position, found->start.last), "end",
-        place_json(found->end_position, found->last), "durable_position",
+        "start", position_json(found->start.position, found->start.last), "end",
+        position_json(found->end_position, found->last), "durable_position",
         (json_int_t)found->durable_position, "committed_index",
         (json_int_t)ls->offline.commit_index, "watermarks", watermarks_json(ls), "configuration",
         configured ? offline_configuration_json(configuration) : json_null(), "sessions",
@@ -378,7 +353,7 @@ static void print_superblock(const struct ls *ls)
     }
 }
 
-static void print_place(const char *name, uint64_t position, struct entry_id last)
+static void print_position(const char *name, uint64_t position, struct entry_id last)
 {
     printf("%-14s position %" PRIu64 ", after entry %" PRIu64 " of term %" PRIu64, name, position,
            last.index, last.term);
@@ -434,11 +409,11 @@ static void print_head(struct ls *ls)
            units_format_size(found->ring_bytes, ring),
            units_format_size(found->segment_bytes, segment),
            units_format_size(found->window_bytes, window));
-    print_place("start", found->start.position, found->start.last);
+    print_position("start", found->start.position, found->start.last);
     printf(", offset %" PRIu64 "\n", found->start.offset);
-    print_place("truncation", found->truncate_position, found->truncate_last);
+    print_position("truncation", found->truncate_position, found->truncate_last);
     putchar('\n');
-    print_place("end", found->end_position, found->last);
+    print_position("end", found->end_position, found->last);
     printf(", next offset %" PRIu64 "\n", found->next_offset);
     printf("durable        position %" PRIu64 "\n", found->durable_position);
     printf("committed      at least entry %" PRIu64 "\n", ls->offline.commit_index);
@@ -470,25 +445,24 @@ static int ls_log(struct ls *ls)
     return payload_print_json(ls_json(ls), JSON_INDENT(2));
 }
 
-static int ls_run(int argc, char **argv)
+static int ls_run(void *arguments)
 {
-    static struct ls ls; /* Large. */
+    struct ls *ls = arguments;
     struct fault fault = {0};
     struct mem mem;
-    command_parse_arguments(&ls_argp, argc, argv, &ls);
     if (mem_open(&mem, replicated_memory_bytes() + SNAPSHOT_COPIES * SNAPSHOT_SLOT_BYTES +
                            2 * PAGE_BYTES) != 0) {
         fault_set(&fault, FAULT_ENVIRONMENT, "no memory for the replicated state of a log");
         return command_fail(&fault);
     }
-    replicated_init(&ls.state.replicated, &mem);
-    ls.pages = mem_alloc(&mem, "snapshot", SNAPSHOT_COPIES, SNAPSHOT_SLOT_BYTES, PAGE_BYTES);
-    ls.state.offline = &ls.offline;
+    replicated_init(&ls->state.replicated, &mem);
+    ls->pages = mem_alloc(&mem, "snapshot", SNAPSHOT_COPIES, SNAPSHOT_SLOT_BYTES, PAGE_BYTES);
+    ls->state.offline = &ls->offline;
     const struct recover_visitor visitor = {
-        .entry = visit_entry, .snapshot = visit_snapshot, .context = &ls.state};
-    int code = offline_open(&ls.offline, ls.options.data[0], &visitor, 0, &fault);
+        .entry = visit_entry, .snapshot = visit_snapshot, .context = &ls->state};
+    int code = offline_open(&ls->offline, ls->options.data, &visitor, 0, &fault);
     if (code == 0) {
-        code = offline_close(&ls.offline, ls_log(&ls), &fault);
+        code = offline_close(&ls->offline, ls_log(ls), &fault);
     }
     mem_close(&mem);
     return fault.code != 0 ? command_fail(&fault) : code;
@@ -497,6 +471,17 @@ static int ls_run(int argc, char **argv)
 const struct command command_log_ls = {
     .name = "log ls",
     .summary = "Show a summary of a stopped node's log",
-    .argp = &ls_argp,
-    .run_argv = ls_run,
+    .usage = "DATA",
+    .help = "Show a summary of a stopped node's log: its node and cluster, records, space, members "
+            "and sessions; then its superblock, its start, its end, how far it is durable, and one "
+            "line for each segment that has entries in the range. Of a damaged log it shows what "
+            "can be read. `thole log dump --headers` lists single entries."
+            "\vExit codes: 0 printed, also if the log is damaged (`thole log verify` checks that); "
+            "1 no copy of the superblock can be read; 3 DATA is not a log, is of another version, "
+            "or is open in a running node.\n\n"
+            "Example:\n  thole log ls n1",
+    .options = offline_flags_and_data,
+    .arguments = &(struct ls){.options = {0}},
+    .check = offline_check_range,
+    .run = ls_run,
 };

@@ -11,53 +11,22 @@
 
 #define DAMAGE_PRINTED_MAX 32u /* `thole log dump` prints all damage. */
 
-/* The range of --from and --to, and what the proven part of the log holds of it. */
-struct verify_range {
-    uint64_t from;
-    uint64_t to;
-    uint64_t entries;
-    uint64_t records;
-};
-
 struct verify {
-    struct offline_options options;
+    struct offline_options options; /* First: the shared flags fill it. */
     struct offline offline;
-    struct verify_range range;
+    uint64_t range_entries; /* What the proven part of the log holds from --from to --to. */
+    uint64_t range_records;
     struct offline_totals totals;
-    json_t *damage; /* With --json: the first damaged places. */
-};
-
-static error_t verify_parse(int key, char *value, struct argp_state *state)
-{
-    (void)value;
-    if (key == ARGP_KEY_INIT) {
-        offline_begin(state, state->input, 1);
-        return 0;
-    }
-    return ARGP_ERR_UNKNOWN;
-}
-
-static const struct argp verify_argp = {
-    .parser = verify_parse,
-    .children = offline_flags,
-    .args_doc = "DATA",
-    .doc = "Check whether the log of a stopped node is whole, by the rules of `thole start`, and "
-           "list what is damaged: entries, and pages in which no entry can be recognised. A "
-           "damaged copy of the snapshot at the log's start counts, although the next start "
-           "restores it from the other copy. With --from or --to, damage after the range does not "
-           "count. Damage before it does, because entries after damage cannot be proven."
-           "\vExit codes: 0 clean, or torn by a power cut where nothing was acknowledged; 1 "
-           "damaged; 3 DATA is not a log, is of another version, or is open in a running node.\n\n"
-           "Example:\n  thole log verify n1",
+    json_t *damage; /* With --json: the first damaged items. */
 };
 
 static void count_entry(void *context, const uint8_t *entry)
 {
-    struct verify_range *range = context;
+    struct verify *verify = context;
     const struct entry_header *header = entry_header_of(entry);
-    if (header->index >= range->from && header->index <= range->to) {
-        range->entries++;
-        range->records += header->record_count;
+    if (header->index >= verify->options.from && header->index <= verify->options.to) {
+        verify->range_entries++;
+        verify->range_records += header->record_count;
     }
 }
 
@@ -65,7 +34,7 @@ static void count_entry(void *context, const uint8_t *entry)
  *
  * A log with one bad copy of the snapshot at its start is not whole. A node would start with it,
  * but a power cut cannot cause that damage. */
-static bool is_whole(const struct recovery *found, const struct verify_range *range)
+static bool is_whole(const struct recovery *found, const struct offline_options *range)
 {
     if (recover_snapshot_is_bad(found)) {
         return false;
@@ -92,7 +61,7 @@ static json_t *bad_copies_json(const struct recovery *found)
 static int print_json(struct verify *verify)
 {
     const struct recovery *found = &verify->offline.found;
-    const struct verify_range *range = &verify->range;
+    const struct offline_options *range = &verify->options;
     json_t *object =
         json_pack("{s:s, s:s, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "path",
                   verify->offline.path, "state", recover_kind_name(found->kind), "whole",
@@ -114,8 +83,8 @@ static int print_json(struct verify *verify)
                             ? json_null()
                             : json_pack("{s:I, s:I, s:I, s:I}", "from", (json_int_t)range->from,
                                         "to", (json_int_t)range->to, "entries",
-                                        (json_int_t)range->entries, "records",
-                                        (json_int_t)range->records));
+                                        (json_int_t)verify->range_entries, "records",
+                                        (json_int_t)verify->range_records));
     json_object_set_new(object, "damage_count", json_integer((json_int_t)verify->totals.damage));
     json_object_set_new(object, "damage", verify->damage);
     json_object_set_new(object, "counts", offline_totals_json(&verify->totals));
@@ -138,7 +107,7 @@ static void print_bad_copies(const struct recovery *found)
 static void print_head(const struct verify *verify)
 {
     const struct recovery *found = &verify->offline.found;
-    const struct verify_range *range = &verify->range;
+    const struct offline_options *range = &verify->options;
     printf("%s: %s, node %u of cluster %016" PRIx64 "\n", verify->offline.path,
            recover_kind_name(found->kind), found->node, found->cluster);
     printf("entries   %" PRIu64 ", last index %" PRIu64 " of term %" PRIu64 "\n",
@@ -150,7 +119,7 @@ static void print_head(const struct verify *verify)
     if (verify->options.ranged) {
         printf("range     indexes %" PRIu64 " to %" PRIu64 ": %" PRIu64 " entries, %" PRIu64
                " records, %s\n",
-               range->from, range->to, range->entries, range->records,
+               range->from, range->to, verify->range_entries, verify->range_records,
                is_whole(found, range) ? "whole" : "NOT WHOLE");
     }
     if (found->what[0] != '\0') {
@@ -159,7 +128,7 @@ static void print_head(const struct verify *verify)
     print_bad_copies(found);
 }
 
-/* Print the damaged places, or append them to verify->damage with --json. */
+/* Print the damaged items, or append them to verify->damage with --json. */
 static void list_damage(struct verify *verify)
 {
     struct walk walk;
@@ -184,7 +153,7 @@ static void print_totals(const struct verify *verify)
     const struct offline_totals *totals = &verify->totals;
     if (totals->damage > DAMAGE_PRINTED_MAX) {
         printf("damaged   %" PRIu64 " more: thole log dump --headers %s\n",
-               totals->damage - DAMAGE_PRINTED_MAX, verify->options.data[0]);
+               totals->damage - DAMAGE_PRINTED_MAX, verify->options.data);
     }
     if (totals->damage > 0) {
         printf("in all    %" PRIu64 " damaged places, %" PRIu64 " bytes; %" PRIu64
@@ -209,33 +178,42 @@ static int verify_log(struct verify *verify)
             print_totals(verify);
         }
     }
-    return code == 0 && !is_whole(found, &verify->range) ? FAULT_FAILED : code;
+    return code == 0 && !is_whole(found, &verify->options) ? FAULT_FAILED : code;
 }
 
-static int verify_run(int argc, char **argv)
+static int verify_run(void *arguments)
 {
-    static struct verify verify;
+    struct verify *verify = arguments;
     struct fault fault = {0};
-    command_parse_arguments(&verify_argp, argc, argv, &verify.options);
-    verify.range = (struct verify_range){.from = verify.options.from, .to = verify.options.to};
-    const struct recover_visitor visitor = {.entry = count_entry, .context = &verify.range};
-    if (offline_open(&verify.offline, verify.options.data[0], &visitor, 0, &fault) != 0) {
+    const struct recover_visitor visitor = {.entry = count_entry, .context = verify};
+    if (offline_open(&verify->offline, verify->options.data, &visitor, 0, &fault) != 0) {
         return command_fail(&fault);
     }
-    const struct recovery *found = &verify.offline.found;
+    const struct recovery *found = &verify->offline.found;
     int code = 0;
     if (found->refused == FAULT_ENVIRONMENT) {
         fault_set(&fault, FAULT_ENVIRONMENT, "%s", found->what); /* The text of `thole start`. */
     } else {
-        code = verify_log(&verify);
+        code = verify_log(verify);
     }
-    code = offline_close(&verify.offline, code, &fault);
+    code = offline_close(&verify->offline, code, &fault);
     return fault.code != 0 ? command_fail(&fault) : code;
 }
 
 const struct command command_log_verify = {
     .name = "log verify",
     .summary = "Check whether a stopped node's log is whole",
-    .argp = &verify_argp,
-    .run_argv = verify_run,
+    .usage = "DATA",
+    .help = "Check whether the log of a stopped node is whole, by the rules of `thole start`, and "
+            "list what is damaged: entries, and pages in which no entry can be recognised. A "
+            "damaged copy of the snapshot at the log's start counts, although the next start "
+            "restores it from the other copy. With --from or --to, damage after the range does not "
+            "count. Damage before it does, because entries after damage cannot be proven."
+            "\vExit codes: 0 clean, or torn by a power cut where nothing was acknowledged; 1 "
+            "damaged; 3 DATA is not a log, is of another version, or is open in a running node.\n\n"
+            "Example:\n  thole log verify n1",
+    .options = offline_flags_and_data,
+    .arguments = &(struct verify){.options = {0}},
+    .check = offline_check_range,
+    .run = verify_run,
 };

@@ -12,69 +12,30 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { KEY_FROM = 512, KEY_TO };
-
-static const struct argp_option flag_options[] = {
-    {"from", KEY_FROM, "I", 0, "First Raft index (the log's first)", 0},
-    {"to", KEY_TO, "I", 0, "Last Raft index, inclusive (the log's last)", 0},
-    {"json", 'j', NULL, 0, "Print JSON and nothing else", 0},
+const struct option_row offline_flags[] = {
+    {"from", "I", "First Raft index (the log's first)",
+     OPTION_NUMBER(struct offline_options, from, 1, INT64_MAX)},
+    {"to", "I", "Last Raft index, inclusive (the log's last)",
+     OPTION_NUMBER(struct offline_options, to, 1, INT64_MAX)},
+    {"json", NULL, "Print JSON and nothing else", OPTION_SWITCH(struct offline_options, json),
+     .letter = 'j'},
     {0},
 };
 
-static uint64_t parse_index(struct argp_state *state, const char *flag, const char *value)
-{
-    uint64_t index = 0;
-    if (!units_parse_number(value, 1, INT64_MAX, &index)) {
-        argp_error(state, "--%s: `%s` is not a Raft index, a number of 1 or more", flag, value);
-    }
-    return index;
-}
+const struct option_row offline_flags_and_data[] = {
+    {NULL, "DATA", OFFLINE_DATA_HELP, OPTION_TEXT(struct offline_options, data), .required = true},
+    OPTION_TABLE(offline_flags),
+    {0},
+};
 
-void offline_begin(struct argp_state *state, struct offline_options *options, uint32_t data_wanted)
+int offline_check_range(void *arguments, struct fault *fault)
 {
-    ASSERT(data_wanted >= 1);
-    ASSERT(data_wanted <= 2);
-    *options = (struct offline_options){.from = 1, .to = INT64_MAX, .data_wanted = data_wanted};
-    state->child_inputs[0] = options;
+    struct offline_options *options = arguments;
+    options->ranged = options->from != 0 || options->to != 0;
+    options->from = options->from != 0 ? options->from : 1;
+    options->to = options->to != 0 ? options->to : INT64_MAX;
+    return options->from > options->to ? option_refuse(fault, "--from is above --to") : 0;
 }
-
-static error_t flag_parse(int key, char *value, struct argp_state *state)
-{
-    struct offline_options *options = state->input;
-    switch (key) {
-    case KEY_FROM:
-        options->from = parse_index(state, "from", value);
-        options->ranged = true;
-        return 0;
-    case KEY_TO:
-        options->to = parse_index(state, "to", value);
-        options->ranged = true;
-        return 0;
-    case 'j':
-        options->json = true;
-        return 0;
-    case ARGP_KEY_ARG:
-        if (options->data_count == options->data_wanted) {
-            argp_error(state, "`%s`: one argument too many", value);
-        }
-        options->data[options->data_count++] = value;
-        return 0;
-    case ARGP_KEY_END:
-        if (options->data_count < options->data_wanted) {
-            argp_error(state, "%s: the folder or block device of a log",
-                       options->data_wanted == 1 ? "DATA is missing" : "DATA is needed twice");
-        }
-        if (options->from > options->to) {
-            argp_error(state, "--from is above --to");
-        }
-        return 0;
-    default:
-        return ARGP_ERR_UNKNOWN;
-    }
-}
-
-static const struct argp flag_argp = {.options = flag_options, .parser = flag_parse};
-const struct argp_child offline_flags[] = {{.argp = &flag_argp}, {0}};
 
 /* A process has the log open. Its superblock can be read all the same, and names the node. */
 static void busy_fault(const struct offline *offline, struct fault *fault)

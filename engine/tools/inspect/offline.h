@@ -10,30 +10,32 @@
 
 #include "engine/base/fault.h"
 #include "engine/log/configuration.h"
+#include "engine/tools/common/option.h"
 #include "engine/tools/common/tool_disk.h"
 #include "storage/recovery/recover.h"
 #include "storage/wal/walk.h"
 
-#include <argp.h>
 #include <jansson.h>
 #include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
 
+/* The first member of a command's struct. */
 struct offline_options {
-    const char *data[2];
-    uint32_t data_count;
-    uint32_t data_wanted;
     bool json;
     bool ranged;   /* --from or --to was given. */
     uint64_t from; /* Raft indexes, both inclusive. */
     uint64_t to;
+    const char *data; /* The folder or device of the log. */
 };
 
-/* The shared flags and arguments, for `children` of a command's parser. At ARGP_KEY_INIT the parser
- * calls offline_begin() with its struct offline_options and the number of DATA, 1 or 2. */
-extern const struct argp_child offline_flags[];
-void offline_begin(struct argp_state *state, struct offline_options *options, uint32_t data_wanted);
+/* The rows of --from, --to and --json, and the same with the argument DATA. */
+extern const struct option_row offline_flags[];
+extern const struct option_row offline_flags_and_data[];
+#define OFFLINE_DATA_HELP "the folder or block device of a log"
+
+/* The `check` of a command with these flags. It also sets the ends that are not given. */
+int offline_check_range(void *arguments, struct fault *fault);
 
 struct offline {
     struct tool_disk tool;
