@@ -3,8 +3,8 @@
 
 Usage: manual.py THOLE VERSION CONFIGURATION MAN1 MAN5
 
-thole.1 lists the commands. Each has a page of its own, and a group shares one: thole-lab.1 has all
-of `thole lab`. Their texts are those of `--help`, so a page cannot fall behind the program.
+thole.1 lists the commands by task. Each has a page of its own, and a group shares one: thole-lab.1
+has all of `thole lab`. Their texts are those of `--help`, so a page cannot fall behind the program.
 thole-configuration.5 is the file CONFIGURATION, which is Markdown. The folders MAN1 and MAN5 are
 made anew.
 """
@@ -117,19 +117,23 @@ def page_of_group(program: str, version: str, group: str, commands: dict[str, st
     return page(f"thole-{group}", about, version, body)
 
 
-def page_of_program(text: str, version: str, groups: dict[str, dict[str, str]]) -> str:
-    usage, about, *rest = text.split("\n\n")
-    codes = next(part for part in rest if part.startswith("Exit codes: "))
+def page_of_program(text: str, version: str) -> str:
+    """The paragraphs of `thole --help`: usage, about, one for each task, exit codes, example."""
+    usage, about, *tasks, codes, example = text.split("\n\n")
     body = synopsis([usage.removeprefix("Usage: ")])
-    body += [".SH DESCRIPTION", escape(about.replace("\n", " ")), ".SH COMMANDS"]
-    for group, commands in groups.items():
-        for name, summary in commands.items():
+    body += [".SH DESCRIPTION", escape(about.replace("\n", " ")), *paragraphs(example.splitlines()),
+             ".SH COMMANDS"]
+    for task in tasks:
+        heading, commands = task.split(":\n", 1)
+        body.append(f'.SS "{escape(heading)}"')
+        for name, summary in COMMAND.findall(commands):
             body += [".TP", rf"\fBthole {escape(name)}\fP",
-                     rf"{escape(summary)}: \fBthole\-{escape(group)}\fP(1)"]
+                     rf"{escape(summary)}: \fBthole\-{escape(name.split()[0])}\fP(1)"]
     body.append(".SH EXIT STATUS")
     for one in codes.removeprefix("Exit codes: ").replace("\n", " ").rstrip(".").split("; "):
         code, meaning = one.split(" ", 1)
         body += [".TP", rf"\fB{code}\fP", escape(meaning)]
+    body += [".SH SEE ALSO", r".BR thole\-configuration (5)"]
     return page("thole", "a durable replicated log", version, body)
 
 
@@ -179,7 +183,7 @@ def main() -> None:
     groups: dict[str, dict[str, str]] = {}
     for name, summary in COMMAND.findall(text.partition("\nExit codes")[0]):
         groups.setdefault(name.split()[0], {})[name] = summary
-    pages = {"thole.1": page_of_program(text, version, groups)}
+    pages = {"thole.1": page_of_program(text, version)}
     for group, commands in groups.items():
         pages[f"thole-{group}.1"] = page_of_group(program, version, group, commands)
     write(man1, pages)
