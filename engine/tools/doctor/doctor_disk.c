@@ -10,19 +10,15 @@
 
 static void judge_filesystem(const struct disk_survey *disk, struct doctor_rows *rows)
 {
-    static const char *const tested[] = {"ext4", "xfs"};
+    static const char required[] = "ext4, xfs, or a block device";
     const char *kind = disk->device.filesystem;
     if (disk->is_device) {
-        doctor_add(rows, "filesystem", DOCTOR_OK, "ext4, xfs, or a block device", "none: a device");
+        doctor_add(rows, "filesystem", DOCTOR_OK, required, "none: a device");
         return;
     }
-    struct doctor_row *row = doctor_add_fault(rows, "filesystem", "ext4, xfs, or a block device",
-                                              &disk->filesystem, kind);
-    bool known = false;
-    for (uint32_t i = 0; i < sizeof(tested) / sizeof(tested[0]); i++) {
-        known = known || strcmp(kind, tested[i]) == 0;
-    }
-    if (disk->filesystem.code != 0 || known) {
+    struct doctor_row *row =
+        doctor_add_fault(rows, "filesystem", required, &disk->filesystem, kind);
+    if (disk->filesystem.code != 0 || strcmp(kind, "ext4") == 0 || strcmp(kind, "xfs") == 0) {
         return;
     }
     const char *why = "not tested with thole";
@@ -33,8 +29,6 @@ static void judge_filesystem(const struct disk_survey *disk, struct doctor_rows 
         why = "another program decides what is durable";
     }
     row->severity = DOCTOR_NOTE;
-    rows->counts[DOCTOR_OK]--;
-    rows->counts[DOCTOR_NOTE]++;
     (void)snprintf(row->current, sizeof(row->current), "%s: %s", kind[0] == '\0' ? "unknown" : kind,
                    why);
 }
@@ -118,24 +112,24 @@ static void judge_device(const struct doctor_facts *facts, struct doctor_rows *r
 
 static void judge_layout(const struct doctor_facts *facts, struct doctor_rows *rows)
 {
+    static const char condition[] = "log pre-written";
     static const char required[] = "every block of the log written before";
     const struct disk_survey *disk = &facts->disk;
     const struct doctor_plan *plan = &facts->plan;
     char bytes[UNITS_TEXT_BYTES];
     struct doctor_row *row;
     if (disk->is_device && (disk->log_found || disk->content == NULL)) {
-        doctor_add(rows, "log pre-written", DOCTOR_OK, required, "a device has no holes");
+        doctor_add(rows, condition, DOCTOR_OK, required, "a device has no holes");
         return;
     }
     if (disk->content_foreign) {
-        doctor_add(rows, "log pre-written", DOCTOR_ERROR, required,
+        doctor_add(rows, condition, DOCTOR_ERROR, required,
                    "%s holds %s: a start refuses it, and so does `thole format` without --force",
                    disk->place, disk->content);
         return;
     }
     if (!disk->log_found) {
-        row = doctor_add(rows, "log pre-written", plan->config == NULL ? DOCTOR_OK : DOCTOR_NOTE,
-                         required,
+        row = doctor_add(rows, condition, plan->config == NULL ? DOCTOR_OK : DOCTOR_NOTE, required,
                          plan->config == NULL ? "the demo creates its own" : "there is no log yet");
         if (plan->config != NULL) {
             doctor_remedy(row, "thole format -c %s --node %u", plan->config, plan->node);
@@ -144,11 +138,11 @@ static void judge_layout(const struct doctor_facts *facts, struct doctor_rows *r
     }
     switch (disk->layout) {
     case DISK_LAYOUT_WRITTEN:
-        doctor_add(rows, "log pre-written", DOCTOR_OK, required, "all %s of it",
+        doctor_add(rows, condition, DOCTOR_OK, required, "all %s of it",
                    units_format_size(disk->log_bytes, bytes));
         return;
     case DISK_LAYOUT_UNKNOWN:
-        doctor_add(rows, "log pre-written", DOCTOR_NOTE, required,
+        doctor_add(rows, condition, DOCTOR_NOTE, required,
                    "unknown: this user may not read it, or its filesystem does not report it");
         return;
     case DISK_LAYOUT_HOLES:
@@ -156,7 +150,7 @@ static void judge_layout(const struct doctor_facts *facts, struct doctor_rows *r
         break;
     }
     bool shared = disk->layout == DISK_LAYOUT_SHARED;
-    row = doctor_add(rows, "log pre-written", DOCTOR_WARNING, required, "%s of it %s",
+    row = doctor_add(rows, condition, DOCTOR_WARNING, required, "%s of it %s",
                      units_format_size(disk->layout_bytes, bytes),
                      shared ? "are shared with another file: a write there copies first"
                             : "were never written: a first write there costs a journal commit");
@@ -181,7 +175,11 @@ static void judge_log(const struct doctor_facts *facts, struct doctor_rows *rows
     if (facts->log_denied) {
         doctor_add(rows, name, DOCTOR_NOTE, required, "not checked: this user may not read %s",
                    plan->log);
-    } else if (facts->log_judged && facts->log.code != 0) {
+    }
+    if (!facts->log_judged) {
+        return;
+    }
+    if (facts->log.code != 0) {
         row = doctor_add(rows, name, DOCTOR_ERROR, required, "%s", facts->log.text);
         if (facts->log_missing_bytes != 0) {
             doctor_remedy(row, "head -c %" PRIu64 " /dev/urandom >>%s", facts->log_missing_bytes,
@@ -189,20 +187,20 @@ static void judge_log(const struct doctor_facts *facts, struct doctor_rows *rows
         } else {
             doctor_remedy(row, "%s", facts->log.remedy);
         }
-    } else if (facts->log_judged && !recover_is_whole(found)) {
+    } else if (!recover_is_whole(found)) {
         row = doctor_add(
             rows, name, DOCTOR_WARNING, required,
             "%s: %s; the node gets the lost entries from the other nodes before it serves",
             recover_kind_name(found->kind), found->what);
         doctor_remedy(row, "thole start -c %s --node %u", plan->config, plan->node);
-    } else if (facts->log_judged && recover_snapshot_is_bad(found)) {
+    } else if (recover_snapshot_is_bad(found)) {
         uint32_t copy = found->snapshot_errors[0] != NULL ? 0 : 1;
         doctor_add(rows, name, DOCTOR_NOTE, required,
                    "%s: %" PRIu64 " entries; copy %u of the snapshot at the log start is bad (%s): "
                    "the next start restores it from the other copy",
                    recover_kind_name(found->kind), found->entry_count, copy,
                    found->snapshot_errors[copy]);
-    } else if (facts->log_judged) {
+    } else {
         doctor_add(rows, name, DOCTOR_OK, required, "%s: %" PRIu64 " entries",
                    recover_kind_name(found->kind), found->entry_count);
     }
@@ -210,7 +208,7 @@ static void judge_log(const struct doctor_facts *facts, struct doctor_rows *rows
 
 /* If writes need a flush, a kernel worker completes them on the CPU that got the interrupt. A
  * poller that never yields there delays the worker up to the next timer tick. */
-static void judge_poller(const struct doctor_facts *facts, struct doctor_rows *rows)
+static void judge_disk_interrupts(const struct doctor_facts *facts, struct doctor_rows *rows)
 {
     static const char name[] = "poller beside the disk";
     static const char required[] = "no --idle spin on the CPU of the disk's interrupts: a flushed "
@@ -267,5 +265,5 @@ void doctor_judge_disk(const struct doctor_facts *facts, struct doctor_rows *row
         doctor_add(rows, "log in use", DOCTOR_NOTE, "no process, before a start",
                    "a process has the log open: the node runs, or a tool reads it");
     }
-    judge_poller(facts, rows);
+    judge_disk_interrupts(facts, rows);
 }

@@ -30,7 +30,6 @@ struct doctor_row *doctor_add(struct doctor_rows *rows,
     ASSERT((uint32_t)severity < DOCTOR_SEVERITIES);
     struct doctor_row *row = &rows->rows[rows->count++];
     *row = (struct doctor_row){.condition = condition, .severity = severity};
-    rows->counts[severity]++;
     (void)snprintf(row->required, sizeof(row->required), "%s", required);
     va_list arguments;
     va_start(arguments, format);
@@ -55,13 +54,9 @@ void doctor_remedy(struct doctor_row *row, const char *format, ...)
  * the advice. */
 static size_t problem_bytes(const char *text)
 {
-    size_t bytes = strlen(text);
-    static const char *const ends[] = {". ", "; "};
-    for (uint32_t i = 0; i < sizeof(ends) / sizeof(ends[0]); i++) {
-        const char *end = strstr(text, ends[i]);
-        if (end != NULL && (size_t)(end - text) < bytes) {
-            bytes = (size_t)(end - text);
-        }
+    size_t bytes = strcspn(text, ".;");
+    while (text[bytes] != '\0' && text[bytes + 1] != ' ') {
+        bytes += 1 + strcspn(text + bytes + 1, ".;");
     }
     return bytes;
 }
@@ -183,7 +178,7 @@ static void judge_quota(const struct doctor_facts *facts, struct doctor_rows *ro
 }
 
 /* The CPUs of --cpu must be allowed, and a poller that never yields needs one of its own. */
-static void judge_poller(const struct doctor_facts *facts, struct doctor_rows *rows)
+static void judge_poller_cpu(const struct doctor_facts *facts, struct doctor_rows *rows)
 {
     const struct host *host = &facts->host;
     const struct doctor_plan *plan = &facts->plan;
@@ -324,7 +319,7 @@ void doctor_judge(const struct doctor_facts *facts, struct doctor_rows *rows)
     *rows = (struct doctor_rows){0};
     judge_cpus(facts, rows);
     judge_quota(facts, rows);
-    judge_poller(facts, rows);
+    judge_poller_cpu(facts, rows);
     judge_core(facts, rows);
     judge_clock(facts, rows);
     judge_memory(facts, rows);
@@ -336,4 +331,7 @@ void doctor_judge(const struct doctor_facts *facts, struct doctor_rows *rows)
                    "memory: the log is lost when the process ends");
     }
     doctor_judge_net(facts, rows);
+    for (uint32_t i = 0; i < rows->count; i++) {
+        rows->counts[rows->rows[i].severity]++;
+    }
 }

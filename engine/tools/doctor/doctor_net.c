@@ -68,10 +68,7 @@ static void judge_udp(const struct doctor_facts *facts, struct doctor_rows *rows
         return;
     }
     if (facts->disk.log_locked) {
-        /* Most likely the node itself uses the port. */
-        row->severity = DOCTOR_NOTE;
-        rows->counts[DOCTOR_ERROR]--;
-        rows->counts[DOCTOR_NOTE]++;
+        row->severity = DOCTOR_NOTE; /* Most likely the node itself uses the port. */
     }
     if (row->remedy[0] == '\0') {
         doctor_remedy(row, "ss -ulpn sport = :%u", port);

@@ -23,10 +23,10 @@ struct append {
     uint32_t record_count;
     uint32_t record_next; /* The first of them that the library has not accepted. */
 
-    uint64_t accepted; /* Lines that the library has accepted. */
-    uint64_t settled;  /* Lines whose outcome is processed. */
-    uint64_t acked;    /* Lines 1 to `acked` are in the log. */
-    uint64_t doubted;  /* Lines after them up to this one may be in it. */
+    uint64_t accepted;     /* Lines that the library has accepted. */
+    uint64_t settled;      /* Lines whose outcome is processed. */
+    uint64_t acked;        /* Lines 1 to `acked` are in the log. */
+    uint64_t last_unknown; /* The lines after them up to this one may be in it. */
     bool failed;
     struct thole_completion failure; /* Of the line after `acked`. */
     bool needs_search;               /* The next outcome lacks its offset. */

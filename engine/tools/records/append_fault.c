@@ -10,6 +10,11 @@
 #define APPEND_WHERE_BYTES  160u
 #define APPEND_ADVICE_BYTES 192u
 
+static const char *session_name(const struct append *append)
+{
+    return append->options.session == NULL ? "without a name" : append->options.session;
+}
+
 /* Write which lines are in the log, which may be, and which are not, without a full stop. */
 static const char *append_where(const struct append *append, char *text)
 {
@@ -23,16 +28,16 @@ static const char *append_where(const struct append *append, char *text)
         (void)snprintf(before, sizeof before, "lines 1 to %" PRIu64 " are%s, ", append->acked, log);
     }
     log = append->acked == 0 ? log : "";
-    if (append->doubted < line) {
+    if (append->last_unknown < line) {
         (void)snprintf(text, APPEND_WHERE_BYTES, "%sline %" PRIu64 " and those after it are not%s",
                        before, line, log);
-    } else if (append->doubted == line) {
+    } else if (append->last_unknown == line) {
         (void)snprintf(text, APPEND_WHERE_BYTES,
                        "%sline %" PRIu64 " may be%s, those after it are not", before, line, log);
     } else {
         (void)snprintf(text, APPEND_WHERE_BYTES,
                        "%slines %" PRIu64 " to %" PRIu64 " may be%s, those after them are not",
-                       before, line, append->doubted, log);
+                       before, line, append->last_unknown, log);
     }
     return text;
 }
@@ -57,10 +62,7 @@ static const char *append_advice(const struct append *append, char *text)
     return text;
 }
 
-static void condition_fault(const struct append *append,
-
-                            const char *where,
-                            struct fault *fault)
+static void condition_fault(const struct append *append, const char *where, struct fault *fault)
 {
     const struct thole_completion *outcome = &append->failure;
     uint64_t line = append->acked + 1;
@@ -79,10 +81,7 @@ static void condition_fault(const struct append *append,
 }
 
 /* The session name is new, and the cluster can remember no more names. */
-static void names_fault(const struct append *append,
-
-                        const char *where,
-                        struct fault *fault)
+static void names_fault(const struct append *append, const char *where, struct fault *fault)
 {
     fault_set(
         fault, FAULT_FAILED,
@@ -96,8 +95,7 @@ static void names_fault(const struct append *append,
 static void
 session_fault(const struct append *append, uint64_t line, const char *where, struct fault *fault)
 {
-    const char *session =
-        append->options.session == NULL ? "without a name" : append->options.session;
+    const char *session = session_name(append);
     const char *why = "it was ended with `thole sessions --end`, or the cluster forgot it for "
                       "newer ones, as it does at feature level 1";
     if (writer_log_changed(thole_writer(append->client))) {
@@ -122,7 +120,7 @@ static void timeout_fault(const struct append *append, const char *where, struct
 {
     char waited[UNITS_TEXT_BYTES];
     char advice[APPEND_ADVICE_BYTES];
-    if (append->doubted > append->acked) {
+    if (append->last_unknown > append->acked) {
         units_format_duration(append->options.timeout_ns, waited);
         fault_set(fault, FAULT_UNAVAILABLE, "not answered within %s: %s. %s", waited, where,
                   append_advice(append, advice));
@@ -147,8 +145,7 @@ void append_fault(const struct append *append, struct fault *fault)
     char where[APPEND_WHERE_BYTES];
     char advice[APPEND_ADVICE_BYTES];
     const struct thole_completion *outcome = &append->failure;
-    const char *session =
-        append->options.session == NULL ? "without a name" : append->options.session;
+    const char *session = session_name(append);
     uint64_t line = append->acked + 1;
     append_where(append, where);
     append_advice(append, advice);

@@ -69,7 +69,7 @@ static void settle_line(struct append *append, const struct thole_completion *ou
         append->failure = *outcome;
     }
     if (outcome->outcome != THOLE_REFUSED) {
-        append->doubted = append->settled;
+        append->last_unknown = append->settled;
     }
 }
 

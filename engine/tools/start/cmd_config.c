@@ -79,6 +79,13 @@ static bool quote_data(const char *path, char *text, uint32_t text_bytes)
     return false;
 }
 
+/* The node's address without its port. */
+static const char *ipv4_text(const struct config_node *node, char text[NIC_ADDRESS_BYTES])
+{
+    text[strcspn(nic_address_text(node->address, text), ":")] = '\0';
+    return text;
+}
+
 /* ---- Text. ---- */
 
 /* Print a comment after a value: that it is the default, or the address of a host. */
@@ -94,9 +101,9 @@ print_remark(const struct config *config, const struct config_node *node, enum c
         return;
     }
     ASSERT(node != NULL); /* Only a [node] section has an address. */
+    char ipv4[NIC_ADDRESS_BYTES];
     if (node->host[0] != '\0' && node->address.port != 0) {
-        printf(" ; is %u.%u.%u.%u now", node->address.ipv4 >> 24, node->address.ipv4 >> 16 & 255u,
-               node->address.ipv4 >> 8 & 255u, node->address.ipv4 & 255u);
+        printf(" ; is %s now", ipv4_text(node, ipv4));
     } else if (node->host[0] != '\0') {
         printf(" ; not found: %s", gai_strerror(node->host_error));
     }
@@ -169,16 +176,13 @@ node_json(const struct config *config, const struct config_node *node, struct fa
 {
     char path[PATH_MAX];
     char address[CONFIG_VALUE_BYTES];
-    char ipv4[16];
+    char ipv4[NIC_ADDRESS_BYTES];
     if (absolute_data(node, path, fault) != 0) {
         return NULL;
     }
-    (void)snprintf(ipv4, sizeof ipv4, "%u.%u.%u.%u", node->address.ipv4 >> 24,
-                   node->address.ipv4 >> 16 & 255u, node->address.ipv4 >> 8 & 255u,
-                   node->address.ipv4 & 255u);
     config_key_value(config, node, CONFIG_KEY_ADDRESS, address);
     return json_pack("{s:i, s:s, s:s?, s:o, s:s}", "node", (int)node->id, "address", address,
-                     "ipv4", node->address.port != 0 ? ipv4 : NULL, "data",
+                     "ipv4", node->address.port != 0 ? ipv4_text(node, ipv4) : NULL, "data",
                      path[0] != '\0' ? payload_path(path) : json_null(), "spec", node->spec);
 }
 
