@@ -123,13 +123,12 @@ static int complete_plan(struct doctor_plan *plan, struct fault *fault)
         return fault->code;
     }
     if (!nic_spec_parse(plan->spec_text, &plan->spec)) {
-        fault_set(fault, FAULT_USAGE, "--net: `%.64s` is not " NIC_SPEC_FORM, plan->spec_text);
-        return FAULT_USAGE;
+        return fault_set(fault, FAULT_USAGE, "--net: `%.64s` is not " NIC_SPEC_FORM,
+                         plan->spec_text);
     }
     if (!data_log_path(plan->data, log, sizeof(log))) {
-        fault_set(fault, FAULT_ENVIRONMENT, "the name of the folder %.64s... is too long",
-                  plan->data);
-        return FAULT_ENVIRONMENT;
+        return fault_set(fault, FAULT_ENVIRONMENT, "the name of the folder %.64s... is too long",
+                         plan->data);
     }
     plan->log = log;
     return 0;
@@ -170,25 +169,35 @@ static int print_json(const struct doctor_plan *plan, const struct doctor_rows *
     json_t *list = json_array();
     for (uint32_t i = 0; i < rows->count; i++) {
         const struct doctor_row *row = &rows->rows[i];
-        (void)json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "condition",
-                                                    row->condition, "required", row->required,
-                                                    "current", row->current, "severity",
-                                                    doctor_severity_name(row->severity), "fix",
-                                                    row->remedy, "mend", row->remedy));
+        json_t *object = payload_object((struct payload_member[]){
+            {"condition", json_string(row->condition)},
+            {"required", json_string(row->required)},
+            {"current", json_string(row->current)},
+            {"severity", json_string(doctor_severity_name(row->severity))},
+            {"fix", json_string(row->remedy)},
+            {"mend", json_string(row->remedy)}, /* Its name in version 0.1.0. */
+            {0},
+        });
+        (void)json_array_append_new(list, object);
     }
     json_t *cpus = json_array();
     for (uint32_t i = 0; i < plan->cpu_count; i++) {
         (void)json_array_append_new(cpus, json_integer(plan->cpus[i]));
     }
-    return payload_print_json(
-        json_pack("{s:b, s:s?, s:o, s:s?, s:s, s:s, s:o, s:i, s:i, s:o}", "fit",
-                  (int)(rows->counts[DOCTOR_ERROR] == 0), "config", plan->config, "node",
-                  plan->config == NULL ? json_null() : json_integer(plan->node), "data",
-                  plan->durable ? plan->data : NULL, "net", plan->spec_text, "idle",
-                  idle_mode_name(plan->idle), "cpus", cpus, "errors",
-                  (int)rows->counts[DOCTOR_ERROR], "warnings", (int)rows->counts[DOCTOR_WARNING],
-                  "rows", list),
-        JSON_INDENT(2));
+    json_t *report = payload_object((struct payload_member[]){
+        {"fit", json_boolean(rows->counts[DOCTOR_ERROR] == 0)},
+        {"config", payload_string(plan->config)},
+        {"node", payload_number_if(plan->config != NULL, plan->node)},
+        {"data", payload_string(plan->durable ? plan->data : NULL)},
+        {"net", json_string(plan->spec_text)},
+        {"idle", json_string(idle_mode_name(plan->idle))},
+        {"cpus", cpus},
+        {"errors", payload_number(rows->counts[DOCTOR_ERROR])},
+        {"warnings", payload_number(rows->counts[DOCTOR_WARNING])},
+        {"rows", list},
+        {0},
+    });
+    return payload_print_json(report, JSON_INDENT(2));
 }
 
 static int doctor_run(void *arguments)

@@ -11,10 +11,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define PORT_KINDS      2u
-#define MAC_TEXT_BYTES  18u
-#define NEEDS_AF_PACKET "root, or CAP_NET_RAW and CAP_NET_ADMIN, or a user namespace"
-#define NEEDS_AF_XDP    "root; it receives everything that arrives on its queue"
+#define PORT_KINDS     2u
+#define MAC_TEXT_BYTES 18u
 
 static const enum nic_kind port_kinds[PORT_KINDS] = {NIC_AF_PACKET, NIC_AF_XDP};
 
@@ -79,6 +77,12 @@ static const char *program_text(const struct xdp_state *xdp)
     return xdp->ours ? "ours" : "foreign";
 }
 
+static const char *needs_text(const struct nic_spec *spec)
+{
+    return spec->kind == NIC_AF_XDP ? "root; it receives everything that arrives on its queue"
+                                    : "root, or CAP_NET_RAW and CAP_NET_ADMIN, or a user namespace";
+}
+
 /* "yes" if the port can be used, or "no" with the first obstacle. */
 static const char *usable_text(const struct survey_port *port)
 {
@@ -118,29 +122,42 @@ static json_t *port_json(const struct nic_spec *spec, const struct survey_port *
         }
     }
     (void)snprintf(text, sizeof(text), "%s:%.15s", nic_kind_name(spec->kind), spec->device);
-    return json_pack("{s:s, s:b, s:s, s:o}", "spec", text, "usable", (int)(port->fault_count == 0),
-                     "needs", spec->kind == NIC_AF_XDP ? NEEDS_AF_XDP : NEEDS_AF_PACKET, "against",
-                     against);
+    return payload_object((struct payload_member[]){
+        {"spec", json_string(text)},
+        {"usable", json_boolean(port->fault_count == 0)},
+        {"needs", json_string(needs_text(spec))},
+        {"against", against},
+        {0},
+    });
 }
 
 static json_t *statistics_json(const struct survey_statistics *counted)
 {
-    return json_pack(
-        "{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "rx_packets", (json_int_t)counted->rx_packets,
-        "tx_packets", (json_int_t)counted->tx_packets, "rx_bytes", (json_int_t)counted->rx_bytes,
-        "tx_bytes", (json_int_t)counted->tx_bytes, "rx_errors", (json_int_t)counted->rx_errors,
-        "tx_errors", (json_int_t)counted->tx_errors, "rx_dropped", (json_int_t)counted->rx_dropped,
-        "tx_dropped", (json_int_t)counted->tx_dropped);
+    return payload_object((struct payload_member[]){
+        {"rx_packets", payload_number(counted->rx_packets)},
+        {"tx_packets", payload_number(counted->tx_packets)},
+        {"rx_bytes", payload_number(counted->rx_bytes)},
+        {"tx_bytes", payload_number(counted->tx_bytes)},
+        {"rx_errors", payload_number(counted->rx_errors)},
+        {"tx_errors", payload_number(counted->tx_errors)},
+        {"rx_dropped", payload_number(counted->rx_dropped)},
+        {"tx_dropped", payload_number(counted->tx_dropped)},
+        {0},
+    });
 }
 
 static json_t *xdp_json(const struct survey_interface *found)
 {
     const struct xdp_state *xdp = &found->xdp;
-    return json_pack("{s:s, s:o, s:o, s:o, s:s, s:o}", "program", program_text(xdp), "id",
-                     xdp->id == 0 ? json_null() : json_integer(xdp->id), "name",
-                     text_or_null(xdp->name), "mode", text_or_null(found->xdp_mode), "driver",
-                     survey_xdp_support(found), "process",
-                     xdp->process == 0 ? json_null() : json_integer(xdp->process));
+    return payload_object((struct payload_member[]){
+        {"program", json_string(program_text(xdp))},
+        {"id", payload_number_if(xdp->id != 0, xdp->id)},
+        {"name", text_or_null(xdp->name)},
+        {"mode", text_or_null(found->xdp_mode)},
+        {"driver", json_string(survey_xdp_support(found))},
+        {"process", xdp->process == 0 ? json_null() : json_integer(xdp->process)},
+        {0},
+    });
 }
 
 static json_t *entry_json(const struct net_entry *entry)
@@ -160,16 +177,26 @@ static json_t *entry_json(const struct net_entry *entry)
     for (uint32_t i = 0; i < PORT_KINDS; i++) {
         (void)json_array_append_new(ports, port_json(&entry->specs[i], &entry->ports[i]));
     }
-    return json_pack(
-        "{s:s, s:i, s:o, s:o, s:o, s:s, s:b, s:s, s:i, s:o, s:i, s:i, s:b, s:o, s:o, s:o, s:o}",
-        "name", found->interface.name, "index", (int)found->interface.index, "kind",
-        text_or_null(found->kind), "driver", text_or_null(found->interface.driver), "bus",
-        text_or_null(found->interface.bus), "state", state_text(found), "ethernet",
-        (int)found->is_ethernet, "mac", mac_text(&found->interface.mac, mac), "mtu",
-        (int)found->interface.mtu, "addresses", addresses, "rx_queues", (int)found->rx_queues,
-        "tx_queues", (int)found->tx_queues, "default_route", (int)found->has_default_route, "xdp",
-        xdp_json(found), "offloads", offloads, "statistics", statistics_json(&found->statistics),
-        "ports", ports);
+    return payload_object((struct payload_member[]){
+        {"name", json_string(found->interface.name)},
+        {"index", json_integer(found->interface.index)},
+        {"kind", text_or_null(found->kind)},
+        {"driver", text_or_null(found->interface.driver)},
+        {"bus", text_or_null(found->interface.bus)},
+        {"state", json_string(state_text(found))},
+        {"ethernet", json_boolean(found->is_ethernet)},
+        {"mac", json_string(mac_text(&found->interface.mac, mac))},
+        {"mtu", payload_number(found->interface.mtu)},
+        {"addresses", addresses},
+        {"rx_queues", payload_number(found->rx_queues)},
+        {"tx_queues", payload_number(found->tx_queues)},
+        {"default_route", json_boolean(found->has_default_route)},
+        {"xdp", xdp_json(found)},
+        {"offloads", offloads},
+        {"statistics", statistics_json(&found->statistics)},
+        {"ports", ports},
+        {0},
+    });
 }
 
 /* ---- thole net ls. ---- */
@@ -249,8 +276,7 @@ static const struct option_row show_options[] = {
 static void show_port(const struct nic_spec *spec, const struct survey_port *port)
 {
     printf("--net %s:%s   %s\n    needs: %s\n", nic_kind_name(spec->kind), spec->device,
-           port->fault_count == 0 ? "can be used now" : "would be refused now",
-           spec->kind == NIC_AF_XDP ? NEEDS_AF_XDP : NEEDS_AF_PACKET);
+           port->fault_count == 0 ? "can be used now" : "would be refused now", needs_text(spec));
     for (uint32_t i = 0; i < SURVEY_REQUIREMENTS; i++) {
         if (port->faults[i].code != 0) {
             printf("    %s\n", port->faults[i].text);

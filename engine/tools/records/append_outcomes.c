@@ -153,19 +153,18 @@ int append_search(struct append *append, struct fault *fault)
     uint64_t line = append->settled + 1;
     if (result != 0) {
         const struct fault *why = thole_fault(append->client);
-        fault_set(fault, why->code,
-                  "the number of line %" PRIu64
-                  " was used before, but the log could not be searched for that record: %s",
-                  line, why->text);
-        return fault->code;
+        return fault_set(fault, why->code,
+                         "the number of line %" PRIu64
+                         " was used before, but the log could not be searched for that record: %s",
+                         line, why->text);
     }
     while (next_lacks_offset(append)) {
         thole_release(append->client, ++append->settled);
     }
-    fault_set(fault, FAULT_FAILED,
-              "line %" PRIu64 " cannot be appended: its number %" PRIu64
-              " was used before, and that record was trimmed or refused by --expect. Continue "
-              "with a later --first; the numbers of lines up to %" PRIu64 " are used",
-              line, append->first + line - 1, append->settled);
-    return fault->code;
+    return fault_set(
+        fault, FAULT_FAILED,
+        "line %" PRIu64 " cannot be appended: its number %" PRIu64
+        " was used before, and that record was trimmed or refused by --expect. Continue "
+        "with a later --first; the numbers of lines up to %" PRIu64 " are used",
+        line, append->first + line - 1, append->settled);
 }

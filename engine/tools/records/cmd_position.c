@@ -171,11 +171,13 @@ static int print_result(struct cluster_query *cluster, void *context)
         note_stored(position);
     }
     if (position->flags.json) {
-        return payload_print_json(
-            json_pack("{s:I, s:I, s:o}", "log_start_offset", (json_int_t)answer->reply.start_offset,
-                      "log_end_offset", (json_int_t)answer->reply.end_offset, "readers",
-                      payload_readers(answer->readers, answer->count)),
-            JSON_COMPACT);
+        json_t *object = payload_object((struct payload_member[]){
+            {"log_start_offset", payload_number(answer->reply.start_offset)},
+            {"log_end_offset", payload_number(answer->reply.end_offset)},
+            {"readers", payload_readers(answer->readers, answer->count)},
+            {0},
+        });
+        return payload_print_json(object, JSON_COMPACT);
     }
     if (position->name == NULL) {
         print_table(answer);

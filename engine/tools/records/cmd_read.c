@@ -39,8 +39,8 @@ static bool print_json(void *context, const struct thole_record *record)
     static char base64[PAYLOAD_BASE64_BYTES];
     (void)context;
     json_t *object = json_object();
-    json_object_set_new(object, "offset", json_integer((json_int_t)record->offset));
-    json_object_set_new(object, "term", json_integer((json_int_t)record->term));
+    json_object_set_new(object, "offset", payload_number(record->offset));
+    json_object_set_new(object, "term", payload_number(record->term));
     payload_json(object, record->data, record->bytes, base64);
     (void)payload_print_json(object, JSON_COMPACT);
     return true;

@@ -94,12 +94,10 @@ static json_t *session_json(const struct wire_session *session)
 {
     json_t *object = json_object();
     payload_json_name(object, session->name, session->name_bytes);
-    json_object_set_new(object, "next", json_integer((json_int_t)session->next_sequence));
+    json_object_set_new(object, "next", payload_number(session->next_sequence));
     json_object_set_new(object, "epoch", json_integer(session->epoch));
     json_object_set_new(object, "newest_offset",
-                        session->end_offset != 0
-                            ? json_integer((json_int_t)(session->end_offset - 1))
-                            : json_null());
+                        payload_number_if(session->end_offset != 0, session->end_offset - 1));
     json_object_set_new(object, "session", payload_id(session->session));
     return object;
 }
@@ -146,10 +144,14 @@ static int print_summary(struct cluster_query *cluster, void *context)
         printf("%" PRIu32 " of %" PRIu32 " names\n", reply->named, reply->max);
         return 0;
     }
-    return payload_print_json(json_pack("{s:I, s:I, s:I, s:o}", "names", (json_int_t)reply->named,
-                                        "names_max", (json_int_t)reply->max, "level",
-                                        (json_int_t)reply->level, "sessions", command->list),
-                              JSON_COMPACT);
+    json_t *object = payload_object((struct payload_member[]){
+        {"names", payload_number(reply->named)},
+        {"names_max", payload_number(reply->max)},
+        {"level", payload_number(reply->level)},
+        {"sessions", command->list},
+        {0},
+    });
+    return payload_print_json(object, JSON_COMPACT);
 }
 
 /* ---- Ending a session. ---- */

@@ -16,8 +16,7 @@ int job_lines_open(struct job_lines *relay, struct thole *client, struct fault *
     int ends[2];
     *relay = (struct job_lines){.client = client};
     if (pipe(ends) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "cannot create a pipe: %s", strerror(errno));
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "cannot create a pipe: %s", strerror(errno));
     }
     (void)fcntl(ends[0], F_SETFD, FD_CLOEXEC);
     (void)fcntl(ends[1], F_SETFD, FD_CLOEXEC);

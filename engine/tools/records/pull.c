@@ -42,11 +42,11 @@ static int run(struct pull *pull, struct fault *fault)
         bool was_overdue = thole_read_is_overdue(client);
         uint32_t work = thole_step(client, now_ns);
         if (thole_read_is_overdue(client) && is_other_cluster(pull, now_ns)) {
-            fault_set(fault, FAULT_FAILED,
-                      "this is another log: %.200s names another [cluster] id than when this "
-                      "command began",
-                      pull->path);
-            return fault->code;
+            return fault_set(
+                fault, FAULT_FAILED,
+                "this is another log: %.200s names another [cluster] id than when this "
+                "command began",
+                pull->path);
         }
         if (thole_read_is_overdue(client) && !was_overdue &&
             thole_reading(client) == -EINPROGRESS) {

@@ -46,14 +46,12 @@ static int absolute_data(const struct config_node *node, char path[PATH_MAX], st
     char folder[PATH_MAX] = "";
     bool relative = node->data[0] != '/' && node->data[0] != '\0';
     if (relative && getcwd(folder, sizeof folder) == NULL) {
-        fault_set(fault, FAULT_ENVIRONMENT, "cannot get the name of the current folder: %s",
-                  strerror(errno));
-        return FAULT_ENVIRONMENT;
+        return fault_set(fault, FAULT_ENVIRONMENT, "cannot get the name of the current folder: %s",
+                         strerror(errno));
     }
     int bytes = snprintf(path, PATH_MAX, "%s%s%s", folder, relative ? "/" : "", node->data);
     if (bytes < 0 || bytes >= PATH_MAX) {
-        fault_set(fault, FAULT_ENVIRONMENT, "the path of %.200s is too long", node->data);
-        return FAULT_ENVIRONMENT;
+        return fault_set(fault, FAULT_ENVIRONMENT, "the path of %.200s is too long", node->data);
     }
     return 0;
 }
@@ -134,11 +132,11 @@ static int print_keys(const struct config *config,
                 return fault->code;
             }
             if (!quote_data(path, value, sizeof value)) {
-                fault_set(fault, FAULT_USAGE,
-                          "the path %.300s cannot be written in a configuration file, not even in "
-                          "quotes: rename a folder",
-                          path);
-                return fault->code;
+                return fault_set(
+                    fault, FAULT_USAGE,
+                    "the path %.300s cannot be written in a configuration file, not even in "
+                    "quotes: rename a folder",
+                    path);
             }
         }
         printf("%s = ", config_key_name(key));
@@ -166,11 +164,6 @@ static int print_text(const struct config *config, const char *path, struct faul
 
 /* ---- JSON. ---- */
 
-static json_t *integer(uint64_t number)
-{
-    return json_integer((json_int_t)number);
-}
-
 static json_t *
 node_json(const struct config *config, const struct config_node *node, struct fault *fault)
 {
@@ -181,9 +174,14 @@ node_json(const struct config *config, const struct config_node *node, struct fa
         return NULL;
     }
     config_key_value(config, node, CONFIG_KEY_ADDRESS, address);
-    return json_pack("{s:i, s:s, s:s?, s:o, s:s}", "node", (int)node->id, "address", address,
-                     "ipv4", node->address.port != 0 ? ipv4_text(node, ipv4) : NULL, "data",
-                     path[0] != '\0' ? payload_path(path) : json_null(), "spec", node->spec);
+    return payload_object((struct payload_member[]){
+        {"node", payload_number(node->id)},
+        {"address", json_string(address)},
+        {"ipv4", payload_string(node->address.port != 0 ? ipv4_text(node, ipv4) : NULL)},
+        {"data", path[0] != '\0' ? payload_path(path) : json_null()},
+        {"spec", json_string(node->spec)},
+        {0},
+    });
 }
 
 /* List the keys that are not in the file, as "storage.segment" or "node 1.spec". */
@@ -222,25 +220,37 @@ static int print_json(const struct config *config, const char *path, struct faul
         json_array_append_new(nodes, node);
         list_defaults(config, &config->nodes[i], defaults);
     }
-    json_t *storage = json_pack("{s:o, s:o, s:o, s:s}", "size_bytes", integer(config->size_bytes),
-                                "segment_bytes", integer(config->segment_bytes), "retention_bytes",
-                                integer(config->retention_bytes), "durability",
-                                config->durability == CONFIG_MEMORY ? "memory" : "dsync");
+    json_t *storage = payload_object((struct payload_member[]){
+        {"size_bytes", payload_number(config->size_bytes)},
+        {"segment_bytes", payload_number(config->segment_bytes)},
+        {"retention_bytes", payload_number(config->retention_bytes)},
+        {"durability", json_string(config->durability == CONFIG_MEMORY ? "memory" : "dsync")},
+        {0},
+    });
     if (config->cache_protected) {
         json_object_set_new(storage, "write_cache", json_string("protected"));
     }
-    json_t *raft = json_pack(
-        "{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "election_min_ns", integer(config->election_min_ns),
-        "election_max_ns", integer(config->election_max_ns), "heartbeat_ns",
-        integer(config->heartbeat_ns), "disk_stall_ns", integer(config->disk_stall_ns),
-        "catchup_bytes_per_s", integer(config->catchup_bytes_per_s), "scrub_bytes_per_s",
-        integer(config->scrub_bytes_per_s), "scrub_every_ns", integer(config->scrub_every_ns));
-    return payload_print_json(json_pack("{s:o, s:{s:s}, s:o, s:{s:s}, s:o, s:o, s:o}", "path",
-                                        payload_path(path), "cluster", "id",
-                                        config_key_value(config, NULL, CONFIG_KEY_ID, id), "nodes",
-                                        nodes, "net", "spec", config->spec, "storage", storage,
-                                        "raft", raft, "defaults", defaults),
-                              JSON_INDENT(2));
+    json_t *raft = payload_object((struct payload_member[]){
+        {"election_min_ns", payload_number(config->election_min_ns)},
+        {"election_max_ns", payload_number(config->election_max_ns)},
+        {"heartbeat_ns", payload_number(config->heartbeat_ns)},
+        {"disk_stall_ns", payload_number(config->disk_stall_ns)},
+        {"catchup_bytes_per_s", payload_number(config->catchup_bytes_per_s)},
+        {"scrub_bytes_per_s", payload_number(config->scrub_bytes_per_s)},
+        {"scrub_every_ns", payload_number(config->scrub_every_ns)},
+        {0},
+    });
+    json_t *all = payload_object((struct payload_member[]){
+        {"path", payload_path(path)},
+        {"cluster", json_pack("{s:s}", "id", config_key_value(config, NULL, CONFIG_KEY_ID, id))},
+        {"nodes", nodes},
+        {"net", json_pack("{s:s}", "spec", config->spec)},
+        {"storage", storage},
+        {"raft", raft},
+        {"defaults", defaults},
+        {0},
+    });
+    return payload_print_json(all, JSON_INDENT(2));
 }
 
 static int config_run(void *arguments)

@@ -52,10 +52,9 @@ format_node(const struct format *format, const struct config *config, struct fau
         return fault->code;
     }
     if (config->durability == CONFIG_MEMORY) {
-        fault_set(fault, FAULT_USAGE,
-                  "%s sets `durability = memory`, so its nodes have no logs to format",
-                  format->path);
-        return fault->code;
+        return fault_set(fault, FAULT_USAGE,
+                         "%s sets `durability = memory`, so its nodes have no logs to format",
+                         format->path);
     }
     const struct format_config log = {
         .cluster = config->cluster,

@@ -14,11 +14,11 @@
 
 int start_fault_no_log(const char *config_path, const struct config_node *self, struct fault *fault)
 {
-    fault_set(fault, FAULT_ENVIRONMENT,
-              "there is no log in %.160s: create it with `thole format -c %.160s --node %u`. If "
-              "there was one, its beginning is overwritten: restore a copy instead",
-              self->data, config_path, self->id);
-    return fault->code;
+    return fault_set(
+        fault, FAULT_ENVIRONMENT,
+        "there is no log in %.160s: create it with `thole format -c %.160s --node %u`. If "
+        "there was one, its beginning is overwritten: restore a copy instead",
+        self->data, config_path, self->id);
 }
 
 static bool has_parent(const char *path)
@@ -57,9 +57,8 @@ int start_find_log(const char *config_path,
 {
     struct stat status;
     if (!data_log_path(self->data, path, PATH_MAX)) {
-        fault_set(fault, FAULT_ENVIRONMENT, "the path of the folder %.64s... is too long",
-                  self->data);
-        return FAULT_ENVIRONMENT;
+        return fault_set(fault, FAULT_ENVIRONMENT, "the path of the folder %.64s... is too long",
+                         self->data);
     }
     if (stat(path, &status) != 0 && errno == ENOENT) {
         if (!disk_file_refuse_unfinished(path, fault)) {
