@@ -82,7 +82,7 @@ static int print_leader(struct cluster_query *cluster, void *context)
     const struct cluster_flags *flags = context;
     const struct health *health = &cluster->health;
     if (flags->json) {
-        json_t *leader = health->leader != 0 ? json_integer(health->leader) : json_null();
+        json_t *leader = payload_number_if(health->leader != 0, health->leader);
         return payload_print_json(json_pack("{s:o, s:I, s:b}", "leader", leader, "term",
                                             (json_int_t)health->term, "available",
                                             (int)health->available),

@@ -102,10 +102,10 @@ static const struct option_row replace_options[] = {
 
 static const char *role_of(const struct wire_members_reply *members, uint8_t id)
 {
-    if ((members->learners >> id & 1) != 0) {
+    if (set_has(members->learners, id)) {
         return "learner";
     }
-    return (members->voters >> id & 1) != 0 ? "voter" : "leaving";
+    return set_has(members->voters, id) ? "voter" : "leaving";
 }
 
 /* As typed; else as the node that reported the members knows it. */
@@ -132,14 +132,16 @@ static json_t *members_json(struct cluster_query *cluster)
         char address[MEMBER_ADDRESS_BYTES];
         find_address(cluster, member, address);
         json_array_append_new(
-            list,
-            json_pack("{s:i, s:s, s:s, s:o, s:o, s:o, s:o}", "id", (int)member->id, "role",
-                      role_of(&view->reply, member->id), "address", address, "store",
-                      member->store != 0 ? payload_id(member->store) : json_null(), "working",
-                      leads ? json_boolean(member->is_working) : json_null(), "missing_entries",
-                      leads ? json_integer((json_int_t)member->missing_entries) : json_null(),
-                      "missing_bytes",
-                      leads ? json_integer((json_int_t)member->missing_bytes) : json_null()));
+            list, payload_object((struct payload_member[]){
+                      {"id", payload_number(member->id)},
+                      {"role", json_string(role_of(&view->reply, member->id))},
+                      {"address", json_string(address)},
+                      {"store", member->store != 0 ? payload_id(member->store) : json_null()},
+                      {"working", leads ? json_boolean(member->is_working) : json_null()},
+                      {"missing_entries", payload_number_if(leads, member->missing_entries)},
+                      {"missing_bytes", payload_number_if(leads, member->missing_bytes)},
+                      {0},
+                  }));
     }
     return json_pack("{s:o, s:I, s:b, s:o}", "leader",
                      leads ? json_integer(view->from) : json_null(), "index",

@@ -123,8 +123,8 @@ static json_t *items_object(const struct query_stats *answer, enum wire_item_kin
     for (uint32_t i = 0; i < answer->count; i++) {
         const struct query_item *item = &answer->items[i];
         if (item->kind == kind) {
-            json_t *value = item->text[0] != '\0' ? json_string(item->text)
-                                                  : json_integer((json_int_t)item->value);
+            json_t *value =
+                item->text[0] != '\0' ? json_string(item->text) : payload_number(item->value);
             (void)json_object_set_new(object, item->name, value);
         }
     }
@@ -137,10 +137,15 @@ static json_t *node_object(const struct config_node *node, const struct query_st
         return json_pack("{s:i, s:b, s:n, s:n, s:n, s:n, s:n}", "id", (int)node->id, "reachable", 0,
                          "incarnation", "boot", "facts", "counters", "drops");
     }
-    json_t *object = json_pack(
-        "{s:i, s:b, s:I, s:o, s:o, s:o}", "id", (int)node->id, "reachable", 1, "boot",
-        (json_int_t)answer->incarnation, "facts", items_object(answer, WIRE_ITEM_FACT), "counters",
-        items_object(answer, WIRE_ITEM_COUNTER), "drops", items_object(answer, WIRE_ITEM_DROP));
+    json_t *object = payload_object((struct payload_member[]){
+        {"id", payload_number(node->id)},
+        {"reachable", json_true()},
+        {"boot", payload_number(answer->incarnation)},
+        {"facts", items_object(answer, WIRE_ITEM_FACT)},
+        {"counters", items_object(answer, WIRE_ITEM_COUNTER)},
+        {"drops", items_object(answer, WIRE_ITEM_DROP)},
+        {0},
+    });
     return payload_add_name(object, "boot", "incarnation");
 }
 

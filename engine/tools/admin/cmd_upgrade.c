@@ -10,6 +10,7 @@
 #include "engine/base/level.h"
 #include "engine/tools/cluster/cluster_query.h"
 #include "engine/tools/cluster/health_retention.h"
+#include "engine/tools/cluster/status_print.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/payload.h"
 
@@ -223,29 +224,20 @@ static bool raise_level(struct cluster_query *cluster, void *context)
     return cluster->fault.code == 0 || (upgrade->flags.json && upgrade->reply.level != 0);
 }
 
-/* The nodes of a reply with this outcome; of another reply none. */
-static json_t *nodes_json(const struct wire_upgrade_reply *reply, enum wire_upgrade_outcome outcome)
-{
-    json_t *list = json_array();
-    for (int id = 1; reply->outcome == outcome && id <= (int)NODE_ID_MAX; id++) {
-        if ((reply->nodes >> id & 1) != 0) {
-            json_array_append_new(list, json_integer(id));
-        }
-    }
-    return list;
-}
-
 static int print_level(struct cluster_query *cluster, void *context)
 {
     const struct upgrade *upgrade = context;
     const struct wire_upgrade_reply *reply = &upgrade->reply;
     if (upgrade->flags.json) {
-        return payload_print_json(
-            json_pack("{s:I, s:I, s:b, s:o, s:o}", "level", (json_int_t)reply->level, "newest",
-                      (json_int_t)reply->wanted, "raised", (int)upgrade->raised, "older",
-                      nodes_json(reply, WIRE_UPGRADE_OLDER), "silent",
-                      nodes_json(reply, WIRE_UPGRADE_ASKING)),
-            JSON_COMPACT);
+        json_t *object = payload_object((struct payload_member[]){
+            {"level", payload_number(reply->level)},
+            {"newest", payload_number(reply->wanted)},
+            {"raised", json_boolean(upgrade->raised)},
+            {"older", status_node_list(reply->outcome == WIRE_UPGRADE_OLDER ? reply->nodes : 0)},
+            {"silent", status_node_list(reply->outcome == WIRE_UPGRADE_ASKING ? reply->nodes : 0)},
+            {0},
+        });
+        return payload_print_json(object, JSON_COMPACT);
     }
     uint8_t removed = upgrade->request.remove;
     printf("the cluster is at feature level %u%s\n", reply->level,

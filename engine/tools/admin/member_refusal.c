@@ -94,7 +94,7 @@ static bool refuse_no_successor(struct member_steps *steps, raft_set voters)
     for (uint32_t i = 0; i < cluster->config.node_count; i++) {
         uint8_t id = cluster->config.nodes[i].id;
         uint64_t fitness = cluster->answers[i].facts.fitness;
-        if ((voters >> id & 1) != 0 && cluster->answers[i].reachable && fitness != FITNESS_FIT) {
+        if (set_has(voters, id) && cluster->answers[i].reachable && fitness != FITNESS_FIT) {
             refuse(steps, FAULT_FAILED, "none of the new voters could lead. Node %u cannot: %s", id,
                    health_explain_fitness(fitness));
             return true;

@@ -32,7 +32,7 @@ static bool wait_for_node(struct member_steps *steps)
 
 static bool is_learner(const struct query_members *view, uint8_t id)
 {
-    return (view->reply.learners >> id & 1) != 0;
+    return set_has(view->reply.learners, id);
 }
 
 /* Remove the learner again, and keep the reason in the fault. */
@@ -88,8 +88,8 @@ static bool check_replacement(struct member_steps *steps, uint8_t old, bool stay
     const struct raft_change change = {RAFT_REPLACE, steps->node, old};
     bool is_member = member_view_find(view, steps->node) != NULL;
     bool is_other = old != steps->node;
-    bool old_votes = (view->reply.voters >> old & 1) != 0;
-    bool new_votes = (view->reply.voters >> steps->node & 1) != 0;
+    bool old_votes = set_has(view->reply.voters, old);
+    bool new_votes = set_has(view->reply.voters, steps->node);
     struct wire_change_reply reply = {RAFT_CHANGE_OK};
     if (view->reply.level < LEVEL_MEMBERS) {
         reply.outcome = WIRE_CHANGE_OLD_LEVEL;
@@ -157,10 +157,10 @@ static bool finish_learner(struct member_steps *steps, uint8_t old)
 static bool finish_voter(struct member_steps *steps, uint8_t old)
 {
     const struct wire_members_reply *members = &steps->cluster->members.reply;
-    if (old != steps->node && (members->voters >> old & 1) != 0) {
+    if (old != steps->node && set_has(members->voters, old)) {
         return member_change(steps, RAFT_REPLACE, steps->node, old) || undo_learner(steps);
     }
-    if ((members->voters >> steps->node & 1) != 0 || /* An earlier run has done it. */
+    if (set_has(members->voters, steps->node) || /* An earlier run has done it. */
         member_change(steps, RAFT_PROMOTE, steps->node, 0)) {
         return true;
     }

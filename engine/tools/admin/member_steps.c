@@ -91,12 +91,12 @@ static bool has_effect(const struct member_steps *steps, const struct raft_chang
 {
     const struct query_members *view = &steps->cluster->members;
     bool is_member = member_view_find(view, change->node) != NULL;
-    bool votes = (view->reply.voters >> change->node & 1) != 0;
+    bool votes = set_has(view->reply.voters, change->node);
     switch (change->kind) {
     case RAFT_PROMOTE:
         return votes;
     case RAFT_REPLACE:
-        return votes && (view->reply.voters >> change->old & 1) == 0;
+        return votes && !set_has(view->reply.voters, change->old);
     case RAFT_REMOVE:
         return !is_member;
     default:
@@ -159,9 +159,8 @@ static void watch_learner(struct member_steps *steps, struct change_state *state
 static bool is_promotable(const struct member_steps *steps, const struct raft_change *change)
 {
     const struct wire_members_reply *members = &steps->cluster->members.reply;
-    bool has_room = change->kind == RAFT_REPLACE ||
-                    (uint32_t)__builtin_popcountll(members->voters) < VOTERS_MAX;
-    return (members->learners >> change->node & 1) != 0 && has_room;
+    bool has_room = change->kind == RAFT_REPLACE || set_count(members->voters) < VOTERS_MAX;
+    return set_has(members->learners, change->node) && has_room;
 }
 
 /* The request may arrive twice, so WIRE_CHANGE_STALE may follow a success. No reply counts as that.

@@ -96,15 +96,13 @@ bool member_check_room(struct member_steps *steps)
 
 void member_warn_retention(struct member_steps *steps)
 {
+    static struct health health; /* Large. */
     struct retention_survey survey;
-    char text[HEALTH_NOTE_BYTES];
-    if (!survey_members(steps, &survey)) {
-        return;
+    health.warning_count = 0;
+    if (survey_members(steps, &survey)) {
+        health_warn_retention(&health, &survey);
     }
-    if (retention_differs(&survey, survey.known, text)) {
-        fprintf(stderr, "warning: %s\n", text);
-    }
-    if (retention_exceeds_log(&survey, survey.known, text)) {
-        fprintf(stderr, "warning: %s\n", text);
+    for (uint32_t i = 0; i < health.warning_count; i++) {
+        fprintf(stderr, "warning: %s\n", health.warnings[i]);
     }
 }

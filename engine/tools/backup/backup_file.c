@@ -182,9 +182,8 @@ int backup_open(struct backup_reader *reader, const char *path, struct fault *fa
     reader->bytes = 0;
     reader->file = fopen(path, "rbe");
     if (reader->file == NULL) {
-        fault_set(fault, FAULT_ENVIRONMENT, "cannot open the backup %.200s: %s", path,
-                  strerror(errno));
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "cannot open the backup %.200s: %s", path,
+                         strerror(errno));
     }
     (void)setvbuf(reader->file, NULL, _IOFBF, READ_BYTES);
     if (header_read(reader, fault) != 0) {

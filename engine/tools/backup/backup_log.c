@@ -63,12 +63,11 @@ static int copy_records(struct backup_log *backup, struct fault *fault)
         copy_entry(backup, &item);
     }
     if (backup->writer.next_offset < header.end_offset && backup->writer.error == 0) {
-        fault_set(
+        return fault_set(
             fault, FAULT_ENVIRONMENT,
             "offset %" PRIu64
             " in %.200s cannot be read any more, although it could be a moment ago: check the disk",
             backup->writer.next_offset, backup->offline.path);
-        return fault->code;
     }
     return backup_output_finish(&backup->output, &backup->writer, fault);
 }
@@ -79,9 +78,8 @@ int backup_log_copy(struct backup_log *backup, const char *path, bool replace, s
     const struct backup_extent extent = {.cluster = found->cluster,
                                          .end_offset = found->next_offset};
     if (strcmp(path, "-") != 0 && backup_log_is_at(backup, path)) {
-        fault_set(fault, FAULT_USAGE, "--output: %.200s is the log itself: name another file",
-                  path);
-        return fault->code;
+        return fault_set(fault, FAULT_USAGE,
+                         "--output: %.200s is the log itself: name another file", path);
     }
     if (backup_output_open(&backup->output, path, replace ? NULL : &extent, fault) != 0) {
         return fault->code;

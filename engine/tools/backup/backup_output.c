@@ -144,23 +144,21 @@ int backup_output_open(struct backup_output *output,
     }
     struct stat there;
     if (stat(path, &there) == 0 && !S_ISREG(there.st_mode)) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "--output: %.200s is not a regular file: name one, or redirect stdout", path);
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT,
+                         "--output: %.200s is not a regular file: name one, or redirect stdout",
+                         path);
     }
     /* rename() would replace a symbolic link, and leave the old backup behind it. */
     if (lstat(path, &there) == 0 && S_ISLNK(there.st_mode)) {
         if (realpath(path, output->target) == NULL) {
-            fault_set(fault, FAULT_ENVIRONMENT, "--output: cannot follow the link %.200s: %s", path,
-                      strerror(errno));
-            return fault->code;
+            return fault_set(fault, FAULT_ENVIRONMENT,
+                             "--output: cannot follow the link %.200s: %s", path, strerror(errno));
         }
         output->path = output->target;
     }
     int length = snprintf(output->part, sizeof output->part, "%s.part", output->path);
     if (length < 0 || (size_t)length >= sizeof output->part) {
-        fault_set(fault, FAULT_ENVIRONMENT, "--output: the name %.64s... is too long", path);
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "--output: the name %.64s... is too long", path);
     }
     /* The lock comes first, so that no other backup replaces the file after the check. */
     if (open_part(output, fault) == 0 && check_replaced(path, extent, fault) != 0) {

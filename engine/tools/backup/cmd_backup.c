@@ -222,16 +222,20 @@ static int print_summary(const struct backup *backup)
                 units_format_size(writer->file_bytes, size));
         return 0;
     }
-    return payload_print_json(
-        json_pack("{s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:I, s:I}", "cluster",
-                  payload_id(backup->config->cluster), "node", (json_int_t)backup->fetch->view.node,
-                  "first_offset", (json_int_t)first_offset, "end_offset",
-                  (json_int_t)writer->end_offset, "records", (json_int_t)writer->record_count,
-                  "payload_bytes", (json_int_t)writer->payload_bytes, "file_bytes",
-                  (json_int_t)writer->file_bytes, "file", payload_path(backup->output.path),
-                  "entries_left_out", (json_int_t)backup->left_out_count, "records_missing",
-                  (json_int_t)count_missing(backup)),
-        JSON_INDENT(2));
+    json_t *object = payload_object((struct payload_member[]){
+        {"cluster", payload_id(backup->config->cluster)},
+        {"node", payload_number(backup->fetch->view.node)},
+        {"first_offset", payload_number(first_offset)},
+        {"end_offset", payload_number(writer->end_offset)},
+        {"records", payload_number(writer->record_count)},
+        {"payload_bytes", payload_number(writer->payload_bytes)},
+        {"file_bytes", payload_number(writer->file_bytes)},
+        {"file", payload_path(backup->output.path)},
+        {"entries_left_out", payload_number(backup->left_out_count)},
+        {"records_missing", payload_number(count_missing(backup))},
+        {0},
+    });
+    return payload_print_json(object, JSON_INDENT(2));
 }
 
 static int backup_run(void *arguments)

@@ -37,15 +37,20 @@ static int print_summary(const struct log_backup *backup)
                 units_format_size(writer->file_bytes, size), backup->log.uncommitted_count);
         return 0;
     }
-    return payload_print_json(
-        json_pack("{s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:b, s:o}", "cluster",
-                  payload_id(found->cluster), "node", (json_int_t)found->node, "first_offset",
-                  (json_int_t)found->start.offset, "end_offset", (json_int_t)writer->end_offset,
-                  "records", (json_int_t)writer->record_count, "records_uncommitted",
-                  (json_int_t)backup->log.uncommitted_count, "payload_bytes",
-                  (json_int_t)writer->payload_bytes, "file_bytes", (json_int_t)writer->file_bytes,
-                  "whole", recover_is_whole(found), "file", payload_path(backup->flags.path)),
-        JSON_INDENT(2));
+    json_t *object = payload_object((struct payload_member[]){
+        {"cluster", payload_id(found->cluster)},
+        {"node", payload_number(found->node)},
+        {"first_offset", payload_number(found->start.offset)},
+        {"end_offset", payload_number(writer->end_offset)},
+        {"records", payload_number(writer->record_count)},
+        {"records_uncommitted", payload_number(backup->log.uncommitted_count)},
+        {"payload_bytes", payload_number(writer->payload_bytes)},
+        {"file_bytes", payload_number(writer->file_bytes)},
+        {"whole", json_boolean(recover_is_whole(found))},
+        {"file", payload_path(backup->flags.path)},
+        {0},
+    });
+    return payload_print_json(object, JSON_INDENT(2));
 }
 
 static int log_backup_run(void *arguments)

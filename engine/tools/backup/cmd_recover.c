@@ -58,12 +58,11 @@ static int check_config(const struct recover_command *command, struct fault *fau
     const struct config *config = &command->config;
     const struct restore_arguments *arguments = &command->arguments;
     if (config->cluster == command->survivor.offline.found.cluster) {
-        fault_set(fault, FAULT_USAGE,
-                  "%.200s has the `id` of the old cluster. The new cluster needs another one, so "
-                  "that it ignores old nodes that return: copy the file, and set `id = %016" PRIx64
-                  "`",
-                  arguments->path, random_id());
-        return fault->code;
+        return fault_set(
+            fault, FAULT_USAGE,
+            "%.200s has the `id` of the old cluster. The new cluster needs another one, so "
+            "that it ignores old nodes that return: copy the file, and set `id = %016" PRIx64 "`",
+            arguments->path, random_id());
     }
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct config_node *node = &config->nodes[i];
@@ -71,11 +70,11 @@ static int check_config(const struct recover_command *command, struct fault *fau
         bool chosen = arguments->node == 0 || arguments->node == node->id;
         if (chosen && data_log_path(node->data, path, sizeof path) &&
             backup_log_is_at(&command->survivor, path)) {
-            fault_set(fault, FAULT_USAGE,
-                      "`data` of node %u in %.200s is the surviving log, which must stay: name "
-                      "another folder or device there",
-                      node->id, arguments->path);
-            return fault->code;
+            return fault_set(
+                fault, FAULT_USAGE,
+                "`data` of node %u in %.200s is the surviving log, which must stay: name "
+                "another folder or device there",
+                node->id, arguments->path);
         }
     }
     return 0;
@@ -182,7 +181,7 @@ static int recover_run(void *arguments)
     }
     const struct backup_log *survivor = &command->survivor;
     json_object_set_new(summary, "records_uncommitted",
-                        json_integer((json_int_t)survivor->uncommitted_count));
+                        payload_number(survivor->uncommitted_count));
     json_object_set_new(summary, "whole", json_boolean(recover_is_whole(&survivor->offline.found)));
     json_object_set_new(summary, "file", payload_path(command->arguments.backup_path));
     return payload_print_json(summary, JSON_INDENT(2));

@@ -22,21 +22,21 @@
 
 /* ---- Packing records into entries. ---- */
 
-struct packer;
-typedef int (*packer_put)(void *context, struct packer *packer);
+struct log_writer;
 
 struct packer {
-    uint8_t *entry; /* The open entry, ENTRY_BYTES_MAX; NULL: only count bytes. */
-    packer_put put; /* Called with every sealed entry; sets `entry` for the next one. */
-    void *context;
+    uint8_t *entry;            /* The open entry, ENTRY_BYTES_MAX; NULL: only count bytes. */
+    struct log_writer *writer; /* Gets every sealed entry, and sets `entry` for the next one. */
     uint64_t cluster;
     uint64_t index;    /* Of the last sealed entry. */
     uint64_t position; /* Of its end. */
     uint64_t next_offset;
     uint32_t body_bytes; /* Of the open entry. */
     uint32_t record_count;
-    int error; /* The first error of `put`, which is not called again after it. */
+    int error; /* The first error of the writer, which gets no entry after it. */
 };
+
+static int put_entry(struct log_writer *writer, struct packer *packer);
 
 static void packer_seal(struct packer *packer, enum entry_kind kind)
 {
@@ -55,7 +55,7 @@ static void packer_seal(struct packer *packer, enum entry_kind kind)
     if (packer->entry != NULL && packer->error == 0) {
         entry_seal(packer->entry, &header);
         ASSERT(entry_check(packer->entry, packer->cluster) == NULL);
-        packer->error = packer->put(packer->context, packer);
+        packer->error = put_entry(packer->writer, packer);
     }
     packer->index++;
     packer->position += (uint64_t)entry_pages(packer->body_bytes) * PAGE_BYTES;
@@ -286,9 +286,8 @@ static int write_batch(struct log_writer *writer)
 }
 
 /* Add the sealed entry to the batch, and point the packer to the room for the next one. */
-static int put_entry(void *context, struct packer *packer)
+static int put_entry(struct log_writer *writer, struct packer *packer)
 {
-    struct log_writer *writer = context;
     const struct entry_header *header = entry_header_of(packer->entry);
     ASSERT(header->position == writer->batch_position + writer->batch_bytes);
     writer->node.position = header->position;
@@ -335,10 +334,10 @@ static void writer_init(struct log_writer *writer, const struct restore *restore
     replicated_begin(&writer->replicated, &origin);
 }
 
-static void write_fault(const struct format_config *format, int result, struct fault *fault)
+static int write_fault(const struct format_config *format, int result, struct fault *fault)
 {
-    fault_set(fault, FAULT_ENVIRONMENT, "cannot write the log of node %u: %s", format->node,
-              strerror(-result));
+    return fault_set(fault, FAULT_ENVIRONMENT, "cannot write the log of node %u: %s", format->node,
+                     strerror(-result));
 }
 
 /* Write the entries, snapshots and watermark, and last the superblocks. */
@@ -347,15 +346,15 @@ static int write_log(struct restore *restore,
                      const struct format_config *format,
                      struct fault *fault)
 {
-    struct packer packer = {.entry = writer->batch, .put = put_entry, .context = writer};
+    struct packer packer = {.entry = writer->batch, .writer = writer};
     if (pack(restore, &packer, fault) != 0) {
         return fault->code;
     }
     int result = packer.error != 0 ? packer.error : write_batch(writer);
     if (result == 0 &&
         memcmp(&restore->reader.trailer, &restore->trailer, sizeof restore->trailer) != 0) {
-        fault_set(fault, FAULT_FAILED, "%.200s changed while it was read", restore->backup_path);
-        return fault->code;
+        return fault_set(fault, FAULT_FAILED, "%.200s changed while it was read",
+                         restore->backup_path);
     }
     if (result == 0) {
         ASSERT(packer.position == restore->log_bytes);
@@ -363,8 +362,7 @@ static int write_log(struct restore *restore,
         result = write_watermark(writer, &packer);
     }
     if (result != 0) {
-        write_fault(format, result, fault);
-        return fault->code;
+        return write_fault(format, result, fault);
     }
     struct geometry geometry;
     return storage_format(writer->disk, format, writer->pages, &geometry, fault) == 0 ? 0

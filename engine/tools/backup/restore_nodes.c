@@ -48,10 +48,9 @@ int restore_load_config(struct config *config,
         return fault->code;
     }
     if (config->durability == CONFIG_MEMORY) {
-        fault_set(fault, FAULT_USAGE,
-                  "%.200s sets `durability = memory`, so its nodes have no logs to restore",
-                  arguments->path);
-        return fault->code;
+        return fault_set(fault, FAULT_USAGE,
+                         "%.200s sets `durability = memory`, so its nodes have no logs to restore",
+                         arguments->path);
     }
     return 0;
 }
@@ -155,8 +154,7 @@ static int check_node(const struct restore *restore,
         return fault->code;
     }
     if (!data_log_path(node->data, path, sizeof path - sizeof DISK_FILE_UNFINISHED)) {
-        fault_set(fault, FAULT_ENVIRONMENT, "the name %.64s... is too long", node->data);
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "the name %.64s... is too long", node->data);
     }
     int result = check_path(path, &format, already, fault);
     if (result == 0 && !*already && stat(node->data, &status) == 0 && S_ISDIR(status.st_mode)) {
@@ -254,15 +252,19 @@ static int create_logs(struct restore *restore,
 static json_t *summarize(const struct restore *restore, json_t *nodes)
 {
     char text[RESTORE_ID_BYTES];
-    return json_pack("{s:s, s:o, s:o, s:i, s:I, s:I, s:I, s:I, s:I, s:O}", "restore_id",
-                     restore_id_format(&restore->id, text), "cluster",
-                     payload_id(restore->config->cluster), "source_cluster",
-                     payload_id(restore->source.cluster), "source_node", (int)restore->source.node,
-                     "first_offset", (json_int_t)restore->source.first_offset, "end_offset",
-                     (json_int_t)restore->source.end_offset, "records",
-                     (json_int_t)restore->trailer.record_count, "payload_bytes",
-                     (json_int_t)restore->trailer.payload_bytes, "log_bytes",
-                     (json_int_t)restore->log_bytes, "nodes", nodes);
+    return payload_object((struct payload_member[]){
+        {"restore_id", json_string(restore_id_format(&restore->id, text))},
+        {"cluster", payload_id(restore->config->cluster)},
+        {"source_cluster", payload_id(restore->source.cluster)},
+        {"source_node", payload_number(restore->source.node)},
+        {"first_offset", payload_number(restore->source.first_offset)},
+        {"end_offset", payload_number(restore->source.end_offset)},
+        {"records", payload_number(restore->trailer.record_count)},
+        {"payload_bytes", payload_number(restore->trailer.payload_bytes)},
+        {"log_bytes", payload_number(restore->log_bytes)},
+        {"nodes", json_incref(nodes)},
+        {0},
+    });
 }
 
 json_t *restore_nodes(struct restore *restore,

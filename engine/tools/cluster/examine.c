@@ -28,7 +28,7 @@ static void query_again(struct query *query, raft_set nodes, struct query_answer
     clock_sleep_ns(PAUSE_NS);
     raft_set ended = nodes & ~query_status_again(query, nodes, FACTS_TIMEOUT_NS, answers);
     for (uint32_t i = 0; i < query->config->node_count; i++) {
-        bool has_ended = (ended >> query->config->nodes[i].id & 1) != 0;
+        bool has_ended = set_has(ended, query->config->nodes[i].id);
         answers[i].reachable = answers[i].reachable && !has_ended;
     }
 }
@@ -37,8 +37,7 @@ static void query_again(struct query *query, raft_set nodes, struct query_answer
 
 static bool may_vote(const struct query_answer *answer)
 {
-    return (answer->member == QUERY_UNDECIDED || answer->member == QUERY_VOTER) &&
-           answer->stray == QUERY_NO_STRAY;
+    return query_counts_as_voter(answer) && answer->stray == QUERY_NO_STRAY;
 }
 
 /* The voters whose answers may change within a moment, because an election is under way: they do
@@ -69,7 +68,7 @@ static raft_set find_unsettled(const struct config *config, const struct query_a
         const struct wire_status_reply *status = &answers[i].status;
         bool follows = ready && status->leader == newest->leader && status->term == newest->term;
         if (may_vote(&answers[i]) && answers[i].reachable && !status->faulty && !follows) {
-            nodes |= 1ull << config->nodes[i].id;
+            nodes |= set_of(config->nodes[i].id);
         }
     }
     return nodes;
@@ -171,46 +170,32 @@ void examine_facts(struct query *query, raft_set nodes, struct query_answer *ans
     static struct query_stats stats[NODES_MAX]; /* Large. */
     query_stats_first(query, nodes, FACTS_TIMEOUT_NS, stats);
     for (uint32_t i = 0; i < query->config->node_count; i++) {
-        if ((nodes >> query->config->nodes[i].id & 1) != 0) {
+        if (set_has(nodes, query->config->nodes[i].id)) {
             read_facts(query->config, &stats[i], &answers[i].facts);
             answers[i].level = read_level(&stats[i], "level");
-            answers[i].level_known = read_level(&stats[i], "level.known");
+            answers[i].level_known = read_level(&stats[i], LEVEL_KNOWN_FACT);
         }
     }
 }
 
-/* Ask the leader how many session names there are. Version 0.1.0, which knows only the first
- * feature level, does not reply to this request: it gets none. */
-static void query_names(struct query *query, struct query_answer *answers)
+/* Ask a leader how many session names there are, and where the readers are. Versions that do not
+ * know a request would not reply, so they do not get it. */
+static void query_leader(struct query *query, uint8_t node, struct query_answer *answer)
 {
     static struct query_sessions sessions; /* Large. */
-    for (uint32_t i = 0; i < query->config->node_count; i++) {
-        struct query_answer *answer = &answers[i];
-        bool leads = answer->reachable && answer->status.role == WIRE_LEADER;
-        if (leads && answer->level_known >= LEVEL_SESSIONS &&
-            query_sessions(query, query->config->nodes[i].id, WIRE_SESSIONS_NONE, NAMES_TIMEOUT_NS,
-                           &sessions)) {
-            answer->names = sessions.reply.named;
-            answer->names_max = sessions.reply.max;
-        }
-    }
-}
-
-static void query_readers(struct query *query, struct query_answer *answers)
-{
     struct query_positions positions;
     const struct wire_position request = {.action = WIRE_POSITION_LIST};
-    for (uint32_t i = 0; i < query->config->node_count; i++) {
-        struct query_answer *answer = &answers[i];
-        bool leads = answer->reachable && answer->status.role == WIRE_LEADER;
-        if (leads && answer->level >= LEVEL_MEMBERS &&
-            query_positions(query, query->config->nodes[i].id, request, NAMES_TIMEOUT_NS,
-                            &positions)) {
-            const struct wire_position_reply *reply = &positions.reply;
-            answer->passed = query_find_late(&positions, 0, reply->start_offset);
-            answer->threatened =
-                query_find_late(&positions, reply->start_offset, reply->threatened_offset);
-        }
+    if (answer->level_known >= LEVEL_SESSIONS &&
+        query_sessions(query, node, WIRE_SESSIONS_NONE, NAMES_TIMEOUT_NS, &sessions)) {
+        answer->names = sessions.reply.named;
+        answer->names_max = sessions.reply.max;
+    }
+    if (answer->level >= LEVEL_MEMBERS &&
+        query_positions(query, node, request, NAMES_TIMEOUT_NS, &positions)) {
+        const struct wire_position_reply *reply = &positions.reply;
+        answer->passed = query_find_late(&positions, 0, reply->start_offset);
+        answer->threatened =
+            query_find_late(&positions, reply->start_offset, reply->threatened_offset);
     }
 }
 
@@ -220,9 +205,8 @@ static raft_set find_deaf_leaders(const struct config *config, const struct quer
     raft_set reachable = query_select(config, answers, query_is_reachable);
     raft_set leaders = 0;
     for (uint32_t i = 0; i < config->node_count; i++) {
-        bool leads = answers[i].reachable && answers[i].status.role == WIRE_LEADER;
-        if (leads && (answers[i].facts.unheard & reachable) != 0) {
-            leaders |= 1ull << config->nodes[i].id;
+        if (query_leads(&answers[i]) && (answers[i].facts.unheard & reachable) != 0) {
+            leaders |= set_of(config->nodes[i].id);
         }
     }
     return leaders;
@@ -241,8 +225,11 @@ static void collect_facts(struct query *query, struct query_answer *answers)
         examine_facts(query, leaders, answers);
         leaders = find_deaf_leaders(config, answers);
     }
-    query_names(query, answers);
-    query_readers(query, answers);
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        if (query_leads(&answers[i])) {
+            query_leader(query, config->nodes[i].id, &answers[i]);
+        }
+    }
 }
 
 /* ---- Nodes that lag. ---- */
@@ -272,7 +259,7 @@ mark_lagging(const struct config *config, struct query_answer *answers, uint64_t
         answers[i].lags = answers[i].reachable && answers[i].member != QUERY_OUTSIDER &&
                           answers[i].stray == QUERY_NO_STRAY &&
                           answers[i].status.commit_index < committed;
-        nodes |= answers[i].lags ? 1ull << config->nodes[i].id : 0;
+        nodes |= answers[i].lags ? set_of(config->nodes[i].id) : 0;
     }
     return nodes;
 }

@@ -5,9 +5,10 @@
 #include "engine/base/fitness.h"
 #include "engine/base/level.h"
 #include "engine/client/protocol/unavailable.h"
-#include "engine/tools/cluster/health_members.h"
 #include "engine/tools/cluster/health_retention.h"
+#include "engine/tools/cluster/health_rules.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -38,8 +39,8 @@ const char *health_name_nodes(raft_set nodes, char text[HEALTH_NAMES_BYTES])
     bool many = (nodes & (nodes - 1)) != 0;
     int at = snprintf(text, HEALTH_NAMES_BYTES, many ? "nodes" : "node");
     const char *before = " ";
-    for (uint32_t id = 1; id <= NODE_ID_MAX && (uint32_t)at < HEALTH_NAMES_BYTES - 8; id++) {
-        if ((nodes >> id & 1) != 0) {
+    for (uint8_t id = 1; id <= NODE_ID_MAX && (uint32_t)at < HEALTH_NAMES_BYTES - 8; id++) {
+        if (set_has(nodes, id)) {
             at += snprintf(text + at, HEALTH_NAMES_BYTES - (uint32_t)at, "%s%u", before, id);
             before = ", ";
         }
@@ -70,8 +71,7 @@ const char *health_explain_fitness(uint64_t fitness)
         return "its disk stalls. Check the disk";
     case FITNESS_LACKS_SESSIONS:
         return "its log was too small, and lacks sessions until another leader has trimmed. It "
-               "needs "
-               "the `size` of the others";
+               "needs the `size` of the others";
     case FITNESS_TOO_SMALL:
         return "its log is too small for the sessions of the cluster. It needs a larger `size`";
     default:
@@ -91,22 +91,6 @@ static bool is_posix(const struct query_answer *answer)
     return answer->reachable && answer->status.posix;
 }
 
-static bool is_stray(const struct query_answer *answer)
-{
-    return answer->stray != QUERY_NO_STRAY;
-}
-
-static bool is_process_found(const struct query_answer *answer)
-{
-    return answer->pid != 0;
-}
-
-/* Its log is damaged, or has lost its end. */
-static bool has_lost_entries(const struct query_answer *answer)
-{
-    return answer->reachable && (answer->status.faulty || answer->status.has_threshold);
-}
-
 raft_set health_slowed(const struct config *config, const struct query_answer *answers)
 {
     return query_select(config, answers, is_slowed);
@@ -118,49 +102,48 @@ raft_set health_posix(const struct config *config, const struct query_answer *an
 }
 
 /* Find the leader of the highest term: one of an older term may not know yet that it was replaced.
- * Returns its status, or NULL. */
-static const struct wire_status_reply *
-find_leader(struct health *health, const struct config *config, const struct query_answer *answers)
+ * Returns its answer, or NULL. */
+static const struct query_answer *find_leader(struct health *health,
+                                              const struct health_nodes *nodes)
 {
-    const struct wire_status_reply *leader = NULL;
+    const struct query_answer *leader = NULL;
     uint64_t highest = 0;
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        const struct wire_status_reply *status = &answers[i].status;
-        if (!answers[i].reachable) {
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        const struct wire_status_reply *status = &nodes->answers[i].status;
+        if (!nodes->answers[i].reachable) {
             continue;
         }
         highest = status->term > highest ? status->term : highest;
-        if (status->role == WIRE_LEADER && (leader == NULL || status->term > leader->term)) {
-            leader = status;
-            health->leader = config->nodes[i].id;
+        if (status->role == WIRE_LEADER && (leader == NULL || status->term > leader->status.term)) {
+            leader = &nodes->answers[i];
+            health->leader = nodes->ids[i];
         }
     }
-    health->term = leader != NULL ? leader->term : highest;
+    health->term = leader != NULL ? leader->status.term : highest;
     return leader;
 }
 
 /* The leader that nodes of this term follow, unless the configuration lists it; 0: none. */
-static uint8_t
-find_unknown_leader(uint64_t term, const struct config *config, const struct query_answer *answers)
+static uint8_t find_unknown_leader(uint64_t term, const struct health_nodes *nodes)
 {
     uint8_t leader = 0;
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        const struct wire_status_reply *status = &answers[i].status;
-        if (answers[i].reachable && status->term == term && status->leader != 0) {
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        const struct wire_status_reply *status = &nodes->answers[i].status;
+        if (nodes->answers[i].reachable && status->term == term && status->leader != 0) {
             leader = status->leader;
         }
     }
-    return (query_all_nodes(config) >> leader & 1) == 0 ? leader : 0;
+    return !set_has(nodes->all, leader) ? leader : 0;
 }
 
 /* A node without retention whose log elections have filled beyond the room that clients may use: a
  * new leader has no room for its first entry. 0: none. */
-static uint8_t find_full_log(const struct config *config, const struct query_answer *answers)
+static uint8_t find_full_log(const struct health_nodes *nodes)
 {
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        const struct query_facts *facts = &answers[i].facts;
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        const struct query_facts *facts = &nodes->answers[i].facts;
         if (query_full_percent(facts) >= 100 && facts->retention_bytes == 0) {
-            return config->nodes[i].id;
+            return nodes->ids[i];
         }
     }
     return 0;
@@ -168,19 +151,16 @@ static uint8_t find_full_log(const struct config *config, const struct query_ans
 
 /* The nodes whose log and the leader's have different histories. A leader only reports that another
  * node has committed entries that it lacks, not which node: the commit indexes show that. */
-static raft_set find_diverged(const struct health *health,
-                              const struct config *config,
-                              const struct query_answer *answers,
-                              const struct wire_status_reply *leader)
+static raft_set find_diverged(const struct health *health, const struct health_nodes *nodes)
 {
     raft_set diverged = 0;
-    bool leader_lacks = leader != NULL && leader->diverged;
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        const struct wire_status_reply *status = &answers[i].status;
-        bool is_ahead = leader_lacks && status->commit_index > leader->commit_index;
-        if (answers[i].reachable && config->nodes[i].id != health->leader &&
+    bool leader_lacks = nodes->leader != NULL && nodes->leader->status.diverged;
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        const struct wire_status_reply *status = &nodes->answers[i].status;
+        bool is_ahead = leader_lacks && status->commit_index > nodes->leader->status.commit_index;
+        if (nodes->answers[i].reachable && nodes->ids[i] != health->leader &&
             (status->diverged || is_ahead)) {
-            diverged |= 1ull << config->nodes[i].id;
+            diverged |= set_of(nodes->ids[i]);
         }
     }
     return diverged == 0 && leader_lacks ? 1ull << health->leader : diverged;
@@ -220,26 +200,24 @@ static void note_unreachable(struct health *health, uint32_t id, const struct qu
 }
 
 /* No node answers: the note with a command that helps comes first. */
-static void note_all_unreachable(struct health *health,
-                                 const struct config *config,
-                                 const struct query_answer *answers)
+static void note_all_unreachable(struct health *health, const struct health_nodes *nodes)
 {
     char addresses[UNAVAILABLE_ADDRESSES_BYTES];
-    bool runs = query_select(config, answers, is_process_found) != 0;
-    unavailable_addresses(config, 0, addresses);
+    bool runs = nodes->with_process != 0;
+    unavailable_addresses(nodes->config, 0, addresses);
     if (!runs) {
         health_note(health,
                     "no node answers at %s: no node runs there, or it has another [cluster] id. "
                     "Start each with `thole start -c FILE --node N`",
                     addresses);
     }
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        note_unreachable(health, config->nodes[i].id, &answers[i]);
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        note_unreachable(health, nodes->ids[i], &nodes->answers[i]);
     }
     if (runs) {
         health_note(health, "no node answers at %s", addresses);
     }
-    health->implied_count += runs ? 1 : config->node_count;
+    health->implied_count += runs ? 1 : nodes->count;
 }
 
 static void note_faulty(struct health *health, uint32_t id, const struct wire_status_reply *status)
@@ -256,20 +234,18 @@ static void note_faulty(struct health *health, uint32_t id, const struct wire_st
 
 /* Notes about single voters. Without a leader every node of the file counts as a voter. A voter
  * that does not know of the first commit would, as the next leader, wait for all voters again. */
-static void note_nodes(struct health *health,
-                       const struct config *config,
-                       const struct query_answer *answers,
-                       const struct wire_status_reply *leader)
+static void note_nodes(struct health *health, const struct health_nodes *nodes)
 {
+    const struct wire_status_reply *leader = nodes->leader != NULL ? &nodes->leader->status : NULL;
     raft_set voters = leader != NULL ? leader->voters : UINT64_MAX;
     raft_set started =
         leader != NULL && leader->bootstrapped ? leader->voters & ~leader->strangers : 0;
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        uint32_t id = config->nodes[i].id;
-        const struct wire_status_reply *status = &answers[i].status;
-        if (!answers[i].reachable) {
-            if ((voters >> id & 1) != 0 && answers[i].stray == QUERY_NO_STRAY) {
-                note_unreachable(health, id, &answers[i]);
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        uint8_t id = nodes->ids[i];
+        const struct wire_status_reply *status = &nodes->answers[i].status;
+        if (!nodes->answers[i].reachable) {
+            if (set_has(voters, id) && nodes->answers[i].stray == QUERY_NO_STRAY) {
+                note_unreachable(health, id, &nodes->answers[i]);
             }
             continue;
         }
@@ -292,21 +268,18 @@ static void note_nodes(struct health *health,
                         "can restore: `thole net stat` counts them (scrub_waiting)",
                         id);
         }
-        if ((started >> id & 1) != 0 && !status->bootstrapped) {
+        if (set_has(started, id) && !status->bootstrapped) {
             health_note(health, "node %u does not know yet that the first start is complete", id);
         }
     }
 }
 
 /* The leader's report is the newest; without a leader any node's counts. */
-static void note_rolled_back(struct health *health,
-                             const struct config *config,
-                             const struct query_answer *answers,
-                             const struct wire_status_reply *leader)
+static void note_rolled_back(struct health *health, const struct health_nodes *nodes)
 {
-    raft_set rolled_back = leader != NULL ? leader->rolled_back : 0;
-    for (uint32_t i = 0; i < config->node_count && leader == NULL; i++) {
-        rolled_back |= answers[i].reachable ? answers[i].status.rolled_back : 0;
+    raft_set rolled_back = nodes->leader != NULL ? nodes->leader->status.rolled_back : 0;
+    for (uint32_t i = 0; i < nodes->count && nodes->leader == NULL; i++) {
+        rolled_back |= nodes->answers[i].reachable ? nodes->answers[i].status.rolled_back : 0;
     }
     if (rolled_back != 0) {
         char names[HEALTH_NAMES_BYTES];
@@ -331,14 +304,11 @@ static void note_full(struct health *health, uint8_t smallest)
                 which, health->level >= LEVEL_SNAPSHOTS ? "; or run `thole trim`" : "");
 }
 
-static void note_leader(struct health *health,
-                        const struct config *config,
-                        const struct query_answer *answers,
-                        const struct wire_status_reply *leader)
+static void note_leader(struct health *health, const struct health_nodes *nodes)
 {
-    raft_set unreachable =
-        query_all_nodes(config) & ~query_select(config, answers, query_is_reachable);
-    uint8_t full_log = leader->accepts_proposals ? 0 : find_full_log(config, answers);
+    const struct wire_status_reply *leader = &nodes->leader->status;
+    raft_set unreachable = nodes->all & ~nodes->reachable;
+    uint8_t full_log = leader->accepts_proposals ? 0 : find_full_log(nodes);
     char names[HEALTH_NAMES_BYTES];
     if (leader->waiting != 0) {
         health_note(
@@ -395,17 +365,14 @@ static void note_diverged(struct health *health)
 
 /* All nodes answer, and so many logs have lost entries that no further node can help an election.
  * Returns whether it is so. */
-static bool note_lost_entries(struct health *health,
-                              const struct config *config,
-                              const struct query_answer *answers)
+static bool note_lost_entries(struct health *health, const struct health_nodes *nodes)
 {
-    uint32_t lossy =
-        (uint32_t)__builtin_popcountll(query_select(config, answers, has_lost_entries));
-    if (health->unknown_leader != 0 || health->reachable_count < config->node_count ||
-        2 * lossy < config->node_count) {
+    uint32_t count = set_count(nodes->lost_entries);
+    if (health->unknown_leader != 0 || health->reachable_count < nodes->count ||
+        2 * count < nodes->count) {
         return false;
     }
-    if (lossy == config->node_count) {
+    if (count == nodes->count) {
         health_note(health,
                     "no node can lead: all nodes answer, and each waits for entries that its log "
                     "has lost. Restore a copy of a disk, accept the loss (`thole start "
@@ -415,32 +382,24 @@ static bool note_lost_entries(struct health *health,
                     "no leader: the logs of %u of %u nodes have lost entries, and these nodes vote "
                     "only for a candidate that may have them. If no leader is elected, accept the "
                     "loss (`thole start --discard-suspect`), or restore a copy of a disk",
-                    lossy, config->node_count);
+                    count, nodes->count);
     }
     return true;
 }
 
-static bool is_unfit(const struct query_answer *answer)
-{
-    return answer->reachable && answer->facts.fitness != FITNESS_FIT &&
-           answer->facts.fitness != FITNESS_UNSETTLED;
-}
-
 /* No voter that answers may lead. Returns whether it is so. */
-static bool
-note_unfit(struct health *health, const struct config *config, const struct query_answer *answers)
+static bool note_none_can_lead(struct health *health, const struct health_nodes *nodes)
 {
-    raft_set unfit = query_select(config, answers, is_unfit);
-    if (unfit == 0 || health->unknown_leader != 0 ||
-        unfit != query_select(config, answers, query_is_reachable)) {
+    if (nodes->cannot_lead == 0 || nodes->cannot_lead != nodes->reachable ||
+        health->unknown_leader != 0) {
         return false;
     }
-    uint32_t place = 0;
-    while (!is_unfit(&answers[place])) {
-        place++;
+    uint32_t i = 0;
+    while (!nodes->answers[i].reachable) {
+        i++;
     }
     health_note(health, "no leader: none of the voters that answer can lead. Node %u cannot: %s",
-                config->nodes[place].id, health_explain_fitness(answers[place].facts.fitness));
+                nodes->ids[i], health_explain_fitness(nodes->answers[i].facts.fitness));
     return true;
 }
 
@@ -460,90 +419,164 @@ static void note_no_leader(struct health *health)
     }
 }
 
-static bool is_lossy(const struct query_answer *answer)
-{
-    return answer->reachable && answer->is_lossy;
-}
-
-static bool is_narrow(const struct query_answer *answer)
-{
-    return answer->reachable && answer->is_narrow;
-}
-
-static void
-note_paths(struct health *health, const struct config *config, const struct query_answer *answers)
+static void note_paths(struct health *health, const struct health_nodes *nodes)
 {
     static const char remedy[] = "Raise the MTU of every switch, bridge and card on the way, or "
                                  "lower that of the nodes and clients";
     char names[HEALTH_NAMES_BYTES];
-    raft_set lossy = query_select(config, answers, is_lossy);
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        uint8_t id = config->nodes[i].id;
-        raft_set narrow = answers[i].narrow_peers & ~answers[i].lossy_peers;
-        if (answers[i].lossy_peers != 0 && id == health->leader) {
-            health_note(health,
-                        "the path from node %u to %s carries small frames but not full ones. %s",
-                        id, health_name_nodes(answers[i].lossy_peers, names), remedy);
-        }
-        if (narrow != 0 && id == health->leader) {
-            health_warn(
-                health,
-                "the path from node %u to %s carries smaller frames than their ports accept", id,
-                health_name_nodes(narrow, names));
-        }
+    raft_set lossy_peers = nodes->leader != NULL ? nodes->leader->lossy_peers : 0;
+    raft_set narrow_peers = nodes->leader != NULL ? nodes->leader->narrow_peers & ~lossy_peers : 0;
+    if (lossy_peers != 0) {
+        health_note(health,
+                    "the path from node %u to %s carries small frames but not full ones. %s",
+                    health->leader, health_name_nodes(lossy_peers, names), remedy);
     }
-    raft_set too_small = query_select(config, answers, is_narrow);
-    if (too_small != 0) {
+    if (narrow_peers != 0) {
+        health_warn(health,
+                    "the path from node %u to %s carries smaller frames than their ports accept",
+                    health->leader, health_name_nodes(narrow_peers, names));
+    }
+    if (nodes->narrow != 0) {
         health_warn(health,
                     "this machine has a larger MTU than %s or the path there, so its large appends "
                     "would be lost: lower it with `ip link` or `ip route`",
-                    health_name_nodes(too_small, names));
+                    health_name_nodes(nodes->narrow, names));
     }
-    if (lossy != 0) {
+    if (nodes->lossy != 0) {
         health_note(
             health,
             "the path between this machine and %s carries small frames but not full ones. %s",
-            health_name_nodes(lossy, names), remedy);
+            health_name_nodes(nodes->lossy, names), remedy);
+    }
+}
+
+/* ---- Warnings. ---- */
+
+/* Warn about the fullest log, from HEALTH_FULL_PERCENT on. */
+static void warn_full(struct health *health, const struct health_nodes *nodes)
+{
+    uint32_t fullest = 0;
+    uint8_t node = 0;
+    bool refuses = nodes->leader != NULL && nodes->leader->status.full;
+    for (uint32_t i = 0; !refuses && i < nodes->count; i++) {
+        const struct query_facts *facts = &nodes->answers[i].facts;
+        uint32_t percent = query_full_percent(facts);
+        if (percent >= HEALTH_FULL_PERCENT && percent > fullest && facts->retention_bytes == 0) {
+            fullest = percent;
+            node = nodes->ids[i];
+        }
+    }
+    if (fullest > 0) {
+        health_warn(health,
+                    "the log of node %u is %u %% full: set `retention` in [storage] before appends "
+                    "are refused",
+                    node, fullest);
+    }
+}
+
+/* Warn from HEALTH_NAMES_PERCENT on about session names that the cluster will forget or refuse. */
+static void warn_names(struct health *health, const struct query_answer *leader)
+{
+    uint64_t names = leader->names;
+    if (leader->names_max == 0 ||
+        names * 100 < (uint64_t)leader->names_max * HEALTH_NAMES_PERCENT) {
+        return;
+    }
+    if (leader->level >= LEVEL_SESSIONS) {
+        health_warn(health,
+                    "the cluster remembers %u of %u session names, and refuses new ones when "
+                    "all are taken: end unused ones with `thole sessions --end NAME`",
+                    leader->names, leader->names_max);
+    } else if (leader->names == leader->names_max) {
+        health_warn(health,
+                    "the cluster remembers %u session names and forgets one for each new one; "
+                    "lines repeated under a forgotten name are appended again. `thole upgrade` "
+                    "ends that",
+                    leader->names_max);
+    }
+}
+
+/* Warn about readers whose records are trimmed, or soon will be. */
+static void warn_readers(struct health *health, const struct query_answer *leader)
+{
+    char readers[HEALTH_READERS_BYTES];
+    if (leader->passed.count > 0) {
+        health_warn(health,
+                    "a trim has passed %s: the log begins at offset %" PRIu64
+                    ". `thole position NAME --forget` removes a position",
+                    health_name_readers(&leader->passed, readers), leader->status.start_offset);
+    }
+    if (leader->threatened.count > 0) {
+        health_warn(health,
+                    "a trim will soon pass %s: let it read on, or raise `retention` in [storage]",
+                    health_name_readers(&leader->threatened, readers));
     }
 }
 
 /* ---- The verdict. ---- */
 
-static void
-judge_voters(struct health *health, const struct config *config, const struct query_answer *answers)
+static struct health_nodes sort_answers(const struct config *config,
+                                        const struct query_answer *answers)
 {
-    health->node_count = config->node_count;
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        health->reachable_count += answers[i].reachable;
-        health->level = answers[i].level > health->level ? answers[i].level : health->level;
+    struct health_nodes nodes = {.config = config, .answers = answers, .count = config->node_count};
+    for (uint32_t i = 0; i < nodes.count; i++) {
+        const struct query_answer *answer = &answers[i];
+        uint64_t fitness = answer->facts.fitness;
+        raft_set node = set_of(config->nodes[i].id);
+        raft_set reached = answer->reachable ? node : 0;
+        nodes.ids[i] = config->nodes[i].id;
+        nodes.all |= node;
+        nodes.strays |= answer->stray != QUERY_NO_STRAY ? node : 0;
+        nodes.with_process |= answer->pid != 0 ? node : 0;
+        nodes.other_log |= answer->stray == QUERY_OTHER_LOG ? reached : 0;
+        nodes.other_log |= answer->is_displaced ? node : 0;
+        nodes.reachable |= reached;
+        nodes.conflicting |= answer->stray == QUERY_CONFLICT ? reached : 0;
+        nodes.outdated_leaders |= answer->stray == QUERY_OUTDATED_LEADER ? reached : 0;
+        nodes.bootstrapped |= answer->status.bootstrapped ? reached : 0;
+        nodes.lost_entries |= answer->status.faulty || answer->status.has_threshold ? reached : 0;
+        nodes.cannot_lead |= fitness != FITNESS_FIT && fitness != FITNESS_UNSETTLED ? reached : 0;
+        nodes.lossy |= answer->is_lossy ? reached : 0;
+        nodes.narrow |= answer->is_narrow ? reached : 0;
     }
-    health->slowed = health_slowed(config, answers);
-    health->posix = health_posix(config, answers);
-    const struct wire_status_reply *leader = find_leader(health, config, answers);
-    health->available = leader != NULL && leader->accepts_proposals;
-    if (leader == NULL) {
-        health->unknown_leader = find_unknown_leader(health->term, config, answers);
+    return nodes;
+}
+
+static void judge_voters(struct health *health, const struct health_nodes *voters)
+{
+    const struct query_answer *leader = voters->leader;
+    health->node_count = voters->count;
+    health->reachable_count = set_count(voters->reachable);
+    for (uint32_t i = 0; i < voters->count; i++) {
+        uint32_t level = voters->answers[i].level;
+        health->level = level > health->level ? level : health->level;
     }
-    health_note_mismatch(health, config, answers);
-    bool explained = leader == NULL && note_lost_entries(health, config, answers);
-    health_note_lost_majority(health, config, answers);
-    if (health->reachable_count == 0 && query_select(config, answers, is_stray) == 0) {
-        note_all_unreachable(health, config, answers);
+    health->slowed = health_slowed(voters->config, voters->answers);
+    health->posix = health_posix(voters->config, voters->answers);
+    health->available = leader != NULL && leader->status.accepts_proposals;
+    health->unknown_leader = leader == NULL ? find_unknown_leader(health->term, voters) : 0;
+    health_note_mismatch(health, voters);
+    bool explained = leader == NULL && note_lost_entries(health, voters);
+    health_note_lost_majority(health, voters);
+    if ((voters->reachable | voters->strays) == 0) {
+        note_all_unreachable(health, voters);
     } else {
-        note_nodes(health, config, answers, leader);
+        note_nodes(health, voters);
     }
     if (leader != NULL) {
-        note_leader(health, config, answers, leader);
-    } else if (!explained && !note_unfit(health, config, answers)) {
+        note_leader(health, voters);
+    } else if (!explained && !note_none_can_lead(health, voters)) {
         note_no_leader(health);
     }
-    note_rolled_back(health, config, answers, leader);
-    health->diverged = find_diverged(health, config, answers, leader);
+    note_rolled_back(health, voters);
+    health->diverged = find_diverged(health, voters);
     note_diverged(health);
-    health_note_followers(health, config, answers, leader);
-    health_warn_full(health, config, answers, leader);
-    health_warn_names(health, config, answers);
-    health_warn_readers(health, config, answers);
+    health_note_followers(health, voters);
+    warn_full(health, voters);
+    if (leader != NULL) {
+        warn_names(health, leader);
+        warn_readers(health, leader);
+    }
 }
 
 void health_judge(struct health *health,
@@ -552,26 +585,33 @@ void health_judge(struct health *health,
 {
     ASSERT(config->node_count >= 1);
     ASSERT(config->node_count <= NODES_MAX);
-    struct config voters = *config;
+    struct config voter_config = *config;
     struct query_answer voter_answers[NODES_MAX];
+    struct retention_survey survey;
     memset(health, 0, sizeof *health);
-    voters.node_count = 0;
+    voter_config.node_count = 0;
     for (uint32_t i = 0; i < config->node_count; i++) {
         health->has_members |= answers[i].member != QUERY_UNDECIDED;
-        if (answers[i].member == QUERY_UNDECIDED || answers[i].member == QUERY_VOTER) {
-            voters.nodes[voters.node_count] = config->nodes[i];
-            voter_answers[voters.node_count] = answers[i];
+        if (query_counts_as_voter(&answers[i])) {
+            voter_config.nodes[voter_config.node_count] = config->nodes[i];
+            voter_answers[voter_config.node_count] = answers[i];
             /* What a stray reports is not about this cluster. */
-            voter_answers[voters.node_count++].reachable &= !is_stray(&answers[i]);
+            voter_answers[voter_config.node_count++].reachable &=
+                answers[i].stray == QUERY_NO_STRAY;
         }
     }
-    health_note_strays(health, config, answers);
-    judge_voters(health, &voters, voter_answers);
-    note_paths(health, config, answers);
-    health->reachable_count +=
-        (uint32_t)__builtin_popcountll(query_select(&voters, voter_answers, is_stray));
-    health_warn_retention(health, config, answers);
-    health_note_others(health, config, answers);
+    struct health_nodes nodes = sort_answers(config, answers);
+    struct health_nodes voters = sort_answers(&voter_config, voter_answers);
+    voters.leader = find_leader(health, &voters);
+    nodes.leader = voters.leader;
+    health_note_strays(health, &nodes);
+    judge_voters(health, &voters);
+    note_paths(health, &nodes);
+    health->reachable_count += set_count(voters.strays);
+    if (retention_survey_collect(&survey, config, answers, health->leader)) {
+        health_warn_retention(health, &survey);
+    }
+    health_note_others(health, &nodes);
     health->healthy = health->available && health->note_count == 0;
 }
 

@@ -47,13 +47,6 @@ struct health {
     char warnings[HEALTH_WARNINGS_MAX][HEALTH_NOTE_BYTES];
 };
 
-/* Add one reason why the cluster is not healthy. */
-void health_note(struct health *health, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-
-void health_warn(struct health *health, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-
 /* Judge the answers; answers[i] belongs to config->nodes[i]. */
 void health_judge(struct health *health,
                   const struct config *config,

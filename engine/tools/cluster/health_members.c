@@ -1,83 +1,63 @@
-/* health_members.c: see health_members.h. */
-#include "engine/tools/cluster/health_members.h"
+/* health_members.c: finds nodes that are no part of the cluster: they list other members, have a
+ * new log, do not follow the leader, or lag behind it. See health_rules.h. */
+#include "engine/tools/cluster/health_rules.h"
 
 #include "engine/base/assert.h"
 #include "engine/base/level.h"
-#include "engine/tools/cluster/health_address.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 /* ---- Two logs, or two leaders. ---- */
 
-static bool has_other_log(const struct query_answer *answer)
-{
-    return (answer->reachable && answer->stray == QUERY_OTHER_LOG) || answer->is_displaced;
-}
-
-static bool has_conflict(const struct query_answer *answer)
-{
-    return answer->reachable && answer->stray == QUERY_CONFLICT;
-}
-
-static bool is_outdated_leader(const struct query_answer *answer)
-{
-    return answer->reachable && answer->stray == QUERY_OUTDATED_LEADER;
-}
-
-void health_note_strays(struct health *health,
-                        const struct config *config,
-                        const struct query_answer *answers)
+void health_note_strays(struct health *health, const struct health_nodes *nodes)
 {
     char names[HEALTH_NAMES_BYTES];
     char others[HEALTH_NAMES_BYTES];
-    raft_set conflict = query_select(config, answers, has_conflict);
-    raft_set other_logs = query_select(config, answers, has_other_log);
-    raft_set leaders = query_select(config, answers, is_outdated_leader);
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        if (has_conflict(&answers[i])) {
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        if (set_has(nodes->conflicting, nodes->ids[i])) {
             health_note(
                 health,
                 "two logs: that of %s is not that of %s, and neither has a majority of this "
                 "file's nodes, so clients use none. Start the nodes that are missing. Format "
                 "nothing before you have compared the logs with `thole log diff`",
-                health_name_nodes(answers[i].same_log, names),
-                health_name_nodes(conflict & ~answers[i].same_log, others));
+                health_name_nodes(nodes->answers[i].same_log, names),
+                health_name_nodes(nodes->conflicting & ~nodes->answers[i].same_log, others));
             break;
         }
     }
-    if (other_logs != 0) {
+    if (nodes->other_log != 0) {
         health_note(health,
                     "two logs: another log than the cluster's is served at this file's address of "
                     "%s. Stop what runs there. Clients may have appended to it, so save it with "
                     "`thole log backup` before you format it with a file that lists a member",
-                    health_name_nodes(other_logs, names));
+                    health_name_nodes(nodes->other_log, names));
     }
-    if (leaders != 0) {
+    if (nodes->outdated_leaders != 0) {
         health_note(
             health,
             "a second leader: %s leads with members that the cluster has changed since (its "
             "disk is an old copy, or it is cut off). Stop it, and compare its log with that "
             "of a member with `thole log diff`",
-            health_name_nodes(leaders, names));
+            health_name_nodes(nodes->outdated_leaders, names));
     }
 }
 
 /* ---- Members that differ. ---- */
 
 /* The members that most nodes report; on a tie those of the larger cluster. 0: no node answers. */
-static raft_set find_usual_members(const struct config *config, const struct query_answer *answers)
+static raft_set find_usual_members(const struct health_nodes *nodes)
 {
     raft_set usual = 0;
     uint32_t most = 0;
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        raft_set members = answers[i].status.voters;
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        raft_set members = nodes->answers[i].status.voters;
         uint32_t count = 0;
-        for (uint32_t k = 0; k < config->node_count; k++) {
-            count += answers[k].reachable && answers[k].status.voters == members;
+        for (uint32_t k = 0; k < nodes->count; k++) {
+            count += nodes->answers[k].reachable && nodes->answers[k].status.voters == members;
         }
-        bool larger = __builtin_popcountll(members) > __builtin_popcountll(usual);
-        if (answers[i].reachable && (count > most || (count == most && larger))) {
+        bool larger = set_count(members) > set_count(usual);
+        if (nodes->answers[i].reachable && (count > most || (count == most && larger))) {
             usual = members;
             most = count;
         }
@@ -111,20 +91,18 @@ static void note_other_members(struct health *health,
                 health_name_nodes(status->voters, own), health_name_nodes(members, usual), remedy);
 }
 
-void health_note_mismatch(struct health *health,
-                          const struct config *config,
-                          const struct query_answer *answers)
+void health_note_mismatch(struct health *health, const struct health_nodes *nodes)
 {
     if (health->has_members) {
-        health_note_moved_member(health, config, answers);
+        health_note_moved_member(health, nodes);
         return;
     }
     char names[HEALTH_NAMES_BYTES];
-    raft_set listed = query_all_nodes(config);
-    raft_set members = find_usual_members(config, answers);
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        if (answers[i].reachable && answers[i].status.voters != members) {
-            note_other_members(health, config->nodes[i].id, &answers[i].status, members);
+    raft_set listed = nodes->all;
+    raft_set members = find_usual_members(nodes);
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        if (nodes->answers[i].reachable && nodes->answers[i].status.voters != members) {
+            note_other_members(health, nodes->ids[i], &nodes->answers[i].status, members);
         }
     }
     if ((members & ~listed) != 0) {
@@ -134,8 +112,7 @@ void health_note_mismatch(struct health *health,
                     health_name_nodes(members & ~listed, names));
     }
     if (members != 0 && (listed & ~members) != 0) {
-        bool is_silent =
-            (listed & ~members & ~query_select(config, answers, query_is_reachable)) != 0;
+        bool is_silent = (listed & ~members & ~nodes->reachable) != 0;
         const char *remedy = is_silent
                                  ? ". Start it before you change anything: it may have another log"
                              : health->level >= LEVEL_MEMBERS ? ". `thole member add` adds a node"
@@ -145,28 +122,28 @@ void health_note_mismatch(struct health *health,
                     health_name_nodes(listed & ~members, names), remedy);
     }
     /* Nodes that this file does not list, but that treat one of its nodes as a member. */
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        const struct wire_status_reply *status = &answers[i].status;
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        const struct wire_status_reply *status = &nodes->answers[i].status;
         raft_set others = status->strangers & ~status->voters & ~members & ~listed;
-        if (answers[i].reachable && others != 0) {
+        if (nodes->answers[i].reachable && others != 0) {
             health->mismatch = true;
             health_note(health,
                         "the members differ: node %u is a member for %s, which this file does not "
                         "list",
-                        config->nodes[i].id, health_name_nodes(others, names));
+                        nodes->ids[i], health_name_nodes(others, names));
             break;
         }
     }
-    health_note_addresses(health, config, answers);
+    health_note_addresses(health, nodes);
 }
 
-static void warn_file(struct health *health, const struct config *config, raft_set outsiders)
+static void warn_file(struct health *health, const struct health_nodes *nodes, raft_set outsiders)
 {
     char names[HEALTH_NAMES_BYTES];
     raft_set unlisted = 0;
     raft_set moved = 0;
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        const struct config_node *node = &config->nodes[i];
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        const struct config_node *node = &nodes->config->nodes[i];
         raft_set bit = node->is_learned ? 1ull << node->id & ~outsiders : 0;
         unlisted |= node->given == 0 ? bit : 0;
         moved |= node->given != 0 ? bit : 0;
@@ -187,15 +164,14 @@ static void warn_file(struct health *health, const struct config *config, raft_s
     }
 }
 
-/* The cluster works while the files name the place of a member, but new nodes would miss it. */
-static void warn_elsewhere(struct health *health,
-                           const struct config *config,
-                           const struct query_answer *answers)
+/* The cluster works while the files have the right address of a member, but new nodes would miss
+ * it. */
+static void warn_elsewhere(struct health *health, const struct health_nodes *nodes)
 {
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        const struct config_node *node = &config->nodes[i];
-        struct nic_address replicated = answers[i].member_address;
-        if (answers[i].reachable && replicated.port != 0 &&
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        const struct config_node *node = &nodes->config->nodes[i];
+        struct nic_address replicated = nodes->answers[i].member_address;
+        if (nodes->answers[i].reachable && replicated.port != 0 &&
             !nic_address_equal(replicated, node->address)) {
             char here[NIC_ADDRESS_BYTES];
             char there[NIC_ADDRESS_BYTES];
@@ -215,7 +191,7 @@ static void note_learner(struct health *health,
                          const struct query_answer *learner,
                          const struct wire_status_reply *leader)
 {
-    if ((leader->strangers >> id & 1) != 0) {
+    if (set_has(leader->strangers, id)) {
         health_note(health,
                     "node %u, a learner, gets no records: its log has another store id than the "
                     "cluster expects. Run `thole member remove %u`, and add it again",
@@ -228,29 +204,23 @@ static void note_learner(struct health *health,
     }
 }
 
-void health_note_others(struct health *health,
-                        const struct config *config,
-                        const struct query_answer *answers)
+void health_note_others(struct health *health, const struct health_nodes *nodes)
 {
     char names[HEALTH_NAMES_BYTES];
     raft_set learners = 0;
     raft_set outsiders = 0;
-    const struct wire_status_reply *leader = NULL;
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        leader = config->nodes[i].id == health->leader ? &answers[i].status : leader;
-    }
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        if (answers[i].stray != QUERY_NO_STRAY) {
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        if (nodes->answers[i].stray != QUERY_NO_STRAY) {
             continue;
         }
-        uint8_t id = config->nodes[i].id;
-        outsiders |= answers[i].member == QUERY_OUTSIDER ? 1ull << id : 0;
-        if (answers[i].member == QUERY_LEARNER && answers[i].reachable) {
+        uint8_t id = nodes->ids[i];
+        outsiders |= nodes->answers[i].member == QUERY_OUTSIDER ? 1ull << id : 0;
+        if (nodes->answers[i].member == QUERY_LEARNER && nodes->answers[i].reachable) {
             learners |= 1ull << id;
-            if (leader != NULL) {
-                note_learner(health, id, &answers[i], leader);
+            if (nodes->leader != NULL) {
+                note_learner(health, id, &nodes->answers[i], &nodes->leader->status);
             }
-        } else if (answers[i].member == QUERY_LEARNER) {
+        } else if (nodes->answers[i].member == QUERY_LEARNER) {
             health_note(health,
                         "node %u, a learner, does not answer: start it, or remove it with `thole "
                         "member remove %u`",
@@ -262,31 +232,18 @@ void health_note_others(struct health *health,
                     health_name_nodes(learners, names));
     }
     if (health->has_members) {
-        warn_file(health, config, outsiders);
-        warn_elsewhere(health, config, answers);
+        warn_file(health, nodes, outsiders);
+        warn_elsewhere(health, nodes);
     }
 }
 
 /* ---- Logs that are new. ---- */
 
-/* The node's log has a committed entry. */
-static bool has_old_log(const struct query_answer *answer)
+void health_note_lost_majority(struct health *health, const struct health_nodes *nodes)
 {
-    return answer->reachable && answer->status.bootstrapped;
-}
-
-static bool has_new_log(const struct query_answer *answer)
-{
-    return answer->reachable && !answer->status.bootstrapped;
-}
-
-void health_note_lost_majority(struct health *health,
-                               const struct config *config,
-                               const struct query_answer *answers)
-{
-    raft_set old = query_select(config, answers, has_old_log);
-    raft_set new = query_select(config, answers, has_new_log);
-    bool lost = 2u * (uint32_t)__builtin_popcountll(new) > config->node_count;
+    raft_set old = nodes->bootstrapped;
+    raft_set new = nodes->reachable & ~old;
+    bool lost = 2u * set_count(new) > nodes->count;
     if (health->available || health->mismatch || old == 0 || !lost) {
         return;
     }
@@ -310,7 +267,7 @@ static bool is_explained(const struct health *health,
     const struct wire_status_reply *status = &answer->status;
     raft_set named = leader->strangers | leader->behind | leader->rolled_back | leader->waiting |
                      health->diverged;
-    return !answer->reachable || (named >> id & 1) != 0 || (leader->voters >> id & 1) == 0 ||
+    return !answer->reachable || set_has(named, id) || !set_has(leader->voters, id) ||
            status->faulty || status->has_threshold ||
            (status->voters != leader->voters && !health->has_members);
 }
@@ -346,94 +303,17 @@ static void note_follower(struct health *health,
     }
 }
 
-void health_note_followers(struct health *health,
-                           const struct config *config,
-                           const struct query_answer *answers,
-                           const struct wire_status_reply *leader)
+void health_note_followers(struct health *health, const struct health_nodes *nodes)
 {
-    raft_set unheard = 0;
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        bool leads = config->nodes[i].id == health->leader;
-        unheard |= leads && answers[i].facts.known ? answers[i].facts.unheard : 0;
+    if (nodes->leader == NULL || !nodes->leader->status.bootstrapped) {
+        return;
     }
-    for (uint32_t i = 0; leader != NULL && leader->bootstrapped && i < config->node_count; i++) {
-        uint8_t id = config->nodes[i].id;
-        if (id != health->leader && !is_explained(health, &answers[i], leader, id)) {
-            note_follower(health, id, &answers[i], leader, (unheard >> id & 1) != 0);
-        }
-    }
-}
-
-/* ---- Warnings. ---- */
-
-void health_warn_full(struct health *health,
-                      const struct config *config,
-                      const struct query_answer *answers,
-                      const struct wire_status_reply *leader)
-{
-    uint32_t fullest = 0;
-    uint8_t node = 0;
-    bool refuses = leader != NULL && leader->full;
-    for (uint32_t i = 0; !refuses && i < config->node_count; i++) {
-        const struct query_facts *facts = &answers[i].facts;
-        uint32_t percent = query_full_percent(facts);
-        if (percent >= HEALTH_FULL_PERCENT && percent > fullest && facts->retention_bytes == 0) {
-            fullest = percent;
-            node = config->nodes[i].id;
-        }
-    }
-    if (fullest > 0) {
-        health_warn(health,
-                    "the log of node %u is %u %% full: set `retention` in [storage] before appends "
-                    "are refused",
-                    node, fullest);
-    }
-}
-
-void health_warn_names(struct health *health,
-                       const struct config *config,
-                       const struct query_answer *answers)
-{
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        const struct query_answer *leader = &answers[i];
-        uint64_t names = leader->names;
-        if (config->nodes[i].id != health->leader || leader->names_max == 0 ||
-            names * 100 < (uint64_t)leader->names_max * HEALTH_NAMES_PERCENT) {
-            continue;
-        }
-        if (leader->level >= LEVEL_SESSIONS) {
-            health_warn(health,
-                        "the cluster remembers %u of %u session names, and refuses new ones when "
-                        "all are taken: end unused ones with `thole sessions --end NAME`",
-                        leader->names, leader->names_max);
-        } else if (leader->names == leader->names_max) {
-            health_warn(health,
-                        "the cluster remembers %u session names and forgets one for each new one; "
-                        "lines repeated under a forgotten name are appended again. `thole upgrade` "
-                        "ends that",
-                        leader->names_max);
-        }
-    }
-}
-
-void health_warn_readers(struct health *health,
-                         const struct config *config,
-                         const struct query_answer *answers)
-{
-    char readers[HEALTH_READERS_BYTES];
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        const struct query_answer *leader = &answers[i];
-        if (config->nodes[i].id == health->leader && leader->passed.count > 0) {
-            health_warn(health,
-                        "a trim has passed %s: the log begins at offset %" PRIu64
-                        ". `thole position NAME --forget` removes a position",
-                        health_name_readers(&leader->passed, readers), leader->status.start_offset);
-        }
-        if (config->nodes[i].id == health->leader && leader->threatened.count > 0) {
-            health_warn(health,
-                        "a trim will soon pass %s: let it read on, or raise `retention` in "
-                        "[storage]",
-                        health_name_readers(&leader->threatened, readers));
+    const struct wire_status_reply *leader = &nodes->leader->status;
+    raft_set unheard = nodes->leader->facts.known ? nodes->leader->facts.unheard : 0;
+    for (uint32_t i = 0; i < nodes->count; i++) {
+        uint8_t id = nodes->ids[i];
+        if (id != health->leader && !is_explained(health, &nodes->answers[i], leader, id)) {
+            note_follower(health, id, &nodes->answers[i], leader, set_has(unheard, id));
         }
     }
 }

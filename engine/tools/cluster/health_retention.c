@@ -3,6 +3,7 @@
 
 #include "engine/base/level.h"
 #include "engine/base/text/units.h"
+#include "engine/tools/cluster/health_rules.h"
 
 #include <stdio.h>
 
@@ -25,19 +26,13 @@ bool retention_survey_collect(struct retention_survey *survey,
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct query_answer *answer = &answers[i];
         uint8_t id = config->nodes[i].id;
-        bool votes = answer->member == QUERY_VOTER || answer->member == QUERY_UNDECIDED;
         bool is_member = answer->member != QUERY_OUTSIDER && answer->stray == QUERY_NO_STRAY;
-        survey->voters |= votes ? 1ull << id : 0;
+        survey->voters |= query_counts_as_voter(answer) ? 1ull << id : 0;
         survey->known |= answer->facts.known && is_member ? 1ull << id : 0;
         survey->facts[id] = &answer->facts;
         survey->level = id == leader ? answer->level : survey->level;
     }
-    return leader != 0 && (survey->known >> leader & 1) != 0;
-}
-
-static uint8_t first_of(raft_set nodes)
-{
-    return (uint8_t)__builtin_ctzll(nodes);
+    return leader != 0 && set_has(survey->known, leader);
 }
 
 static uint64_t kept_by(uint64_t retention_bytes)
@@ -54,9 +49,9 @@ static struct limit shortest_retention(const struct retention_survey *survey, ra
 {
     struct limit least = {KEEPS_ALL};
     for (raft_set rest = nodes & survey->known; rest != 0; rest &= rest - 1) {
-        uint64_t bytes = kept_by(survey->facts[first_of(rest)]->file_retention_bytes);
+        uint64_t bytes = kept_by(survey->facts[set_first(rest)]->file_retention_bytes);
         if (least.node == 0 || bytes < least.bytes) {
-            least = (struct limit){bytes, first_of(rest)};
+            least = (struct limit){bytes, set_first(rest)};
         }
     }
     return least;
@@ -67,8 +62,8 @@ static raft_set find_others(const struct retention_survey *survey, raft_set node
 {
     raft_set others = 0;
     for (raft_set rest = nodes & survey->known; rest != 0; rest &= rest - 1) {
-        bool differs = kept_by(survey->facts[first_of(rest)]->file_retention_bytes) != bytes;
-        others |= differs ? 1ull << first_of(rest) : 0;
+        bool differs = kept_by(survey->facts[set_first(rest)]->file_retention_bytes) != bytes;
+        others |= differs ? 1ull << set_first(rest) : 0;
     }
     return others;
 }
@@ -83,14 +78,14 @@ limit_by_size(const struct retention_survey *survey, raft_set nodes, struct limi
         return limit;
     }
     for (raft_set rest = nodes & survey->known; rest != 0; rest &= rest - 1) {
-        const struct query_facts *facts = survey->facts[first_of(rest)];
+        const struct query_facts *facts = survey->facts[set_first(rest)];
         uint64_t free_bytes =
             leader->ring_bytes - leader->log_room_bytes +
             (facts->segment_bytes > leader->segment_bytes ? facts->segment_bytes
                                                           : leader->segment_bytes);
         uint64_t bytes = facts->ring_bytes > free_bytes ? facts->ring_bytes - free_bytes : 0;
         if (facts->ring_bytes != 0 && bytes < limit.bytes) {
-            limit = (struct limit){bytes, first_of(rest), true};
+            limit = (struct limit){bytes, set_first(rest), true};
         }
     }
     return limit;
@@ -204,12 +199,11 @@ bool retention_forces_trim(const struct retention_survey *survey,
     char size[UNITS_TEXT_BYTES];
     char loss[PHRASE_BYTES];
     /* A voter with a short retention is no threat until another node must lead. */
-    struct limit before = (voters >> survey->leader & 1) != 0
-                              ? retention_with(survey, survey->voters)
-                              : in_force(survey);
+    struct limit before =
+        set_has(voters, survey->leader) ? retention_with(survey, survey->voters) : in_force(survey);
     before = limit_by_size(survey, survey->voters, before);
     struct limit after = limit_by_size(survey, voters, retention_with(survey, voters));
-    if (after.bytes >= before.bytes && (voters >> survey->leader & 1) != 0) {
+    if (after.bytes >= before.bytes && set_has(voters, survey->leader)) {
         /* A small log counts at once, with the retention of the present leader. */
         before = limit_by_size(survey, survey->voters, in_force(survey));
         after = limit_by_size(survey, voters, in_force(survey));
@@ -253,19 +247,13 @@ bool retention_outgrows_log(const struct retention_survey *survey,
     return true;
 }
 
-void health_warn_retention(struct health *health,
-                           const struct config *config,
-                           const struct query_answer *answers)
+void health_warn_retention(struct health *health, const struct retention_survey *survey)
 {
-    struct retention_survey survey;
     char text[HEALTH_NOTE_BYTES];
-    if (!retention_survey_collect(&survey, config, answers, health->leader)) {
-        return;
-    }
-    if (retention_differs(&survey, survey.known, text)) {
+    if (retention_differs(survey, survey->known, text)) {
         health_warn(health, "%s", text);
     }
-    if (retention_exceeds_log(&survey, survey.known, text)) {
+    if (retention_exceeds_log(survey, survey->known, text)) {
         health_warn(health, "%s", text);
     }
 }

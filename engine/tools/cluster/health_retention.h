@@ -42,8 +42,7 @@ bool retention_outgrows_log(const struct retention_survey *survey,
                             uint8_t node,
                             char text[HEALTH_NOTE_BYTES]);
 
-void health_warn_retention(struct health *health,
-                           const struct config *config,
-                           const struct query_answer *answers);
+/* Add the warnings of the first two functions for all members that have reported. */
+void health_warn_retention(struct health *health, const struct retention_survey *survey);
 
 #endif

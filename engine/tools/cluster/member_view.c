@@ -2,7 +2,6 @@
 #include "engine/tools/cluster/member_view.h"
 
 #include "engine/base/level.h"
-#include "engine/tools/cluster/query_log.h"
 
 #include <string.h>
 
@@ -23,14 +22,9 @@ raft_set member_view_working(const struct query_members *view)
 {
     raft_set working = 0;
     for (uint32_t i = 0; i < view->reply.count; i++) {
-        working |= view->list[i].is_working ? 1ull << view->list[i].id : 0;
+        working |= view->list[i].is_working ? set_of(view->list[i].id) : 0;
     }
     return working;
-}
-
-static bool leads(const struct query_answer *answer)
-{
-    return answer->reachable && answer->status.role == WIRE_LEADER;
 }
 
 static bool knows_more(const struct query_answer *one, const struct query_answer *other)
@@ -38,15 +32,15 @@ static bool knows_more(const struct query_answer *one, const struct query_answer
     if (one->status.bootstrapped != other->status.bootstrapped) {
         return one->status.bootstrapped;
     }
-    if (leads(one) != leads(other)) {
-        return leads(one);
+    if (query_leads(one) != query_leads(other)) {
+        return query_leads(one);
     }
     return one->status.term != other->status.term
                ? one->status.term > other->status.term
                : one->status.commit_index > other->status.commit_index;
 }
 
-/* The place of the node whose list counts; node_count: none answers. */
+/* Where the configuration has the node whose list counts; node_count: none answers. */
 static uint32_t find_best(const struct query *query, const struct query_answer *answers)
 {
     const struct config *config = query->config;
@@ -70,25 +64,25 @@ static bool is_decisive(const struct query_members *view)
            (reply->count > 1 || reply->index > 1);
 }
 
-/* The place of a member. If it has none, it gets a free one, or that of a node that is no member.
- */
-static uint32_t find_place(struct config *config, const struct query_members *view, uint8_t id)
+/* A member's slot in config->nodes. A new member gets a free one, or that of a node that is no
+ * member. */
+static uint32_t find_slot(struct config *config, const struct query_members *view, uint8_t id)
 {
-    uint32_t place = config->node_count;
+    uint32_t slot = config->node_count;
     for (uint32_t i = 0; i < config->node_count; i++) {
         if (config->nodes[i].id == id) {
             return i;
         }
         if (config->node_count == NODES_MAX &&
             member_view_find(view, config->nodes[i].id) == NULL) {
-            place = i;
+            slot = i;
         }
     }
-    ASSERT(place < NODES_MAX);
-    config->node_count += place == config->node_count;
-    config->nodes[place] = (struct config_node){.id = id, .is_learned = true};
-    memcpy(config->nodes[place].spec, config->spec, sizeof config->spec);
-    return place;
+    ASSERT(slot < NODES_MAX);
+    config->node_count += slot == config->node_count;
+    config->nodes[slot] = (struct config_node){.id = id, .is_learned = true};
+    memcpy(config->nodes[slot].spec, config->spec, sizeof config->spec);
+    return slot;
 }
 
 /* Returns the members whose addresses are new. */
@@ -98,9 +92,9 @@ adopt_members(struct config *config, struct query_answer *answers, const struct 
     raft_set changed = 0;
     for (uint32_t i = 0; i < view->reply.count; i++) {
         const struct wire_member *member = &view->list[i];
-        uint32_t place = find_place(config, view, member->id);
-        struct config_node *node = &config->nodes[place];
-        struct query_answer *answer = &answers[place];
+        uint32_t slot = find_slot(config, view, member->id);
+        struct config_node *node = &config->nodes[slot];
+        struct query_answer *answer = &answers[slot];
         bool is_there = node->address.port != 0 && answer->reachable &&
                         (member->store == 0 || member->store == answer->store);
         if (node->address.port == 0) {
@@ -112,7 +106,7 @@ adopt_members(struct config *config, struct query_answer *answers, const struct 
             node->address = wire_member_address(member);
             node->is_learned = !nic_address_equal(node->address, node->spare);
             *answer = (struct query_answer){.is_displaced = answer->stray == QUERY_OTHER_LOG};
-            changed |= 1ull << member->id;
+            changed |= set_of(member->id);
         }
     }
     return changed;
@@ -123,7 +117,7 @@ static enum query_member role_of(const struct wire_members_reply *reply, uint8_t
     if (((reply->voters | reply->outgoing) >> id & 1) != 0) {
         return QUERY_VOTER;
     }
-    return (reply->learners >> id & 1) != 0 ? QUERY_LEARNER : QUERY_OUTSIDER;
+    return set_has(reply->learners, id) ? QUERY_LEARNER : QUERY_OUTSIDER;
 }
 
 void member_view_try_spares(struct config *config, const struct query_answer answers[NODES_MAX])
@@ -180,7 +174,7 @@ int member_view_keep_voters(struct config *config, struct fault *fault)
     query_close(&query);
     uint32_t count = 0;
     for (uint32_t i = 0; i < config->node_count; i++) {
-        if (answers[i].member == QUERY_UNDECIDED || answers[i].member == QUERY_VOTER) {
+        if (query_counts_as_voter(&answers[i])) {
             config->nodes[count++] = config->nodes[i];
         }
     }

@@ -183,7 +183,7 @@ static void send_requests(struct query *query, const struct query_round *round)
     uint32_t count = 0;
     for (uint32_t i = 0; i < query->config->node_count; i++) {
         uint8_t id = query->config->nodes[i].id;
-        if ((round->pending >> id & 1) == 0) {
+        if (!set_has(round->pending, id)) {
             continue;
         }
         struct wire_frame frame = round->request;
@@ -360,18 +360,6 @@ bool query_sessions(struct query *query,
     return query_round(query, timeout_ns, &round);
 }
 
-bool query_end_session(struct query *query,
-                       uint8_t node,
-                       uint64_t session,
-                       uint64_t timeout_ns,
-                       struct wire_open_reply *reply)
-{
-    struct wire_frame frame = {.header = {.kind = WIRE_END}, .end = {.session = session}};
-    bool replied = query_exchange(query, node, timeout_ns, &frame);
-    *reply = frame.open_reply;
-    return replied;
-}
-
 const struct query_item *query_find_item(const struct query_stats *stats, const char *name)
 {
     for (uint32_t i = 0; i < stats->count; i++) {
@@ -422,7 +410,7 @@ void query_stats(struct query *query,
         query_stats_page(query, nodes, timeout_ns, answers);
         for (uint32_t k = 0; k < query->config->node_count; k++) {
             bool continues = answers[k].count > before[k] && !answers[k].reachable;
-            nodes &= continues ? ~0ull : ~(1ull << query->config->nodes[k].id);
+            nodes &= continues ? ~0ull : ~(set_of(query->config->nodes[k].id));
         }
     }
 }

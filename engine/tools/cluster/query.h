@@ -133,7 +133,7 @@ static inline raft_set query_all_nodes(const struct config *config)
 {
     raft_set nodes = 0;
     for (uint32_t i = 0; i < config->node_count; i++) {
-        nodes |= 1ull << config->nodes[i].id;
+        nodes |= set_of(config->nodes[i].id);
     }
     return nodes;
 }
@@ -145,7 +145,7 @@ static inline raft_set query_select(const struct config *config,
 {
     raft_set nodes = 0;
     for (uint32_t i = 0; i < config->node_count; i++) {
-        nodes |= test(&answers[i]) ? 1ull << config->nodes[i].id : 0;
+        nodes |= test(&answers[i]) ? set_of(config->nodes[i].id) : 0;
     }
     return nodes;
 }
@@ -171,6 +171,17 @@ query_answer_of(const struct config *config, const struct query_answer *answers,
 static inline bool query_is_reachable(const struct query_answer *answer)
 {
     return answer->reachable;
+}
+
+static inline bool query_leads(const struct query_answer *answer)
+{
+    return answer->reachable && answer->status.role == WIRE_LEADER;
+}
+
+/* While the files decide, each of their nodes counts as a voter. */
+static inline bool query_counts_as_voter(const struct query_answer *answer)
+{
+    return answer->member == QUERY_VOTER || answer->member == QUERY_UNDECIDED;
 }
 
 /* Returns 0, or -errno with the fault set and nothing left open. */
@@ -257,14 +268,6 @@ MUST_USE bool query_sessions(struct query *query,
                              uint64_t after,
                              uint64_t timeout_ns,
                              struct query_sessions *answer);
-
-/* Ask `node` to end a session. The request may arrive twice, so the reply "no such session" may
- * follow a success. Returns false without a reply in time; the session may have ended then. */
-MUST_USE bool query_end_session(struct query *query,
-                                uint8_t node,
-                                uint64_t session,
-                                uint64_t timeout_ns,
-                                struct wire_open_reply *reply);
 
 /* One item of a node's statistics. */
 struct query_item {

@@ -1,5 +1,5 @@
-/* query_log.c: see query_log.h. */
-#include "engine/tools/cluster/query_log.h"
+/* query_log.c: a command chooses its log by the rule of log_identity.h, as a client does. */
+#include "engine/tools/cluster/member_view.h"
 
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
@@ -28,8 +28,9 @@ static void note_list(struct log_identity *log, struct query_members *list)
 }
 
 /* Nodes of version 0.1.0 get no MEMBERS, because they would not answer. */
-static void
-collect_claims(struct query *query, const struct query_answer *answers, struct query_members *lists)
+static void collect_reports(struct query *query,
+                            const struct query_answer *answers,
+                            struct query_members *lists)
 {
     static struct query_stats stats[NODES_MAX]; /* Large. */
     const struct config *config = query->config;
@@ -37,14 +38,14 @@ collect_claims(struct query *query, const struct query_answer *answers, struct q
     query_stats_first(query, query_select(config, answers, query_is_reachable), QUERY_TIMEOUT_NS,
                       stats);
     for (uint32_t i = 0; i < config->node_count; i++) {
-        const struct query_item *known = query_find_item(&stats[i], LEVEL_KNOWN_FACT);
-        naming |= known != NULL && known->value >= LEVEL_MEMBERS ? 1ull << config->nodes[i].id : 0;
+        bool knows = query_item_value(&stats[i], LEVEL_KNOWN_FACT, 0) >= LEVEL_MEMBERS;
+        naming |= knows ? set_of(config->nodes[i].id) : 0;
     }
     query_members_of(query, naming, QUERY_TIMEOUT_NS, lists);
     for (uint32_t i = 0; i < config->node_count; i++) {
         if (lists[i].from != 0) {
             note_list(&query->log, &lists[i]);
-        } else if (stats[i].count > 0 && (naming >> config->nodes[i].id & 1) == 0) {
+        } else if (stats[i].count > 0 && !set_has(naming, config->nodes[i].id)) {
             log_identity_status(&query->log, sender_of(&config->nodes[i], &answers[i]),
                                 &answers[i].status);
         }
@@ -53,7 +54,7 @@ collect_claims(struct query *query, const struct query_answer *answers, struct q
 
 /* The nodes answer one after the other, so a leader may seem outdated because of a change that was
  * committed just then. A node without a log id counts only after a further round. */
-static bool has_doubt(const struct query *query, const struct query_answer *answers)
+static bool needs_another_round(const struct query *query, const struct query_answer *answers)
 {
     for (uint32_t i = 0; i < query->config->node_count; i++) {
         enum log_standing standing = log_identity_standing(&query->log, query->config->nodes[i].id);
@@ -100,7 +101,7 @@ void query_log_choose(struct query *query,
                       struct query_members lists[NODES_MAX])
 {
     const raft_set all = query_all_nodes(query->config);
-    collect_claims(query, answers, lists);
+    collect_reports(query, answers, lists);
     if (query_select(query->config, answers, query_is_reachable) != all) {
         waited_ns = waited_ns < QUERY_TIMEOUT_NS ? waited_ns : QUERY_TIMEOUT_NS;
         log_identity_waited(&query->log, waited_ns / 2); /* It has asked more than once. */
@@ -110,16 +111,16 @@ void query_log_choose(struct query *query,
         uint64_t begin_ns = query_waited_ns(query);
         raft_set answered = query_status_again(query, all, QUERY_RESEND_NS, answers);
         for (uint32_t i = 0; i < query->config->node_count; i++) {
-            answers[i].reachable = (answered >> query->config->nodes[i].id & 1) != 0;
+            answers[i].reachable = set_has(answered, query->config->nodes[i].id);
         }
         if (answered == all) {
             clock_sleep_ns(QUERY_RESEND_NS);
         }
-        collect_claims(query, answers, lists);
+        collect_reports(query, answers, lists);
         log_identity_waited(&query->log, query_waited_ns(query) - begin_ns);
     }
-    if (has_doubt(query, answers)) {
-        collect_claims(query, answers, lists);
+    if (needs_another_round(query, answers)) {
+        collect_reports(query, answers, lists);
     }
     mark_strays(query, answers);
 }

@@ -13,32 +13,21 @@ static const char *address_text(struct nic_address address, char text[NIC_ADDRES
     return address.port == 0 ? "host not found" : nic_address_text(address, text);
 }
 
-/* The places of the nodes to show, ascending by id: those of the file, and all members. */
+/* The slots in config->nodes to show, ascending by id: those of the file, and all members. */
 static uint32_t sort_nodes(const struct config *config,
                            const struct query_answer *answers,
-                           uint32_t places[NODES_MAX])
+                           uint32_t slots[NODES_MAX])
 {
     uint32_t count = 0;
     for (uint8_t id = 1; id <= NODE_ID_MAX; id++) {
         for (uint32_t i = 0; i < config->node_count; i++) {
             bool has_left = config->nodes[i].given == 0 && answers[i].member == QUERY_OUTSIDER;
             if (config->nodes[i].id == id && !has_left) {
-                places[count++] = i;
+                slots[count++] = i;
             }
         }
     }
     return count;
-}
-
-static void print_heading(bool narrow)
-{
-    if (narrow) {
-        puts("node  address                role        term     commit    log end log used");
-    } else {
-        puts(
-            "node  address                role        term     commit    durable  log start    log "
-            "end  dropped  durability log used");
-    }
 }
 
 static void print_node(const struct config_node *node,
@@ -46,7 +35,7 @@ static void print_node(const struct config_node *node,
                        const struct health *health,
                        bool narrow)
 {
-    bool behind = (health->behind >> node->id & 1) != 0;
+    bool behind = set_has(health->behind, node->id);
     char text[NIC_ADDRESS_BYTES];
     const char *address = address_text(node->address, text);
     if (!answer->reachable || answer->member == QUERY_OUTSIDER) {
@@ -77,8 +66,7 @@ static void print_node(const struct config_node *node,
     printf("%s%s%s%s%s%s%s\n", status->slowed ? "  SLOW DISK" : "",
            status->posix ? "  DEGRADED: no io_uring" : "", behind ? "  behind" : "",
            answer->lags && !behind ? "  lags" : "", status->has_threshold ? "  vote threshold" : "",
-           status->full ? "  full" : "",
-           (health->diverged >> node->id & 1) != 0 ? "  diverged" : "");
+           status->full ? "  full" : "", set_has(health->diverged, node->id) ? "  diverged" : "");
 }
 
 void status_print_notes(const struct health *health, FILE *out)
@@ -109,18 +97,15 @@ void status_print_table(const struct config *config,
     }
     putchar('\n');
     bool narrow = command_columns(stdout) < STATUS_COLUMNS;
-    print_heading(narrow);
-    uint32_t places[NODES_MAX];
-    uint32_t count = sort_nodes(config, answers, places);
+    printf("node  address                role        term     commit%s\n",
+           narrow ? "    log end log used"
+                  : "    durable  log start    log end  dropped  durability log used");
+    uint32_t slots[NODES_MAX];
+    uint32_t count = sort_nodes(config, answers, slots);
     for (uint32_t i = 0; i < count; i++) {
-        print_node(&config->nodes[places[i]], &answers[places[i]], health, narrow);
+        print_node(&config->nodes[slots[i]], &answers[slots[i]], health, narrow);
     }
     status_print_notes(health, stdout);
-}
-
-static json_t *number_if(bool known, uint64_t value)
-{
-    return known ? json_integer((json_int_t)value) : json_null();
 }
 
 static json_t *boolean_if(bool known, bool value)
@@ -139,48 +124,63 @@ static json_t *node_object(const struct config_node *node,
     bool known = answer->reachable;
     const char *role = wire_role_name((enum wire_role)status->role);
     const char *durability = status->durable ? "dsync" : "memory";
-    json_t *object = json_pack(
-        "{s:i, s:s, s:b, s:s?, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:s?, s:o, s:o, s:o, s:o, s:o, "
-        "s:o, s:o, s:o, s:o, s:o}",
-        "id", (int)node->id, "address", address_text(node->address, address), "reachable",
-        (int)known, "role", known && !status->faulty ? role : NULL, "term",
-        number_if(known, status->term), "commit_index", number_if(known, status->commit_index),
-        "durable_index", number_if(known, status->durable_index), "log_start_offset",
-        number_if(known, status->start_offset), "log_end_offset",
-        number_if(known, status->end_offset), "log_room_bytes",
-        number_if(facts->known, facts->log_room_bytes), "log_used_bytes",
-        number_if(facts->known, facts->log_used_bytes), "durability", known ? durability : NULL,
-        "slow_disk", boolean_if(known, status->slowed), "posix_disk",
-        boolean_if(known, status->posix), "behind",
-        boolean_if(health->leader != 0, health->behind >> node->id & 1), "faulty",
-        boolean_if(known, status->faulty), "bounded", boolean_if(known, status->has_threshold),
-        "unmended", boolean_if(known, status->unrepaired), "full", boolean_if(known, status->full),
-        "diverged", boolean_if(known, health->diverged >> node->id & 1), "lags",
-        boolean_if(known, answer->lags), "level_known",
-        number_if(answer->level_known != 0, answer->level_known));
-    json_object_set_new(
-        object, "member",
-        boolean_if(answer->member != QUERY_UNDECIDED, answer->member != QUERY_OUTSIDER));
+    json_t *object = payload_object((struct payload_member[]){
+        {"id", payload_number(node->id)},
+        {"address", json_string(address_text(node->address, address))},
+        {"reachable", json_boolean(known)},
+        {"role", payload_string(known && !status->faulty ? role : NULL)},
+        {"term", payload_number_if(known, status->term)},
+        {"commit_index", payload_number_if(known, status->commit_index)},
+        {"durable_index", payload_number_if(known, status->durable_index)},
+        {"log_start_offset", payload_number_if(known, status->start_offset)},
+        {"log_end_offset", payload_number_if(known, status->end_offset)},
+        {"log_room_bytes", payload_number_if(facts->known, facts->log_room_bytes)},
+        {"log_used_bytes", payload_number_if(facts->known, facts->log_used_bytes)},
+        {"durability", payload_string(known ? durability : NULL)},
+        {"slow_disk", boolean_if(known, status->slowed)},
+        {"posix_disk", boolean_if(known, status->posix)},
+        {"behind", boolean_if(health->leader != 0, set_has(health->behind, node->id))},
+        {"faulty", boolean_if(known, status->faulty)},
+        {"bounded", boolean_if(known, status->has_threshold)},
+        {"unmended", boolean_if(known, status->unrepaired)},
+        {"full", boolean_if(known, status->full)},
+        {"diverged", boolean_if(known, set_has(health->diverged, node->id))},
+        {"lags", boolean_if(known, answer->lags)},
+        {"level_known", payload_number_if(answer->level_known != 0, answer->level_known)},
+        {"member", boolean_if(answer->member != QUERY_UNDECIDED, answer->member != QUERY_OUTSIDER)},
+        {0},
+    });
     payload_add_name(object, "bounded", "has_vote_threshold");
     return payload_add_name(object, "unmended", "unrepaired");
+}
+
+json_t *status_node_list(raft_set nodes)
+{
+    json_t *list = json_array();
+    for (nodes &= ~1ull; nodes != 0; nodes &= nodes - 1) {
+        json_array_append_new(list, json_integer(set_first(nodes)));
+    }
+    return list;
 }
 
 json_t *status_object(const struct config *config,
                       const struct query_answer *answers,
                       const struct health *health)
 {
-    char cluster[17];
-    (void)snprintf(cluster, sizeof cluster, "%016" PRIx64, config->cluster);
     json_t *nodes = json_array();
-    uint32_t places[NODES_MAX];
-    uint32_t count = sort_nodes(config, answers, places);
+    uint32_t slots[NODES_MAX];
+    uint32_t count = sort_nodes(config, answers, slots);
     for (uint32_t i = 0; i < count; i++) {
-        uint32_t place = places[i];
-        (void)json_array_append_new(nodes,
-                                    node_object(&config->nodes[place], &answers[place], health));
+        (void)json_array_append_new(
+            nodes, node_object(&config->nodes[slots[i]], &answers[slots[i]], health));
     }
-    return json_pack("{s:s, s:o, s:o, s:b, s:b, s:o}", "cluster", cluster, "level",
-                     number_if(health->level != 0, health->level), "leader",
-                     number_if(health->leader != 0, health->leader), "available",
-                     (int)health->available, "healthy", (int)health->healthy, "nodes", nodes);
+    return payload_object((struct payload_member[]){
+        {"cluster", payload_id(config->cluster)},
+        {"level", payload_number_if(health->level != 0, health->level)},
+        {"leader", payload_number_if(health->leader != 0, health->leader)},
+        {"available", json_boolean(health->available)},
+        {"healthy", json_boolean(health->healthy)},
+        {"nodes", nodes},
+        {0},
+    });
 }

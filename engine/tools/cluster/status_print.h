@@ -24,4 +24,7 @@ json_t *status_object(const struct config *config,
                       const struct query_answer *answers,
                       const struct health *health);
 
+/* Returns the ids of these nodes as a list. */
+json_t *status_node_list(raft_set nodes);
+
 #endif

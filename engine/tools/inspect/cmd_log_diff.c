@@ -175,12 +175,17 @@ static void finish_logs(struct diff *diff)
 static json_t *side_json(const struct side *side)
 {
     const struct recovery *found = &side->offline.found;
-    return json_pack("{s:s, s:I, s:s, s:s?, s:I, s:I, s:I, s:I}", "path", side->offline.path,
-                     "node", (json_int_t)found->node, "state", recover_kind_name(found->kind),
-                     "what", found->what[0] != '\0' ? found->what : NULL, "first_index",
-                     (json_int_t)found->start.last.index + 1, "last_index",
-                     (json_int_t)found->true_last.index, "last_term",
-                     (json_int_t)found->true_last.term, "damaged", (json_int_t)side->damage);
+    return payload_object((struct payload_member[]){
+        {"path", json_string(side->offline.path)},
+        {"node", payload_number(found->node)},
+        {"state", json_string(recover_kind_name(found->kind))},
+        {"what", offline_finding_json(found)},
+        {"first_index", payload_number(found->start.last.index + 1)},
+        {"last_index", payload_number(found->true_last.index)},
+        {"last_term", payload_number(found->true_last.term)},
+        {"damaged", payload_number(side->damage)},
+        {0},
+    });
 }
 
 /* Whether the log knows that its entry at the difference is committed. */
@@ -201,20 +206,29 @@ static json_t *entry_json(const struct diff *diff, uint32_t number)
     return object;
 }
 
-static int print_json(struct diff *diff)
+static json_t *difference_json(const struct diff *diff)
 {
-    json_t *byte = diff->byte != 0 ? json_integer(diff->byte) : json_null();
-    json_t *difference = json_pack("{s:I, s:I, s:o, s:o, s:o}", "index", (json_int_t)diff->index,
-                                   "position", (json_int_t)diff->position, "byte", byte, "a",
-                                   entry_json(diff, 0), "b", entry_json(diff, 1));
-    json_t *object = json_pack(
-        "{s:b, s:I, s:o, s:o, s:o, s:O}", "equal", !diff->differs, "compared",
-        (json_int_t)diff->compared, "difference", diff->differs ? difference : json_null(), "a",
-        side_json(&diff->sides[0]), "b", side_json(&diff->sides[1]), "damage", diff->damage);
-    if (!diff->differs) {
-        json_decref(difference);
-    }
-    return payload_print_json(object, JSON_INDENT(2));
+    return payload_object((struct payload_member[]){
+        {"index", payload_number(diff->index)},
+        {"position", payload_number(diff->position)},
+        {"byte", payload_number_if(diff->byte != 0, diff->byte)},
+        {"a", entry_json(diff, 0)},
+        {"b", entry_json(diff, 1)},
+        {0},
+    });
+}
+
+static json_t *diff_json(const struct diff *diff)
+{
+    return payload_object((struct payload_member[]){
+        {"equal", json_boolean(!diff->differs)},
+        {"compared", payload_number(diff->compared)},
+        {"difference", diff->differs ? difference_json(diff) : json_null()},
+        {"a", side_json(&diff->sides[0])},
+        {"b", side_json(&diff->sides[1])},
+        {"damage", json_incref(diff->damage)},
+        {0},
+    });
 }
 
 static void print_side(const struct side *side)
@@ -291,12 +305,12 @@ static int diff_logs(struct diff *diff, struct fault *fault)
 {
     struct side *sides = diff->sides;
     if (sides[0].offline.found.cluster != sides[1].offline.found.cluster) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "%.150s belongs to cluster %016" PRIx64 ", and %.150s to cluster %016" PRIx64
-                  ": only logs of the same cluster can be compared",
-                  sides[0].offline.path, sides[0].offline.found.cluster, sides[1].offline.path,
-                  sides[1].offline.found.cluster);
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT,
+                         "%.150s belongs to cluster %016" PRIx64
+                         ", and %.150s to cluster %016" PRIx64
+                         ": only logs of the same cluster can be compared",
+                         sides[0].offline.path, sides[0].offline.found.cluster,
+                         sides[1].offline.path, sides[1].offline.found.cluster);
     }
     diff->damage = json_array();
     for (uint32_t i = 0; i < 2; i++) {
@@ -309,7 +323,7 @@ static int diff_logs(struct diff *diff, struct fault *fault)
         finish_logs(diff);
     }
     if (diff->options.json) {
-        code = print_json(diff);
+        code = payload_print_json(diff_json(diff), JSON_INDENT(2));
     } else {
         print_text(diff);
     }

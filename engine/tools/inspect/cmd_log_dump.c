@@ -148,15 +148,13 @@ static void print_record(struct dump *dump, const struct record_header *record, 
 
 static json_t *record_json(struct dump *dump, const struct record_header *record, uint64_t offset)
 {
-    json_t *object = json_object();
-    bool append = record->kind == RECORD_APPEND;
-    json_object_set_new(object, "kind", json_string(record_kind_name(record->kind)));
-    json_object_set_new(object, "offset", append ? json_integer((json_int_t)offset) : json_null());
-    json_object_set_new(object, "session",
-                        record->session != 0 ? payload_id(record->session) : json_null());
-    json_object_set_new(object, "sequence",
-                        record->session != 0 ? json_integer((json_int_t)record->sequence)
-                                             : json_null());
+    json_t *object = payload_object((struct payload_member[]){
+        {"kind", json_string(record_kind_name(record->kind))},
+        {"offset", payload_number_if(record->kind == RECORD_APPEND, offset)},
+        {"session", record->session != 0 ? payload_id(record->session) : json_null()},
+        {"sequence", payload_number_if(record->session != 0, record->sequence)},
+        {0},
+    });
     payload_json(object, dump->payload, record->bytes, dump->base64);
     struct session_register registration;
     struct session_refused refusal;
@@ -310,14 +308,18 @@ static int print_summary(const struct dump *dump)
     const struct recovery *found = &dump->offline.found;
     const struct offline_totals *totals = &dump->totals;
     if (dump->options.json) {
-        return payload_print_json(
-            json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:o, s:s?}", "type", "summary", "path",
-                      dump->offline.path, "state", recover_kind_name(found->kind), "last_index",
-                      (json_int_t)found->last.index, "committed_index",
-                      (json_int_t)dump->offline.commit_index, "next_offset",
-                      (json_int_t)found->next_offset, "counts", offline_totals_json(totals), "what",
-                      found->what[0] != '\0' ? found->what : NULL),
-            JSON_COMPACT);
+        json_t *object = payload_object((struct payload_member[]){
+            {"type", json_string("summary")},
+            {"path", json_string(dump->offline.path)},
+            {"state", json_string(recover_kind_name(found->kind))},
+            {"last_index", payload_number(found->last.index)},
+            {"committed_index", payload_number(dump->offline.commit_index)},
+            {"next_offset", payload_number(found->next_offset)},
+            {"counts", offline_totals_json(totals)},
+            {"what", offline_finding_json(found)},
+            {0},
+        });
+        return payload_print_json(object, JSON_COMPACT);
     }
     printf("%s: %s", dump->offline.path, recover_kind_name(found->kind));
     for (uint32_t status = 0; status < WALK_STATUS_COUNT; status++) {

@@ -142,15 +142,21 @@ static void print_segment(const struct ls *ls, const struct ls_segment *segment)
         return;
     }
     uint64_t position = segment->number * ls->offline.found.segment_bytes;
-    json_t *object = json_pack(
-        "{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:s}", "segment",
-        (json_int_t)segment->number, "position", (json_int_t)position, "entries",
-        (json_int_t)segment->entries, "records", (json_int_t)segment->records, "first_index",
-        (json_int_t)segment->first.index, "last_index", (json_int_t)segment->last.index,
-        "first_term", (json_int_t)segment->first.term, "last_term", (json_int_t)segment->last.term,
-        "first_offset", (json_int_t)segment->first_offset, "next_offset",
-        (json_int_t)segment->next_offset, "damaged", (json_int_t)segment->damage, "state",
-        segment->state);
+    json_t *object = payload_object((struct payload_member[]){
+        {"segment", payload_number(segment->number)},
+        {"position", payload_number(position)},
+        {"entries", payload_number(segment->entries)},
+        {"records", payload_number(segment->records)},
+        {"first_index", payload_number(segment->first.index)},
+        {"last_index", payload_number(segment->last.index)},
+        {"first_term", payload_number(segment->first.term)},
+        {"last_term", payload_number(segment->last.term)},
+        {"first_offset", payload_number(segment->first_offset)},
+        {"next_offset", payload_number(segment->next_offset)},
+        {"damaged", payload_number(segment->damage)},
+        {"state", json_string(segment->state)},
+        {0},
+    });
     json_array_append_new(ls->segments, object);
 }
 
@@ -228,18 +234,21 @@ static json_t *superblock_json(const struct ls *ls)
         json_array_append_new(
             copies, json_pack("{s:i, s:i, s:b, s:o}", "slot", (int)(i / 2), "copy", (int)(i % 2),
                               "valid", valid, "update",
-                              valid ? json_integer((json_int_t)set->copies[i / 2][i % 2].sequence)
-                                    : json_null()));
+                              payload_number_if(valid, set->copies[i / 2][i % 2].sequence)));
     }
-    json_t *object =
-        json_pack("{s:I, s:I, s:I, s:o, s:I, s:I, s:b, s:o, s:o, s:o}", "update",
-                  (json_int_t)newest->sequence, "boot", (json_int_t)newest->incarnation, "term",
-                  (json_int_t)newest->term, "vote",
-                  newest->vote != 0 ? json_integer((json_int_t)newest->vote) : json_null(),
-                  "entry_term", (json_int_t)newest->entry_term, "epoch", (json_int_t)newest->epoch,
-                  "bootstrapped", newest->bootstrapped != 0, "cut",
-                  position_json(newest->truncate_position, ls->offline.found.truncate_last),
-                  "vote_bound", threshold_json(newest), "copies", copies);
+    json_t *object = payload_object((struct payload_member[]){
+        {"update", payload_number(newest->sequence)},
+        {"boot", payload_number(newest->incarnation)},
+        {"term", payload_number(newest->term)},
+        {"vote", payload_number_if(newest->vote != 0, newest->vote)},
+        {"entry_term", payload_number(newest->entry_term)},
+        {"epoch", payload_number(newest->epoch)},
+        {"bootstrapped", json_boolean(newest->bootstrapped != 0)},
+        {"cut", position_json(newest->truncate_position, ls->offline.found.truncate_last)},
+        {"vote_bound", threshold_json(newest)},
+        {"copies", copies},
+        {0},
+    });
     payload_add_name(object, "boot", "incarnation");
     payload_add_name(object, "cut", "truncation");
     return payload_add_name(object, "vote_bound", "vote_threshold");
@@ -275,7 +284,7 @@ static json_t *watermarks_json(struct ls *ls)
         const char *status = check_watermark(ls, i, &mark);
         const struct entry_id last = {.term = mark.last_term, .index = mark.last_index};
         json_t *object = position_json(mark.position, last);
-        json_object_set_new(object, "epoch", json_integer((json_int_t)mark.epoch));
+        json_object_set_new(object, "epoch", payload_number(mark.epoch));
         json_object_set_new(object, "status", json_string(status));
         json_array_append_new(list, object);
     }
@@ -307,31 +316,36 @@ static json_t *ls_json(struct ls *ls)
     bool known = !ls->state.unknown;
     const struct configuration *configuration =
         known ? replicated_configuration(&ls->state.replicated) : NULL;
+    uint32_t sessions = known ? session_table_count(ls->state.replicated.sessions.committed) : 0;
     bool configured = known && configuration->core.member_count > 0;
-    json_t *first = json_pack(
-        "{s:s, s:s, s:s?, s:I, s:I, s:I, s:I, s:I, s:o, s:I, s:o, s:I, s:I, s:I, s:I}", "path",
-        ls->offline.path, "state", recover_kind_name(found->kind), "what",
-        found->what[0] != '\0' ? found->what : NULL, "records", (json_int_t)record_count(found),
-        "start_offset", (json_int_t)found->start.offset, "next_offset",
-        (json_int_t)found->next_offset, "used_bytes", (json_int_t)used_bytes(found), "free_bytes",
-        (json_int_t)free_bytes(found), "cluster", payload_id(found->cluster), "node",
-        (json_int_t)found->node, "store", payload_id(found->store), "file_bytes",
-        (json_int_t)ls->offline.tool.disk->bytes, "ring_bytes", (json_int_t)found->ring_bytes,
-        "segment_bytes", (json_int_t)found->segment_bytes, "window_bytes",
-        (json_int_t)found->window_bytes);
-    json_t *second = json_pack(
-        "{s:o, s:o, s:o, s:I, s:I, s:o, s:o, s:o, s:o, s:o}", "superblock", superblock_json(ls),
-        "start", position_json(found->start.position, found->start.last), "end",
-        position_json(found->end_position, found->last), "durable_position",
-        (json_int_t)found->durable_position, "committed_index",
-        (json_int_t)ls->offline.commit_index, "watermarks", watermarks_json(ls), "configuration",
-        configured ? offline_configuration_json(configuration) : json_null(), "sessions",
-        known ? json_integer(session_table_count(ls->state.replicated.sessions.committed))
-              : json_null(),
-        "counts", offline_totals_json(&ls->totals), "segments", ls->segments);
-    json_object_update(first, second);
-    json_decref(second);
-    return first;
+    return payload_object((struct payload_member[]){
+        {"path", json_string(ls->offline.path)},
+        {"state", json_string(recover_kind_name(found->kind))},
+        {"what", offline_finding_json(found)},
+        {"records", payload_number(record_count(found))},
+        {"start_offset", payload_number(found->start.offset)},
+        {"next_offset", payload_number(found->next_offset)},
+        {"used_bytes", payload_number(used_bytes(found))},
+        {"free_bytes", payload_number(free_bytes(found))},
+        {"cluster", payload_id(found->cluster)},
+        {"node", payload_number(found->node)},
+        {"store", payload_id(found->store)},
+        {"file_bytes", payload_number(ls->offline.tool.disk->bytes)},
+        {"ring_bytes", payload_number(found->ring_bytes)},
+        {"segment_bytes", payload_number(found->segment_bytes)},
+        {"window_bytes", payload_number(found->window_bytes)},
+        {"superblock", superblock_json(ls)},
+        {"start", position_json(found->start.position, found->start.last)},
+        {"end", position_json(found->end_position, found->last)},
+        {"durable_position", payload_number(found->durable_position)},
+        {"committed_index", payload_number(ls->offline.commit_index)},
+        {"watermarks", watermarks_json(ls)},
+        {"configuration", configured ? offline_configuration_json(configuration) : json_null()},
+        {"sessions", payload_number_if(known, sessions)},
+        {"counts", offline_totals_json(&ls->totals)},
+        {"segments", ls->segments},
+        {0},
+    });
 }
 
 static void print_superblock(const struct ls *ls)

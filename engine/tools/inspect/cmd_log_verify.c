@@ -58,36 +58,40 @@ static json_t *bad_copies_json(const struct recovery *found)
     return list;
 }
 
+static json_t *range_json(const struct verify *verify)
+{
+    return json_pack("{s:I, s:I, s:I, s:I}", "from", (json_int_t)verify->options.from, "to",
+                     (json_int_t)verify->options.to, "entries", (json_int_t)verify->range_entries,
+                     "records", (json_int_t)verify->range_records);
+}
+
 static int print_json(struct verify *verify)
 {
     const struct recovery *found = &verify->offline.found;
     const struct offline_options *range = &verify->options;
-    json_t *object =
-        json_pack("{s:s, s:s, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "path",
-                  verify->offline.path, "state", recover_kind_name(found->kind), "whole",
-                  is_whole(found, range), "node", (json_int_t)found->node, "entries",
-                  (json_int_t)found->entry_count, "last_index", (json_int_t)found->last.index,
-                  "last_term", (json_int_t)found->last.term, "start_offset",
-                  (json_int_t)found->start.offset, "next_offset", (json_int_t)found->next_offset,
-                  "end_position", (json_int_t)found->end_position, "durable_position",
-                  (json_int_t)found->durable_position, "bad_pages", (json_int_t)found->bad_pages);
-    json_object_set_new(object, "cluster", payload_id(found->cluster));
-    json_object_set_new(object, "bad_position",
-                        found->bad_pages > 0 ? json_integer((json_int_t)found->bad_position)
-                                             : json_null());
-    json_object_set_new(object, "what",
-                        found->what[0] != '\0' ? json_string(found->what) : json_null());
-    json_object_set_new(object, "bad_state_copies", bad_copies_json(found));
-    json_object_set_new(object, "range",
-                        !verify->options.ranged
-                            ? json_null()
-                            : json_pack("{s:I, s:I, s:I, s:I}", "from", (json_int_t)range->from,
-                                        "to", (json_int_t)range->to, "entries",
-                                        (json_int_t)verify->range_entries, "records",
-                                        (json_int_t)verify->range_records));
-    json_object_set_new(object, "damage_count", json_integer((json_int_t)verify->totals.damage));
-    json_object_set_new(object, "damage", verify->damage);
-    json_object_set_new(object, "counts", offline_totals_json(&verify->totals));
+    json_t *object = payload_object((struct payload_member[]){
+        {"path", json_string(verify->offline.path)},
+        {"state", json_string(recover_kind_name(found->kind))},
+        {"whole", json_boolean(is_whole(found, range))},
+        {"node", payload_number(found->node)},
+        {"entries", payload_number(found->entry_count)},
+        {"last_index", payload_number(found->last.index)},
+        {"last_term", payload_number(found->last.term)},
+        {"start_offset", payload_number(found->start.offset)},
+        {"next_offset", payload_number(found->next_offset)},
+        {"end_position", payload_number(found->end_position)},
+        {"durable_position", payload_number(found->durable_position)},
+        {"bad_pages", payload_number(found->bad_pages)},
+        {"cluster", payload_id(found->cluster)},
+        {"bad_position", payload_number_if(found->bad_pages > 0, found->bad_position)},
+        {"what", offline_finding_json(found)},
+        {"bad_state_copies", bad_copies_json(found)},
+        {"range", range->ranged ? range_json(verify) : json_null()},
+        {"damage_count", payload_number(verify->totals.damage)},
+        {"damage", verify->damage},
+        {"counts", offline_totals_json(&verify->totals)},
+        {0},
+    });
     return payload_print_json(object, JSON_INDENT(2));
 }
 

@@ -5,6 +5,7 @@
 #include "engine/base/text/units.h"
 #include "engine/log/replicated_state.h"
 #include "engine/tools/cluster/local_log.h"
+#include "engine/tools/cluster/status_print.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/payload.h"
 
@@ -90,8 +91,7 @@ int offline_open(struct offline *offline,
     offline->commit_index = 0;
     offline->visitor = visitor;
     if (!data_log_path(data, offline->path, sizeof offline->path)) {
-        fault_set(fault, FAULT_ENVIRONMENT, "the name %.64s... is too long", data);
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "the name %.64s... is too long", data);
     }
     int result = tool_disk_open(&offline->tool, offline->path, DISK_ACCESS_READ,
                                 RECOVER_BUFFER_BYTES + extra_bytes, fault);
@@ -142,6 +142,11 @@ bool offline_in_range(const struct offline_options *options, const struct walk_i
     return first <= options->to && first + item->bytes / PAGE_BYTES > options->from;
 }
 
+json_t *offline_finding_json(const struct recovery *found)
+{
+    return found->what[0] != '\0' ? payload_path(found->what) : json_null();
+}
+
 void offline_count(struct offline_totals *totals, const struct walk_item *item)
 {
     totals->items[item->status]++;
@@ -156,11 +161,11 @@ json_t *offline_totals_json(const struct offline_totals *totals)
     json_t *object = json_object();
     for (uint32_t status = 0; status < WALK_STATUS_COUNT; status++) {
         json_object_set_new(object, walk_status_name(status),
-                            json_integer((json_int_t)totals->items[status]));
+                            payload_number(totals->items[status]));
     }
-    json_object_set_new(object, "records", json_integer((json_int_t)totals->records));
-    json_object_set_new(object, "damaged", json_integer((json_int_t)totals->damage));
-    json_object_set_new(object, "damaged_bytes", json_integer((json_int_t)totals->damaged_bytes));
+    json_object_set_new(object, "records", payload_number(totals->records));
+    json_object_set_new(object, "damaged", payload_number(totals->damage));
+    json_object_set_new(object, "damaged_bytes", payload_number(totals->damaged_bytes));
     return object;
 }
 
@@ -215,17 +220,6 @@ void offline_print_item(const struct walk_item *item)
     putchar('\n');
 }
 
-static json_t *set_json(raft_set set)
-{
-    json_t *list = json_array();
-    for (int id = 1; id <= (int)NODE_ID_MAX; id++) {
-        if ((set >> id & 1) != 0) {
-            json_array_append_new(list, json_integer(id));
-        }
-    }
-    return list;
-}
-
 json_t *offline_configuration_json(const struct configuration *whole)
 {
     const struct raft_configuration *configuration = &whole->core;
@@ -239,13 +233,17 @@ json_t *offline_configuration_json(const struct configuration *whole)
             json_object_set_new(addresses, id, json_string(whole->addresses[i]));
         }
     }
-    json_t *object = json_pack(
-        "{s:o, s:o, s:o, s:o, s:o, s:I}", "voters", set_json(configuration->voters), "outgoing",
-        set_json(configuration->outgoing), "learners", set_json(configuration->learners), "stores",
-        stores, "addresses", addresses, "level", (json_int_t)configuration_level(configuration));
+    json_t *object = payload_object((struct payload_member[]){
+        {"voters", status_node_list(configuration->voters)},
+        {"outgoing", status_node_list(configuration->outgoing)},
+        {"learners", status_node_list(configuration->learners)},
+        {"stores", stores},
+        {"addresses", addresses},
+        {"level", payload_number(configuration_level(configuration))},
+        {0},
+    });
     if (configuration_level(configuration) >= LEVEL_RETENTION) {
-        json_object_set_new(object, "retention_bytes",
-                            json_integer((json_int_t)whole->retention_bytes));
+        json_object_set_new(object, "retention_bytes", payload_number(whole->retention_bytes));
     }
     return object;
 }
@@ -264,7 +262,7 @@ void offline_print_configuration(const struct configuration *whole)
         printf("%s%s", before, names[i]);
         for (uint32_t k = 0; k < configuration->member_count; k++) {
             const struct raft_member *member = &configuration->members[k];
-            if ((sets[i] >> member->id & 1) != 0) {
+            if (set_has(sets[i], member->id)) {
                 printf(" %u (store %016" PRIx64 ")", member->id, member->store);
             }
         }
@@ -286,35 +284,45 @@ void offline_print_configuration(const struct configuration *whole)
     }
 }
 
-static void entry_json(json_t *object, const struct walk_item *item)
+static json_t *entry_json(const struct walk_item *item)
 {
     const struct entry_header *header = &item->header;
-    json_t *fields = json_pack(
-        "{s:I, s:I, s:I, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "index",
-        (json_int_t)header->index, "term", (json_int_t)header->term, "previous_term",
-        (json_int_t)header->previous_term, "kind", offline_kind_name(header->kind), "pages",
-        (json_int_t)header->pages, "first_offset", (json_int_t)header->first_offset, "record_count",
-        (json_int_t)header->record_count, "session_record_count",
-        (json_int_t)header->session_record_count, "commit_index", (json_int_t)header->commit_index,
-        "leader_time_ns", (json_int_t)header->leader_time_ns, "epoch", (json_int_t)item->node.epoch,
-        "durable_position", (json_int_t)item->node.durable_position);
-    ASSERT(fields != NULL);
-    json_object_update(object, fields);
-    json_decref(fields);
+    return payload_object((struct payload_member[]){
+        {"index", payload_number(header->index)},
+        {"term", payload_number(header->term)},
+        {"previous_term", payload_number(header->previous_term)},
+        {"kind", json_string(offline_kind_name(header->kind))},
+        {"pages", payload_number(header->pages)},
+        {"first_offset", payload_number(header->first_offset)},
+        {"record_count", payload_number(header->record_count)},
+        {"session_record_count", payload_number(header->session_record_count)},
+        {"commit_index", payload_number(header->commit_index)},
+        {"leader_time_ns", payload_number(header->leader_time_ns)},
+        {"epoch", payload_number(item->node.epoch)},
+        {"durable_position", payload_number(item->node.durable_position)},
+        {0},
+    });
 }
 
 json_t *offline_item_json(const struct walk_item *item)
 {
     bool paged = item->status == WALK_TORN || item->status == WALK_BAD;
-    json_t *object = json_pack(
-        "{s:s, s:s, s:b, s:b, s:I, s:I, s:I, s:s?}", "type",
-        walk_is_entry(item) ? "entry" : "pages", "status", walk_status_name(item->status), "damage",
-        item->damage, "proven", item->proven, "position", (json_int_t)item->position, "bytes",
-        (json_int_t)item->bytes, "after_index", (json_int_t)item->after.index, "why", item->why);
+    json_t *object = payload_object((struct payload_member[]){
+        {"type", json_string(walk_is_entry(item) ? "entry" : "pages")},
+        {"status", json_string(walk_status_name(item->status))},
+        {"damage", json_boolean(item->damage)},
+        {"proven", json_boolean(item->proven)},
+        {"position", payload_number(item->position)},
+        {"bytes", payload_number(item->bytes)},
+        {"after_index", payload_number(item->after.index)},
+        {"why", payload_string(item->why)},
+        {"page", payload_number_if(paged, item->page)},
+        {0},
+    });
     ASSERT(object != NULL);
-    json_object_set_new(object, "page", paged ? json_integer(item->page) : json_null());
     if (walk_is_entry(item)) {
-        entry_json(object, item);
+        int result = json_object_update_new(object, entry_json(item));
+        ASSERT(result == 0);
     }
     return object;
 }

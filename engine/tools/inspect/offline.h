@@ -64,6 +64,9 @@ MUST_USE int offline_close(struct offline *offline, int code, struct fault *faul
 /* Whether an item may belong to an index between --from and --to. */
 bool offline_in_range(const struct offline_options *options, const struct walk_item *item);
 
+/* What recovery has found, as a sentence; null for a clean log. */
+json_t *offline_finding_json(const struct recovery *found);
+
 /* Totals of a walk. */
 struct offline_totals {
     uint64_t items[WALK_STATUS_COUNT];

@@ -214,11 +214,11 @@ static bool find_session(struct cluster_query *cluster, struct sessions *command
 static enum attempt try_end(struct cluster_query *cluster, uint8_t leader, void *context)
 {
     const struct sessions *command = context;
-    struct wire_open_reply reply;
-    if (!query_end_session(&cluster->query, leader, command->found->session, QUERY_TIMEOUT_NS,
-                           &reply)) {
+    struct wire_frame frame = {.header.kind = WIRE_END, .end.session = command->found->session};
+    if (!query_exchange(&cluster->query, leader, QUERY_TIMEOUT_NS, &frame)) {
         return ATTEMPT_RETRY;
     }
+    const struct wire_open_reply reply = frame.open_reply;
     if (reply.status == WIRE_FULL) {
         fault_set(&cluster->fault, FAULT_FAILED,
                   "the log is full, so the end of a session cannot be appended: set `retention` in "

@@ -1,0 +1,66 @@
+/* health_rules.h: the rules of health_judge() that have files of their own, and what they judge. */
+#ifndef ENGINE_TOOLS_CLUSTER_HEALTH_RULES_H
+#define ENGINE_TOOLS_CLUSTER_HEALTH_RULES_H
+
+#include "engine/tools/cluster/health.h"
+
+/* The answers of all nodes of the configuration, or only of the voters. */
+struct health_nodes {
+    const struct config *config;
+    const struct query_answer *answers; /* answers[i] is of config->nodes[i], ... */
+    uint8_t ids[NODES_MAX];             /* ... whose id this is. */
+    uint32_t count;
+    const struct query_answer *leader; /* NULL: there is none. */
+    raft_set all;
+    raft_set strays;
+    raft_set with_process; /* They did not answer, but their processes run on this machine. */
+    raft_set other_log;    /* Another log than the cluster's is served at their addresses. */
+    raft_set reachable;    /* The following sets are parts of this one. */
+    raft_set conflicting;  /* They serve different logs, and none has a majority. */
+    raft_set outdated_leaders;
+    raft_set bootstrapped; /* Their logs have a committed entry. */
+    raft_set lost_entries; /* Their logs are damaged, or have lost their ends. */
+    raft_set cannot_lead;
+    raft_set lossy; /* See is_lossy and is_narrow in struct query_answer. */
+    raft_set narrow;
+};
+
+/* A rule adds its notes and warnings to `health`. */
+typedef void health_rule(struct health *health, const struct health_nodes *nodes);
+
+/* Add one reason why the cluster is not healthy. */
+void health_note(struct health *health, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+void health_warn(struct health *health, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* ---- health_members.c ---- */
+
+/* Note the nodes that serve another log, or lead although they must not. */
+health_rule health_note_strays;
+
+/* Note configuration files that contradict each other, or the log. */
+health_rule health_note_mismatch;
+
+/* If the replicated configuration decides: note its learners, and warn where the file differs from
+ * it. */
+health_rule health_note_others;
+
+/* Note a cluster that has served before, but whose logs are new on a majority of its nodes. */
+health_rule health_note_lost_majority;
+
+/* Note voters that answer but do not follow the leader or lag behind it, unless another note
+ * explains it. */
+health_rule health_note_followers;
+
+/* ---- health_address.c ---- */
+
+/* Add one note for each node whose address is wrong in another node's file, or in this one. */
+health_rule health_note_addresses;
+
+/* If the replicated configuration decides: note a member whose frames the leader drops, because
+ * they come from an unknown address. */
+health_rule health_note_moved_member;
+
+#endif
