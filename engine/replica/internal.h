@@ -18,8 +18,6 @@ struct received {
 
 /* Receive about one burst of frames and process them. */
 struct received replica_receive(struct replica *r);
-/* True: the frame was a reply to a query of this node, and is processed. */
-MUST_USE bool replica_receive_reply(struct replica *r, const struct nic_frame *received);
 
 /* drain.c */
 

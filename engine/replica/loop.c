@@ -82,6 +82,13 @@ static uint64_t commit_deadline_ns(const struct replica *r)
     return due_ns;
 }
 
+/* The peers whose reports a part needs now. */
+static raft_set wanted_reports(const struct replica *r)
+{
+    return replica_bootstrap_wanted(r) | replica_levels_wanted(r) | replica_sizes_wanted(r) |
+           replica_full_wanted(r);
+}
+
 uint64_t replica_deadline_ns(const struct replica *r)
 {
     if (LIKELY(r->loop->short_until_ns != 0)) {
@@ -96,10 +103,7 @@ uint64_t replica_deadline_ns(const struct replica *r)
     due_ns = earlier_ns(due_ns, commit_deadline_ns(r));
     due_ns = earlier_ns(due_ns, repair_read_deadline_ns(&r->repair));
     due_ns = earlier_ns(due_ns, reader_deadline_ns(&r->reader, &r->context));
-    due_ns = earlier_ns(due_ns, replica_bootstrap_deadline_ns(r));
-    due_ns = earlier_ns(due_ns, replica_level_deadline_ns(r));
-    due_ns = earlier_ns(due_ns, replica_full_deadline_ns(r));
-    due_ns = earlier_ns(due_ns, replica_sizes_deadline_ns(r));
+    due_ns = earlier_ns(due_ns, replica_query_deadline_ns(r, wanted_reports(r)));
     return r->context.stopping ? due_ns : earlier_ns(due_ns, scrub_deadline_ns(&r->scrub));
 }
 
@@ -224,11 +228,9 @@ static uint32_t full_iteration(struct replica *r, uint32_t work)
     }
 
     /* Ask other nodes for what this one needs to know. */
-    work += replica_bootstrap_query(r);
+    replica_bootstrap_poll(r);
     work += replica_discovery_poll(r);
-    work += replica_level_query(r);
-    work += replica_full_query(r);
-    work += replica_sizes_query(r);
+    work += replica_query_peers(r, wanted_reports(r));
 
     /* Drain. Readers and the scrubber come last, because no commit waits for them. */
     work += replica_drain(r);

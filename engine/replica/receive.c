@@ -165,34 +165,6 @@ receive_from_client(struct replica *r, const struct wire_frame *frame, struct ni
     }
 }
 
-bool replica_receive_reply(struct replica *r, const struct nic_frame *received)
-{
-    struct wire_frame reply;
-    if (LIKELY(!replica_decode_reply(r, received, &reply))) {
-        return false;
-    }
-    if (reply.header.kind == WIRE_MEMBERS_REPLY) {
-        replica_discovery_receive(r, &reply, received->from);
-        return true;
-    }
-    uint8_t peer = reply.header.from;
-    if (replica_peer_slot(r, peer) == r->context.peer_count ||
-        !nic_address_equal(replica_address_of(r, peer), received->from)) {
-        return true;
-    }
-    if (reply.header.kind == WIRE_STATUS_REPLY) {
-        replica_bootstrap_receive(r, peer, &reply.status_reply);
-    }
-    if (!replica_knows(r, (struct raft_member){peer, reply.header.from_store})) {
-        return true;
-    }
-    if (reply.header.kind == WIRE_STATS_REPLY) {
-        replica_report_receive(r, &reply);
-    }
-    replica_full_receive(r, &reply);
-    return true;
-}
-
 /* Process one frame, and add it to `result`. */
 static void receive(struct replica *r, const struct nic_frame *received, struct received *result)
 {

@@ -274,6 +274,7 @@ void world_run_by(struct world *w, uint32_t iterations, uint64_t step_ns)
         w->now_ns += step_ns;
         for (uint32_t n = 0; n < WORLD_NODES; n++) {
             (void)replica_poll(w->replica[n], w->now_ns);
+            replica_check_invariants(w->replica[n]);
         }
         client_receive(w);
     }

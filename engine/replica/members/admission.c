@@ -27,6 +27,32 @@ bool replica_decode(struct replica *r, const struct nic_frame *received, struct 
     return known;
 }
 
+/* A report must come from the address of the peer that it names, and except at the first start from
+ * the store that the log has for that peer. */
+bool replica_receive_reply(struct replica *r, const struct nic_frame *received)
+{
+    struct wire_frame reply;
+    if (LIKELY(!replica_decode_reply(r, received, &reply))) {
+        return false;
+    }
+    if (reply.header.kind == WIRE_MEMBERS_REPLY) {
+        replica_discovery_receive(r, &reply, received->from);
+        return true;
+    }
+    uint8_t peer = reply.header.from;
+    if (replica_peer_slot(r, peer) == r->context.peer_count ||
+        !nic_address_equal(replica_address_of(r, peer), received->from)) {
+        return true;
+    }
+    if (reply.header.kind == WIRE_STATUS_REPLY) {
+        replica_bootstrap_receive(r, peer, &reply.status_reply);
+    }
+    if (replica_knows(r, (struct raft_member){peer, reply.header.from_store})) {
+        replica_report_receive(r, &reply);
+    }
+    return true;
+}
+
 /* Whether the frame asks this node to follow or to vote. */
 static bool is_from_rival(uint8_t kind)
 {

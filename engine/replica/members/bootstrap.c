@@ -55,11 +55,6 @@ static bool needs_replies(const struct replica *r)
            !replica_voters_agree(r);
 }
 
-uint64_t replica_bootstrap_deadline_ns(const struct replica *r)
-{
-    return needs_replies(r) ? r->members->bootstrap.query_ns : UINT64_MAX;
-}
-
 /* These peers must reply again. */
 static void forget_voters(struct replica *r, raft_set peers)
 {
@@ -173,28 +168,27 @@ static void refuse_too_many(struct replica *r)
     }
 }
 
-uint32_t replica_bootstrap_query(struct replica *r)
+void replica_bootstrap_poll(struct replica *r)
 {
-    struct bootstrap *bootstrap = &r->members->bootstrap;
-    if (LIKELY(raft_bootstrapped(r->raft))) {
+    if (UNLIKELY(!raft_bootstrapped(r->raft))) {
+        watch_leadership(r);
+        expire_started(r);
+        refuse_too_many(r);
+    }
+}
+
+raft_set replica_bootstrap_wanted(const struct replica *r)
+{
+    if (LIKELY(raft_bootstrapped(r->raft)) || !needs_replies(r)) {
         return 0;
     }
-    watch_leadership(r);
-    expire_started(r);
-    refuse_too_many(r);
-    if (!needs_replies(r) || r->context.now_ns < bootstrap->query_ns) {
-        return 0;
-    }
-    raft_set peers = 0;
-    bootstrap->query_ns = r->context.now_ns + r->config.heartbeat_ns;
+    raft_set wanted = 0;
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        bool started = set_has(bootstrap->started, r->outs[i].peer);
-        if (r->members->reports[r->outs[i].peer].voters != own_voters(r) || started ||
-            own_voters(r) == 0) {
-            peers |= set_of(r->outs[i].peer);
-        }
+        uint8_t peer = r->outs[i].peer;
+        bool agrees = own_voters(r) != 0 && r->members->reports[peer].voters == own_voters(r);
+        wanted |= !agrees || set_has(r->members->bootstrap.started, peer) ? set_of(peer) : 0;
     }
-    return replica_query_peers(r, peers, 0);
+    return wanted;
 }
 
 /* A log with other members is a dispute. This node does not wait for it. */

@@ -44,6 +44,8 @@ enum sender {
  * node's configured address: replies go there, so another sender would not get them. */
 MUST_USE bool
 replica_decode(struct replica *r, const struct nic_frame *received, struct wire_frame *frame);
+/* True: the frame was a reply to a query of this node, and is processed. */
+MUST_USE bool replica_receive_reply(struct replica *r, const struct nic_frame *received);
 /* Whether to ignore a decoded frame of another node. If so, it was counted. */
 MUST_USE bool
 replica_drops(struct replica *r, const struct wire_header *header, struct nic_address from);
@@ -69,11 +71,14 @@ uint8_t replica_peer_elsewhere(const struct replica *r, struct nic_address *addr
 
 /* What a peer has last reported about itself. What its version does not report is 0. */
 struct peer_report {
-    raft_set voters; /* That it knows, from STATUS; 0: it has not replied. */
+    raft_set voters; /* That it knows; 0: it has not replied. */
 
-    /* From STATS, and only of a store that this node's log names. */
-    uint64_t received_ns; /* 0: there is no report. */
-    uint64_t incarnation; /* That has sent the report. */
+    /* The rest is of one store, which this node's log named when the reply came. */
+    uint64_t store;
+    uint64_t start_offset; /* Of its log. */
+    uint64_t received_ns;  /* When the fields below arrived; 0: there is no report. */
+    uint64_t incarnation;  /* That has sent them. */
+    bool was_leader;       /* This node followed it then. */
     uint32_t level_newest;
     bool may_lead;
     uint64_t file_retention_bytes;
@@ -89,14 +94,11 @@ const struct peer_report *replica_peer_report(const struct replica *r, uint8_t p
 uint32_t replica_peer_level(const struct replica *r, uint8_t peer);
 /* Those of `peers` whose reports are recent. All reports are renewed for some time from now on. */
 raft_set replica_require_reports(struct replica *r, raft_set peers);
-uint32_t replica_query_peers(struct replica *r, raft_set status, raft_set stats);
-/* Query the peers' levels while they are needed. Returns the number of frames. */
-uint32_t replica_level_query(struct replica *r);
-uint64_t replica_level_deadline_ns(const struct replica *r);
-/* Decode a reply to a query of this node. False: the frame is none. */
-MUST_USE bool
-replica_decode_reply(struct replica *r, const struct nic_frame *received, struct wire_frame *reply);
-void replica_report_receive(struct replica *r, const struct wire_frame *reply);
+/* The peers to query because their feature levels are needed. */
+raft_set replica_levels_wanted(const struct replica *r);
+/* Query the `wanted` peers if that is due, and say when it is. Returns the number of frames. */
+uint32_t replica_query_peers(struct replica *r, raft_set wanted);
+uint64_t replica_query_deadline_ns(const struct replica *r, raft_set wanted);
 
 /* discovery.c */
 
@@ -104,9 +106,6 @@ void replica_report_receive(struct replica *r, const struct wire_frame *reply);
 uint32_t replica_discovery_poll(struct replica *r);
 /* A node that may know a newer configuration has sent a frame from this address. */
 void replica_discover(struct replica *r, uint8_t node, struct nic_address address);
-void replica_discovery_receive(struct replica *r,
-                               const struct wire_frame *reply,
-                               struct nic_address from);
 /* Whether this node's log is empty, and the cluster that it has found lacks it. */
 bool replica_is_waiting(const struct replica *r);
 
@@ -130,12 +129,10 @@ bool replica_knows(const struct replica *r, struct raft_member node);
 
 /* Whether every voter knows the same voters, so that the first entry may be created. */
 bool replica_voters_agree(const struct replica *r);
-/* Query the peers while the log is empty and they do not agree. Returns the number of frames. */
-uint32_t replica_bootstrap_query(struct replica *r);
-uint64_t replica_bootstrap_deadline_ns(const struct replica *r);
-void replica_bootstrap_receive(struct replica *r,
-                               uint8_t peer,
-                               const struct wire_status_reply *status);
+/* Call this in every full iteration. */
+void replica_bootstrap_poll(struct replica *r);
+/* The peers to query because the log is empty, and the voters do not agree yet. */
+raft_set replica_bootstrap_wanted(const struct replica *r);
 /* The feature level for the cluster's first entry; 0: not known yet. */
 uint32_t replica_level_first(const struct replica *r);
 /* Voters that the leader needs before it can create that entry, or that lack it on disk. */

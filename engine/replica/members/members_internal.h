@@ -10,7 +10,7 @@
 struct queries {
     uint64_t token;      /* Of the newest requests. */
     uint64_t timeout_ns; /* Replies are accepted until then. */
-    uint64_t query_ns;   /* When the next round may begin. */
+    uint64_t query_ns;   /* When the peers may be queried again. */
     uint64_t wanted_ns;  /* An operator needs recent reports until then. */
 };
 
@@ -18,7 +18,6 @@ struct queries {
 struct bootstrap {
     raft_set served;      /* Peers that know of a committed entry. */
     uint64_t opened_ns;   /* When this node opened its log. */
-    uint64_t query_ns;    /* When the next queries are due. */
     raft_set outsiders;   /* No members here, but they send to this node as to a member. */
     uint64_t outsider_ns; /* When the last frame of one arrived. */
     uint64_t leading_ns;  /* Since when this node leads; 0: it does not. */
@@ -107,10 +106,28 @@ bool replica_is_address_of(const struct replica *r, uint8_t node, struct nic_add
 /* A frame of this node, with the right store id, has come from such an address. */
 void replica_peer_heard(struct replica *r, uint8_t node, struct nic_address address);
 
-/* reports.c: send `request`, which has its kind, its receiver and its body, to any address. */
-void replica_query_at(struct replica *r, struct wire_frame *request, struct nic_address address);
+/* reports.c */
 
-/* bootstrap.c: a node that is no member here sent a frame to this node as to a member. */
+/* Send `request`, which has its kind, its receiver and its body, to any address. */
+void replica_query_at(struct replica *r, struct wire_frame *request, struct nic_address address);
+/* Decode a reply to a query of this node. False: the frame is none. */
+MUST_USE bool
+replica_decode_reply(struct replica *r, const struct nic_frame *received, struct wire_frame *reply);
+/* Keep what a peer says in a STATUS_REPLY or a STATS_REPLY. */
+void replica_report_receive(struct replica *r, const struct wire_frame *reply);
+
+/* discovery.c */
+
+void replica_discovery_receive(struct replica *r,
+                               const struct wire_frame *reply,
+                               struct nic_address from);
+
+/* bootstrap.c */
+
+void replica_bootstrap_receive(struct replica *r,
+                               uint8_t peer,
+                               const struct wire_status_reply *status);
+/* A node that is no member here sent a frame to this node as to a member. */
 void replica_note_outsider(struct replica *r, uint8_t node);
 
 #endif

@@ -4,6 +4,9 @@
  * these. This file alone knows the names of the facts in a reply. A report of a feature level is
  * valid for a limited time and for one incarnation, because a node may restart with another
  * version.
+ *
+ * Each part says whose reports it needs now. One timer asks these peers, so no peer gets more than
+ * one query in a heartbeat interval.
  */
 #include "engine/replica/members/members_internal.h"
 
@@ -48,25 +51,12 @@ raft_set replica_require_reports(struct replica *r, raft_set peers)
     return reported;
 }
 
-uint64_t replica_level_deadline_ns(const struct replica *r)
+raft_set replica_levels_wanted(const struct replica *r)
 {
     bool is_required = r->context.now_ns < r->members->queries.wanted_ns;
-    if (LIKELY(!is_required && raft_bootstrapped(r->raft))) {
-        return UINT64_MAX;
-    }
-    bool chooses_level = raft_last(r->raft).index == 0 && replica_level_newest(r) > LEVEL_FIRST &&
-                         !raft_is_joining(r->raft);
-    return (is_required || chooses_level) && stale_peers(r) != 0 ? r->members->queries.query_ns
-                                                                 : UINT64_MAX;
-}
-
-uint32_t replica_level_query(struct replica *r)
-{
-    if (r->context.now_ns < replica_level_deadline_ns(r)) {
-        return 0;
-    }
-    r->members->queries.query_ns = r->context.now_ns + r->config.heartbeat_ns;
-    return replica_query_peers(r, 0, stale_peers(r));
+    bool chooses_level = UNLIKELY(!raft_bootstrapped(r->raft)) && raft_last(r->raft).index == 0 &&
+                         replica_level_newest(r) > LEVEL_FIRST && !raft_is_joining(r->raft);
+    return is_required || chooses_level ? stale_peers(r) : 0;
 }
 
 /* ---- Queries. ---- */
@@ -94,24 +84,28 @@ void replica_query_at(struct replica *r, struct wire_frame *request, struct nic_
     send_request(r, request, address);
 }
 
-uint32_t replica_query_peers(struct replica *r, raft_set status, raft_set stats)
+uint64_t replica_query_deadline_ns(const struct replica *r, raft_set wanted)
 {
-    uint32_t count = 0;
-    begin_round(r);
-    for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        const struct replica_peer *peer = &r->context.peers[i];
-        if (set_has(status, peer->id)) {
-            send_request(r, &(struct wire_frame){.header = {.kind = WIRE_STATUS, .to = peer->id}},
-                         peer->address);
-            count++;
-        }
-        if (set_has(stats, peer->id)) {
-            send_request(r, &(struct wire_frame){.header = {.kind = WIRE_STATS, .to = peer->id}},
-                         peer->address);
-            count++;
-        }
+    return wanted != 0 ? r->members->queries.query_ns : UINT64_MAX;
+}
+
+uint32_t replica_query_peers(struct replica *r, raft_set wanted)
+{
+    if (LIKELY(r->context.now_ns < replica_query_deadline_ns(r, wanted))) {
+        return 0;
     }
-    return count;
+    r->members->queries.query_ns = r->context.now_ns + r->config.heartbeat_ns;
+    begin_round(r);
+    for (raft_set rest = wanted; rest != 0; rest &= rest - 1) {
+        uint8_t peer = set_first(rest);
+        ASSERT(replica_peer_slot(r, peer) < r->context.peer_count);
+        struct nic_address address = r->members->addresses[peer].current;
+        struct wire_frame status = {.header = {.kind = WIRE_STATUS, .to = peer}};
+        struct wire_frame stats = {.header = {.kind = WIRE_STATS, .to = peer}};
+        send_request(r, &status, address);
+        send_request(r, &stats, address);
+    }
+    return 2 * set_count(wanted);
 }
 
 /* ---- Replies. ---- */
@@ -163,8 +157,17 @@ static void read_stats(const struct wire_frame *stats, struct peer_report *repor
 
 void replica_report_receive(struct replica *r, const struct wire_frame *reply)
 {
-    ASSERT(reply->header.kind == WIRE_STATS_REPLY);
-    struct peer_report *report = &r->members->reports[reply->header.from];
+    const struct wire_header *header = &reply->header;
+    struct peer_report *report = &r->members->reports[header->from];
+    if (report->store != header->from_store) {
+        *report = (struct peer_report){.voters = report->voters, .store = header->from_store};
+    }
+    if (header->kind == WIRE_STATUS_REPLY) {
+        report->start_offset = reply->status_reply.start_offset;
+        return;
+    }
+    ASSERT(header->kind == WIRE_STATS_REPLY);
     report->received_ns = r->context.now_ns;
+    report->was_leader = header->from == raft_leader(r->raft);
     read_stats(reply, report);
 }

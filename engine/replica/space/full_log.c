@@ -43,6 +43,47 @@ static uint64_t leader_discardable_index(const struct replica *r)
     return replica_trim_is_requested(r) ? r->space->trim_request.start.last.index : 0;
 }
 
+/* Older reports do not count: the leader may have lost its retention since. */
+static bool is_recent(const struct replica *r, const struct peer_report *report)
+{
+    return report->received_ns != 0 &&
+           r->context.now_ns - report->received_ns < r->config.election_min_ns;
+}
+
+/* A disk that was formatted anew has another log. */
+static bool is_same_log(const struct replica *r, struct raft_member peer)
+{
+    return r->log.last.index > 0 && raft_hears(r->raft, peer);
+}
+
+/* The last entry that a follower may discard by the report of one peer. */
+static uint64_t follower_discardable_index(const struct replica *r, uint8_t peer)
+{
+    const struct peer_report *report = replica_peer_report(r, peer);
+    bool leads = report->was_leader && peer == raft_leader(r->raft);
+    bool keeps_more = report->retention_bytes != 0 && report->ring_bytes > wal_ring_bytes(r->wal);
+    uint64_t index = leads && keeps_more ? UINT64_MAX : report->start_index;
+    index = report->trim_index > index ? report->trim_index : index;
+    return index;
+}
+
+/* A node of version 0.1.0 reports where its log starts only as an offset. */
+static void discard_as_follower(struct replica *r)
+{
+    uint64_t offset = 0;
+    uint64_t index = 0;
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        uint8_t peer = r->context.peers[i].id;
+        const struct peer_report *report = replica_peer_report(r, peer);
+        if (is_recent(r, report) && is_same_log(r, (struct raft_member){peer, report->store})) {
+            uint64_t peer_index = follower_discardable_index(r, peer);
+            index = peer_index > index ? peer_index : index;
+            offset = report->start_offset > offset ? report->start_offset : offset;
+        }
+    }
+    replicated_discard(&r->replicated, offset, index);
+}
+
 void replica_full_discard(struct replica *r)
 {
     if (r->replicated.wanted_start.position > r->log.start.position) {
@@ -52,54 +93,19 @@ void replica_full_discard(struct replica *r)
     if (index != 0) {
         replicated_discard(&r->replicated, 0, index);
     } else if (is_full(r) && raft_leader(r->raft) != RAFT_NO_NODE) {
-        replicated_discard(&r->replicated, r->space->full_log.discardable_offset,
-                           r->space->full_log.discardable_index);
+        discard_as_follower(r);
     }
 }
 
-uint64_t replica_full_deadline_ns(const struct replica *r)
+raft_set replica_full_wanted(const struct replica *r)
 {
-    return is_full(r) ? r->space->full_log.query_ns : UINT64_MAX;
-}
-
-uint32_t replica_full_query(struct replica *r)
-{
-    if (r->context.now_ns < replica_full_deadline_ns(r)) {
+    if (LIKELY(!is_full(r))) {
         return 0;
     }
-    /* An earlier leader may have had a retention that the present one lacks. */
-    r->space->full_log =
-        (struct full_log){.query_ns = r->context.now_ns + r->config.election_min_ns};
-    return replica_query_peers(r, ~0ull, ~0ull);
-}
-
-/* A disk that was formatted anew has another log. */
-static bool is_same_log(const struct replica *r, const struct wire_header *header)
-{
-    return r->log.last.index > 0 &&
-           raft_hears(r->raft, (struct raft_member){header->from, header->from_store});
-}
-
-/* A node of version 0.1.0 reports only in STATUS where its log starts, as an offset. */
-void replica_full_receive(struct replica *r, const struct wire_frame *reply)
-{
-    struct full_log *full_log = &r->space->full_log;
-    if (!is_same_log(r, &reply->header)) {
-        return;
+    raft_set wanted = 0;
+    for (uint32_t i = 0; i < r->context.peer_count; i++) {
+        uint8_t peer = r->context.peers[i].id;
+        wanted |= is_recent(r, replica_peer_report(r, peer)) ? 0 : set_of(peer);
     }
-    if (reply->header.kind == WIRE_STATUS_REPLY) {
-        uint64_t offset = reply->status_reply.start_offset;
-        full_log->discardable_offset =
-            offset > full_log->discardable_offset ? offset : full_log->discardable_offset;
-        return;
-    }
-    const struct peer_report *report = replica_peer_report(r, reply->header.from);
-    bool is_larger_leader = reply->header.from == raft_leader(r->raft) &&
-                            report->retention_bytes != 0 &&
-                            report->ring_bytes > wal_ring_bytes(r->wal);
-    uint64_t index = is_larger_leader ? UINT64_MAX : report->start_index;
-    uint64_t requested = report->trim_index;
-    index = requested > index ? requested : index;
-    full_log->discardable_index =
-        index > full_log->discardable_index ? index : full_log->discardable_index;
+    return wanted;
 }

@@ -28,9 +28,8 @@ void replica_watch_space(struct replica *r);
  * space count as full. */
 uint64_t replica_quorum_space(const struct replica *r);
 
-/* log_sizes.c: a leader queries the voters for the sizes of their logs. */
-uint32_t replica_sizes_query(struct replica *r);
-uint64_t replica_sizes_deadline_ns(const struct replica *r);
+/* log_sizes.c: the voters that a leader must query for the sizes of their logs. */
+raft_set replica_sizes_wanted(const struct replica *r);
 
 /* retention_setting.c */
 
@@ -65,10 +64,11 @@ void replica_answer_trim(struct replica *r,
 /* The last entry that an operator has asked this leader to trim; 0: none. */
 uint64_t replica_requested_trim_index(const struct replica *r);
 
-/* full_log.c: a node whose log is full discards old segments. A follower asks its peers first. */
+/* full_log.c */
+
+/* A node whose log is full discards old segments, a follower by the reports of its peers. */
 void replica_full_discard(struct replica *r);
-uint32_t replica_full_query(struct replica *r);
-uint64_t replica_full_deadline_ns(const struct replica *r);
-void replica_full_receive(struct replica *r, const struct wire_frame *reply);
+/* The peers that such a follower must query. */
+raft_set replica_full_wanted(const struct replica *r);
 
 #endif

@@ -5,13 +5,6 @@
 #include "engine/log/retention.h"
 #include "engine/replica/space/space.h"
 
-/* What the peers of a follower with a full log have reported; see full_log.c. */
-struct full_log {
-    uint64_t discardable_offset;
-    uint64_t discardable_index;
-    uint64_t query_ns; /* When to query them again. */
-};
-
 /* The last trim that an operator has requested from this leader; see trim_request.c. */
 struct trim_request {
     uint64_t before;        /* The offset in the request. */
@@ -26,8 +19,6 @@ struct space_state {
     struct log_start trim_goal;   /* Only committed entries lie below it. Position 0: none. */
     struct trim_request trim_request;
     struct retention retention;
-    struct full_log full_log;
-    uint64_t sizes_query_ns;
 };
 
 /* Whether a requested trim is under way, or the followers may still be carrying it out. */
