@@ -5,7 +5,7 @@ storage_sources = files(
   'disks/disk_memory.c', 'disks/disk_slow.c', 'disks/disk_slow_settings.c',
   'layout/format.c', 'layout/segment.c', 'layout/snapshot.c', 'layout/superblock.c',
   'recovery/log_repair.c', 'recovery/recover.c', 'recovery/recover_tail.c', 'recovery/recover_verdict.c',
-  'recovery/remains.c', 'recovery/scan.c',
+  'recovery/former_log.c', 'recovery/scan.c',
   'wal/wal.c', 'wal/wal_read.c', 'wal/wal_repair.c', 'wal/wal_snapshot.c', 'wal/wal_update.c', 'wal/walk.c',
 )
 storage_lib = static_library(

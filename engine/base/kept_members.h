@@ -11,7 +11,7 @@ struct kept_member {
     uint64_t store;
     uint32_t ipv4;
     uint16_t port;
-    uint16_t id; /* 0: this place is unused. */
+    uint16_t id; /* 0: this slot is unused. */
 };
 
 /* Sets of nodes have one bit for each id. Voters include those that a change is replacing. */

@@ -264,8 +264,8 @@
 #define CLIENT_RUNS_MAX     16384u /* Replies that wait for a commit. */
 #define CLIENT_STAGING_MAX  128u   /* Requests that were received in part, or are held. */
 
-/* Staged requests that wait for earlier ones: their places, and their longest silence. Any request
- * may lose its place to another after STAGING_IDLE_NS of silence. */
+/* Staged requests that wait for earlier ones: their slots, and their longest silence. Any request
+ * may lose its slot to another after STAGING_IDLE_NS of silence. */
 #define CLIENT_STAGING_AHEAD_MAX 96u
 #define STAGING_HOLD_NS          1000000000u
 #define STAGING_IDLE_NS          100000000u

@@ -270,8 +270,8 @@ static void read_key(struct parse *parse, const struct config_line *line)
         refuse_key(parse, line->name);
         return;
     }
-    uint32_t place = parse->node != NULL ? (uint32_t)(parse->node - parse->config->nodes) : 0;
-    uint32_t *first = &parse->key_lines[place][key];
+    uint32_t slot = parse->node != NULL ? (uint32_t)(parse->node - parse->config->nodes) : 0;
+    uint32_t *first = &parse->key_lines[slot][key];
     if (*first != 0) {
         refuse(parse, parse->line, "`%s` appears a second time, first in line %u",
                config_key_name(key), *first);
@@ -309,18 +309,18 @@ static bool is_same_host(const struct config_node *a, const struct config_node *
 }
 
 /* Refuse two nodes with the same address, or with the same folder on one machine. */
-static void check_pair(struct parse *parse, uint32_t place, uint32_t earlier)
+static void check_pair(struct parse *parse, uint32_t slot, uint32_t earlier)
 {
-    const struct config_node *node = &parse->config->nodes[place];
+    const struct config_node *node = &parse->config->nodes[slot];
     const struct config_node *other = &parse->config->nodes[earlier];
     if (is_same_host(node, other) && nic_address_equal(node->address, other->address) &&
         node->port == other->port) {
-        refuse(parse, parse->key_lines[place][CONFIG_KEY_ADDRESS],
+        refuse(parse, parse->key_lines[slot][CONFIG_KEY_ADDRESS],
                "[node %u] has the same address as [node %u]", node->id, other->id);
     }
     if (node->data[0] != '\0' && strcmp(node->data, other->data) == 0 &&
         is_same_host(node, other)) {
-        refuse(parse, parse->key_lines[place][CONFIG_KEY_DATA],
+        refuse(parse, parse->key_lines[slot][CONFIG_KEY_DATA],
                "[node %u] has the same `data` as [node %u]", node->id, other->id);
     }
 }
@@ -426,11 +426,11 @@ static void finish_nodes(struct config *config)
         if (node.spec[0] == '\0') {
             memcpy(node.spec, config->spec, sizeof node.spec);
         }
-        uint32_t place = i;
-        for (; place > 0 && config->nodes[place - 1].id > node.id; place--) {
-            config->nodes[place] = config->nodes[place - 1];
+        uint32_t slot = i;
+        for (; slot > 0 && config->nodes[slot - 1].id > node.id; slot--) {
+            config->nodes[slot] = config->nodes[slot - 1];
         }
-        config->nodes[place] = node;
+        config->nodes[slot] = node;
     }
 }
 

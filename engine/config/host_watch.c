@@ -162,19 +162,19 @@ int host_watch_follow(const struct config *config, struct fault *fault)
     return has_hosts ? start_thread(fault) : 0;
 }
 
-const char *host_watch_name(uint32_t place)
+const char *host_watch_name(uint32_t slot)
 {
-    return watch.hosts[place].watched ? watch.hosts[place].name : NULL;
+    return watch.hosts[slot].watched ? watch.hosts[slot].name : NULL;
 }
 
-void host_watch_set_rate(uint32_t place, enum host_watch_rate rate)
+void host_watch_set_rate(uint32_t slot, enum host_watch_rate rate)
 {
-    atomic_store_explicit(&watch.hosts[place].rounds, rounds_between[rate], memory_order_relaxed);
+    atomic_store_explicit(&watch.hosts[slot].rounds, rounds_between[rate], memory_order_relaxed);
 }
 
-bool host_watch_collect(uint32_t place, struct nic_address *address)
+bool host_watch_collect(uint32_t slot, struct nic_address *address)
 {
-    struct watched_host *host = &watch.hosts[place];
+    struct watched_host *host = &watch.hosts[slot];
     uint32_t ipv4 =
         watch.active ? atomic_exchange_explicit(&host->found, 0, memory_order_acquire) : 0;
     if (ipv4 != 0) {

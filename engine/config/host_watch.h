@@ -37,14 +37,14 @@ MUST_USE int host_watch_start(const struct config *config,
 /* Watch the hosts of all nodes, for a client. Returns 0, or -errno with the fault set. */
 MUST_USE int host_watch_follow(const struct config *config, struct fault *fault);
 
-/* The name of the host of config->nodes[place], or NULL when it is not watched. */
-const char *host_watch_name(uint32_t place);
+/* The name of the host of config->nodes[slot], or NULL when it is not watched. */
+const char *host_watch_name(uint32_t slot);
 
-/* Set how often the host of config->nodes[place] is resolved. Never blocks. */
-void host_watch_set_rate(uint32_t place, enum host_watch_rate rate);
+/* Set how often the host of config->nodes[slot] is resolved. Never blocks. */
+void host_watch_set_rate(uint32_t slot, enum host_watch_rate rate);
 
-/* Whether the host of config->nodes[place] has a new address since the last call. Never blocks. */
-MUST_USE bool host_watch_collect(uint32_t place, struct nic_address *address);
+/* Whether the host of config->nodes[slot] has a new address since the last call. Never blocks. */
+MUST_USE bool host_watch_collect(uint32_t slot, struct nic_address *address);
 
 /* Watch the host in `text`, HOST:PORT, for a member of the replicated configuration; any other text
  * ends that. A host that was never found is resolved at once, whatever the rate. `address` is

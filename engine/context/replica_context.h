@@ -38,7 +38,7 @@ struct replica_context {
     bool repairing;         /* The log is being repaired, so the core does not run yet. */
     uint64_t repair_term;   /* The term of this node meanwhile. */
     bool stopping;          /* The replica accepts nothing new. */
-    bool claimed;           /* It accepts no appends: see replica_is_claimed(). */
+    bool refuses_appends;   /* It is the only voter, and other nodes or its disk dispute that. */
     bool commits_wait;      /* A leader has had no commit for CATCHUP_COMMIT_WAIT_NS. */
     struct log_start start; /* Of the log on disk. */
     uint64_t durable_position;

@@ -37,16 +37,16 @@ uint32_t configuration_level(const struct raft_configuration *configuration)
 
 const char *configuration_address(const struct configuration *configuration, uint8_t id)
 {
-    uint32_t place = configuration_place(&configuration->core, id);
-    return place < configuration->core.member_count ? configuration->addresses[place] : "";
+    uint32_t slot = configuration_slot(&configuration->core, id);
+    return slot < configuration->core.member_count ? configuration->addresses[slot] : "";
 }
 
 void configuration_set_address(struct configuration *configuration, uint8_t id, const char *text)
 {
-    uint32_t place = configuration_place(&configuration->core, id);
-    ASSERT(place < configuration->core.member_count);
+    uint32_t slot = configuration_slot(&configuration->core, id);
+    ASSERT(slot < configuration->core.member_count);
     ASSERT(strlen(text) < MEMBER_ADDRESS_BYTES);
-    memcpy(configuration->addresses[place], text, strlen(text) + 1);
+    memcpy(configuration->addresses[slot], text, strlen(text) + 1);
 }
 
 void configuration_derive(const struct configuration *last,

@@ -25,7 +25,7 @@ struct configuration {
      * first entry. It stays when that member is removed. */
     uint64_t log_id;
     uint64_t retention_bytes; /* From LEVEL_RETENTION on; 0: nothing is trimmed. */
-    /* HOST:PORT as typed, by place in core.members; "": none, as below LEVEL_MEMBERS. */
+    /* HOST:PORT as typed, by slot in core.members; "": none, as below LEVEL_MEMBERS. */
     char addresses[NODES_MAX][MEMBER_ADDRESS_BYTES];
 };
 

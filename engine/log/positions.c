@@ -5,33 +5,33 @@
 
 #include <string.h>
 
-uint32_t positions_place(const struct positions *positions, const struct reader_position *reader)
+uint32_t positions_slot(const struct positions *positions, const struct reader_position *reader)
 {
-    uint32_t place = 0;
-    while (place < positions->count && reader_compare(&positions->readers[place], reader) < 0) {
-        place++;
+    uint32_t slot = 0;
+    while (slot < positions->count && reader_compare(&positions->readers[slot], reader) < 0) {
+        slot++;
     }
-    return place;
+    return slot;
 }
 
 const struct reader_position *positions_find(const struct positions *positions,
                                              const struct reader_position *reader)
 {
-    uint32_t place = positions_place(positions, reader);
+    uint32_t slot = positions_slot(positions, reader);
     bool is_found =
-        place < positions->count && reader_compare(&positions->readers[place], reader) == 0;
-    return is_found ? &positions->readers[place] : NULL;
+        slot < positions->count && reader_compare(&positions->readers[slot], reader) == 0;
+    return is_found ? &positions->readers[slot] : NULL;
 }
 
 bool positions_set(struct positions *positions, const struct reader_position *reader)
 {
-    uint32_t place = positions_place(positions, reader);
-    struct reader_position *at = positions->readers + place;
+    uint32_t slot = positions_slot(positions, reader);
+    struct reader_position *at = positions->readers + slot;
     if (positions_find(positions, reader) == NULL) {
         if (positions->count == READERS_MAX) {
             return false;
         }
-        memmove(at + 1, at, (positions->count++ - place) * sizeof *at);
+        memmove(at + 1, at, (positions->count++ - slot) * sizeof *at);
     }
     *at = *reader;
     return true;
@@ -39,10 +39,10 @@ bool positions_set(struct positions *positions, const struct reader_position *re
 
 void positions_remove(struct positions *positions, const struct reader_position *reader)
 {
-    uint32_t place = positions_place(positions, reader);
-    struct reader_position *at = positions->readers + place;
+    uint32_t slot = positions_slot(positions, reader);
+    struct reader_position *at = positions->readers + slot;
     if (positions_find(positions, reader) != NULL) {
-        memmove(at, at + 1, (--positions->count - place) * sizeof *at);
+        memmove(at, at + 1, (--positions->count - slot) * sizeof *at);
     }
 }
 

@@ -19,8 +19,8 @@ struct positions {
     struct reader_position readers[READERS_MAX]; /* Ascending by name. */
 };
 
-/* The first place whose name is not below that of `reader`. */
-uint32_t positions_place(const struct positions *positions, const struct reader_position *reader);
+/* The first slot whose name is not below that of `reader`. */
+uint32_t positions_slot(const struct positions *positions, const struct reader_position *reader);
 
 /* The stored position with the name of `reader`, or NULL. */
 const struct reader_position *positions_find(const struct positions *positions,

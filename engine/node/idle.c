@@ -90,7 +90,7 @@ void idle_init(
 }
 
 /* Move this thread to the common CPU or back, if `sharing` has changed. */
-static void idle_place(struct idle *idle)
+static void idle_move_thread(struct idle *idle)
 {
     if (!polling_thread_move(idle_is_sharing(idle) ? idle->common_cpu : -1)) {
         idle->common_cpu = -1; /* The thread may not run there any more. */
@@ -108,7 +108,7 @@ void idle_share_cpu(struct idle *idle, int cpu)
     if (idle->sharing.together) {
         cpu_budget_init(&idle->budget, 1, idle->quota);
     }
-    idle_place(idle);
+    idle_move_thread(idle);
 }
 
 void idle_resume(struct idle *idle, const struct idle *before)
@@ -186,7 +186,7 @@ static void idle_account(struct idle *idle, uint64_t now_ns)
         cpu_sharing_pause(&idle->sharing, pause_ns);
     }
     cpu_sharing_step(&idle->sharing, now_ns);
-    idle_place(idle);
+    idle_move_thread(idle);
     idle->knows_waits = polling_thread_waited(&idle->waited_ns);
     if (cpu_budget_is_limited(&idle->budget)) {
         cpu_budget_account(&idle->budget, now_ns, process_cpu_ns());

@@ -40,7 +40,7 @@ struct node_config {
     enum wal_accept accept;                /* struct replica_config */
     bool verbose;                          /* Print the memory table. */
     /* Called on the loop's thread when one of these has changed: node_failure(), node_missing(),
-     * node_narrow(), or node_is_repairing() to false. May be NULL. */
+     * node_print_low_mtu_peers(), or node_is_repairing() to false. May be NULL. */
     void (*look)(void);
     /* Called on the thread of node_start() about once a millisecond while the log is read, with the
      * number of bytes read so far. Returns true to cancel the start. */
@@ -80,11 +80,11 @@ struct node {
     _Atomic bool repairing;         /* The log is damaged, and the node does not serve yet. */
     _Atomic int failure;            /* 0, or the negative errno of the disk. */
     struct fault fault;             /* The reason, if one is known; written before `failure`. */
-    _Atomic raft_set narrow;        /* Peers that replica_narrow() has named so far. */
-    raft_set narrow_reported;
-    _Atomic raft_set missing;           /* replica_missing() */
-    _Atomic uint64_t unused[NODES_MAX]; /* From node_unused(), by place in the configuration. */
-    uint64_t missing_ns;                /* When `missing` is reported next. */
+    _Atomic raft_set low_mtu_peers; /* Peers that replica_low_mtu_peers() has named so far. */
+    raft_set low_mtu_printed;
+    _Atomic raft_set missing;                    /* replica_missing() */
+    _Atomic uint64_t unopened_stores[NODES_MAX]; /* By slot in the configuration. */
+    uint64_t missing_ns;                         /* When `missing` is reported next. */
 };
 
 /* Open everything, recover the log and start the poll loop. Blocks during recovery. Lines about the
@@ -116,16 +116,16 @@ bool node_port_has_failed(const struct node *node, struct fault *fault);
 bool node_port_is_blocked(const struct node *node);
 
 /* Print which peers the largest frames do not reach, each once, and the remedy. */
-void node_narrow(struct node *node, FILE *out);
+void node_print_low_mtu_peers(struct node *node, FILE *out);
 
 /* Check whether the disk blocks the loop's thread. Call this at least once a second. */
 void node_watch(struct node *node);
 
 /* Before the cluster's first commit: voters that are silent. If the caller finds that the log of
- * one was never opened, it passes that log's store id to node_unused(), and the cluster begins
- * without that voter. */
+ * one was never opened, it passes that log's store id to node_note_unopened(), and the cluster
+ * begins without that voter. */
 raft_set node_missing(const struct node *node);
-void node_unused(struct node *node, uint8_t id, uint64_t store);
+void node_note_unopened(struct node *node, uint8_t id, uint64_t store);
 
 /* Stop cleanly and close everything. Takes at most POLL_LOOP_STOP_NS, or longer if the disk hangs.
  * The port's counters go to `counters_out`. */

@@ -273,9 +273,10 @@ static void watch_missing(struct node *node, uint64_t now_ns)
     }
     const struct config *cluster = node->config.cluster;
     for (uint32_t i = 0; i < cluster->node_count; i++) {
-        uint64_t store = atomic_exchange_explicit(&node->unused[i], 0, memory_order_acquire);
+        uint64_t store =
+            atomic_exchange_explicit(&node->unopened_stores[i], 0, memory_order_acquire);
         if (store != 0) {
-            replica_unused(node->replica, cluster->nodes[i].id, store);
+            replica_note_unopened(node->replica, cluster->nodes[i].id, store);
         }
     }
     if (now_ns >= node->missing_ns) {
@@ -312,10 +313,10 @@ void node_report_poll(struct node *node, uint64_t now_ns, uint32_t work)
         atomic_store_explicit(&node->failure, status.failed, memory_order_release);
         call_look(node);
     }
-    raft_set before = atomic_load_explicit(&node->narrow, memory_order_relaxed);
-    raft_set narrow = before | replica_narrow(node->replica);
-    if (UNLIKELY(narrow != before)) {
-        atomic_store_explicit(&node->narrow, narrow, memory_order_release);
+    raft_set before = atomic_load_explicit(&node->low_mtu_peers, memory_order_relaxed);
+    raft_set low_mtu_peers = before | replica_low_mtu_peers(node->replica);
+    if (UNLIKELY(low_mtu_peers != before)) {
+        atomic_store_explicit(&node->low_mtu_peers, low_mtu_peers, memory_order_release);
         call_look(node);
     }
 }
@@ -332,11 +333,11 @@ int node_failure(const struct node *node)
     return atomic_load_explicit(&node->failure, memory_order_acquire);
 }
 
-void node_narrow(struct node *node, FILE *out)
+void node_print_low_mtu_peers(struct node *node, FILE *out)
 {
-    raft_set narrow = atomic_load_explicit(&node->narrow, memory_order_acquire);
+    raft_set low_mtu_peers = atomic_load_explicit(&node->low_mtu_peers, memory_order_acquire);
     for (uint8_t id = 1; id <= NODE_ID_MAX; id++) {
-        if (((narrow & ~node->narrow_reported) >> id & 1) != 0) {
+        if (((low_mtu_peers & ~node->low_mtu_printed) >> id & 1) != 0) {
             fprintf(
                 out,
                 "the largest frames that the ports of node %u and node %u accept do not reach "
@@ -347,7 +348,7 @@ void node_narrow(struct node *node, FILE *out)
                 node->config.self->id, id, id);
         }
     }
-    node->narrow_reported |= narrow;
+    node->low_mtu_printed |= low_mtu_peers;
 }
 
 raft_set node_missing(const struct node *node)
@@ -355,12 +356,12 @@ raft_set node_missing(const struct node *node)
     return atomic_load_explicit(&node->missing, memory_order_acquire);
 }
 
-void node_unused(struct node *node, uint8_t id, uint64_t store)
+void node_note_unopened(struct node *node, uint8_t id, uint64_t store)
 {
     const struct config *cluster = node->config.cluster;
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         if (cluster->nodes[i].id == id) {
-            atomic_store_explicit(&node->unused[i], store, memory_order_release);
+            atomic_store_explicit(&node->unopened_stores[i], store, memory_order_release);
         }
     }
 }

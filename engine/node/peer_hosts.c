@@ -30,17 +30,17 @@ static void poll_member(struct peer_hosts *hosts, struct replica *replica, uint8
     }
 }
 
-static void poll_host(struct peer_hosts *hosts, struct replica *replica, uint32_t place)
+static void poll_host(struct peer_hosts *hosts, struct replica *replica, uint32_t slot)
 {
-    uint8_t node = hosts->config->nodes[place].id;
+    uint8_t node = hosts->config->nodes[slot].id;
     enum host_watch_rate rate = rates[replica_reach(replica, node)];
-    host_watch_set_rate(place, rate);
+    host_watch_set_rate(slot, rate);
     struct nic_address address;
-    if (rate != HOST_WATCH_NEVER && host_watch_collect(place, &address)) {
+    if (rate != HOST_WATCH_NEVER && host_watch_collect(slot, &address)) {
         replica_move_peer(replica, node, address);
         char text[NIC_ADDRESS_BYTES];
         fprintf(hosts->out, "node %u now has the address %s, according to its host name %s\n", node,
-                nic_address_text(address, text), host_watch_name(place));
+                nic_address_text(address, text), host_watch_name(slot));
     }
 }
 

@@ -41,15 +41,15 @@ raft_set raft_current_members(const struct raft *r)
 static enum raft_change_outcome change_add(const struct raft_change *change,
                                            struct raft_configuration *next)
 {
-    uint32_t place = next->member_count;
+    uint32_t slot = next->member_count;
 
-    if (place == NODES_MAX) {
+    if (slot == NODES_MAX) {
         return RAFT_CHANGE_TOO_MANY_MEMBERS;
     }
-    for (; place > 0 && next->members[place - 1].id > change->node; place--) {
-        next->members[place] = next->members[place - 1];
+    for (; slot > 0 && next->members[slot - 1].id > change->node; slot--) {
+        next->members[slot] = next->members[slot - 1];
     }
-    next->members[place] = (struct raft_member){change->node, change->store};
+    next->members[slot] = (struct raft_member){change->node, change->store};
     next->member_count++;
     next->learners |= set_of(change->node);
     return RAFT_CHANGE_OK;
@@ -68,7 +68,7 @@ change_promote(const struct raft *r, uint8_t id, struct raft_configuration *next
     if (!progress_has_caught_up(r, id) || is_rolled_back(r, id)) {
         return RAFT_CHANGE_LAGS;
     }
-    next->members[configuration_place(next, id)].store = r->peers[id].store;
+    next->members[configuration_slot(next, id)].store = r->peers[id].store;
     next->learners &= ~set_of(id);
     next->voters |= set_of(id);
     return RAFT_CHANGE_OK;

@@ -136,9 +136,9 @@ uint64_t membership_committed_index(const struct raft *r)
 /* The store id that a configuration names for a node; 0 if it names none. */
 uint64_t membership_store(const struct raft_configuration *configuration, uint8_t id)
 {
-    uint32_t place = configuration_place(configuration, id);
+    uint32_t slot = configuration_slot(configuration, id);
 
-    return place < configuration->member_count ? configuration->members[place].store : 0;
+    return slot < configuration->member_count ? configuration->members[slot].store : 0;
 }
 
 raft_set membership_voters(const struct raft *r)

@@ -42,16 +42,16 @@ static inline raft_set configuration_members(const struct raft_configuration *co
     return configuration->voters | configuration->outgoing | configuration->learners;
 }
 
-/* The place of a node in `members`; member_count: it is no member. */
-static inline uint32_t configuration_place(const struct raft_configuration *configuration,
-                                           uint8_t id)
+/* The slot of a node in `members`; member_count: it is no member. */
+static inline uint32_t configuration_slot(const struct raft_configuration *configuration,
+                                          uint8_t id)
 {
-    uint32_t place = 0;
+    uint32_t slot = 0;
 
-    while (place < configuration->member_count && configuration->members[place].id != id) {
-        place++;
+    while (slot < configuration->member_count && configuration->members[slot].id != id) {
+        slot++;
     }
-    return place;
+    return slot;
 }
 
 /* Whether a configuration from a disk or a network can be that of a cluster (rule I8). */
@@ -81,12 +81,12 @@ static inline bool configuration_is_valid(const struct raft_configuration *confi
 /* Remove a node from a configuration that is not joint. */
 static inline void configuration_remove(struct raft_configuration *configuration, uint8_t id)
 {
-    uint32_t place = configuration_place(configuration, id);
+    uint32_t slot = configuration_slot(configuration, id);
 
-    ASSERT(place < configuration->member_count);
+    ASSERT(slot < configuration->member_count);
     ASSERT(configuration->outgoing == 0);
-    for (; place + 1 < configuration->member_count; place++) {
-        configuration->members[place] = configuration->members[place + 1];
+    for (; slot + 1 < configuration->member_count; slot++) {
+        configuration->members[slot] = configuration->members[slot + 1];
     }
     configuration->members[--configuration->member_count] = (struct raft_member){0};
     configuration->voters &= ~set_of(id);

@@ -255,7 +255,7 @@ enum raft_transfer replica_transfer(struct replica *r, uint8_t to)
     return replica_begin_transfer(r, to);
 }
 
-void replica_unused(struct replica *r, uint8_t node, uint64_t store)
+void replica_note_unopened(struct replica *r, uint8_t node, uint64_t store)
 {
     if (set_has(replica_missing(r), node)) { /* Otherwise it has replied meanwhile. */
         require_full_iteration(r);

@@ -152,7 +152,7 @@ void replica_dispute(const struct replica *replica, struct replica_dispute *disp
 raft_set replica_missing(const struct replica *replica);
 /* The caller found that the log of such a voter was never opened. It has this store id. The cluster
  * can begin without that voter, because its log holds nothing. */
-void replica_unused(struct replica *replica, uint8_t node, uint64_t store);
+void replica_note_unopened(struct replica *replica, uint8_t node, uint64_t store);
 
 /* The reason why replica_status.failed is not 0; NULL: no more than that errno is known. */
 const struct fault *replica_fault(const struct replica *replica);
@@ -179,7 +179,7 @@ bool replica_is_stopped(const struct replica *replica);
 void replica_status(const struct replica *replica, struct replica_status *status);
 /* Leader: peers that the largest frames of both ports do not reach, so that they get smaller ones.
  */
-raft_set replica_narrow(const struct replica *replica);
+raft_set replica_low_mtu_peers(const struct replica *replica);
 
 const struct replica_counters *replica_counters(const struct replica *replica);
 const struct wire_counters *replica_wire_counters(const struct replica *replica);

@@ -46,12 +46,12 @@ void path_test_ack(struct stream_out *out, const struct wire_ack *ack)
 {
     struct path_test *test = &out->path_test;
     /* The numbers run from 1 to UINT8_MAX. */
-    uint32_t place = ((uint32_t)ack->probe + UINT8_MAX - test->first_number) % UINT8_MAX;
-    if (ack->probe == 0 || place >= 2 * test->pair_count) {
+    uint32_t sent_before = ((uint32_t)ack->probe + UINT8_MAX - test->first_number) % UINT8_MAX;
+    if (ack->probe == 0 || sent_before >= 2 * test->pair_count) {
         return;
     }
-    if (place % 2 == 0) {
-        test->small_pairs |= 1u << (place / 2);
+    if (sent_before % 2 == 0) {
+        test->small_pairs |= 1u << (sent_before / 2);
     } else {
         test->is_running = false;
     }

@@ -155,7 +155,7 @@ void stream_out_fetch_started(struct stream_out *out, const struct replica_conte
 
 /* Leader: whether the path seems to lose frames of a size that both ports accept: at least
  * STREAM_PROBES_REPORTED probes of that size were lost. */
-bool stream_out_is_narrow(const struct stream_out *out);
+bool stream_out_has_low_mtu(const struct stream_out *out);
 
 /* Leader: begin to test whether full frames reach the follower, unless a test is running. */
 void stream_out_test_path(struct stream_out *out, const struct replica_context *context);

@@ -55,7 +55,7 @@ uint64_t stream_out_deadline_ns(const struct stream_out *out)
     return deadline_ns;
 }
 
-bool stream_out_is_narrow(const struct stream_out *out)
+bool stream_out_has_low_mtu(const struct stream_out *out)
 {
     return out->active && out->frame_size.target_bytes > out->frame_size.current_bytes &&
            out->frame_size.probes_failed >= STREAM_PROBES_REPORTED;

@@ -157,7 +157,7 @@ enum wire_status batcher_may_accept(struct batcher *batcher,
     /* Leave room for all replies to one request: one for each run that the session remembers, one
      * for older records and one for new ones. */
     uint64_t run_count = batcher->run_tail - batcher->run_head + REQUEST_ANSWERS_MAX;
-    bool is_ready = !context->stopping && !context->claimed &&
+    bool is_ready = !context->stopping && !context->refuses_appends &&
                     raft_accepts_proposals(context->raft) && run_count <= CLIENT_RUNS_MAX &&
                     batcher_has_room(batcher, need);
     return is_ready ? WIRE_OK : WIRE_BUSY;

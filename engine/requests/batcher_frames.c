@@ -72,7 +72,7 @@ static void send_receipt(const struct batcher *batcher,
     context->counters->receipts++;
 }
 
-/* Put a frame into the place of its request. Returns that place, or NULL if there is none, if the
+/* Put a frame into the slot of its request. Returns that slot, or NULL if there is none, if the
  * frame contradicts earlier ones, or if the complete request is invalid. */
 static struct staging_request *stage(struct batcher *batcher,
                                      const struct replica_context *context,

@@ -48,9 +48,9 @@ static bool await(struct walk *walk, struct read_io *io)
     return stop(walk, READ_STOP_DISK);
 }
 
-static bool place_at(struct read_cursor *cursor, struct log_point entry)
+static bool seek_to(struct read_cursor *cursor, struct log_point entry)
 {
-    cursor->is_placed = true;
+    cursor->is_near = true;
     cursor->entry = entry;
     cursor->body_offset = 0;
     cursor->walked_bytes = 0;
@@ -82,24 +82,24 @@ static struct offset_search bounded_search(const struct read_cursor *cursor,
 }
 
 /* Move the cursor near its record. */
-static bool place(struct walk *walk)
+static bool seek(struct walk *walk)
 {
     struct read_cursor *cursor = walk->cursor;
     const struct log *log = walk->context->log;
     uint64_t index = log_index_of_offset(log, cursor->offset);
     if (index != 0) {
         const struct log_entry *entry = log_entry(log, index);
-        return place_at(cursor, (struct log_point){entry->position, entry->first_offset});
+        return seek_to(cursor, (struct log_point){entry->position, entry->first_offset});
     }
     struct offset_search search = bounded_search(cursor, walk->context);
     if (read_cache_narrow(walk->cache, log, &search)) {
-        return place_at(cursor, search.low);
+        return seek_to(cursor, search.low);
     }
     if (search.low.position == cursor->damaged_position) {
         offset_search_skip_low(&search);
     }
     if (!offset_search_next(&search)) {
-        return place_at(cursor, search.low);
+        return seek_to(cursor, search.low);
     }
     struct read_search *started = walk->may_load ? read_cache_search(walk->cache, &search) : NULL;
     return started == NULL ? stop(walk, READ_STOP_CACHE) : await(walk, &started->io);
@@ -181,20 +181,20 @@ static void pass_entry(struct walk *walk)
 static bool find_entry(struct walk *walk)
 {
     struct read_cursor *cursor = walk->cursor;
-    while ((cursor->is_placed || place(walk)) && fetch(walk)) {
+    while ((cursor->is_near || seek(walk)) && fetch(walk)) {
         if (!is_expected(cursor, walk->entry)) {
             note_damage(walk);
             if (cursor->damaged_position == cursor->entry.position) {
                 return stop(walk, READ_STOP_DAMAGED);
             }
             cursor->damaged_position = cursor->entry.position;
-            cursor->is_placed = false; /* The record may be in a later entry. */
+            cursor->is_near = false; /* The record may be in a later entry. */
             continue;
         }
         const struct entry_header *header = entry_header_of(walk->entry);
         if (cursor->offset >= header->first_offset + header->record_count) {
             cursor->walked_bytes += (uint32_t)header->pages * PAGE_BYTES;
-            cursor->is_placed = cursor->walked_bytes <= READ_BLOCK_BYTES;
+            cursor->is_near = cursor->walked_bytes <= READ_BLOCK_BYTES;
             pass_entry(walk);
             continue;
         }
@@ -215,11 +215,11 @@ resume(struct read_cursor *cursor, const struct read_cache *cache, const struct 
 {
     const struct read_io *io = cursor->awaited;
     if (io != NULL && io->number >= READ_BLOCKS && !read_io_is_pending(io)) {
-        (void)place_at(cursor, cache->searches[io->number - READ_BLOCKS].search.low);
+        (void)seek_to(cursor, cache->searches[io->number - READ_BLOCKS].search.low);
     }
     read_cursor_release(cursor);
     if (cursor->entry.position < log->start.position) {
-        cursor->is_placed = false;
+        cursor->is_near = false;
     }
 }
 
@@ -341,7 +341,7 @@ void read_cursor_look_ahead(const struct read_cursor *cursor,
                              .bytes_max = READ_BLOCK_BYTES,
                              .is_ahead = true};
     uint32_t ahead_count = cursor->has_passed_block ? READ_AHEAD_BLOCKS : 1;
-    for (uint32_t i = 0; cursor->is_placed && i <= ahead_count; i++) {
+    for (uint32_t i = 0; cursor->is_near && i <= ahead_count; i++) {
         if (load.begin.position >= context->log->resident_position ||
             load.begin.position >= replica_context_settled_position(context) ||
             load.begin.offset >= cursor->end_offset) {
@@ -366,7 +366,7 @@ void read_cursor_look_ahead(const struct read_cursor *cursor,
 void read_cursor_leave(const struct read_cursor *cursor, struct read_cache *cache)
 {
     uint64_t position = cursor->entry.position;
-    for (uint32_t i = 0; cursor->is_placed && i <= READ_AHEAD_BLOCKS; i++) {
+    for (uint32_t i = 0; cursor->is_near && i <= READ_AHEAD_BLOCKS; i++) {
         struct read_block *block = read_cache_find(cache, position);
         if (block == NULL) {
             return;

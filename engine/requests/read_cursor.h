@@ -18,7 +18,7 @@ struct read_cursor {
     uint64_t end_offset; /* The range ends before this record. */
     uint32_t skip;       /* The bytes of the next record's payload that are done. */
 
-    bool is_placed;            /* `entry` is near the record; otherwise it is only a lower bound. */
+    bool is_near;              /* `entry` is near the record; otherwise it is only a lower bound. */
     struct log_point entry;    /* An entry at or before the one with the record. */
     uint32_t entry_crc;        /* Of its header, if body_offset is not 0. */
     uint32_t body_offset;      /* The cursor of entry_append_next() before the record, or 0. */

@@ -16,13 +16,13 @@ uint64_t staging_memory_bytes(void)
 void staging_init(struct staging *staging, struct mem *mem)
 {
     *staging = (struct staging){0};
-    staging->places =
-        mem_alloc(mem, "staged requests", CLIENT_STAGING_MAX, sizeof *staging->places, 64);
+    staging->slots =
+        mem_alloc(mem, "staged requests", CLIENT_STAGING_MAX, sizeof *staging->slots, 64);
     uint8_t *bytes =
         mem_alloc(mem, "client staging", CLIENT_STAGING_MAX, ENTRY_BYTES_MAX, PAGE_BYTES);
     for (uint32_t i = 0; i < CLIENT_STAGING_MAX; i++) {
-        staging->places[i].bytes = bytes + (uint64_t)i * ENTRY_BYTES_MAX;
-        staging->order[i] = &staging->places[i];
+        staging->slots[i].bytes = bytes + (uint64_t)i * ENTRY_BYTES_MAX;
+        staging->order[i] = &staging->slots[i];
     }
 }
 

@@ -1,8 +1,8 @@
 /* staging.h: reassembles client requests that need several frames, and holds complete requests
  * until the leader can accept them.
  *
- * Fragments may arrive in any order. A request keeps its place while its client sends, so requests
- * whose frames interleave do not displace each other. A further request gets a place only if one is
+ * Fragments may arrive in any order. A request keeps its slot while its client sends, so requests
+ * whose frames interleave do not displace each other. A further request gets a slot only if one is
  * free, or if another request was silent for STAGING_IDLE_NS.
  *
  * Must not know what the leader does with a request.
@@ -41,7 +41,7 @@ struct staging {
     uint32_t complete_count;
     /* The first `count` are in use, the oldest first. The others are free. */
     struct staging_request *order[CLIENT_STAGING_MAX];
-    struct staging_request *places;
+    struct staging_request *slots;
 };
 
 uint64_t staging_memory_bytes(void);
@@ -50,12 +50,12 @@ void staging_init(struct staging *staging, struct mem *mem);
 /* Discard all requests. */
 void staging_reset(struct staging *staging);
 
-/* The place of the request with this sender and token, or NULL. */
+/* The slot of the request with this sender and token, or NULL. */
 struct staging_request *staging_find(const struct staging *staging,
                                      const struct client_request *request);
 
-/* Give a request a place. Returns NULL if there is none. Requests that must wait for earlier ones
- * get only CLIENT_STAGING_AHEAD_MAX places, so that they cannot keep those earlier ones out. */
+/* Give a request a slot. Returns NULL if there is none. Requests that must wait for earlier ones
+ * get only CLIENT_STAGING_AHEAD_MAX slots, so that they cannot keep those earlier ones out. */
 struct staging_request *staging_begin(struct staging *staging,
                                       const struct client_request *request,
                                       bool is_ahead,
@@ -71,7 +71,7 @@ bool staging_put(struct staging *staging,
                  const struct wire_frame *frame,
                  uint64_t now_ns);
 
-/* Free the place. Its content is valid until the next staging_begin(). */
+/* Free the slot. Its content is valid until the next staging_begin(). */
 void staging_remove(struct staging *staging, struct staging_request *staged);
 
 /* The first number from `sequence` on that no complete request of this sender and session has. */

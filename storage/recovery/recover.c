@@ -20,7 +20,7 @@
 
 #include "storage/layout/snapshot.h"
 #include "storage/layout/superblock.h"
-#include "storage/recovery/remains.h"
+#include "storage/recovery/former_log.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -229,7 +229,7 @@ int recover(struct disk *disk,
     int result = superblock_load(disk, config->buffer, &set, fault);
     bool slot_lost = config->inspect && result == -EBADMSG && superblock_set_any_valid(&set);
     if (result != 0 && !slot_lost) {
-        return set.absent ? remains_refuse(disk, config->buffer, result, fault) : result;
+        return set.absent ? former_log_refuse(disk, config->buffer, result, fault) : result;
     }
     recovery_init(recovery, &set.newest);
     struct recover_run run = {.found = recovery, .visitor = config->visitor};

@@ -293,6 +293,29 @@ static uint32_t node_headers_add(const struct wal *wal, const struct wal_write *
     return count;
 }
 
+/* Whether the superblock must change before entries up to `end` may be written. */
+static bool waits_for_superblock(const struct wal *wal, uint64_t end)
+{
+    bool truncates = wal->truncating || (wal->want_truncate && end > wal->truncate_position);
+    return truncates || version_is_pending(wal) || members_are_pending(wal);
+}
+
+/* Whether all write slots are in use, or `end` lies beyond the window of unfinished writes. */
+static bool has_too_much_in_flight(const struct wal *wal, uint64_t end)
+{
+    return wal->flight_tail - wal->flight_head == WRITES_MAX ||
+           end - wal->durable_position > wal->geometry.window_bytes;
+}
+
+/* Whether the write would reach the start of the ring, or trimmed bytes that are still being read.
+ */
+static bool overwrites_needed_bytes(const struct wal *wal, const struct wal_write *write)
+{
+    uint64_t full_position = wal->current.start_position + wal->geometry.ring_bytes;
+    return write->position + write->byte_count > full_position ||
+           wal_read_overlaps(wal, write->position, write->byte_count);
+}
+
 bool wal_write(struct wal *wal, const struct wal_write *write)
 {
     ASSERT(wal->open);
@@ -300,13 +323,8 @@ bool wal_write(struct wal *wal, const struct wal_write *write)
     ASSERT(write->byte_count <= WRITE_BYTES_MAX);
     ASSERT(write->byte_count <= wal->geometry.window_bytes);
     uint64_t end = write->position + write->byte_count;
-    bool truncation_blocks =
-        wal->truncating || (wal->want_truncate && end > wal->truncate_position);
-    if (wal->failed != 0 || truncation_blocks || version_is_pending(wal) ||
-        members_are_pending(wal) || wal->flight_tail - wal->flight_head == WRITES_MAX ||
-        end - wal->durable_position > wal->geometry.window_bytes ||
-        end > wal->current.start_position + wal->geometry.ring_bytes ||
-        wal_read_is_in_place(wal, write->position, write->byte_count)) {
+    if (wal->failed != 0 || waits_for_superblock(wal, end) || has_too_much_in_flight(wal, end) ||
+        overwrites_needed_bytes(wal, write)) {
         wal->counters.writes_refused++;
         return false;
     }

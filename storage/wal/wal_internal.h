@@ -215,7 +215,7 @@ static inline uint64_t wal_earlier_ns(uint64_t a_ns, uint64_t b_ns)
 
 /* Whether a read of the running log uses pages that a write there would overwrite: the log's
  * start has passed them since the read began. */
-bool wal_read_is_in_place(const struct wal *wal, uint64_t position, uint32_t byte_count);
+bool wal_read_overlaps(const struct wal *wal, uint64_t position, uint32_t byte_count);
 
 /* Whether [position, position + bytes) holds the page that is being repaired. */
 bool wal_repair_overlaps(const struct wal *wal, uint64_t position, uint32_t bytes);

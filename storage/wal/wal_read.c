@@ -42,7 +42,7 @@ bool wal_read(
     return true;
 }
 
-bool wal_read_is_in_place(const struct wal *wal, uint64_t position, uint32_t byte_count)
+bool wal_read_overlaps(const struct wal *wal, uint64_t position, uint32_t byte_count)
 {
     uint64_t ring_bytes = wal->geometry.ring_bytes;
     for (uint32_t i = 0; wal->read_ios > 0 && i < READ_SLOTS; i++) {

@@ -22,7 +22,7 @@ bool members_has(const struct sim *sim,
                  const struct raft_configuration *configuration,
                  uint32_t number)
 {
-    uint32_t place = configuration_place(configuration, (uint8_t)(number + 1));
+    uint32_t place = configuration_slot(configuration, (uint8_t)(number + 1));
     uint64_t store = place < configuration->member_count ? configuration->members[place].store : 1;
     return place < configuration->member_count && (store == 0 || store == sim->nodes[number].store);
 }
@@ -45,7 +45,7 @@ bool members_include(const struct sim *sim, uint32_t number)
         return applied->member_count == 0 && number < sim->swarm.founder_count;
     }
     /* A learner without a store id is whichever node has its address. */
-    return applied->members[configuration_place(applied, (uint8_t)(number + 1))].store != 0 ||
+    return applied->members[configuration_slot(applied, (uint8_t)(number + 1))].store != 0 ||
            !members_is_misplaced(sim, number);
 }
 
@@ -133,7 +133,7 @@ static void promotion_check(struct sim *sim,
 {
     const struct raft_configuration *last = &leader->configuration;
     const struct sim_node *node = &sim->nodes[id - 1];
-    bool is_named = next->members[configuration_place(next, id)].store != 0;
+    bool is_named = next->members[configuration_slot(next, id)].store != 0;
     uint64_t acked_index = node->damaged ? node->acked_index : node->promised_index;
     bool has_caught_up = members_has(sim, next, id - 1u)
                              ? acked_index >= last->index

@@ -142,7 +142,7 @@ static bool may_start(const struct sim *sim)
 {
     const struct sim_stray_node *stray = &sim->stray;
     const struct raft_configuration *applied = &sim->members.applied.core;
-    uint32_t place = configuration_place(applied, (uint8_t)(stray->number + 1));
+    uint32_t place = configuration_slot(applied, (uint8_t)(stray->number + 1));
     switch (stray->kind) {
     case SIM_OLD_MACHINE:
         return place < applied->member_count && applied->members[place].store != stray->store;

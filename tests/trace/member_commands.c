@@ -71,7 +71,7 @@ void run_change(void)
 static void print_set(const char *name, raft_set set, const struct raft_configuration *of)
 {
     for (raft_set rest = set; rest != 0; rest &= rest - 1) {
-        const struct raft_member *member = &of->members[configuration_place(of, set_first(rest))];
+        const struct raft_member *member = &of->members[configuration_slot(of, set_first(rest))];
         trace_print("%s%u", rest == set ? name : ",", member->id);
         if (of->index > 0 && member->store != 100u + member->id) {
             trace_print("(store %" PRIu64 ")", member->store);

@@ -122,7 +122,7 @@ unit_tests = {
   'raft_transfer': [raft],
   'raft_read': [raft],
   'storage_layout': [storage, log_fixture],
-  'storage_remains': [storage, log_fixture],
+  'storage_former_log': [storage, log_fixture],
   'storage_recover': [storage, log_fixture],
   'scrub': [engine],
   'storage_repair': [storage, log_fixture],

@@ -27,7 +27,7 @@ static void table_is_sorted_and_has_each_name_once(void **state)
     assert_int_equal(positions_bytes(&table), sizeof expected);
     assert_memory_equal(table.readers, expected, sizeof expected);
     assert_null(positions_find(&table, &unknown));
-    assert_int_equal(positions_place(&table, &unknown), 1);
+    assert_int_equal(positions_slot(&table, &unknown), 1);
     positions_remove(&table, &unknown);
     assert_int_equal(table.count, 3);
     positions_remove(&table, &expected[0]);

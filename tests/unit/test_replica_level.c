@@ -88,7 +88,7 @@ static void cluster_that_begins_without_a_voter_begins_with_the_first_level(void
     struct replica_status status;
     replica_status(w->replica[2], &status);
     for (uint32_t node = 0; node < 2; node++) {
-        replica_unused(w->replica[node], 3, status.store);
+        replica_note_unopened(w->replica[node], 3, status.store);
     }
     (void)world_wait_leader(w);
     w->net.lose = NULL;

@@ -58,7 +58,7 @@ static void session_begins_with_usual_frames_and_grows_them_after_a_probe_arrive
     assert_int_equal(replicate(3), OWN_BYTES / 8 * 8);
     assert_int_equal(pair.leader.counters.probes_sent, 1);
     assert_int_equal(pair.leader.counters.frames_shrunk, 0);
-    assert_false(stream_out_is_narrow(&pair.out));
+    assert_false(stream_out_has_low_mtu(&pair.out));
 }
 
 static void frames_stay_within_the_limit_of_the_followers_port(void **state)
@@ -73,7 +73,7 @@ static void frames_stay_within_the_limit_of_the_followers_port(void **state)
     }
     assert_int_equal(pair.leader.counters.probes_sent, 0);
     assert_int_equal(pair.leader.counters.fragments_repaired, 0);
-    assert_false(stream_out_is_narrow(&pair.out));
+    assert_false(stream_out_has_low_mtu(&pair.out));
 }
 
 static void frames_stay_within_the_limit_of_the_leaders_port(void **state)
@@ -101,11 +101,11 @@ static void path_narrower_than_both_ports_keeps_usual_frames_until_it_widens(voi
     uint64_t probes = pair.leader.counters.probes_sent;
     assert_in_range(probes, 10, 10 + 8); /* In 10 s. */
     assert_int_equal(pair.leader.counters.frames_grown, 0);
-    assert_true(stream_out_is_narrow(&pair.out));
+    assert_true(stream_out_has_low_mtu(&pair.out));
     assert_in_range(stream_out_deadline_ns(&pair.out), pair.now_ns, pair.now_ns + S);
     pair.path_bytes_max = 0;
     pair_run(&pair, 20, 100 * MS);
-    assert_false(stream_out_is_narrow(&pair.out));
+    assert_false(stream_out_has_low_mtu(&pair.out));
     assert_int_equal(pair.leader.counters.frames_grown, 1);
     assert_int_equal(replicate(1), OWN_BYTES / 8 * 8);
 }

@@ -26,11 +26,11 @@ struct client *client_init(struct mem *mem, const struct client_config *config, 
     struct prng prng;
     prng_init(&prng, config->seed);
     client->next_token = prng_next(&prng);
-    client->leader_place = (uint32_t)prng_below(&prng, config->node_count);
+    client->leader_slot = (uint32_t)prng_below(&prng, config->node_count);
     client->claims.token = client->next_token - CLAIM_TOKENS;
     raft_set listed = 0;
-    for (uint32_t place = 0; place < config->node_count; place++) {
-        listed |= set_of(config->nodes[place].id);
+    for (uint32_t slot = 0; slot < config->node_count; slot++) {
+        listed |= set_of(config->nodes[slot].id);
     }
     log_identity_init(&client->log, listed);
     return client;
@@ -48,9 +48,9 @@ void client_flush(struct client *client)
     }
 }
 
-void client_queue(struct client *client, struct wire_frame *frame, uint32_t place)
+void client_queue(struct client *client, struct wire_frame *frame, uint32_t slot)
 {
-    client_queue_at(client, frame, client->config.nodes[place]);
+    client_queue_at(client, frame, client->config.nodes[slot]);
 }
 
 void client_queue_at(struct client *client, struct wire_frame *frame, struct client_node node)
@@ -80,18 +80,18 @@ void client_queue_at(struct client *client, struct wire_frame *frame, struct cli
 
 void client_set_address(struct client *client, uint8_t node, struct nic_address address)
 {
-    uint32_t place = client_place(client, node);
-    ASSERT(place < client->config.node_count);
-    client->config.nodes[place].address = address;
+    uint32_t slot = client_slot(client, node);
+    ASSERT(slot < client->config.node_count);
+    client->config.nodes[slot].address = address;
 }
 
 uint8_t client_post(struct client *client, struct wire_frame *frame, uint8_t node)
 {
-    uint32_t place = node == 0 ? client->leader_place : client_place(client, node);
-    ASSERT(place < client->config.node_count);
+    uint32_t slot = node == 0 ? client->leader_slot : client_slot(client, node);
+    ASSERT(slot < client->config.node_count);
     client->counters.posts++;
-    client_queue(client, frame, place);
-    return client->config.nodes[place].id;
+    client_queue(client, frame, slot);
+    return client->config.nodes[slot].id;
 }
 
 uint64_t client_new_token(struct client *client)
@@ -154,12 +154,12 @@ bool client_read(struct client *client, uint64_t now_ns, const struct client_rea
     if (client->read.active) {
         return false;
     }
-    uint32_t place = read->node == 0 ? client->leader_place : client_place(client, read->node);
-    ASSERT(place < client->config.node_count);
+    uint32_t slot = read->node == 0 ? client->leader_slot : client_slot(client, read->node);
+    ASSERT(slot < client->config.node_count);
     client->read = (struct open_read){
         .active = true,
         .to_leader = read->node == 0,
-        .node = client->config.nodes[place].id,
+        .node = client->config.nodes[slot].id,
         .token = client->next_token++,
         .sent_ns = now_ns,
         .done = read->done,
@@ -168,7 +168,7 @@ bool client_read(struct client *client, uint64_t now_ns, const struct client_rea
     struct wire_frame frame = {.header = {.kind = WIRE_READ, .token = client->read.token},
                                .read = read->what};
     frame.read.frame_bytes = (uint16_t)client->nic->frame_bytes_max;
-    client_queue(client, &frame, place);
+    client_queue(client, &frame, slot);
     client_flush(client);
     client->counters.reads_sent++;
     return true;

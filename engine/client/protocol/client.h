@@ -162,7 +162,7 @@ uint64_t client_proof(const struct client *client, uint8_t node);
 
 /* The node is silent. It may have restarted as a version that drops what the client sends, so
  * ask it again. What is known of it counts until it answers. */
-void client_doubt_version(struct client *client, uint8_t node);
+void client_recheck_version(struct client *client, uint8_t node);
 
 const struct nic *client_nic(const struct client *client);
 

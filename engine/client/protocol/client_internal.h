@@ -28,7 +28,7 @@ struct listener {
 struct known_members {
     raft_set retired; /* Nodes of the client that the list lacks. */
     raft_set heard;   /* Nodes that have sent a frame since the last search. */
-    /* By place. Where other nodes expect a node, and what it calls the address at which the client
+    /* By slot. Where other nodes expect a node, and what it calls the address at which the client
      * reaches it. These differ from the client's behind a forwarded port. */
     struct nic_address reported[NODE_ID_MAX];
     struct nic_address own[NODE_ID_MAX];
@@ -46,7 +46,7 @@ struct claim_requests {
     raft_set pending;               /* Nodes that have not answered their last request. */
     raft_set inquired;              /* Nodes that were asked again in this round. */
     uint32_t silent_rounds;         /* Since a node answered, except with another log. */
-    uint64_t heard_ns[NODE_ID_MAX]; /* By place: when the node last confirmed its claim. */
+    uint64_t heard_ns[NODE_ID_MAX]; /* By slot: when the node last confirmed its claim. */
 };
 
 /* What is known about the program that a node runs. */
@@ -55,7 +55,7 @@ struct node_version {
     uint64_t incarnation;
     uint64_t request_ns; /* When the client may ask again. */
     uint64_t admission;  /* Its admission number if it leads; 0: not known. */
-    bool is_doubted;     /* It was silent, and may have restarted with any incarnation. */
+    bool needs_recheck;  /* It was silent, and may have restarted with any incarnation. */
     bool is_known;
     bool is_current;    /* It knows the frames of LEVEL_CLIENTS. */
     bool lacks_members; /* It does not answer MEMBERS. */
@@ -67,11 +67,11 @@ struct client {
     struct nic *nic;
     uint32_t part_bytes; /* See client_request_bytes(). */
     uint64_t next_token;
-    uint32_t leader_place; /* The presumed leader's place in config.nodes. */
+    uint32_t leader_slot; /* The presumed leader's slot in config.nodes. */
     struct log_identity log;
     struct claim_requests claims;
     struct known_members members;
-    struct node_version versions[NODE_ID_MAX]; /* By place. */
+    struct node_version versions[NODE_ID_MAX]; /* By slot. */
     struct open_read read;
     uint64_t proofs[NODE_ID_MAX + 1]; /* By node. */
     client_read_done receive_stream;
@@ -86,16 +86,16 @@ struct client {
 
 /* ---- client.c ---- */
 
-/* Queue a frame for the node at this place. Its payload must stay valid until client_flush(). */
-void client_queue(struct client *client, struct wire_frame *frame, uint32_t place);
+/* Queue a frame for the node at this slot. Its payload must stay valid until client_flush(). */
+void client_queue(struct client *client, struct wire_frame *frame, uint32_t slot);
 
 /* The same, to another address than the node's. */
 void client_queue_at(struct client *client, struct wire_frame *frame, struct client_node node);
 
 /* ---- client_leader.c ---- */
 
-/* The place of a node in config.nodes; node_count if it is not there. */
-uint32_t client_place(const struct client *client, uint8_t node);
+/* The slot of a node in config.nodes; node_count if it is not there. */
+uint32_t client_slot(const struct client *client, uint8_t node);
 
 /* Presume the next member to lead, and ask all nodes for the members. */
 void client_choose_next_leader(struct client *client, uint64_t now_ns);
@@ -113,12 +113,12 @@ void client_members_receive(struct client *client,
 
 /* ---- client_versions.c ---- */
 
-void client_request_version(struct client *client, uint32_t place, uint64_t now_ns);
+void client_request_version(struct client *client, uint32_t slot, uint64_t now_ns);
 void client_versions_receive(struct client *client, const struct wire_frame *frame);
 
 /* ---- client_log.c ---- */
 
-void client_request_claim(struct client *client, uint32_t place, uint64_t now_ns);
+void client_request_claim(struct client *client, uint32_t slot, uint64_t now_ns);
 
 /* The leader is not known: ask all nodes, unless that was just done. */
 void client_search(struct client *client, uint64_t now_ns);
@@ -127,8 +127,8 @@ void client_search(struct client *client, uint64_t now_ns);
  * file are gone. */
 void client_refresh(struct client *client, uint64_t now_ns);
 
-/* log_identity.h has got the claim of the node at this place. */
-void client_note_claim(struct client *client, uint32_t place, uint64_t now_ns);
+/* log_identity.h has got the claim of the node at this slot. */
+void client_note_claim(struct client *client, uint32_t slot, uint64_t now_ns);
 
 /* The standing of the sender of any frame but a MEMBERS_REPLY. */
 enum log_standing

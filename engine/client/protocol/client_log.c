@@ -29,24 +29,24 @@ bool client_is_unanswered(const struct client *client)
 
 /* ---- Requests. ---- */
 
-static void request_status(struct client *client, uint32_t place)
+static void request_status(struct client *client, uint32_t slot)
 {
     struct wire_frame frame = {
         .header = {.kind = WIRE_STATUS, .token = client->claims.token + CLAIM_TOKEN}};
-    client_queue(client, &frame, place);
+    client_queue(client, &frame, slot);
 }
 
 /* A node that does not answer MEMBERS may run version 0.1.0, which only STATS can show. */
-void client_request_claim(struct client *client, uint32_t place, uint64_t now_ns)
+void client_request_claim(struct client *client, uint32_t slot, uint64_t now_ns)
 {
-    const struct client_node node = client->config.nodes[place];
-    const struct node_version *version = &client->versions[place];
+    const struct client_node node = client->config.nodes[slot];
+    const struct node_version *version = &client->versions[slot];
     if (version->lacks_members) {
-        request_status(client, place);
+        request_status(client, slot);
     } else {
         client_request_members(client, node, CLAIM_TOKEN);
         if (!version->is_known || set_has(client->claims.pending, node.id)) {
-            client_request_version(client, place, now_ns);
+            client_request_version(client, slot, now_ns);
         }
     }
     client->claims.pending |= set_of(node.id);
@@ -67,22 +67,22 @@ void client_search(struct client *client, uint64_t now_ns)
     claims->search_ns = now_ns + MEMBERS_SEARCH_NS;
     claims->silent_rounds += !client_is_unanswered(client);
     claims->inquired = 0;
-    for (uint32_t place = 0; place < client->config.node_count; place++) {
-        client_request_claim(client, place, now_ns);
+    for (uint32_t slot = 0; slot < client->config.node_count; slot++) {
+        client_request_claim(client, slot, now_ns);
     }
     client_members_probe(client);
     client_flush(client);
 }
 
 /* The claim of this node is missing, or may be out of date. */
-static void inquire(struct client *client, uint32_t place, uint64_t now_ns)
+static void inquire(struct client *client, uint32_t slot, uint64_t now_ns)
 {
-    raft_set node = set_of(client->config.nodes[place].id);
+    raft_set node = set_of(client->config.nodes[slot].id);
     if (now_ns >= client->claims.search_ns) {
         client_search(client, now_ns);
     } else if (((client->claims.inquired | client->claims.pending) & node) == 0) {
         client->claims.inquired |= node;
-        client_request_claim(client, place, now_ns);
+        client_request_claim(client, slot, now_ns);
         client_flush(client);
     }
 }
@@ -102,7 +102,7 @@ void client_refresh(struct client *client, uint64_t now_ns)
         client->log.claims[leader].leader == 0 || !client_is_member(client, leader)) {
         client_search(client, now_ns);
     } else {
-        client_request_claim(client, client->leader_place, now_ns);
+        client_request_claim(client, client->leader_slot, now_ns);
         client_flush(client);
     }
 }
@@ -124,7 +124,7 @@ bool client_await_leader(struct client *client, uint64_t now_ns)
         return true;
     }
     bool is_round_over = now_ns >= client->claims.search_ns;
-    inquire(client, client->leader_place, now_ns);
+    inquire(client, client->leader_slot, now_ns);
     if (is_round_over) {
         client_choose_next_leader(client, now_ns);
     }
@@ -134,25 +134,25 @@ bool client_await_leader(struct client *client, uint64_t now_ns)
 bool client_heard_leader(const struct client *client, uint64_t now_ns)
 {
     return !client->config.watches_log ||
-           now_ns - client->claims.heard_ns[client->leader_place] <= IDENTITY_WINDOW_NS;
+           now_ns - client->claims.heard_ns[client->leader_slot] <= IDENTITY_WINDOW_NS;
 }
 
 void client_request_leader_status(struct client *client)
 {
-    request_status(client, client->leader_place);
+    request_status(client, client->leader_slot);
     client_flush(client);
 }
 
 /* ---- Replies. ---- */
 
-void client_note_claim(struct client *client, uint32_t place, uint64_t now_ns)
+void client_note_claim(struct client *client, uint32_t slot, uint64_t now_ns)
 {
-    uint8_t node = client->config.nodes[place].id;
+    uint8_t node = client->config.nodes[slot].id;
     client->claims.pending &= ~set_of(node);
-    client->claims.heard_ns[place] = now_ns;
+    client->claims.heard_ns[slot] = now_ns;
     if (log_identity_standing(&client->log, node) != LOG_OTHER) {
         client->claims.silent_rounds = 0;
-    } else if (place == client->leader_place) {
+    } else if (slot == client->leader_slot) {
         client_search(client, now_ns); /* The others may serve that log, too. */
     }
 }
@@ -170,18 +170,18 @@ client_identify_log(struct client *client, const struct wire_frame *frame, uint6
     if (!client->config.watches_log) {
         return LOG_CURRENT;
     }
-    uint32_t place = client_place(client, frame->header.from);
-    if (UNLIKELY(place == client->config.node_count)) {
+    uint32_t slot = client_slot(client, frame->header.from);
+    if (UNLIKELY(slot == client->config.node_count)) {
         return LOG_UNKNOWN;
     }
     const struct log_sender sender = log_sender_of(&frame->header);
-    if (UNLIKELY(client->versions[place].lacks_members)) {
+    if (UNLIKELY(client->versions[slot].lacks_members)) {
         if (frame->header.kind == WIRE_STATS_REPLY) {
-            request_status(client, place);
+            request_status(client, slot);
             client_flush(client);
         } else if (frame->header.kind == WIRE_STATUS_REPLY) {
             log_identity_status(&client->log, sender, &frame->status_reply);
-            client_note_claim(client, place, now_ns);
+            client_note_claim(client, slot, now_ns);
         }
     }
     enum log_standing standing = log_identity_check(&client->log, sender);
@@ -190,9 +190,9 @@ client_identify_log(struct client *client, const struct wire_frame *frame, uint6
         return LOG_UNKNOWN;
     }
     if (LIKELY(standing == LOG_CURRENT)) {
-        client->claims.heard_ns[place] = now_ns;
+        client->claims.heard_ns[slot] = now_ns;
     } else if (frame->header.kind != WIRE_STATS_REPLY) {
-        inquire(client, place, now_ns);
+        inquire(client, slot, now_ns);
     }
     return standing;
 }

@@ -15,9 +15,9 @@ bool client_is_member(const struct client *client, uint8_t node)
 uint32_t client_members(const struct client *client, struct client_node members[NODES_MAX])
 {
     uint32_t count = 0;
-    for (uint32_t place = 0; place < client->config.node_count && count < NODES_MAX; place++) {
-        if (client_is_member(client, client->config.nodes[place].id)) {
-            members[count++] = client->config.nodes[place];
+    for (uint32_t slot = 0; slot < client->config.node_count && count < NODES_MAX; slot++) {
+        if (client_is_member(client, client->config.nodes[slot].id)) {
+            members[count++] = client->config.nodes[slot];
         }
     }
     return count;
@@ -31,14 +31,14 @@ void client_request_members(struct client *client, struct client_node node, enum
     client_queue_at(client, &frame, node);
 }
 
-/* Whether the node at this place may have moved to its reported address. */
-static bool may_have_moved(const struct client *client, uint32_t place)
+/* Whether the node at this slot may have moved to its reported address. */
+static bool may_have_moved(const struct client *client, uint32_t slot)
 {
     const struct known_members *members = &client->members;
-    const struct client_node *node = &client->config.nodes[place];
-    return members->reported[place].port != 0 &&
-           !nic_address_equal(members->reported[place], node->address) &&
-           !nic_address_equal(members->reported[place], members->own[place]);
+    const struct client_node *node = &client->config.nodes[slot];
+    return members->reported[slot].port != 0 &&
+           !nic_address_equal(members->reported[slot], node->address) &&
+           !nic_address_equal(members->reported[slot], members->own[slot]);
 }
 
 /* Whether a node with this id answers at its address, and is the member. */
@@ -52,10 +52,10 @@ static bool is_present(const struct client *client, uint8_t node)
 void client_members_probe(struct client *client)
 {
     struct known_members *members = &client->members;
-    for (uint32_t place = 0; place < client->config.node_count; place++) {
-        uint8_t node = client->config.nodes[place].id;
-        if (may_have_moved(client, place) && !is_present(client, node)) {
-            client_request_members(client, (struct client_node){node, members->reported[place]},
+    for (uint32_t slot = 0; slot < client->config.node_count; slot++) {
+        uint8_t node = client->config.nodes[slot].id;
+        if (may_have_moved(client, slot) && !is_present(client, node)) {
+            client_request_members(client, (struct client_node){node, members->reported[slot]},
                                    PROBE_TOKEN);
         }
     }
@@ -65,17 +65,17 @@ void client_members_probe(struct client *client)
 static void accept_member(struct client *client, const struct wire_member *member)
 {
     struct client_config *config = &client->config;
-    uint32_t place = client_place(client, member->id);
+    uint32_t slot = client_slot(client, member->id);
     if (member->port == 0) {
         return;
     }
-    if (place == config->node_count) {
-        config->nodes[place] = (struct client_node){member->id, wire_member_address(member)};
+    if (slot == config->node_count) {
+        config->nodes[slot] = (struct client_node){member->id, wire_member_address(member)};
         config->node_count++;
     }
-    client->members.reported[place] = wire_member_address(member);
+    client->members.reported[slot] = wire_member_address(member);
     client->log.elsewhere &= ~set_of(member->id);
-    client->log.elsewhere |= may_have_moved(client, place) ? set_of(member->id) : 0;
+    client->log.elsewhere |= may_have_moved(client, slot) ? set_of(member->id) : 0;
 }
 
 static void accept_list(struct client *client, const struct log_report *report)
@@ -92,22 +92,22 @@ static void accept_list(struct client *client, const struct log_report *report)
 }
 
 /* Whether the reply to a probe shows that the member runs at its reported address. */
-static bool has_moved(const struct client *client, const struct log_report *report, uint32_t place)
+static bool has_moved(const struct client *client, const struct log_report *report, uint32_t slot)
 {
     const struct log_identity *log = &client->log;
     const struct log_sender *sender = &report->sender;
-    return may_have_moved(client, place) && !is_present(client, sender->node) &&
+    return may_have_moved(client, slot) && !is_present(client, sender->node) &&
            log_identity_names(log, sender->node, sender->store) &&
            (report->reply->count == 0 || report->reply->index >= log->log.index);
 }
 
 /* Note what the member calls the address at which the client reaches it. */
-static void note_own_address(struct client *client, const struct log_report *report, uint32_t place)
+static void note_own_address(struct client *client, const struct log_report *report, uint32_t slot)
 {
     for (uint32_t i = 0; i < report->reply->count; i++) {
         const struct wire_member *member = &report->members[i];
         if (member->id == report->sender.node && member->store == report->sender.store) {
-            client->members.own[place] = wire_member_address(member);
+            client->members.own[slot] = wire_member_address(member);
         }
     }
 }
@@ -119,14 +119,14 @@ static void accept_report(struct client *client,
 {
     uint8_t node = report->sender.node;
     uint8_t leader = report->reply->leader;
-    uint32_t place = client_place(client, node);
+    uint32_t slot = client_slot(client, node);
     uint32_t number = client->log.number;
     bool was_ready = client_ready_ns(client) == 0;
     bool is_newest = log_identity_report(&client->log, report);
     client->members.heard |= set_of(node);
     if (log_identity_standing(&client->log, node) != LOG_OTHER &&
-        nic_address_equal(from, client->config.nodes[place].address)) {
-        note_own_address(client, report, place);
+        nic_address_equal(from, client->config.nodes[slot].address)) {
+        note_own_address(client, report, slot);
     }
     if (is_newest) {
         accept_list(client, report);
@@ -134,7 +134,7 @@ static void accept_report(struct client *client,
     if (is_newest && (!was_ready || number != client->log.number)) {
         client_set_leader(client, client_has_node(client, leader) ? leader : node);
     }
-    client_note_claim(client, place, now_ns);
+    client_note_claim(client, slot, now_ns);
 }
 
 void client_members_receive(struct client *client,
@@ -143,20 +143,19 @@ void client_members_receive(struct client *client,
                             uint64_t now_ns)
 {
     uint64_t token = reply->header.token - client->claims.token;
-    uint32_t place = client_place(client, reply->header.from);
-    if (!client->config.watches_log || token >= CLAIM_TOKENS ||
-        place == client->config.node_count) {
+    uint32_t slot = client_slot(client, reply->header.from);
+    if (!client->config.watches_log || token >= CLAIM_TOKENS || slot == client->config.node_count) {
         client->counters.replies_unasked++;
         return;
     }
     struct log_report report;
     log_report_read(reply, &report);
     if (token == PROBE_TOKEN) {
-        if (!nic_address_equal(from, client->members.reported[place]) ||
-            !has_moved(client, &report, place)) {
+        if (!nic_address_equal(from, client->members.reported[slot]) ||
+            !has_moved(client, &report, slot)) {
             return;
         }
-        client->config.nodes[place].address = from;
+        client->config.nodes[slot].address = from;
     }
     accept_report(client, &report, from, now_ns);
 }

@@ -8,48 +8,48 @@
 
 #include "engine/base/level.h"
 
-void client_request_version(struct client *client, uint32_t place, uint64_t now_ns)
+void client_request_version(struct client *client, uint32_t slot, uint64_t now_ns)
 {
-    struct node_version *version = &client->versions[place];
+    struct node_version *version = &client->versions[slot];
     if (now_ns < version->request_ns) {
         return;
     }
     version->request_ns = now_ns + CLIENT_RETRY_FIRST_NS;
     struct wire_frame frame = {.header = {.kind = WIRE_STATS, .token = client->next_token++}};
-    client_queue(client, &frame, place);
+    client_queue(client, &frame, slot);
     client_flush(client);
 }
 
 bool client_node_is_current(const struct client *client, uint8_t node)
 {
-    uint32_t place = client_place(client, node);
-    return place < client->config.node_count && client->versions[place].is_current;
+    uint32_t slot = client_slot(client, node);
+    return slot < client->config.node_count && client->versions[slot].is_current;
 }
 
 bool client_negotiate(struct client *client, uint8_t node, uint64_t now_ns)
 {
-    uint32_t place = node == 0 ? client->leader_place : client_place(client, node);
-    ASSERT(place < client->config.node_count);
-    if (UNLIKELY(!client->versions[place].is_known) && client->config.negotiates) {
-        client_request_version(client, place, now_ns);
+    uint32_t slot = node == 0 ? client->leader_slot : client_slot(client, node);
+    ASSERT(slot < client->config.node_count);
+    if (UNLIKELY(!client->versions[slot].is_known) && client->config.negotiates) {
+        client_request_version(client, slot, now_ns);
     }
-    return client->versions[place].is_current;
+    return client->versions[slot].is_current;
 }
 
 bool client_version_is_open(const struct client *client)
 {
-    return client->config.negotiates && !client->versions[client->leader_place].is_known;
+    return client->config.negotiates && !client->versions[client->leader_slot].is_known;
 }
 
 uint64_t client_admission(const struct client *client)
 {
-    uint64_t admission = client->versions[client->leader_place].admission;
+    uint64_t admission = client->versions[client->leader_slot].admission;
     return admission != 0 ? admission : 1;
 }
 
 bool client_lacks_admission(const struct client *client)
 {
-    const struct node_version *version = &client->versions[client->leader_place];
+    const struct node_version *version = &client->versions[client->leader_slot];
     return client_version_is_open(client) || (version->is_current && version->admission == 0);
 }
 
@@ -67,17 +67,17 @@ static void note_admission(struct node_version *version, const struct wire_frame
 void client_versions_receive(struct client *client, const struct wire_frame *frame)
 {
     const struct wire_header *header = &frame->header;
-    uint32_t place = client_place(client, header->from);
-    if (place == client->config.node_count) {
+    uint32_t slot = client_slot(client, header->from);
+    if (slot == client->config.node_count) {
         return;
     }
-    struct node_version *version = &client->versions[place];
+    struct node_version *version = &client->versions[slot];
     bool is_same_store = header->from_store == version->store;
     /* A node on an old disk has a lower incarnation too, and stays busy until its number is used.
      */
     bool is_busy = header->kind == WIRE_REPLY && frame->reply.status == WIRE_BUSY;
     if (is_same_store && header->from_incarnation < version->incarnation && !is_busy &&
-        !version->is_doubted) {
+        !version->needs_recheck) {
         return; /* A late frame. */
     }
     if (!is_same_store || header->from_incarnation != version->incarnation) {
@@ -92,17 +92,17 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
             wire_item_find(frame->payload, frame->payload_bytes, LEVEL_KNOWN_FACT, &item);
         uint64_t level = has_level ? item.value : LEVEL_FIRST;
         version->is_known = true;
-        version->is_doubted = false;
+        version->needs_recheck = false;
         version->is_current = level >= LEVEL_CLIENTS && client->config.negotiates;
         version->lacks_members = level < LEVEL_MEMBERS;
     }
 }
 
-void client_doubt_version(struct client *client, uint8_t node)
+void client_recheck_version(struct client *client, uint8_t node)
 {
     ASSERT(client_has_node(client, node));
-    struct node_version *version = &client->versions[client_place(client, node)];
+    struct node_version *version = &client->versions[client_slot(client, node)];
     version->is_known = false;
-    version->is_doubted = true;
+    version->needs_recheck = true;
     version->request_ns = 0;
 }

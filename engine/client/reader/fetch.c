@@ -113,9 +113,9 @@ static void deliver(struct fetch *fetch,
     fetch->config.receive(fetch->config.context, &record);
 }
 
-static struct read_place place_of(const struct fetch *fetch)
+static struct read_point point_of(const struct fetch *fetch)
 {
-    return (struct read_place){fetch->offset, fetch->pieces_bytes};
+    return (struct read_point){fetch->offset, fetch->pieces_bytes};
 }
 
 /* Deliver the record at `offset`, or store a piece of it. The piece begins at byte `skip`, which
@@ -142,8 +142,8 @@ static void deliver_piece(struct fetch *fetch,
 /* Deliver what a frame adds to the range. Returns false if that is nothing. */
 static bool deliver_frame(struct fetch *fetch, const struct read_frame *frame)
 {
-    struct read_place before = place_of(fetch);
-    if (read_place_is_before(before, frame->begin)) {
+    struct read_point before = point_of(fetch);
+    if (read_point_is_before(before, frame->begin)) {
         return false;
     }
     uint32_t at = 0;
@@ -157,7 +157,7 @@ static bool deliver_frame(struct fetch *fetch, const struct read_frame *frame)
             deliver_piece(fetch, frame, &record, payload, i == 0 ? frame->begin.skip : 0);
         }
     }
-    return read_place_is_before(before, place_of(fetch));
+    return read_point_is_before(before, point_of(fetch));
 }
 
 static void note_progress(struct fetch *fetch)
@@ -356,7 +356,7 @@ static void receive_streamed(void *context, const struct client_read_result *res
         (void)client_follow_hint(fetch->client, result->node, result->reply.leader, result->now_ns);
     }
     if (is_usable(fetch, result) && follow_view(fetch, result)) {
-        read_stream_put(stream, result, place_of(fetch));
+        read_stream_put(stream, result, point_of(fetch));
     } else {
         fetch->stream_has_failed = true;
     }
@@ -366,7 +366,7 @@ static bool can_deliver(const struct fetch *fetch)
 {
     const struct read_buffer *buffer = &fetch->stream.buffer;
     return buffer->count > 0 && !fetch_is_done(fetch) &&
-           !read_place_is_before(place_of(fetch), read_buffer_at(buffer, 0)->begin);
+           !read_point_is_before(point_of(fetch), read_buffer_at(buffer, 0)->begin);
 }
 
 static uint32_t poll_stream(struct fetch *fetch)
@@ -388,15 +388,15 @@ static uint32_t poll_stream(struct fetch *fetch)
         /* A caller that pauses after each poll must not leave the node without credit. */
         bool may_continue = work > 0 && fetch->ended == FETCH_ACTIVE && !fetch->stream_has_failed &&
                             fetch->offset < fetch->range_end;
-        return work + (may_continue ? read_stream_poll(stream, place_of(fetch), fetch->now_ns) : 0);
+        return work + (may_continue ? read_stream_poll(stream, point_of(fetch), fetch->now_ns) : 0);
     }
     if (read_stream_is_silent(stream, fetch->now_ns)) {
-        client_doubt_version(fetch->client, stream->node);
+        client_recheck_version(fetch->client, stream->node);
         if (fetch->config.node == 0) {
             client_leader_timed_out(fetch->client, stream->node, fetch->now_ns);
         }
     } else if (!fetch->stream_has_failed) {
-        return work + read_stream_poll(stream, place_of(fetch), fetch->now_ns);
+        return work + read_stream_poll(stream, point_of(fetch), fetch->now_ns);
     } else if (can_deliver(fetch)) {
         return work; /* The node may have trimmed these records since. */
     }
@@ -425,7 +425,7 @@ uint32_t fetch_poll(struct fetch *fetch, uint64_t now_ns)
     if (client_negotiate(fetch->client, node, now_ns) && !fetch->view_only &&
         !requires_proof(fetch) && fetch->offset < CLIENT_OFFSET_MAX) {
         fetch->stream_has_failed = false;
-        read_stream_open(&fetch->stream, node, place_of(fetch), fetch->range_end, now_ns);
+        read_stream_open(&fetch->stream, node, point_of(fetch), fetch->range_end, now_ns);
     } else {
         send_read(fetch);
     }

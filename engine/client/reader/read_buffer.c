@@ -45,15 +45,15 @@ static struct read_slot *slot_at(const struct read_buffer *buffer, uint32_t numb
 
 bool read_buffer_put(struct read_buffer *buffer,
                      const struct read_frame *frame,
-                     struct read_place delivered)
+                     struct read_point delivered)
 {
     uint32_t at = buffer->count;
-    while (at > 0 && read_place_is_before(frame->begin, read_buffer_at(buffer, at - 1)->begin)) {
+    while (at > 0 && read_point_is_before(frame->begin, read_buffer_at(buffer, at - 1)->begin)) {
         at--;
     }
-    struct read_place have = at == 0 ? delivered : read_buffer_at(buffer, at - 1)->end;
-    have = read_place_is_before(have, delivered) ? delivered : have;
-    if (!read_place_is_before(have, frame->end) || at == buffer->capacity ||
+    struct read_point have = at == 0 ? delivered : read_buffer_at(buffer, at - 1)->end;
+    have = read_point_is_before(have, delivered) ? delivered : have;
+    if (!read_point_is_before(have, frame->end) || at == buffer->capacity ||
         frame->records_bytes > buffer->frame_bytes) {
         return false;
     }
@@ -68,7 +68,7 @@ bool read_buffer_put(struct read_buffer *buffer,
     if (frame->records_bytes > 0) {
         memcpy(bytes, frame->records, frame->records_bytes);
     }
-    return read_place_is_before(have, frame->begin);
+    return read_point_is_before(have, frame->begin);
 }
 
 void read_buffer_pop(struct read_buffer *buffer)

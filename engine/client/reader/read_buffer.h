@@ -13,20 +13,20 @@
 #include <stdint.h>
 
 /* Byte `skip` of the payload of the record at `offset`. */
-struct read_place {
+struct read_point {
     uint64_t offset;
     uint32_t skip;
 };
 
-static inline bool read_place_is_before(struct read_place one, struct read_place other)
+static inline bool read_point_is_before(struct read_point one, struct read_point other)
 {
     return one.offset < other.offset || (one.offset == other.offset && one.skip < other.skip);
 }
 
 /* The records of a READ_REPLY. One without records marks how far the node has sent. */
 struct read_frame {
-    struct read_place begin;
-    struct read_place end;
+    struct read_point begin;
+    struct read_point end;
     uint64_t term;
     const uint8_t *records;
     uint32_t records_bytes;
@@ -66,7 +66,7 @@ static inline struct read_frame *read_buffer_at(const struct read_buffer *buffer
  * drops its last frame. Returns whether a hole may have appeared. */
 bool read_buffer_put(struct read_buffer *buffer,
                      const struct read_frame *frame,
-                     struct read_place delivered);
+                     struct read_point delivered);
 
 /* Remove the first frame. */
 void read_buffer_pop(struct read_buffer *buffer);

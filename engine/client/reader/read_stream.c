@@ -59,8 +59,8 @@ static void send_credit(struct read_stream *stream, bool asks, uint64_t now_ns)
     }
     /* If the node has forgotten the stream, it continues where it was. */
     send_range(stream, stream->token,
-               (struct wire_read_range){.offset = stream->place.offset,
-                                        .skip = stream->place.skip,
+               (struct wire_read_range){.offset = stream->sent.offset,
+                                        .skip = stream->sent.skip,
                                         .end = stream->end,
                                         .received = stream->received,
                                         .window = (uint16_t)credit,
@@ -72,7 +72,7 @@ static void send_credit(struct read_stream *stream, bool asks, uint64_t now_ns)
 }
 
 void read_stream_open(
-    struct read_stream *stream, uint8_t node, struct read_place from, uint64_t end, uint64_t now_ns)
+    struct read_stream *stream, uint8_t node, struct read_point from, uint64_t end, uint64_t now_ns)
 {
     ASSERT(node != 0);
     ASSERT(from.offset < end);
@@ -85,7 +85,7 @@ void read_stream_open(
         .node = node,
         .token = client_new_token(stream->client),
         .end = end < CLIENT_OFFSET_MAX ? end : CLIENT_OFFSET_MAX,
-        .place = from,
+        .sent = from,
         .heard_ns = now_ns,
         .repair_ns = UINT64_MAX,
     };
@@ -118,8 +118,8 @@ static uint32_t count_frame(struct read_stream *stream,
     stream->window.lost_frames += lost;
     stream->heard_ns = result->now_ns;
     stream->asks = 0;
-    if (!read_place_is_before(frame->end, stream->place)) {
-        stream->place = frame->end;
+    if (!read_point_is_before(frame->end, stream->sent)) {
+        stream->sent = frame->end;
         stream->is_at_log_end = frame->end.offset >= result->reply.committed_offset;
     }
     if (step > 0 || stream->is_at_log_end) {
@@ -139,11 +139,11 @@ static uint32_t count_frame(struct read_stream *stream,
 
 void read_stream_put(struct read_stream *stream,
                      const struct client_read_result *result,
-                     struct read_place delivered)
+                     struct read_point delivered)
 {
     struct read_frame frame = read_frame_of(&result->reply, result->records, result->records_bytes);
     if (frame.end.skip > RECORD_BYTES_MAX ||
-        read_place_is_before((struct read_place){stream->end, 0}, frame.end)) {
+        read_point_is_before((struct read_point){stream->end, 0}, frame.end)) {
         return; /* No correct node sends that. */
     }
     if (result->token == stream->token) {
@@ -161,7 +161,7 @@ static uint64_t retry_ns(const struct read_stream *stream)
 
 /* Request the hole from `begin` to the frame. The size of a hole is an estimate, so each attempt
  * allows more frames. */
-static void repair(struct read_stream *stream, struct read_place begin, struct read_frame *frame)
+static void repair(struct read_stream *stream, struct read_point begin, struct read_frame *frame)
 {
     uint32_t frames = frame->lost_frames + 1;
     frames = frames < window_frames(stream) ? frames : window_frames(stream);
@@ -174,13 +174,13 @@ static void repair(struct read_stream *stream, struct read_place begin, struct r
                                         .once = true});
 }
 
-static uint32_t repair_holes(struct read_stream *stream, struct read_place have, uint64_t now_ns)
+static uint32_t repair_holes(struct read_stream *stream, struct read_point have, uint64_t now_ns)
 {
     uint32_t count = 0;
     stream->repair_ns = UINT64_MAX;
     for (uint32_t i = 0; i < stream->buffer.count && count < FETCH_REPAIRS_MAX; i++) {
         struct read_frame *frame = read_buffer_at(&stream->buffer, i);
-        if (read_place_is_before(have, frame->begin)) {
+        if (read_point_is_before(have, frame->begin)) {
             if (frame->repair_ns == 0 || now_ns - frame->repair_ns >= retry_ns(stream)) {
                 repair(stream, have, frame);
                 frame->repair_ns = now_ns;
@@ -189,7 +189,7 @@ static uint32_t repair_holes(struct read_stream *stream, struct read_place have,
             uint64_t again_ns = frame->repair_ns + retry_ns(stream);
             stream->repair_ns = again_ns < stream->repair_ns ? again_ns : stream->repair_ns;
         }
-        have = read_place_is_before(have, frame->end) ? frame->end : have;
+        have = read_point_is_before(have, frame->end) ? frame->end : have;
     }
     return count;
 }
@@ -209,10 +209,10 @@ static uint64_t question_ns(const struct read_stream *stream)
 static bool needs_credit(const struct read_stream *stream)
 {
     uint32_t more = numbers_after(stream->received + credit_of(stream), stream->granted);
-    return stream->place.offset < stream->end && more >= window_frames(stream) / RENEWAL_PART;
+    return stream->sent.offset < stream->end && more >= window_frames(stream) / RENEWAL_PART;
 }
 
-uint32_t read_stream_poll(struct read_stream *stream, struct read_place delivered, uint64_t now_ns)
+uint32_t read_stream_poll(struct read_stream *stream, struct read_point delivered, uint64_t now_ns)
 {
     ASSERT(stream->node != 0);
     uint32_t work = now_ns >= stream->repair_ns ? repair_holes(stream, delivered, now_ns) : 0;

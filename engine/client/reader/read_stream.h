@@ -22,11 +22,11 @@ struct read_stream {
     uint8_t node; /* 0: the stream is closed. */
     uint64_t token;
     uint64_t end;
-    struct read_place place; /* How far the node has sent. */
-    uint32_t received;       /* The highest frame number of the node. */
-    uint32_t granted;        /* The node may send frames up to this number. */
-    bool is_at_log_end;      /* The node has sent all records that it knows to be committed. */
-    uint64_t sent_ns;        /* When the last READ_RANGE with `token` was sent. */
+    struct read_point sent; /* How far the node has sent. */
+    uint32_t received;      /* The highest frame number of the node. */
+    uint32_t granted;       /* The node may send frames up to this number. */
+    bool is_at_log_end;     /* The node has sent all records that it knows to be committed. */
+    uint64_t sent_ns;       /* When the last READ_RANGE with `token` was sent. */
     uint64_t heard_ns;
     uint64_t asked_ns;    /* When the first question without a reply was sent. */
     uint32_t asks;        /* Questions without a reply. */
@@ -41,7 +41,7 @@ void read_stream_init(struct read_stream *stream, struct mem *mem, struct client
 /* Begin to read from `from` to before the offset `end`. */
 void read_stream_open(struct read_stream *stream,
                       uint8_t node,
-                      struct read_place from,
+                      struct read_point from,
                       uint64_t end,
                       uint64_t now_ns);
 
@@ -54,10 +54,10 @@ bool read_stream_has(const struct read_stream *stream, const struct client_read_
 /* Add such a reply with the status WIRE_OK. The records before `delivered` are not needed. */
 void read_stream_put(struct read_stream *stream,
                      const struct client_read_result *result,
-                     struct read_place delivered);
+                     struct read_point delivered);
 
 /* Send the credit, repairs and questions that are due. Returns how many. */
-uint32_t read_stream_poll(struct read_stream *stream, struct read_place delivered, uint64_t now_ns);
+uint32_t read_stream_poll(struct read_stream *stream, struct read_point delivered, uint64_t now_ns);
 
 /* When to call read_stream_poll() at the latest. */
 uint64_t read_stream_deadline_ns(const struct read_stream *stream);

@@ -151,14 +151,14 @@ void writer_receive_open_reply(void *context, const struct wire_frame *frame, ui
 
 /* ---- Replies to requests. ---- */
 
-/* The records [begin, end) of the request at `place` that a reply is about. */
+/* The records [begin, end) of the request at `queue_index` that a reply is about. */
 struct span {
-    uint64_t place;
+    uint64_t queue_index;
     uint64_t begin;
     uint64_t end;
 };
 
-/* Find the first request, from the place `from` on, that the reply is about. Returns false if there
+/* Find the first request, from `from` on, that the reply is about. Returns false if there
  * is none. */
 static bool
 find_span(struct writer *writer, const struct wire_reply *reply, uint64_t from, struct span *span)
@@ -172,7 +172,7 @@ find_span(struct writer *writer, const struct wire_reply *reply, uint64_t from, 
         uint64_t end = reply_end < request_end ? reply_end : request_end;
         if (request->first_sequence != 0 && begin < end) {
             *span =
-                (struct span){.place = at,
+                (struct span){.queue_index = at,
                               .begin = request->first_number + (begin - request->first_sequence),
                               .end = request->first_number + (end - request->first_sequence)};
             return true;
@@ -219,10 +219,10 @@ static void stop_when_answered(struct writer *writer,
     }
 }
 
-/* Records of the request at `place` were settled. */
-static void note_answer(struct writer *writer, uint64_t place)
+/* Records of the request at `queue_index` were settled. */
+static void note_answer(struct writer *writer, uint64_t queue_index)
 {
-    struct writer_request *request = writer_request_at(writer, place);
+    struct writer_request *request = writer_request_at(writer, queue_index);
     writer_progress(writer);
     if (request->pending > 0) {
         bool needs_next_piece = request->piece_end != 0 &&
@@ -235,14 +235,14 @@ static void note_answer(struct writer *writer, uint64_t place)
     }
     window_answered(&writer->window, request->begun_ns, writer->now_ns);
     if (writer->pipelines) {
-        writer_probe_before(writer, place, 0); /* Their replies were lost. */
+        writer_probe_before(writer, queue_index, 0); /* Their replies were lost. */
     }
 }
 
 /* Settle the records of the span by a final reply. */
 static void settle(struct writer *writer, const struct span *span, const struct wire_reply *reply)
 {
-    struct writer_request *request = writer_request_at(writer, span->place);
+    struct writer_request *request = writer_request_at(writer, span->queue_index);
     enum wire_status status = (enum wire_status)reply->status;
     bool committed = status != WIRE_CONDITION;
     bool was_pending = request->pending > 0;
@@ -263,7 +263,7 @@ static void settle(struct writer *writer, const struct span *span, const struct 
                                   : reply->detail;
     }
     if (was_pending) {
-        note_answer(writer, span->place);
+        note_answer(writer, span->queue_index);
     }
     if (was_pending && status == WIRE_CONDITION) {
         if (request->conditional) {
@@ -277,11 +277,11 @@ static void settle(struct writer *writer, const struct span *span, const struct 
 
 /* The leader has no room for the records of this request, or of an earlier one. `is_certain`: no
  * copy of this request can commit. None can either if an earlier request never commits. */
-static void mark_full(struct writer *writer, uint64_t place, bool is_certain)
+static void mark_full(struct writer *writer, uint64_t queue_index, bool is_certain)
 {
-    struct writer_request *request = writer_request_at(writer, place);
+    struct writer_request *request = writer_request_at(writer, queue_index);
     request->is_refused = is_certain;
-    for (uint64_t at = writer->request_head; at < place; at++) {
+    for (uint64_t at = writer->request_head; at < queue_index; at++) {
         request->is_refused = request->is_refused || writer_request_at(writer, at)->is_refused;
     }
     for (uint64_t number = request->first_number; number < request->first_number + request->count;
@@ -311,9 +311,9 @@ static bool excludes_copies(const struct writer *writer,
 }
 
 /* Whether the leader had no room for this request or an earlier one. */
-static bool is_behind_full(struct writer *writer, uint64_t place)
+static bool is_behind_full(struct writer *writer, uint64_t queue_index)
 {
-    for (uint64_t at = writer->request_head; at <= place; at++) {
+    for (uint64_t at = writer->request_head; at <= queue_index; at++) {
         if (writer_request_at(writer, at)->full > 0) {
             return true;
         }
@@ -335,7 +335,7 @@ static uint64_t first_pending_sequence(struct writer *writer)
 static void receive_gap(struct writer *writer, const struct span *span, uint64_t expected)
 {
     writer->counters.gaps++;
-    struct writer_request *found = writer_request_at(writer, span->place);
+    struct writer_request *found = writer_request_at(writer, span->queue_index);
     if (expected >= found->first_sequence) {
         return; /* The reply is outdated: the leader expects this request or a later one. */
     }
@@ -344,7 +344,7 @@ static void receive_gap(struct writer *writer, const struct span *span, uint64_t
         writer_pause(writer, writer->request_head);
         return;
     }
-    for (uint64_t at = writer->request_head; at < span->place; at++) {
+    for (uint64_t at = writer->request_head; at < span->queue_index; at++) {
         struct writer_request *request = writer_request_at(writer, at);
         if (request->pending > 0 && request->first_sequence + request->count > expected &&
             request->send_number < found->send_number) {
@@ -359,7 +359,7 @@ static void
 receive_refusal(struct writer *writer, const struct span *span, const struct wire_reply *reply)
 {
     enum wire_status status = (enum wire_status)reply->status;
-    struct writer_request *request = writer_request_at(writer, span->place);
+    struct writer_request *request = writer_request_at(writer, span->queue_index);
     if (request->pending == 0) {
         return;
     }
@@ -367,8 +367,8 @@ receive_refusal(struct writer *writer, const struct span *span, const struct wir
     if (status == WIRE_FULL && !is_certain && !request->has_plain_copy) {
         status = WIRE_BUSY; /* The reply is late, or of a deposed leader. A newer one will tell. */
     }
-    if (status == WIRE_FULL || is_behind_full(writer, span->place)) {
-        mark_full(writer, span->place, is_certain);
+    if (status == WIRE_FULL || is_behind_full(writer, span->queue_index)) {
+        mark_full(writer, span->queue_index, is_certain);
         return;
     }
     if (status == WIRE_BUSY) {
@@ -385,7 +385,7 @@ receive_refusal(struct writer *writer, const struct span *span, const struct wir
         receive_gap(writer, span, reply->detail);
     } else {
         writer->counters.busy++;
-        writer_pause(writer, span->place);
+        writer_pause(writer, span->queue_index);
     }
 }
 
@@ -399,7 +399,7 @@ static void receive_status(struct writer *writer, const struct wire_frame *frame
     case WIRE_CONDITION:
         do {
             settle(writer, &span, reply);
-        } while (find_span(writer, reply, span.place + 1, &span));
+        } while (find_span(writer, reply, span.queue_index + 1, &span));
         return;
     case WIRE_FENCED:
         writer_stop(writer, WRITER_FENCED, WIRE_FENCED, reply->detail);
@@ -445,7 +445,7 @@ void writer_receive_reply(void *context, const struct wire_frame *frame, uint64_
     receive_status(writer, frame, span);
 }
 
-/* The place of the unanswered request with this token; request_tail: there is none. */
+/* The queue index of the unanswered request with this token; request_tail: there is none. */
 static uint64_t find_token(struct writer *writer, uint64_t token)
 {
     uint64_t at = writer->request_head;
@@ -462,9 +462,9 @@ void writer_receive_receipt(void *context, const struct wire_frame *frame, uint6
     struct writer *writer = context;
     writer->now_ns = now_ns;
     writer_check_log(writer);
-    uint64_t place = find_token(writer, frame->header.token);
+    uint64_t queue_index = find_token(writer, frame->header.token);
     bool is_awaited = writer->state == WRITER_OPEN && frame->receipt.session == writer->session &&
-                      place != writer->request_tail;
+                      queue_index != writer->request_tail;
     if (is_awaited) {
         writer_note_leader(writer, frame->header.from);
     }
@@ -475,9 +475,9 @@ void writer_receive_receipt(void *context, const struct wire_frame *frame, uint6
     writer->counters.replies++;
     writer->any_reply = true;
     writer->leader_replied_ns = now_ns;
-    if (is_behind_full(writer, place)) {
-        mark_full(writer, place, false);
+    if (is_behind_full(writer, queue_index)) {
+        mark_full(writer, queue_index, false);
     } else {
-        writer_note_receipt(writer, place, &frame->receipt);
+        writer_note_receipt(writer, queue_index, &frame->receipt);
     }
 }

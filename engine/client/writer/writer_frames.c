@@ -140,10 +140,10 @@ void writer_repeat_whole(struct writer_request *request)
     request->is_held = false;
 }
 
-void writer_probe_before(struct writer *writer, uint64_t place, uint64_t received_sequence)
+void writer_probe_before(struct writer *writer, uint64_t queue_index, uint64_t received_sequence)
 {
-    uint64_t send_number = writer_request_at(writer, place)->send_number;
-    for (uint64_t at = writer->request_head; at < place; at++) {
+    uint64_t send_number = writer_request_at(writer, queue_index)->send_number;
+    for (uint64_t at = writer->request_head; at < queue_index; at++) {
         struct writer_request *request = writer_request_at(writer, at);
         bool is_received = request->first_sequence + request->count <= received_sequence ||
                            (request->is_held && request->first_sequence > received_sequence &&
@@ -157,9 +157,11 @@ void writer_probe_before(struct writer *writer, uint64_t place, uint64_t receive
     }
 }
 
-void writer_note_receipt(struct writer *writer, uint64_t place, const struct wire_receipt *receipt)
+void writer_note_receipt(struct writer *writer,
+                         uint64_t queue_index,
+                         const struct wire_receipt *receipt)
 {
-    struct writer_request *request = writer_request_at(writer, place);
+    struct writer_request *request = writer_request_at(writer, queue_index);
     uint64_t all = all_frames(writer, request->bytes);
     uint64_t last = all - (all >> 1);
     uint64_t missing = all & ~((receipt->arrived & ~last) | (receipt->has_last ? last : 0));
@@ -170,5 +172,5 @@ void writer_note_receipt(struct writer *writer, uint64_t place, const struct wir
         request->missing = missing;
         writer->window.lost_frames += (uint32_t)__builtin_popcountll(missing);
     }
-    writer_probe_before(writer, place, receipt->received_sequence);
+    writer_probe_before(writer, queue_index, receipt->received_sequence);
 }

@@ -108,11 +108,11 @@ struct writer {
     struct writer_counters counters;
 };
 
-static inline struct writer_request *writer_request_at(struct writer *writer, uint64_t place)
+static inline struct writer_request *writer_request_at(struct writer *writer, uint64_t queue_index)
 {
-    ASSERT(place >= writer->request_head);
-    ASSERT(place < writer->request_tail);
-    return &writer->requests[place % WRITER_REQUESTS];
+    ASSERT(queue_index >= writer->request_head);
+    ASSERT(queue_index < writer->request_tail);
+    return &writer->requests[queue_index % WRITER_REQUESTS];
 }
 
 static inline struct writer_slot *writer_slot_of(struct writer *writer, uint64_t number)
@@ -136,8 +136,8 @@ void writer_begin_open(struct writer *writer, uint32_t epoch);
 /* Send the requests that are due, and new ones. Returns how many. */
 uint32_t writer_send(struct writer *writer);
 
-/* Pause, twice as long each time, and then repeat the requests from this place on. */
-void writer_pause(struct writer *writer, uint64_t place);
+/* Pause, twice as long each time, and then repeat the requests from this one on. */
+void writer_pause(struct writer *writer, uint64_t queue_index);
 
 /* A request or the session was settled: reset pauses, timeouts and redirects. */
 void writer_progress(struct writer *writer);
@@ -153,7 +153,7 @@ uint64_t writer_send_deadline_ns(const struct writer *writer);
 
 /* ---- writer_frames.c ---- */
 
-/* Requests from this place on must wait, because an older leader gets an earlier one in pieces, or
+/* Requests from this one on must wait, because an older leader gets an earlier one in pieces, or
  * because the writer searches for a leader. UINT64_MAX: none must. */
 uint64_t writer_sendable_end(const struct writer *writer);
 
@@ -163,12 +163,15 @@ void writer_send_request(struct writer *writer, struct writer_request *request);
 /* Make a request due with all of its frames. */
 void writer_repeat_whole(struct writer_request *request);
 
-/* The leader has replied to the request at `place`. Probe the unanswered ones that were sent before
- * it, except those that the leader has by a receipt's `received_sequence`; 0: except none. */
-void writer_probe_before(struct writer *writer, uint64_t place, uint64_t received_sequence);
+/* The leader has replied to the request at `queue_index`. Probe the unanswered ones that were sent
+ * before it, except those that the leader has by a receipt's `received_sequence`; 0: except none.
+ */
+void writer_probe_before(struct writer *writer, uint64_t queue_index, uint64_t received_sequence);
 
-/* Make due what a receipt for the request at `place` shows to be lost. */
-void writer_note_receipt(struct writer *writer, uint64_t place, const struct wire_receipt *receipt);
+/* Make due what a receipt for the request at `queue_index` shows to be lost. */
+void writer_note_receipt(struct writer *writer,
+                         uint64_t queue_index,
+                         const struct wire_receipt *receipt);
 
 /* ---- writer_answer.c ---- */
 

@@ -39,7 +39,7 @@ void writer_queue_init(struct writer_queue *queue,
 }
 
 /* Find room for a record of this length. Returns false if there is none. */
-static bool find_place(const struct writer_queue *queue, uint32_t bytes, uint32_t *at)
+static bool find_room(const struct writer_queue *queue, uint32_t bytes, uint32_t *at)
 {
     *at = queue->end_at;
     if (queue->head == queue->tail) {
@@ -64,7 +64,7 @@ struct writer_slot *writer_queue_push(struct writer_queue *queue,
     ASSERT(record->bytes == 0 || record->payload != NULL);
     uint32_t bytes = record_body_bytes(record->bytes);
     uint32_t at;
-    if (queue->tail - queue->head == queue->records_max || !find_place(queue, bytes, &at)) {
+    if (queue->tail - queue->head == queue->records_max || !find_room(queue, bytes, &at)) {
         return NULL;
     }
     uint8_t *to = queue->bytes + at;

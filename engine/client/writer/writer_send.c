@@ -39,11 +39,11 @@ static uint64_t overdue_ns(const struct writer *writer, const struct writer_requ
     return request->sent_ns + round_trip_timeout_ns(&writer->trip, min_ns);
 }
 
-/* Make all unanswered requests from this place on due. The leader may still hold those that it has
+/* Make all unanswered requests from this one on due. The leader may still hold those that it has
  * not refused, so these are probed. */
-static void repeat_from(struct writer *writer, uint64_t place)
+static void repeat_from(struct writer *writer, uint64_t queue_index)
 {
-    for (uint64_t at = place; at < writer->request_tail; at++) {
+    for (uint64_t at = queue_index; at < writer->request_tail; at++) {
         struct writer_request *request = writer_request_at(writer, at);
         request->due = request->pending > 0;
     }
@@ -81,12 +81,12 @@ void writer_note_leader(struct writer *writer, uint8_t node)
     }
 }
 
-void writer_pause(struct writer *writer, uint64_t place)
+void writer_pause(struct writer *writer, uint64_t queue_index)
 {
     uint64_t pause_ns = writer->pause_ns == 0 ? WRITER_PAUSE_MIN_NS : writer->pause_ns * 2;
     writer->pause_ns = pause_ns > WRITER_PAUSE_MAX_NS ? WRITER_PAUSE_MAX_NS : pause_ns;
     writer->pause_until_ns = writer->now_ns + writer->pause_ns;
-    repeat_from(writer, place);
+    repeat_from(writer, queue_index);
 }
 
 void writer_progress(struct writer *writer)
@@ -328,7 +328,7 @@ static struct writer_request *next_request(struct writer *writer)
     return request;
 }
 
-/* The place behind the requests that may be sent now. */
+/* The queue index behind the requests that may be sent now. */
 static uint64_t sendable_tail(const struct writer *writer)
 {
     uint64_t end = writer_sendable_end(writer);

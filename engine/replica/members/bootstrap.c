@@ -7,7 +7,7 @@
  * the logs empty until the files are right, and find the reason.
  *
  * A voter that is down would block a new cluster. If its log can be read and was never opened, the
- * cluster begins without it (replica_unused()).
+ * cluster begins without it (replica_note_unopened()).
  *
  * That voter joins late. It knows no store ids, so together with a voter whose disk was replaced
  * since it could be a majority of empty logs. Therefore a node with an empty log does not lead
@@ -82,8 +82,9 @@ static void watch_leadership(struct replica *r)
 raft_set replica_missing(const struct replica *r)
 {
     const struct bootstrap *bootstrap = &r->members->bootstrap;
-    if (LIKELY(bootstrap->leading_ns == 0) || !r->opened || raft_bootstrapped(r->raft) ||
-        r->context.now_ns - bootstrap->leading_ns < BOOTSTRAP_PATIENCE_NS) {
+    bool leads_first_start =
+        UNLIKELY(bootstrap->leading_ns != 0) && r->opened && !raft_bootstrapped(r->raft);
+    if (!leads_first_start || r->context.now_ns - bootstrap->leading_ns < BOOTSTRAP_PATIENCE_NS) {
         return 0;
     }
     raft_set missing =
@@ -156,9 +157,10 @@ static void expire_started(struct replica *r)
 /* A file with more nodes than a cluster can have voters serves only to join a cluster. */
 static void refuse_too_many(struct replica *r)
 {
-    if (own_voters(r) == 0 && r->members->bootstrap.served == 0 &&
-        r->members->discovery.reported_ns == 0 &&
-        r->context.now_ns - r->members->bootstrap.opened_ns > BOOTSTRAP_PATIENCE_NS) {
+    const struct members_state *members = r->members;
+    bool has_found_cluster = members->bootstrap.served != 0 || members->discovery.reported_ns != 0;
+    bool has_waited = r->context.now_ns - members->bootstrap.opened_ns > BOOTSTRAP_PATIENCE_NS;
+    if (own_voters(r) == 0 && !has_found_cluster && has_waited) {
         r->failed = -EINVAL;
         fault_set(&r->fault, FAULT_USAGE,
                   "the configuration lists %u nodes, and none that answers belongs to a cluster. A "
@@ -241,7 +243,7 @@ raft_set replica_outsiders(const struct replica *r)
     return heard && !expects_outsiders(r) ? r->members->bootstrap.outsiders : 0;
 }
 
-bool replica_is_claimed(const struct replica *r)
+bool replica_is_alone_by_mistake(const struct replica *r)
 {
     return UNLIKELY(r->members->bootstrap.outsiders != 0) &&
            own_voters(r) == set_of(r->config.self) && replica_outsiders(r) != 0;
@@ -254,7 +256,7 @@ void replica_dispute(const struct replica *r, struct replica_dispute *dispute)
         return;
     }
     dispute->own = own_voters(r);
-    if (replica_is_claimed(r)) {
+    if (replica_is_alone_by_mistake(r)) {
         dispute->outsiders = replica_outsiders(r);
     }
     /* A cluster that has served may be one to join: that takes a moment to find out. */

@@ -69,7 +69,7 @@ static bool log_names_leader(const struct replica *r)
 {
     const struct raft_configuration *configuration = raft_configuration(r->raft);
     uint8_t leader = raft_leader(r->raft);
-    uint32_t slot = configuration_place(configuration, leader);
+    uint32_t slot = configuration_slot(configuration, leader);
     return leader == r->config.self ||
            (slot < configuration->member_count &&
             configuration->members[slot].store == r->members->peer_stores[leader]);
@@ -143,7 +143,7 @@ is_same_log(const struct replica *r, uint64_t log_id, const struct raft_configur
     if (own_id != 0 || has_empty_log(r)) {
         return own_id == 0 || own_id == log_id;
     }
-    uint32_t slot = configuration_place(reported, r->config.self);
+    uint32_t slot = configuration_slot(reported, r->config.self);
     return slot < reported->member_count &&
            reported->members[slot].store == r->context.header.from_store;
 }
@@ -229,7 +229,7 @@ bool replica_is_waiting(const struct replica *r)
     if (LIKELY(!raft_is_joining(r->raft))) {
         return false;
     }
-    uint32_t slot = configuration_place(reported, r->config.self);
+    uint32_t slot = configuration_slot(reported, r->config.self);
     return slot == reported->member_count ||
            (reported->members[slot].store != 0 &&
             reported->members[slot].store != wal_store_id(r->wal));

@@ -23,7 +23,7 @@ void replica_members_check(const struct replica *r);
 void replica_peers_update(struct replica *r);
 /* The address of a node as the configuration file has it; "": the file lacks the node. */
 void replica_listed_text(const struct replica *r, uint8_t node, char text[MEMBER_ADDRESS_BYTES]);
-/* Whether one came within the shortest election timeout. */
+/* Whether a frame of this node came within the shortest election timeout. */
 bool replica_peer_is_heard(const struct replica *r, uint8_t node);
 /* Where frames to a node go. Port 0: its host is not resolved yet. */
 struct nic_address replica_address_of(const struct replica *r, uint8_t node);
@@ -96,7 +96,7 @@ uint32_t replica_peer_level(const struct replica *r, uint8_t peer);
 raft_set replica_require_reports(struct replica *r, raft_set peers);
 /* The peers to query because their feature levels are needed. */
 raft_set replica_levels_wanted(const struct replica *r);
-/* Query the `wanted` peers if that is due, and say when it is. Returns the number of frames. */
+/* Query the `wanted` peers if the deadline below has come. Returns the number of frames. */
 uint32_t replica_query_peers(struct replica *r, raft_set wanted);
 uint64_t replica_query_deadline_ns(const struct replica *r, raft_set wanted);
 
@@ -119,8 +119,7 @@ bool replica_is_superseded(const struct replica *r);
 bool replica_has_lost_voters(const struct replica *r);
 /* Whether the node is the only voter, and must not replicate to this learner before its report. */
 bool replica_awaits_report(const struct replica *r, uint8_t learner);
-/* Whether the log that was just read may give up durable entries. 0, or -EINVAL with `fault` set.
- */
+/* Whether the log just read may give up durable entries: 0, or -EINVAL with `fault` set. */
 MUST_USE int replica_check_discard(const struct replica *r, struct fault *fault);
 /* Whether a configuration of this log names the node and its store. */
 bool replica_knows(const struct replica *r, struct raft_member node);
@@ -139,13 +138,11 @@ uint32_t replica_level_first(const struct replica *r);
 raft_set replica_bootstrap_waits_for(const struct replica *r);
 /* Begin without a voter of replica_missing(), whose log was never opened. */
 void replica_bootstrap_without(struct replica *r, struct raft_member voter);
-/* Nodes that are no members and recently sent to this node, while that shows a mistake in a file.
- */
+/* Outside nodes that recently sent to this one as to a member, if that shows a wrong file. */
 raft_set replica_outsiders(const struct replica *r);
 /* This node is the only voter of its cluster, and other nodes count it among theirs. */
-bool replica_is_claimed(const struct replica *r);
-/* This node's log is empty, and a voter whose log is not empty has no leader: that one must lead.
- */
+bool replica_is_alone_by_mistake(const struct replica *r);
+/* This node's log is empty, and a voter with entries has no leader: that voter must lead. */
 bool replica_joins_late(const struct replica *r);
 
 /* member_list.c */

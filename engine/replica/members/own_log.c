@@ -18,7 +18,7 @@ static raft_set all_voters(const struct raft_configuration *configuration)
 
 static bool names(const struct raft_configuration *configuration, struct raft_member node)
 {
-    uint32_t slot = configuration_place(configuration, node.id);
+    uint32_t slot = configuration_slot(configuration, node.id);
     return slot < configuration->member_count && configuration->members[slot].store == node.store;
 }
 

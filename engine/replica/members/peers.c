@@ -91,7 +91,7 @@ static bool is_bound_to_address(const struct replica *r, uint8_t node)
     }
     const struct raft_configuration *configuration = raft_configuration(r->raft);
     return UNLIKELY(set_has(configuration->learners, node)) &&
-           configuration->members[configuration_place(configuration, node)].store == 0;
+           configuration->members[configuration_slot(configuration, node)].store == 0;
 }
 
 bool replica_is_address_of(const struct replica *r, uint8_t node, struct nic_address address)

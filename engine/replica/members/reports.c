@@ -1,7 +1,7 @@
 /* reports.c: what the peers report about themselves, and the query for it.
  *
  * A node asks as a client would, with STATUS and STATS, because nodes of every version answer
- * these. This file alone knows the names of the facts in a reply. A report of a feature level is
+ * these. Only this file looks up the facts of a reply by name. A report of a feature level is
  * valid for a limited time and for one incarnation, because a node may restart with another
  * version.
  *

@@ -43,7 +43,7 @@ static bool has_room(struct replica *r)
 }
 
 /* The log gets the retention with this level, so the voters must agree on it. */
-static bool retention_is_open(const struct replica *r, uint32_t level, uint8_t removed)
+static bool retentions_differ(const struct replica *r, uint32_t level, uint8_t removed)
 {
     raft_set voters = raft_configuration(r->raft)->voters & ~(1ull << removed);
     return level >= LEVEL_RETENTION && !replica_retentions_are_equal(r, voters);
@@ -75,6 +75,12 @@ static bool keeps_quorum(const struct replica *r, uint8_t node)
                            raft_current_members(r->raft));
 }
 
+static bool must_wait(const struct replica *r, uint32_t level, uint8_t removed)
+{
+    return !raft_accepts_configurations(r->raft) || !keeps_quorum(r, removed) ||
+           retentions_differ(r, level, removed);
+}
+
 static struct wire_upgrade_reply upgrade(struct replica *r, struct wire_upgrade request)
 {
     struct wire_upgrade_reply reply = {
@@ -102,8 +108,7 @@ static struct wire_upgrade_reply upgrade(struct replica *r, struct wire_upgrade 
         (void)replica_require_reports(r, unready.silent);
     } else if (!has_room(r)) { /* With a retention there will be room soon. */
         reply.outcome = r->config.retention_bytes == 0 ? WIRE_UPGRADE_FULL : WIRE_UPGRADE_BUSY;
-    } else if (!raft_accepts_configurations(r->raft) || !keeps_quorum(r, request.remove) ||
-               retention_is_open(r, reply.wanted, request.remove)) {
+    } else if (must_wait(r, reply.wanted, request.remove)) {
         /* Older commands know no outcome for retentions that differ. The command asks the nodes. */
         reply.outcome = WIRE_UPGRADE_BUSY;
     } else if (request.level == 0) {
@@ -131,7 +136,7 @@ bool replica_level_raise(struct replica *r, struct raft_configuration *configura
     const struct unready unready = unready_for(r, request.level, request.remove);
     const struct raft_configuration *current = raft_configuration(r->raft);
     if ((unready.older | unready.silent) != 0 || configuration_level(current) >= request.level ||
-        retention_is_open(r, request.level, request.remove)) {
+        retentions_differ(r, request.level, request.remove)) {
         r->proposals->raise.level = 0; /* It is done, or the operator must repeat the request. */
         return false;
     }

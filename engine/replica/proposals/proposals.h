@@ -33,7 +33,7 @@ void replica_seal_accepted(struct replica *r);
 /* Follower: the core accepted an entry, whose bytes are in their slot. */
 void replica_append(void *replica, const uint8_t *entry);
 
-/* Requests of operators and readers, each in a file of its own. */
+/* leadership.c, member_change.c, feature_level.c and reader_positions.c */
 
 void replica_answer_transfer(struct replica *r,
                              const struct wire_frame *frame,

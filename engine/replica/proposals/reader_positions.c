@@ -82,7 +82,7 @@ void replica_answer_position(struct replica *r,
     const struct positions *positions = is_uncommitted && r->replicated.next_positions_index != 0
                                             ? &r->replicated.next_positions
                                             : &r->replicated.positions;
-    uint32_t first = positions_place(positions, &frame->position.reader);
+    uint32_t first = positions_slot(positions, &frame->position.reader);
     uint32_t rest = outcome == WIRE_POSITION_DONE ? positions->count - first : 0;
     uint32_t count = rest < WIRE_READERS_MAX ? rest : WIRE_READERS_MAX;
     struct wire_frame reply = replica_reply(r, frame, WIRE_POSITION_REPLY);

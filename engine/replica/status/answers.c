@@ -100,7 +100,7 @@ void replica_answer_status(struct replica *r,
     const struct raft_configuration *configuration = raft_configuration(r->raft);
     raft_set members = configuration_members(configuration);
     raft_set voters = configuration->voters | configuration->outgoing;
-    bool accepts = status.accepts_proposals && !r->context.stopping && !r->context.claimed;
+    bool accepts = status.accepts_proposals && !r->context.stopping && !r->context.refuses_appends;
     replica_update_limits(r);
     bool full = accepts && batcher_is_full(&r->batcher, &r->context);
     struct wire_frame reply = replica_reply(r, frame, WIRE_STATUS_REPLY);
@@ -162,7 +162,7 @@ void replica_answer_path(struct replica *r, const struct wire_frame *frame, stru
     struct wire_frame reply = replica_reply(r, frame, WIRE_PATH_REPLY);
     struct wire_path_reply *found = &reply.path_reply;
     *found = (struct wire_path_reply){.frame_bytes = r->nic->frame_bytes_max,
-                                      .narrow = replica_narrow(r)};
+                                      .narrow = replica_low_mtu_peers(r)};
     for (uint32_t i = 0; i < r->context.peer_count && raft_is_leader(r->raft); i++) {
         struct stream_out *out = &r->outs[i];
         if (frame->path.begins) {

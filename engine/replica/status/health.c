@@ -93,12 +93,12 @@ void replica_watch_health(struct replica *r)
     }
     r->counters.disk_stalls += stalled && !r->status->stalled;
     r->status->stalled = stalled;
-    bool has_outsiders = replica_is_claimed(r);
+    bool has_outsiders = replica_is_alone_by_mistake(r);
     bool lacks_voters = replica_is_superseded(r) || replica_has_lost_voters(r);
     /* From LEVEL_MEMBERS on a node with outsiders leads, so that they can be added. */
     bool is_disputed =
         lacks_voters || (has_outsiders && replicated_last_level(&r->replicated) < LEVEL_MEMBERS);
-    r->context.claimed = has_outsiders || lacks_voters;
+    r->context.refuses_appends = has_outsiders || lacks_voters;
     r->fitness = judge_fitness(r, is_disputed);
     if (age_ns > DISK_DEAD_NS) {
         r->failed = -ETIMEDOUT;

@@ -183,13 +183,13 @@ const struct fault *replica_fault(const struct replica *r)
     return r->fault.code != 0 ? &r->fault : NULL;
 }
 
-raft_set replica_narrow(const struct replica *r)
+raft_set replica_low_mtu_peers(const struct replica *r)
 {
-    raft_set narrow = 0;
+    raft_set low_mtu_peers = 0;
     for (uint32_t i = 0; i < r->context.peer_count && raft_is_leader(r->raft); i++) {
-        narrow |= stream_out_is_narrow(&r->outs[i]) ? set_of(r->outs[i].peer) : 0;
+        low_mtu_peers |= stream_out_has_low_mtu(&r->outs[i]) ? set_of(r->outs[i].peer) : 0;
     }
-    return narrow;
+    return low_mtu_peers;
 }
 
 const struct replica_counters *replica_counters(const struct replica *r)

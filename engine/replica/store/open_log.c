@@ -144,7 +144,7 @@ static bool members_have_addresses(const struct replica *r, struct fault *fault)
 {
     const struct raft_configuration *last = &replicated_configuration(&r->replicated)->core;
     raft_set missing = configuration_members(last) & ~replica_listed_nodes(r);
-    uint32_t slot = configuration_place(last, r->config.self);
+    uint32_t slot = configuration_slot(last, r->config.self);
     bool is_member = slot < last->member_count && last->members[slot].store == r->found.store;
     if (missing == 0 || configuration_level(last) >= LEVEL_MEMBERS || !is_member) {
         return true;

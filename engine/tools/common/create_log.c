@@ -6,7 +6,7 @@
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/tool_disk.h"
 #include "storage/kernel/disk_content.h"
-#include "storage/recovery/remains.h"
+#include "storage/recovery/former_log.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -65,23 +65,23 @@ int create_log_check_folder(const char *data, const char *known, struct fault *f
 int create_log_check_remains(const char *path, const char *advice, struct fault *fault)
 {
     struct tool_disk tool;
-    int result = tool_disk_open(&tool, path, DISK_ACCESS_READ, REMAINS_READ_BYTES, fault);
+    int result = tool_disk_open(&tool, path, DISK_ACCESS_READ, FORMER_LOG_READ_BYTES, fault);
     if (result != 0) {
         return result;
     }
-    struct remains remains;
-    uint8_t *buffer = mem_alloc(&tool.mem, "some pages", 1, REMAINS_READ_BYTES, PAGE_BYTES);
-    bool found = remains_find(tool.disk, buffer, &remains);
+    struct former_log former;
+    uint8_t *buffer = mem_alloc(&tool.mem, "some pages", 1, FORMER_LOG_READ_BYTES, PAGE_BYTES);
+    bool found = former_log_find(tool.disk, buffer, &former);
     result = disk_check(tool.disk, fault);
     if (result == 0 && found) {
         char node[24] = "";
-        if (remains.node != 0) {
-            (void)snprintf(node, sizeof node, "node %u of ", remains.node);
+        if (former.node != 0) {
+            (void)snprintf(node, sizeof node, "node %u of ", former.node);
         }
         fault_set(fault, FAULT_ENVIRONMENT,
                   "%s holds what is left of a log of %scluster %016" PRIx64
                   ", whose superblocks are gone: %s",
-                  path, node, remains.cluster, advice);
+                  path, node, former.cluster, advice);
         result = -EEXIST;
     }
     tool_disk_close(&tool);

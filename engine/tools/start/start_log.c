@@ -109,7 +109,7 @@ void start_report_unopened_logs(struct node *node)
         uint64_t store =
             here && (missing >> other->id & 1) != 0 ? local_log_unused_store(cluster, other) : 0;
         if (store != 0) {
-            node_unused(node, other->id, store);
+            node_note_unopened(node, other->id, store);
         }
     }
 }

@@ -133,7 +133,7 @@ static bool wait_for_end(struct node *node, const sigset_t *signals, struct faul
         number = sigtimedwait(signals, NULL, &second);
         ASSERT(number > 0 || errno == EAGAIN || errno == EINTR);
         node_watch(node);
-        node_narrow(node, stderr);
+        node_print_low_mtu_peers(node, stderr);
         start_report_unopened_logs(node);
         if (node_port_has_failed(node, fault)) {
             return false;

@@ -1,5 +1,5 @@
-/* remains.c: see remains.h. */
-#include "storage/recovery/remains.h"
+/* former_log.c: see former_log.h. */
+#include "storage/recovery/former_log.h"
 
 #include "engine/base/entry.h"
 #include "storage/layout/layout.h"
@@ -11,16 +11,16 @@
 #include <string.h>
 
 /* The number of multiples of LAYOUT_RING_ALIGN at which a ring can begin. */
-#define REMAINS_READS_MAX                                                                          \
+#define FORMER_LOG_READS_MAX                                                                       \
     (SNAPSHOT_COPIES * (SEGMENTS_MAX + LAYOUT_SNAPSHOTS_EXTRA) /                                   \
          (LAYOUT_RING_ALIGN / SNAPSHOT_SLOT_BYTES) +                                               \
      2u)
 
 /* Snapshot slots to examine if no entry is found. This covers a log of fewer segments entirely. */
-#define REMAINS_SNAPSHOTS_MAX 2048u
+#define FORMER_LOG_SNAPSHOTS_MAX 2048u
 
 /* Whether this is the first page of an entry. The entry may be of any cluster. */
-static bool page_examine(const uint8_t *page, struct remains *remains)
+static bool page_examine(const uint8_t *page, struct former_log *former)
 {
     struct entry_header header;
     struct node_header node;
@@ -31,19 +31,20 @@ static bool page_examine(const uint8_t *page, struct remains *remains)
         return false;
     }
     bool known = node_header_check(&node, node.store) == NULL && node.node <= NODE_ID_MAX;
-    *remains = (struct remains){.cluster = header.cluster, .node = known ? (uint8_t)node.node : 0};
+    *former =
+        (struct former_log){.cluster = header.cluster, .node = known ? (uint8_t)node.node : 0};
     return true;
 }
 
 /* Examine some pages. If they cannot be read together, they are read one by one. */
 static bool pages_examine(
-    struct disk *disk, uint64_t offset, uint32_t bytes, uint8_t *buffer, struct remains *remains)
+    struct disk *disk, uint64_t offset, uint32_t bytes, uint8_t *buffer, struct former_log *former)
 {
     bool whole = disk_read(disk, offset, bytes, buffer) == 0;
     for (uint32_t at = 0; at < bytes; at += PAGE_BYTES) {
         uint8_t *page = buffer + at;
         bool read = whole || disk_read(disk, offset + at, PAGE_BYTES, page) == 0;
-        if (read && page_examine(page, remains)) {
+        if (read && page_examine(page, former)) {
             return true;
         }
     }
@@ -51,7 +52,7 @@ static bool pages_examine(
 }
 
 /* Whether this watermark or snapshot page names an entry. */
-static bool evidence_examine(const uint8_t *page, struct remains *remains)
+static bool evidence_examine(const uint8_t *page, struct former_log *former)
 {
     struct watermark watermark;
     struct snapshot_header snapshot;
@@ -62,52 +63,52 @@ static bool evidence_examine(const uint8_t *page, struct remains *remains)
     if ((!is_watermark && !is_snapshot) || !layout_page_valid(page)) {
         return false;
     }
-    *remains = (struct remains){.cluster = is_watermark ? watermark.cluster : snapshot.cluster};
+    *former = (struct former_log){.cluster = is_watermark ? watermark.cluster : snapshot.cluster};
     return true;
 }
 
-static bool evidence_find(struct disk *disk, uint8_t *page, struct remains *remains)
+static bool evidence_find(struct disk *disk, uint8_t *page, struct former_log *former)
 {
-    for (uint32_t i = 0; i < WATERMARK_PAGES + REMAINS_SNAPSHOTS_MAX; i++) {
+    for (uint32_t i = 0; i < WATERMARK_PAGES + FORMER_LOG_SNAPSHOTS_MAX; i++) {
         uint64_t offset =
             i < WATERMARK_PAGES
                 ? layout_watermark_at(i)
                 : LAYOUT_SNAPSHOTS_AT + (uint64_t)(i - WATERMARK_PAGES) * SNAPSHOT_SLOT_BYTES;
-        if (disk_read(disk, offset, PAGE_BYTES, page) == 0 && evidence_examine(page, remains)) {
+        if (disk_read(disk, offset, PAGE_BYTES, page) == 0 && evidence_examine(page, former)) {
             return true;
         }
     }
     return false;
 }
 
-static bool entry_find(struct disk *disk, uint8_t *buffer, struct remains *remains)
+static bool entry_find(struct disk *disk, uint8_t *buffer, struct former_log *former)
 {
-    for (uint64_t i = 1; i <= REMAINS_READS_MAX; i++) {
+    for (uint64_t i = 1; i <= FORMER_LOG_READS_MAX; i++) {
         uint64_t offset = i * LAYOUT_RING_ALIGN;
         if (offset + PAGE_BYTES > disk->bytes) {
             return false;
         }
         uint64_t left_bytes = (disk->bytes - offset) / PAGE_BYTES * PAGE_BYTES;
         uint32_t bytes =
-            left_bytes < REMAINS_READ_BYTES ? (uint32_t)left_bytes : REMAINS_READ_BYTES;
-        if (pages_examine(disk, offset, bytes, buffer, remains)) {
+            left_bytes < FORMER_LOG_READ_BYTES ? (uint32_t)left_bytes : FORMER_LOG_READ_BYTES;
+        if (pages_examine(disk, offset, bytes, buffer, former)) {
             return true;
         }
     }
     return false;
 }
 
-bool remains_find(struct disk *disk, uint8_t *buffer, struct remains *remains)
+bool former_log_find(struct disk *disk, uint8_t *buffer, struct former_log *former)
 {
-    *remains = (struct remains){0};
-    return entry_find(disk, buffer, remains) || evidence_find(disk, buffer, remains);
+    *former = (struct former_log){0};
+    return entry_find(disk, buffer, former) || evidence_find(disk, buffer, former);
 }
 
-int remains_refuse(struct disk *disk, uint8_t *buffer, int result, struct fault *fault)
+int former_log_refuse(struct disk *disk, uint8_t *buffer, int result, struct fault *fault)
 {
     ASSERT(result < 0);
-    struct remains remains;
-    bool found = remains_find(disk, buffer, &remains);
+    struct former_log former;
+    bool found = former_log_find(disk, buffer, &former);
     struct fault hangs = {0};
     int unavailable = disk_check(disk, &hangs);
     if (unavailable != 0) {
@@ -118,8 +119,8 @@ int remains_refuse(struct disk *disk, uint8_t *buffer, int result, struct fault 
         return result;
     }
     char whose[24] = "";
-    if (remains.node != 0) {
-        (void)snprintf(whose, sizeof whose, "node %u of ", remains.node);
+    if (former.node != 0) {
+        (void)snprintf(whose, sizeof whose, "node %u of ", former.node);
     }
     fault_set(fault, FAULT_FAILED,
               "the superblocks are gone, but entries of %scluster %016" PRIx64
@@ -127,6 +128,6 @@ int remains_refuse(struct disk *disk, uint8_t *buffer, int result, struct fault 
               "copy of the disk. Without one the node must not start again, because its last vote "
               "is lost: keep the disk, let the other nodes serve, and make a new cluster with "
               "`thole backup` and `thole restore`",
-              whose, remains.cluster);
+              whose, former.cluster);
     return -EBADMSG;
 }

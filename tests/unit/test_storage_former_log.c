@@ -1,8 +1,8 @@
-/* test_storage_remains.c: how entries are found on a disk without superblocks. */
+/* test_storage_former_log.c: how entries are found on a disk without superblocks. */
 #include "storage/layout/layout.h"
 #include "storage/layout/snapshot.h"
 #include "storage/layout/superblock.h"
-#include "storage/recovery/remains.h"
+#include "storage/recovery/former_log.h"
 #include "tests/support/log_fixture.h"
 
 #include <errno.h>
@@ -54,7 +54,7 @@ static const struct disk_ops sparse_ops = {
 
 static struct log_fixture fixture;
 static struct sparse sparse;
-static _Alignas(PAGE_BYTES) uint8_t buffer[REMAINS_READ_BYTES];
+static _Alignas(PAGE_BYTES) uint8_t buffer[FORMER_LOG_READ_BYTES];
 
 static int fixture_open(void **state)
 {
@@ -85,11 +85,11 @@ static void an_entry_is_found_at_the_beginning_of_a_ring_of_any_size(void **stat
     static const uint64_t segment_counts[] = {SEGMENTS_MIN, 64, SEGMENTS_MAX / 2, SEGMENTS_MAX - 1,
                                               SEGMENTS_MAX};
     for (uint32_t i = 0; i < sizeof segment_counts / sizeof segment_counts[0]; i++) {
-        struct remains remains;
+        struct former_log former;
         sparse_open(log, segment_counts[i]);
-        assert_true(remains_find(&sparse.disk, buffer, &remains));
-        assert_int_equal(remains.cluster, LOG_CLUSTER);
-        assert_int_equal(remains.node, LOG_NODE);
+        assert_true(former_log_find(&sparse.disk, buffer, &former));
+        assert_int_equal(former.cluster, LOG_CLUSTER);
+        assert_int_equal(former.node, LOG_NODE);
     }
 }
 
@@ -99,7 +99,7 @@ static void a_watermark_page_or_snapshot_reveals_entries_elsewhere(void **state)
     static const struct snapshot_id id = {.cluster = LOG_CLUSTER, .store = LOG_STORE};
     for (uint32_t kind = 0; kind < 2; kind++) {
         for (uint64_t index = 0; index < 2; index++) {
-            struct remains remains;
+            struct former_log former;
             sparse_open(*state, 64);
             const struct log_start start = {.position = 0, .last = {.term = 1, .index = index}};
             const struct watermark mark = {.cluster = LOG_CLUSTER, .last_index = index};
@@ -110,21 +110,21 @@ static void a_watermark_page_or_snapshot_reveals_entries_elsewhere(void **state)
                 assert_int_equal(snapshot_encode(sparse.page, &id, &start, NULL, 0), PAGE_BYTES);
                 sparse.at = LAYOUT_SNAPSHOTS_AT + 37u * SNAPSHOT_SLOT_BYTES;
             }
-            assert_int_equal(remains_find(&sparse.disk, buffer, &remains), index > 0);
-            assert_int_equal(remains.cluster, index > 0 ? LOG_CLUSTER : 0);
+            assert_int_equal(former_log_find(&sparse.disk, buffer, &former), index > 0);
+            assert_int_equal(former.cluster, index > 0 ? LOG_CLUSTER : 0);
             sparse.page[100] ^= 1;
-            assert_false(remains_find(&sparse.disk, buffer, &remains));
+            assert_false(former_log_find(&sparse.disk, buffer, &former));
         }
     }
 }
 
 static void a_disk_that_was_never_a_log_is_not_read_to_its_end(void **state)
 {
-    struct remains remains;
+    struct former_log former;
     sparse_open(*state, SEGMENTS_MAX);
     sparse.at = UINT64_MAX;
     sparse.disk.bytes = 1ull << 44;
-    assert_false(remains_find(&sparse.disk, buffer, &remains));
+    assert_false(former_log_find(&sparse.disk, buffer, &former));
     assert_true(sparse.read_count <= 11000);
 }
 
