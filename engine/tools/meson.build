@@ -35,7 +35,8 @@ tool_sources = files(
   'lab/nodes.c', 'lab/switch.c',
   'records/append_fault.c', 'records/append_outcomes.c', 'records/cmd_append.c', 'records/cmd_lock.c',
   'records/cmd_position.c', 'records/cmd_read.c', 'records/cmd_sessions.c',
-  'records/connect.c', 'records/job.c', 'records/job_lines.c', 'records/lines.c', 'records/pull.c',
+  'records/connect.c', 'records/job.c', 'records/job_lines.c', 'records/lines.c',
+  'records/record_reader.c',
   'start/cmd_config.c', 'start/cmd_format.c', 'start/cmd_start.c', 'start/messages.c', 'start/notify.c',
   'start/start_log.c', 'start/start_serve.c',
 )

@@ -11,7 +11,7 @@
 #include "engine/tools/cluster/cluster_query.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/payload.h"
-#include "engine/tools/records/pull.h"
+#include "engine/tools/records/record_reader.h"
 
 #include "engine/base/text/units.h"
 
@@ -19,7 +19,7 @@
 
 struct backup {
     struct backup_flags flags; /* First: the shared flags fill it. */
-    struct pull pull;
+    struct record_reader reader;
     const struct config *config;
     const struct fetch *fetch;
     struct backup_output output;
@@ -35,12 +35,12 @@ struct backup {
 };
 
 static const struct option_row backup_options[] = {
-    OPTION_CONFIG(struct backup, pull.path),
-    {"node", "N", "Copy from this node (the leader)", OPTION_NODE(struct backup, pull.read.node)},
+    OPTION_CONFIG(struct backup, reader.path),
+    {"node", "N", "Copy from this node (the leader)", OPTION_NODE(struct backup, reader.read.node)},
     {"linearizable", NULL,
      "Copy all records that were committed before the call: a leader confirms its leadership and "
      "says where the log ends (what the node knows to be committed)",
-     OPTION_SWITCH(struct backup, pull.read.linearizable)},
+     OPTION_SWITCH(struct backup, reader.read.linearizable)},
     OPTION_TABLE(backup_output_options),
     {0},
 };
@@ -64,9 +64,9 @@ static bool has_member_log(const struct cluster_query *cluster, uint32_t i)
 static int check_source(struct backup *backup, struct fault *fault)
 {
     static struct cluster_query cluster; /* Large. */
-    uint8_t node = backup->pull.read.node;
+    uint8_t node = backup->reader.read.node;
     const struct wire_status_reply *outsider = NULL;
-    if (config_load(&cluster.config, backup->pull.path, fault) != 0 ||
+    if (config_load(&cluster.config, backup->reader.path, fault) != 0 ||
         query_open(&cluster.query, &cluster.config, fault) != 0) {
         return fault->code;
     }
@@ -97,7 +97,7 @@ static int check_source(struct backup *backup, struct fault *fault)
 
 static void begin(struct backup *backup, uint64_t first_offset)
 {
-    uint64_t end_offset = backup->pull.view.committed_offset;
+    uint64_t end_offset = backup->reader.view.committed_offset;
     struct backup_header header = {
         .node = backup->fetch->view.node,
         .cluster = backup->config->cluster,
@@ -131,7 +131,7 @@ static void count_left_out(struct backup *backup)
     config.cluster = backup->config->cluster;
     config.node_count = 1;
     config.nodes[0].id = node;
-    config.nodes[0].address = client_address(thole_core(backup->pull.client), node);
+    config.nodes[0].address = client_address(thole_core(backup->reader.client), node);
     if (query_open(&query, &config, &none) != 0) {
         return; /* Reported like a node that does not answer. */
     }
@@ -148,7 +148,7 @@ static void count_left_out(struct backup *backup)
 static int copy(struct backup *backup, struct fault *fault)
 {
     const struct fetch *fetch = backup->fetch;
-    if (pull_records(&backup->pull, fault) != 0) {
+    if (record_reader_deliver(&backup->reader, fault) != 0) {
         if (fetch->ended == FETCH_TRIMMED) {
             fault_set(fault, FAULT_FAILED,
                       "offset %" PRIu64
@@ -242,17 +242,17 @@ static int backup_run(void *arguments)
 {
     struct backup *backup = arguments;
     struct fault fault = {0};
-    backup->pull.read.from = THOLE_START;
-    backup->pull.read.on_record = write_record;
-    backup->pull.read.context = backup;
-    if ((backup->pull.read.node != 0 && check_source(backup, &fault) != 0) ||
-        pull_open(&backup->pull, &fault) != 0) {
+    backup->reader.read.from = THOLE_START;
+    backup->reader.read.on_record = write_record;
+    backup->reader.read.context = backup;
+    if ((backup->reader.read.node != 0 && check_source(backup, &fault) != 0) ||
+        record_reader_open(&backup->reader, &fault) != 0) {
         return command_fail(&fault);
     }
-    backup->config = thole_config(backup->pull.client);
-    backup->fetch = thole_reader_fetch(backup->pull.client);
+    backup->config = thole_config(backup->reader.client);
+    backup->fetch = thole_reader_fetch(backup->reader.client);
     const struct backup_extent extent = {.cluster = backup->config->cluster,
-                                         .end_offset = backup->pull.view.committed_offset};
+                                         .end_offset = backup->reader.view.committed_offset};
     int code = 0;
     if (backup_output_open(&backup->output, backup->flags.path,
                            backup->flags.replace ? NULL : &extent, &fault) == 0) {
@@ -265,7 +265,7 @@ static int backup_run(void *arguments)
             report_left_out(backup);
         }
     }
-    thole_close(backup->pull.client);
+    thole_close(backup->reader.client);
     return fault.code != 0 ? command_fail(&fault) : code;
 }
 

@@ -3,7 +3,7 @@
 #define _DEFAULT_SOURCE /* fwrite_unlocked() */
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/payload.h"
-#include "engine/tools/records/pull.h"
+#include "engine/tools/records/record_reader.h"
 
 #include <inttypes.h>
 #include <unistd.h>
@@ -12,7 +12,7 @@
 #define OUTPUT_BYTES 65536u /* What a pipe holds. */
 
 struct read_command {
-    struct pull pull; /* Its read begins at THOLE_START unless --from is given. */
+    struct record_reader reader; /* Its read begins at THOLE_START unless --from is given. */
     uint64_t count;
     bool has_count;
     bool json;
@@ -20,15 +20,15 @@ struct read_command {
 };
 
 static const struct option_row common_options[] = {
-    OPTION_CONFIG(struct read_command, pull.path),
+    OPTION_CONFIG(struct read_command, reader.path),
     {"node", "N", "Read from this node (the leader)",
-     OPTION_NODE(struct read_command, pull.read.node)},
+     OPTION_NODE(struct read_command, reader.read.node)},
     {"from", "OFFSET", "Start here (read: the log start; tail: the last ten)",
-     OPTION_NUMBER(struct read_command, pull.read.from, 0, CLIENT_OFFSET_MAX)},
+     OPTION_NUMBER(struct read_command, reader.read.from, 0, CLIENT_OFFSET_MAX)},
     {"linearizable", NULL,
      "Everything that was committed before the call: a leader confirms the end (what the node "
      "knows)",
-     OPTION_SWITCH(struct read_command, pull.read.linearizable)},
+     OPTION_SWITCH(struct read_command, reader.read.linearizable)},
     {"json", NULL, "Print one JSON object a line", OPTION_SWITCH(struct read_command, json),
      .letter = 'j'},
     {0},
@@ -62,18 +62,18 @@ static bool print_line(void *context, const struct thole_record *record)
 static int print_records(struct read_command *command, void (*choose_range)(struct read_command *))
 {
     static char output[OUTPUT_BYTES];
-    struct pull *pull = &command->pull;
+    struct record_reader *reader = &command->reader;
     struct fault fault = {0};
-    pull->read.on_record = command->json ? print_json : print_line;
-    pull->read.context = command;
+    reader->read.on_record = command->json ? print_json : print_line;
+    reader->read.context = command;
     command->is_terminal = isatty(STDOUT_FILENO) == 1;
     (void)setvbuf(stdout, output, _IOFBF, sizeof output);
-    if (pull_open(pull, &fault) != 0) {
+    if (record_reader_open(reader, &fault) != 0) {
         return command_fail(&fault);
     }
     choose_range(command);
-    int code = pull_records(pull, &fault);
-    thole_close(pull->client);
+    int code = record_reader_deliver(reader, &fault);
+    thole_close(reader->client);
     return code != 0 ? command_fail(&fault) : 0;
 }
 
@@ -89,8 +89,8 @@ static const struct option_row read_options[] = {
 
 static void choose_read_range(struct read_command *command)
 {
-    struct thole_read *read = &command->pull.read;
-    bool from_is_valid = read->from == THOLE_START || read->from <= command->pull.view.end_offset;
+    struct thole_read *read = &command->reader.read;
+    bool from_is_valid = read->from == THOLE_START || read->from <= command->reader.view.end_offset;
     read->count = command->count;
     if (command->has_count && command->count == 0 && from_is_valid) {
         read->from = THOLE_END; /* For the library a count of 0 means no limit. */
@@ -118,7 +118,7 @@ const struct command command_read = {
         "leader, or no answer.\n\n"
         "Example:\n  thole read -c cluster.ini --from 100 --count 10 --json",
     .options = read_options,
-    .arguments = &(struct read_command){.pull.read.from = THOLE_START},
+    .arguments = &(struct read_command){.reader.read.from = THOLE_START},
     .run = read_run,
 };
 
@@ -139,15 +139,15 @@ static const struct option_row tail_options[] = {
      OPTION_WITHIN(struct read_command, count, read_tail_count, 0, CLIENT_OFFSET_MAX),
      OPTION_GIVEN(struct read_command, has_count), .letter = 'n'},
     {"follow", NULL, "Continue with new records when they are committed",
-     OPTION_SWITCH(struct read_command, pull.read.follow), .letter = 'f'},
+     OPTION_SWITCH(struct read_command, reader.read.follow), .letter = 'f'},
     {0},
 };
 
 /* The records to print: from --from on, the last -n, or those that are both. */
 static void choose_tail_range(struct read_command *command)
 {
-    const struct fetch_view *view = &command->pull.view;
-    struct thole_read *read = &command->pull.read;
+    const struct fetch_view *view = &command->reader.view;
+    struct thole_read *read = &command->reader.read;
     uint64_t start = view->start_offset;
     uint64_t kept = view->committed_offset > start ? view->committed_offset - start : 0;
     uint64_t count = command->count < kept ? command->count : kept;
@@ -185,6 +185,6 @@ const struct command command_tail = {
         "the nodes serve another log now; 4 there is no leader, or no answer.\n\n"
         "Example:\n  thole tail -c cluster.ini -n 3 -f",
     .options = tail_options,
-    .arguments = &(struct read_command){.pull.read.from = THOLE_START, .count = TAIL_RECORDS},
+    .arguments = &(struct read_command){.reader.read.from = THOLE_START, .count = TAIL_RECORDS},
     .run = tail_run,
 };

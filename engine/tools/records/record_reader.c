@@ -1,5 +1,5 @@
-/* pull.c: see pull.h. */
-#include "engine/tools/records/pull.h"
+/* record_reader.c: see record_reader.h. */
+#include "engine/tools/records/record_reader.h"
 
 #include "engine/base/clock.h"
 
@@ -7,9 +7,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define PULL_TIMEOUT_NS 5000000000u /* Without progress. */
-#define PULL_CONFIG_NS  1000000000u /* Between two reads of the configuration. */
-#define PULL_MEMBERS_NS 1000000000u /* To learn of a node that the file lacks. */
+#define READ_TIMEOUT_NS    5000000000u /* Without progress. */
+#define CONFIG_INTERVAL_NS 1000000000u /* Between two reads of the configuration. */
+#define AWAIT_NODE_NS      1000000000u /* To learn of a node that the file lacks. */
 
 static int output_flush(struct fault *fault)
 {
@@ -21,32 +21,32 @@ static int output_flush(struct fault *fault)
 
 /* Whether the configuration file names another cluster by now. Its nodes do not answer requests to
  * the old one. */
-static bool is_other_cluster(struct pull *pull, uint64_t now_ns)
+static bool is_other_cluster(struct record_reader *reader, uint64_t now_ns)
 {
     static struct config now; /* Large. */
     struct fault ignored = {0};
-    if (now_ns - pull->config_read_ns < PULL_CONFIG_NS) {
+    if (now_ns - reader->config_read_ns < CONFIG_INTERVAL_NS) {
         return false;
     }
-    pull->config_read_ns = now_ns;
-    return config_load(&now, pull->path, &ignored) == 0 &&
-           now.cluster != thole_config(pull->client)->cluster;
+    reader->config_read_ns = now_ns;
+    return config_load(&now, reader->path, &ignored) == 0 &&
+           now.cluster != thole_config(reader->client)->cluster;
 }
 
 /* Run the read until it ends. Returns the code of the fault. */
-static int run(struct pull *pull, struct fault *fault)
+static int run(struct record_reader *reader, struct fault *fault)
 {
-    struct thole *client = pull->client;
+    struct thole *client = reader->client;
     while (thole_reading(client) == -EINPROGRESS) {
         uint64_t now_ns = clock_now_ns();
         bool was_overdue = thole_read_is_overdue(client);
         uint32_t work = thole_step(client, now_ns);
-        if (thole_read_is_overdue(client) && is_other_cluster(pull, now_ns)) {
+        if (thole_read_is_overdue(client) && is_other_cluster(reader, now_ns)) {
             return fault_set(
                 fault, FAULT_FAILED,
                 "this is another log: %.200s names another [cluster] id than when this "
                 "command began",
-                pull->path);
+                reader->path);
         }
         if (thole_read_is_overdue(client) && !was_overdue &&
             thole_reading(client) == -EINPROGRESS) {
@@ -70,7 +70,7 @@ static int run(struct pull *pull, struct fault *fault)
 static void await_node(struct thole *client, uint8_t node)
 {
     uint64_t now_ns = clock_now_ns();
-    uint64_t end_ns = now_ns + PULL_MEMBERS_NS;
+    uint64_t end_ns = now_ns + AWAIT_NODE_NS;
     while (!client_has_node(thole_core(client), node) && now_ns < end_ns) {
         now_ns = clock_now_ns();
         if (thole_step(client, now_ns) == 0) {
@@ -79,33 +79,33 @@ static void await_node(struct thole *client, uint8_t node)
     }
 }
 
-int pull_open(struct pull *pull, struct fault *fault)
+int record_reader_open(struct record_reader *reader, struct fault *fault)
 {
     const struct thole_options options = {
-        .config_path = pull->path, .timeout_ns = PULL_TIMEOUT_NS, .records_max = 1};
+        .config_path = reader->path, .timeout_ns = READ_TIMEOUT_NS, .records_max = 1};
     const struct thole_setup setup = {.only_reads = true};
-    if (connect_open(&options, &setup, &pull->client, fault) != 0) {
+    if (connect_open(&options, &setup, &reader->client, fault) != 0) {
         return fault->code;
     }
-    if (pull->read.node != 0) {
-        await_node(pull->client, pull->read.node);
+    if (reader->read.node != 0) {
+        await_node(reader->client, reader->read.node);
     }
-    if (thole_view_begin(pull->client, &pull->read) != 0) {
-        fault_set(fault, FAULT_USAGE, "--node: there is no [node %u] in %.200s", pull->read.node,
-                  pull->path);
-    } else if (run(pull, fault) == 0) {
-        pull->view = thole_reader_fetch(pull->client)->view;
+    if (thole_view_begin(reader->client, &reader->read) != 0) {
+        fault_set(fault, FAULT_USAGE, "--node: there is no [node %u] in %.200s", reader->read.node,
+                  reader->path);
+    } else if (run(reader, fault) == 0) {
+        reader->view = thole_reader_fetch(reader->client)->view;
         return 0;
     }
-    thole_close(pull->client);
+    thole_close(reader->client);
     return fault->code;
 }
 
-int pull_records(struct pull *pull, struct fault *fault)
+int record_reader_deliver(struct record_reader *reader, struct fault *fault)
 {
-    const struct fetch *fetch = thole_reader_fetch(pull->client);
-    thole_view_continue(pull->client, &pull->read);
-    if (run(pull, fault) == FAULT_FAILED && fetch->ended == FETCH_TRIMMED) {
+    const struct fetch *fetch = thole_reader_fetch(reader->client);
+    thole_view_continue(reader->client, &reader->read);
+    if (run(reader, fault) == FAULT_FAILED && fetch->ended == FETCH_TRIMMED) {
         fault_set(fault, FAULT_FAILED,
                   "offset %" PRIu64 " is trimmed: the log of node %u starts at %" PRIu64
                   ". Continue there with --from %" PRIu64,
