@@ -1,6 +1,5 @@
 """What `meson install` lays down: completion that knows every option, and a service that starts."""
 import configparser
-import functools
 import glob
 import json
 import os
@@ -14,6 +13,7 @@ import unittest
 import harness
 from harness import BUILD, thole
 from harness.commands import CommandCase, is_optimized_at_link_time
+from harness.help_texts import commands, flags
 
 VERSION = "0.3.0"
 SONAME = "libthole.so.0"
@@ -32,19 +32,9 @@ done
 """
 
 
-@functools.cache
-def commands():
-    """The names of all commands, as `thole --help` lists them."""
-    listed = thole("--help").stdout
-    return [match.strip() for match in re.findall(r"^  ([a-z]+(?: [a-z]+)?)  +\S", listed, re.M)]
-
-
-@functools.cache
 def options(command):
     """The long options that a command's --help shows: name -> whether it has a value."""
-    shown = thole(*command.split(), "--help").stdout
-    found = re.findall(r"^ {2,6}(?:-\S, +)?--([a-z-]+)(=?)", shown, re.M)
-    return {name: value == "=" for name, value in found}
+    return {flag[2:]: value != "" for flag, (_, value) in flags(command).items()}
 
 
 def offered(script, lines):
@@ -177,6 +167,14 @@ class Installed(Installation):
                 shown = file.read().replace("\\-", "-")
             for option in options(name):
                 self.assertIn(f"--{option}", shown, name)
+
+    def test_the_manual_page_of_the_program_lists_the_commands_under_their_tasks(self):
+        with open(os.path.join(self.prefix, "share", "man", "man1", "thole.1"),
+                  encoding="utf-8") as file:
+            shown = file.read().replace("\\-", "-")
+        self.assertEqual(re.findall(r"^\\fBthole ([a-z -]+)\\fP$", shown, re.M), commands())
+        self.assertEqual(re.findall(r'^\.SS "(.*)"$', shown, re.M),
+                         re.findall(r"\n\n(\w.*):\n  (?!thole)", thole("--help").stdout))
 
     def test_the_manual_page_of_a_sweep_keeps_its_options_under_their_headings(self):
         with open(os.path.join(self.prefix, "share", "man", "man1", "thole-bench.1"),

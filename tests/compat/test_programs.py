@@ -8,7 +8,7 @@ import sys
 
 import harness
 import released
-from harness import BUILD, cluster
+from harness import BUILD, cluster, help_texts
 
 LIBRARIES = os.path.join(BUILD, "engine", "client")
 COMPILER = os.environ.get("CC", "cc").split()
@@ -189,24 +189,28 @@ class Library(Programs):
 
 @released.each_release
 class Commands(Programs):
-    @staticmethod
-    def offers(script):
-        """Of each command its options, and those that take a value, in a completion script."""
+    def kept_flags(self):
+        """Of each command its flags: (long, short or "", whether it has a value). The release's
+        tests have checked that its completion script has every flag of its help texts."""
         found = {}
-        for name, words in re.findall(r"^    '([a-z -]+)'\)\n(.*?);;", script, re.M | re.S):
-            lists = {key: set(value.split()) for key, value in
-                     re.findall(r"(\w+)='([^']*)'", words)}
-            found[name] = lists["options"], lists["files"] | lists["values"]
+        for name, words in re.findall(r"^    '([a-z -]+)'\)\n(.*?);;", self.kept("options.bash"),
+                                      re.M | re.S):
+            lists = dict(re.findall(r"(\w+)='([^']*)'", words))
+            valued = f"{lists['files']} {lists['values']}".split()
+            found[name] = [(flag, short, flag in valued) for flag, short in
+                           re.findall(r"(--[a-z-]+)(?: (-\w))?", lists["options"])]
         return found
 
     def test_every_command_has_the_options_that_it_had(self):
-        now = self.offers(thole("completion", "bash").stdout)
-        then = self.offers(self.kept("options.bash"))
+        then = self.kept_flags()
         self.assertGreater(len(then), 30)
-        for name, (options, valued) in then.items():
-            self.assertIn(name, now)
-            self.assertLessEqual(options, now[name][0], name)
-            self.assertEqual(valued, now[name][1] & options, f"{name}: options with a value")
+        self.assertLessEqual(set(then), set(help_texts.commands()))
+        for name, flags in then.items():
+            now = help_texts.flags(name)
+            for flag, short, has_value in flags:
+                self.assertIn(flag, now, name)
+                self.assertIn(short, ("", now[flag][0]), f"{name} {flag}")
+                self.assertEqual(now[flag][1] != "", has_value, f"{name} {flag}: a value")
 
     def assert_keys(self, now, then, place):
         """Every key of then is there, with a value of the same type where both have one."""

@@ -4,6 +4,7 @@ works wherever a test program is started.
 This file has the names that most tests use. The other modules are imported by name:
 
     commands                 commands that need no running cluster
+    help_texts               the commands and flags that `--help` shows
     cluster, changing        nodes as processes; with members that change
     records, library         records through the commands; the Python binding
     faults, load, history    a cluster under load, and the check of what its clients were told
