@@ -1,5 +1,8 @@
 /* admin_frames.h: the contents of the frames by which operators and readers read and change the
  * replicated state. wire.h includes it.
+ *
+ * The structs of UPGRADE, TRIM, PATH, POSITION and their replies are also their layout on the wire.
+ * Their `reserved` bytes must be 0.
  */
 #ifndef ENGINE_WIRE_ADMIN_FRAMES_H
 #define ENGINE_WIRE_ADMIN_FRAMES_H
@@ -15,6 +18,7 @@
 struct wire_upgrade {
     uint32_t level; /* The new level; 0: only report whether an upgrade is possible. */
     uint8_t remove; /* A member that the same entry removes, so that it need not know the level. */
+    uint8_t reserved[3];
 };
 
 enum wire_upgrade_outcome {
@@ -35,6 +39,7 @@ enum wire_upgrade_outcome {
 struct wire_upgrade_reply {
     uint8_t outcome; /* An enum wire_upgrade_outcome. */
     uint8_t leader;  /* Node id or 0. */
+    uint8_t reserved[6];
     uint32_t level;  /* In force. */
     uint32_t wanted; /* The requested level; for level 0 the newest one that the node knows. */
     raft_set nodes;  /* ASKING and OLDER: members. */
@@ -56,20 +61,23 @@ enum wire_trim_outcome {
 
 struct wire_trim_reply {
     uint8_t outcome; /* An enum wire_trim_outcome. */
+    uint8_t reserved[7];
     uint64_t start_offset;
     uint64_t end_offset; /* Of all records, committed or not. */
 };
 
 /* PATH: padded with zeros to the size to test. The reply is padded to the same size. */
 struct wire_path {
-    bool begins; /* A leader also begins to test its paths to the other members. */
+    uint8_t begins; /* 1: a leader also begins to test its paths to the other members. */
+    uint8_t reserved[7];
 };
 
 struct wire_path_reply {
     uint32_t frame_bytes; /* The largest frame that the node's port accepts. */
-    raft_set testing;     /* Members whose test is under way. */
-    raft_set lossy;       /* Small frames reached them, and frames for an MTU of 1500 did not. */
-    raft_set narrow;      /* Both ports accept larger frames than the path to them carries. */
+    uint32_t reserved;
+    raft_set testing; /* Members whose test is under way. */
+    raft_set lossy;   /* Small frames reached them, and frames for an MTU of 1500 did not. */
+    raft_set narrow;  /* Both ports accept larger frames than the path to them carries. */
 };
 
 /* MEMBERS: request the newest configuration that a node knows. Nodes send it to each other, too. */
@@ -146,7 +154,8 @@ enum wire_position_action {
 };
 
 struct wire_position {
-    uint8_t action;                /* An enum wire_position_action. */
+    uint8_t action; /* An enum wire_position_action. */
+    uint8_t reserved[7];
     struct reader_position reader; /* The name may be empty with LIST. Only SET has an offset. */
 };
 
@@ -168,7 +177,8 @@ struct wire_position_reply {
     uint8_t outcome; /* An enum wire_position_outcome. */
     uint8_t leader;  /* Node id or 0. */
     uint8_t count;
-    bool has_more; /* Further names follow the last one. */
+    uint8_t has_more; /* 1: further names follow the last one. */
+    uint8_t reserved[4];
     uint64_t start_offset;
     uint64_t threatened_offset; /* The retention will soon trim the records below this one. */
     uint64_t end_offset;        /* Of the committed records. */

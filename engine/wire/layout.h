@@ -264,21 +264,6 @@ struct stats_reply_layout {
     uint16_t reserved;
 };
 
-struct upgrade_layout {
-    uint32_t level;
-    uint8_t remove;
-    uint8_t reserved[3];
-};
-
-struct upgrade_reply_layout {
-    uint8_t outcome;
-    uint8_t leader;
-    uint8_t reserved[6];
-    uint32_t level;
-    uint32_t wanted;
-    uint64_t nodes;
-};
-
 struct sessions_layout {
     uint64_t after;
 };
@@ -294,30 +279,6 @@ struct sessions_reply_layout {
 
 struct end_layout {
     uint64_t session;
-};
-
-struct trim_layout {
-    uint64_t before;
-};
-
-struct trim_reply_layout {
-    uint8_t outcome;
-    uint8_t reserved[7];
-    uint64_t start_offset;
-    uint64_t end_offset;
-};
-
-struct path_layout {
-    uint8_t begins;
-    uint8_t reserved[7];
-};
-
-struct path_reply_layout {
-    uint32_t frame_bytes;
-    uint32_t reserved;
-    uint64_t testing;
-    uint64_t lossy;
-    uint64_t narrow;
 };
 
 struct members_layout {
@@ -354,23 +315,6 @@ struct change_reply_layout {
     uint8_t outcome;
     uint8_t reserved[7];
     uint64_t nodes;
-};
-
-struct position_layout {
-    uint8_t action;
-    uint8_t reserved[7];
-    struct reader_position reader;
-};
-
-struct position_reply_layout {
-    uint8_t outcome;
-    uint8_t leader;
-    uint8_t count;
-    uint8_t has_more;
-    uint8_t reserved[4];
-    uint64_t start_offset;
-    uint64_t threatened_offset;
-    uint64_t end_offset;
 };
 
 struct receipt_layout {
@@ -432,24 +376,24 @@ struct head_layout {
         struct transfer_reply_layout transfer_reply;
         struct stats_layout stats;
         struct stats_reply_layout stats_reply;
-        struct upgrade_layout upgrade;
-        struct upgrade_reply_layout upgrade_reply;
+        struct wire_upgrade upgrade;
+        struct wire_upgrade_reply upgrade_reply;
         struct sessions_layout sessions;
         struct sessions_reply_layout sessions_reply;
         struct end_layout end;
-        struct trim_layout trim;
-        struct trim_reply_layout trim_reply;
+        struct wire_trim trim;
+        struct wire_trim_reply trim_reply;
         struct members_layout members;
         struct members_reply_layout members_reply;
         struct change_layout change;
         struct change_reply_layout change_reply;
-        struct position_layout position;
-        struct position_reply_layout position_reply;
+        struct wire_position position;
+        struct wire_position_reply position_reply;
         struct receipt_layout receipt;
         struct read_range_layout read_range;
         struct read_proof_layout read_proof;
-        struct path_layout path;
-        struct path_reply_layout path_reply;
+        struct wire_path path;
+        struct wire_path_reply path_reply;
     };
 };
 

@@ -40,21 +40,21 @@ _Static_assert(WIRE_HEADER_BYTES + sizeof(struct entry_layout) + FRAGMENT_BYTES_
                "the smallest full fragment fits it exactly");
 _Static_assert(sizeof(struct stats_layout) == 8, "no padding");
 _Static_assert(sizeof(struct stats_reply_layout) == 8, "no padding");
-_Static_assert(sizeof(struct upgrade_layout) == 8, "no padding");
-_Static_assert(sizeof(struct upgrade_reply_layout) == 24, "no padding");
+_Static_assert(sizeof(struct wire_upgrade) == 8, "no padding");
+_Static_assert(sizeof(struct wire_upgrade_reply) == 24, "no padding");
 _Static_assert(sizeof(struct sessions_layout) == 8, "no padding");
 _Static_assert(sizeof(struct sessions_reply_layout) == WIRE_SESSIONS_FIXED_BYTES, "no padding");
 _Static_assert(sizeof(struct end_layout) == 8, "no padding");
-_Static_assert(sizeof(struct trim_layout) == 8, "no padding");
-_Static_assert(sizeof(struct path_layout) == 8, "no padding");
-_Static_assert(sizeof(struct path_reply_layout) == 32, "no padding");
-_Static_assert(sizeof(struct trim_reply_layout) == 24, "no padding");
+_Static_assert(sizeof(struct wire_trim) == 8, "no padding");
+_Static_assert(sizeof(struct wire_path) == 8, "no padding");
+_Static_assert(sizeof(struct wire_path_reply) == 32, "no padding");
+_Static_assert(sizeof(struct wire_trim_reply) == 24, "no padding");
 _Static_assert(sizeof(struct members_layout) == 8, "no padding");
 _Static_assert(sizeof(struct members_reply_layout) == 48, "no padding");
 _Static_assert(sizeof(struct change_layout) == 32, "no padding");
 _Static_assert(sizeof(struct change_reply_layout) == 16, "no padding");
-_Static_assert(sizeof(struct position_layout) == 56, "no padding");
-_Static_assert(sizeof(struct position_reply_layout) == 32, "no padding");
+_Static_assert(sizeof(struct wire_position) == 56, "no padding");
+_Static_assert(sizeof(struct wire_position_reply) == 32, "no padding");
 _Static_assert(sizeof(struct receipt_layout) == 32, "no padding");
 _Static_assert(sizeof(struct read_range_layout) == 40, "no padding");
 _Static_assert(sizeof(struct head_layout) <= WIRE_HEAD_BYTES_MAX, "a head fits its buffer");
@@ -90,25 +90,25 @@ static const uint8_t fixed_bytes[] = {
     [WIRE_TRANSFER_REPLY] = sizeof(struct transfer_reply_layout),
     [WIRE_STATS] = sizeof(struct stats_layout),
     [WIRE_STATS_REPLY] = sizeof(struct stats_reply_layout),
-    [WIRE_UPGRADE] = sizeof(struct upgrade_layout),
-    [WIRE_UPGRADE_REPLY] = sizeof(struct upgrade_reply_layout),
+    [WIRE_UPGRADE] = sizeof(struct wire_upgrade),
+    [WIRE_UPGRADE_REPLY] = sizeof(struct wire_upgrade_reply),
     [WIRE_SESSIONS] = sizeof(struct sessions_layout),
     [WIRE_SESSIONS_REPLY] = sizeof(struct sessions_reply_layout),
     [WIRE_END] = sizeof(struct end_layout),
-    [WIRE_TRIM] = sizeof(struct trim_layout),
-    [WIRE_TRIM_REPLY] = sizeof(struct trim_reply_layout),
+    [WIRE_TRIM] = sizeof(struct wire_trim),
+    [WIRE_TRIM_REPLY] = sizeof(struct wire_trim_reply),
     [WIRE_MEMBERS] = sizeof(struct members_layout),
     [WIRE_MEMBERS_REPLY] = sizeof(struct members_reply_layout),
     [WIRE_CHANGE] = sizeof(struct change_layout),
     [WIRE_CHANGE_REPLY] = sizeof(struct change_reply_layout),
-    [WIRE_POSITION] = sizeof(struct position_layout),
-    [WIRE_POSITION_REPLY] = sizeof(struct position_reply_layout),
+    [WIRE_POSITION] = sizeof(struct wire_position),
+    [WIRE_POSITION_REPLY] = sizeof(struct wire_position_reply),
     [WIRE_LEAVE] = sizeof(struct end_layout),
     [WIRE_RECEIPT] = sizeof(struct receipt_layout),
     [WIRE_READ_RANGE] = sizeof(struct read_range_layout),
     [WIRE_READ_PROOF] = sizeof(struct read_proof_layout),
-    [WIRE_PATH] = sizeof(struct path_layout),
-    [WIRE_PATH_REPLY] = sizeof(struct path_reply_layout),
+    [WIRE_PATH] = sizeof(struct wire_path),
+    [WIRE_PATH_REPLY] = sizeof(struct wire_path_reply),
 };
 
 COUNTERS_DEFINE(wire, WIRE_COUNTERS);

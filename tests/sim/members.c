@@ -248,7 +248,8 @@ static void trim_or_store_position(struct sim *sim, uint32_t leader)
     if (draw(sim, 2) == 0) {
         frame = (struct wire_frame){
             .header = {.kind = WIRE_POSITION},
-            .position = {WIRE_POSITION_SET, {offset, {(uint8_t)('a' + draw(sim, 4))}}},
+            .position = {.action = WIRE_POSITION_SET,
+                         .reader = {offset, {(uint8_t)('a' + draw(sim, 4))}}},
         };
     }
     scripted_send(sim, 0, sim->clients[0].plain, &frame, leader);

@@ -36,7 +36,8 @@ static struct wire_position_reply ask_position(struct world *w, struct wire_posi
 
 static void store_position(struct world *w)
 {
-    (void)ask_position(w, (struct wire_position){WIRE_POSITION_SET, {0, {'a'}}});
+    (void)ask_position(w,
+                       (struct wire_position){.action = WIRE_POSITION_SET, .reader = {0, {'a'}}});
 }
 
 static uint32_t count_positions(struct world *w)

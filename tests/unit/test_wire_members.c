@@ -227,7 +227,7 @@ static void position_has_its_layout_and_checks(void **state)
     static const struct field bad_list[] = {{0, 1, WIRE_POSITION_REMOVE},
                                             {0, 1, WIRE_POSITION_ACTION_COUNT}};
     begin(WIRE_POSITION, NULL, 0);
-    frame.position = (struct wire_position){WIRE_POSITION_SET, {9, "r"}};
+    frame.position = (struct wire_position){.action = WIRE_POSITION_SET, .reader = {9, "r"}};
     assert_layout(56, layout, sizeof layout / sizeof layout[0]);
     assert_dropped(bad, sizeof bad / sizeof bad[0]);
     frame.position = (struct wire_position){.action = WIRE_POSITION_LIST};
@@ -262,7 +262,8 @@ static void position_reply_has_its_layout_and_checks(void **state)
         readers[i] = (struct reader_position){11 + i, {(uint8_t)('a' + i)}};
     }
     begin(WIRE_POSITION_REPLY, readers, 2 * sizeof readers[0]);
-    frame.position_reply = (struct wire_position_reply){WIRE_POSITION_DONE, 3, 2, true, 10, 20, 30};
+    frame.position_reply =
+        (struct wire_position_reply){WIRE_POSITION_DONE, 3, 2, true, {0}, 10, 20, 30};
     assert_layout(32, layout, sizeof layout / sizeof layout[0]);
     assert_int_equal(wire_reader_at(&decoded, 1).offset, 12);
     assert_dropped(bad, sizeof bad / sizeof bad[0]);

@@ -330,7 +330,8 @@ bool query_positions(struct query *query,
         if (!answer->reply.has_more || answer->count == count) {
             return true;
         }
-        request = (struct wire_position){WIRE_POSITION_LIST, answer->readers[answer->count - 1]};
+        request = (struct wire_position){.action = WIRE_POSITION_LIST,
+                                         .reader = answer->readers[answer->count - 1]};
         request.reader.offset = 0;
     }
 }
