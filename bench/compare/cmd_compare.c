@@ -7,115 +7,85 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { KEY_FAIL_IF = 256, KEY_SIGNIFICANT };
-
 struct compare {
     struct comparison comparison;
     struct condition conditions[CONDITIONS_MAX];
     uint32_t condition_count;
     bool significant;
+    struct option_words paths;
     bool json;
 };
 
-static void add_condition(const struct argp_state *state, const char *text)
+static struct compare compare_arguments;
+
+static int add_condition(struct compare *compare, const char *text, struct fault *fault)
 {
-    struct compare *compare = state->input;
-    struct fault fault = {0};
     if (compare->condition_count == CONDITIONS_MAX) {
-        argp_error(state, "--fail-if: at most %u conditions", CONDITIONS_MAX);
-    } else if (condition_parse(&compare->conditions[compare->condition_count++], text, &fault) !=
-               0) {
-        argp_error(state, "--fail-if: %s", fault.text);
+        return option_refuse(fault, "is too much: give at most %u conditions", CONDITIONS_MAX);
     }
+    if (condition_parse(&compare->conditions[compare->condition_count++], text, fault) != 0) {
+        return option_refuse(fault, "is wrong: %s", fault->text);
+    }
+    return 0;
 }
 
 /* Add conditions with commas between them. A comma before a digit is a decimal point: "p99,9". */
-static void add_conditions(const struct argp_state *state, const char *list)
+static int
+read_conditions(const struct option_row *row, const char *list, void *compare, struct fault *fault)
 {
+    (void)row;
+    int code = 0;
     char *copy = strdup(list);
     ASSERT(copy != NULL);
     const char *text = copy;
-    for (char *comma = strchr(copy, ','); comma != NULL; comma = strchr(comma + 1, ',')) {
+    for (char *comma = strchr(copy, ','); comma != NULL && code == 0;
+         comma = strchr(comma + 1, ',')) {
         if (isdigit((unsigned char)comma[1]) == 0) {
             *comma = '\0';
-            add_condition(state, text);
+            code = add_condition(compare, text, fault);
             text = comma + 1;
         }
     }
-    if (text == copy || text[strspn(text, " ")] != '\0') { /* A list may end with a comma. */
-        add_condition(state, text);
+    bool ends_with_comma = text != copy && text[strspn(text, " ")] == '\0';
+    if (code == 0 && !ends_with_comma) {
+        code = add_condition(compare, text, fault);
     }
     free(copy);
+    return code;
 }
 
-static error_t compare_parse(int key, char *value, struct argp_state *state)
+static int compare_check(void *arguments, struct fault *fault)
 {
-    struct compare *compare = state->input;
-    switch (key) {
-    case KEY_FAIL_IF:
-        add_conditions(state, value);
-        return 0;
-    case KEY_SIGNIFICANT:
-        compare->significant = true;
-        return 0;
-    case 'j':
-        compare->json = true;
-        return 0;
-    case ARGP_KEY_ARG:
-        if (state->arg_num < SIDE_COUNT) {
-            compare->comparison.paths[state->arg_num] = value;
-        }
-        return 0;
-    case ARGP_KEY_END:
-        if (state->arg_num != SIDE_COUNT) {
-            argp_error(state,
-                       "give two paths, A and B; the repetitions of a side go in one folder");
-        }
-        if (compare->significant && compare->condition_count == 0) {
-            argp_error(
-                state,
-                "--significant applies to conditions: add one, such as --fail-if 'p99>+10%%'");
-        }
-        for (uint32_t i = 0; i < compare->condition_count; i++) {
-            compare->conditions[i].needs_significance = compare->significant;
-        }
-        return 0;
-    default:
-        return ARGP_ERR_UNKNOWN;
+    struct compare *compare = arguments;
+    if (compare->paths.count != SIDE_COUNT) {
+        return option_refuse(fault,
+                             "give two paths, A and B; the repetitions of a side go in one folder");
     }
+    if (compare->significant && compare->condition_count == 0) {
+        return option_refuse(
+            fault, "--significant applies to conditions: add one, such as --fail-if 'p99>+10%%'");
+    }
+    compare->comparison.paths[SIDE_A] = compare->paths.list[SIDE_A];
+    compare->comparison.paths[SIDE_B] = compare->paths.list[SIDE_B];
+    for (uint32_t i = 0; i < compare->condition_count; i++) {
+        compare->conditions[i].needs_significance = compare->significant;
+    }
+    return 0;
 }
 
-static const struct argp_option compare_options[] = {
-    {"fail-if", KEY_FAIL_IF, "CONDITION", 0,
+static const struct option_row compare_options[] = {
+    {"fail-if", "CONDITION",
      "Exit with 1 if the medians meet it, or if it cannot be evaluated. 'p99>+10%' and 'p99>+50us' "
      "limit the change from A to B, 'p99.9>500us' limits B itself. Repeat the flag for several "
      "conditions, or put commas between them",
-     0},
-    {"significant", KEY_SIGNIFICANT, NULL, 0,
+     .read = read_conditions},
+    {"significant", NULL,
      "A condition such as 'p99>+10%' fails only if the difference is also significant (p <= 0.05). "
      "Needs at least 4 valid runs on each side. Limits on B itself apply as without it",
-     0},
-    {"json", 'j', NULL, 0, "Print one JSON object", 0},
+     OPTION_SWITCH(struct compare, significant)},
+    OPTION_JSON(struct compare, json),
+    {NULL, "A B", OPTION_WORDS(struct compare, paths)},
     {0},
-};
-
-static const struct argp compare_argp = {
-    .options = compare_options,
-    .parser = compare_parse,
-    .args_doc = "A B",
-    .doc =
-        "Compare the runs of B with those of the baseline A: median and range of each side, the "
-        "change, and whether it exceeds the spread. A and B are each a result.json, the folder "
-        "of a run (`thole bench run --out DIR`), or a folder of such folders. Runs are matched "
-        "load by load; invalid runs are left out."
-        "\vMetrics: throughput, refused_share, p50, p90, p99, p99.9, p99.99, max, floor_ratio_p50, "
-        "floor_ratio_p99, tail_p50, tail_p99; and per record leader_cpu, follower_cpu, "
-        "servers_cpu, client_cpu, disk_bytes, wire_bytes, flushes.\n\n"
-        "Exit codes: 0 compared, and no condition fails; 1 a condition fails or cannot be "
-        "evaluated, or no load has valid runs on both sides; 2 A or B cannot be read.\n\n"
-        "Examples:\n"
-        "  thole compare before after\n"
-        "  thole compare main branch --significant --fail-if 'p99>+10%, throughput<-5%'",
 };
 
 static struct findings evaluate(const struct compare *compare)
@@ -158,20 +128,33 @@ static int compare_sides(struct compare *compare)
     return findings.passed ? 0 : FAULT_FAILED;
 }
 
-static int compare_run(int argc, char **argv)
+static int compare_run(void *arguments)
 {
-    struct compare *compare = calloc(1, sizeof(*compare));
-    ASSERT(compare != NULL);
-    command_parse_arguments(&compare_argp, argc, argv, compare);
+    struct compare *compare = arguments;
     int code = compare_sides(compare);
     comparison_fini(&compare->comparison);
-    free(compare);
     return code;
 }
 
 const struct command command_compare = {
     .name = "compare",
     .summary = "Differences between two sets of runs, with their spread",
-    .argp = &compare_argp,
-    .run_argv = compare_run,
+    .usage = "A B",
+    .help =
+        "Compare the runs of B with those of the baseline A: median and range of each side, the "
+        "change, and whether it exceeds the spread. A and B are each a result.json, the folder "
+        "of a run (`thole bench run --out DIR`), or a folder of such folders. Runs are matched "
+        "load by load; invalid runs are left out."
+        "\vMetrics: throughput, refused_share, p50, p90, p99, p99.9, p99.99, max, floor_ratio_p50, "
+        "floor_ratio_p99, tail_p50, tail_p99; and per record leader_cpu, follower_cpu, "
+        "servers_cpu, client_cpu, disk_bytes, wire_bytes, flushes.\n\n"
+        "Exit codes: 0 compared, and no condition fails; 1 a condition fails or cannot be "
+        "evaluated, or no load has valid runs on both sides; 2 A or B cannot be read.\n\n"
+        "Examples:\n"
+        "  thole compare before after\n"
+        "  thole compare main branch --significant --fail-if 'p99>+10%, throughput<-5%'",
+    .options = compare_options,
+    .arguments = &compare_arguments,
+    .check = compare_check,
+    .run = compare_run,
 };

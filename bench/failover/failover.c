@@ -12,12 +12,7 @@
 #define STOP_AGAIN_NS     100000u
 #define AFTERMATH_MIN_NS  100000000u
 
-const char *failover_kind_name(enum failover_kind kind)
-{
-    static const char *const names[FAILOVER_KIND_COUNT] = {"kill", "pause", "cut"};
-    ASSERT(kind < FAILOVER_KIND_COUNT);
-    return names[kind];
-}
+const char *const failover_kind_names[FAILOVER_KIND_COUNT + 1] = {"kill", "pause", "cut", NULL};
 
 /* How long the load runs after the outage, and again after the node's return. */
 static uint64_t aftermath_ns(const struct failover *run)

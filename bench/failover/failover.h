@@ -16,6 +16,8 @@
 
 enum failover_kind { FAILOVER_KILL, FAILOVER_PAUSE, FAILOVER_CUT, FAILOVER_KIND_COUNT };
 
+extern const char *const failover_kind_names[FAILOVER_KIND_COUNT + 1];
+
 struct failover_config {
     enum failover_kind kind;
     uint64_t at_ns; /* The time of load before each fault. */
@@ -57,8 +59,5 @@ MUST_USE int
 failover_repeat(struct failover *run, struct failover_repetition *result, struct fault *fault);
 
 void failover_close(struct failover *run);
-
-/* "kill", "pause" or "cut". */
-const char *failover_kind_name(enum failover_kind kind);
 
 #endif

@@ -144,7 +144,7 @@ static void set_integer(json_t *object, const char *key, uint64_t value)
 static json_t *config_json(const struct failover_config *config)
 {
     json_t *object = json_pack("{s:s, s:s}", "command", "bench failover", "fault",
-                               failover_kind_name(config->kind));
+                               failover_kind_names[config->kind]);
     set_integer(object, "at_ns", config->at_ns);
     set_integer(object, "repeat", config->repetition_count);
     set_integer(object, "nodes", config->nodes.node_count);

@@ -6,10 +6,7 @@
 #ifndef BENCH_FLOOR_FLOOR_COMMAND_H
 #define BENCH_FLOOR_FLOOR_COMMAND_H
 
-#include "bench/result/result.h"
-#include "bench/run/ports.h"
-#include "engine/base/fault.h"
-#include "engine/node/idle.h"
+#include "bench/options/options.h"
 
 #include <signal.h>
 #include <stdbool.h>
@@ -21,6 +18,7 @@ struct floor_options {
     bool json;
     uint64_t duration_ns; /* Of one row, or of the server; 0: the server runs until a signal. */
     enum idle_mode idle;
+    struct options_cpus cpus;
     int first_cpu; /* Of the writer and of the server; -1: not pinned. */
     int last_cpu;  /* Of the client. */
     const volatile sig_atomic_t *interrupted;
@@ -31,8 +29,7 @@ struct floor_options {
     struct nic_address address; /* Of the one end that runs here; 0: the kernel chooses. */
     uint32_t frame_bytes;       /* 0: 64 and 1400. */
     uint32_t depth;             /* Frames under way; 0: 1 and FLOOR_ECHOES_MAX. */
-    uint32_t eal_argc;
-    char *const *eal_argv;
+    struct option_words eal;
 };
 
 #define FLOOR_ROWS_MAX 4u

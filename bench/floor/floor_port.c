@@ -49,8 +49,8 @@ static int open_both(const struct floor_options *options, struct fault *fault)
     struct ports_config config = {
         .spec = &spec,
         .node_count = 1,
-        .eal_argc = options->eal_argc,
-        .eal_argv = options->eal_argv,
+        .eal_argc = (uint32_t)options->eal.count,
+        .eal_argv = options->eal.list,
     };
     if (ports_open(&ports, &config, fault) != 0) {
         return fault->code;
@@ -83,8 +83,8 @@ static int open_one(const struct floor_options *options, struct fault *fault)
         .self = options->address,
         .peers = &options->to,
         .peer_count = options->to.ipv4 != 0,
-        .eal_argc = options->eal_argc,
-        .eal_argv = options->eal_argv,
+        .eal_argc = (uint32_t)options->eal.count,
+        .eal_argv = options->eal.list,
     };
     if (ports_open_one(&ports, &one, fault) != 0) {
         return fault->code;

@@ -25,8 +25,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define LOAD_RATE_MAX 100000000.0 /* Records a second. */
-#define LOAD_ENDLESS  UINT64_MAX  /* As a length: until load_stop(). */
+#define LOAD_RATE_MAX 100000000u /* Records a second. */
+#define LOAD_ENDLESS  UINT64_MAX /* As a length: until load_stop(). */
 
 struct load_config {
     bool closed;

@@ -1,24 +1,76 @@
-/* cmd_bench.c: `thole bench run`: measure thole or another system under one load. */
+/* cmd_bench.c: `thole demo` and `thole bench run`: measure thole or another system under one load.
+ */
 #include "bench/bench.h"
 #include "bench/options/options_bench.h"
 #include "bench/processes/processes_run.h"
 #include "bench/targets/target_run.h"
+#include "bench/workloads/workload.h"
 
-static const struct argp_option bench_options[] = {
-    {"clients", OPTIONS_KEY_CLIENTS, "N", 0,
-     "Clients of the closed loop, each with one record under way (1)", 0},
-    {0},
+/* No workload follows, so a wrong value is refused at once. */
+static int
+demo_collect(const struct option_entry *entry, const char *text, void *options, struct fault *fault)
+{
+    int code = option_apply(entry, text, options, fault);
+    return code == 0 ? options_collect(entry, text, options, fault) : code;
+}
+
+static int demo_check(void *options, struct fault *fault)
+{
+    return options_apply(options, fault);
+}
+
+static int demo_run(void *options)
+{
+    int code = options_prepare(options);
+    return code == 0 ? options_run(options, "demo") : code;
+}
+
+const struct command command_demo = {
+    .name = "demo",
+    .summary = "Replicas, a durable load and its floor in one process",
+    .usage = "[-- EAL ARGUMENTS]",
+    .help =
+        "Run replicas in one process, over DPDK ring ports, and commit an open-loop load. A record "
+        "is acknowledged when it is on stable storage at a quorum. The report has the latency "
+        "beside the commit floor of this machine, measured in the same run, and says whether the "
+        "log files have every acknowledged record."
+        "\vExample:\n  thole demo --rate 20k --size 256 --duration 5s",
+    .options = options_demo_table,
+    .arguments = &(struct options)OPTIONS_DEFAULT,
+    .collect = demo_collect,
+    .check = demo_check,
+    .run = demo_run,
 };
 
-static const struct argp run_flags = {options_bench_table, options_bench_collect};
-static const struct argp demo_flags = {options_table, options_bench_collect};
-static const struct argp_child bench_children[] = {{&run_flags}, {&demo_flags}, {0}};
+static int bench_check(void *arguments, struct fault *fault)
+{
+    struct options *options = arguments;
+    int code = workload_expand(&options->flags, options_run_table, fault);
+    return code == 0 ? options_bench_apply(options, fault) : code;
+}
 
-static const struct argp bench_argp = {
-    .options = bench_options,
-    .parser = options_bench_parse,
-    .args_doc = "[-- EAL ARGUMENTS]",
-    .doc =
+static int bench_run(void *arguments)
+{
+    struct options *options = arguments;
+    int code = options_prepare(options);
+    if (code != 0) {
+        return code;
+    }
+    if (options->target != NULL) {
+        return target_run(options);
+    }
+    if (options_bench_starts_nodes(options)) {
+        return processes_run(options);
+    }
+    return options->config_path != NULL ? options_run_cluster(options, options->config_path)
+                                        : options_run(options, "bench run");
+}
+
+const struct command command_bench_run = {
+    .name = "bench run",
+    .summary = "One measured run, open or closed loop",
+    .usage = "[-- EAL ARGUMENTS]",
+    .help =
         "Measure one run: an open loop at a fixed rate, whose latency counts from the time when "
         "each record was due, or a closed loop of clients. Without arguments this is the canonical "
         "run: 50k durable records a second of 256 bytes, on three replicas in this process, for 5 "
@@ -34,37 +86,9 @@ static const struct argp bench_argp = {
         "  thole bench run --processes --rate 2k --name thole --out runs/thole\n"
         "  thole bench run --rate 20k --readers 2 --catch-up\n"
         "  thole bench run --rate 20k --slow-disk 5ms,share=0.5",
-    .children = bench_children,
-};
-
-static int interpret(const struct flags *flags, void *options, struct fault *fault)
-{
-    return options_bench_apply(options, flags, fault);
-}
-
-static int bench_run(int argc, char **argv)
-{
-    struct options options;
-    struct options_bench_parser parser = {
-        .argp = &bench_argp, .interpret = interpret, .context = &options};
-    int code = options_parse(&options, &bench_argp, &parser, argc, argv);
-    code = code == 0 ? options_prepare(&options) : code;
-    if (code != 0) {
-        return code;
-    }
-    if (options.target != NULL) {
-        return target_run(&options);
-    }
-    if (options_bench_starts_nodes(&options)) {
-        return processes_run(&options);
-    }
-    return options.config_path != NULL ? options_run_cluster(&options, options.config_path)
-                                       : options_run(&options, "bench run");
-}
-
-const struct command command_bench_run = {
-    .name = "bench run",
-    .summary = "One measured run, open or closed loop",
-    .argp = &bench_argp,
-    .run_argv = bench_run,
+    .options = options_run_table,
+    .arguments = &(struct options)OPTIONS_DEFAULT,
+    .collect = options_collect,
+    .check = bench_check,
+    .run = bench_run,
 };

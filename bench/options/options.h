@@ -2,23 +2,29 @@
 #ifndef BENCH_OPTIONS_OPTIONS_H
 #define BENCH_OPTIONS_OPTIONS_H
 
-#include "bench/options/options_value.h"
+#include "bench/run/log_size.h"
 #include "bench/run/ports.h"
 #include "bench/run/run.h"
+#include "bench/workloads/flags.h"
+#include "engine/base/clock.h"
+#include "engine/base/text/units.h"
 
-#include <argp.h>
 #include <signal.h>
 #include <stdbool.h>
 
 #define OPTIONS_NODES "1 to 7; an even number outlives no more failures than one fewer"
 
+#define OPTIONS_CPUS_MAX 64u
+
+struct options_cpus {
+    uint32_t count; /* 0: not given. */
+    int list[OPTIONS_CPUS_MAX];
+};
+
 struct options {
+    struct flags flags; /* As they were given. options_apply() stores them in the other members. */
     uint32_t nodes;
-    bool nodes_given;
-    const char *local_flag; /* A given flag that a running cluster does not have; NULL: none. */
-    double rate_per_s;
-    bool rate_given;
-    bool rate_max;
+    uint64_t rate_per_s; /* UNITS_RATE_MAX: a closed loop of `outstanding`. */
     bool closed;
     uint32_t clients;
     bool uniform;
@@ -27,14 +33,10 @@ struct options {
     uint64_t warmup_ns;
     bool memory;
     enum idle_mode idle;
-    uint32_t cpu_count;
-    int cpus[OPTIONS_CPUS_MAX];
+    struct options_cpus cpus;
     uint64_t log_bytes;
-    bool log_size_given;
     uint64_t retention_bytes;
-    bool retention_given;
     uint32_t outstanding;
-    bool outstanding_given;
     const char *folder; /* NULL: a temporary one in the current folder. */
     const char *out;
     uint64_t seed;
@@ -58,45 +60,49 @@ struct options {
     uint32_t floor_ipv4;
     char *floor_namespaces[VOTERS_MAX];
     uint32_t floor_namespace_count;
-    uint32_t eal_argc;
-    char *const *eal_argv;
-    char *const *command_line;
+    struct option_words eal;
 };
 
-/* The parser of these flags, a child of a command's parser. Its input is a struct options. */
-extern const struct argp options_argp;
+#define OPTIONS_DEFAULT                                                                            \
+    {                                                                                              \
+        .nodes = 3, .rate_per_s = 50000, .size_bytes = 256, .duration_ns = 5 * CLOCK_NS_PER_S,     \
+        .warmup_ns = CLOCK_NS_PER_S, .idle = IDLE_AUTO, .log_bytes = LOG_SIZE_MIN_BYTES,           \
+        .outstanding = 1024, .clients = 1, .seed = 1                                               \
+    }
 
-/* Set the defaults, and parse a command line. `input` is that of `argp`, and contains `options`.
- * Returns 0 or FAULT_USAGE. */
-MUST_USE int
-options_parse(struct options *options, const struct argp *argp, void *input, int argc, char **argv);
+/* The flags of `demo`, and those of them that mean the same in a sweep. */
+extern const struct option_row options_demo_table[];
+extern const struct option_row options_load_table[];
 
-/* The steps of that parser, for a command that collects its flags first: set the defaults, set each
- * flag of the table, and check them together. The latter two return 0 or FAULT_USAGE. */
-extern const struct argp_option options_table[];
-void options_defaults(struct options *options);
-MUST_USE int options_set(struct options *options, const struct flag *flag, struct fault *fault);
-MUST_USE int options_finish(struct options *options, struct fault *fault);
+/* A rate within the row's limits, or max, into a uint64_t; a struct options_cpus. */
+option_reader options_read_rate, options_read_cpus;
 
-/* Print the fault as argp prints an error, and end the program with its code. */
-_Noreturn void options_fail(const struct argp_state *state, const struct fault *fault);
+/* The `collect` of a command whose struct begins with a struct options. */
+int options_collect(const struct option_entry *entry,
+                    const char *text,
+                    void *options,
+                    struct fault *fault);
 
-/* Parse the value of a flag. An error ends the program as argp does. */
-uint64_t options_number(
-    struct argp_state *state, const char *flag, const char *value, uint64_t min, uint64_t max);
+/* Store the collected flags, derive the defaults that depend on them, and check those of `demo`
+ * together. Returns 0 or FAULT_USAGE. */
+MUST_USE int options_apply(struct options *options, struct fault *fault);
 
-/* The same for a list of CPUs. Returns their number, at least 1. */
-uint32_t options_cpus(struct argp_state *state, const char *value, int cpus[OPTIONS_CPUS_MAX]);
+static inline bool options_has(const struct options *options, const char *flag)
+{
+    return flags_find(&options->flags, flag) != NULL;
+}
+
+/* Return the CPU of the client, which is the last of the list, or -1. */
+static inline int options_client_cpu(const struct options_cpus *cpus)
+{
+    return cpus->count > 0 ? cpus->list[cpus->count - 1] : -1;
+}
 
 /* Catch SIGINT, SIGTERM and SIGHUP, so that a run can remove its files. The result becomes true
  * with the first signal. */
 const volatile sig_atomic_t *options_catch_interrupts(void);
 
 struct load_config options_load(const struct options *options);
-
-/* Return the words of the command line, then NULL; NULL without memory. Call it once, and before
- * argp reorders `argv`. */
-char *const *options_command_line(int argc, char **argv);
 
 /* Create the folder of --out, so that a run fails before it begins and not after its end. Returns
  * 0, or prints the fault and returns the exit code. */

@@ -20,7 +20,7 @@
 static int
 check_options(const struct options *options, const struct config *cluster, struct fault *fault)
 {
-    if (options->eal_argc > 0) {
+    if (options->eal.count > 0) {
         fault_set(fault, FAULT_USAGE,
                   "arguments after `--` are for DPDK, which the port udp does not use");
         return FAULT_USAGE;
@@ -32,7 +32,7 @@ check_options(const struct options *options, const struct config *cluster, struc
                   options->net_given);
         return FAULT_USAGE;
     }
-    if (options->cpu_count > 1 && options->cpu_count != cluster->node_count + 1) {
+    if (options->cpus.count > 1 && options->cpus.count != cluster->node_count + 1) {
         fault_set(fault, FAULT_USAGE,
                   "--cpu: give one CPU, the client's, or one for the floor of each of the %u nodes "
                   "and the client's last",
@@ -70,12 +70,12 @@ run_config(const struct options *options, const struct config *cluster, int inte
         .idle = options->idle,
         .floor_net = options->floor_net_given ? &options->floor_net : NULL,
         .floor_ipv4 = options->floor_ipv4,
-        .client_cpu = options->cpu_count > 0 ? options->cpus[options->cpu_count - 1] : -1,
-        .common_cpu = options->cpu_count > 0 ? -1 : polling_thread_common_cpu(interrupt_cpu),
+        .client_cpu = options_client_cpu(&options->cpus),
+        .common_cpu = options->cpus.count > 0 ? -1 : polling_thread_common_cpu(interrupt_cpu),
     };
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         run.floor_namespaces[i] = options->floor_namespaces[i];
-        run.floor_cpus[i] = options->cpu_count > 1 ? options->cpus[i] : -1;
+        run.floor_cpus[i] = options->cpus.count > 1 ? options->cpus.list[i] : -1;
     }
     return run;
 }

@@ -29,9 +29,9 @@ static void choose_cpus(const struct options *options, int interrupt_cpu, struct
     cluster->cpu = -1;
     run->client_cpu = -1;
     cluster->common_cpu = -1;
-    if (options->cpu_count > 0) {
-        cluster->cpu = options->cpus[0];
-        run->client_cpu = options->cpus[options->cpu_count - 1];
+    if (options->cpus.count > 0) {
+        cluster->cpu = options->cpus.list[0];
+        run->client_cpu = options_client_cpu(&options->cpus);
         cluster->exclusive_core =
             poll_loop_cpu_is_own(cluster->cpu, run->client_cpu, interrupt_cpu);
         run->client_exclusive = poll_loop_cpu_is_own(run->client_cpu, cluster->cpu, interrupt_cpu);
@@ -117,8 +117,8 @@ static struct run_config run_config(const struct options *options, const char *f
                     .frames_max = floor_frames_max(load.outstanding_max, options->size_bytes),
                     .idle = options->idle,
                     .seed = options->seed,
-                    .eal_argc = options->eal_argc,
-                    .eal_argv = options->eal_argv},
+                    .eal_argc = (uint32_t)options->eal.count,
+                    .eal_argv = options->eal.list},
         .load = load,
         .record_bytes = options->size_bytes,
         .warmup_ns = options->warmup_ns,

@@ -19,11 +19,8 @@
 
 #define PAGE_NAME "report.html"
 
-enum { KEY_DYGRAPHS = 256 };
-
 struct report {
-    char **paths;
-    int path_count;
+    struct option_words paths;
     const char *output;
     const char *dygraphs;
     bool json;
@@ -35,61 +32,26 @@ static bool writes_to_stdout(const struct report *report)
     return strcmp(report->output, "-") == 0;
 }
 
-static error_t report_parse(int key, char *value, struct argp_state *state)
-{
-    struct report *report = state->input;
-    switch (key) {
-    case 'o':
-        report->output = value;
-        return 0;
-    case KEY_DYGRAPHS:
-        report->dygraphs = value;
-        return 0;
-    case 'j':
-        report->json = true;
-        return 0;
-    case ARGP_KEY_ARGS:
-        report->paths = state->argv + state->next;
-        report->path_count = state->argc - state->next;
-        state->next = state->argc;
-        return 0;
-    case ARGP_KEY_END:
-        if (report->path_count == 0) {
-            argp_error(state, "name the folder of a run; `thole bench run --out DIR` makes one");
-        }
-        if (report->json && writes_to_stdout(report)) {
-            argp_error(state, "--json and `-o -` both write to stdout: give -o a file");
-        }
-        return 0;
-    default:
-        return ARGP_ERR_UNKNOWN;
-    }
-}
-
-static const struct argp_option report_options[] = {
-    {"out", 'o', "FILE", 0, "The page (" PAGE_NAME "); a folder for it; or - for stdout", 0},
-    {"dygraphs", KEY_DYGRAPHS, "PATH", 0,
-     "The charting library: dygraph.min.js or its folder (" LIBRARY_FOLDER ")", 0},
-    {"json", 'j', NULL, 0, "Print one JSON object instead of the page's path", 0},
+static const struct option_row report_options[] = {
+    {"out", "FILE", "The page (" PAGE_NAME "); a folder for it; or - for stdout",
+     OPTION_TEXT(struct report, output), .letter = 'o'},
+    {"dygraphs", "PATH", "The charting library: dygraph.min.js or its folder (" LIBRARY_FOLDER ")",
+     OPTION_TEXT(struct report, dygraphs)},
+    {"json", NULL, "Print one JSON object instead of the page's path",
+     OPTION_SWITCH(struct report, json), .letter = 'j'},
+    {NULL, "DIR", "name the folder of a run; `thole bench run --out DIR` makes one",
+     OPTION_WORDS(struct report, paths), .required = true},
     {0},
 };
 
-static const struct argp report_argp = {
-    .options = report_options,
-    .parser = report_parse,
-    .args_doc = "DIR...",
-    .doc =
-        "Make one HTML page of the runs in and below the folders, and print its path. The page "
-        "works offline. It shows the systems side by side; latency by percentile, over time and "
-        "by rate; the stages of a commit; and the floor and the pauses of the machine. Runs with "
-        "the same name, system and load count as repetitions."
-        "\vExit codes: 0 the page is written, also if runs in it are invalid; 2 a folder has no "
-        "run, or a file of one is broken; 3 the charting library (Debian's libjs-dygraphs) is "
-        "missing, or the page cannot be written.\n\n"
-        "Examples:\n"
-        "  thole report runs\n"
-        "  thole report runs/thole runs/etcd -o etcd-and-thole.html",
-};
+static int report_check(void *arguments, struct fault *fault)
+{
+    const struct report *report = arguments;
+    if (report->json && writes_to_stdout(report)) {
+        return option_refuse(fault, "--json and `-o -` both write to stdout: give -o a file");
+    }
+    return 0;
+}
 
 static bool is_input(const struct saved_runs *saved, const struct stat *status)
 {
@@ -200,8 +162,8 @@ static int deliver(const struct report *report, const json_t *data, const struct
 static int make_page(struct report *report)
 {
     struct fault fault = {0};
-    for (int i = 0; i < report->path_count; i++) {
-        if (saved_runs_add(&report->saved, report->paths[i], &fault) != 0) {
+    for (int i = 0; i < report->paths.count; i++) {
+        if (saved_runs_add(&report->saved, report->paths.list[i], &fault) != 0) {
             return command_fail(&fault);
         }
     }
@@ -218,22 +180,31 @@ static int make_page(struct report *report)
     return code;
 }
 
-static int report_run(int argc, char **argv)
+static int report_run(void *arguments)
 {
-    struct report *report = calloc(1, sizeof(*report));
-    ASSERT(report != NULL);
-    report->output = PAGE_NAME;
-    report->dygraphs = LIBRARY_FOLDER;
-    command_parse_arguments(&report_argp, argc, argv, report);
+    struct report *report = arguments;
     int code = make_page(report);
     saved_runs_fini(&report->saved);
-    free(report);
     return code;
 }
 
 const struct command command_report = {
     .name = "report",
     .summary = "One HTML page with the tables and charts of saved runs",
-    .argp = &report_argp,
-    .run_argv = report_run,
+    .usage = "DIR...",
+    .help =
+        "Make one HTML page of the runs in and below the folders, and print its path. The page "
+        "works offline. It shows the systems side by side; latency by percentile, over time and "
+        "by rate; the stages of a commit; and the floor and the pauses of the machine. Runs with "
+        "the same name, system and load count as repetitions."
+        "\vExit codes: 0 the page is written, also if runs in it are invalid; 2 a folder has no "
+        "run, or a file of one is broken; 3 the charting library (Debian's libjs-dygraphs) is "
+        "missing, or the page cannot be written.\n\n"
+        "Examples:\n"
+        "  thole report runs\n"
+        "  thole report runs/thole runs/etcd -o etcd-and-thole.html",
+    .options = report_options,
+    .arguments = &(struct report){.output = PAGE_NAME, .dygraphs = LIBRARY_FOLDER},
+    .check = report_check,
+    .run = report_run,
 };

@@ -12,7 +12,7 @@ static const char *refused_flag(const struct options *options)
     if (options->net_given != NULL && strcmp(options->net_given, "udp") != 0) {
         return "a --net other than udp";
     }
-    return options->eal_argc > 0 ? "an argument for DPDK" : NULL;
+    return options->eal.count > 0 ? "an argument for DPDK" : NULL;
 }
 
 static int check_options(const struct options *options, struct fault *fault)
@@ -23,7 +23,7 @@ static int check_options(const struct options *options, struct fault *fault)
             refused_flag(options), options->processes ? "--processes" : "--readers and --catch-up");
         return FAULT_USAGE;
     }
-    if (options->cpu_count > 2 && options->cpu_count != options->nodes + 1) {
+    if (options->cpus.count > 2 && options->cpus.count != options->nodes + 1) {
         fault_set(fault, FAULT_USAGE,
                   "--cpu: give one CPU for all nodes or one for each of the %u, and the client's "
                   "last",
@@ -36,15 +36,15 @@ static int check_options(const struct options *options, struct fault *fault)
 /* Name a CPU for each node, and the client's last, so that the floor runs where the nodes do. */
 static void list_all_cpus(struct options *options)
 {
-    if (options->cpu_count == 0 || options->cpu_count == options->nodes + 1) {
+    if (options->cpus.count == 0 || options->cpus.count == options->nodes + 1) {
         return;
     }
-    int client_cpu = options->cpus[options->cpu_count - 1];
+    int client_cpu = options_client_cpu(&options->cpus);
     for (uint32_t i = 1; i < options->nodes; i++) {
-        options->cpus[i] = options->cpus[0];
+        options->cpus.list[i] = options->cpus.list[0];
     }
-    options->cpus[options->nodes] = client_cpu;
-    options->cpu_count = options->nodes + 1;
+    options->cpus.list[options->nodes] = client_cpu;
+    options->cpus.count = options->nodes + 1;
 }
 
 int processes_run(const struct options *options)
@@ -63,7 +63,7 @@ int processes_run(const struct options *options)
         .log_bytes = run.log_bytes,
         .retention_bytes = run.retention_bytes,
         .idle = run.idle,
-        .cpus = run.cpu_count > 0 ? run.cpus : NULL,
+        .cpus = run.cpus.count > 0 ? run.cpus.list : NULL,
         .interrupted = options_catch_interrupts(),
     };
     (void)signal(SIGPIPE, SIG_IGN); /* A closed stdout must not prevent the clean-up. */

@@ -1,8 +1,10 @@
 /* objective.c: see objective.h. */
 #include "bench/sweep/objective.h"
 
-#include "bench/options/options_value.h"
+#include "bench/compare/metrics.h"
+#include "engine/base/text/ascii.h"
 #include "engine/base/text/units.h"
+#include "engine/tools/common/option.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -10,6 +12,18 @@
 #include <string.h>
 
 #define LESS_OR_EQUAL "\xe2\x89\xa4" /* The sign, U+2264. */
+
+/* Read the name of a latency as `thole compare` does. Returns FIGURE_LATENCIES if it is none. */
+static uint32_t find_latency(const char *text)
+{
+    char name[METRIC_TEXT_BYTES];
+    const struct metric *metric = ascii_text(text, name, sizeof(name)) ? metric_find(name) : NULL;
+    uint32_t figure = metric != NULL ? 0 : FIGURE_LATENCIES;
+    while (figure < FIGURE_LATENCIES && strcmp(metric->name, figure_latencies[figure].name) != 0) {
+        figure++;
+    }
+    return figure;
+}
 
 /* Parse "p99 <= 1ms". The text is changed. */
 static int parse_limit(struct objective *objective, char *text, struct fault *fault)
@@ -20,26 +34,20 @@ static int parse_limit(struct objective *objective, char *text, struct fault *fa
         sign_bytes = sign[1] == '=' ? 2 : 1;
     }
     if (sign == NULL) {
-        return options_refuse(fault,
-                              "--objective: `%.64s` has no < or <=: write 'p99.9<=500us', in a "
-                              "shell with the quotes",
-                              text);
+        return option_refuse(
+            fault, "has a limit without < or <=: write 'p99.9<=500us', in a shell with the quotes");
     }
     *sign = '\0';
-    uint32_t figure = 0;
-    while (figure < FIGURE_LATENCIES && !options_is_word(text, figure_latencies[figure].name) &&
-           !options_is_word(text, figure_latencies[figure].key)) {
-        figure++;
-    }
+    uint32_t figure = find_latency(text);
     if (figure == FIGURE_LATENCIES) {
-        return options_refuse(
-            fault, "--objective: `%.64s` is not p50, p90, p99, p99.9, p99.99 or max", text);
+        return option_refuse(fault, "has `%.64s`, which is not p50, p90, p99, p99.9, p99.99 or max",
+                             text);
     }
     struct objective_limit limit = {.is_excluded = sign_bytes == 1};
     if (!units_parse_duration(sign + sign_bytes, &limit.ns) || limit.ns == 0 ||
         limit.ns > INT64_MAX) {
-        return options_refuse(fault, "--objective: `%.64s` is not a time above 0: %s",
-                              sign + sign_bytes, UNITS_DURATION_FORM);
+        return option_refuse(fault, "has `%.64s`, which is not a time above 0: %s",
+                             sign + sign_bytes, UNITS_DURATION_FORM);
     }
     struct objective_limit *kept = &objective->limits[figure];
     if (kept->ns == 0 || limit.ns < kept->ns || (limit.ns == kept->ns && limit.is_excluded)) {
@@ -52,7 +60,7 @@ int objective_parse(struct objective *objective, const char *text, struct fault 
 {
     char copy[OBJECTIVE_TEXT_BYTES];
     if (strlen(text) >= sizeof(copy)) {
-        return options_refuse(fault, "--objective: give fewer than %zu bytes", sizeof(copy));
+        return option_refuse(fault, "has more than %zu bytes", sizeof(copy) - 1);
     }
     (void)snprintf(copy, sizeof(copy), "%s", text);
     for (char *part = copy, *next = NULL; part != NULL; part = next) {

@@ -18,7 +18,7 @@ struct objective {
 };
 
 /* Add the limits of one --objective, which commas separate. Of two limits for one latency the lower
- * applies. Returns 0 or FAULT_USAGE. */
+ * applies. Returns as an option_reader. */
 MUST_USE int objective_parse(struct objective *objective, const char *text, struct fault *fault);
 
 /* Return how many records a run needs to show that it meets the objective; 0: no objective. */

@@ -9,48 +9,59 @@
 
 #define ITEM_BYTES         64u
 #define SEARCH_FIRST_PER_S 10000u
-#define SEARCH_PRECISION   0.05
+#define PRECISION_PPM      50000u
 #define SEARCH_SAMPLES_MIN 100u
 #define SAMPLES_MARGIN     1.2 /* Arrivals are random, so a run may have fewer than the mean. */
 
-enum {
-    KEY_RATES = OPTIONS_KEY_CLIENTS + 1,
-    KEY_SIZES,
-    KEY_REPLICAS,
-    KEY_REPEAT,
-    KEY_OBJECTIVE,
-    KEY_PRECISION,
-    KEY_UP_TO,
-};
-
 _Static_assert(MEASUREMENT_RUNS_MAX == 100, "the help of --repeat names it");
 
-const struct argp_option plan_options[] = {
-    {"rates", KEY_RATES, "LIST", 0, "Records a second, such as 10k,50k,max", 0},
-    {"sizes", KEY_SIZES, "LIST", 0, "Sizes of a record, such as 64,1KiB", 0},
-    {"clients", OPTIONS_KEY_CLIENTS, "LIST", 0, "Clients of a closed loop, such as 1,16,256", 0},
-    {"replicas", KEY_REPLICAS, "LIST", 0, "Numbers of replicas, such as 1,3,5", 0},
-    {"repeat", KEY_REPEAT, "N", 0,
+_Static_assert(offsetof(struct plan, options) == 0, "the rows of a run describe a plan too");
+
+static int
+read_objective(const struct option_row *row, const char *text, void *objective, struct fault *fault)
+{
+    (void)row;
+    return objective_parse(objective, text, fault);
+}
+
+const struct option_row plan_options[] = {
+    [AXIS_REPLICAS] = {"replicas", "LIST", "Numbers of replicas, such as 1,3,5",
+                       OPTION_NUMBER(struct plan, lists[AXIS_REPLICAS].item, 1, VOTERS_MAX)},
+    [AXIS_SIZE] = {"sizes", "LIST", "Sizes of a record, such as 64,1KiB",
+                   OPTION_SIZE(struct plan, lists[AXIS_SIZE].item, 0, RECORD_BYTES_MAX)},
+    [AXIS_CLIENTS] = {"clients", "LIST", "Clients of a closed loop, such as 1,16,256",
+                      OPTION_NUMBER(
+                          struct plan, lists[AXIS_CLIENTS].item, 1, LOAD_OUTSTANDING_MAX)},
+    [AXIS_RATE] = {"rates", "LIST", "Records a second, such as 10k,50k,max",
+                   OPTION_WITHIN(
+                       struct plan, lists[AXIS_RATE].item, options_read_rate, 1, LOAD_RATE_MAX)},
+    {"repeat", "N",
      "Run each point N times, up to 100, in alternation, and print medians. In a search: the runs "
      "that must meet the objective at a rate (1)",
-     0},
-    {"objective", KEY_OBJECTIVE, "LIMIT", 0,
-     "A limit on p50, p90, p99, p99.9, p99.99 or max, such as 'p99.9<=500us'; may be repeated", 0},
-    {"precision", KEY_PRECISION, "PERCENT", 0,
-     "End a search when the rates that passed and failed are this close, 1 to 100 (5)", 0},
-    {"up-to", KEY_UP_TO, "RATE", 0, "The highest rate that a search may try (no limit)", 0},
+     OPTION_NUMBER(struct plan, repeat, 1, MEASUREMENT_RUNS_MAX)},
+    {"objective", "LIMIT",
+     "A limit on p50, p90, p99, p99.9, p99.99 or max, such as 'p99.9<=500us'; may be repeated",
+     OPTION_READ(struct plan, objective, read_objective), OPTION_GIVEN(struct plan, has_objective)},
+    {"precision", "PERCENT",
+     "End a search when the rates that passed and failed are this close, 1 to 100 (5)",
+     OPTION_WITHIN(struct plan,
+                   precision_ppm,
+                   option_read_percent,
+                   (uint64_t)(SEARCH_PRECISION_MIN * 1e6),
+                   1000000)},
+    {"up-to", "RATE", "The highest rate that a search may try (no limit)",
+     OPTION_WITHIN(struct plan, search.max_per_s, options_read_rate, 1, LOAD_RATE_MAX)},
     {0},
 };
 
 static const struct {
-    int key;           /* Of the list. */
     const char *flag;  /* The flag of a run. */
     const char *label; /* For people. */
 } axes[AXIS_COUNT] = {
-    [AXIS_REPLICAS] = {KEY_REPLICAS, "nodes", "replicas"},
-    [AXIS_SIZE] = {KEY_SIZES, "size", "size"},
-    [AXIS_CLIENTS] = {OPTIONS_KEY_CLIENTS, "clients", "clients"},
-    [AXIS_RATE] = {KEY_RATES, "rate", "rate"},
+    [AXIS_REPLICAS] = {"nodes", "replicas"},
+    [AXIS_SIZE] = {"size", "size"},
+    [AXIS_CLIENTS] = {"clients", "clients"},
+    [AXIS_RATE] = {"rate", "rate"},
 };
 
 /* ---- Points. ---- */
@@ -107,14 +118,10 @@ plan_label(const struct plan *plan, const struct point *point, enum axis end, bo
 /* Append a flag of `bench run`. plan_make() has left room for it. */
 static void add_flag(struct flags *flags, const char *name, const char *value)
 {
-    static const struct argp demo_flags = {.options = options_table};
-    static const struct argp_child children[] = {{&demo_flags}, {0}};
-    static const struct argp run_flags = {.options = options_bench_table, .children = children};
-    const struct argp_option *option = flags_option_by_name(&run_flags, name);
+    struct option_list list;
+    option_list_init(&list, options_run_table);
     ASSERT(flags->count < FLAGS_MAX);
-    ASSERT(option != NULL || strcmp(name, "clients") == 0);
-    int key = option != NULL ? option->key : OPTIONS_KEY_CLIENTS;
-    flags->list[flags->count++] = (struct flag){.name = name, .key = key, .value = value};
+    flags->list[flags->count++] = (struct flag){option_find(&list, name)->row, value};
 }
 
 void plan_run(const struct plan *plan, const struct point *point, struct plan_run *run)
@@ -134,84 +141,52 @@ void plan_run(const struct plan *plan, const struct point *point, struct plan_ru
 
 /* ---- Flags. ---- */
 
-static int read_item(enum axis axis, const struct flag *item, uint64_t *value, struct fault *fault)
-{
-    if (item->value[0] == '0' && isdigit((unsigned char)item->value[1]) != 0) {
-        return options_refuse(fault,
-                              "--%s: `%s` begins with 0: commas separate values, so write 1024 and "
-                              "not 1,024",
-                              item->name, item->value);
-    }
-    if (axis == AXIS_RATE) {
-        return options_read_rate(item, value, fault);
-    }
-    uint32_t count = 0;
-    uint32_t max = axis == AXIS_REPLICAS ? VOTERS_MAX : LOAD_OUTSTANDING_MAX;
-    int code = axis == AXIS_SIZE ? options_read_record_size(item, &count, fault)
-                                 : options_read_count(item, 1, max, &count, fault);
-    *value = count;
-    return code;
-}
-
 static int
-read_list(struct plan_list *list, enum axis axis, const struct flag *flag, struct fault *fault)
+read_list(struct plan *plan, enum axis axis, const struct flag *flag, struct fault *fault)
 {
+    struct plan_list *list = &plan->lists[axis];
     *list = (struct plan_list){0};
     const char *rest = flag->value;
     do {
         char text[ITEM_BYTES];
         size_t bytes = strcspn(rest, ",");
         if (list->count == PLAN_VALUES_MAX || bytes >= sizeof(text)) {
-            return options_refuse(fault, "--%s: give up to %u values with commas between them",
-                                  flag->name, PLAN_VALUES_MAX);
+            return option_refuse(fault, "--%s: give up to %u values with commas between them",
+                                 flag->row->name, PLAN_VALUES_MAX);
         }
         (void)snprintf(text, sizeof(text), "%.*s", (int)bytes, rest);
-        uint64_t *value = &list->values[list->count++];
-        if (read_item(axis, &(struct flag){.name = flag->name, .value = text}, value, fault) != 0) {
+        if (text[0] == '0' && isdigit((unsigned char)text[1]) != 0) {
+            return option_refuse(
+                fault,
+                "--%s: `%s` begins with 0: commas separate values, so write 1024 and "
+                "not 1,024",
+                flag->row->name, text);
+        }
+        if (flag_apply((struct flag){flag->row, text}, plan, fault) != 0) {
             return fault->code;
         }
+        uint64_t *value = &list->values[list->count++];
+        *value = list->item;
         for (const uint64_t *earlier = list->values; earlier < value; earlier++) {
             if (*earlier == *value) {
-                return options_refuse(fault, "--%s has `%s` twice: give --repeat instead",
-                                      flag->name, text);
+                return option_refuse(fault, "--%s has `%s` twice: give --repeat instead",
+                                     flag->row->name, text);
             }
         }
         rest += bytes + (rest[bytes] == ',');
-    } while (!options_is_word(rest, ""));
-    return 0;
-}
-
-static int read_precision(const struct flag *flag, double *precision, struct fault *fault)
-{
-    uint64_t ppm = 0;
-    if (!units_parse_percent(flag->value, &ppm) || (double)ppm / 1e6 < SEARCH_PRECISION_MIN) {
-        return options_refuse(fault, "--precision: `%.64s` is not a percentage from 1 to 100",
-                              flag->value);
-    }
-    *precision = (double)ppm / 1e6;
+    } while (!option_is_word(rest, ""));
     return 0;
 }
 
 static int read_flag(struct plan *plan, const struct flag *flag, struct fault *fault)
 {
-    for (enum axis axis = 0; axis < AXIS_COUNT; axis++) {
-        if (flag->key == axes[axis].key) {
-            return read_list(&plan->lists[axis], axis, flag, fault);
+    for (uint32_t i = 0; plan_options[i].name != NULL; i++) {
+        if (flag->row == &plan_options[i]) {
+            return i < AXIS_COUNT ? read_list(plan, i, flag, fault)
+                                  : flag_apply(*flag, plan, fault);
         }
     }
-    switch (flag->key) {
-    case KEY_REPEAT:
-        return options_read_count(flag, 1, MEASUREMENT_RUNS_MAX, &plan->repeat, fault);
-    case KEY_OBJECTIVE:
-        plan->has_objective = true;
-        return objective_parse(&plan->objective, flag->value, fault);
-    case KEY_PRECISION:
-        return read_precision(flag, &plan->search.precision, fault);
-    case KEY_UP_TO:
-        return options_read_rate(flag, &plan->search.max_per_s, fault);
-    default:
-        return flags_add(&plan->passed, *flag, fault);
-    }
+    return flags_add(&plan->passed, *flag, fault);
 }
 
 static int check_lists(struct plan *plan, const struct flags *flags, struct fault *fault)
@@ -224,8 +199,9 @@ static int check_lists(struct plan *plan, const struct flags *flags, struct faul
     for (uint32_t i = 0; i < sizeof(exclusive) / sizeof(exclusive[0]); i++) {
         const char *const *names = exclusive[i];
         if (flags_find(flags, names[0]) != NULL && flags_find(flags, names[1]) != NULL) {
-            return options_refuse(fault, "--%s cannot be combined with --%s: give one of them",
-                                  names[0], names[1]);
+            return flags_refuse(flags, names[0], names[1], fault,
+                                "--%s cannot be combined with --%s: give one of them", names[0],
+                                names[1]);
         }
     }
     bool has_list = false;
@@ -235,17 +211,17 @@ static int check_lists(struct plan *plan, const struct flags *flags, struct faul
         plan->point_count *= plan->lists[axis].count > 0 ? plan->lists[axis].count : 1;
     }
     if (!has_list && !plan->has_objective && flags_find(flags, "repeat") == NULL) {
-        return options_refuse(fault, "nothing to sweep: give --rates, --sizes, --clients, "
-                                     "--replicas, --repeat or --objective");
+        return option_refuse(fault, "nothing to sweep: give --rates, --sizes, --clients, "
+                                    "--replicas, --repeat or --objective");
     }
     if (plan->point_count * plan->repeat > PLAN_RUNS_MAX) {
-        return options_refuse(fault,
-                              "the lists and --repeat make %u runs, and a sweep has at most %u: "
-                              "give fewer values",
-                              plan->point_count * plan->repeat, PLAN_RUNS_MAX);
+        return flags_refuse(flags, "repeat", NULL, fault,
+                            "the lists and --repeat make %u runs, and a sweep has at most %u: "
+                            "give fewer values",
+                            plan->point_count * plan->repeat, PLAN_RUNS_MAX);
     }
     if (plan->passed.count + AXIS_COUNT + 1 > FLAGS_MAX) {
-        return options_refuse(fault, "too many flags: give each once");
+        return option_refuse(fault, "too many flags: give each once");
     }
     return 0;
 }
@@ -259,7 +235,8 @@ static int check_points(struct plan *plan, struct fault *fault)
         struct point point = plan_point(plan, number);
         struct options options = defaults;
         plan_run(plan, &point, &run);
-        if (options_bench_apply(&options, &run.flags, fault) != 0) {
+        options.flags = run.flags;
+        if (options_bench_apply(&options, fault) != 0) {
             return fault->code;
         }
         plan->options = number == 0 ? options : plan->options;
@@ -272,60 +249,58 @@ static int plan_search(struct plan *plan, const struct flags *flags, struct faul
     const struct options *options = &plan->options;
     struct search_config *search = &plan->search;
     plan->searches = plan->has_objective && plan->lists[AXIS_RATE].count == 0 && !options->closed &&
-                     !options->rate_max;
+                     options->rate_per_s != UNITS_RATE_MAX;
     if (!plan->searches) {
         const struct flag *flag = flags_find(flags, "precision");
         flag = flag != NULL ? flag : flags_find(flags, "up-to");
         return flag == NULL || flag->line != 0
                    ? 0
-                   : options_refuse(fault,
-                                    "--%s is for a search: give --objective with an open loop and "
-                                    "without --rates",
-                                    flag->name);
+                   : option_refuse(fault,
+                                   "--%s is for a search: give --objective with an open loop and "
+                                   "without --rates",
+                                   flag->row->name);
     }
     if (plan->point_count > PLAN_SEARCHES_MAX) {
-        return options_refuse(fault,
-                              "the lists make %u searches, and a sweep has at most %u: give fewer "
-                              "values, or --rates",
-                              plan->point_count, PLAN_SEARCHES_MAX);
+        return option_refuse(fault,
+                             "the lists make %u searches, and a sweep has at most %u: give fewer "
+                             "values, or --rates",
+                             plan->point_count, PLAN_SEARCHES_MAX);
     }
     double samples =
         fmax(SAMPLES_MARGIN * (double)objective_samples(&plan->objective), SEARCH_SAMPLES_MIN);
     double min = ceil(samples * 1e9 / (double)options->duration_ns);
     double max = fmin((double)search->max_per_s, LOAD_RATE_MAX);
     if (min > max) {
-        return options_refuse(fault,
-                              "--objective needs %.0f records in a run, and --duration at the "
-                              "highest rate has fewer: give a longer one, or a higher --up-to",
-                              samples);
+        return flags_refuse(flags, "objective", "duration", fault,
+                            "--objective needs %.0f records in a run, and --duration at the "
+                            "highest rate has fewer: give a longer one, or a higher --up-to",
+                            samples);
     }
-    double first = options->rate_given ? options->rate_per_s : SEARCH_FIRST_PER_S;
+    double first = options_has(options, "rate") ? (double)options->rate_per_s : SEARCH_FIRST_PER_S;
     search->min_per_s = (uint64_t)min;
     search->max_per_s = (uint64_t)max;
     search->first_per_s = (uint64_t)fmin(fmax(first, min), max);
+    search->precision = (double)plan->precision_ppm / 1e6;
     search->met_runs = plan->repeat;
     return 0;
 }
 
-int plan_make(struct plan *plan, const struct flags *flags, struct fault *fault)
+int plan_make(struct plan *plan, struct fault *fault)
 {
+    const struct flags given = plan->options.flags; /* check_points() replaces them. */
+    const struct flags *flags = &given;
     plan->passed.workload = flags->workload;
     plan->repeat = 1;
-    plan->search.precision = SEARCH_PRECISION;
+    plan->precision_ppm = PRECISION_PPM;
     plan->search.max_per_s = UNITS_RATE_MAX;
     for (uint32_t i = 0; i < flags->count; i++) {
         if (read_flag(plan, &flags->list[i], fault) != 0) {
-            return flags_locate(flags, &flags->list[i], fault);
+            return flags_locate(flags, flags->list[i].line, fault);
         }
     }
-    if (check_lists(plan, flags, fault) != 0) {
-        return flags_locate_named(flags, fault);
-    }
-    if (check_points(plan, fault) != 0) {
+    if (check_lists(plan, flags, fault) != 0 || check_points(plan, fault) != 0 ||
+        plan_search(plan, flags, fault) != 0) {
         return fault->code;
-    }
-    if (plan_search(plan, flags, fault) != 0) {
-        return flags_locate_named(flags, fault);
     }
     /* The runner gives each run its own. */
     flags_remove(&plan->passed, "out");

@@ -26,6 +26,7 @@ struct point {
 struct plan_list {
     uint32_t count; /* 0: not given. */
     uint64_t values[PLAN_VALUES_MAX];
+    uint64_t item; /* The row of a list reads one value at a time, into this member. */
 };
 
 struct plan {
@@ -34,6 +35,7 @@ struct plan {
     struct plan_list lists[AXIS_COUNT];
     uint32_t point_count;
     uint32_t repeat;
+    uint64_t precision_ppm;
     struct objective objective;
     bool has_objective;
     bool searches; /* At each point, for the highest rate that meets the objective. */
@@ -47,11 +49,11 @@ struct plan_run {
 };
 
 /* The flags that `bench run` does not have, or has in another form. */
-extern const struct argp_option plan_options[];
+extern const struct option_row plan_options[];
 
-/* Make the plan. It is zero but for `options`, which have their defaults. Returns 0 or
- * FAULT_USAGE. */
-MUST_USE int plan_make(struct plan *plan, const struct flags *flags, struct fault *fault);
+/* Make the plan. It is zero but for `options`, which have their defaults and the flags. Returns 0
+ * or FAULT_USAGE. */
+MUST_USE int plan_make(struct plan *plan, struct fault *fault);
 
 /* Whether runs differ in this axis. */
 bool plan_varies(const struct plan *plan, enum axis axis);

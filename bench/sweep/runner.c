@@ -51,7 +51,8 @@ static void add_word(struct words *words, const char *dashes, const char *name, 
 static struct words
 make_words(const struct options *options, const struct flags *flags, const struct folders *folders)
 {
-    struct words words = {calloc(flags->count + options->eal_argc + WORDS_ADDED, sizeof(char *))};
+    struct words words = {
+        calloc(flags->count + (uint32_t)options->eal.count + WORDS_ADDED, sizeof(char *))};
     if (words.list == NULL) {
         return (struct words){.is_incomplete = true};
     }
@@ -59,7 +60,7 @@ make_words(const struct options *options, const struct flags *flags, const struc
     add_word(&words, "", "bench", NULL);
     add_word(&words, "", "run", NULL);
     for (uint32_t i = 0; i < flags->count; i++) {
-        add_word(&words, "--", flags->list[i].name, flags->list[i].value);
+        add_word(&words, "--", flags->list[i].row->name, flags->list[i].value);
     }
     add_word(&words, "--", "json", NULL);
     if (options->out != NULL) {
@@ -68,11 +69,11 @@ make_words(const struct options *options, const struct flags *flags, const struc
     if (folders->logs.temporary) {
         add_word(&words, "--", "dir", folders->logs.path);
     }
-    if (options->eal_argc > 0) {
+    if (options->eal.count > 0) {
         add_word(&words, "--", "", NULL);
     }
-    for (uint32_t i = 0; i < options->eal_argc; i++) {
-        add_word(&words, "", options->eal_argv[i], NULL);
+    for (int i = 0; i < options->eal.count; i++) {
+        add_word(&words, "", options->eal.list[i], NULL);
     }
     return words;
 }

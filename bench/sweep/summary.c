@@ -109,7 +109,7 @@ json_t *sweep_json(const struct sweep *sweep)
 {
     const struct plan *plan = sweep->plan;
     json_t *words = json_array();
-    for (char *const *word = plan->options.command_line; word != NULL && *word != NULL; word++) {
+    for (char *const *word = command_typed_words(); word != NULL && *word != NULL; word++) {
         json_array_append_new(words, payload_path(*word));
     }
     json_t *points = json_array();

@@ -49,7 +49,8 @@ static void print_shared(const struct plan *plan, const struct measurement *firs
     if (!plan_varies(plan, AXIS_SIZE)) {
         printf(", %u B", options->size_bytes);
     }
-    if (options->closed || (options->rate_max && !plan_varies(plan, AXIS_RATE))) {
+    if (options->closed ||
+        (options->rate_per_s == UNITS_RATE_MAX && !plan_varies(plan, AXIS_RATE))) {
         printf(", closed loop");
         if (!plan_varies(plan, AXIS_CLIENTS)) {
             printf(" of %lld", json_integer_value(measurement_config(first, "outstanding")));

@@ -72,14 +72,14 @@ static int choose_server_cpus(const struct options *options, struct fault *fault
 {
     cpu_set_t cpus;
     CPU_ZERO(&cpus);
-    for (uint32_t i = 0; i + 1 < options->cpu_count; i++) {
-        CPU_SET((size_t)options->cpus[i], &cpus);
+    for (uint32_t i = 0; i + 1 < options->cpus.count; i++) {
+        CPU_SET((size_t)options->cpus.list[i], &cpus);
     }
-    if (options->cpu_count > 1 && sched_setaffinity(0, sizeof(cpus), &cpus) != 0) {
+    if (options->cpus.count > 1 && sched_setaffinity(0, sizeof(cpus), &cpus) != 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot run on CPU %d: it does not exist or is not allowed to this process; "
                   "choose another with --cpu",
-                  options->cpus[0]);
+                  options->cpus.list[0]);
         return fault->code;
     }
     return 0;
@@ -106,7 +106,7 @@ static int open_target(struct system_run *run, struct fault *fault)
     run->facts = *target;
     const char *name = run->facts.name[0] != '\0' ? run->facts.name : kind->name;
     servers_init(&run->servers, target, name);
-    if (options->nodes_given && target->server_count != options->nodes) {
+    if (options_has(options, "nodes") && target->server_count != options->nodes) {
         fault_set(fault, FAULT_FAILED, "--nodes is %u, but the number of servers of %.64s is %u",
                   options->nodes, name, target->server_count);
         return fault->code;
@@ -148,10 +148,10 @@ static int open_client(struct system_run *run, struct fault *fault)
 {
     const struct options *options = run->options;
     int interrupt_cpu = run->result.machine.device.interrupt_cpu;
-    bool pins = options->cpu_count > 0;
+    bool pins = options->cpus.count > 0;
     struct phases_config phases = {
         .driver = {.idle = options->idle,
-                   .cpu = pins ? options->cpus[options->cpu_count - 1] : -1,
+                   .cpu = options_client_cpu(&options->cpus),
                    .common_cpu = pins ? -1 : polling_thread_common_cpu(interrupt_cpu),
                    .beside_nodes = true,
                    .interrupted = run->interrupted},

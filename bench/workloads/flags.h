@@ -6,21 +6,15 @@
 #ifndef BENCH_WORKLOADS_FLAGS_H
 #define BENCH_WORKLOADS_FLAGS_H
 
-#include "engine/base/assert.h"
-#include "engine/base/fault.h"
-
-#include <argp.h>
-#include <stdbool.h>
-#include <stdint.h>
+#include "engine/tools/common/option.h"
 
 #define FLAGS_MAX 256u
 
 /* The texts live until the process ends. */
 struct flag {
-    const char *name;  /* The long one, without dashes. */
-    int key;           /* In its argp table. */
-    const char *value; /* NULL: the flag takes none. */
-    uint32_t line;     /* In the workload; 0: the flag is from the command line. */
+    const struct option_row *row; /* It describes the command's struct, or its first member. */
+    const char *value;            /* NULL: the flag takes none. */
+    uint32_t line;                /* In the workload; 0: the flag is from the command line. */
 };
 
 struct flags {
@@ -28,13 +22,6 @@ struct flags {
     uint32_t count;
     struct flag list[FLAGS_MAX];
 };
-
-/* Return option `number` of a parser and its direct children, from 0 on; NULL after the last. */
-const struct argp_option *flags_option(const struct argp *argp, uint32_t number);
-
-/* Return the option with this key, or with this long name, among those; NULL: none. */
-const struct argp_option *flags_option_by_key(const struct argp *argp, int key);
-const struct argp_option *flags_option_by_name(const struct argp *argp, const char *name);
 
 /* Append a flag. Returns 0, or FAULT_USAGE if the list is full. */
 MUST_USE int flags_add(struct flags *flags, struct flag flag, struct fault *fault);
@@ -45,12 +32,20 @@ const struct flag *flags_find(const struct flags *flags, const char *name);
 /* Remove every flag of this name. */
 void flags_remove(struct flags *flags, const char *name);
 
-/* The value of `flag` caused `fault`: put the workload and the line before its text, if the flag
- * is from there. Returns the fault's code. */
-int flags_locate(const struct flags *flags, const struct flag *flag, struct fault *fault);
+/* Store the value of a flag in the command's struct. Returns as option_apply(). */
+MUST_USE int flag_apply(struct flag flag, void *arguments, struct fault *fault);
 
-/* A combination of flags caused `fault`: add the line of each flag of the workload that its text
- * names. Returns the fault's code. */
-int flags_locate_named(const struct flags *flags, struct fault *fault);
+/* This line of the workload caused `fault`: put both before its text. Line 0 is the command line,
+ * and changes nothing. Returns the fault's code. */
+int flags_locate(const struct flags *flags, uint32_t line, struct fault *fault);
+
+/* Refuse the combination of the flags `one` and `other`, which may be NULL. The message also names
+ * the line of each that is from the workload. Returns FAULT_USAGE. */
+int flags_refuse(const struct flags *flags,
+                 const char *one,
+                 const char *other,
+                 struct fault *fault,
+                 const char *format,
+                 ...) __attribute__((format(printf, 5, 6)));
 
 #endif

@@ -1,7 +1,6 @@
 /* workload.c: see workload.h. */
 #include "bench/workloads/workload.h"
 
-#include "bench/options/options_value.h"
 #include "engine/base/text/ascii.h"
 #include "engine/config/text.h"
 
@@ -35,7 +34,7 @@ static const struct {
 };
 
 struct reader {
-    const struct argp *argp;
+    struct option_list options;
     struct flags *flags;
     uint32_t line;
     bool has_section;
@@ -56,21 +55,21 @@ static int load_file(const char *path, struct config_span *text, struct fault *f
         (void)fclose(file);
     }
     if (error != 0) {
-        return options_refuse(fault,
-                              "--workload: cannot read `%.200s`: %s; give a file, " WORKLOAD_NAMES,
-                              path, strerror(error));
+        return option_refuse(fault,
+                             "--workload: cannot read `%.200s`: %s; give a file, " WORKLOAD_NAMES,
+                             path, strerror(error));
     }
     if (count > WORKLOAD_BYTES_MAX) {
-        return options_refuse(fault, "%.200s: a workload has at most %u KiB: is it another file?",
-                              path, WORKLOAD_BYTES_MAX / 1024);
+        return option_refuse(fault, "%.200s: a workload has at most %u KiB: is it another file?",
+                             path, WORKLOAD_BYTES_MAX / 1024);
     }
     *text = (struct config_span){bytes, (uint32_t)count};
     const char *encoding = config_text_encoding(text->text, text->bytes);
     if (encoding != NULL) {
-        return options_refuse(fault,
-                              "%.200s: the file is %s: save it as UTF-8, or convert it with `iconv "
-                              "-f %s -t UTF-8`",
-                              path, encoding, encoding);
+        return option_refuse(fault,
+                             "%.200s: the file is %s: save it as UTF-8, or convert it with `iconv "
+                             "-f %s -t UTF-8`",
+                             path, encoding, encoding);
     }
     return 0;
 }
@@ -78,7 +77,7 @@ static int load_file(const char *path, struct config_span *text, struct fault *f
 static int load_text(const char *workload, struct config_span *text, struct fault *fault)
 {
     for (const struct workload_shipped *one = workloads_shipped; one->name != NULL; one++) {
-        if (options_is_word(workload, one->name)) {
+        if (option_is_word(workload, one->name)) {
             *text = (struct config_span){one->text, (uint32_t)strlen(one->text)};
             return 0;
         }
@@ -111,19 +110,22 @@ static struct config_span skip(struct config_span span, char c)
     return (struct config_span){span.text + bytes, span.bytes - bytes};
 }
 
-static const struct argp_option *find_option(const struct argp *argp, struct config_span name)
+static const struct option_row *find_option(const struct reader *reader, struct config_span name)
 {
     name = skip(name, '-');
-    const struct argp_option *option = NULL;
-    for (uint32_t number = 0; (option = flags_option(argp, number)) != NULL; number++) {
+    for (uint32_t i = 0; i < reader->options.count; i++) {
+        const struct option_row *row = reader->options.entries[i].row;
+        if (row->name == NULL) {
+            continue;
+        }
         char key[KEY_BYTES];
-        (void)snprintf(key, sizeof(key), "%s", option->name);
+        (void)snprintf(key, sizeof(key), "%s", row->name);
         for (char *dash = strchr(key, '-'); dash != NULL; dash = strchr(dash, '-')) {
             *dash = '_';
         }
-        bool is_letter = name.bytes == 1 && name.text[0] == option->key;
+        bool is_letter = name.bytes == 1 && row->letter != '\0' && name.text[0] == row->letter;
         if (is_letter || config_name_is(name, key)) {
-            return option;
+            return row;
         }
     }
     return NULL;
@@ -169,37 +171,37 @@ static int read_switch(const struct flag *flag, bool *is_on, struct fault *fault
 {
     static const char *const words[] = {"no", "yes", "false", "true", "off", "on", "0", "1"};
     for (uint32_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-        if (options_is_word(flag->value, words[i])) {
+        if (option_is_word(flag->value, words[i])) {
             *is_on = i % 2 == 1;
             return 0;
         }
     }
-    return options_refuse(fault, "%s: `%.64s` is neither yes nor no", flag->name, flag->value);
+    return option_refuse(fault, "%s: `%.64s` is neither yes nor no", flag->row->name, flag->value);
 }
 
 static int add_flag(struct reader *reader,
-                    const struct argp_option *option,
+                    const struct option_row *option,
                     struct config_span value,
                     struct fault *fault)
 {
-    struct flag flag = {option->name, option->key, keep_value(reader, value), reader->line};
-    const struct flag *earlier = flags_find(reader->flags, flag.name);
-    if (strcmp(flag.name, "workload") == 0) {
-        return options_refuse(fault, "a workload cannot include another one: copy its lines");
+    struct flag flag = {option, keep_value(reader, value), reader->line};
+    const struct flag *earlier = flags_find(reader->flags, option->name);
+    if (strcmp(option->name, "workload") == 0) {
+        return option_refuse(fault, "a workload cannot include another one: copy its lines");
     }
-    if (earlier != NULL && strcmp(flag.name, "objective") != 0) {
-        return options_refuse(fault, "line %u sets %s already: remove one of them", earlier->line,
-                              flag.name);
+    if (earlier != NULL && strcmp(option->name, "objective") != 0) {
+        return option_refuse(fault, "line %u sets %s already: remove one of them", earlier->line,
+                             option->name);
     }
-    if (option->arg != NULL && value.bytes == 0) {
-        return options_refuse(fault, "%s has no value: write `%s = %s`", flag.name, flag.name,
-                              option->arg);
+    if (option->value != NULL && value.bytes == 0) {
+        return option_refuse(fault, "%s has no value: write `%s = %s`", option->name, option->name,
+                             option->value);
     }
     bool is_on = true;
-    if (option->arg == NULL && value.bytes > 0 && read_switch(&flag, &is_on, fault) != 0) {
+    if (option->value == NULL && value.bytes > 0 && read_switch(&flag, &is_on, fault) != 0) {
         return fault->code;
     }
-    flag.value = option->arg != NULL ? flag.value : NULL;
+    flag.value = option->value != NULL ? flag.value : NULL;
     return is_on ? flags_add(reader->flags, flag, fault) : 0;
 }
 
@@ -212,35 +214,32 @@ static int read_line(struct reader *reader,
     if (line.kind == CONFIG_LINE_SECTION) {
         bool is_second = reader->has_section;
         reader->has_section = true;
-        return is_second ? options_refuse(fault, "a second section: a file has one workload") : 0;
+        return is_second ? option_refuse(fault, "a second section: a file has one workload") : 0;
     }
     struct config_line first = line;
-    if (line.kind != CONFIG_LINE_KEY || find_option(reader->argp, line.name) == NULL) {
+    if (line.kind != CONFIG_LINE_KEY || find_option(reader, line.name) == NULL) {
         read_as_typed(reader, text, &line);
     }
     if (line.kind != CONFIG_LINE_KEY) {
-        return options_refuse(fault, "%s", first.error != NULL ? first.error : line.error);
+        return option_refuse(fault, "%s", first.error != NULL ? first.error : line.error);
     }
-    const struct argp_option *option = find_option(reader->argp, line.name);
+    const struct option_row *option = find_option(reader, line.name);
     if (option == NULL) {
         struct config_span name = first.kind == CONFIG_LINE_KEY ? first.name : line.name;
-        return options_refuse(fault, "`%.*s` is no flag of this command", quoted_bytes(name),
-                              name.text);
+        return option_refuse(fault, "`%.*s` is no flag of this command", quoted_bytes(name),
+                             name.text);
     }
     if (line.error != NULL) {
-        return options_refuse(fault, "%s", line.error);
+        return option_refuse(fault, "%s", line.error);
     }
     return add_flag(reader, option, line.value, fault);
 }
 
 /* ---- The workload. ---- */
 
-static int read_flags(struct flags *flags, const struct argp *argp, struct fault *fault)
+static int read_flags(struct reader *reader, struct fault *fault)
 {
-    static struct reader reader;
-    ASSERT(reader.flags == NULL);
-    reader.argp = argp;
-    reader.flags = flags;
+    const struct flags *flags = reader->flags;
     struct config_text text = {.rest = {"", 0}};
     if (load_text(flags->workload, &text.rest, fault) != 0) {
         return fault->code;
@@ -248,61 +247,62 @@ static int read_flags(struct flags *flags, const struct argp *argp, struct fault
     struct config_line line;
     for (struct config_span rest = text.rest; config_text_next(&text, &line); rest = text.rest) {
         struct config_span read = {rest.text, rest.bytes - text.rest.bytes};
-        reader.line = text.line;
-        if (read_line(&reader, last_line(read), line, fault) != 0) {
-            return flags_locate(flags, &(struct flag){.line = text.line}, fault);
+        reader->line = text.line;
+        if (read_line(reader, last_line(read), line, fault) != 0) {
+            return flags_locate(flags, text.line, fault);
         }
     }
-    if (reader.value_bytes == 0) {
-        return options_refuse(fault, "%.200s: the file sets nothing: write lines like `rate = 20k`",
-                              flags->workload);
+    if (reader->value_bytes == 0) {
+        return option_refuse(fault, "%.200s: the file sets nothing: write lines like `rate = 20k`",
+                             flags->workload);
     }
     return 0;
 }
 
 /* Remove from the workload what a flag of the command line overrides. */
-static void override(struct flags *workload, const struct flag *flag, const struct argp *argp)
+static void override(const struct reader *reader, const struct flag *flag)
 {
-    flags_remove(workload, flag->name);
-    bool is_target = strcmp(flag->name, "target") == 0;
-    if (is_target && options_is_word(flag->value, "thole")) {
+    struct flags *workload = reader->flags;
+    flags_remove(workload, flag->row->name);
+    bool is_target = strcmp(flag->row->name, "target") == 0;
+    if (is_target && option_is_word(flag->value, "thole")) {
         return;
     }
     for (uint32_t i = 0; i < sizeof(overrides) / sizeof(overrides[0]); i++) {
         const char *const *key = overrides[i].keys;
-        for (; strcmp(flag->name, overrides[i].flag) == 0 && *key != NULL; key++) {
+        for (; strcmp(flag->row->name, overrides[i].flag) == 0 && *key != NULL; key++) {
             flags_remove(workload, *key);
         }
     }
     /* `local = 5` says where the replicas run, and how many. The number still applies. */
     const struct flag *local = flags_find(workload, "local");
-    if (local != NULL && (is_target || strcmp(flag->name, "processes") == 0)) {
-        const struct argp_option *nodes = flags_option_by_name(argp, "nodes");
-        ASSERT(nodes != NULL);
-        workload->list[local - workload->list] =
-            (struct flag){nodes->name, nodes->key, local->value, local->line};
+    if (local != NULL && (is_target || strcmp(flag->row->name, "processes") == 0)) {
+        workload->list[local - workload->list].row = option_find(&reader->options, "nodes")->row;
     }
 }
 
-int workload_expand(struct flags *flags, const struct argp *argp, struct fault *fault)
+int workload_expand(struct flags *flags, const struct option_row *table, struct fault *fault)
 {
     static struct flags merged;
+    static struct reader reader = {.flags = &merged};
     const struct flag *given = flags_find(flags, "workload");
     if (given == NULL) {
         return 0;
     }
     for (const struct flag *flag = flags->list; flag < given; flag++) {
-        if (flag->key == given->key) {
-            return options_refuse(fault, "--workload is given twice: a run has one workload");
+        if (flag->row == given->row) {
+            return option_refuse(fault, "--workload is given twice: a run has one workload");
         }
     }
+    ASSERT(merged.workload == NULL);
     merged.workload = given->value;
+    option_list_init(&reader.options, table);
     flags_remove(flags, "workload");
-    if (read_flags(&merged, argp, fault) != 0) {
+    if (read_flags(&reader, fault) != 0) {
         return fault->code;
     }
     for (uint32_t i = 0; i < flags->count; i++) {
-        override(&merged, &flags->list[i], argp);
+        override(&reader, &flags->list[i]);
     }
     for (uint32_t i = 0; i < flags->count; i++) {
         if (flags_add(&merged, flags->list[i], fault) != 0) {

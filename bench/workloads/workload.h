@@ -1,6 +1,6 @@
 /* workload.h: a workload is a file of flags, one a line. The program has three built in.
  *
- * The names are those of the command's argp tables, so a new flag is a new key. This file knows
+ * The names are those of the command's table, so a new flag is a new key. This file knows
  * which flags replace each other. It must not know the values that a flag accepts.
  */
 #ifndef BENCH_WORKLOADS_WORKLOAD_H
@@ -20,9 +20,10 @@ struct workload_shipped {
 extern const struct workload_shipped workloads_shipped[];
 
 /* If `flags` has --workload, replace it by the workload's flags, without those that the command
- * line overrides. `argp` is the command's parser. One call a process: the values are static.
+ * line overrides. `table` is the command's. One call a process: the values are static.
  *
  * Returns 0, or FAULT_USAGE with file, line and cause in `fault`. */
-MUST_USE int workload_expand(struct flags *flags, const struct argp *argp, struct fault *fault);
+MUST_USE int
+workload_expand(struct flags *flags, const struct option_row *table, struct fault *fault);
 
 #endif

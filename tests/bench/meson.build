@@ -1,11 +1,12 @@
 # The benchmark. Each folder has the tests of one of its commands.
+flag_sources = files('../../engine/tools/common/option.c', '../../engine/tools/common/payload.c')
 foreach name, parts : {
   'bench_arithmetic': ['load/test_arithmetic.c', bench],
   'bench_child': [['failover/test_child.c'], base],
   'bench_cost': ['results/test_cost.c', bench],
   'bench_intervals': ['results/test_intervals.c', bench],
   'bench_load': ['load/test_load.c', bench],
-  'bench_sweep_search': ['sweep/test_search.c', bench],
+  'bench_sweep_search': [['sweep/test_search.c', flag_sources], bench],
   'bench_tally': ['results/test_tally.c', bench],
   'failover_ledger': ['failover/test_ledger.c', bench],
 }

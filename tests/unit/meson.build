@@ -53,6 +53,7 @@ unit_tests = {
   'config': [engine],
   'host_watch': [engine, declare_dependency(sources: files('../../engine/config/host_watch.c'))],
   'configuration': [engine],
+  'option': [base, declare_dependency(sources: files('../../engine/tools/common/option.c'))],
   'positions': [engine],
   'doctor': [engine, declare_dependency(sources: doctor_sources)],
   'durability': [storage],

@@ -42,6 +42,9 @@ const struct command *command_at(uint32_t number);
  * program with FAULT_USAGE. */
 int command_run(const struct command *command, int argc, char **argv);
 
+/* The words of that command line as they were typed, then NULL; NULL if there was no memory. */
+char *const *command_typed_words(void);
+
 /* Parse argv into `arguments`. A usage error ends the program with FAULT_USAGE. */
 void command_parse_arguments(const struct argp *argp, int argc, char **argv, void *arguments);
 

@@ -10,6 +10,10 @@
 
 #define FIRST_KEY 256 /* A flag without a letter has this key plus its place in the list. */
 
+#define NAME_BYTES 64u /* Of a command. */
+
+static char **typed_words;
+
 struct parser {
     const struct command *command;
     struct option_list list;
@@ -139,11 +143,35 @@ static struct option_words split_rest(int *argc, char **argv)
     return (struct option_words){0, argv + *argc};
 }
 
+/* Copy the list, because argp reorders it. */
+static void keep_typed_words(int argc, char **argv)
+{
+    static char name[NAME_BYTES];
+    (void)snprintf(name, sizeof name, "%s", argv[0]);
+    free(typed_words);
+    typed_words = calloc((size_t)argc + sizeof name, sizeof *typed_words);
+    if (typed_words == NULL) {
+        return;
+    }
+    uint32_t count = 0;
+    char *rest = NULL;
+    for (char *word = strtok_r(name, " ", &rest); word != NULL; word = strtok_r(NULL, " ", &rest)) {
+        typed_words[count++] = word;
+    }
+    memcpy(typed_words + count, argv + 1, (size_t)(argc - 1) * sizeof *typed_words);
+}
+
+char *const *command_typed_words(void)
+{
+    return typed_words;
+}
+
 int command_run(const struct command *command, int argc, char **argv)
 {
     struct parser parser = {.command = command};
     struct argp_option flags[OPTIONS_MAX + 1] = {0};
     uint32_t count = 0;
+    keep_typed_words(argc, argv);
     option_list_init(&parser.list, command->options);
     for (uint32_t i = 0; i < parser.list.count; i++) {
         const struct option_row *row = parser.list.entries[i].row;

@@ -62,8 +62,7 @@ struct option_words {
     char **list; /* Ends with NULL. */
 };
 
-/* ---- What a row stores. A number goes into an integer or enum of any size that holds `max`. ----
- */
+/* ---- What a row stores. A number goes into any integer or enum that holds `max`. ---- */
 
 #define OPTION_READ(type, member, reader)                                                          \
     .read = (reader), .at = offsetof(type, member), .bytes = sizeof((type *)NULL)->member
@@ -137,7 +136,7 @@ option_reader option_read_constant, option_read_text, option_read_number, option
 /* Set a path that is NULL to the default configuration, if there is one. */
 option_reader option_default_config;
 
-/* Set a usage error. Returns FAULT_USAGE. */
+/* Set a usage error, which may quote the fault's previous text. Returns FAULT_USAGE. */
 int option_refuse(struct fault *fault, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 

@@ -1,10 +1,8 @@
 /* cmd_lab_shell.c: `thole lab shell`: run a shell or a command on a host of a lab. */
 #define _GNU_SOURCE /* memfd_create */
-#include "engine/tools/common/command.h"
-#include "engine/tools/lab/lab_arguments.h"
-
 #include "engine/os/file.h"
 #include "engine/tools/lab/host.h"
+#include "engine/tools/lab/lab_arguments.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -13,27 +11,17 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-static error_t shell_parse(int key, char *value, struct argp_state *state)
-{
-    const struct lab_arguments *arguments = state->input;
-    if (key == ARGP_KEY_END && arguments->word_count > 1) {
-        argp_error(state, "`%s`: only one host is allowed; a command follows after `--`",
-                   arguments->words[1]);
-    }
-    return lab_arguments_parse(key, value, state);
-}
+struct shell_arguments {
+    struct lab_arguments lab; /* First. */
+    const char *host;         /* NULL: not given. */
+    struct option_words command;
+};
 
-static const struct argp_option shell_options[] = {LAB_OPTION_DIR, {0}};
-
-static const struct argp shell_argp = {
-    .options = shell_options,
-    .parser = shell_parse,
-    .args_doc = "[HOST] [-- COMMAND...]",
-    .doc = "Run a shell or a COMMAND on a host of a lab, in the lab's folder. The default host is "
-           "`home`, or the first one if there is no `home`. The exit code is that of the command. "
-           "`thole` is in the PATH there, and `thole lab` uses this lab. An ordinary user has root "
-           "privileges inside the lab only."
-           "\vExample:\n  thole lab shell -- thole status -c cluster.ini",
+static const struct option_row shell_options[] = {
+    OPTION_TABLE(lab_options),
+    {NULL, "HOST", OPTION_TEXT(struct shell_arguments, host)},
+    OPTION_REST(struct shell_arguments, command),
+    {0},
 };
 
 /* Put this program first into PATH, and select the lab for `thole lab`. */
@@ -75,11 +63,10 @@ static void exec_shell(const struct lab *lab, uint32_t host)
     (void)execl(shell, shell, "--rcfile", path, (char *)NULL);
 }
 
-static uint32_t
-choose_host(const struct lab *lab, const struct lab_arguments *arguments, struct fault *fault)
+static uint32_t choose_host(const struct lab *lab, const char *name, struct fault *fault)
 {
-    if (arguments->word_count == 1) {
-        return lab_find_host(lab, arguments->words[0], fault);
+    if (name != NULL) {
+        return lab_find_host(lab, name, fault);
     }
     for (uint32_t i = 0; i < lab->host_count; i++) {
         if (strcmp(lab->hosts[i].name, LAB_HOME) == 0) {
@@ -89,44 +76,38 @@ choose_host(const struct lab *lab, const struct lab_arguments *arguments, struct
     return 0;
 }
 
-static int shell_run(int argc, char **argv)
+/* Returns only after a failure. */
+static int run_shell(struct lab *lab, const void *context, struct fault *fault)
 {
-    struct lab_arguments arguments = {0};
-    static struct lab lab;
-    struct fault fault = {0};
-    int command_argc = 0;
-    char **command = NULL;
-    argc = command_split_eal(argc, argv, &command_argc, &command);
-    command_parse_arguments(&shell_argp, argc, argv, &arguments);
-    if (lab_open_running(&lab, lab_arguments_dir(&arguments), &fault) != 0) {
-        return command_fail(&fault);
+    const struct shell_arguments *arguments = context;
+    const struct option_words *command = &arguments->command;
+    uint32_t host = choose_host(lab, arguments->host, fault);
+    lab_close(lab);
+    if (host == LAB_SWITCH || lab_visit(lab, host, fault) != 0) {
+        return fault->code;
     }
-    uint32_t host = choose_host(&lab, &arguments, &fault);
-    lab_close(&lab);
-    if (host == LAB_SWITCH) {
-        return command_fail(&fault);
-    }
-    int result = lab_enter(&lab, host, false);
-    if (result != 0 || chdir(lab.dir) != 0) {
-        fault_set(&fault, FAULT_ENVIRONMENT,
-                  "cannot enter the lab in %.200s: %s. Only its creator and root can", lab.dir,
-                  strerror(result != 0 ? -result : errno));
-        return command_fail(&fault);
-    }
-    set_environment(&lab);
-    if (command_argc > 0) {
-        (void)execvp(command[0], command);
+    set_environment(lab);
+    if (command->count > 0) {
+        (void)execvp(command->list[0], command->list);
     } else {
-        exec_shell(&lab, host);
+        exec_shell(lab, host);
     }
-    fault_set(&fault, FAULT_ENVIRONMENT, "cannot run %.100s: %s",
-              command_argc > 0 ? command[0] : "a shell", strerror(errno));
-    return command_fail(&fault);
+    fault_set(fault, FAULT_ENVIRONMENT, "cannot run %.100s: %s",
+              command->count > 0 ? command->list[0] : "a shell", strerror(errno));
+    return fault->code;
 }
 
 const struct command command_lab_shell = {
     .name = "lab shell",
     .summary = "Run a shell or a command on a host of a lab",
-    .argp = &shell_argp,
-    .run_argv = shell_run,
+    .usage = "[HOST] [-- COMMAND...]",
+    .help =
+        "Run a shell or a COMMAND on a host of a lab, in the lab's folder. The default host is "
+        "`home`, or the first one if there is no `home`. The exit code is that of the command. "
+        "`thole` is in the PATH there, and `thole lab` uses this lab. An ordinary user has root "
+        "privileges inside the lab only."
+        "\vExample:\n  thole lab shell -- thole status -c cluster.ini",
+    .options = shell_options,
+    .arguments = &(struct shell_arguments){.lab.change = run_shell},
+    .run = lab_command_run,
 };

@@ -2,12 +2,10 @@
  * its clients see it. */
 #include "engine/tools/cluster/cluster_query.h"
 #include "engine/tools/cluster/status_print.h"
-#include "engine/tools/common/command.h"
 #include "engine/tools/common/payload.h"
 #include "engine/tools/common/slow_disk.h"
-#include "engine/tools/lab/lab_arguments.h"
-
 #include "engine/tools/lab/host.h"
+#include "engine/tools/lab/lab_arguments.h"
 #include "engine/tools/lab/nodes.h"
 #include "engine/tools/lab/switch.h"
 
@@ -21,33 +19,10 @@ struct status_arguments {
     bool json;
 };
 
-enum { KEY_JSON = LAB_KEY_OWN };
-
-static error_t status_parse(int key, char *value, struct argp_state *state)
-{
-    struct status_arguments *arguments = state->input;
-    switch (key) {
-    case KEY_JSON:
-        arguments->json = true;
-        return 0;
-    default:
-        return lab_arguments_parse_alone(key, value, state);
-    }
-}
-
-static const struct argp_option status_options[] = {
-    LAB_OPTION_DIR,
-    {"json", KEY_JSON, NULL, 0, "Print one JSON object", 0},
+static const struct option_row status_options[] = {
+    OPTION_TABLE(lab_options),
+    OPTION_JSON(struct status_arguments, json),
     {0},
-};
-
-static const struct argp status_argp = {
-    .options = status_options,
-    .parser = status_parse,
-    .doc = "Show a lab's nodes, its active faults and slow disks, and the output of `thole status` "
-           "on the clients' host. Exits with 0 when the cluster is healthy, also with active "
-           "faults, and otherwise with 1."
-           "\vExample:\n  thole lab status",
 };
 
 /* Query the cluster from the clients' host, which this process enters. Returns the exit code, with
@@ -57,14 +32,7 @@ static int query_from_home(const struct lab *lab, struct cluster_query *cluster)
     char path[PATH_MAX];
     struct fault fault = {0};
     uint32_t home = lab_find_host(lab, LAB_HOME, &fault);
-    if (home == LAB_SWITCH) {
-        return command_fail(&fault);
-    }
-    int result = lab_enter(lab, home, false);
-    if (result != 0) {
-        fault_set(&fault, FAULT_ENVIRONMENT,
-                  "cannot enter the lab in %.200s: %s. Only its creator and root can", lab->dir,
-                  strerror(-result));
+    if (home == LAB_SWITCH || lab_visit(lab, home, &fault) != 0) {
         return command_fail(&fault);
     }
     lab_path(lab, LAB_CONFIG, 0, path);
@@ -206,14 +174,13 @@ static int print_json(const struct lab *lab, json_t *faults, const struct cluste
     return code;
 }
 
-static int status_run(int argc, char **argv)
+static int status_run(void *context)
 {
-    struct status_arguments arguments = {0};
+    const struct status_arguments *arguments = context;
     static struct lab lab; /* Large. */
     static struct cluster_query cluster;
     struct fault fault = {0};
-    command_parse_arguments(&status_argp, argc, argv, &arguments);
-    if (lab_open_running(&lab, lab_arguments_dir(&arguments.lab), &fault) != 0) {
+    if (lab_open_running(&lab, lab_arguments_dir(&arguments->lab), &fault) != 0) {
         return command_fail(&fault);
     }
     lab_close(&lab);
@@ -226,7 +193,7 @@ static int status_run(int argc, char **argv)
         json_decref(faults);
         return code;
     }
-    if (arguments.json) {
+    if (arguments->json) {
         code = print_json(&lab, faults, &cluster);
     } else {
         printf("lab in %s, %s%s\n", lab.dir, lab.node_count > 0 ? lab.spec : "without nodes",
@@ -245,6 +212,12 @@ static int status_run(int argc, char **argv)
 const struct command command_lab_status = {
     .name = "lab status",
     .summary = "Show a lab's nodes, faults and cluster",
-    .argp = &status_argp,
-    .run_argv = status_run,
+    .help =
+        "Show a lab's nodes, its active faults and slow disks, and the output of `thole status` "
+        "on the clients' host. Exits with 0 when the cluster is healthy, also with active "
+        "faults, and otherwise with 1."
+        "\vExample:\n  thole lab status",
+    .options = status_options,
+    .arguments = &(struct status_arguments){.lab.dir = NULL},
+    .run = status_run,
 };

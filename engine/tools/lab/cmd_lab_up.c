@@ -1,14 +1,11 @@
 /* cmd_lab_up.c: `thole lab up` and `thole lab down`: create a test cluster on this machine, and
  * remove it. */
 #define _GNU_SOURCE /* signalfd, ppoll */
-#include "engine/tools/common/command.h"
-#include "engine/tools/lab/lab_arguments.h"
-
-#include "engine/base/text/units.h"
 #include "engine/node/idle.h"
 #include "engine/tools/lab/end.h"
 #include "engine/tools/lab/host.h"
 #include "engine/tools/lab/keeper.h"
+#include "engine/tools/lab/lab_arguments.h"
 #include "engine/tools/lab/nodes.h"
 #include "engine/tools/lab/switch.h"
 
@@ -25,124 +22,57 @@
 
 struct up_arguments {
     struct lab_arguments lab; /* First. */
-    const char *net;          /* NULL: not given. So are 0 and NULL below. */
+    const char *net;          /* NULL: not given. So is 0 in the next two. */
     uint32_t nodes;
     uint64_t size_bytes;
-    const char *durability;
-    const char *idle;
+    enum config_durability durability;
+    bool durability_given;
+    enum idle_mode idle;
+    bool idle_given;
     const char *hosts;
     bool no_nodes;
     bool hold;
     bool remove;
 };
 
-enum {
-    KEY_NET = LAB_KEY_OWN,
-    KEY_NODES,
-    KEY_SIZE,
-    KEY_DURABILITY,
-    KEY_IDLE,
-    KEY_HOSTS,
-    KEY_NO_NODES,
-    KEY_HOLD,
-    KEY_REMOVE,
-};
+static const char *const durability_names[] = {
+    [CONFIG_DSYNC] = "dsync", [CONFIG_MEMORY] = "memory", NULL};
 
-static const struct argp_option up_options[] = {
-    LAB_OPTION_DIR,
-    {"net", KEY_NET, "SPEC", 0,
+static const struct option_row up_options[] = {
+    OPTION_TABLE(lab_options),
+    {"net", "SPEC",
      "Ports of the nodes: udp, af_packet or af_xdp, with options as in af_xdp,mtu=3400 (af_packet)",
-     0},
-    {"nodes", KEY_NODES, "N", 0, "Number of nodes (3)", 0},
-    {"size", KEY_SIZE, "SIZE", 0, "Size of each node's log (64MiB)", 0},
-    {"durability", KEY_DURABILITY, "MODE", 0, "dsync or memory (dsync)", 0},
-    {"idle", KEY_IDLE, "MODE", 0,
-     "What the nodes do without work: auto, spin, yield, block or sleep (auto)", 0},
-    {"hosts", KEY_HOSTS, "NAMES", 0, "Create these hosts too, separated by commas, without nodes",
-     0},
-    {"no-nodes", KEY_NO_NODES, NULL, 0, "Create only the network, with the hosts of --hosts", 0},
-    {"hold", KEY_HOLD, NULL, 0,
-     "Stay in the foreground, and remove the lab on SIGINT or SIGTERM, or when killed", 0},
+     OPTION_TEXT(struct up_arguments, net)},
+    {"nodes", "N", "Number of nodes (3)", OPTION_NUMBER(struct up_arguments, nodes, 1, VOTERS_MAX)},
+    {"size", "SIZE", "Size of each node's log (64MiB)",
+     OPTION_SIZE(struct up_arguments, size_bytes, 1, UINT64_MAX)},
+    {"durability", "MODE", "dsync or memory (dsync)",
+     OPTION_CHOICE(struct up_arguments, durability, durability_names),
+     OPTION_GIVEN(struct up_arguments, durability_given)},
+    {"idle", "MODE", "What the nodes do without work: auto, spin, yield, block or sleep (auto)",
+     OPTION_CHOICE(struct up_arguments, idle, idle_mode_names),
+     OPTION_GIVEN(struct up_arguments, idle_given)},
+    {"hosts", "NAMES", "Create these hosts too, separated by commas, without nodes",
+     OPTION_TEXT(struct up_arguments, hosts)},
+    {"no-nodes", NULL, "Create only the network, with the hosts of --hosts",
+     OPTION_SWITCH(struct up_arguments, no_nodes)},
+    {"hold", NULL,
+     "Stay in the foreground, and remove the lab on SIGINT or SIGTERM, or when killed",
+     OPTION_SWITCH(struct up_arguments, hold)},
     {0},
 };
 
-static void parse_nodes(struct argp_state *state, const char *value)
+static int up_check(void *context, struct fault *fault)
 {
-    struct up_arguments *arguments = state->input;
-    uint64_t nodes = 0;
-    if (!units_parse_number(value, 1, VOTERS_MAX, &nodes)) {
-        argp_error(state, "--nodes: `%s` is not a number from 1 to %u", value, VOTERS_MAX);
-    }
-    arguments->nodes = (uint32_t)nodes;
-}
-
-static void check_up(struct argp_state *state, const struct up_arguments *arguments)
-{
+    const struct up_arguments *arguments = context;
     bool wants_nodes = arguments->net != NULL || arguments->nodes != 0 ||
-                       arguments->size_bytes != 0 || arguments->durability != NULL ||
-                       arguments->idle != NULL;
+                       arguments->size_bytes != 0 || arguments->durability_given ||
+                       arguments->idle_given;
     if (arguments->no_nodes && (arguments->hosts == NULL || wants_nodes)) {
-        argp_error(state, "--no-nodes needs --hosts, and allows no option for nodes");
+        return option_refuse(fault, "--no-nodes needs --hosts, and allows no option for nodes");
     }
+    return 0;
 }
-
-static error_t up_parse(int key, char *value, struct argp_state *state)
-{
-    struct up_arguments *arguments = state->input;
-    enum idle_mode mode = IDLE_AUTO;
-    switch (key) {
-    case KEY_NET:
-        arguments->net = value;
-        return 0;
-    case KEY_NODES:
-        parse_nodes(state, value);
-        return 0;
-    case KEY_SIZE:
-        if (!units_parse_size(value, &arguments->size_bytes) || arguments->size_bytes == 0) {
-            argp_error(state, "--size: `%s` is not " UNITS_SIZE_FORM, value);
-        }
-        return 0;
-    case KEY_DURABILITY:
-        if (strcmp(value, "dsync") != 0 && strcmp(value, "memory") != 0) {
-            argp_error(state, "--durability: `%s` is neither dsync nor memory", value);
-        }
-        arguments->durability = value;
-        return 0;
-    case KEY_IDLE:
-        if (!idle_mode_parse(value, &mode)) {
-            argp_error(state, "--idle: `%s` is not auto, spin, yield, block or sleep", value);
-        }
-        arguments->idle = value;
-        return 0;
-    case KEY_HOSTS:
-        arguments->hosts = value;
-        return 0;
-    case KEY_NO_NODES:
-        arguments->no_nodes = true;
-        return 0;
-    case KEY_HOLD:
-        arguments->hold = true;
-        return 0;
-    case ARGP_KEY_END:
-        check_up(state, arguments);
-        return 0;
-    default:
-        return lab_arguments_parse_alone(key, value, state);
-    }
-}
-
-static const struct argp up_argp = {
-    .options = up_options,
-    .parser = up_parse,
-    .doc =
-        "Create a cluster on this machine for tests with faults. Each node has a host of its own "
-        "(a network namespace), clients have the host `home`, and a bridge joins all hosts. "
-        "Returns when the cluster is healthy. An ordinary user's lab is in a user namespace; "
-        "af_xdp needs root. All files are in DIR, and the network is invisible outside the lab. "
-        "One process, the keeper, holds the lab: when it ends, the nodes and the network end too. "
-        "If DIR holds the cluster of an earlier lab, that cluster starts again with its data."
-        "\vExample:\n  thole lab up --net af_packet",
-};
 
 /* ---- Hosts and configuration. ---- */
 
@@ -230,14 +160,12 @@ static int check_old_config(const struct lab *lab,
                             const char *spec,
                             struct fault *fault)
 {
-    bool is_memory = config->durability == CONFIG_MEMORY;
     const char *differs = NULL;
     if (arguments->nodes != 0 && arguments->nodes != config->node_count) {
         differs = "--nodes";
     } else if (arguments->size_bytes != 0 && arguments->size_bytes != config->size_bytes) {
         differs = "--size";
-    } else if (arguments->durability != NULL &&
-               (strcmp(arguments->durability, "memory") == 0) != is_memory) {
+    } else if (arguments->durability_given && arguments->durability != config->durability) {
         differs = "--durability";
     } else if (arguments->net != NULL && strcmp(spec, config->spec) != 0) {
         differs = "--net";
@@ -268,7 +196,7 @@ static int find_cluster(struct lab *lab,
     struct lab_cluster cluster = {
         .node_count = arguments->nodes != 0 ? arguments->nodes : UP_NODES,
         .size_bytes = arguments->size_bytes != 0 ? arguments->size_bytes : UP_SIZE_BYTES,
-        .durability = arguments->durability != NULL ? arguments->durability : "dsync",
+        .durability = durability_names[arguments->durability],
         .spec = spec,
     };
     int result = make_spec(net, spec, fault);
@@ -298,8 +226,7 @@ static int find_cluster(struct lab *lab,
     }
     if (result == 0) {
         (void)snprintf(lab->spec, sizeof lab->spec, "%s", config->spec);
-        (void)snprintf(lab->idle, sizeof lab->idle, "%s",
-                       arguments->idle != NULL ? arguments->idle : "auto");
+        (void)snprintf(lab->idle, sizeof lab->idle, "%s", idle_mode_name(arguments->idle));
     }
     return result;
 }
@@ -420,17 +347,16 @@ static int hold(struct lab *lab, const sigset_t *signals)
     return 0;
 }
 
-static int up_run(int argc, char **argv)
+static int up_run(void *context)
 {
-    struct up_arguments arguments = {0};
+    const struct up_arguments *arguments = context;
     static struct lab lab;
     struct fault fault = {0};
     sigset_t signals;
-    command_parse_arguments(&up_argp, argc, argv, &arguments);
     sigemptyset(&signals);
     sigaddset(&signals, SIGINT);
     sigaddset(&signals, SIGTERM);
-    const char *dir = lab_arguments_dir(&arguments.lab);
+    const char *dir = lab_arguments_dir(&arguments->lab);
     if (lab_find_tools(&fault) != 0) {
         return command_fail(&fault);
     }
@@ -443,18 +369,18 @@ static int up_run(int argc, char **argv)
     if (lab_open(&lab, dir, &fault) != 0) {
         return command_fail(&fault);
     }
-    if (arguments.hold) {
+    if (arguments->hold) {
         (void)sigprocmask(SIG_BLOCK, &signals, NULL);
     }
-    if (make_lab(&lab, &arguments, &fault) != 0) {
+    if (make_lab(&lab, arguments, &fault) != 0) {
         if (made && lab.life != LAB_ALIVE) {
             (void)rmdir(lab.dir);
         }
         lab_close(&lab);
         return command_fail(&fault);
     }
-    print_lab(&lab, &arguments);
-    if (arguments.hold) {
+    print_lab(&lab, arguments);
+    if (arguments->hold) {
         return hold(&lab, &signals);
     }
     lab_close(&lab);
@@ -463,52 +389,31 @@ static int up_run(int argc, char **argv)
 
 /* ---- Removal. ---- */
 
-static error_t down_parse(int key, char *value, struct argp_state *state)
-{
-    struct up_arguments *arguments = state->input;
-    switch (key) {
-    case KEY_REMOVE:
-        arguments->remove = true;
-        return 0;
-    default:
-        return lab_arguments_parse_alone(key, value, state);
-    }
-}
-
-static const struct argp_option down_options[] = {
-    LAB_OPTION_DIR,
-    {"remove", KEY_REMOVE, NULL, 0, "Delete its configuration and data too", 0},
+static const struct option_row down_options[] = {
+    OPTION_TABLE(lab_options),
+    {"remove", NULL, "Delete its configuration and data too",
+     OPTION_SWITCH(struct up_arguments, remove)},
     {0},
 };
 
-static const struct argp down_argp = {
-    .options = down_options,
-    .parser = down_parse,
-    .doc = "Remove a lab: stop its nodes cleanly, then all other processes on its hosts, then "
-           "remove its network. The nodes' logs and cluster.ini stay in DIR for the next `thole "
-           "lab up`. After a crash of the lab this removes its remains."
-           "\vExample:\n  thole lab down --remove",
-};
-
-static int down_run(int argc, char **argv)
+static int down_run(void *context)
 {
-    struct up_arguments arguments = {0};
+    const struct up_arguments *arguments = context;
     static struct lab lab;
     struct fault fault = {0};
-    command_parse_arguments(&down_argp, argc, argv, &arguments);
-    const char *dir = lab_arguments_dir(&arguments.lab);
+    const char *dir = lab_arguments_dir(&arguments->lab);
     if (lab_open(&lab, dir, &fault) != 0) {
         return command_fail(&fault);
     }
-    if (lab.life == LAB_NONE && !arguments.remove) {
+    if (lab.life == LAB_NONE && !arguments->remove) {
         fault_set(&fault, FAULT_ENVIRONMENT, "no lab in %.200s: there is nothing to remove", dir);
         return command_fail(&fault);
     }
     if (lab.life != LAB_NONE) {
         lab_end(&lab);
     }
-    int result = arguments.remove ? lab_check_files(&lab, &fault) : 0;
-    if (arguments.remove && result == 0) {
+    int result = arguments->remove ? lab_check_files(&lab, &fault) : 0;
+    if (arguments->remove && result == 0) {
         result = lab_remove_files(&lab, &fault);
     }
     lab_close(&lab);
@@ -518,13 +423,28 @@ static int down_run(int argc, char **argv)
 const struct command command_lab_up = {
     .name = "lab up",
     .summary = "Create a cluster on this machine for tests with faults",
-    .argp = &up_argp,
-    .run_argv = up_run,
+    .help =
+        "Create a cluster on this machine for tests with faults. Each node has a host of its own "
+        "(a network namespace), clients have the host `home`, and a bridge joins all hosts. "
+        "Returns when the cluster is healthy. An ordinary user's lab is in a user namespace; "
+        "af_xdp needs root. All files are in DIR, and the network is invisible outside the lab. "
+        "One process, the keeper, holds the lab: when it ends, the nodes and the network end too. "
+        "If DIR holds the cluster of an earlier lab, that cluster starts again with its data."
+        "\vExample:\n  thole lab up --net af_packet",
+    .options = up_options,
+    .arguments = &(struct up_arguments){.idle = IDLE_AUTO},
+    .check = up_check,
+    .run = up_run,
 };
 
 const struct command command_lab_down = {
     .name = "lab down",
     .summary = "Remove a lab",
-    .argp = &down_argp,
-    .run_argv = down_run,
+    .help = "Remove a lab: stop its nodes cleanly, then all other processes on its hosts, then "
+            "remove its network. The nodes' logs and cluster.ini stay in DIR for the next `thole "
+            "lab up`. After a crash of the lab this removes its remains."
+            "\vExample:\n  thole lab down --remove",
+    .options = down_options,
+    .arguments = &(struct up_arguments){.lab.dir = NULL},
+    .run = down_run,
 };

@@ -73,6 +73,18 @@ int lab_enter(const struct lab *lab, uint32_t host, bool among_nodes)
     return result;
 }
 
+int lab_visit(const struct lab *lab, uint32_t host, struct fault *fault)
+{
+    int result = lab_enter(lab, host, false);
+    result = result == 0 && chdir(lab->dir) != 0 ? -errno : result;
+    if (result != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "cannot enter the lab in %.200s: %s. Only its creator and root can", lab->dir,
+                  strerror(-result));
+    }
+    return result;
+}
+
 void lab_set_path(void)
 {
     char path[PATH_MAX];

@@ -25,6 +25,10 @@ void lab_text_add(struct lab_text *text, const char *format, ...)
  * Returns 0, or -errno. */
 MUST_USE int lab_enter(const struct lab *lab, uint32_t host, bool among_nodes);
 
+/* Move this process to a host and into the lab's folder. Returns 0, or -errno with the fault set.
+ */
+MUST_USE int lab_visit(const struct lab *lab, uint32_t host, struct fault *fault);
+
 struct lab_tool {
     const char *const *words; /* Program name and arguments, then NULL. */
     const char *input;        /* NULL: none. */

@@ -9,30 +9,23 @@
 
 #define WORD_BYTES 512u
 
-error_t lab_arguments_parse(int key, char *value, struct argp_state *state)
-{
-    struct lab_arguments *arguments = state->input;
-    switch (key) {
-    case LAB_KEY_DIR:
-        arguments->dir = value;
-        return 0;
-    case ARGP_KEY_ARG:
-        if (arguments->word_count == LAB_HOSTS_MAX) {
-            argp_error(state, "`%s`: too many arguments", value);
-        }
-        arguments->words[arguments->word_count++] = value;
-        return 0;
-    default:
-        return ARGP_ERR_UNKNOWN;
-    }
-}
+const struct option_row lab_options[] = {
+    {"dir", "DIR", "The lab's folder ($THOLE_LAB, else ./thole-lab)",
+     OPTION_TEXT(struct lab_arguments, dir)},
+    {0},
+};
 
-error_t lab_arguments_parse_alone(int key, char *value, struct argp_state *state)
+int lab_command_run(void *arguments)
 {
-    if (key == ARGP_KEY_ARG) {
-        argp_error(state, "`%s`: no argument is expected", value);
+    static struct lab lab;
+    const struct lab_arguments *common = arguments;
+    struct fault fault = {0};
+    int result = lab_open_running(&lab, lab_arguments_dir(common), &fault);
+    if (result == 0) {
+        result = common->change(&lab, arguments, &fault);
+        lab_close(&lab);
     }
-    return lab_arguments_parse(key, value, state);
+    return result != 0 ? command_fail(&fault) : 0;
 }
 
 const char *lab_arguments_dir(const struct lab_arguments *arguments)

@@ -1,32 +1,24 @@
-/* lab_arguments.h: parses arguments that the commands of `thole lab` share. */
+/* lab_arguments.h: the arguments and the frame that the commands of `thole lab` share. */
 #ifndef ENGINE_TOOLS_LAB_LAB_ARGUMENTS_H
 #define ENGINE_TOOLS_LAB_LAB_ARGUMENTS_H
 
+#include "engine/tools/common/command.h"
 #include "engine/tools/lab/lab.h"
 
-#include <argp.h>
 #include <stdbool.h>
 #include <stdint.h>
-
-enum { LAB_KEY_DIR = 256, LAB_KEY_OWN }; /* The command's own keys start at LAB_KEY_OWN. */
 
 /* The first member of every command's arguments. */
 struct lab_arguments {
     const char *dir; /* NULL: not given. */
-    uint32_t word_count;
-    const char *words[LAB_HOSTS_MAX];
+    /* For lab_command_run(): change the running lab. Returns 0, or not 0 with the fault set. */
+    int (*change)(struct lab *lab, const void *arguments, struct fault *fault);
 };
 
-#define LAB_OPTION_DIR                                                                             \
-    {                                                                                              \
-        "dir", LAB_KEY_DIR, "DIR", 0, "The lab's folder ($THOLE_LAB, else ./thole-lab)", 0         \
-    }
+extern const struct option_row lab_options[]; /* --dir */
 
-/* The `default` case of the commands' parsers: --dir and positional arguments. */
-error_t lab_arguments_parse(int key, char *value, struct argp_state *state);
-
-/* Likewise for commands without positional arguments. */
-error_t lab_arguments_parse_alone(int key, char *value, struct argp_state *state);
+/* The `run` of a command that changes a running lab: lock it, call `change`, and unlock it. */
+int lab_command_run(void *arguments);
 
 /* The folder of --dir, else of $THOLE_LAB, else the default. */
 const char *lab_arguments_dir(const struct lab_arguments *arguments);

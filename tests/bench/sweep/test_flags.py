@@ -39,14 +39,14 @@ class Refused(Case):
     def test_a_name_is_short_utf8_and_readers_are_few(self):
         self.assert_refused("run", [(["--name", ""], "1 to 80"), (["--name", "x" * 81], "1 to 80"),
                                     (["--name", b"caf\xe9"], "caf\\xe9", "UTF-8"),
-                                    (["--readers", "9"], "0 to 8")])
+                                    (["--readers", "9"], "limit, 8")])
 
     def test_a_wrong_value_at_the_end_of_a_list_is_found_first(self):
         self.assert_refused("sweep", [
             (["--rates", "1k,fast"], "--rates", "`fast`"), (["--rates", "1k,,2k"], "--rates"),
-            (["--rates", "1k,101M"], "100M"), (["--rates", "1k,1000"], "twice"),
+            (["--rates", "1k,101M"], "100 M"), (["--rates", "1k,1000"], "twice"),
             (["--rates", ""], "--rates"), (["--sizes", "64,1MiB"], "60000"),
-            (["--sizes", "1,024"], "1024"), (["--replicas", "3,8"], "1 to 7"),
+            (["--sizes", "1,024"], "1024"), (["--replicas", "3,8"], "limit, 7"),
             (["--clients", "1,0"], "--clients"),
             (["--clients", "1,65537"], "65536"),
             (["--target", "etcd", "--clients", "1,600", "--sizes", "64,60000"], "512"),
@@ -56,7 +56,7 @@ class Refused(Case):
         def numbers(count):
             return ",".join(str(number + 1) for number in range(count))
         self.assert_refused("sweep", [
-            (["--rates", numbers(65)], "64"), (["--repeat", "101"], "1 to 100"),
+            (["--rates", numbers(65)], "64"), (["--repeat", "101"], "limit, 100"),
             (["--rates", numbers(64), "--sizes", numbers(16)], "1024 runs", "1000"),
             (["--sizes", numbers(33), "--objective", "p50<1s"], "33 searches"),
             (["--repeat", "2", *["-v"] * 252], "flags"), (["--repeat", "2", *["-v"] * 300], "256")])
@@ -76,7 +76,7 @@ class Refused(Case):
             (["--objective", "p99"], "quotes"), (["--objective", "p99>1ms"], "<="),
             (["--objective", "p95<1ms"], "p99.99"), (["--objective", "p99<500"], "15ms"),
             (["--objective", "p99<0"], "above 0"),
-            (["--objective", "p99<1ms", "--precision", "0.5"], "1 to 100"),
+            (["--objective", "p99<1ms", "--precision", "0.5"], "lower limit, 1"),
             (["--objective", "p99.99<1ms", "--up-to", "1k"], "120000 records", "--duration")])
 
 

@@ -155,9 +155,23 @@ static void objective_needs_a_valid_run_with_samples_and_without_refusals(void *
     }
 }
 
+static void objective_names_percentiles_as_compare_does(void **state)
+{
+    (void)state;
+    static const char *const texts[] = {"p99.9<1ms", "p999<1ms", " P99_9 <1ms"};
+    struct fault fault = {0};
+    for (uint32_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        struct objective objective = {0};
+        assert_int_equal(objective_parse(&objective, texts[i], &fault), 0);
+        assert_int_equal(objective.limits[FIGURE_P99_9].ns, 1000000);
+    }
+    assert_int_equal(objective_parse(&(struct objective){0}, "tail_p99<1ms", &fault), FAULT_USAGE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(objective_names_percentiles_as_compare_does),
         cmocka_unit_test(search_finds_every_limit_to_its_precision),
         cmocka_unit_test(search_needs_few_runs),
         cmocka_unit_test(search_goes_on_after_one_noisy_run_wherever_it_is),
