@@ -10,11 +10,11 @@ bench_sources = files(
   'load/backlog.c', 'load/client_sender.c', 'load/load.c', 'load/load_loop.c', 'load/record_payload.c',
   'load/ticker.c',
   'options/cmd_bench.c', 'options/options.c', 'options/options_bench.c',
-  'options/options_cluster.c', 'options/options_local.c',
   'result/hlog.c', 'result/intervals.c', 'result/pauses.c', 'result/report.c', 'result/result.c',
-  'result/result_json.c',
-  'run/cards.c', 'run/cluster_local.c', 'run/cost.c', 'run/cost_cluster.c', 'run/driver.c', 'run/log_size.c',
-  'run/out_folder.c', 'run/phases.c', 'run/ports.c', 'run/run.c', 'run/run_cluster.c', 'run/watcher.c',
+  'result/result_json.c', 'result/statistics.c',
+  'run/cluster_local.c', 'run/cost.c', 'run/cost_cluster.c', 'run/driver.c', 'run/log_size.c',
+  'run/out_folder.c', 'run/phases.c', 'run/ports.c', 'run/run.c', 'run/run_cluster.c',
+  'run/veth.c', 'run/watcher.c',
   'verify/log_client.c', 'verify/log_file.c', 'verify/verifier.c', 'verify/verify.c', 'verify/verify_logs.c',
 )
 bench_dependencies = [engine, storage, net, jansson, libcrypto, dependency('zlib'), cc.find_library('m')]

@@ -1,7 +1,7 @@
 /* cmd_compare.c: `thole compare`: the differences between two sets of runs, and a verdict for CI.
  */
 #include "bench/bench.h"
-#include "bench/compare/print.h"
+#include "bench/compare/condition.h"
 
 #include <ctype.h>
 #include <stdlib.h>

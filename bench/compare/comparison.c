@@ -262,9 +262,8 @@ int comparison_init(struct comparison *comparison, struct fault *fault)
             return FAULT_USAGE;
         }
         if (saved->run_count == 0 && saved->unfinished == NULL) {
-            fault_set(fault, FAULT_USAGE, "%s has a summary, but no %s of a run to compare",
-                      comparison->paths[side], SAVED_RESULT_NAME);
-            return FAULT_USAGE;
+            return fault_set(fault, FAULT_USAGE, "%s has a summary, but no %s of a run to compare",
+                             comparison->paths[side], SAVED_RESULT_NAME);
         }
         saved_runs_group(saved);
     }

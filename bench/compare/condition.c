@@ -60,10 +60,10 @@ static int parse_limit(struct condition *condition, const char *text, struct fau
     } else if (parse_amount(amount, condition->metric->unit, &condition->limit)) {
         condition->kind = has_sign ? CONDITION_CHANGE : CONDITION_VALUE;
     } else {
-        fault_set(fault, FAULT_USAGE,
-                  "`%s` is not a limit for %s: write a change such as +10%%, or a value such as %s",
-                  text, condition->metric->name, examples[condition->metric->unit]);
-        return FAULT_USAGE;
+        return fault_set(
+            fault, FAULT_USAGE,
+            "`%s` is not a limit for %s: write a change such as +10%%, or a value such as %s", text,
+            condition->metric->name, examples[condition->metric->unit]);
     }
     /* People write both "throughput<5%" and "throughput>5%" for a loss of more than 5 %. Read as
      * a gain, the first would fail equal runs and the second would pass every loss. */
@@ -71,10 +71,9 @@ static int parse_limit(struct condition *condition, const char *text, struct fau
     if (condition->kind == CONDITION_PERCENT && !has_sign && !limits_a_rising_cost &&
         condition->limit > 0) {
         const char *name = condition->metric->name;
-        fault_set(fault, FAULT_USAGE,
-                  "`%s` needs a sign: '%s<-%s' fails on a decrease, '%s>+%s' on an increase", text,
-                  name, text, name, text);
-        return FAULT_USAGE;
+        return fault_set(fault, FAULT_USAGE,
+                         "`%s` needs a sign: '%s<-%s' fails on a decrease, '%s>+%s' on an increase",
+                         text, name, text, name, text);
     }
     condition->limit = negative ? -condition->limit : condition->limit;
     return 0;
@@ -87,26 +86,25 @@ static int refuse_metric(const char *name, struct fault *fault)
         size_t used = strlen(names);
         (void)snprintf(names + used, sizeof(names) - used, " %s", metrics[i].name);
     }
-    fault_set(fault, FAULT_USAGE, "`%s` is not a metric; these are:%s", name, names);
-    return FAULT_USAGE;
+    return fault_set(fault, FAULT_USAGE, "`%s` is not a metric; these are:%s", name, names);
 }
 
 int condition_parse(struct condition *condition, const char *text, struct fault *fault)
 {
     *condition = (struct condition){0};
     if (!ascii_text(text, condition->text, sizeof(condition->text))) {
-        fault_set(fault, FAULT_USAGE,
-                  "a condition has at most %u characters, all of them ASCII, such as 'p99>=+10%%'",
-                  CONDITION_TEXT_BYTES - 1);
-        return FAULT_USAGE;
+        return fault_set(
+            fault, FAULT_USAGE,
+            "a condition has at most %u characters, all of them ASCII, such as 'p99>=+10%%'",
+            CONDITION_TEXT_BYTES - 1);
     }
     const char *sign = strpbrk(condition->text, "<>");
     if (sign == NULL) {
-        fault_set(fault, FAULT_USAGE,
-                  "`%s` has neither > nor <. Quote the condition, or the shell takes them for a "
-                  "redirection: 'p99>+10%%'",
-                  condition->text);
-        return FAULT_USAGE;
+        return fault_set(
+            fault, FAULT_USAGE,
+            "`%s` has neither > nor <. Quote the condition, or the shell takes them for a "
+            "redirection: 'p99>+10%%'",
+            condition->text);
     }
     char name[CONDITION_TEXT_BYTES];
     (void)snprintf(name, sizeof(name), "%.*s", (int)(sign - condition->text), condition->text);

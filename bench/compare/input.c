@@ -54,9 +54,9 @@ static int check_text(struct input *input, struct fault *fault)
     }
     size_t text_bytes = strlen(input->text);
     if (text_bytes < input->bytes) {
-        fault_set(fault, FAULT_USAGE, "%s:%u: a zero byte: the file is damaged, or is not text",
-                  input->path, line_at(input, input->text + text_bytes));
-        return fault->code;
+        return fault_set(fault, FAULT_USAGE,
+                         "%s:%u: a zero byte: the file is damaged, or is not text", input->path,
+                         line_at(input, input->text + text_bytes));
     }
     size_t mark_bytes = strlen(BYTE_ORDER_MARK);
     if (strncmp(input->text, BYTE_ORDER_MARK, mark_bytes) == 0) {
@@ -71,8 +71,7 @@ int input_open(struct input *input, const char *path, struct fault *fault)
     *input = (struct input){.path = path};
     FILE *file = fopen(path, "re");
     if (file == NULL) {
-        fault_set(fault, FAULT_USAGE, "cannot open %s: %s", path, strerror(errno));
-        return FAULT_USAGE;
+        return fault_set(fault, FAULT_USAGE, "cannot open %s: %s", path, strerror(errno));
     }
     int error = read_all(input, file);
     (void)fclose(file);
@@ -164,10 +163,10 @@ int input_check(const struct input *input,
     if (value == NULL ? !rule->required : has_type(value, rule->type)) {
         return 0;
     }
-    fault_set(fault, FAULT_USAGE, "%s:%u: `%s` %s %s, as `thole bench` writes it", input->path,
-              input->line > 0 ? input->line : input_line_of(input, rule->keys), rule->keys,
-              value == NULL ? "is missing; it must be" : "must be", types[rule->type]);
-    return FAULT_USAGE;
+    return fault_set(fault, FAULT_USAGE, "%s:%u: `%s` %s %s, as `thole bench` writes it",
+                     input->path, input->line > 0 ? input->line : input_line_of(input, rule->keys),
+                     rule->keys, value == NULL ? "is missing; it must be" : "must be",
+                     types[rule->type]);
 }
 
 /* jansson keeps no positions, so this searches the text for each key behind the previous one. */

@@ -1,5 +1,5 @@
-/* print.c: see print.h. */
-#include "bench/compare/print.h"
+/* print.c: prints a comparison and the outcomes of its conditions, as tables or as JSON. */
+#include "bench/compare/condition.h"
 
 #include "bench/compare/input.h"
 #include "engine/tools/common/payload.h"

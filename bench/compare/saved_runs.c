@@ -80,11 +80,10 @@ check(const struct input *input, const json_t *object, enum saved_kind kind, str
 {
     const char *schema = json_string_value(input_at(object, "schema"));
     if (schema == NULL || strcmp(schema, kinds[kind].schema) != 0) {
-        fault_set(fault, FAULT_USAGE,
-                  "%s:%u: not a result of `thole bench %s`: its `schema` is %.80s, not %s",
-                  input->path, input_line_of(input, "schema"), kinds[kind].command,
-                  schema != NULL ? schema : "missing", kinds[kind].schema);
-        return FAULT_USAGE;
+        return fault_set(fault, FAULT_USAGE,
+                         "%s:%u: not a result of `thole bench %s`: its `schema` is %.80s, not %s",
+                         input->path, input_line_of(input, "schema"), kinds[kind].command,
+                         schema != NULL ? schema : "missing", kinds[kind].schema);
     }
     int code = 0;
     for (const struct input_rule *rule = kinds[kind].rules; code == 0 && rule->keys != NULL;
@@ -142,9 +141,9 @@ add_file(struct saved_runs *saved, const FTSENT *entry, enum saved_kind kind, st
         }
     }
     if (saved->file_count == SAVED_FILES_MAX) {
-        fault_set(fault, FAULT_USAGE, "more than %u results, at %s: name folders with fewer runs",
-                  SAVED_FILES_MAX, entry->fts_path);
-        return FAULT_USAGE;
+        return fault_set(fault, FAULT_USAGE,
+                         "more than %u results, at %s: name folders with fewer runs",
+                         SAVED_FILES_MAX, entry->fts_path);
     }
     json_t *object = read_object(entry, &kind, fault);
     if (object == NULL) {
@@ -205,14 +204,13 @@ static int search(struct saved_runs *saved, FTS *tree, const char *path, struct 
         /* A folder that cannot be read may hold runs, and leaving them out would change medians. */
         if (entry->fts_info == FTS_DNR || entry->fts_info == FTS_ERR ||
             (entry->fts_info == FTS_NS && entry->fts_errno != ELOOP)) {
-            fault_set(fault, FAULT_USAGE, "cannot read %s: %s", entry->fts_path,
-                      strerror(entry->fts_errno));
-            return FAULT_USAGE;
+            return fault_set(fault, FAULT_USAGE, "cannot read %s: %s", entry->fts_path,
+                             strerror(entry->fts_errno));
         }
         if (++entry_count > SAVED_ENTRIES_MAX) {
-            fault_set(fault, FAULT_USAGE, "%s has more than %u files: name the folders of the runs",
-                      path, SAVED_ENTRIES_MAX);
-            return FAULT_USAGE;
+            return fault_set(fault, FAULT_USAGE,
+                             "%s has more than %u files: name the folders of the runs", path,
+                             SAVED_ENTRIES_MAX);
         }
         if (entry->fts_info == FTS_F && entry->fts_level > FTS_ROOTLEVEL &&
             strcmp(entry->fts_name, OUT_PARTIAL_NAME) == 0) {

@@ -7,8 +7,8 @@
 #define BENCH_COMPARE_SAVED_RUNS_H
 
 #include "bench/compare/metrics.h"
-#include "bench/compare/statistics.h"
 #include "bench/compare/traits.h"
+#include "bench/result/statistics.h"
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"
 

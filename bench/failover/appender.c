@@ -189,8 +189,7 @@ int appender_open(struct appender *appender,
         .seed = config->seed,
     };
     if (mem_open(&appender->mem, load_memory_bytes(&load)) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "no memory for the load");
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the load");
     }
     load_init(&appender->load, &appender->mem, &load);
     struct thole_options options = {
@@ -205,8 +204,7 @@ int appender_open(struct appender *appender,
     struct thole_error error;
     appender->client = thole_open(&options, &error);
     if (appender->client == NULL) {
-        fault_set(fault, FAULT_ENVIRONMENT, "%s", error.text);
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "%s", error.text);
     }
     int result = thole_connect(appender->client, (int)(config->timeout_ns / NS_PER_MS));
     if (check(appender, fault) == 0 && result != 0) {

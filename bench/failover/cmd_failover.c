@@ -7,6 +7,7 @@
 #include "bench/run/out_folder.h"
 #include "engine/base/clock.h"
 #include "engine/base/text/units.h"
+#include "engine/os/file.h"
 
 #include <errno.h>
 #include <string.h>
@@ -102,9 +103,7 @@ static int failover_check(void *arguments, struct fault *fault)
     }
     nodes->log_bytes = nodes->log_bytes != 0 ? nodes->log_bytes : defaults.size_bytes;
     nodes->log_bytes &= ~(uint64_t)(PAGE_BYTES - 1);
-    uint64_t retention_max = cluster_retention_max(nodes->log_bytes);
-    uint64_t half = nodes->log_bytes / 2;
-    nodes->retention_bytes = half < retention_max ? half : retention_max;
+    nodes->retention_bytes = cluster_retention_default(nodes->log_bytes);
     /* A lower limit: each commit also fills up its last page. */
     double load_s = (double)(config->at_ns + 3 * nodes->election_max_ns) / (double)CLOCK_NS_PER_S;
     double bytes = load_s * (double)config->rate_per_s * record_body_bytes(config->record_bytes);
@@ -122,37 +121,21 @@ static int failover_check(void *arguments, struct fault *fault)
 
 static bool print_json(const struct summary *summary, bool with_timelines, FILE *out)
 {
-    json_t *object = summary_json(summary, with_timelines);
-    int result = json_dumpf(object, out, JSON_INDENT(2) | JSON_REAL_PRECISION(9));
-    json_decref(object);
-    return result == 0 && fputc('\n', out) != EOF && fflush(out) == 0;
+    return result_dump(summary_json(summary, with_timelines), JSON_INDENT(2), out) &&
+           fflush(out) == 0;
 }
 
-static int fail_to_write(const char *folder, struct fault *fault)
+static int write_out(const struct summary *summary, const char *folder, struct fault *fault)
 {
-    fault_set(fault, FAULT_ENVIRONMENT, "--out: cannot write %.256s/" OUT_NAME ": %s", folder,
-              strerror(errno));
-    return FAULT_ENVIRONMENT;
-}
-
-/* Create the folder of --out before the run, so that no measurement is lost for want of it. */
-static int prepare_out(const char *folder, char path[PATH_MAX], struct fault *fault)
-{
-    if (out_folder_prepare(folder, fault) != 0) {
-        return fault->code;
-    }
-    (void)snprintf(path, PATH_MAX, "%s/" OUT_NAME, folder);
-    return 0;
-}
-
-static bool write_out(const struct summary *summary, const char *path)
-{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/" OUT_NAME, folder);
     FILE *file = fopen(path, "we");
-    if (file == NULL) {
-        return false;
+    bool is_printed = file != NULL && print_json(summary, true, file);
+    if (file_close_written(file) != 0 || !is_printed) {
+        return fault_set(fault, FAULT_ENVIRONMENT, "--out: cannot write %.256s/" OUT_NAME ": %s",
+                         folder, strerror(errno));
     }
-    bool printed = print_json(summary, true, file);
-    return fclose(file) == 0 && printed;
+    return 0;
 }
 
 /* The first errors in a log end the run, so that the logs in --dir still contain them. */
@@ -176,8 +159,8 @@ static int failover_run(void *context)
     static struct summary summary;
     struct failover_arguments *arguments = context;
     struct fault fault = {0};
-    char path[PATH_MAX];
-    if (arguments->out != NULL && prepare_out(arguments->out, path, &fault) != 0) {
+    /* Create the folder of --out first, so that no measurement is lost for want of it. */
+    if (arguments->out != NULL && out_folder_prepare(arguments->out, &fault) != 0) {
         return command_fail(&fault);
     }
     arguments->config.nodes.interrupted = options_catch_interrupts();
@@ -199,9 +182,8 @@ static int failover_run(void *context)
     if (summary.failure.code != 0) {
         (void)command_fail(&summary.failure);
     }
-    if (arguments->out != NULL && !write_out(&summary, path)) {
-        int failed = fail_to_write(arguments->out, &fault);
-        (void)command_fail(&fault);
+    if (arguments->out != NULL && write_out(&summary, arguments->out, &fault) != 0) {
+        int failed = command_fail(&fault);
         return code != 0 ? code : failed;
     }
     return code;

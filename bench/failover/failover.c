@@ -40,8 +40,8 @@ find_leader(struct failover *run, struct failover_repetition *result, struct fau
             return fault->code;
         }
     }
-    fault_set(fault, FAULT_UNAVAILABLE, "no node stays the leader: give a longer --election");
-    return FAULT_UNAVAILABLE;
+    return fault_set(fault, FAULT_UNAVAILABLE,
+                     "no node stays the leader: give a longer --election");
 }
 
 /* The node's poll loop continues until its main thread gets a CPU and handles the signal. */
@@ -133,8 +133,8 @@ int failover_repeat(struct failover *run, struct failover_repetition *result, st
         node_processes_wait_healthy(&run->nodes, fault) != 0) {
         return fault->code;
     }
-    result->new_leader = run->nodes.health.leader;
-    result->new_term = run->nodes.health.term;
+    result->new_leader = run->nodes.view.health.leader;
+    result->new_term = run->nodes.view.health.term;
     result->acked = appender->ledger.count;
     return appender_verify(appender, &result->errors, fault);
 }

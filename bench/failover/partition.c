@@ -17,12 +17,12 @@
 
 static int fail(const char *call, int error, struct fault *fault)
 {
-    fault_set(fault, FAULT_ENVIRONMENT,
-              "cannot cut a node off: %s: %s. A cut needs the right to debug one's own children: "
-              "kernel.yama.ptrace_scope 0 or 1, and in a container the capability SYS_PTRACE. "
-              "--fault kill and --fault pause do not need it",
-              call, strerror(error));
-    return FAULT_ENVIRONMENT;
+    return fault_set(
+        fault, FAULT_ENVIRONMENT,
+        "cannot cut a node off: %s: %s. A cut needs the right to debug one's own children: "
+        "kernel.yama.ptrace_scope 0 or 1, and in a container the capability SYS_PTRACE. "
+        "--fault kill and --fault pause do not need it",
+        call, strerror(error));
 }
 
 static bool is_bound_to(int descriptor, uint16_t port)

@@ -1,12 +1,12 @@
 /* summary.c: see summary.h. */
 #include "bench/failover/summary.h"
 
+#include "bench/result/statistics.h"
 #include "bench/run/ports.h"
 #include "engine/base/text/units.h"
 #include "engine/tools/common/command.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #define NS_PER_MS         1e6
 #define ERRORS_TEXT_BYTES 192u
@@ -21,29 +21,22 @@ struct totals {
     struct ledger_errors errors;
 };
 
-static int compare_times(const void *left, const void *right)
-{
-    uint64_t left_ns = *(const uint64_t *)left;
-    uint64_t right_ns = *(const uint64_t *)right;
-    return (left_ns > right_ns) - (left_ns < right_ns);
-}
-
 static struct totals totals_of(const struct summary *summary)
 {
     struct totals totals = {.bound_ns = OUTAGE_BOUND * summary->config->nodes.election_max_ns};
-    uint64_t lengths_ns[FAILOVER_REPETITIONS_MAX];
+    double lengths_ns[FAILOVER_REPETITIONS_MAX];
     uint32_t count = summary->count;
     for (uint32_t i = 0; i < count; i++) {
         const struct failover_repetition *repetition = &summary->repetitions[i];
-        lengths_ns[i] = repetition->outage.length_ns;
+        lengths_ns[i] = (double)repetition->outage.length_ns;
         totals.acked += repetition->acked;
         ledger_errors_add(&totals.errors, &repetition->errors);
     }
     if (count > 0) {
-        qsort(lengths_ns, count, sizeof lengths_ns[0], compare_times);
-        totals.best_ns = lengths_ns[0];
-        totals.median_ns = (lengths_ns[(count - 1) / 2] + lengths_ns[count / 2]) / 2;
-        totals.worst_ns = lengths_ns[count - 1];
+        struct spread spread = spread_of(lengths_ns, count);
+        totals.best_ns = (uint64_t)spread.min;
+        totals.median_ns = (uint64_t)spread.median;
+        totals.worst_ns = (uint64_t)spread.max;
     }
     return totals;
 }

@@ -55,12 +55,6 @@ struct process {
     char path[PATH_MAX]; /* Empty: there is no file. */
 };
 
-static void nap(void)
-{
-    struct timespec time = {.tv_nsec = NAP_NS};
-    (void)nanosleep(&time, NULL);
-}
-
 static uint32_t state_of(const struct floor_nodes_shared *shared, uint32_t number)
 {
     return atomic_load_explicit(&shared->processes[number].state, memory_order_acquire);
@@ -206,7 +200,7 @@ static void process_main(const struct floor_nodes *nodes, uint32_t number, pid_t
     shared->processes[number].address = process.ports.addresses[0];
     report(&process, PROCESS_READY);
     while (!have_reached(shared, nodes->config.node_count, PROCESS_READY)) {
-        nap();
+        clock_sleep_ns(NAP_NS);
     }
     for (uint32_t i = 0; i < nodes->config.node_count; i++) {
         process.floor.config.addresses[i] = shared->processes[i].address;
@@ -254,7 +248,7 @@ static int await_polling(struct floor_nodes *nodes, struct fault *fault)
             fault_set(fault, FAULT_ENVIRONMENT, "a process of the floor did not start");
             return -ECHILD;
         }
-        nap();
+        clock_sleep_ns(NAP_NS);
     }
     return 0;
 }

@@ -40,11 +40,11 @@ static int open_both(const struct floor_options *options, struct fault *fault)
 {
     struct ports_spec spec;
     if (!ports_spec_parse(options->spec, &spec)) {
-        fault_set(fault, FAULT_USAGE,
-                  "--net: `%.64s` is not one of %s. To measure another port, run the server with "
-                  "--serve, and the client in another process with --to",
-                  options->spec, PORTS_FORM);
-        return fault->code;
+        return fault_set(
+            fault, FAULT_USAGE,
+            "--net: `%.64s` is not one of %s. To measure another port, run the server with "
+            "--serve, and the client in another process with --to",
+            options->spec, PORTS_FORM);
     }
     struct ports_config config = {
         .spec = &spec,
@@ -66,17 +66,16 @@ static int open_one(const struct floor_options *options, struct fault *fault)
 {
     struct nic_spec spec;
     if (!nic_spec_parse(options->spec, &spec) || spec.kind == NIC_RING) {
-        fault_set(fault, FAULT_USAGE,
-                  "--net: `%.64s` is no port to another process; it is one of %s", options->spec,
-                  NIC_SPEC_FORM);
-        return fault->code;
+        return fault_set(fault, FAULT_USAGE,
+                         "--net: `%.64s` is no port to another process; it is one of %s",
+                         options->spec, NIC_SPEC_FORM);
     }
     if (options->address.ipv4 == 0 && spec.kind != NIC_UDP) {
-        fault_set(fault, FAULT_USAGE,
-                  "the port `%.64s` needs an IPv4 address that no other host or interface uses: "
-                  "give it with --address A.B.C.D:PORT",
-                  options->spec);
-        return fault->code;
+        return fault_set(
+            fault, FAULT_USAGE,
+            "the port `%.64s` needs an IPv4 address that no other host or interface uses: "
+            "give it with --address A.B.C.D:PORT",
+            options->spec);
     }
     struct ports_one one = {
         .spec = &spec,
@@ -159,11 +158,11 @@ measure_rows(const struct floor_options *options, struct floor_result *result, s
     static const uint32_t depths[] = {1, FLOOR_ECHOES_MAX};
     char text[NIC_ADDRESS_BYTES];
     if (!echo_connect(&client, CONNECT_WAIT_NS)) {
-        fault_set(fault, FAULT_UNAVAILABLE,
-                  "no server answers at %s: `thole floor net --serve` must run there, on the same "
-                  "segment",
-                  nic_address_text(client.to, text));
-        return fault->code;
+        return fault_set(
+            fault, FAULT_UNAVAILABLE,
+            "no server answers at %s: `thole floor net --serve` must run there, on the same "
+            "segment",
+            nic_address_text(client.to, text));
     }
     for (uint32_t i = 0; i < FLOOR_ROWS_MAX; i++) {
         if ((i / 2 > 0 && options->frame_bytes != 0) || (i % 2 > 0 && options->depth != 0)) {
@@ -175,10 +174,10 @@ measure_rows(const struct floor_options *options, struct floor_result *result, s
         row->depth = options->depth != 0 ? options->depth : depths[i % 2];
         echo_measure(&client, options->duration_ns, row);
         if (row->latency.count == 0 && *options->interrupted == 0) {
-            fault_set(fault, FAULT_UNAVAILABLE,
-                      "%s does not answer frames of %u bytes any more: %" PRIu64 " were lost",
-                      nic_address_text(client.to, text), row->bytes, row->lost);
-            return fault->code;
+            return fault_set(fault, FAULT_UNAVAILABLE,
+                             "%s does not answer frames of %u bytes any more: %" PRIu64
+                             " were lost",
+                             nic_address_text(client.to, text), row->bytes, row->lost);
         }
     }
     return 0;
@@ -194,16 +193,15 @@ static int measure_echoes(const struct floor_options *options,
     }
     describe_port(result);
     if (options->frame_bytes > result->frame_bytes_max) {
-        fault_set(fault, FAULT_USAGE, "--size %u: this port carries frames of at most %u bytes",
-                  options->frame_bytes, result->frame_bytes_max);
-        return fault->code;
+        return fault_set(fault, FAULT_USAGE,
+                         "--size %u: this port carries frames of at most %u bytes",
+                         options->frame_bytes, result->frame_bytes_max);
     }
     if (both && start_server(options, fault) != 0) {
         return fault->code;
     }
     if (options->last_cpu >= 0 && poll_loop_pin(options->last_cpu) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "cannot run on CPU %d", options->last_cpu);
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "cannot run on CPU %d", options->last_cpu);
     }
     int fd = nic_wait_fd(client.nic);
     client.interrupted = options->interrupted;

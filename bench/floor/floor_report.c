@@ -100,10 +100,7 @@ static int print_json(const struct floor_options *options,
         json_object_set_new(object, "net", net_json(options, result));
     }
     json_object_set_new(object, "env", result_env_json(machine));
-    int printed = json_dumpf(object, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(9));
-    json_decref(object);
-    putchar('\n');
-    return printed == 0 ? 0 : FAULT_INTERNAL;
+    return result_dump(object, JSON_INDENT(2), stdout) ? 0 : FAULT_INTERNAL;
 }
 
 int floor_print(const struct floor_options *options, const struct floor_result *result)

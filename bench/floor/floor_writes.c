@@ -86,18 +86,16 @@ int floor_measure_writes(const struct floor_options *options,
                          struct fault *fault)
 {
     if (options->first_cpu >= 0 && poll_loop_pin(options->first_cpu) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "cannot run on CPU %d", options->first_cpu);
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "cannot run on CPU %d", options->first_cpu);
     }
     char path[PATH_MAX];
     int length = snprintf(path, sizeof(path), "%s/%s", options->folder, FILE_NAME);
     int file = length > 0 && (size_t)length < sizeof(path) ? mkstemp(path) : -1;
     if (file < 0) {
-        fault_set(
+        return fault_set(
             fault, FAULT_ENVIRONMENT,
             "cannot make a file in %s: %s; run where you may write, or name a folder with --dir",
             options->folder, strerror(errno));
-        return fault->code;
     }
     close(file);
     (void)unlink(path); /* disk_file_create() creates the file; mkstemp() found its name. */

@@ -101,17 +101,17 @@ static int report_committed(struct client_sender *sender,
     bool is_checked = config->verifier != NULL || config->readers != NULL;
     if (is_checked && config->record_bytes < RECORD_PAYLOAD_NUMBERED_BYTES &&
         first->sequence != first->tag + 1) {
-        fault_set(fault, FAULT_FAILED,
-                  "the load continues in a second session, for example after a full log, in which "
-                  "such short records cannot be verified: give a --size of %u or more",
-                  RECORD_PAYLOAD_NUMBERED_BYTES);
-        return fault->code;
+        return fault_set(
+            fault, FAULT_FAILED,
+            "the load continues in a second session, for example after a full log, in which "
+            "such short records cannot be verified: give a --size of %u or more",
+            RECORD_PAYLOAD_NUMBERED_BYTES);
     }
     load_answered(sender->load, first->tag, count, WIRE_OK, now_ns);
     sender->progress_ns = now_ns;
     if (first->offset == THOLE_NO_OFFSET) {
-        fault_set(fault, FAULT_FAILED, "the cluster acknowledged a record without its offset");
-        return fault->code;
+        return fault_set(fault, FAULT_FAILED,
+                         "the cluster acknowledged a record without its offset");
     }
     if (config->readers != NULL) {
         readers_acked(config->readers, &acks);
@@ -138,11 +138,11 @@ static int report(struct client_sender *sender,
     }
     /* A record also times out behind a long queue, in a cluster that is only slow. */
     if (first->reason == THOLE_TIMED_OUT && now_ns - sender->progress_ns > SENDER_PATIENCE_NS / 2) {
-        fault_set(fault, FAULT_UNAVAILABLE,
-                  "no node takes appends: no leader has committed a record within %llu s; `thole "
-                  "status` shows why",
-                  SENDER_PATIENCE_NS / CLOCK_NS_PER_S);
-        return fault->code;
+        return fault_set(
+            fault, FAULT_UNAVAILABLE,
+            "no node takes appends: no leader has committed a record within %llu s; `thole "
+            "status` shows why",
+            SENDER_PATIENCE_NS / CLOCK_NS_PER_S);
     }
     load_unanswered(sender->load, first->tag, count, now_ns);
     if (sender->config.readers != NULL) {
@@ -240,7 +240,19 @@ void client_sender_set_leader(struct client_sender *sender, uint8_t leader)
     client_set_leader(thole_core(sender->client), leader);
 }
 
-const struct mem *client_sender_memory(const struct client_sender *sender)
+static uint64_t print_region(const char *title, const struct mem *mem, FILE *out)
 {
-    return thole_memory(sender->client);
+    fprintf(out, "%s:\n", title);
+    mem_print(mem, out);
+    return mem->bytes;
+}
+
+uint64_t
+client_sender_print_memory(const struct client_sender *sender, const struct mem *own, FILE *out)
+{
+    const struct verifier *verifier = sender->config.verifier;
+    uint64_t bytes = print_region("client", own, out);
+    bytes += print_region("library", thole_memory(sender->client), out);
+    return bytes +
+           (verifier != NULL ? print_region("verifier", verifier_memory(verifier), out) : 0);
 }

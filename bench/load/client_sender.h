@@ -47,7 +47,8 @@ void client_sender_close(struct client_sender *sender);
 /* Send to this node first. */
 void client_sender_set_leader(struct client_sender *sender, uint8_t leader);
 
-/* Return the memory of the library's client. */
-const struct mem *client_sender_memory(const struct client_sender *sender);
+/* Print the caller's memory `own`, the library's and the verifier's. Returns their bytes. */
+uint64_t
+client_sender_print_memory(const struct client_sender *sender, const struct mem *own, FILE *out);
 
 #endif

@@ -2,8 +2,6 @@
  */
 #include "bench/bench.h"
 #include "bench/options/options_bench.h"
-#include "bench/processes/processes_run.h"
-#include "bench/targets/target_run.h"
 #include "bench/workloads/workload.h"
 
 /* No workload follows, so a wrong value is refused at once. */

@@ -127,8 +127,7 @@ int options_apply(struct options *options, struct fault *fault)
     options->log_bytes &= ~(uint64_t)(PAGE_BYTES - 1);
     uint64_t retention_max = cluster_retention_max(options->log_bytes);
     if (!options_has(options, "retention")) {
-        uint64_t half = options->log_bytes / 2;
-        options->retention_bytes = half < retention_max ? half : retention_max;
+        options->retention_bytes = cluster_retention_default(options->log_bytes);
     }
     if (retention_max > 0 && options->retention_bytes > retention_max) {
         char most[UNITS_TEXT_BYTES];
@@ -201,6 +200,14 @@ int options_print(const struct options *options, const char *command, struct res
     config->duration_s = (double)options->duration_ns / 1e9;
     config->warmup_s = (double)options->warmup_ns / 1e9;
     config->seed = options->seed;
+    if (config->idle == NULL) {
+        config->idle = idle_mode_name(options->idle);
+        config->idle_words = config->idle;
+    }
+    if (!result->in_process) {
+        config->replicas_cpu = -1;
+        config->client_cpu = options_client_cpu(&options->cpus);
+    }
     if (interrupted != 0) {
         result_invalid(result, "interrupted");
     }

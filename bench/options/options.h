@@ -2,9 +2,10 @@
 #ifndef BENCH_OPTIONS_OPTIONS_H
 #define BENCH_OPTIONS_OPTIONS_H
 
+#include "bench/result/result.h"
+#include "bench/run/cluster_local.h"
 #include "bench/run/log_size.h"
 #include "bench/run/ports.h"
-#include "bench/run/run.h"
 #include "bench/workloads/flags.h"
 #include "engine/base/clock.h"
 #include "engine/base/text/units.h"
@@ -58,7 +59,7 @@ struct options {
     struct nic_spec floor_net;
     bool floor_net_given;
     uint32_t floor_ipv4;
-    char *floor_namespaces[VOTERS_MAX];
+    const char *floor_namespaces[VOTERS_MAX];
     uint32_t floor_namespace_count;
     struct option_words eal;
 };
@@ -112,8 +113,9 @@ MUST_USE int options_prepare(const struct options *options);
  * Returns the exit code. */
 int options_print(const struct options *options, const char *command, struct result *result);
 
-/* Carry out a run with replicas in this process, or against the running cluster of the
- * configuration at `path`. Both print the result and return the exit code. */
+/* Carry out a run with replicas in this process (bench/run/run.c), or against the running cluster
+ * of the configuration at `path` (bench/run/run_cluster.c). Both print the result and return the
+ * exit code. */
 int options_run(struct options *options, const char *command);
 int options_run_cluster(const struct options *options, const char *path);
 

@@ -4,8 +4,7 @@
  */
 #include "bench/bench.h"
 #include "bench/compare/input.h"
-#include "bench/page/html.h"
-#include "bench/page/page_data.h"
+#include "bench/page/page.h"
 #include "engine/os/file.h"
 #include "engine/tools/common/payload.h"
 #include "storage/kernel/disk_content.h"
@@ -78,9 +77,8 @@ write_file(const char *path, const json_t *data, const struct library *library, 
     if (out != NULL && lstat(path, &status) == 0 && S_ISREG(status.st_mode)) {
         (void)unlink(path);
     }
-    fault_set(fault, FAULT_ENVIRONMENT, "cannot write %s: %s; name another file with -o", path,
-              strerror(error));
-    return FAULT_ENVIRONMENT;
+    return fault_set(fault, FAULT_ENVIRONMENT, "cannot write %s: %s; name another file with -o",
+                     path, strerror(error));
 }
 
 static int print_outcome(const struct report *report, const char *path)

@@ -1,4 +1,4 @@
-"""embed.py: turn the page's own files into the C arrays that assets.h declares.
+"""embed.py: turn the page's own files into the C arrays that page.h declares.
 
 Files with the same ending are joined in the order given. The arrays are lists of bytes, because C11
 guarantees string literals only up to 4,095 characters.
@@ -22,7 +22,7 @@ def main() -> None:
     parser.add_argument("files", nargs="+", type=pathlib.Path)
     parser.add_argument("--output", required=True, type=pathlib.Path)
     arguments = parser.parse_args()
-    parts = ['#include "bench/page/assets.h"\n']
+    parts = []
     for ending, name in ARRAYS.items():
         texts = [path.read_bytes() for path in arguments.files if path.suffix == ending]
         parts.append(array(name, b"\n".join(texts)))

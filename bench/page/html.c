@@ -1,7 +1,9 @@
-/* html.c: see html.h. */
-#include "bench/page/html.h"
+/* html.c: joins template, style, scripts, library and data into one HTML file.
+ *
+ * No text of a user can end an element or begin one. This file must not know what the data means.
+ */
 
-#include "bench/page/assets.h"
+#include "bench/page/page.h"
 
 #include <stdbool.h>
 #include <stdlib.h>

@@ -1,5 +1,8 @@
-/* library.c: see library.h. */
-#include "bench/page/library.h"
+/* library.c: reads the charting library, dygraphs, from where it is installed.
+ *
+ * The library is not a part of thole. Each page carries a copy of it, with its licence.
+ */
+#include "bench/page/page.h"
 
 #include "bench/compare/input.h"
 

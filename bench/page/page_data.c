@@ -1,8 +1,7 @@
-/* page_data.c: see page_data.h. */
-#include "bench/page/page_data.h"
+/* page_data.c: the JSON object from which the page's scripts draw. page_data.d.ts describes it. */
 
 #include "bench/compare/input.h"
-#include "bench/page/run_files.h"
+#include "bench/page/page.h"
 #include "engine/tools/common/command.h"
 
 #include <math.h>

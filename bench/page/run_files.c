@@ -1,5 +1,5 @@
-/* run_files.c: see run_files.h. */
-#include "bench/page/run_files.h"
+/* run_files.c: reads the files beside a result.json: distributions, intervals and the machine. */
+#include "bench/page/page.h"
 
 #include "bench/compare/input.h"
 #include "bench/compare/saved_runs.h"

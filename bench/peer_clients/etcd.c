@@ -111,8 +111,7 @@ static int query(struct etcd *etcd,
         }
     }
     if (etcd->reply.status != GRPC_OK) {
-        fault_set(fault, FAULT_FAILED, "etcd refused %s: %s", method, etcd->reply.error);
-        return fault->code;
+        return fault_set(fault, FAULT_FAILED, "etcd refused %s: %s", method, etcd->reply.error);
     }
     return 0;
 }

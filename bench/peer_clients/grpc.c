@@ -148,8 +148,8 @@ int grpc_open(struct grpc_channel *channel, const struct grpc_config *config, st
     channel->calls = calloc(config->call_count, sizeof *channel->calls);
     channel->requests = calloc(config->call_count, slot_bytes);
     if (channel->calls == NULL || channel->requests == NULL || open_session(channel) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "out of memory for %u gRPC calls", config->call_count);
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "out of memory for %u gRPC calls",
+                         config->call_count);
     }
     for (uint32_t i = 0; i < config->call_count; i++) {
         channel->calls[i].request = channel->requests + i * slot_bytes + GRPC_PREFIX_BYTES;

@@ -26,8 +26,8 @@ int peer_group_open(struct peer_group *group,
     *group = (struct peer_group){.kind = kind, .config = *config};
     group->epoll = epoll_create1(EPOLL_CLOEXEC);
     if (group->epoll < 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "cannot create an epoll set: %s", strerror(errno));
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "cannot create an epoll set: %s",
+                         strerror(errno));
     }
     return 0;
 }
@@ -46,8 +46,8 @@ int peer_group_start(struct peer_group *group, const char **argv, struct fault *
     ASSERT(server < group->config.node_count);
     char path[PATH_MAX];
     if (mkdir(peer_group_folder(group, server, path), 0700) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "cannot create %.256s: %s", path, strerror(errno));
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "cannot create %.256s: %s", path,
+                         strerror(errno));
     }
     (void)snprintf(path, sizeof path, "%s/n%u.log", group->config.folder, server + 1);
     argv[0] = given != NULL ? given : kind->program;
@@ -68,9 +68,8 @@ int peer_group_start(struct peer_group *group, const char **argv, struct fault *
     group->end_descriptors[group->count++] = descriptor;
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = NULL};
     if (descriptor < 0 || epoll_ctl(group->epoll, EPOLL_CTL_ADD, descriptor, &event) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "cannot watch the process of %s: %s", kind->name,
-                  strerror(errno));
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "cannot watch the process of %s: %s", kind->name,
+                         strerror(errno));
     }
     return 0;
 }
@@ -106,16 +105,15 @@ int peer_group_wait(struct peer_group *group, struct fault *fault)
         return fault->code;
     }
     if (*group->config.interrupted != 0) {
-        fault_set(fault, FAULT_FAILED, "interrupted while waiting for %s to %s", group->kind->name,
-                  group->awaited);
-        return fault->code;
+        return fault_set(fault, FAULT_FAILED, "interrupted while waiting for %s to %s",
+                         group->kind->name, group->awaited);
     }
     if (clock_now_ns() > group->deadline_ns) {
         char messages[CHILD_TEXT_BYTES];
-        fault_set(fault, FAULT_UNAVAILABLE, "%s did not %s within %u s. Its first server wrote: %s",
-                  group->kind->name, group->awaited, WAIT_LIMIT_S,
-                  child_last_messages(&group->children[0], messages));
-        return fault->code;
+        return fault_set(fault, FAULT_UNAVAILABLE,
+                         "%s did not %s within %u s. Its first server wrote: %s", group->kind->name,
+                         group->awaited, WAIT_LIMIT_S,
+                         child_last_messages(&group->children[0], messages));
     }
     return 0;
 }

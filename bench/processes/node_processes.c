@@ -2,10 +2,8 @@
 #include "bench/processes/node_processes.h"
 
 #include "bench/processes/free_ports.h"
-#include "engine/base/clock.h"
 #include "engine/base/text/units.h"
 #include "engine/os/file.h"
-#include "engine/tools/cluster/query.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
 
@@ -54,9 +52,8 @@ static int write_config(struct node_processes *nodes, struct fault *fault)
         print_config(file, &nodes->config, ports);
     }
     if (file_close_written(file) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "cannot write %.256s: %s", nodes->path,
-                  strerror(errno));
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "cannot write %.256s: %s", nodes->path,
+                         strerror(errno));
     }
     return 0;
 }
@@ -107,8 +104,7 @@ static int check_interrupted(const struct node_processes *nodes, struct fault *f
     if (*nodes->config.interrupted == 0) {
         return 0;
     }
-    fault_set(fault, FAULT_FAILED, "interrupted");
-    return FAULT_FAILED;
+    return fault_set(fault, FAULT_FAILED, "interrupted");
 }
 
 static int fail_with_child(const struct child *child, const char *name, struct fault *fault)
@@ -158,31 +154,32 @@ int node_processes_check(struct node_processes *nodes, struct fault *fault)
     return 0;
 }
 
+static bool has_failed(struct cluster_query *view, void *nodes)
+{
+    return check_interrupted(nodes, &view->fault) != 0 ||
+           node_processes_check(nodes, &view->fault) != 0;
+}
+
 int node_processes_wait_healthy(struct node_processes *nodes, struct fault *fault)
 {
     uint64_t limit_ns = HEALTHY_WAIT_NS + HEALTHY_ELECTIONS * nodes->cluster.election_max_ns;
-    struct query query;
-    if (query_open(&query, &nodes->cluster, fault) != 0) {
+    struct cluster_query *view = &nodes->view;
+    if (cluster_query_init(view, &nodes->cluster, fault) != 0) {
         return fault->code;
     }
-    int code = 0;
-    do {
-        struct query_answer answers[NODES_MAX];
-        clock_sleep_ns(NAP_NS);
-        query_status(&query, QUERY_RESEND_NS, answers);
-        health_judge(&nodes->health, &nodes->cluster, answers);
-        code =
-            check_interrupted(nodes, fault) != 0 ? fault->code : node_processes_check(nodes, fault);
-    } while (code == 0 && !nodes->health.healthy && query_waited_ns(&query) < limit_ns);
-    query_close(&query);
-    if (code == 0 && !nodes->health.healthy) {
+    view->status_timeout_ns = QUERY_RESEND_NS;
+    bool is_healthy = cluster_wait_healthy(
+        view, &(struct health_wait){.timeout_ns = limit_ns, .ends = has_failed, .context = nodes});
+    query_close(&view->query);
+    if (view->fault.code != 0) {
+        *fault = view->fault;
+    } else if (!is_healthy) {
         char line[HEALTH_LINE_BYTES];
         char limit[UNITS_TEXT_BYTES];
-        fault_set(fault, FAULT_UNAVAILABLE, "the nodes did not become healthy within %s: %s",
-                  units_format_duration(limit_ns, limit), health_line(&nodes->health, line));
-        return fault->code;
+        return fault_set(fault, FAULT_UNAVAILABLE, "the nodes did not become healthy within %s: %s",
+                         units_format_duration(limit_ns, limit), health_line(&view->health, line));
     }
-    return code;
+    return view->fault.code;
 }
 
 int node_processes_open(struct node_processes *nodes,

@@ -1,5 +1,6 @@
-/* processes_run.c: see processes_run.h. Once the nodes serve, the run is that of `bench run -c`. */
-#include "bench/processes/processes_run.h"
+/* processes_run.c: `bench run --processes`: a run against nodes that it starts and stops itself.
+ * Once the nodes serve, the run is that of `bench run -c`. */
+#include "bench/options/options_bench.h"
 
 #include "bench/processes/node_processes.h"
 #include "engine/tools/common/command.h"
@@ -18,17 +19,16 @@ static const char *refused_flag(const struct options *options)
 static int check_options(const struct options *options, struct fault *fault)
 {
     if (refused_flag(options) != NULL) {
-        fault_set(
+        return fault_set(
             fault, FAULT_USAGE, "%s needs replicas in this process: leave it out, or leave out %s",
             refused_flag(options), options->processes ? "--processes" : "--readers and --catch-up");
-        return FAULT_USAGE;
     }
     if (options->cpus.count > 2 && options->cpus.count != options->nodes + 1) {
-        fault_set(fault, FAULT_USAGE,
-                  "--cpu: give one CPU for all nodes or one for each of the %u, and the client's "
-                  "last",
-                  options->nodes);
-        return FAULT_USAGE;
+        return fault_set(
+            fault, FAULT_USAGE,
+            "--cpu: give one CPU for all nodes or one for each of the %u, and the client's "
+            "last",
+            options->nodes);
     }
     return 0;
 }

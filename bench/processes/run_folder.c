@@ -49,11 +49,11 @@ int run_folder_open(struct run_folder *folder, const char *given, struct fault *
     int error = create(given, folder->path);
     if (error != 0) {
         folder->path[0] = '\0';
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "cannot make the run's folder in %.256s: %s; run where you may write, or name a "
-                  "folder with --dir",
-                  given != NULL ? given : "the current folder", strerror(error));
-        return FAULT_ENVIRONMENT;
+        return fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "cannot make the run's folder in %.256s: %s; run where you may write, or name a "
+            "folder with --dir",
+            given != NULL ? given : "the current folder", strerror(error));
     }
     return 0;
 }

@@ -143,8 +143,8 @@ int reader_start(struct reader *reader, struct fault *fault)
         fetch_range(&reader->log.fetch, first_offset, FETCH_NO_END);
     }
     if (pthread_create(&reader->thread, NULL, thread_main, reader) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "cannot make a thread for a reader: lower --readers");
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT,
+                         "cannot make a thread for a reader: lower --readers");
     }
     (void)pthread_setname_np(reader->thread, "thole-reader"); /* For top(1). */
     reader->started = true;

@@ -24,12 +24,6 @@ struct readers {
     struct reader all[]; /* The tail readers, then the one that catches up. */
 };
 
-static void nap(void)
-{
-    struct timespec time = {.tv_nsec = NAP_NS};
-    (void)nanosleep(&time, NULL);
-}
-
 static bool is_interrupted(const struct readers *readers)
 {
     return *readers->config.interrupted != 0;
@@ -67,8 +61,7 @@ int readers_open(struct readers **out, const struct readers_config *config, stru
     if (readers == NULL || mem_open(&readers->mem, bytes) != 0) {
         free(readers);
         *out = NULL;
-        fault_set(fault, FAULT_ENVIRONMENT, "no memory for the readers");
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the readers");
     }
     *out = readers;
     readers->config = *config;
@@ -155,7 +148,7 @@ wait_for_end(const struct readers *readers, const struct reader *reader, uint64_
             clock_now_ns() > give_up_ns) {
             return false;
         }
-        nap();
+        clock_sleep_ns(NAP_NS);
     }
     return true;
 }
@@ -170,11 +163,11 @@ settle_one(const struct readers *readers, const struct reader *reader, struct fa
             return fault->code;
         }
         if (atomic_load(&reader->offset) == offset) {
-            fault_set(fault, FAULT_UNAVAILABLE,
-                      "a reader has waited 10 s for the acknowledged record at offset %" PRIu64
-                      ": `thole status` shows whether a node leads",
-                      offset);
-            return fault->code;
+            return fault_set(
+                fault, FAULT_UNAVAILABLE,
+                "a reader has waited 10 s for the acknowledged record at offset %" PRIu64
+                ": `thole status` shows whether a node leads",
+                offset);
         }
         offset = atomic_load(&reader->offset);
     }

@@ -1,4 +1,6 @@
-/* hlog.c: see hlog.h.
+/* hlog.c: the intervals of a load as an interval log of HdrHistogram (.hlog), in ns.
+ *
+ * HistogramLogProcessor, HistogramLogAnalyzer and the readers of other languages accept it.
  *
  * A line has an interval's start and length in seconds, its maximum in ms, and its histogram in
  * Base64. The numbers of both headers are big-endian:
@@ -11,7 +13,7 @@
  *
  * Source: HdrHistogram (Java), HistogramLogWriter and AbstractHistogram, encoding V2.
  */
-#include "bench/result/hlog.h"
+#include "bench/result/intervals.h"
 
 #include <stdlib.h>
 #include <zlib.h>

@@ -7,10 +7,12 @@
 #ifndef BENCH_RESULT_INTERVALS_H
 #define BENCH_RESULT_INTERVALS_H
 
+#include "engine/base/assert.h"
 #include "engine/base/histogram.h"
 #include "engine/base/mem.h"
 
 #include <stdint.h>
+#include <stdio.h>
 
 #define INTERVALS_MAX       120u /* Of the schedule. */
 #define INTERVALS_SLOTS_MAX 144u /* With those after it. The last one has no end. */
@@ -74,5 +76,11 @@ void intervals_finish(struct intervals *intervals, uint64_t now_ns);
 uint64_t intervals_lasted_ns(const struct intervals *intervals, uint32_t number);
 
 void interval_histogram(const struct interval *interval, struct histogram *response);
+
+/* ---- hlog.c ---- */
+
+/* `began_s` is when the load began, in seconds since 1970. Returns false if there is no memory. The
+ * caller checks `out` for errors. */
+MUST_USE bool hlog_write(const struct intervals *intervals, double began_s, FILE *out);
 
 #endif

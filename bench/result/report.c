@@ -137,7 +137,7 @@ static void print_durability(const struct result *result, FILE *out, bool colors
         print_text(out, "settings: ", config->target_settings, "\n");
     } else if (config->durable) {
         fprintf(out, "durability dsync: acknowledged when on stable storage at a quorum%s\n",
-                config->registered || result->stages == NULL
+                config->registered || !result->in_process
                     ? ""
                     : " (buffers not registered: RLIMIT_MEMLOCK is too low)");
     }
@@ -159,7 +159,7 @@ static void print_placement(const struct result *result, FILE *out)
 {
     const struct result_config *config = &result->config;
     int interrupt_cpu = result->machine.device.interrupt_cpu;
-    if (result->stages == NULL) {
+    if (!result->in_process) {
         char cpu[RESULT_CPU_BYTES];
         fprintf(out, "replicas are processes of their own, client on %s",
                 result_cpu_text(config->client_cpu, cpu));
@@ -225,10 +225,10 @@ static void print_latencies(const struct result *result, FILE *out)
     if (result->readers.tail_count > 0) {
         print_row(out, "arrival at tail -f", result->readers.tail_latency);
     }
-    if (result->stages != NULL) {
+    if (result->in_process) {
         print_head(out, "stages of a commit, us");
     }
-    for (uint32_t i = 0; i < STAGE_COUNT && result->stages != NULL; i++) {
+    for (uint32_t i = 0; i < STAGE_COUNT && result->in_process; i++) {
         print_row(out, stage_titles[i], &result->stages[i]);
     }
 }
@@ -412,7 +412,7 @@ static void print_pauses(const struct result *result, FILE *out)
     const struct pauses_sum *pauses = &result->pauses;
     if (pauses->count == 0) {
         fprintf(out, "pauses of the machine: none%s\n",
-                result->stages != NULL ? "" : " that held up the client");
+                result->in_process ? "" : " that held up the client");
         return;
     }
     uint32_t first = RESULT_PERCENTILES; /* The first percentile that includes pauses. */

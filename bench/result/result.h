@@ -135,9 +135,9 @@ struct result {
     const struct histogram *outside; /* Responses without what pauses explain. */
     const struct histogram *service;
     const struct histogram *delay; /* Without pauses. */
-    /* STAGE_COUNT of them, for all replicas together. NULL if the replicas are in other processes;
-     * then their writes and buffers are unknown, too. */
-    const struct histogram *stages;
+    /* The replicas ran in this process. Otherwise their stages, writes and buffers are unknown. */
+    bool in_process;
+    const struct histogram *stages; /* STAGE_COUNT of them, for all replicas together. */
     struct result_floors floors;
     char floors_why[RESULT_TEXT_BYTES]; /* Why a running cluster has no floor; empty: it has one. */
     bool verified;                      /* False: nothing was read. */
@@ -241,6 +241,10 @@ json_t *result_json(const struct result *result);
 /* Return parts of the object that `thole floor` prints too. The caller owns them. */
 json_t *result_latency_json(const struct histogram *h);
 json_t *result_env_json(const struct result_machine *machine);
+
+/* Print a value of the benchmark and a newline, and release the value. `flags` are those of
+ * json_dumpf(). Returns false if there is no memory or a write fails. */
+MUST_USE bool result_dump(json_t *value, size_t flags, FILE *out);
 
 /* Print the JSON object, or the report. Both return result_code(), the first also FAULT_INTERNAL.
  */

@@ -18,11 +18,6 @@ static const char *const stage_keys[STAGE_COUNT] = {
     [STAGE_REPLY] = "reply",
 };
 
-static json_t *integer(uint64_t value)
-{
-    return json_integer((json_int_t)value);
-}
-
 static json_t *or_null(bool known, json_t *value)
 {
     if (known) {
@@ -60,7 +55,7 @@ static json_t *percentile(const struct histogram *histogram, double at)
     if (histogram == NULL || !histogram_supports(histogram, at)) {
         return json_null();
     }
-    return integer(histogram_percentile(histogram, at));
+    return payload_number(histogram_percentile(histogram, at));
 }
 
 json_t *result_latency_json(const struct histogram *h)
@@ -70,8 +65,8 @@ json_t *result_latency_json(const struct histogram *h)
         json_object_set_new(object, result_percentiles[i].key,
                             percentile(h, result_percentiles[i].at));
     }
-    json_object_set_new(object, "max", or_null(h->count > 0, integer(h->max)));
-    json_object_set_new(object, "count", integer(h->count));
+    json_object_set_new(object, "max", or_null(h->count > 0, payload_number(h->max)));
+    json_object_set_new(object, "count", payload_number(h->count));
     return object;
 }
 
@@ -91,14 +86,14 @@ static json_t *slow_disk_json(const struct result_config *config)
     if (config->slow_delay_ns == 0) {
         return json_null();
     }
-    return json_pack("{s:o, s:f}", "delay_ns", integer(config->slow_delay_ns), "share_percent",
-                     (double)config->slow_share / 1e4);
+    return json_pack("{s:o, s:f}", "delay_ns", payload_number(config->slow_delay_ns),
+                     "share_percent", (double)config->slow_share / 1e4);
 }
 
 static json_t *config_json(const struct result *result)
 {
     const struct result_config *config = &result->config;
-    bool here = result->stages != NULL;
+    bool here = result->in_process;
     int interrupt_cpu = result->machine.device.interrupt_cpu;
     json_t *object = json_pack(
         "{s:s, s:i, s:i, s:s, s:o, s:o, s:s, s:o, s:o}", "command", config->command, "nodes",
@@ -125,9 +120,10 @@ static json_t *config_json(const struct result *result)
         or_null(!config->closed, json_real(config->rate_per_s)), "rate_max", config->rate_max,
         "arrivals", or_null(!config->closed, json_string(config->arrivals)), "outstanding",
         (int)config->outstanding, "duration_s", config->duration_s, "warmup_s", config->warmup_s,
-        "log_size_bytes", or_null(is_thole, integer(config->log_bytes)), "retention_bytes",
-        or_null(is_thole, integer(config->retention_bytes)), "seed", integer(config->seed),
-        "registered_buffers", or_null(here, json_boolean(config->registered)));
+        "log_size_bytes", or_null(is_thole, payload_number(config->log_bytes)), "retention_bytes",
+        or_null(is_thole, payload_number(config->retention_bytes)), "seed",
+        payload_number(config->seed), "registered_buffers",
+        or_null(here, json_boolean(config->registered)));
     json_object_update(object, more);
     json_decref(more);
     return object;
@@ -144,14 +140,14 @@ json_t *result_env_json(const struct result_machine *machine)
         text(durability_name(device->durability.means)), "fua",
         or_null(device->fua >= 0, json_boolean(device->fua == 1)), "logical_block_bytes",
         or_null(device->logical_bytes > 0, json_integer(device->logical_bytes)), "memlock_bytes",
-        or_null(machine->memlock_bytes != UINT64_MAX, integer(machine->memlock_bytes)), "commit",
-        build_commit, "dpdk", build_dpdk_version, "liburing", build_liburing_version, "build_type",
-        build_type);
+        or_null(machine->memlock_bytes != UINT64_MAX, payload_number(machine->memlock_bytes)),
+        "commit", build_commit, "dpdk", build_dpdk_version, "liburing", build_liburing_version,
+        "build_type", build_type);
 }
 
 static json_t *stages_json(const struct result *result)
 {
-    if (result->stages == NULL) {
+    if (!result->in_process) {
         return json_null();
     }
     json_t *object = json_object();
@@ -167,15 +163,15 @@ static json_t *floors_json(const struct result *result)
     if (result->floors_why[0] != '\0') {
         return json_null();
     }
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:i}", "disk_p50",
-                     percentile(floors->disk, 50), "client_echo_p50",
-                     percentile(floors->client_echo, 50), "peer_echo_p50",
-                     percentile(floors->peer_echo, 50), "commit_p50",
-                     percentile(floors->commit, 50), "commit_p99", percentile(floors->commit, 99),
-                     "commit_outside_pauses_p50", percentile(floors->commit_outside, 50),
-                     "commit_outside_pauses_p99", percentile(floors->commit_outside, 99),
-                     "commit_count", integer(floors->commit != NULL ? floors->commit->count : 0),
-                     "write_pages", (int)floors->write_pages);
+    return json_pack(
+        "{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:i}", "disk_p50", percentile(floors->disk, 50),
+        "client_echo_p50", percentile(floors->client_echo, 50), "peer_echo_p50",
+        percentile(floors->peer_echo, 50), "commit_p50", percentile(floors->commit, 50),
+        "commit_p99", percentile(floors->commit, 99), "commit_outside_pauses_p50",
+        percentile(floors->commit_outside, 50), "commit_outside_pauses_p99",
+        percentile(floors->commit_outside, 99), "commit_count",
+        payload_number(floors->commit != NULL ? floors->commit->count : 0), "write_pages",
+        (int)floors->write_pages);
 }
 
 static json_t *ratio_json(const struct result *result, bool outside)
@@ -197,12 +193,13 @@ static json_t *verify_json(const struct result *result)
     bool read = !result->only_counted;
     return json_pack(
         "{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b}", "by", result->verify_by,
-        "foreign", or_null(read, integer(verify->foreign)), "acked", integer(verify->acked), "lost",
-        integer(verify->lost), "duplicated", integer(verify->duplicated), "out_of_order",
-        or_null(read, integer(verify->out_of_order)), "damaged",
-        or_null(read, integer(verify->damaged)), "records", integer(verify->records), "bytes_read",
-        or_null(read, integer(verify->bytes_read)), "unread",
-        or_null(read, integer(verify->unread)), "beside_load", result->verified_beside_load);
+        "foreign", or_null(read, payload_number(verify->foreign)), "acked",
+        payload_number(verify->acked), "lost", payload_number(verify->lost), "duplicated",
+        payload_number(verify->duplicated), "out_of_order",
+        or_null(read, payload_number(verify->out_of_order)), "damaged",
+        or_null(read, payload_number(verify->damaged)), "records", payload_number(verify->records),
+        "bytes_read", or_null(read, payload_number(verify->bytes_read)), "unread",
+        or_null(read, payload_number(verify->unread)), "beside_load", result->verified_beside_load);
 }
 
 static json_t *counts_json(const struct load_counts *counts)
@@ -214,32 +211,33 @@ static json_t *counts_json(const struct load_counts *counts)
         for (char *space = strchr(key, ' '); space != NULL; space = strchr(space, ' ')) {
             *space = '_';
         }
-        json_object_set_new(refused, key, integer(counts->refused[i]));
+        json_object_set_new(refused, key, payload_number(counts->refused[i]));
     }
     return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "scheduled",
-                     integer(counts->scheduled), "sent", integer(counts->sent), "acked",
-                     integer(counts->acked), "acked_in_run", integer(counts->acked_in_run),
-                     "unsent", integer(counts->unsent), "unanswered", integer(counts->unanswered),
-                     "late", integer(counts->late), "refused", refused);
+                     payload_number(counts->scheduled), "sent", payload_number(counts->sent),
+                     "acked", payload_number(counts->acked), "acked_in_run",
+                     payload_number(counts->acked_in_run), "unsent", payload_number(counts->unsent),
+                     "unanswered", payload_number(counts->unanswered), "late",
+                     payload_number(counts->late), "refused", refused);
 }
 
 static json_t *writes_json(const struct result *result)
 {
-    if (result->stages == NULL) {
+    if (!result->in_process) {
         return json_null();
     }
     bool any = result->writes > 0;
     double mean_pages = any ? (double)result->write_pages / (double)result->writes : 0;
-    return json_pack("{s:o, s:o, s:o}", "count", integer(result->writes), "mean_pages",
+    return json_pack("{s:o, s:o, s:o}", "count", payload_number(result->writes), "mean_pages",
                      or_null(any, json_real(mean_pages)), "mean_in_flight",
                      or_null(any, json_real(result->writes_in_flight)));
 }
 
 static json_t *pauses_sum_json(const struct pauses_sum *sum)
 {
-    return json_pack("{s:o, s:o, s:o, s:f}", "count", integer(sum->count), "longest_ns",
-                     integer(sum->longest_ns), "total_ns", integer(sum->total_ns), "share",
-                     pauses_share(sum));
+    return json_pack("{s:o, s:o, s:o, s:f}", "count", payload_number(sum->count), "longest_ns",
+                     payload_number(sum->longest_ns), "total_ns", payload_number(sum->total_ns),
+                     "share", pauses_share(sum));
 }
 
 static json_t *pauses_json(const struct result *result)
@@ -252,7 +250,7 @@ static json_t *pauses_json(const struct result *result)
         }
     }
     json_object_set_new(object, "included_in", included);
-    json_object_set_new(object, "replicas_watched", json_boolean(result->stages != NULL));
+    json_object_set_new(object, "replicas_watched", json_boolean(result->in_process));
     json_object_set_new(object, "cpu_waits_known", json_boolean(result->waits_known));
     json_object_set_new(object, "floor", pauses_sum_json(&result->floor_pauses));
     return object;
@@ -282,13 +280,13 @@ static json_t *catch_up_json(const struct result_catch_up *catch_up)
     if (!catch_up->ran) {
         return json_null();
     }
-    return json_pack("{s:f, s:o, s:o, s:o, s:f, s:b, s:o, s:o}", "start_s",
-                     (double)catch_up->began_ns / 1e9, "trimmed", integer(catch_up->trimmed),
-                     "backlog", integer(catch_up->backlog), "records", integer(catch_up->records),
-                     "records_per_s", result_catch_up_per_s(catch_up), "reached_end",
-                     catch_up->reached_end, "reached_end_after_ns",
-                     or_null(catch_up->reached_end, integer(catch_up->read_ns)), "behind",
-                     integer(catch_up->behind));
+    return json_pack(
+        "{s:f, s:o, s:o, s:o, s:f, s:b, s:o, s:o}", "start_s", (double)catch_up->began_ns / 1e9,
+        "trimmed", payload_number(catch_up->trimmed), "backlog", payload_number(catch_up->backlog),
+        "records", payload_number(catch_up->records), "records_per_s",
+        result_catch_up_per_s(catch_up), "reached_end", catch_up->reached_end,
+        "reached_end_after_ns", or_null(catch_up->reached_end, payload_number(catch_up->read_ns)),
+        "behind", payload_number(catch_up->behind));
 }
 
 static json_t *readers_json(const struct result_readers *readers)
@@ -300,9 +298,10 @@ static json_t *readers_json(const struct result_readers *readers)
         "{s:i, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "tail_count", (int)readers->tail_count,
         "tail_latency_ns",
         readers->tail_count > 0 ? result_latency_json(readers->tail_latency) : json_null(),
-        "catch_up", catch_up_json(&readers->catch_up), "received", integer(readers->received),
-        "missed", integer(readers->missed), "duplicated", integer(readers->duplicated),
-        "out_of_order", integer(readers->out_of_order), "compared", integer(readers->compared));
+        "catch_up", catch_up_json(&readers->catch_up), "received",
+        payload_number(readers->received), "missed", payload_number(readers->missed), "duplicated",
+        payload_number(readers->duplicated), "out_of_order", payload_number(readers->out_of_order),
+        "compared", payload_number(readers->compared));
 }
 
 static json_t *cluster_json(const struct result_cluster *cluster)
@@ -372,11 +371,16 @@ json_t *result_json(const struct result *result)
     return object;
 }
 
+bool result_dump(json_t *value, size_t flags, FILE *out)
+{
+    bool is_written = json_dumpf(value, out, flags | JSON_REAL_PRECISION(9)) == 0;
+    json_decref(value);
+    fputc('\n', out);
+    return is_written;
+}
+
 int result_print_json(const struct result *result, FILE *out)
 {
-    json_t *object = result_json(result);
-    int printed = json_dumpf(object, out, JSON_INDENT(2) | JSON_REAL_PRECISION(9));
-    json_decref(object);
-    fputc('\n', out);
-    return printed == 0 ? result_code(result) : FAULT_INTERNAL;
+    return result_dump(result_json(result), JSON_INDENT(2), out) ? result_code(result)
+                                                                 : FAULT_INTERNAL;
 }

@@ -50,6 +50,12 @@ uint64_t cluster_retention_max(uint64_t log_bytes)
     return fits ? geometry_retention_max(&geometry) : 0;
 }
 
+uint64_t cluster_retention_default(uint64_t log_bytes)
+{
+    uint64_t max_bytes = cluster_retention_max(log_bytes);
+    return log_bytes / 2 < max_bytes ? log_bytes / 2 : max_bytes;
+}
+
 /* ---- The tasks of the poll loop. ---- */
 
 /* Slow this node's disk during its turn. At the end of a turn the disk releases what it holds. */

@@ -27,6 +27,9 @@
 /* Return the largest retention for a log of this size, or 0 if the log is too small. */
 uint64_t cluster_retention_max(uint64_t log_bytes);
 
+/* Return half of the log, or that largest retention if it is less. */
+uint64_t cluster_retention_default(uint64_t log_bytes);
+
 /* Writes that are delayed on request. The disks take turns, so only one is slow at a time. */
 struct cluster_slow_disk {
     uint64_t delay_ns; /* 0: no disk is slow. */

@@ -1,7 +1,7 @@
 /* out_folder.c: see out_folder.h. */
 #include "bench/run/out_folder.h"
 
-#include "bench/result/hlog.h"
+#include "bench/result/intervals.h"
 #include "engine/os/file.h"
 
 #include <errno.h>
@@ -24,15 +24,6 @@ struct out_file {
     bool (*write)(const struct result *result, FILE *out);
 };
 
-/* Write the value and a newline, and release the value. */
-static bool write_json(json_t *value, size_t flags, FILE *out)
-{
-    bool written = json_dumpf(value, out, flags | JSON_REAL_PRECISION(9)) == 0;
-    json_decref(value);
-    fputc('\n', out);
-    return written;
-}
-
 static bool has_intervals(const struct result *result)
 {
     return result->intervals != NULL;
@@ -50,12 +41,12 @@ static bool has_tail(const struct result *result)
 
 static bool write_result(const struct result *result, FILE *out)
 {
-    return write_json(result_json(result), JSON_INDENT(2), out);
+    return result_dump(result_json(result), JSON_INDENT(2), out);
 }
 
 static bool write_machine(const struct result *result, FILE *out)
 {
-    return write_json(result_env_json(&result->machine), JSON_INDENT(2), out);
+    return result_dump(result_env_json(&result->machine), JSON_INDENT(2), out);
 }
 
 static bool write_response(const struct result *result, FILE *out)
@@ -108,7 +99,7 @@ static bool write_intervals(const struct result *result, FILE *out)
             interval_percentile(response, 50), "p90", interval_percentile(response, 90), "p99",
             interval_percentile(response, 99), "max", interval_percentile(response, 100), "pauses",
             (json_int_t)interval->pause_count, "pause_ns", (json_int_t)interval->pause_ns);
-        written = write_json(line, 0, out);
+        written = result_dump(line, 0, out);
     }
     free(response);
     return written;
@@ -134,9 +125,9 @@ static const char *path_of(const char *folder, const char *name, char path[PATH_
 /* Set the fault from errno. */
 static int fail_for(const char *flag, struct fault *fault, const char *action, const char *path)
 {
-    fault_set(fault, FAULT_ENVIRONMENT, "cannot %s %.300s: %s; name another folder with --%s",
-              action, path, strerror(errno), flag);
-    return fault->code;
+    return fault_set(fault, FAULT_ENVIRONMENT,
+                     "cannot %s %.300s: %s; name another folder with --%s", action, path,
+                     strerror(errno), flag);
 }
 
 static int fail(struct fault *fault, const char *action, const char *path)
@@ -175,9 +166,8 @@ int out_folder_prepare_for(const char *flag, const char *folder, struct fault *f
     char path[PATH_MAX];
     size_t bytes = strlen(folder);
     if (bytes == 0 || bytes > PATH_MAX - NAME_BYTES_MAX) {
-        fault_set(fault, FAULT_USAGE, "--%s: give the name of a folder, of 1 to %u bytes", flag,
-                  PATH_MAX - NAME_BYTES_MAX);
-        return fault->code;
+        return fault_set(fault, FAULT_USAGE, "--%s: give the name of a folder, of 1 to %u bytes",
+                         flag, PATH_MAX - NAME_BYTES_MAX);
     }
     (void)snprintf(path, sizeof(path), "%s", folder);
     if (folder_create_all(path) != 0) {

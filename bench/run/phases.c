@@ -15,18 +15,17 @@ int phases_open(struct phases *phases, const struct phases_config *config, struc
     phases->config = *config;
     ticker_start(&phases->ticker); /* First, so that its thread is not pinned. */
     if (config->driver.cpu >= 0 && poll_loop_pin(config->driver.cpu) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "cannot run on CPU %d: it does not exist or is not allowed to this process; "
-                  "choose another with --cpu",
-                  config->driver.cpu);
-        return fault->code;
+        return fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "cannot run on CPU %d: it does not exist or is not allowed to this process; "
+            "choose another with --cpu",
+            config->driver.cpu);
     }
     uint64_t bytes = load_memory_bytes(&config->load) + floor_run_memory_bytes(&config->load) +
                      driver_memory_bytes() + BENCH_ALLOCATIONS_MAX * PAGE_BYTES +
                      config->more_bytes;
     if (mem_open(&phases->mem, bytes) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "no memory for the client: lower --outstanding");
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the client: lower --outstanding");
     }
     load_init(&phases->load, &phases->mem, &config->load);
     floor_run_init(&phases->floor, &phases->mem, &config->load, config->record_bytes, config->nic);

@@ -5,7 +5,7 @@
 #define _DEFAULT_SOURCE /* nanosleep */
 #include "bench/run/ports.h"
 
-#include "bench/run/cards.h"
+#include "bench/run/veth.h"
 #include "engine/base/assert.h"
 #include "net/dpdk/nic_dpdk.h"
 #include "net/dpdk/nic_dpdk_port.h"
@@ -28,7 +28,7 @@
 #define NUMBER_MARK     "%d"
 #define OWN_CARDS       ":p" NUMBER_MARK
 
-_Static_assert(VOTERS_MAX + 1 <= CARDS_MAX, "every port has a card");
+_Static_assert(VOTERS_MAX + 1 <= VETH_COUNT_MAX, "every port has an interface");
 _Static_assert(CLIENT_HOST > VOTERS_MAX, "the client's address is not a node's");
 
 /* ---- Specs. ---- */
@@ -309,7 +309,7 @@ int ports_open(struct ports *ports, const struct ports_config *config, struct fa
     }
     if (config->spec->makes_cards) {
         uint32_t mtu = spec->mtu == 0 ? PORT_MTU_DEFAULT : spec->mtu;
-        result = cards_open(ports->count, mtu, spec->kind == NIC_AF_XDP, fault);
+        result = veth_open(ports->count, mtu, spec->kind == NIC_AF_XDP, fault);
     }
     return result == 0 ? open_each(ports, config, fault) : result;
 }

@@ -2,7 +2,7 @@
  *
  * One spec describes all ports of a cluster. `ring` and `udp` (kernel sockets on loopback) need
  * nothing else. `af_packet` and `af_xdp` alone use virtual cards, created for this run
- * (bench/run/cards.h). With a device they use one existing interface for each port: for
+ * (bench/run/veth.h). With a device they use one existing interface for each port: for
  * `af_packet:veth%d` the nodes have veth1, veth2 and so on, and the client has veth0. This module
  * must not know replicas or floors.
  */

@@ -1,22 +1,45 @@
-/* run.c: see run.h.
+/* run.c: one benchmark run over replicas in this process.
+ *
+ * The replicas run during each load (bench/run/phases.h). They stop while the floor is measured on
+ * the same threads. The calling thread is the client's.
  *
  * Invariant: this thread reads a replica (status, profile) only while the replicas are stopped, and
  * it stops them only when the client has nothing under way.
  */
-#include "bench/run/run.h"
+#define _GNU_SOURCE /* CPU affinity. */
+#include "bench/options/options.h"
 
 #include "bench/load/client_sender.h"
 #include "bench/run/phases.h"
 #include "engine/base/assert.h"
 #include "engine/base/clock.h"
+#include "engine/node/polling_thread.h"
+#include "engine/tools/common/command.h"
+#include "engine/tools/common/slow_disk.h"
 
+#include <errno.h>
 #include <inttypes.h>
+#include <sched.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define ELECTION_WAIT_NS 10000000000u /* Longest wait for a first leader. */
 #define NAP_NS           1000000u
+#define LOG_MEMORY_BYTES (4u * 1024u * 1024u)
+#define FOLDER_NAME      "thole-demo-XXXXXX"
+
+struct run_config {
+    struct cluster_local_config cluster;
+    struct load_config load;
+    uint32_t record_bytes;
+    uint64_t warmup_ns;
+    int client_cpu;        /* -1: not pinned. */
+    bool client_exclusive; /* poll_loop_cpu_is_own() */
+    bool keep_files;
+    bool verbose; /* Print the allocated memory to stderr. */
+};
 
 /* What has grown since the start of the process. */
 struct totals {
@@ -64,9 +87,8 @@ static int check_replicas(void *context, struct fault *fault)
     for (uint32_t i = 0; i < run->config.cluster.node_count; i++) {
         int failed = atomic_load(&run->cluster.nodes[i].progress.failed);
         if (failed != 0) {
-            fault_set(fault, FAULT_INTERNAL, "replica %u stopped: its disk failed: %s", i + 1,
-                      strerror(-failed));
-            return fault->code;
+            return fault_set(fault, FAULT_INTERNAL, "replica %u stopped: its disk failed: %s",
+                             i + 1, strerror(-failed));
         }
     }
     return 0;
@@ -224,26 +246,10 @@ static int open_client(struct run *run,
 
 static void print_memory(const struct run *run)
 {
-    uint64_t total_bytes =
-        cluster_local_memory_bytes(&run->cluster) + run->phases.mem.bytes + sizeof(struct run);
-    fprintf(stderr, "client:\n");
-    mem_print(&run->phases.mem, stderr);
-    fprintf(stderr, "library:\n");
-    mem_print(client_sender_memory(&run->sender), stderr);
-    total_bytes += client_sender_memory(&run->sender)->bytes;
-    if (run->verifier != NULL) {
-        fprintf(stderr, "verifier:\n");
-        mem_print(verifier_memory(run->verifier), stderr);
-        total_bytes += verifier_memory(run->verifier)->bytes;
-    }
+    uint64_t total_bytes = cluster_local_memory_bytes(&run->cluster) + sizeof(struct run);
+    total_bytes += client_sender_print_memory(&run->sender, &run->phases.mem, stderr);
     fprintf(stderr, "%-32s %10s   %10s   %14" PRIu64 "\n", "memory of the whole run", "", "",
             total_bytes);
-}
-
-struct run *run_open(void)
-{
-    struct run *run = aligned_alloc(_Alignof(struct run), sizeof(struct run));
-    return run != NULL ? memset(run, 0, sizeof(*run)) : NULL;
 }
 
 /* ---- The result. ---- */
@@ -284,6 +290,7 @@ static void fill_result(struct run *run, struct result *result)
         }
     }
     const struct idle *idle = &run->phases.driver.idle;
+    result->in_process = true;
     result->stages = run->stages;
     result->config.registered = cluster_local_is_registered(cluster);
     result->config.shares_cpu = idle_is_sharing(idle);
@@ -300,11 +307,11 @@ static void fill_result(struct run *run, struct result *result)
     }
 }
 
-int run_execute(struct run *run,
-                const struct run_config *config,
-                const volatile sig_atomic_t *interrupted,
-                struct result *result,
-                struct fault *fault)
+static int execute(struct run *run,
+                   const struct run_config *config,
+                   const volatile sig_atomic_t *interrupted,
+                   struct result *result,
+                   struct fault *fault)
 {
     ASSERT(config->load.duration_ns > 0);
     run->config = *config;
@@ -329,7 +336,7 @@ int run_execute(struct run *run,
     return 0;
 }
 
-void run_close(struct run *run)
+static void close_run(struct run *run)
 {
     verifier_close(run->verifier);
     client_sender_close(&run->sender);
@@ -337,5 +344,173 @@ void run_close(struct run *run)
     if (run->cluster.config.node_count > 0) {
         cluster_local_close(&run->cluster, !run->config.keep_files);
     }
-    free(run);
+}
+
+/* ---- The command. ---- */
+
+/* Without --cpu, choose two of the allowed CPUs. If there are only two, the replicas get the one of
+ * the disk's interrupts, where a loop that yields is fastest (docs/operating/cpu.md). */
+static void choose_cpus(const struct options *options, int interrupt_cpu, struct run_config *run)
+{
+    struct cluster_local_config *cluster = &run->cluster;
+    cpu_set_t allowed;
+    int chosen[2] = {-1, -1};
+    uint32_t count = 0;
+    cluster->cpu = -1;
+    run->client_cpu = -1;
+    cluster->common_cpu = -1;
+    if (options->cpus.count > 0) {
+        cluster->cpu = options->cpus.list[0];
+        run->client_cpu = options_client_cpu(&options->cpus);
+        cluster->exclusive_core =
+            poll_loop_cpu_is_own(cluster->cpu, run->client_cpu, interrupt_cpu);
+        run->client_exclusive = poll_loop_cpu_is_own(run->client_cpu, cluster->cpu, interrupt_cpu);
+        cluster->shares_cpu = cluster->cpu == run->client_cpu;
+        return;
+    }
+    if (sched_getaffinity(0, sizeof(allowed), &allowed) != 0) {
+        return;
+    }
+    for (int cpu = 0; cpu < CPU_SETSIZE && count < 2; cpu++) {
+        if (CPU_ISSET((size_t)cpu, &allowed) && cpu != interrupt_cpu) {
+            chosen[count++] = cpu;
+        }
+    }
+    if (interrupt_cpu >= 0 && CPU_ISSET((size_t)interrupt_cpu, &allowed) && count < 2) {
+        chosen[count++] = interrupt_cpu;
+    }
+    ASSERT(count > 0);
+    run->client_cpu = chosen[0];
+    cluster->cpu = chosen[count - 1];
+    cluster->shares_cpu = count == 1;
+    /* With one record under way, client and replicas only wait for each other. A CPU for each is
+     * faster then, and few records meet a pause. */
+    if (run->load.outstanding_max > 1) {
+        cluster->common_cpu = polling_thread_common_cpu(interrupt_cpu);
+    }
+}
+
+/* Create the folder of the logs: that of --dir, or a temporary one. */
+static int
+create_folder(const struct options *options, char *folder, size_t bytes, struct fault *fault)
+{
+    bool created = false;
+    if (options->folder != NULL) {
+        snprintf(folder, bytes, "%s", options->folder);
+        created = mkdir(folder, 0755) == 0 || errno == EEXIST;
+    } else {
+        snprintf(folder, bytes, FOLDER_NAME);
+        created = mkdtemp(folder) != NULL;
+    }
+    if (!created) {
+        return fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "cannot make the folder %s: %s; run where you may write, or name one with --dir",
+            folder, strerror(errno));
+    }
+    return 0;
+}
+
+static int
+parse_slow_disk(const struct options *options, struct cluster_slow_disk *slow, struct fault *fault)
+{
+    struct slow_disk parsed;
+    *slow = (struct cluster_slow_disk){0};
+    if (options->slow_disk == NULL) {
+        return 0;
+    }
+    if (!slow_disk_parse(options->slow_disk, &parsed) || parsed.path[0] != '\0') {
+        return fault_set(fault, FAULT_USAGE,
+                         "--slow-disk: `%.64s` is not TIME[,share=PERCENT][,seed=N], such as "
+                         "5ms,share=0.5",
+                         options->slow_disk);
+    }
+    *slow = (struct cluster_slow_disk){.delay_ns = parsed.delay_ns,
+                                       .share = parsed.share,
+                                       .seed = parsed.seed != 0 ? parsed.seed : options->seed};
+    return 0;
+}
+
+static struct run_config run_config(const struct options *options, const char *folder)
+{
+    struct load_config load = options_load(options);
+    return (struct run_config){
+        .cluster = {.node_count = options->nodes,
+                    .durable = !options->memory,
+                    .floors = !options->no_floor,
+                    .folder = folder,
+                    .log_bytes = options->log_bytes,
+                    .retention_bytes = options->retention_bytes,
+                    .log_memory_bytes = LOG_MEMORY_BYTES,
+                    .net = &options->net,
+                    .frames_max = floor_frames_max(load.outstanding_max, options->size_bytes),
+                    .idle = options->idle,
+                    .seed = options->seed,
+                    .eal_argc = (uint32_t)options->eal.count,
+                    .eal_argv = options->eal.list},
+        .load = load,
+        .record_bytes = options->size_bytes,
+        .warmup_ns = options->warmup_ns,
+        .keep_files = options->folder != NULL,
+        .verbose = options->verbose,
+    };
+}
+
+static void fill_config(const struct options *options,
+                        const struct cluster_local_config *cluster,
+                        struct result_config *config)
+{
+    bool exclusive = cluster->exclusive_core;
+    config->nodes = options->nodes;
+    config->net = options->net.text;
+    if (options->idle == IDLE_AUTO) {
+        config->idle = exclusive ? "auto (spin)" : "auto (yield)";
+        config->idle_words = exclusive ? "auto (spin or nap)" : "auto (yield or nap)";
+    }
+    config->client = "own thread, port of its own";
+    config->log_bytes = options->log_bytes;
+    config->retention_bytes = options->retention_bytes;
+    config->replicas_cpu = cluster->cpu;
+    config->slow_delay_ns = cluster->slow_disk.delay_ns;
+    config->slow_share = cluster->slow_disk.share;
+    for (uint8_t id = 1; cluster->slow_disk.delay_ns > 0 && id <= options->nodes; id++) {
+        config->slowed |= (raft_set)1 << id;
+    }
+}
+
+int options_run(struct options *options, const char *command)
+{
+    static struct run run; /* These are too large for the stack. */
+    static struct result result;
+    const char *net = options->net_given != NULL ? options->net_given : "ring";
+    struct fault fault = {0};
+    if (!ports_spec_parse(net, &options->net)) {
+        fault_set(&fault, FAULT_USAGE, "--net: `%.64s` is none of %s", net, PORTS_FORM);
+        return command_fail(&fault);
+    }
+    struct cluster_slow_disk slow_disk;
+    if (parse_slow_disk(options, &slow_disk, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    char folder[PATH_MAX] = ".";
+    if (!options->memory && create_folder(options, folder, sizeof(folder), &fault) != 0) {
+        return command_fail(&fault);
+    }
+    const volatile sig_atomic_t *interrupted = options_catch_interrupts();
+    result_machine(&result.machine, folder);
+    struct run_config config = run_config(options, folder);
+    config.cluster.slow_disk = slow_disk;
+    choose_cpus(options, options->memory ? -1 : result.machine.device.interrupt_cpu, &config);
+    int code = execute(&run, &config, interrupted, &result, &fault);
+    if (code == 0) {
+        fill_config(options, &config.cluster, &result.config);
+        code = options_print(options, command, &result);
+    } else {
+        code = command_fail(&fault);
+    }
+    close_run(&run);
+    if (!options->memory && options->folder == NULL) {
+        (void)rmdir(folder);
+    }
+    return code;
 }

@@ -1,24 +1,30 @@
-/* run_cluster.c: see run_cluster.h. */
-#include "bench/run/run_cluster.h"
+/* run_cluster.c: one benchmark run against the running nodes of a cluster.
+ *
+ * This process is the client, and sends over a kernel socket. It can neither stop the nodes nor
+ * read their memory: it queries their status, measures the floor in processes of its own
+ * (bench/floor/floor_nodes.h), and verifies the records as bench/verify/verify_logs.h says.
+ */
+#define _GNU_SOURCE /* CPU sets. */
+#include "bench/options/options.h"
 
 #include "bench/load/client_sender.h"
 #include "bench/run/cost_cluster.h"
 #include "bench/run/phases.h"
-#include "engine/base/assert.h"
 #include "engine/base/clock.h"
-#include "engine/tools/cluster/health.h"
-#include "engine/tools/cluster/query.h"
+#include "engine/node/polling_thread.h"
+#include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
+#include <sched.h>
 #include <string.h>
 #include <sys/stat.h>
 
-#define LEADER_NAP_NS 50000000u
-
 struct run_cluster {
-    struct run_cluster_config config;
+    const struct options *options;
+    struct config cluster;
+    int common_cpu; /* idle_share_cpu(); -1: none. */
     const volatile sig_atomic_t *interrupted;
     uint64_t payload_seed;
     struct phases phases;
@@ -31,18 +37,16 @@ struct run_cluster {
     uint64_t term;  /* Of that leader. */
 
     /* Once the verifier is open, its thread uses the rest. */
-    struct query query;
+    struct cluster_query nodes;
     bool query_is_open;
     raft_set slowed; /* Nodes that reported a disk slowed on request. */
     raft_set posix;  /* Nodes that reported a disk without io_uring. */
     bool durable;    /* No node has said otherwise. */
 };
 
-static void get_status(void *context, uint64_t timeout_ns, struct query_answer answers[NODES_MAX])
+static void note_disks(struct run_cluster *run, const struct query_answer answers[NODES_MAX])
 {
-    struct run_cluster *run = context;
-    const struct config *cluster = run->config.cluster;
-    query_status(&run->query, timeout_ns, answers);
+    const struct config *cluster = &run->cluster;
     run->slowed |= health_slowed(cluster, answers);
     run->posix |= health_posix(cluster, answers);
     for (uint32_t i = 0; i < cluster->node_count; i++) {
@@ -50,52 +54,58 @@ static void get_status(void *context, uint64_t timeout_ns, struct query_answer a
     }
 }
 
+static void get_status(void *context, uint64_t timeout_ns, struct query_answer answers[NODES_MAX])
+{
+    struct run_cluster *run = context;
+    query_status(&run->nodes.query, timeout_ns, answers);
+    note_disks(run, answers);
+}
+
+static bool may_begin(struct cluster_query *nodes, void *context)
+{
+    struct run_cluster *run = context;
+    note_disks(run, nodes->answers);
+    return nodes->health.available || *run->interrupted != 0;
+}
+
 /* Wait until a leader accepts appends. */
 static int find_leader(struct run_cluster *run, struct fault *fault)
 {
-    static struct health health; /* Too large for the stack. */
-    uint64_t begin_ns = clock_now_ns();
-    do {
-        struct query_answer answers[NODES_MAX];
-        get_status(run, QUERY_TIMEOUT_NS, answers);
-        health_judge(&health, run->config.cluster, answers);
-        if (!health.available) {
-            clock_sleep_ns(LEADER_NAP_NS);
-        }
-    } while (!health.available && clock_now_ns() - begin_ns < SENDER_PATIENCE_NS &&
-             *run->interrupted == 0);
-    if (!health.available && *run->interrupted == 0) {
+    const struct health *health = &run->nodes.health;
+    cluster_wait_healthy(
+        &run->nodes,
+        &(struct health_wait){.timeout_ns = SENDER_PATIENCE_NS, .ends = may_begin, .context = run});
+    if (!health->available && *run->interrupted == 0) {
         char line[HEALTH_LINE_BYTES];
-        fault_set(fault, FAULT_UNAVAILABLE, "no node takes appends: %s",
-                  health_line(&health, line));
-        return fault->code;
+        return fault_set(fault, FAULT_UNAVAILABLE, "no node takes appends: %s",
+                         health_line(health, line));
     }
-    run->term = health.term;
-    run->leader = health.available ? health.leader : run->config.cluster->nodes[0].id;
+    run->term = health->term;
+    run->leader = health->available ? health->leader : run->cluster.nodes[0].id;
     return 0;
 }
 
 /* ---- The floor. ---- */
 
 /* Whether a process here can do what this node does in the floor. `fault` says why not. */
-static bool
-can_stand_in(const struct run_cluster_config *config, uint32_t number, struct fault *fault)
+static bool can_stand_in(const struct run_cluster *run, uint32_t number, struct fault *fault)
 {
-    const struct config_node *node = &config->cluster->nodes[number];
+    const struct options *options = run->options;
+    const struct config_node *node = &run->cluster.nodes[number];
     struct stat status;
-    if (config->floor_namespaces[number] == NULL && !ports_address_is_local(node->address)) {
+    if (options->floor_namespaces[number] == NULL && !ports_address_is_local(node->address)) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "node %u is on another machine, or in another network namespace (--floor-ns)",
                   node->id);
         return false;
     }
-    if (config->floor_net == NULL && strcmp(node->spec, "udp") != 0) {
+    if (!options->floor_net_given && strcmp(node->spec, "udp") != 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "node %u has the port `%s`: its floor needs one of the same kind (--floor-net)",
                   node->id, node->spec);
         return false;
     }
-    if (config->cluster->durability != CONFIG_MEMORY &&
+    if (run->cluster.durability != CONFIG_MEMORY &&
         (stat(node->data, &status) != 0 || !S_ISDIR(status.st_mode))) {
         fault_set(fault, FAULT_ENVIRONMENT, "the data of node %u is no folder here", node->id);
         return false;
@@ -106,34 +116,34 @@ can_stand_in(const struct run_cluster_config *config, uint32_t number, struct fa
 /* Start one process for each node. The leader's is node 1 of the floor. */
 static void start_floor(struct run_cluster *run)
 {
-    const struct run_cluster_config *config = &run->config;
-    const struct config *cluster = config->cluster;
-    if (!config->floors) {
+    const struct options *options = run->options;
+    const struct config *cluster = &run->cluster;
+    if (options->no_floor) {
         floor_run_give_up(&run->phases.floor, "not asked for");
         return;
     }
     struct floor_nodes_config floor = {.node_count = cluster->node_count,
-                                       .net = config->floor_net,
+                                       .net = options->floor_net_given ? &options->floor_net : NULL,
                                        .durable = cluster->durability == CONFIG_DSYNC,
-                                       .idle = config->idle,
-                                       .common_cpu = config->common_cpu};
+                                       .idle = options->idle,
+                                       .common_cpu = run->common_cpu};
     struct fault fault = {0};
     uint32_t next = 1;
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         const struct config_node *node = &cluster->nodes[i];
-        if (!can_stand_in(config, i, &fault)) {
+        if (!can_stand_in(run, i, &fault)) {
             floor_run_give_up(&run->phases.floor, fault.text);
             return;
         }
         uint32_t number = node->id == run->leader ? 0 : next++;
         ASSERT(number < cluster->node_count);
         floor.nodes[number].address = node->address;
-        if (config->floor_net != NULL && config->floor_net->kind != NIC_UDP) {
-            floor.nodes[number].address.ipv4 = config->floor_ipv4 + i;
+        if (options->floor_net_given && options->floor_net.kind != NIC_UDP) {
+            floor.nodes[number].address.ipv4 = options->floor_ipv4 + i;
         }
-        floor.nodes[number].namespace = config->floor_namespaces[i];
+        floor.nodes[number].namespace = options->floor_namespaces[i];
         floor.nodes[number].folder = node->data;
-        floor.nodes[number].cpu = config->floor_cpus[i];
+        floor.nodes[number].cpu = options->cpus.count > 1 ? options->cpus.list[i] : -1;
     }
     floor_run_fork(&run->phases.floor, &floor);
 }
@@ -159,10 +169,9 @@ static int after_load(void *context, bool measured, struct fault *fault)
     struct run_cluster *run = context;
     const struct load_counts *counts = &run->phases.load.counts;
     if (measured && counts->acked == 0 && counts->unanswered > 0 && *run->interrupted == 0) {
-        fault_set(fault, FAULT_UNAVAILABLE,
-                  "node %u leads, but none of %" PRIu64 " records was answered", run->leader,
-                  counts->unanswered);
-        return fault->code;
+        return fault_set(fault, FAULT_UNAVAILABLE,
+                         "node %u leads, but none of %" PRIu64 " records was answered", run->leader,
+                         counts->unanswered);
     }
     if (run->readers != NULL && readers_settle(run->readers, fault) != 0) {
         return fault->code;
@@ -186,12 +195,12 @@ static uint32_t write_pages(void *context)
 
 static int open_verifier(struct run_cluster *run, struct fault *fault)
 {
-    const struct config *cluster = run->config.cluster;
+    const struct config *cluster = &run->cluster;
     struct verify_logs_config logs = {
         .verify = {.node_count = cluster->node_count,
                    .cluster = cluster->cluster,
                    .payload_seed = run->payload_seed,
-                   .record_bytes = run->config.record_bytes,
+                   .record_bytes = run->options->size_bytes,
                    .shared = true},
         .retention_bytes = cluster->retention_bytes,
         .cluster = cluster,
@@ -213,18 +222,18 @@ static int open_verifier(struct run_cluster *run, struct fault *fault)
 
 static int open_readers(struct run_cluster *run, struct fault *fault)
 {
-    const struct run_cluster_config *config = &run->config;
-    if (config->tail_readers == 0 && !config->catch_up_reader) {
+    const struct options *options = run->options;
+    if (options->tail_readers == 0 && !options->catch_up_reader) {
         return 0;
     }
     struct readers_config readers = {
-        .cluster = config->cluster,
+        .cluster = &run->cluster,
         .leader = run->leader,
-        .tail_count = config->tail_readers,
-        .catch_up = config->catch_up_reader,
+        .tail_count = options->tail_readers,
+        .catch_up = options->catch_up_reader,
         .payload_seed = run->payload_seed,
-        .record_bytes = config->record_bytes,
-        .duration_ns = config->load.duration_ns,
+        .record_bytes = options->size_bytes,
+        .duration_ns = options->duration_ns,
         .interrupted = run->interrupted,
     };
     return readers_open(&run->readers, &readers, fault);
@@ -232,29 +241,29 @@ static int open_readers(struct run_cluster *run, struct fault *fault)
 
 static int open_client(struct run_cluster *run, struct sender *sender, struct fault *fault)
 {
-    const struct run_cluster_config *config = &run->config;
+    const struct options *options = run->options;
     struct client_sender_config client = {
         .payload_seed = run->payload_seed,
-        .record_bytes = config->record_bytes,
+        .record_bytes = options->size_bytes,
         .verifier = run->verifier,
         .readers = run->readers,
     };
-    if (log_client_open_port(&run->ports, config->cluster, &client.port, fault) != 0) {
+    if (log_client_open_port(&run->ports, &run->cluster, &client.port, fault) != 0) {
         return fault->code;
     }
     struct phases_config phases = {
-        .driver = {.idle = config->idle,
-                   .cpu = config->client_cpu,
-                   .common_cpu = config->common_cpu,
-                   .beside_nodes = ports_address_is_local(config->cluster->nodes[0].address),
+        .driver = {.idle = options->idle,
+                   .cpu = options_client_cpu(&options->cpus),
+                   .common_cpu = run->common_cpu,
+                   .beside_nodes = ports_address_is_local(run->cluster.nodes[0].address),
                    .interrupted = run->interrupted},
-        .load = config->load,
-        .warmup_ns = config->warmup_ns,
-        .record_bytes = config->record_bytes,
+        .load = options_load(options),
+        .warmup_ns = options->warmup_ns,
+        .record_bytes = options->size_bytes,
         .nic = run->ports.nics[0],
     };
     if (phases_open(&run->phases, &phases, fault) != 0 ||
-        cost_cluster_open(&run->cost, config->cluster, phases.nic, config->floor_namespaces,
+        cost_cluster_open(&run->cost, &run->cluster, phases.nic, options->floor_namespaces,
                           fault) != 0 ||
         client_sender_open(&run->sender, &client, &run->phases.load, sender, fault) != 0) {
         return fault->code;
@@ -264,33 +273,20 @@ static int open_client(struct run_cluster *run, struct sender *sender, struct fa
     return 0;
 }
 
-static void print_memory(const struct run_cluster *run)
-{
-    fprintf(stderr, "client:\n");
-    mem_print(&run->phases.mem, stderr);
-    fprintf(stderr, "library:\n");
-    mem_print(client_sender_memory(&run->sender), stderr);
-    if (run->verifier != NULL) {
-        fprintf(stderr, "verifier:\n");
-        mem_print(verifier_memory(run->verifier), stderr);
-    }
-}
-
 /* The place of the node that has led during the whole run, or COST_NO_LEADER. */
 static uint32_t lasting_leader(struct run_cluster *run)
 {
-    static struct health health; /* Too large for the stack. */
-    struct query_answer answers[NODES_MAX];
-    get_status(run, QUERY_TIMEOUT_NS, answers);
-    health_judge(&health, run->config.cluster, answers);
-    return health.leader == run->leader && health.term == run->term
+    const struct health *health = &run->nodes.health;
+    cluster_wait_healthy(&run->nodes, &(struct health_wait){.timeout_ns = 0});
+    note_disks(run, run->nodes.answers);
+    return health->leader == run->leader && health->term == run->term
                ? cost_cluster_place(&run->cost, run->leader)
                : COST_NO_LEADER;
 }
 
 static void fill_result(struct run_cluster *run, struct result *result)
 {
-    const struct config *cluster = run->config.cluster;
+    const struct config *cluster = &run->cluster;
     phases_result(&run->phases, result);
     result->cluster =
         (struct result_cluster){.id = cluster->cluster, .node_count = cluster->node_count};
@@ -306,30 +302,25 @@ static void fill_result(struct run_cluster *run, struct result *result)
     result->cost = cost_meter_result(&run->phases.meter, lasting_leader(run));
     result->cost.wire_bytes = run->cost.wire_bytes;
     result->config.durable = cluster->durability == CONFIG_DSYNC && run->durable;
+    result->cluster.path = run->options->config_path;
+    result->config.nodes = cluster->node_count;
+    result->config.net = cluster->nodes[0].spec;
+    result->config.client = "own process, udp";
+    result->config.log_bytes = cluster->size_bytes;
+    result->config.retention_bytes = cluster->retention_bytes;
     result->config.mtu = ports_mtu(&run->ports);
     result->config.leader = run->leader;
     result->config.slowed = run->slowed;
     result->config.posix = run->posix;
 }
 
-struct run_cluster *run_cluster_open(void)
+static int execute(struct run_cluster *run, struct result *result, struct fault *fault)
 {
-    struct run_cluster *run = aligned_alloc(_Alignof(struct run_cluster), sizeof(*run));
-    return run != NULL ? memset(run, 0, sizeof(*run)) : NULL;
-}
-
-int run_cluster_execute(struct run_cluster *run,
-                        const struct run_cluster_config *config,
-                        const volatile sig_atomic_t *interrupted,
-                        struct result *result,
-                        struct fault *fault)
-{
-    ASSERT(config->load.duration_ns > 0);
-    run->config = *config;
-    run->interrupted = interrupted;
+    const struct options *options = run->options;
+    ASSERT(options->duration_ns > 0);
     run->payload_seed = random_id(); /* No record of an earlier run looks like one of this. */
     run->durable = true;
-    run->query_is_open = query_open(&run->query, config->cluster, fault) == 0;
+    run->query_is_open = cluster_query_init(&run->nodes, &run->cluster, fault) == 0;
     if (!run->query_is_open || find_leader(run, fault) != 0) {
         return fault->code;
     }
@@ -342,8 +333,8 @@ int run_cluster_execute(struct run_cluster *run,
         open_client(run, &system.sender, fault) != 0) {
         return fault->code;
     }
-    if (config->verbose) {
-        print_memory(run);
+    if (options->verbose) {
+        (void)client_sender_print_memory(&run->sender, &run->phases.mem, stderr);
     }
     if (phases_run(&run->phases, &system, 0, fault) != 0) {
         return fault->code;
@@ -352,7 +343,7 @@ int run_cluster_execute(struct run_cluster *run,
     return 0;
 }
 
-void run_cluster_close(struct run_cluster *run)
+static void close_run(struct run_cluster *run)
 {
     readers_close(run->readers);
     verifier_close(run->verifier);
@@ -361,7 +352,103 @@ void run_cluster_close(struct run_cluster *run)
     phases_close(&run->phases);
     ports_close(&run->ports);
     if (run->query_is_open) {
-        query_close(&run->query);
+        query_close(&run->nodes.query);
     }
-    free(run);
+}
+
+/* ---- The command. ---- */
+
+/* Check the flags that depend on the configuration. */
+static int
+check_options(const struct options *options, const struct config *cluster, struct fault *fault)
+{
+    if (options->eal.count > 0) {
+        return fault_set(fault, FAULT_USAGE,
+                         "arguments after `--` are for DPDK, which the port udp does not use");
+    }
+    if (options->net_given != NULL && strcmp(options->net_given, "udp") != 0) {
+        return fault_set(
+            fault, FAULT_USAGE,
+            "--net %.64s: a running cluster is measured over a kernel socket; give --net udp "
+            "or leave it out",
+            options->net_given);
+    }
+    if (options->cpus.count > 1 && options->cpus.count != cluster->node_count + 1) {
+        return fault_set(
+            fault, FAULT_USAGE,
+            "--cpu: give one CPU, the client's, or one for the floor of each of the %u nodes "
+            "and the client's last",
+            cluster->node_count);
+    }
+    if (options->floor_namespace_count > 0 &&
+        options->floor_namespace_count != cluster->node_count) {
+        return fault_set(fault, FAULT_USAGE, "--floor-ns: give one path for each of the %u nodes",
+                         cluster->node_count);
+    }
+    if (options->floor_net_given && options->floor_net.kind != NIC_UDP &&
+        (options->floor_ipv4 == 0 || options->floor_namespace_count == 0)) {
+        return fault_set(
+            fault, FAULT_USAGE,
+            "--floor-net: a port other than udp needs --floor-address, and --floor-ns with a "
+            "network namespace for each node");
+    }
+    return 0;
+}
+
+/* Loops that spin on too few CPUs wait for the scheduler, also those of the floor. The figures do
+ * not show that, so the user gets a warning. */
+static void warn_if_crowded(const struct options *options, const struct config *cluster)
+{
+    cpu_set_t allowed;
+    CPU_ZERO(&allowed);
+    if (options->idle != IDLE_SPIN || sched_getaffinity(0, sizeof(allowed), &allowed) != 0) {
+        return;
+    }
+    uint32_t sides = options->no_floor ? 1 : 2;
+    uint32_t loops = sides * cluster->node_count + 1;
+    if (ports_address_is_local(cluster->nodes[0].address) &&
+        loops > (uint32_t)CPU_COUNT(&allowed)) {
+        fprintf(
+            stderr,
+            "%u spinning processes (nodes, floor and client) share %d CPUs, so the latencies are "
+            "those of the scheduler: start the nodes and this run with --idle auto\n",
+            loops, CPU_COUNT(&allowed));
+    }
+}
+
+/* Return a data folder of the cluster on this machine, whose disk the result describes. */
+static const char *local_folder(const struct config *cluster)
+{
+    struct stat status;
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        const struct config_node *node = &cluster->nodes[i];
+        if (node->data[0] != '\0' && stat(node->data, &status) == 0 &&
+            ports_address_is_local(node->address)) {
+            return node->data;
+        }
+    }
+    return ".";
+}
+
+int options_run_cluster(const struct options *options, const char *path)
+{
+    static struct run_cluster run; /* These are too large for the stack. */
+    static struct result result;
+    struct config *cluster = &run.cluster;
+    struct fault fault = {0};
+    if (config_load(cluster, path, &fault) != 0 || member_view_keep_voters(cluster, &fault) != 0 ||
+        config_check_voters(cluster, path, &fault) != 0 ||
+        check_options(options, cluster, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    run.options = options;
+    run.interrupted = options_catch_interrupts();
+    result_machine(&result.machine, local_folder(cluster));
+    int interrupt_cpu = result.machine.device.interrupt_cpu;
+    run.common_cpu = options->cpus.count > 0 ? -1 : polling_thread_common_cpu(interrupt_cpu);
+    warn_if_crowded(options, cluster);
+    int code = execute(&run, &result, &fault);
+    code = code == 0 ? options_print(options, "bench run", &result) : command_fail(&fault);
+    close_run(&run);
+    return code;
 }

@@ -75,8 +75,7 @@ int watcher_start(struct watcher *watcher, pid_t replicas, struct fault *fault)
     watcher->knows_waits = watcher->files[PAUSES_SENDER] >= 0;
     atomic_init(&watcher->stop, false);
     if (pthread_create(&watcher->thread, NULL, thread_main, watcher) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "cannot make a thread that watches for pauses");
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "cannot make a thread that watches for pauses");
     }
     (void)pthread_setname_np(watcher->thread, "thole-watcher"); /* For top(1). */
     watcher->started = true;

@@ -2,7 +2,6 @@
 #include "bench/sweep/measurement.h"
 
 #include <math.h>
-#include <stdlib.h>
 
 #define OVERLOADED_SHARE 0.9 /* Of the offered rate. */
 
@@ -57,22 +56,4 @@ bool measurement_read(struct measurement *measurement, json_t *result, bool stri
 json_t *measurement_config(const struct measurement *measurement, const char *key)
 {
     return json_object_get(json_object_get(measurement->result, "config"), key);
-}
-
-static int compare_numbers(const void *a, const void *b)
-{
-    return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
-}
-
-struct figure_range figure_range(double *values, uint32_t count)
-{
-    ASSERT(count > 0);
-    for (uint32_t i = 0; i < count; i++) {
-        if (isnan(values[i])) {
-            return (struct figure_range){values[i], values[i], values[i]};
-        }
-    }
-    qsort(values, count, sizeof(*values), compare_numbers);
-    return (struct figure_range){values[0], (values[(count - 1) / 2] + values[count / 2]) / 2,
-                                 values[count - 1]};
 }

@@ -1,9 +1,10 @@
-/* measurement.h: the figures that a sweep reads from the JSON object of `bench run`, and their
- * medians over repeated runs. An unknown figure is NAN.
+/* measurement.h: the figures that a sweep reads from the JSON object of `bench run`.
+ * An unknown figure is NAN.
  */
 #ifndef BENCH_SWEEP_MEASUREMENT_H
 #define BENCH_SWEEP_MEASUREMENT_H
 
+#include "bench/result/statistics.h"
 #include "engine/base/assert.h"
 
 #include <jansson.h>
@@ -49,15 +50,5 @@ MUST_USE bool measurement_read(struct measurement *measurement, json_t *result, 
 
 /* Return the member `key` of the result's `config`, or NULL. */
 json_t *measurement_config(const struct measurement *measurement, const char *key);
-
-/* Of one figure over repeated runs; all NAN if a run lacks it. */
-struct figure_range {
-    double min;
-    double median;
-    double max;
-};
-
-/* `values` are 1 to MEASUREMENT_RUNS_MAX numbers, and are sorted. */
-struct figure_range figure_range(double *values, uint32_t count);
 
 #endif

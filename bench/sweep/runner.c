@@ -182,11 +182,11 @@ make_folder(struct run_folder *folder, const char *parent, const char *name, str
                         (strstr(name, "XXXXXX") != NULL ? mkdtemp(folder->path) != NULL
                                                         : mkdir(folder->path, 0777) == 0);
     if (!folder->temporary) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "cannot make a folder in `%.200s`: %s; run where you may write, or name other "
-                  "folders with --dir and --out",
-                  parent, strerror(errno));
-        return fault->code;
+        return fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "cannot make a folder in `%.200s`: %s; run where you may write, or name other "
+            "folders with --dir and --out",
+            parent, strerror(errno));
     }
     return 0;
 }

@@ -135,9 +135,9 @@ int sweep_prepare_folder(const char *folder, struct fault *fault)
     }
     /* `thole report` would take the runs of an earlier sweep for repetitions. */
     if (folder_count(SUMMARY_NAME, "%s", folder) > 0 || folder_count(FIRST_RUN, "%s", folder) > 0) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "--out: %.200s holds a sweep already: remove it, or name another folder", folder);
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT,
+                         "--out: %.200s holds a sweep already: remove it, or name another folder",
+                         folder);
     }
     return 0;
 }
@@ -165,16 +165,10 @@ int sweep_write_summary(const struct sweep *sweep, struct fault *fault)
     const struct options *options = &sweep->plan->options;
     char path[PATH_MAX];
     (void)snprintf(path, sizeof(path), "%s/" SUMMARY_NAME, options->out);
-    json_t *object = sweep_json(sweep);
     FILE *file = fopen(path, "w");
-    bool is_written = file != NULL &&
-                      json_dumpf(object, file, JSON_INDENT(2) | JSON_REAL_PRECISION(9)) == 0 &&
-                      fputc('\n', file) != EOF;
-    is_written = file != NULL && fclose(file) == 0 && is_written;
-    int error = errno;
-    json_decref(object);
-    if (!is_written) {
-        fault_set(fault, FAULT_ENVIRONMENT, "cannot write %.200s: %s", path, strerror(error));
+    bool is_written = file != NULL && result_dump(sweep_json(sweep), JSON_INDENT(2), file);
+    if (file_close_written(file) != 0 || !is_written) {
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot write %.200s: %s", path, strerror(errno));
         (void)remove(path);
         return fault->code;
     }

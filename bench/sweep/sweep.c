@@ -45,7 +45,7 @@ void sweep_row(const struct sweep *sweep, uint32_t number, struct sweep_row *row
         for (uint32_t i = 0; i < row->run_count; i++) {
             values[i] = row->runs[i]->measurement.figures[figure];
         }
-        row->figures[figure] = figure_range(values, row->run_count);
+        row->figures[figure] = spread_of(values, row->run_count);
     }
 }
 

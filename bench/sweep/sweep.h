@@ -28,7 +28,7 @@ struct sweep {
 struct sweep_row {
     const struct sweep_run *runs[MEASUREMENT_RUNS_MAX];
     uint32_t run_count;
-    struct figure_range figures[FIGURE_COUNT];
+    struct spread figures[FIGURE_COUNT];
     uint32_t valid_count;
     uint32_t met_count;
     bool is_met;                    /* Most runs meet the objective. */

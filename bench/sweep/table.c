@@ -139,7 +139,7 @@ static void print_row(const struct plan *plan, const struct sweep_row *row)
         }
     }
     print_us(8, row->figures[FIGURE_FLOOR].median);
-    const struct figure_range *p50 = &row->figures[FIGURE_P50];
+    const struct spread *p50 = &row->figures[FIGURE_P50];
     if (has_spread(plan) && p50->median > 0 && row->run_count > 1) {
         printf(" %5.0f %%", 100 * (p50->max - p50->min) / p50->median);
     } else if (has_spread(plan)) {

@@ -194,8 +194,7 @@ static int receive_line(struct line_client *client, char *raw, size_t bytes, str
     const char *error = after_word(line, "error");
     client->line_count++;
     if (error != NULL) {
-        fault_set(fault, FAULT_FAILED, "%.64s reports: %.400s", program_name(client), error);
-        return fault->code;
+        return fault_set(fault, FAULT_FAILED, "%.64s reports: %.400s", program_name(client), error);
     }
     if (wrong == NULL && line[0] != '\0' && line[0] != '#') {
         wrong = receive_in_phase(client, line);
@@ -228,10 +227,9 @@ static int fault_closed(struct line_client *client, struct fault *fault)
     if (!process_is_descendant(client->program.pid) && child_wait(&client->program, EXIT_WAIT_NS)) {
         return child_fault(&client->program, program_name(client), FAULT_UNAVAILABLE, fault);
     }
-    fault_set(fault, FAULT_UNAVAILABLE, "%.64s has closed its %s: %s", program_name(client),
-              client->stream.input_ended ? "stdout" : "stdin",
-              child_last_messages(&client->program, messages));
-    return fault->code;
+    return fault_set(fault, FAULT_UNAVAILABLE, "%.64s has closed its %s: %s", program_name(client),
+                     client->stream.input_ended ? "stdout" : "stdin",
+                     child_last_messages(&client->program, messages));
 }
 
 static int exchange(struct line_client *client, struct fault *fault)
@@ -246,9 +244,8 @@ static int exchange(struct line_client *client, struct fault *fault)
         }
     }
     if (client->overrun) {
-        fault_set(fault, FAULT_FAILED, "%.64s answered records that it has not read",
-                  program_name(client));
-        return fault->code;
+        return fault_set(fault, FAULT_FAILED, "%.64s answered records that it has not read",
+                         program_name(client));
     }
     return stream->input_ended || stream->output_broken ? fault_closed(client, fault) : 0;
 }
@@ -316,13 +313,12 @@ static int start(struct line_client *client,
     size_t waiting_bytes = config->outstanding_max * append_bytes(config) + CONTROL_LINE_BYTES;
     int result = line_stream_open(&client->stream, channel, waiting_bytes);
     if (result != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "cannot connect to %.128s: %s", argv[0],
-                  strerror(-result));
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "cannot connect to %.128s: %s", argv[0],
+                         strerror(-result));
     }
     if (strpbrk(config->folder, "\r\n") != NULL) {
-        fault_set(fault, FAULT_USAGE, "the folder's name has a line break: give another --dir");
-        return fault->code;
+        return fault_set(fault, FAULT_USAGE,
+                         "the folder's name has a line break: give another --dir");
     }
     char text[CONTROL_LINE_BYTES];
     (void)snprintf(text, sizeof(text), "%s/" MESSAGES_FILE, config->folder);
@@ -348,8 +344,7 @@ int line_client_open(struct target **target,
 {
     struct line_client *client = calloc(1, sizeof(*client));
     if (client == NULL) {
-        fault_set(fault, FAULT_ENVIRONMENT, "no memory");
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "no memory");
     }
     client->config = *config;
     if (start(client, argv, channel, fault) != 0) {

@@ -22,11 +22,11 @@ open_exec(struct target **target, const struct target_config *config, struct fau
     const char *command = config->argument != NULL ? config->argument : "";
     wordexp_t words = {0};
     if (wordexp(command, &words, WRDE_NOCMD) != 0) {
-        fault_set(fault, FAULT_USAGE,
-                  "--target: `%.200s` has an open quote or needs a shell: give a program and its "
-                  "arguments, or exec:sh -c '...'",
-                  command);
-        return fault->code;
+        return fault_set(
+            fault, FAULT_USAGE,
+            "--target: `%.200s` has an open quote or needs a shell: give a program and its "
+            "arguments, or exec:sh -c '...'",
+            command);
     }
     int code = FAULT_USAGE;
     if (words.we_wordc == 0) {
@@ -56,12 +56,11 @@ open_libraft(struct target **target, const struct target_config *config, struct 
 {
     char path[PATH_MAX];
     if (config->argument != NULL) {
-        fault_set(fault, FAULT_USAGE, "--target libraft takes nothing after its name");
-        return fault->code;
+        return fault_set(fault, FAULT_USAGE, "--target libraft takes nothing after its name");
     }
     if (!config->durable) {
-        fault_set(fault, FAULT_USAGE, "libraft always flushes: leave out --durability memory");
-        return fault->code;
+        return fault_set(fault, FAULT_USAGE,
+                         "libraft always flushes: leave out --durability memory");
     }
     if (!find_driver(path)) {
         fault_set(fault, FAULT_ENVIRONMENT,

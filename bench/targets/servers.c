@@ -44,11 +44,10 @@ int servers_check(struct servers *servers, struct fault *fault)
         char messages[CHILD_TEXT_BYTES];
         process->ended = true;
         process->status = status.exit_status;
-        fault_set(fault, FAULT_UNAVAILABLE, "%s of %.64s (pid %ld) %s: %s",
-                  i == 0 ? "the leader" : "a follower", servers->system, (long)process->pid,
-                  status.exists ? child_describe_end(process, end) : "has ended",
-                  child_last_messages(process, messages));
-        return fault->code;
+        return fault_set(fault, FAULT_UNAVAILABLE, "%s of %.64s (pid %ld) %s: %s",
+                         i == 0 ? "the leader" : "a follower", servers->system, (long)process->pid,
+                         status.exists ? child_describe_end(process, end) : "has ended",
+                         child_last_messages(process, messages));
     }
     return 0;
 }

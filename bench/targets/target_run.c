@@ -1,4 +1,4 @@
-/* target_run.c: see target_run.h.
+/* target_run.c: `bench run --target` for a system other than thole.
  *
  *     start | the phases of bench/run/phases.h | proof of durability | count | stop
  *
@@ -6,19 +6,21 @@
  * its short time slices.
  */
 #define _GNU_SOURCE /* CPU sets. */
-#include "bench/targets/target_run.h"
+#include "bench/options/options_bench.h"
 
 #include "bench/processes/run_folder.h"
 #include "bench/run/phases.h"
 #include "bench/run/ports.h"
 #include "bench/targets/proof.h"
-#include "bench/targets/target_flags.h"
 #include "bench/targets/tcp_meter.h"
+#include "engine/base/text/ascii.h"
 #include "engine/config/config.h"
 #include "engine/node/polling_thread.h"
 #include "engine/tools/common/command.h"
 
 #include <sched.h>
+#include <string.h>
+#include <strings.h>
 
 /* The port only completes the address: the kernel chooses those of the floor. */
 #define LOOPBACK "127.0.0.1:1"
@@ -26,7 +28,8 @@
 struct system_run {
     const struct options *options;
     const volatile sig_atomic_t *interrupted;
-    struct target_choice choice;
+    const struct target_kind *kind;
+    const char *argument; /* What follows the colon in --target; NULL: no colon. */
     struct run_folder folder;
     struct target *target; /* NULL: not open. */
     struct target facts;   /* A copy of it, which the result needs after the servers have ended. */
@@ -37,6 +40,50 @@ struct system_run {
     struct tcp_meter wire;
     struct result result;
 };
+
+/* ---- The system of --target. ---- */
+
+#define KNOWN_SYSTEMS "thole, etcd, redis, libraft, or exec:COMMAND"
+
+static const struct target_kind *const kinds[] = {&target_etcd, &target_redis, &target_libraft,
+                                                  &target_exec};
+
+static const struct target_kind *find_kind(const char *text, size_t bytes)
+{
+    char typed[TARGET_TEXT_BYTES];
+    char name[TARGET_TEXT_BYTES];
+    (void)snprintf(typed, sizeof(typed), "%.*s", (int)bytes, text);
+    if (!ascii_text(typed, name, sizeof(name))) {
+        return NULL;
+    }
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        if (strcasecmp(name, kinds[i]->name) == 0) {
+            return kinds[i];
+        }
+    }
+    return NULL;
+}
+
+static int choose_target(struct system_run *run, struct fault *fault)
+{
+    const char *text = run->options->target;
+    size_t name_bytes = strcspn(text, ":");
+    run->kind = find_kind(text, name_bytes);
+    run->argument = text[name_bytes] == ':' ? text + name_bytes + 1 : NULL;
+    if (run->kind == NULL) {
+        return fault_set(fault, FAULT_USAGE, "--target: `%.64s` is unknown; give " KNOWN_SYSTEMS,
+                         text);
+    }
+    if (run->argument != NULL && run->kind != &target_exec) {
+        run->argument += strspn(run->argument, " \t");
+        if (run->argument[0] == '\0') {
+            return fault_set(fault, FAULT_USAGE,
+                             "--target: nothing follows the colon in `%.64s`: give `%s` alone",
+                             text, run->kind->name);
+        }
+    }
+    return 0;
+}
 
 /* ---- Around each load. ---- */
 
@@ -76,11 +123,11 @@ static int choose_server_cpus(const struct options *options, struct fault *fault
         CPU_SET((size_t)options->cpus.list[i], &cpus);
     }
     if (options->cpus.count > 1 && sched_setaffinity(0, sizeof(cpus), &cpus) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "cannot run on CPU %d: it does not exist or is not allowed to this process; "
-                  "choose another with --cpu",
-                  options->cpus.list[0]);
-        return fault->code;
+        return fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "cannot run on CPU %d: it does not exist or is not allowed to this process; "
+            "choose another with --cpu",
+            options->cpus.list[0]);
     }
     return 0;
 }
@@ -88,11 +135,11 @@ static int choose_server_cpus(const struct options *options, struct fault *fault
 static int open_target(struct system_run *run, struct fault *fault)
 {
     const struct options *options = run->options;
-    const struct target_kind *kind = run->choice.kind;
+    const struct target_kind *kind = run->kind;
     struct target *target = NULL;
     struct target_config config = {
         .folder = run->folder.path,
-        .argument = run->choice.argument,
+        .argument = run->argument,
         .node_count = options->nodes,
         .record_bytes = options->size_bytes,
         .outstanding_max = options_load(options).outstanding_max,
@@ -107,9 +154,9 @@ static int open_target(struct system_run *run, struct fault *fault)
     const char *name = run->facts.name[0] != '\0' ? run->facts.name : kind->name;
     servers_init(&run->servers, target, name);
     if (options_has(options, "nodes") && target->server_count != options->nodes) {
-        fault_set(fault, FAULT_FAILED, "--nodes is %u, but the number of servers of %.64s is %u",
-                  options->nodes, name, target->server_count);
-        return fault->code;
+        return fault_set(fault, FAULT_FAILED,
+                         "--nodes is %u, but the number of servers of %.64s is %u", options->nodes,
+                         name, target->server_count);
     }
     return 0;
 }
@@ -170,7 +217,7 @@ static int open_client(struct system_run *run, struct fault *fault)
         fprintf(stderr, "client:\n");
         mem_print(&run->phases.mem, stderr);
     }
-    run->sender.kind = run->choice.kind;
+    run->sender.kind = run->kind;
     run->sender.target = run->target;
     run->sender.servers = &run->servers;
     run->sender.payload_seed = options->seed;
@@ -214,7 +261,7 @@ static int prove_durability(struct system_run *run, struct fault *fault)
 
 static int count_records(struct system_run *run, struct fault *fault)
 {
-    const struct target_kind *kind = run->choice.kind;
+    const struct target_kind *kind = run->kind;
     struct result_count count = {.acked = run->sender.acked, .sent = run->sender.sent};
     if (kind->count == NULL || *run->interrupted != 0) {
         return 0;
@@ -235,13 +282,9 @@ static void fill_config(const struct system_run *run, struct result_config *conf
     config->target_version = facts->version[0] != '\0' ? facts->version : NULL;
     config->target_settings = facts->settings[0] != '\0' ? facts->settings : NULL;
     config->nodes = facts->server_count;
-    config->net = run->choice.kind == &target_exec ? NULL : "tcp";
+    config->net = run->kind == &target_exec ? NULL : "tcp";
     config->mtu = config->net != NULL ? ports_loopback_mtu() : 0;
-    config->idle = idle_mode_name(run->options->idle);
-    config->idle_words = config->idle;
-    config->client = run->choice.kind == &target_exec ? "own process, pipes" : "own process, tcp";
-    config->replicas_cpu = -1;
-    config->client_cpu = run->phases.config.driver.cpu;
+    config->client = run->kind == &target_exec ? "own process, pipes" : "own process, tcp";
 }
 
 static int execute(struct system_run *run, struct fault *fault)
@@ -268,7 +311,7 @@ int target_run(const struct options *options)
     static struct system_run run; /* Too large for the stack. */
     struct fault fault = {0};
     run.options = options;
-    if (target_flags_check(options, &run.choice, &fault) != 0) {
+    if (choose_target(&run, &fault) != 0) {
         return command_fail(&fault);
     }
     run.interrupted = options_catch_interrupts();
@@ -277,10 +320,10 @@ int target_run(const struct options *options)
     struct sigaction before;
     (void)sigaction(SIGPIPE, &survive, &before);
     int code = execute(&run, &fault);
-    floor_run_close(
-        &run.phases.floor); /* First: its processes keep the target's connections open. */
+    /* First, because the floor's processes keep the target's connections open. */
+    floor_run_close(&run.phases.floor);
     if (run.target != NULL) {
-        run.choice.kind->close(run.target);
+        run.kind->close(run.target);
     }
     run_folder_close(&run.folder);
     (void)sigaction(SIGPIPE, &before, NULL);

@@ -84,11 +84,11 @@ static int check_silence(struct target_sender *sender, uint64_t now_ns, struct f
         return 0;
     }
     char messages[CHILD_TEXT_BYTES];
-    fault_set(fault, FAULT_UNAVAILABLE,
-              "%.64s has not answered for %llu s; records under way: %u; its leader: %s",
-              sender->servers->system, SENDER_PATIENCE_NS / CLOCK_NS_PER_S, sender->outstanding,
-              child_last_messages(&sender->servers->processes[0], messages));
-    return fault->code;
+    return fault_set(fault, FAULT_UNAVAILABLE,
+                     "%.64s has not answered for %llu s; records under way: %u; its leader: %s",
+                     sender->servers->system, SENDER_PATIENCE_NS / CLOCK_NS_PER_S,
+                     sender->outstanding,
+                     child_last_messages(&sender->servers->processes[0], messages));
 }
 
 static int poll_target(void *context, struct load *load, uint64_t now_ns, struct fault *fault)

@@ -49,8 +49,7 @@ int log_client_open(struct log_client *log,
     memcpy(reads.nodes, port.nodes, sizeof(port.nodes));
     if (mem_open(&log->mem, client_memory_bytes() + fetch_memory_bytes() + config->more_bytes +
                                 2ull * PAGE_BYTES) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "no memory for a client that reads the log");
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "no memory for a client that reads the log");
     }
     struct client *client = client_init(&log->mem, &reads, log->ports.nics[0]);
     client_set_leader(client, config->leader);

@@ -185,16 +185,14 @@ int verifier_open(struct verifier **out,
         *verifier = (struct verifier){.config = *config};
     }
     if (verifier == NULL || mem_open(&verifier->mem, bytes) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "no memory for the verifier");
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the verifier");
     }
     ring_init(&verifier->ring, &verifier->mem, VERIFY_RUNS_MAX, sizeof(struct verify_acks));
     verifier->started = sem_init(&verifier->ordered, 0, 0) == 0 &&
                         sem_init(&verifier->done, 0, 0) == 0 &&
                         pthread_create(&verifier->thread, NULL, thread_main, verifier) == 0;
     if (!verifier->started) {
-        fault_set(fault, FAULT_ENVIRONMENT, "cannot make a thread for the verifier");
-        return fault->code;
+        return fault_set(fault, FAULT_ENVIRONMENT, "cannot make a thread for the verifier");
     }
     (void)pthread_setname_np(verifier->thread, "thole-verifier"); /* For top(1). */
     give_order(verifier, ORDER_OPEN);

@@ -245,7 +245,6 @@ int child_fault(const struct child *child, const char *name, int code, struct fa
 {
     char end[CHILD_TEXT_BYTES];
     char messages[CHILD_TEXT_BYTES];
-    fault_set(fault, code, "%s %s: %s", name, child_describe_end(child, end),
-              child_last_messages(child, messages));
-    return code;
+    return fault_set(fault, code, "%s %s: %s", name, child_describe_end(child, end),
+                     child_last_messages(child, messages));
 }

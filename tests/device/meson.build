@@ -39,7 +39,7 @@ endforeach
 nic_port = executable(
   'test_nic_port',
   'test_nic_port.c', 'nic_cases.c', 'nic_entries.c', 'nic_rig.c', 'nic_segment.c', 'segment.c',
-  '../../bench/run/cards.c',
+  '../../bench/run/veth.c',
   include_directories: root, dependencies: [net, engine, dpdk, threads, base, cmocka], override_options: gnu11,
   link_args: '-Wl,--wrap=rte_eth_stats_get',
 )

@@ -2,7 +2,7 @@
 #define _DEFAULT_SOURCE /* popen */
 #include "tests/device/segment.h"
 
-#include "bench/run/cards.h"
+#include "bench/run/veth.h"
 
 #include <linux/if_packet.h>
 #include <net/if.h>
@@ -50,7 +50,7 @@ const char *segment_open(bool needs_root)
         return "`ip` is missing (Debian package iproute2)";
     }
     static struct fault fault; /* Static, because the caller gets its text. */
-    if (cards_enter(needs_root, &fault) != 0) {
+    if (veth_enter_namespace(needs_root, &fault) != 0) {
         return fault.text;
     }
     bool created =

@@ -50,6 +50,7 @@ static int reset_result(void **state)
         .outside = &outside,
         .service = &service,
         .delay = &delay,
+        .in_process = true,
         .stages = stages,
         .verified = true,
         .verify_by = "log files",
@@ -353,6 +354,7 @@ static void missing_floor_is_null_and_has_a_reason(void **state)
 static void facts_about_replicas_in_other_processes_are_null(void **state)
 {
     (void)state;
+    result.in_process = false;
     result.stages = NULL;
     json_t *found = object();
     assert_true(json_is_null(json_object_get(found, "stages_ns")));
@@ -456,6 +458,7 @@ static void describe_another_system(void)
                                            .target_version = "3.4",
                                            .nodes = 3,
                                            .closed = true};
+    result.in_process = false;
     result.stages = NULL;
     result.floors.disk = &floor_commit;
     result_verify_count(&result, (struct result_count){.held = 11, .acked = 10, .sent = 12});

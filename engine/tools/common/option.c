@@ -22,8 +22,7 @@ int option_refuse(struct fault *fault, const char *format, ...)
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    fault_set(fault, FAULT_USAGE, "%s", text);
-    return FAULT_USAGE;
+    return fault_set(fault, FAULT_USAGE, "%s", text);
 }
 
 bool option_is_word(const char *text, const char *word)

@@ -92,9 +92,8 @@ static int run_shell(struct lab *lab, const void *context, struct fault *fault)
     } else {
         exec_shell(lab, host);
     }
-    fault_set(fault, FAULT_ENVIRONMENT, "cannot run %.100s: %s",
-              command->count > 0 ? command->list[0] : "a shell", strerror(errno));
-    return fault->code;
+    return fault_set(fault, FAULT_ENVIRONMENT, "cannot run %.100s: %s",
+                     command->count > 0 ? command->list[0] : "a shell", strerror(errno));
 }
 
 const struct command command_lab_shell = {

@@ -2,9 +2,8 @@
  * remove it. */
 #define _GNU_SOURCE /* signalfd, ppoll */
 #include "engine/node/idle.h"
-#include "engine/tools/lab/end.h"
 #include "engine/tools/lab/host.h"
-#include "engine/tools/lab/keeper.h"
+#include "engine/tools/lab/lab.h"
 #include "engine/tools/lab/lab_arguments.h"
 #include "engine/tools/lab/nodes.h"
 #include "engine/tools/lab/switch.h"

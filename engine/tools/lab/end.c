@@ -1,10 +1,9 @@
-/* end.c: see end.h. */
+/* end.c: ends a lab, or removes what a crashed one has left. */
 #define _GNU_SOURCE
-#include "engine/tools/lab/end.h"
 
 #include "engine/base/clock.h"
 #include "engine/tools/common/create_log.h"
-#include "engine/tools/lab/keeper.h"
+#include "engine/tools/lab/lab.h"
 #include "engine/tools/lab/nodes.h"
 #include "net/kernel/xdp.h"
 

@@ -1,11 +1,11 @@
-/* keeper.c: see keeper.h.
+/* keeper.c: the process that holds the namespaces of a lab; the lab runs as long as it does.
  *
  * The keeper is a child in new PID and network namespaces, and without privilege in a new user
  * namespace. It is the first process of its PID namespace, so the kernel ends all others there when
  * it ends. Its own network namespace is the switch's.
  */
 #define _GNU_SOURCE /* clone flags, unshare, setns, close_range */
-#include "engine/tools/lab/keeper.h"
+#include "engine/tools/lab/lab.h"
 
 #include "engine/os/file.h"
 

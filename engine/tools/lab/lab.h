@@ -103,4 +103,29 @@ uint32_t lab_find_host(const struct lab *lab, const char *word, struct fault *fa
 /* The path of the namespace of a host, or of LAB_SWITCH, for setns(2) and nsenter(1). */
 void lab_namespace(const struct lab *lab, uint32_t host, char path[LAB_NAMESPACE_BYTES]);
 
+/* ---- keeper.c ---- */
+
+/* Create the keeper and a namespace for each host in `lab`; sets lab->keeper and the inodes. With
+ * `tied` the keeper ends when this process does. Returns 0, or -errno with the fault set, which
+ * names the setting of this machine that forbids it. */
+MUST_USE int keeper_start(struct lab *lab, bool tied, struct fault *fault);
+
+/* Kill the keeper; the kernel then ends the nodes and removes the network. */
+void keeper_end(const struct lab *lab);
+
+/* ---- end.c ---- */
+
+/* Stop the nodes cleanly, kill all other processes at the hosts except this one and its ancestors,
+ * and end the keeper. Then delete lab.json. The nodes' files and cluster.ini stay. If the keeper
+ * has already ended, only delete lab.json. */
+void lab_end(struct lab *lab);
+
+/* Check that DIR holds no cluster that a lab did not create: neither another cluster.ini, nor logs
+ * without one. Returns 0, or -errno with the fault set. */
+MUST_USE int lab_check_files(const struct lab *lab, struct fault *fault);
+
+/* After lab_end(): delete the files that `lab up` and the nodes created, and DIR if it is empty
+ * then. Returns 0, or -errno with the fault set. */
+MUST_USE int lab_remove_files(const struct lab *lab, struct fault *fault);
+
 #endif

@@ -4,8 +4,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/os/file.h"
-#include "engine/tools/cluster/health.h"
-#include "engine/tools/cluster/query.h"
+#include "engine/tools/cluster/cluster_query.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/lab/host.h"
 
@@ -215,25 +214,17 @@ int nodes_start(struct lab *lab, uint32_t number, struct fault *fault)
 /* In the child at the clients' host. */
 static int wait_until_healthy(const struct config *config, struct fault *fault)
 {
-    static struct health health;
-    struct query query;
-    struct query_answer answers[NODES_MAX];
+    static struct cluster_query cluster;
     char line[HEALTH_LINE_BYTES];
-    if (query_open(&query, config, fault) != 0) {
+    if (cluster_query_init(&cluster, config, fault) != 0) {
         return fault->code;
     }
-    uint64_t begin_ns = clock_now_ns();
-    do {
-        clock_sleep_ns(POLL_INTERVAL_NS);
-        query_status(&query, QUERY_TIMEOUT_NS, answers);
-        health_judge(&health, config, answers);
-    } while (!health.healthy && clock_now_ns() - begin_ns < START_TIMEOUT_NS);
-    query_close(&query);
-    health_line(&health, line);
-    if (!health.healthy) {
-        fault_set(fault, FAULT_UNAVAILABLE, "the nodes run, but the cluster is not healthy: %s",
-                  line);
-        return fault->code;
+    cluster_wait_healthy(&cluster, &(struct health_wait){.timeout_ns = START_TIMEOUT_NS});
+    query_close(&cluster.query);
+    health_line(&cluster.health, line);
+    if (!cluster.health.healthy) {
+        return fault_set(fault, FAULT_UNAVAILABLE,
+                         "the nodes run, but the cluster is not healthy: %s", line);
     }
     printf("%s\n", line);
     return 0;

@@ -1,6 +1,6 @@
 /* statistics.h: median and range of repeated measurements, and the Mann-Whitney U test. */
-#ifndef BENCH_COMPARE_STATISTICS_H
-#define BENCH_COMPARE_STATISTICS_H
+#ifndef BENCH_RESULT_STATISTICS_H
+#define BENCH_RESULT_STATISTICS_H
 
 #include <jansson.h>
 #include <stdbool.h>
@@ -25,6 +25,9 @@ struct spread {
 
 void sample_sort(struct sample *sample);
 struct spread sample_spread(const struct sample *sample);
+
+/* Sort the values, and return their spread. It has no values if one of them is NAN. */
+struct spread spread_of(double *values, uint32_t count);
 
 /* Returns an object with the members of a spread, or the JSON null if it has no values. */
 json_t *spread_json(const struct spread *spread);

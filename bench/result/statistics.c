@@ -1,5 +1,5 @@
 /* statistics.c: see statistics.h. Ranks are doubled, so that a mean rank is a whole number. */
-#include "bench/compare/statistics.h"
+#include "bench/result/statistics.h"
 
 #include "engine/base/assert.h"
 
@@ -32,6 +32,16 @@ struct spread sample_spread(const struct sample *sample)
         .min = sample->values[0],
         .max = sample->values[count - 1],
     };
+}
+
+struct spread spread_of(double *values, uint32_t count)
+{
+    struct sample sample = {values, count};
+    for (uint32_t i = 0; i < count; i++) {
+        sample.count = isnan(values[i]) ? 0 : sample.count;
+    }
+    sample_sort(&sample);
+    return sample_spread(&sample);
 }
 
 json_t *spread_json(const struct spread *spread)

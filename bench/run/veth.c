@@ -1,6 +1,6 @@
-/* cards.c: see cards.h. */
+/* veth.c: see veth.h. */
 #define _GNU_SOURCE /* unshare, memfd_create */
-#include "bench/run/cards.h"
+#include "bench/run/veth.h"
 
 #include "engine/base/clock.h"
 #include "engine/os/process.h"
@@ -17,7 +17,7 @@
 #define OUTPUT_BYTES  256u
 #define NAPS_MAX      5000u /* Of 1 ms. The kernel may need a second to report a carrier. */
 
-int cards_enter(bool needs_root, struct fault *fault)
+int veth_enter_namespace(bool needs_root, struct fault *fault)
 {
     if (geteuid() == 0) {
         if (unshare(CLONE_NEWNET) == 0) {
@@ -45,17 +45,17 @@ int cards_enter(bool needs_root, struct fault *fault)
     return 0;
 }
 
-static void write_commands(FILE *ip, uint32_t card_count, uint32_t mtu)
+static void write_commands(FILE *ip, uint32_t veth_count, uint32_t mtu)
 {
     (void)fprintf(ip, "link set lo up\n");
-    if (card_count == 2) {
+    if (veth_count == 2) {
         (void)fprintf(ip, "link add p0 mtu %u type veth peer name p1 mtu %u\n", mtu, mtu);
     } else {
         (void)fprintf(ip, "link add br0 type bridge stp_state 0 mcast_snooping 0\n"
                           "link set br0 addrgenmode none up\n");
     }
-    for (uint32_t i = 0; i < card_count; i++) {
-        if (card_count != 2) {
+    for (uint32_t i = 0; i < veth_count; i++) {
+        if (veth_count != 2) {
             (void)fprintf(ip,
                           "link add p%u mtu %u type veth peer name b%u mtu %u\n"
                           "link set b%u addrgenmode none master br0 up\n",
@@ -65,10 +65,10 @@ static void write_commands(FILE *ip, uint32_t card_count, uint32_t mtu)
     }
 }
 
-static void await_carriers(uint32_t card_count)
+static void await_carriers(uint32_t veth_count)
 {
     uint32_t naps = 0;
-    for (uint32_t i = 0; i < card_count; i++) {
+    for (uint32_t i = 0; i < veth_count; i++) {
         char name[INTERFACE_NAME_BYTES];
         (void)snprintf(name, sizeof(name), "p%u", i);
         for (; naps < NAPS_MAX && !interface_is_running(name); naps++) {
@@ -77,11 +77,11 @@ static void await_carriers(uint32_t card_count)
     }
 }
 
-int cards_open(uint32_t card_count, uint32_t mtu, bool needs_root, struct fault *fault)
+int veth_open(uint32_t veth_count, uint32_t mtu, bool needs_root, struct fault *fault)
 {
-    ASSERT(card_count >= 2);
-    ASSERT(card_count <= CARDS_MAX);
-    int result = cards_enter(needs_root, fault);
+    ASSERT(veth_count >= 2);
+    ASSERT(veth_count <= VETH_COUNT_MAX);
+    int result = veth_enter_namespace(needs_root, fault);
     if (result != 0) {
         return result;
     }
@@ -91,7 +91,7 @@ int cards_open(uint32_t card_count, uint32_t mtu, bool needs_root, struct fault 
     (void)snprintf(command, sizeof(command), "ip -batch - >/proc/self/fd/%d 2>&1", output_fd);
     FILE *ip = output_fd < 0 ? NULL : popen(command, "we");
     if (ip != NULL) {
-        write_commands(ip, card_count, mtu);
+        write_commands(ip, veth_count, mtu);
         result = pclose(ip);
     }
     if (ip == NULL || result != 0) {
@@ -100,14 +100,14 @@ int cards_open(uint32_t card_count, uint32_t mtu, bool needs_root, struct fault 
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot make %u virtual cards with `ip` (Debian package iproute2; kernel modules "
                   "veth and bridge): %s",
-                  card_count, output);
+                  veth_count, output);
         result = -ENODEV;
     }
     if (output_fd >= 0) {
         (void)close(output_fd);
     }
     if (result == 0) {
-        await_carriers(card_count);
+        await_carriers(veth_count);
     }
     return result;
 }
