@@ -63,7 +63,7 @@ def read_records(arguments):
     with thole.Client(arguments.config, timeout=TIMEOUT_S) as log:
         for record in log.read(arguments.start, linearizable=arguments.linearizable,
                                node=arguments.node):
-            print(json.dumps({"offset": record.offset,
+            print(json.dumps({"offset": record.offset, "term": record.term,
                               "data_base64": base64.b64encode(record.data).decode()}))
 
 
