@@ -2,7 +2,6 @@
  *
  * No text of a user can end an element or begin one. This file must not know what the data means.
  */
-
 #include "bench/page/page.h"
 
 #include <stdbool.h>

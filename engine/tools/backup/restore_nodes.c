@@ -71,7 +71,7 @@ static int check_device(const char *path, struct fault *fault)
     result = disk_content_identify(&file, path, &content, &name, fault);
     disk_file_close(&file);
     if (result == 0 && content == DISK_CONTENT_NONE) {
-        result = create_log_check_remains(
+        result = create_log_check_no_entries(
             path, "keep a copy of it, and name another device, or clear this one with", fault);
     } else if (result == 0 && content != DISK_CONTENT_UNFINISHED) {
         fault_set(fault, FAULT_ENVIRONMENT,

@@ -62,7 +62,7 @@ int create_log_check_folder(const char *data, const char *known, struct fault *f
     return found != NULL ? -ENOTEMPTY : 0;
 }
 
-int create_log_check_remains(const char *path, const char *advice, struct fault *fault)
+int create_log_check_no_entries(const char *path, const char *advice, struct fault *fault)
 {
     struct tool_disk tool;
     int result = tool_disk_open(&tool, path, DISK_ACCESS_READ, FORMER_LOG_READ_BYTES, fault);
@@ -105,7 +105,7 @@ static bool is_unfinished(const char *path, const struct stat *status)
     int result = disk_content_identify(&file, path, &content, &name, &ignored);
     disk_file_close(&file);
     return result == 0 && content == DISK_CONTENT_NONE &&
-           create_log_check_remains(path, "", &ignored) == 0;
+           create_log_check_no_entries(path, "", &ignored) == 0;
 }
 
 /* Refuse what must not be lost, or with `force` remove an old log if one of `bytes` fits in its
@@ -120,7 +120,7 @@ clear_path(const char *data, const char *path, uint64_t bytes, bool force, struc
     if (S_ISBLK(status.st_mode)) {
         int result = force ? 0 : disk_content_check_empty(path, fault);
         if (!force && result == 0) {
-            result = create_log_check_remains(
+            result = create_log_check_no_entries(
                 path, "keep a copy of it, give --force to destroy it, or name another device",
                 fault);
         }

@@ -56,6 +56,6 @@ MUST_USE int create_log_check_folder(const char *data, const char *known, struct
 
 /* Check that a device whose ends are zero holds no entries of a log either. `advice` ends the
  * message. Reads a few pages of each MiB at its start. Returns 0, or -errno with the fault set. */
-MUST_USE int create_log_check_remains(const char *path, const char *advice, struct fault *fault);
+MUST_USE int create_log_check_no_entries(const char *path, const char *advice, struct fault *fault);
 
 #endif

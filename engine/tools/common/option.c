@@ -226,13 +226,13 @@ void option_list_init(struct option_list *list, const struct option_row *table)
     while (depth > 0) {
         const struct option_entry entry = open[depth - 1];
         open[depth - 1].row++;
+        ASSERT(depth < TABLE_DEPTH_MAX || entry.row->kind != OPTION_KIND_TABLE);
+        ASSERT(list->count < OPTIONS_MAX);
         if (entry.row->kind == OPTION_KIND_TABLE) {
-            ASSERT(depth < TABLE_DEPTH_MAX);
             open[depth++] = (struct option_entry){entry.row->table, entry.base + entry.row->at};
         } else if (entry.row->kind == OPTION_KIND_VALUE && entry.row->read == NULL) {
-            depth--;
+            depth--; /* The end of a table. */
         } else {
-            ASSERT(list->count < OPTIONS_MAX);
             list->entries[list->count++] = entry;
         }
     }

@@ -88,7 +88,7 @@ struct option_words {
     OPTION_READ(type, member, option_read_choice), .choices = (words)
 
 /* In addition to one of the above: set this bool if the flag is given. */
-#define OPTION_GIVEN(type, member) .given_end = offsetof(type, member) + sizeof(bool)
+#define OPTION_GIVEN(type, member) .given_end = (offsetof(type, member) + sizeof(bool))
 
 /* Into a struct option_words. */
 #define OPTION_WORDS(type, member) .kind = OPTION_KIND_WORDS, .at = offsetof(type, member)
