@@ -6,90 +6,38 @@
  */
 #include "engine/tools/common/command.h"
 
-#include "engine/base/assert.h"
-
 #include <stdio.h>
 #include <string.h>
 
-/* An option of a command. */
-struct flag {
-    const char *name; /* Long, without dashes. */
-    char letter;      /* 0: none. */
-    const char *value;
-    const char *doc;
-};
+/* ---- Options. ---- */
 
 struct flags {
     uint32_t count;
-    struct flag list[OPTIONS_MAX];
+    const struct option_row *rows[OPTIONS_MAX + 2];
 };
 
-/* ---- Options. ---- */
-
-static void add_flag(struct flags *flags, const struct flag *flag)
+/* The flags in the table of a command, and the two that the parser adds. */
+static struct flags flags_of(const struct command *command)
 {
-    ASSERT(flags->count < OPTIONS_MAX);
-    ASSERT(flag->name != NULL);
-    flags->list[flags->count++] = *flag;
-}
-
-static void add_table(struct flags *flags, const struct argp *argp)
-{
-    const struct argp_option *option = argp->options;
-    for (; option != NULL && (option->name != NULL || option->key != 0); option++) {
-        if (option->name == NULL || (option->flags & (OPTION_DOC | OPTION_HIDDEN)) != 0) {
-            continue;
-        }
-        bool has_letter = option->key > ' ' && option->key <= '~';
-        add_flag(flags, &(struct flag){
-                            .name = option->name,
-                            .letter = has_letter ? (char)option->key : '\0',
-                            .value = option->arg,
-                            .doc = option->doc == NULL ? "" : option->doc,
-                        });
-    }
-}
-
-/* List all options of a command: its own, those of its child tables, and those of argp itself. */
-static void list_flags(const struct command *command, struct flags *flags)
-{
-    static const struct flag added[] = {
-        {.name = "help", .doc = "Give this help list"},
-        {.name = "usage", .doc = "Give a short usage message"},
-    };
-    flags->count = 0;
+    static const struct option_row help = {"help", NULL, "Give this help list"};
+    static const struct option_row usage = {"usage", NULL, "Give a short usage message"};
+    struct flags flags = {0};
     struct option_list list;
     option_list_init(&list, command->options);
     for (uint32_t i = 0; i < list.count; i++) {
-        const struct option_row *row = list.entries[i].row;
-        if (row->name != NULL) {
-            add_flag(flags, &(struct flag){row->name, row->letter, row->value, row->help});
+        if (list.entries[i].row->name != NULL) {
+            flags.rows[flags.count++] = list.entries[i].row;
         }
     }
-    if (command->argp != NULL) {
-        add_table(flags, command->argp);
-        const struct argp_child *child = command->argp->children;
-        for (; child != NULL && child->argp != NULL; child++) {
-            add_table(flags, child->argp);
-        }
-    }
-    add_flag(flags, &added[0]);
-    add_flag(flags, &added[1]);
+    flags.rows[flags.count++] = &help;
+    flags.rows[flags.count++] = &usage;
+    return flags;
 }
 
-static bool is_file(const struct flag *flag)
+static bool is_file(const struct option_row *flag)
 {
     return flag->value != NULL &&
            (strcmp(flag->value, "FILE") == 0 || strcmp(flag->value, "DIR") == 0);
-}
-
-static uint32_t count_words(const char *name)
-{
-    uint32_t words = 1;
-    for (; *name != '\0'; name++) {
-        words += *name == ' ';
-    }
-    return words;
 }
 
 /* ---- The scripts. Descriptions need quoting; names of commands and options do not. ---- */
@@ -109,17 +57,36 @@ static void print_quoted(const char *text, const char *escaped, const char *quot
     }
 }
 
+/* For bash and zsh: set `command` to the one that is `typed`, and add the words that may follow to
+ * `next`, which the statement `add_next` does. */
+static void print_command_search(const char *add_next)
+{
+    printf("    for name in");
+    for (uint32_t i = 0; command_at(i) != NULL; i++) {
+        printf(" '%s'", command_at(i)->name);
+    }
+    printf("; do\n"
+           "        if [[ $typed == \"$name\" || $typed == \"$name \"* ]]; then\n"
+           "            command=$name\n"
+           "        elif [[ -z $typed || $name == \"$typed \"* ]]; then\n"
+           "            rest=${name#\"$typed\"}\n"
+           "            rest=${rest# }\n"
+           "            %s\n"
+           "        fi\n"
+           "    done\n",
+           add_next);
+}
+
 static void print_bash_command(const struct command *command)
 {
     static const char *const titles[] = {"options", "files", "values"};
-    struct flags flags;
-    list_flags(command, &flags);
+    const struct flags flags = flags_of(command);
     printf("    '%s')\n", command->name);
     for (uint32_t title = 0; title < 3; title++) {
         printf("        %s='", titles[title]);
         const char *space = "";
         for (uint32_t i = 0; i < flags.count; i++) {
-            const struct flag *flag = &flags.list[i];
+            const struct option_row *flag = flags.rows[i];
             if (title > 0 && (flag->value == NULL || is_file(flag) != (title == 1))) {
                 continue;
             }
@@ -141,21 +108,9 @@ static void print_bash(void)
            "    local current=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]}\n"
            "    local typed=\"${COMP_WORDS[*]:1:COMP_CWORD - 1}\"\n"
            "    local name rest command='' next='' options='' files='' values=''\n"
-           "    COMPREPLY=()\n"
-           "    for name in");
-    for (uint32_t i = 0; command_at(i) != NULL; i++) {
-        printf(" '%s'", command_at(i)->name);
-    }
-    printf("; do\n"
-           "        if [[ $typed == \"$name\" || $typed == \"$name \"* ]]; then\n"
-           "            command=$name\n"
-           "        elif [[ -z $typed || $name == \"$typed \"* ]]; then\n"
-           "            rest=${name#\"$typed\"}\n"
-           "            rest=${rest# }\n"
-           "            next+=\" ${rest%%%% *}\"\n"
-           "        fi\n"
-           "    done\n"
-           "    case $command in\n"
+           "    COMPREPLY=()\n");
+    print_command_search("next+=\" ${rest%% *}\"");
+    printf("    case $command in\n"
            "    '') options=\"$next --help\" ;;\n");
     for (uint32_t i = 0; command_at(i) != NULL; i++) {
         print_bash_command(command_at(i));
@@ -174,14 +129,15 @@ static void print_bash(void)
 }
 
 /* Print an argument of zsh's _arguments, which describes one option. */
-static void print_zsh_spec(const char *dashes, const char *name, char tie, const struct flag *flag)
+static void
+print_zsh_spec(const char *dashes, const char *name, char tie, const struct option_row *flag)
 {
     printf(" \\\n            '%s%s", dashes, name);
     if (flag->value != NULL) {
         putchar(tie);
     }
     putchar('[');
-    print_quoted(flag->doc, "[]:\\", "'\\''");
+    print_quoted(flag->help, "[]:\\", "'\\''");
     putchar(']');
     if (flag->value != NULL) {
         putchar(':');
@@ -193,16 +149,15 @@ static void print_zsh_spec(const char *dashes, const char *name, char tie, const
 
 static void print_zsh_command(const struct command *command)
 {
-    struct flags flags;
-    list_flags(command, &flags);
-    uint32_t words = count_words(command->name);
+    const struct flags flags = flags_of(command);
+    uint32_t words = strchr(command->name, ' ') == NULL ? 1 : 2;
     printf("    '%s')\n"
            "        shift %u words\n"
            "        (( CURRENT -= %u ))\n"
            "        _arguments",
            command->name, words, words);
     for (uint32_t i = 0; i < flags.count; i++) {
-        const struct flag *flag = &flags.list[i];
+        const struct option_row *flag = flags.rows[i];
         print_zsh_spec("--", flag->name, '=', flag);
         if (flag->letter != '\0') {
             print_zsh_spec("-", (const char[]){flag->letter, '\0'}, '+', flag);
@@ -217,21 +172,9 @@ static void print_zsh(void)
            "# zsh completion of thole, made by `thole completion zsh`.\n"
            "_thole()\n{\n"
            "    local typed=\"${(j: :)words[2,CURRENT - 1]}\" name rest command=''\n"
-           "    local -a next\n"
-           "    for name in");
-    for (uint32_t i = 0; command_at(i) != NULL; i++) {
-        printf(" '%s'", command_at(i)->name);
-    }
-    printf("; do\n"
-           "        if [[ $typed == \"$name\" || $typed == \"$name \"* ]]; then\n"
-           "            command=$name\n"
-           "        elif [[ -z $typed || $name == \"$typed \"* ]]; then\n"
-           "            rest=${name#\"$typed\"}\n"
-           "            rest=${rest# }\n"
-           "            next+=(${rest%%%% *})\n"
-           "        fi\n"
-           "    done\n"
-           "    case $command in\n"
+           "    local -a next\n");
+    print_command_search("next+=(${rest%% *})");
+    printf("    case $command in\n"
            "    '')\n"
            "        compadd -- ${(u)next} --help\n"
            "        ;;\n");
@@ -245,21 +188,20 @@ static void print_zsh(void)
 
 static void print_fish_command(const struct command *command)
 {
-    struct flags flags;
-    list_flags(command, &flags);
+    const struct flags flags = flags_of(command);
     const char *last = strrchr(command->name, ' ');
     printf("complete -c thole -n '__thole_before \"%s\"' -f -a %s -d '", command->name,
            last == NULL ? command->name : last + 1);
     print_quoted(command->summary, "\\", "\\'");
     printf("'\n");
     for (uint32_t i = 0; i < flags.count; i++) {
-        const struct flag *flag = &flags.list[i];
+        const struct option_row *flag = flags.rows[i];
         printf("complete -c thole -n '__thole_within \"%s\"' -l %s", command->name, flag->name);
         if (flag->letter != '\0') {
             printf(" -s '%c'", flag->letter);
         }
         printf("%s -d '", flag->value == NULL ? "" : is_file(flag) ? " -r -F" : " -x");
-        print_quoted(flag->doc, "\\", "\\'");
+        print_quoted(flag->help, "\\", "\\'");
         printf("'\n");
     }
 }

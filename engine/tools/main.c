@@ -5,7 +5,6 @@
 #include "bench/bench.h"
 #include "engine/tools/common/command.h"
 
-#include <argp.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdbool.h>
@@ -202,8 +201,7 @@ static int run(const struct command *command, int argc, char **argv)
     if (reserve_closed_descriptors(&fault) != 0) {
         return command_fail(&fault);
     }
-    int code =
-        command->run != NULL ? command_run(command, argc, argv) : command->run_argv(argc, argv);
+    int code = command_run(command, argc, argv);
     bool written = fflush(stdout) == 0 && ferror(stdout) == 0;
     if (code == 0 && wants_output && !written) {
         fault_set(&fault, FAULT_ENVIRONMENT, "cannot write to stdout: is it full?");
@@ -214,7 +212,6 @@ static int run(const struct command *command, int argc, char **argv)
 
 int main(int argc, char **argv)
 {
-    argp_err_exit_status = FAULT_USAGE;
     if (argc < 2) {
         print_help(stderr);
         return FAULT_USAGE;
