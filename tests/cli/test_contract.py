@@ -9,7 +9,7 @@ import subprocess
 import time
 
 import harness
-from harness import PATIENCE_S, has_records, thole, wait_for
+from harness import PATIENCE_S, has_records, help_texts, thole, wait_for
 from harness.commands import QUICK, SMALL, CommandCase
 
 COMMANDS = [["demo"], ["bench", "run"], ["bench", "sweep"], ["bench", "failover"],
@@ -31,6 +31,36 @@ COMMANDS = [["demo"], ["bench", "run"], ["bench", "sweep"], ["bench", "failover"
 SCREEN_LINES = 40
 SCREEN_COLUMNS = 80
 QUICKSTART_LINES = 1  # What bench/quickstart.sh says before it starts the demo on a built tree.
+
+
+class Agreement(CommandCase):
+    """All commands treat a kind of flag alike."""
+
+    def test_all_commands_treat_json_idle_and_large_numbers_alike(self):
+        too_large = {"N": "9" * 20, "OFFSET": "9" * 20, "INDEX": "9" * 20, "BYTES": "9" * 20,
+                     "TIME": "9" * 20 + "s", "DURATION": "9" * 20 + "s"}
+        self.assertEqual(len(help_texts.commands()), len(COMMANDS))
+        for name in help_texts.commands():
+            for flag, (short, value) in help_texts.flags(name).items():
+                with self.subTest(f"{name} {flag}"):
+                    if flag == "--json":
+                        self.assertEqual(short, "-j")
+                    elif flag == "--idle":
+                        self.assertIsNone(self.refusal(name, flag, "SPIN"))
+                        self.assertIsNotNone(self.refusal(name, flag, "never"))
+                    elif value in too_large:
+                        self.assertIn("limit", self.refusal(name, flag, too_large[value]) or "")
+
+    def refusal(self, name, flag, value):
+        """The message that refuses a value, or None. A second mistake follows the value, so the
+        command never runs. Commands with a workload read their values after the whole line."""
+        mistake = "--no-such-flag"
+        if "--workload" in help_texts.flags(name):
+            mistake = "--size=x" if flag != "--size" else "--seed=x"
+        needed = ["--repeat=2"] if name == "bench sweep" else []
+        process = thole(*name.split(), *needed, f"{flag}={value}", mistake, cwd=self.folder)
+        self.assert_exit(process, 2)
+        return process.stderr if flag in process.stderr else None
 
 
 class Usage(CommandCase):

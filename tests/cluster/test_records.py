@@ -363,7 +363,7 @@ class Usage(Records):
             self.assert_ran(run(command, "-c", made.path, "--node", "4"), 2, "[node 4]")
         self.assert_ran(run("read", "-c", made.path, "--count", "x"), 2, "--count")
         for value in "x", "-1", "":
-            self.assert_ran(run("tail", "-c", made.path, "-n", value), 2, "-n: ")
+            self.assert_ran(run("tail", "-c", made.path, "-n", value), 2, "--count: ")
         self.assert_ran(run("tail", "-c", made.path, "-n", "+5"), 2, "--from OFFSET")
 
     def test_a_reader_that_goes_away_ends_the_command(self):
