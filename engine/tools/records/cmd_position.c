@@ -96,7 +96,7 @@ static bool
 request(struct cluster_query *cluster, struct position *position, enum wire_position_action action)
 {
     struct query_positions *answer = &position->answer;
-    position->request.action = action;
+    position->request.action = (uint8_t)action;
     if (!cluster_ask_leader(cluster, POSITION_TIMEOUT_S * CLOCK_NS_PER_S, try_request, position)) {
         fault_timeout(cluster);
         return false;
