@@ -26,17 +26,6 @@ const char *const idle_mode_names[] = {
 };
 #define MODE_COUNT (sizeof(idle_mode_names) / sizeof(idle_mode_names[0]) - 1)
 
-bool idle_mode_parse(const char *name, enum idle_mode *mode)
-{
-    for (uint32_t i = 0; i < MODE_COUNT; i++) {
-        if (strcmp(name, idle_mode_names[i]) == 0) {
-            *mode = (enum idle_mode)i;
-            return true;
-        }
-    }
-    return false;
-}
-
 const char *idle_mode_name(enum idle_mode mode)
 {
     ASSERT((uint32_t)mode < MODE_COUNT);

@@ -118,8 +118,6 @@ void idle_step(struct idle *idle,
                bool log_or_client_work,
                uint64_t deadline_ns);
 
-/* Parse "auto", "spin" and so on. False: there is no such mode, and `*mode` is unchanged. */
-MUST_USE bool idle_mode_parse(const char *name, enum idle_mode *mode);
 const char *idle_mode_name(enum idle_mode mode);
 
 /* Call this between two tasks of one loop: yield to other threads on this CPU, if the mode yields

@@ -12,19 +12,6 @@
 
 #define START_NS 1000000000000ull /* Any time will do. */
 
-static void every_mode_has_a_name_that_parses(void **state)
-{
-    (void)state;
-    for (uint32_t i = IDLE_AUTO; i <= IDLE_SLEEP; i++) {
-        enum idle_mode mode = IDLE_AUTO;
-        assert_true(idle_mode_parse(idle_mode_name((enum idle_mode)i), &mode));
-        assert_int_equal(mode, i);
-    }
-    enum idle_mode mode = IDLE_YIELD;
-    assert_false(idle_mode_parse("snooze", &mode));
-    assert_int_equal(mode, IDLE_YIELD);
-}
-
 static void spin_mode_never_yields_or_sleeps(void **state)
 {
     (void)state;
@@ -491,7 +478,6 @@ static void a_clock_that_runs_backwards_fails_an_assertion(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_mode_has_a_name_that_parses),
         cmocka_unit_test(spin_mode_never_yields_or_sleeps),
         cmocka_unit_test(yield_mode_yields_only_after_an_empty_poll),
         cmocka_unit_test(block_mode_spins_first_and_then_waits),

@@ -9,7 +9,6 @@
 #include "engine/base/fault.h"
 #include "engine/tools/common/option.h"
 
-#include <argp.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -30,9 +29,6 @@ struct command {
 
     /* Returns the program's exit code: 0 or one of enum fault_code. */
     int (*run)(void *arguments);
-
-    const struct argp *argp;
-    int (*run_argv)(int argc, char **argv);
 };
 
 /* Command `number` in the order of `thole --help` (engine/tools/main.c); NULL after the last. */
@@ -44,27 +40,6 @@ int command_run(const struct command *command, int argc, char **argv);
 
 /* The words of that command line as they were typed, then NULL; NULL if there was no memory. */
 char *const *command_typed_words(void);
-
-/* Parse argv into `arguments`. A usage error ends the program with FAULT_USAGE. */
-void command_parse_arguments(const struct argp *argp, int argc, char **argv, void *arguments);
-
-/* Split argv at the first `--`; the arguments after it are for DPDK's EAL. Returns the new argc. */
-int command_split_eal(int argc, char **argv, int *eal_argc, char ***eal_argv);
-
-#define COMMAND_OPTION_CONFIG                                                                      \
-    {                                                                                              \
-        "config", 'c', "FILE", 0,                                                                  \
-            "The cluster's configuration ($" CONFIG_VARIABLE ", else " CONFIG_FILE_DEFAULT ")", 0  \
-    }
-
-/* Set *path to that file, unless it is set. If there is none, print a usage error and exit. */
-void command_default_config(const struct argp_state *state, const char **path);
-
-/* The `default` case of a parser whose command reads a configuration and takes no arguments. */
-error_t command_parse_config(int key, char *value, struct argp_state *state, const char **path);
-
-/* Parse the value of `--node`. If it is invalid, print a usage error and exit. */
-uint8_t command_parse_node(const struct argp_state *state, const char *value);
 
 /* Call `once`, which prints and returns an exit code. With `watch` repeat it every second until a
  * signal ends the program or `once` fails to print; on a terminal each output replaces the previous
