@@ -2,7 +2,11 @@
 
 QEMU's filter `blklogwrites` records every write and flush in the format of the kernel's
 dm-log-writes. After a power cut the disk is made anew: its content from before the guest started,
-and the writes up to the last flush."""
+and the writes up to the last flush.
+
+A node of the format `raw` lies above the filter. QEMU turns a write without a cache into a write
+and a flush, and a node skips that flush unless another of its writes has ended since the last one.
+Only the nodes below it then get the flush, so the filter must not be the topmost."""
 import os
 import shutil
 import struct
@@ -32,9 +36,10 @@ class Disk:
         ignores = "on" if self.ignores_flushes else "off"
         return ["-blockdev", f"driver=file,node-name={name}-content,filename={self.path}",
                 "-blockdev", f"driver=file,node-name={name}-log,filename={self.requests}",
-                "-blockdev", f"driver=blklogwrites,node-name={name},file={name}-content,"
+                "-blockdev", f"driver=blklogwrites,node-name={name}-filter,file={name}-content,"
                              f"log={name}-log,log-sector-size={SECTOR_BYTES},"
                              f"cache.no-flush={ignores}",
+                "-blockdev", f"driver=raw,node-name={name},file={name}-filter",
                 "-device", f"{self.device},drive={name},bus=pcie.0,addr=0{self.slot}.0"]
 
     def read_requests(self):
