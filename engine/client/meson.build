@@ -1,8 +1,8 @@
 # The client, its configuration and the frame codec, for the engine and for the public library. They
 # need neither DPDK nor liburing.
 client_core_sources = files(
-  '../config/config.c', '../config/host_names.c', '../config/keys.c', '../config/log_size.c',
-  '../config/text.c',
+  '../config/config.c', '../config/group.c', '../config/host_names.c', '../config/keys.c',
+  '../config/log_size.c', '../config/text.c',
   '../identity/log_identity.c',
   '../wire/admin_frames.c', '../wire/client_frames.c', '../wire/fixed_parts.c', '../wire/flow_frames.c',
   '../wire/items.c', '../wire/member_frames.c', '../wire/sessions.c', '../wire/wire.c',

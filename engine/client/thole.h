@@ -145,6 +145,17 @@ struct thole_error {
  * NULL, if the options are wrong or the machine has not enough memory or sockets. */
 struct thole *thole_open(const struct thole_options *options, struct thole_error *error);
 
+/* The same for one Raft group of a cluster with several; thole_open() opens group 0. Each group is
+ * a log with its own order, offsets, sessions and locks. options.cluster and options.addresses are
+ * those in the nodes' configuration, for every group. */
+struct thole *
+thole_open_group(const struct thole_options *options, uint32_t group, struct thole_error *error);
+
+/* The group of a key among `group_count` groups; 0 counts as 1. Every version and the command
+ * `thole append --group-by` give the same result. If `group_count` rises, some keys move to the new
+ * groups, and the order of a key's records across that move is not kept. */
+uint32_t thole_group_of_key(const void *key, size_t key_bytes, uint32_t group_count);
+
 /* Close the client at once. Appends without an outcome stay unknown, so call thole_flush() first.
  * NULL is ignored. */
 void thole_close(struct thole *client);

@@ -44,6 +44,7 @@ END = 2**64 - 2
 OUTCOMES = ("committed", "refused", "unknown")
 REASONS = ("none", "timed_out", "condition", "fenced", "expired", "full", "gap")
 ROLES = ("follower", "candidate", "leader", "learner")
+GROUPS_MAX = 64
 COMPLETIONS_AT_ONCE = 256
 RECORDS_HELD_MAX = 512  # Records that a read fetches at once.
 DATA_HELD_MAX = 320 << 10  # Bytes of these records. The last 60,000 are room for a long one.
@@ -179,7 +180,9 @@ class _Handle(ctypes.c_void_p):
 
 
 _FUNCTIONS: Dict[str, Any] = {
-    "thole_open": (_Handle, [ctypes.POINTER(_Options), ctypes.POINTER(_Error)]),
+    "thole_open_group": (_Handle, [ctypes.POINTER(_Options), ctypes.c_uint32,
+                                   ctypes.POINTER(_Error)]),
+    "thole_group_of_key": (ctypes.c_uint32, [ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint32]),
     "thole_close": (None, [ctypes.c_void_p]),
     "thole_append": (ctypes.c_int, [_Handle, ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint64]),
     "thole_append_at": (ctypes.c_int, [_Handle, ctypes.c_char_p, ctypes.c_size_t,
@@ -231,6 +234,14 @@ _Handle._close = _library.thole_close  # This reference stays valid while the in
 def version() -> str:
     """The version of libthole."""
     return str(_library.thole_version().decode())
+
+
+def group_of_key(key: Union[str, bytes], group_count: int) -> int:
+    """The group of a key among `group_count` groups. Text counts as its bytes in UTF-8."""
+    if not 1 <= group_count <= GROUPS_MAX:
+        raise ValueError(f"group_count is {group_count}, but must be 1 to {GROUPS_MAX}")
+    data = key.encode() if isinstance(key, str) else memoryview(key).tobytes()
+    return int(_library.thole_group_of_key(data, len(data), group_count))
 
 
 # ---- The interface ----
@@ -421,11 +432,15 @@ class Lock:
 
 class Client:
     """A client of a cluster. Give either the path of its configuration, or its id as `cluster` and
-    its `addresses`, "IP:PORT,IP:PORT,..."."""
+    its `addresses`, "IP:PORT,IP:PORT,...". `group` chooses one of several Raft groups."""
 
     def __init__(self, config: Union[str, bytes, os.PathLike[str], None] = None, *,
                  addresses: Optional[str] = None, cluster: int = 0, session: Optional[str] = None,
-                 memory_bytes: int = 0, timeout: float = 0.0, records_max: int = 0) -> None:
+                 memory_bytes: int = 0, timeout: float = 0.0, records_max: int = 0,
+                 group: int = 0) -> None:
+        if not 0 <= group < GROUPS_MAX:
+            raise Error(errno.EINVAL,
+                        f"there is no group {group}: groups are 0 to {GROUPS_MAX - 1}")
         options = _Options(
             config_path=None if config is None else os.fsencode(config),
             addresses=None if addresses is None else addresses.encode(), cluster=cluster,
@@ -436,7 +451,8 @@ class Client:
         self._tags = itertools.count(1)
         self._reading: Optional[weakref.ref[_Batches]] = None
         self._forks = _forks
-        self._handle: _Handle = _library.thole_open(ctypes.byref(options), ctypes.byref(error))
+        self._handle: _Handle = _library.thole_open_group(ctypes.byref(options), group,
+                                                          ctypes.byref(error))
         if not self._handle:
             raise Error(error.code, error.text.decode())
 

@@ -3,6 +3,7 @@
 #include "engine/client/thole_internal.h"
 
 #include "engine/base/text/ascii.h"
+#include "engine/config/group.h"
 #include "engine/config/host_names.h"
 #include "net/udp/nic_socket.h"
 
@@ -132,6 +133,31 @@ find_cluster(struct config *config, const struct thole_options *options, struct 
     return parse_addresses(config, options->addresses, fault);
 }
 
+/* Replace the configuration of the cluster by that of one group. */
+static int choose_group(struct config *config,
+                        const struct thole_options *options,
+                        uint32_t group,
+                        struct fault *fault)
+{
+    char why[FAULT_TEXT_BYTES / 2];
+    if (options->config_path != NULL) {
+        if (config_check_group(config, options->config_path, group, fault) != 0) {
+            return -EINVAL;
+        }
+    } else if (group >= GROUPS_MAX) {
+        fault_set(fault, FAULT_USAGE, "there is no group %u: a cluster has at most groups 0 to %u",
+                  group, GROUPS_MAX - 1);
+        return -EINVAL;
+    } else {
+        config->group_count = group + 1; /* A list of addresses does not tell the number. */
+        if (!config_groups_fit(config, why)) {
+            return refuse(fault, -EINVAL, why);
+        }
+    }
+    config_group(config, group, config);
+    return 0;
+}
+
 static void copy_cluster(struct config *config, const struct thole_port *port)
 {
     ASSERT(port->node_count > 0);
@@ -204,6 +230,7 @@ static int plan_make(struct plan *plan, const struct thole_options *options, str
         copy_cluster(&plan->config, setup->port);
     } else {
         result = find_cluster(&plan->config, options, fault);
+        result = result != 0 ? result : choose_group(&plan->config, options, setup->group, fault);
     }
     if (result == 0) {
         result = check_bounds(options, fault);
@@ -328,17 +355,28 @@ int thole_open_with(const struct thole_options *options,
 
 struct thole *thole_open(const struct thole_options *options, struct thole_error *error)
 {
+    return thole_open_group(options, 0, error);
+}
+
+struct thole *
+thole_open_group(const struct thole_options *options, uint32_t group, struct thole_error *error)
+{
+    struct thole_setup setup = {.group = group};
     struct fault fault = {0};
     struct thole *client = NULL;
-    int result = options == NULL
-                     ? refuse(&fault, -EINVAL, "`options` is NULL")
-                     : thole_open_with(options, &(struct thole_setup){0}, &client, &fault);
+    int result = options == NULL ? refuse(&fault, -EINVAL, "`options` is NULL")
+                                 : thole_open_with(options, &setup, &client, &fault);
     if (error != NULL) {
         _Static_assert(THOLE_ERROR_BYTES >= FAULT_TEXT_BYTES, "the text of a fault fits");
         error->code = -result;
         (void)snprintf(error->text, sizeof error->text, "%s", fault.text);
     }
     return client;
+}
+
+uint32_t thole_group_of_key(const void *key, size_t key_bytes, uint32_t group_count)
+{
+    return group_count == 0 ? 0 : config_group_of_key(key, key_bytes, group_count);
 }
 
 void thole_close(struct thole *client)

@@ -7,6 +7,7 @@
 #include "engine/config/config.h"
 
 #include "engine/base/text/units.h"
+#include "engine/config/group.h"
 #include "engine/config/host_names.h"
 #include "engine/config/keys.h"
 #include "engine/config/log_size.h"
@@ -300,7 +301,7 @@ static uint32_t key_line(const struct parse *parse, enum config_key key)
     return line != 0 ? line : parse->line;
 }
 
-static bool is_same_host(const struct config_node *a, const struct config_node *b)
+bool config_same_host(const struct config_node *a, const struct config_node *b)
 {
     uint32_t own = a->address.ipv4;
     uint32_t other = b->address.ipv4;
@@ -313,13 +314,13 @@ static void check_pair(struct parse *parse, uint32_t slot, uint32_t earlier)
 {
     const struct config_node *node = &parse->config->nodes[slot];
     const struct config_node *other = &parse->config->nodes[earlier];
-    if (is_same_host(node, other) && nic_address_equal(node->address, other->address) &&
+    if (config_same_host(node, other) && nic_address_equal(node->address, other->address) &&
         node->port == other->port) {
         refuse(parse, parse->key_lines[slot][CONFIG_KEY_ADDRESS],
                "[node %u] has the same address as [node %u]", node->id, other->id);
     }
     if (node->data[0] != '\0' && strcmp(node->data, other->data) == 0 &&
-        is_same_host(node, other)) {
+        config_same_host(node, other)) {
         refuse(parse, parse->key_lines[slot][CONFIG_KEY_DATA],
                "[node %u] has the same `data` as [node %u]", node->id, other->id);
     }
@@ -344,6 +345,14 @@ static void check_nodes(struct parse *parse)
         for (uint32_t j = 0; j < i; j++) {
             check_pair(parse, i, j);
         }
+    }
+}
+
+static void check_groups(struct parse *parse)
+{
+    char why[FAULT_TEXT_BYTES / 2];
+    if (!config_groups_fit(parse->config, why)) {
+        refuse(parse, key_line(parse, CONFIG_KEY_GROUPS), "%s", why);
     }
 }
 
@@ -404,6 +413,7 @@ static void check_raft(struct parse *parse)
 static void set_defaults(struct config *config)
 {
     *config = (struct config){
+        .group_count = 1,
         .spec = "udp",
         .durability = CONFIG_DSYNC,
         .size_bytes = 256ull << 20,
@@ -461,6 +471,7 @@ static int parse_text(struct parse *parse, struct config_span all)
     parse->line = text.line == 0 ? 1 : text.line;
     if (parse->fault_line == 0) {
         check_nodes(parse);
+        check_groups(parse);
         check_storage(parse);
         check_raft(parse);
     }
@@ -495,6 +506,16 @@ static bool has_log(const char *data)
     int bytes = snprintf(path, sizeof path, "%s/log", data);
     return (bytes < PATH_MAX && stat(path, &status) == 0) ||
            (stat(data, &status) == 0 && S_ISBLK(status.st_mode));
+}
+
+/* The device of another machine does not exist here, so then its name decides. */
+static bool is_device(const char *data)
+{
+    struct stat status;
+    if (stat(data, &status) == 0) {
+        return S_ISBLK(status.st_mode);
+    }
+    return strncmp(data, "/dev/", 5) == 0 && strncmp(data, "/dev/shm/", 9) != 0;
 }
 
 static int refuse_file(struct fault *fault, const char *path, int error, const char *why)
@@ -560,6 +581,9 @@ int config_load(struct config *config, const char *path, struct fault *fault)
     int result =
         bytes < 0 ? (int)bytes : parse_text(&parse, (struct config_span){text, (uint32_t)bytes});
     free(text);
+    for (uint32_t i = 0; result == 0 && config->group_count > 1 && i < config->node_count; i++) {
+        config->nodes[i].data_is_device = is_device(config->nodes[i].data);
+    }
     if (result == 0) {
         result = config_host_resolve_all(config, path, config_host_resolve, fault);
     }

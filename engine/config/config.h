@@ -1,6 +1,7 @@
 /* config.h: the configuration of a cluster: one INI file for all of its nodes and clients.
  *
  *     [cluster]   id = 9f3c0a4e5b6d7788             hexadecimal, not 0
+ *                 groups = 4                        optional: Raft groups in each node; see group.h
  *     [node N]    address = 127.0.0.1:7001          or HOST:PORT; N from 1 to NODE_ID_MAX
  *                 data = n1                         folder or device; relative to the file
  *                 spec = af_xdp:veth1               optional: instead of [net] spec
@@ -33,12 +34,14 @@
 #define CONFIG_SPEC_BYTES     NIC_SPEC_BYTES
 #define CONFIG_FILE_BYTES_MAX 65536u
 #define CONFIG_VALUE_BYTES    1024u /* The text of one value. */
+#define GROUPS_MAX            64u
 
 enum config_durability { CONFIG_DSYNC, CONFIG_MEMORY };
 
 /* In the order of the table in docs/reference/configuration.md. */
 enum config_key {
     CONFIG_KEY_ID,
+    CONFIG_KEY_GROUPS,
     CONFIG_KEY_ADDRESS,
     CONFIG_KEY_DATA,
     CONFIG_KEY_NODE_SPEC,
@@ -65,6 +68,7 @@ struct config_node {
     int host_error;               /* Why the host was not found: an error of getaddrinfo(). */
     uint32_t address_line;        /* The line of `address` in the file. */
     char data[CONFIG_PATH_BYTES]; /* Absolute, or relative to the working folder; "": none. */
+    bool data_is_device;          /* A block device, and not a folder. */
     char data_fault[FAULT_TEXT_BYTES]; /* Why `data` cannot be used, for config_node_of(); or "". */
     char spec[CONFIG_SPEC_BYTES];      /* The node's own one, or that of [net]. */
     uint32_t given;                    /* A set of enum config_key: those that the file has. */
@@ -74,6 +78,7 @@ struct config_node {
 
 struct config {
     uint64_t cluster;
+    uint32_t group_count; /* 1 to GROUPS_MAX. */
     uint32_t node_count;
     struct config_node nodes[NODES_MAX]; /* Ascending by id. */
     char spec[CONFIG_SPEC_BYTES];
@@ -120,6 +125,9 @@ MUST_USE bool config_resolve_address(const char *text, struct nic_address *addre
  * `data` although the log is durable. */
 const struct config_node *
 config_node_of(const struct config *config, uint32_t id, struct fault *fault);
+
+/* Whether two nodes of a file run on one machine, as far as the file shows that. */
+bool config_same_host(const struct config_node *a, const struct config_node *b);
 
 /* For commands that make every node of the file a voter. Returns 0, or -EINVAL with the fault set.
  */

@@ -12,6 +12,7 @@
 
 enum value_kind {
     VALUE_ID,
+    VALUE_GROUPS,
     VALUE_ADDRESS,
     VALUE_DATA,
     VALUE_SPEC,
@@ -35,6 +36,7 @@ static const struct {
     bool zero;
 } keys[CONFIG_KEY_COUNT] = {
     [CONFIG_KEY_ID] = {"id", CONFIG_SECTION_CLUSTER, VALUE_ID, "1 to 16 hexadecimal digits, not 0"},
+    [CONFIG_KEY_GROUPS] = {"groups", CONFIG_SECTION_CLUSTER, VALUE_GROUPS, "a number from 1 to 64"},
     [CONFIG_KEY_ADDRESS] = {"address", CONFIG_SECTION_NODE, VALUE_ADDRESS,
                             "IPV4:PORT or HOST:PORT, e.g. 127.0.0.1:7001"},
     [CONFIG_KEY_DATA] = {"data", CONFIG_SECTION_NODE, VALUE_DATA, "a path shorter than 512 bytes"},
@@ -73,6 +75,7 @@ static const struct {
                                 SCRUB_EVERY_NS_MAX},
 };
 
+_Static_assert(GROUPS_MAX == 64, "the form of `groups` names it");
 _Static_assert(CONFIG_PATH_BYTES == 512, "the form of `data` names it");
 _Static_assert(SEGMENT_BYTES_MIN == 256 * 1024, "the form of `segment` names it");
 _Static_assert(CATCHUP_BYTES_PER_S_MIN == 1ull << 20, "the form of `catchup` names it");
@@ -145,6 +148,16 @@ static bool read_id(const char *value, uint64_t *id)
     }
     *id = read;
     return read != 0;
+}
+
+static bool read_groups(const char *value, uint32_t *count)
+{
+    uint64_t read = 0;
+    if (!units_parse_number(value, 1, GROUPS_MAX, &read)) {
+        return false;
+    }
+    *count = (uint32_t)read;
+    return true;
 }
 
 /* Parse a decimal number up to `max`, without leading zeros, and advance *text behind it. */
@@ -271,6 +284,8 @@ bool config_key_set(struct config *config,
     switch (keys[key].kind) {
     case VALUE_ID:
         return read_id(value, &config->cluster);
+    case VALUE_GROUPS:
+        return read_groups(value, &config->group_count);
     case VALUE_ADDRESS:
         return read_address(value, node);
     case VALUE_SPEC:
@@ -315,6 +330,9 @@ const char *config_key_value(const struct config *config,
     switch (keys[key].kind) {
     case VALUE_ID:
         (void)snprintf(text, CONFIG_VALUE_BYTES, "%016llx", (unsigned long long)config->cluster);
+        break;
+    case VALUE_GROUPS:
+        (void)snprintf(text, CONFIG_VALUE_BYTES, "%u", config->group_count);
         break;
     case VALUE_ADDRESS:
         write_address(node, text);

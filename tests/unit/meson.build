@@ -51,6 +51,7 @@ unit_tests = {
   'client_writer_faults': [engine],
   'poll_loop': [engine],
   'config': [engine],
+  'config_group': [engine],
   'host_watch': [engine, declare_dependency(sources: files('../../engine/config/host_watch.c'))],
   'configuration': [engine],
   'option': [base, declare_dependency(sources: files('../../engine/tools/common/option.c'))],

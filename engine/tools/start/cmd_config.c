@@ -84,6 +84,13 @@ static const char *ipv4_text(const struct config_node *node, char text[NIC_ADDRE
     return text;
 }
 
+/* Released programs refuse the keys that came later. So the output has those only if the file has
+ * them, and these programs can read the output for a file that they can read. */
+static bool is_shown(const struct config *config, enum config_key key)
+{
+    return key != CONFIG_KEY_GROUPS || (config->given >> key & 1) != 0;
+}
+
 /* ---- Text. ---- */
 
 /* Print a comment after a value: that it is the default, or the address of a host. */
@@ -118,6 +125,9 @@ static int print_keys(const struct config *config,
     char path[PATH_MAX];
     char value[PATH_MAX + 2];
     for (enum config_key key = range[0]; key <= range[1]; key++) {
+        if (!is_shown(config, key)) {
+            continue;
+        }
         if (strcmp(section, config_key_section(key)) != 0) {
             section = config_key_section(key);
             printf(node != NULL ? "\n[%s %u]\n" : "\n[%s]\n", section, node != NULL ? node->id : 0);
@@ -149,7 +159,7 @@ static int print_keys(const struct config *config,
 
 static int print_text(const struct config *config, const char *path, struct fault *fault)
 {
-    static const enum config_key cluster[2] = {CONFIG_KEY_ID, CONFIG_KEY_ID};
+    static const enum config_key cluster[2] = {CONFIG_KEY_ID, CONFIG_KEY_ADDRESS - 1};
     static const enum config_key nodes[2] = {CONFIG_KEY_ADDRESS, CONFIG_KEY_NODE_SPEC};
     static const enum config_key rest[2] = {CONFIG_KEY_NET_SPEC, CONFIG_KEY_COUNT - 1};
     printf("; ");
@@ -192,7 +202,7 @@ static void list_defaults(const struct config *config, const struct config_node 
         const char *section = config_key_section(key);
         bool of_node = strcmp(section, "node") == 0;
         uint32_t given = node != NULL ? node->given : config->given;
-        if (of_node != (node != NULL) || (given >> key & 1) != 0) {
+        if (of_node != (node != NULL) || (given >> key & 1) != 0 || !is_shown(config, key)) {
             continue;
         }
         if (of_node) {
@@ -240,9 +250,13 @@ static int print_json(const struct config *config, const char *path, struct faul
         {"scrub_every_ns", payload_number(config->scrub_every_ns)},
         {0},
     });
+    json_t *cluster = json_pack("{s:s}", "id", config_key_value(config, NULL, CONFIG_KEY_ID, id));
+    if (is_shown(config, CONFIG_KEY_GROUPS)) {
+        json_object_set_new(cluster, "groups", payload_number(config->group_count));
+    }
     json_t *all = payload_object((struct payload_member[]){
         {"path", payload_path(path)},
-        {"cluster", json_pack("{s:s}", "id", config_key_value(config, NULL, CONFIG_KEY_ID, id))},
+        {"cluster", cluster},
         {"nodes", nodes},
         {"net", json_pack("{s:s}", "spec", config->spec)},
         {"storage", storage},

@@ -1,0 +1,157 @@
+/* group.c: see group.h. */
+#include "engine/config/group.h"
+
+#include "engine/base/crc.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define ID_STEP         0x9e3779b97f4a7c15ull
+#define WHY_BYTES       (FAULT_TEXT_BYTES / 2)
+#define DATA_SUFFIX_MAX "/group63"
+#define JUMP_MULTIPLIER 2862933555777941757ull
+
+_Static_assert(GROUPS_MAX == 64, "DATA_SUFFIX_MAX contains the last number");
+
+/* A host that was not found has its port only in `port`. */
+static uint32_t port_of(const struct config_node *node)
+{
+    return node->host[0] != '\0' ? node->port : node->address.port;
+}
+
+static void move_port(uint16_t *port, uint32_t group)
+{
+    if (*port != 0) {
+        ASSERT(*port + GROUP_PORT_STEP * group <= UINT16_MAX);
+        *port = (uint16_t)(*port + GROUP_PORT_STEP * group);
+    }
+}
+
+static void move_data(struct config_node *node, uint32_t group)
+{
+    size_t at = strlen(node->data);
+    if (group == 0 || at == 0) {
+        return;
+    }
+    const char *joint = node->data_is_device ? "." : node->data[at - 1] == '/' ? "group" : "/group";
+    int bytes = snprintf(node->data + at, sizeof node->data - at, "%s%u", joint, group);
+    ASSERT(bytes > 0 && (size_t)bytes < sizeof node->data - at);
+}
+
+void config_group(const struct config *all, uint32_t group, struct config *one)
+{
+    ASSERT(group < all->group_count);
+    if (one != all) {
+        *one = *all;
+    }
+    one->cluster ^= group * ID_STEP;
+    one->group_count = 1;
+    one->given &= ~(1u << CONFIG_KEY_GROUPS);
+    for (uint32_t i = 0; i < one->node_count; i++) {
+        move_port(&one->nodes[i].port, group);
+        move_port(&one->nodes[i].address.port, group);
+        move_data(&one->nodes[i], group);
+    }
+}
+
+static bool node_fits(const struct config_node *node, uint32_t count, char why[WHY_BYTES])
+{
+    uint32_t span = GROUP_PORT_STEP * (count - 1);
+    if (port_of(node) + span > UINT16_MAX) {
+        (void)snprintf(why, WHY_BYTES,
+                       "group %u of [node %u] would have port %u, because each group adds %u: "
+                       "give the node a port of at most %u",
+                       count - 1, node->id, port_of(node) + span, GROUP_PORT_STEP,
+                       UINT16_MAX - span);
+        return false;
+    }
+    if (count > 1 && strlen(node->data) + strlen(DATA_SUFFIX_MAX) >= CONFIG_PATH_BYTES) {
+        (void)snprintf(why, WHY_BYTES,
+                       "`data` of [node %u] is too long for the folders of groups: shorten it",
+                       node->id);
+        return false;
+    }
+    return true;
+}
+
+/* Whether no further group of `node` takes the port or the log of `other`. Two further groups can
+ * collide only if such a pair does too. */
+static bool pair_fits(const struct config_node *node,
+                      const struct config_node *other,
+                      uint32_t count,
+                      char why[WHY_BYTES])
+{
+    for (uint32_t group = 1; group < count && config_same_host(node, other); group++) {
+        struct config_node moved = *node;
+        move_data(&moved, group);
+        if (port_of(node) + GROUP_PORT_STEP * group == port_of(other) &&
+            node->address.ipv4 == other->address.ipv4) {
+            (void)snprintf(why, WHY_BYTES,
+                           "group %u of [node %u] would have port %u, which [node %u] has, because "
+                           "each group adds %u: give nodes on one host ports such as 7001 and 7002",
+                           group, node->id, port_of(other), other->id, GROUP_PORT_STEP);
+            return false;
+        }
+        if (moved.data[0] != '\0' && strcmp(moved.data, other->data) == 0) {
+            (void)snprintf(why, WHY_BYTES,
+                           "group %u of [node %u] would have its log in the `data` of [node %u]: "
+                           "give that node another folder",
+                           group, node->id, other->id);
+            return false;
+        }
+    }
+    return true;
+}
+
+bool config_groups_fit(const struct config *all, char why[FAULT_TEXT_BYTES / 2])
+{
+    ASSERT(all->group_count >= 1 && all->group_count <= GROUPS_MAX);
+    for (uint32_t group = 1; group < all->group_count; group++) {
+        if (all->cluster == group * ID_STEP) {
+            (void)snprintf(why, WHY_BYTES, "group %u would have the id 0: choose another `id`",
+                           group);
+            return false;
+        }
+    }
+    for (uint32_t i = 0; i < all->node_count; i++) {
+        if (!node_fits(&all->nodes[i], all->group_count, why)) {
+            return false;
+        }
+        for (uint32_t j = 0; j < all->node_count; j++) {
+            if (!pair_fits(&all->nodes[i], &all->nodes[j], all->group_count, why)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+int config_check_group(const struct config *all,
+                       const char *path,
+                       uint32_t group,
+                       struct fault *fault)
+{
+    if (group < all->group_count) {
+        return 0;
+    }
+    fault_set(fault, FAULT_USAGE,
+              "there is no group %u: the last group of %.200s is %u; `groups` in [cluster] sets "
+              "their number",
+              group, path, all->group_count - 1);
+    return -EINVAL;
+}
+
+/* The jump consistent hash (Lamping and Veach, 2014) of the key's CRC-32C. It divides integers, so
+ * that the result depends on no rounding. */
+uint32_t config_group_of_key(const void *key, uint64_t key_bytes, uint32_t count)
+{
+    ASSERT(count >= 1);
+    uint64_t state = key_bytes == 0 ? 0 : crc32c(0, key, key_bytes);
+    uint64_t group = 0;
+    for (uint64_t next = 0; next < count; next = ((group + 1) << 31) / ((state >> 33) + 1)) {
+        group = next;
+        state = state * JUMP_MULTIPLIER + 1;
+    }
+    return (uint32_t)group;
+}

@@ -1,0 +1,131 @@
+/* test_config_group.c: the configurations of groups, and the group of a key. */
+#include "engine/config/group.h"
+#include "tests/support/cmocka.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+static int parse(struct config *config, const char *groups, const char *nodes, struct fault *fault)
+{
+    char text[1024];
+    int bytes = snprintf(text, sizeof text, "[cluster]\nid = 1f\n%s\n%s", groups, nodes);
+    return config_parse(config, "c.ini", text, (uint32_t)bytes, fault);
+}
+
+#define NODES                                                                                      \
+    "[node 1]\naddress = 10.0.0.1:7001\ndata = n1\n[node 2]\naddress = db2:7002\ndata = n2/\n"
+
+static void group_0_is_the_cluster_without_groups(void **state)
+{
+    (void)state;
+    struct config plain;
+    struct config all;
+    struct fault fault = {0};
+    assert_int_equal(parse(&plain, "", NODES, &fault), 0);
+    assert_int_equal(plain.group_count, 1);
+    assert_int_equal(parse(&all, "Groups = 3 ; one for each core", NODES, &fault), 0);
+    assert_int_equal(all.group_count, 3);
+    config_group(&all, 0, &all);
+    assert_memory_equal(&all.nodes, &plain.nodes, 2 * sizeof plain.nodes[0]);
+    assert_int_equal(all.cluster, plain.cluster);
+    assert_int_equal(all.given, plain.given);
+}
+
+static void a_group_has_its_own_id_ports_and_logs(void **state)
+{
+    (void)state;
+    struct config all;
+    struct config one;
+    struct fault fault = {0};
+    assert_int_equal(parse(&all, "groups = 3", NODES, &fault), 0);
+    config_group(&all, 2, &one);
+    assert_int_equal(one.cluster, 0x3c6ef372fe94f835ull);
+    assert_int_equal(one.group_count, 1);
+    assert_int_equal(one.nodes[0].address.port, 7201);
+    assert_int_equal(one.nodes[1].port, 7202);
+    assert_int_equal(one.nodes[1].address.port, 0); /* The host was not looked up. */
+    assert_string_equal(one.nodes[0].data, "n1/group2");
+    assert_string_equal(one.nodes[1].data, "n2/group2");
+    all.nodes[0].data_is_device = true;
+    config_group(&all, 1, &one);
+    assert_string_equal(one.nodes[0].data, "n1.1");
+    assert_int_equal(config_check_group(&all, "c.ini", 2, &fault), 0);
+    assert_int_equal(config_check_group(&all, "c.ini", 3, &fault), -EINVAL);
+}
+
+static void groups_that_do_not_fit_are_refused_with_the_line(void **state)
+{
+    (void)state;
+    static const char *const cases[][3] = {
+        {"groups = 0", NODES, "1 to 64"},
+        {"groups = 65", NODES, "1 to 64"},
+        {"groups = 2", "[node 1]\naddress = db1:65436\n", "65536"},
+        {"groups = 3", "[node 1]\naddress = db:7200\n[node 2]\naddress = DB:7000\n", "7200"},
+        {"groups = 2",
+         "[node 1]\naddress = db:1\ndata = a\n[node 2]\naddress = db:2\ndata = a/group1\n",
+         "`data`"},
+    };
+    struct config config;
+    for (uint32_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct fault fault = {0};
+        assert_int_equal(parse(&config, cases[i][0], cases[i][1], &fault), -EINVAL);
+        assert_non_null(strstr(fault.text, "c.ini:3: "));
+        assert_non_null(strstr(fault.text, cases[i][2]));
+    }
+    struct fault fault = {0};
+    assert_int_equal(parse(&config, "groups = 2", cases[3][1], &fault), 0);
+}
+
+/* Users' records are where this function has put them. Never change these values. */
+static void the_group_of_a_key_is_frozen(void **state)
+{
+    (void)state;
+    static const uint32_t counts[] = {1, 2, 3, 8, 64};
+    static const struct {
+        const char *key;
+        uint32_t groups[5];
+    } vectors[] = {
+        {"", {0, 0, 0, 0, 0}},
+        {"a", {0, 0, 2, 7, 42}},
+        {"123456789", {0, 1, 2, 2, 2}},
+        {"customer-17", {0, 1, 2, 2, 2}},
+        {"Customer-17", {0, 0, 2, 4, 53}},
+        {"zürich", {0, 1, 1, 1, 63}},
+    };
+    for (uint32_t i = 0; i < sizeof vectors / sizeof vectors[0]; i++) {
+        for (uint32_t j = 0; j < sizeof counts / sizeof counts[0]; j++) {
+            assert_int_equal(config_group_of_key(vectors[i].key, strlen(vectors[i].key), counts[j]),
+                             vectors[i].groups[j]);
+        }
+    }
+}
+
+static void keys_spread_evenly_and_move_only_to_a_new_group(void **state)
+{
+    (void)state;
+    uint32_t keys[8] = {0};
+    for (uint32_t i = 0; i < 8000; i++) {
+        char key[16];
+        uint64_t bytes = (uint64_t)snprintf(key, sizeof key, "order-%u", i);
+        uint32_t before = config_group_of_key(key, bytes, 7);
+        uint32_t after = config_group_of_key(key, bytes, 8);
+        assert_true(after == before || after == 7);
+        keys[after]++;
+    }
+    for (uint32_t group = 0; group < 8; group++) {
+        assert_in_range(keys[group], 880, 1120);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(group_0_is_the_cluster_without_groups),
+        cmocka_unit_test(a_group_has_its_own_id_ports_and_logs),
+        cmocka_unit_test(groups_that_do_not_fit_are_refused_with_the_line),
+        cmocka_unit_test(the_group_of_a_key_is_frozen),
+        cmocka_unit_test(keys_spread_evenly_and_move_only_to_a_new_group),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
