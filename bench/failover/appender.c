@@ -5,6 +5,7 @@
 #include "engine/base/clock.h"
 #include "engine/base/entry.h"
 #include "engine/base/text/units.h"
+#include "engine/tools/common/create_log.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -48,7 +49,9 @@ static void complete(void *context, const struct thole_completion *completion)
     } else if (completion->outcome != THOLE_COMMITTED) {
         fault_set(failure, FAULT_FAILED, "the cluster did not commit a record: %s%s",
                   thole_reason_name(completion->reason),
-                  completion->reason == THOLE_FULL ? "; give a larger --log-size" : "");
+                  completion->reason == THOLE_FULL && !appender->config.is_shared
+                      ? "; give a larger --log-size"
+                      : "");
     } else if (!ledger_acknowledge(&appender->ledger, completion->offset, now_ns)) {
         fault_set(failure, FAULT_ENVIRONMENT,
                   "no memory for the acknowledgements: give a lower --rate or --at");
@@ -148,7 +151,13 @@ static bool check_record(void *context, const struct thole_record *record)
 int appender_verify(struct appender *appender, struct ledger_errors *errors, struct fault *fault)
 {
     *errors = (struct ledger_errors){0};
-    for (uint32_t node = 1; node <= appender->config.node_count; node++) {
+    if (appender->config.is_shared && appender->ledger.records[0].offset != THOLE_NO_OFFSET) {
+        appender->unread_offset = appender->ledger.records[0].offset;
+    }
+    for (uint32_t node = 1; node <= NODE_ID_MAX; node++) {
+        if (!set_has(appender->config.nodes, (uint8_t)node)) {
+            continue;
+        }
         struct thole_read read = {.from = appender->unread_offset,
                                   .linearizable = true,
                                   .node = (uint8_t)node,
@@ -181,7 +190,9 @@ int appender_open(struct appender *appender,
 {
     memset(appender, 0, sizeof *appender);
     appender->config = *config;
-    ledger_init(&appender->ledger, config->seed, config->record_bytes);
+    ledger_init(&appender->ledger, config->is_shared ? random_id() : config->seed,
+                config->record_bytes);
+    appender->ledger.is_shared = config->is_shared;
     uint32_t records_max = QUEUE_BYTES / record_body_bytes(config->record_bytes);
     struct load_config load = {
         .rate_per_s = (double)config->rate_per_s,
@@ -194,7 +205,7 @@ int appender_open(struct appender *appender,
     load_init(&appender->load, &appender->mem, &load);
     struct thole_options options = {
         .config_path = config->path,
-        .session = "bench-failover",
+        .session = config->is_shared ? NULL : "bench-failover",
         .memory_bytes = CLIENT_BYTES,
         .timeout_ns = config->timeout_ns,
         .records_max = load.outstanding_max,

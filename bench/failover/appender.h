@@ -9,12 +9,14 @@
 #include "bench/failover/ledger.h"
 #include "bench/load/load.h"
 #include "engine/base/fault.h"
+#include "engine/raft/quorum.h"
 
 #include <signal.h>
 
 struct appender_config {
     const char *path; /* Of the cluster's configuration. */
-    uint32_t node_count;
+    raft_set nodes;   /* From which the records are read back. */
+    bool is_shared;   /* The log has records of other clients. */
     uint64_t rate_per_s;
     uint32_t record_bytes;
     uint64_t timeout_ns; /* A record without an answer for so long ends the run. */

@@ -24,6 +24,7 @@ struct failover_arguments {
     struct failover_config config;
     const char *out; /* NULL: no file. */
     bool json;
+    bool sets_nodes; /* A flag for nodes that the run starts was given. */
 };
 
 /* ---- The flags. ---- */
@@ -40,43 +41,68 @@ read_election(const struct option_row *row, const char *text, void *member, stru
     return 0;
 }
 
-static const struct option_row config_options[] = {
-    {"fault", "KIND",
-     "kill: SIGKILL; pause: SIGSTOP; cut: the leader runs, and its datagrams are dropped (kill)",
-     OPTION_CHOICE(struct failover_config, kind, failover_kind_names)},
-    {"at", "TIME", "How long the load runs before each fault (1s)",
-     OPTION_DURATION(struct failover_config, at_ns, 0, AT_MAX_NS)},
-    {"repeat", "N", "How often the leader fails (10)",
-     OPTION_NUMBER(struct failover_config, repetition_count, 1, FAILOVER_REPETITIONS_MAX)},
-    {"election", "RANGE", "Shortest and longest election timeout (150ms-300ms)",
-     OPTION_WITHIN(struct failover_config, nodes, read_election, ELECTION_MIN_NS, ELECTION_MAX_NS)},
-    {"heartbeat", "TIME",
-     "Time between heartbeats (15ms, or a tenth of the shortest election timeout if that is less)",
-     OPTION_DURATION(struct failover_config, nodes.heartbeat_ns, 1, UINT64_MAX)},
-    {"nodes", "N", "Nodes, 3 to 7 (3)",
-     OPTION_NUMBER(struct failover_config, nodes.node_count, NODES_MIN, VOTERS_MAX)},
-    {"rate", "N", "Records a second, 100 or more (10k)",
-     OPTION_RATE(struct failover_config, rate_per_s, RATE_MIN, LOAD_RATE_MAX)},
-    {"size", "BYTES", "Size of a record, 8 or more (256)",
-     OPTION_SIZE(struct failover_config, record_bytes, LEDGER_RECORD_BYTES_MIN, RECORD_BYTES_MAX)},
-    {"log-size", "BYTES", "Size of each node's log; half of it must hold one repetition (256MiB)",
-     OPTION_SIZE(struct failover_config, nodes.log_bytes, 1, UINT64_MAX)},
-    {"idle", "MODE", "Of the nodes: auto, spin, yield, block or sleep (auto)",
-     OPTION_CHOICE(struct failover_config, nodes.idle, idle_mode_names)},
-    {"seed", "N", "Seed of the schedule and the payloads (1)",
-     OPTION_NUMBER(struct failover_config, seed, 0, INT64_MAX)},
-    {"dir", "DIR", "Keep the nodes' logs and messages in this folder (default: a temporary folder)",
-     OPTION_TEXT(struct failover_config, nodes.folder)},
-    {0},
-};
+#define OF_NEW_NODES OPTION_GIVEN(struct failover_arguments, sets_nodes)
 
 static const struct option_row failover_options[] = {
-    OPTION_TABLE_IN(struct failover_arguments, config, config_options),
+    {"fault", "KIND",
+     "kill: SIGKILL; pause: SIGSTOP; cut: the leader runs, and its datagrams are dropped (kill)",
+     OPTION_CHOICE(struct failover_arguments, config.kind, failover_kind_names), OF_NEW_NODES},
+    {"at", "TIME", "How long the load runs before each fault (1s)",
+     OPTION_DURATION(struct failover_arguments, config.at_ns, 0, AT_MAX_NS)},
+    {"repeat", "N", "How often the leader fails (10)",
+     OPTION_NUMBER(
+         struct failover_arguments, config.repetition_count, 1, FAILOVER_REPETITIONS_MAX)},
+    {"election", "RANGE", "Shortest and longest election timeout (150ms-300ms)",
+     OPTION_WITHIN(
+         struct failover_arguments, config.nodes, read_election, ELECTION_MIN_NS, ELECTION_MAX_NS),
+     OF_NEW_NODES},
+    {"heartbeat", "TIME",
+     "Time between heartbeats (15ms, or a tenth of the shortest election timeout if that is less)",
+     OPTION_DURATION(struct failover_arguments, config.nodes.heartbeat_ns, 1, UINT64_MAX),
+     OF_NEW_NODES},
+    {"nodes", "N", "Nodes, 3 to 7 (3)",
+     OPTION_NUMBER(struct failover_arguments, config.nodes.node_count, NODES_MIN, VOTERS_MAX),
+     OF_NEW_NODES},
+    {"rate", "N", "Records a second, 100 or more (10k)",
+     OPTION_RATE(struct failover_arguments, config.rate_per_s, RATE_MIN, LOAD_RATE_MAX)},
+    {"size", "BYTES", "Size of a record, 8 or more (256)",
+     OPTION_SIZE(struct failover_arguments,
+                 config.record_bytes,
+                 LEDGER_RECORD_BYTES_MIN,
+                 RECORD_BYTES_MAX)},
+    {"log-size", "BYTES", "Size of each node's log; half of it must hold one repetition (256MiB)",
+     OPTION_SIZE(struct failover_arguments, config.nodes.log_bytes, 1, UINT64_MAX), OF_NEW_NODES},
+    {"idle", "MODE", "Of the nodes: auto, spin, yield, block or sleep (auto)",
+     OPTION_CHOICE(struct failover_arguments, config.nodes.idle, idle_mode_names), OF_NEW_NODES},
+    {"seed", "N", "Seed of the schedule and the payloads (1)",
+     OPTION_NUMBER(struct failover_arguments, config.seed, 0, INT64_MAX)},
+    {"dir", "DIR", "Keep the nodes' logs and messages in this folder (default: a temporary folder)",
+     OPTION_TEXT(struct failover_arguments, config.nodes.folder), OF_NEW_NODES},
+    {"config", "FILE", "Measure the running cluster of this configuration",
+     OPTION_TEXT(struct failover_arguments, config.user.path), .letter = 'c'},
+    {"fault-command", "COMMAND",
+     "With -c: a shell command that makes the leader fail: $THOLE_NODE, on $THOLE_HOST",
+     OPTION_TEXT(struct failover_arguments, config.user.fault_command)},
+    {"heal-command", "COMMAND", "With -c: a shell command that brings that node back",
+     OPTION_TEXT(struct failover_arguments, config.user.heal_command)},
     {"out", "DIR", "Write " OUT_NAME " there, with a timeline of each fault",
      OPTION_TEXT(struct failover_arguments, out)},
     OPTION_JSON(struct failover_arguments, json),
     {0},
 };
+
+static int check_user_flags(const struct failover_arguments *arguments, struct fault *fault)
+{
+    const struct user_cluster_config *user = &arguments->config.user;
+    if (user->path == NULL || user->fault_command == NULL || user->heal_command == NULL) {
+        return option_refuse(fault, "give -c, --fault-command and --heal-command together");
+    }
+    if (arguments->sets_nodes) {
+        return option_refuse(fault, "--fault, --election, --heartbeat, --nodes, --log-size, --idle "
+                                    "and --dir are for new nodes: leave them out with -c");
+    }
+    return 0;
+}
 
 /* Derive what follows from several flags, and check it. Sizes and times that are still 0 get the
  * defaults of a configuration. */
@@ -85,6 +111,10 @@ static int failover_check(void *arguments, struct fault *fault)
     static struct config defaults; /* Too large for the stack. */
     struct failover_config *config = &((struct failover_arguments *)arguments)->config;
     struct node_processes_config *nodes = &config->nodes;
+    const struct user_cluster_config *user = &config->user;
+    if (user->path != NULL || user->fault_command != NULL || user->heal_command != NULL) {
+        return check_user_flags(arguments, fault);
+    }
     config_default_local(&defaults, NODES_MIN);
     if (nodes->election_min_ns == 0) {
         nodes->election_min_ns = defaults.election_min_ns;
@@ -169,8 +199,8 @@ static int failover_run(void *context)
         failover_close(&run);
         return command_fail(&fault);
     }
-    summary.config = &arguments->config;
-    result_machine(&summary.machine, run.nodes.folder.path);
+    summary.config = &run.config;
+    result_machine(&summary.machine, run.config.user.path != NULL ? "." : run.nodes.folder.path);
     run_repetitions(&run, !arguments->json, &summary);
     failover_close(&run);
     int code = summary_code(&summary);
@@ -194,7 +224,8 @@ const struct command command_bench_failover = {
     .summary = "Time without commits when the leader fails",
     .help = "Start a cluster of processes on this machine, and let its leader fail under load. "
             "Print the time without commits that a client sees, and verify that no log has lost, "
-            "duplicated or reordered an acknowledged record.\n\n"
+            "duplicated or reordered an acknowledged record. With -c the cluster is a running one, "
+            "and your commands cause and heal the fault.\n\n"
             "The exit code is 1 if a log has. The report also says whether the median is at most "
             "three times the longest election timeout."
             "\vExamples:\n  thole bench failover\n"

@@ -14,6 +14,11 @@
 
 const char *const failover_kind_names[FAILOVER_KIND_COUNT + 1] = {"kill", "pause", "cut", NULL};
 
+static bool is_users(const struct failover *run)
+{
+    return run->config.user.path != NULL;
+}
+
 /* How long the load runs after the outage, and again after the node's return. */
 static uint64_t aftermath_ns(const struct failover *run)
 {
@@ -60,6 +65,9 @@ static int pause_node(struct failover *run, struct child *child, struct fault *f
 /* When this returns, the node can commit no further record. */
 static int stop_node(struct failover *run, uint8_t node, struct fault *fault)
 {
+    if (is_users(run)) {
+        return user_cluster_break(&run->user, node, &run->appender, fault);
+    }
     switch (run->config.kind) {
     case FAILOVER_KILL:
         child_signal(&run->nodes.children[node - 1], SIGKILL);
@@ -79,6 +87,11 @@ static int stop_node(struct failover *run, uint8_t node, struct fault *fault)
 static int
 return_node(struct failover *run, struct failover_repetition *result, struct fault *fault)
 {
+    if (is_users(run)) {
+        return user_cluster_check_term(&run->user, result->old_term, fault) != 0
+                   ? (int)fault->code
+                   : user_cluster_heal(&run->user, &run->appender, fault);
+    }
     switch (run->config.kind) {
     case FAILOVER_KILL:
         return node_processes_start(&run->nodes, result->old_leader, fault);
@@ -109,7 +122,21 @@ static int run_to_fault(struct failover *run,
     }
     cause->at_ns = clock_now_ns();
     int code = stop_node(run, result->old_leader, fault);
+    if (code == 0 && is_users(run)) { /* A command may end just before its signal arrives. */
+        code = appender_run_for(appender, AFTERMATH_MIN_NS, fault);
+    }
     cause->next_number = appender_next_number(appender);
+    return code;
+}
+
+static int
+wait_healthy(struct failover *run, struct failover_repetition *result, struct fault *fault)
+{
+    const struct health *health = is_users(run) ? &run->user.view.health : &run->nodes.view.health;
+    int code = is_users(run) ? user_cluster_wait_healthy(&run->user, fault)
+                             : node_processes_wait_healthy(&run->nodes, fault);
+    result->new_leader = health->leader;
+    result->new_term = health->term;
     return code;
 }
 
@@ -129,31 +156,48 @@ int failover_repeat(struct failover *run, struct failover_repetition *result, st
     outage_count(&appender->ledger, &cause, before_ns, &result->timeline);
     if (return_node(run, result, fault) != 0 ||
         appender_run_for(appender, aftermath_ns(run), fault) != 0 ||
-        appender_finish(appender, fault) != 0 ||
-        node_processes_wait_healthy(&run->nodes, fault) != 0) {
+        appender_finish(appender, fault) != 0 || wait_healthy(run, result, fault) != 0) {
         return fault->code;
     }
-    result->new_leader = run->nodes.view.health.leader;
-    result->new_term = run->nodes.view.health.term;
     result->acked = appender->ledger.count;
     return appender_verify(appender, &result->errors, fault);
+}
+
+static int open_nodes(struct failover *run, struct fault *fault)
+{
+    struct node_processes_config *nodes = &run->config.nodes;
+    const struct config *cluster = &run->user.view.config;
+    if (!is_users(run)) {
+        return node_processes_open(&run->nodes, nodes, fault);
+    }
+    int code = user_cluster_open(&run->user, &run->config.user, nodes->interrupted, fault);
+    nodes->node_count = cluster->node_count;
+    nodes->durable = cluster->durability == CONFIG_DSYNC;
+    nodes->log_bytes = cluster->size_bytes;
+    nodes->election_min_ns = cluster->election_min_ns;
+    nodes->election_max_ns = cluster->election_max_ns;
+    nodes->heartbeat_ns = cluster->heartbeat_ns;
+    return code;
 }
 
 int failover_open(struct failover *run, const struct failover_config *config, struct fault *fault)
 {
     memset(run, 0, sizeof *run);
     run->config = *config;
+    if (open_nodes(run, fault) != 0) {
+        return fault->code;
+    }
     struct appender_config appender = {
-        .path = run->nodes.path,
-        .node_count = config->nodes.node_count,
+        .path = is_users(run) ? config->user.path : run->nodes.path,
+        .nodes = query_all_nodes(is_users(run) ? &run->user.view.config : &run->nodes.cluster),
+        .is_shared = is_users(run),
         .rate_per_s = config->rate_per_s,
         .record_bytes = config->record_bytes,
-        .timeout_ns = TIMEOUT_NS + TIMEOUT_ELECTIONS * config->nodes.election_max_ns,
+        .timeout_ns = TIMEOUT_NS + TIMEOUT_ELECTIONS * run->config.nodes.election_max_ns,
         .seed = config->seed,
         .interrupted = config->nodes.interrupted,
     };
-    if (node_processes_open(&run->nodes, &config->nodes, fault) != 0 ||
-        appender_open(&run->appender, &appender, fault) != 0) {
+    if (appender_open(&run->appender, &appender, fault) != 0) {
         return fault->code;
     }
     if (config->kind == FAILOVER_CUT) {
@@ -166,5 +210,9 @@ void failover_close(struct failover *run)
 {
     partition_close(&run->partition);
     appender_close(&run->appender);
-    node_processes_close(&run->nodes);
+    if (is_users(run)) {
+        user_cluster_close(&run->user);
+    } else {
+        node_processes_close(&run->nodes);
+    }
 }

@@ -10,6 +10,7 @@
 #include "bench/failover/appender.h"
 #include "bench/failover/outage.h"
 #include "bench/failover/partition.h"
+#include "bench/failover/user_cluster.h"
 #include "bench/processes/node_processes.h"
 
 #define FAILOVER_REPETITIONS_MAX 1000u
@@ -26,6 +27,7 @@ struct failover_config {
     uint32_t record_bytes;
     uint64_t seed;
     struct node_processes_config nodes; /* With all three times of Raft. */
+    struct user_cluster_config user;    /* With a path, failover_open() fills `nodes` from it. */
 };
 
 struct failover_repetition {
@@ -44,13 +46,15 @@ struct failover_repetition {
 struct failover {
     struct failover_config config;
     struct node_processes nodes;
+    struct user_cluster user;
     struct appender appender;
     struct partition partition;
 };
 
 /* The functions with a fault return 0, or its code with `fault` set. */
 
-/* Start the nodes and connect the client. Call failover_close() also after a failure. */
+/* Start the nodes, or find the user's, and connect the client. Call failover_close() also after a
+ * failure. */
 MUST_USE int
 failover_open(struct failover *run, const struct failover_config *config, struct fault *fault);
 

@@ -58,7 +58,7 @@ void ledger_check_record(struct ledger *ledger, const struct thole_record *recor
 {
     uint64_t number = 0;
     if (!identify(ledger, record, &number)) {
-        ledger->errors.damaged++;
+        ledger->errors.damaged += !ledger->is_shared; /* Otherwise a damaged one counts as lost. */
         return;
     }
     if (number < ledger->first_number || ledger->records[number - ledger->first_number].found) {

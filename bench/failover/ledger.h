@@ -33,6 +33,7 @@ struct ledger_errors {
 struct ledger {
     uint64_t seed;
     uint32_t record_bytes;
+    bool is_shared;        /* Other clients append too: an unknown payload is no error. */
     uint64_t first_number; /* Of records[0]. */
     uint64_t count;
     uint64_t capacity;

@@ -69,13 +69,20 @@ void summary_print_head(const struct summary *summary, FILE *out)
     static const char *const faults[FAILOVER_KIND_COUNT] = {"killed", "paused", "cut off"};
     const struct failover_config *config = summary->config;
     char text[3][UNITS_TEXT_BYTES];
-    fprintf(out, "%u durable nodes over udp (MTU %u), election %s-%s, heartbeat %s\n",
-            config->nodes.node_count, ports_loopback_mtu(),
+    if (config->user.path != NULL) {
+        fprintf(out, "%u running nodes, %s", config->nodes.node_count,
+                config->nodes.durable ? "durable" : "NOT DURABLE");
+    } else {
+        fprintf(out, "%u durable nodes over udp (MTU %u)", config->nodes.node_count,
+                ports_loopback_mtu());
+    }
+    fprintf(out, ", election %s-%s, heartbeat %s\n",
             units_exact_duration(config->nodes.election_min_ns, text[0]),
             units_exact_duration(config->nodes.election_max_ns, text[1]),
             units_exact_duration(config->nodes.heartbeat_ns, text[2]));
     fprintf(out, "%" PRIu64 " records/s of %u bytes; the leader is %s after %s\n\n",
-            config->rate_per_s, config->record_bytes, faults[config->kind],
+            config->rate_per_s, config->record_bytes,
+            config->user.path != NULL ? "hit by --fault-command" : faults[config->kind],
             units_exact_duration(config->at_ns, text[0]));
     fprintf(out, "%-10s  %15s  %8s  %6s  %5s  %9s  %s\n", "repetition", "without commits",
             "timeouts", "leader", "terms", "records", "logs");
@@ -136,12 +143,17 @@ static void set_integer(json_t *object, const char *key, uint64_t value)
 
 static json_t *config_json(const struct failover_config *config)
 {
-    json_t *object = json_pack("{s:s, s:s}", "command", "bench failover", "fault",
-                               failover_kind_names[config->kind]);
+    const struct user_cluster_config *user = &config->user;
+    json_t *object = json_pack(
+        "{s:s, s:s, s:b, s:o?, s:o?, s:o?}", "command", "bench failover", "fault",
+        user->path != NULL ? "command" : failover_kind_names[config->kind], "durable",
+        config->nodes.durable, "file", json_string(user->path), "fault_command",
+        json_string(user->fault_command), "heal_command", json_string(user->heal_command));
     set_integer(object, "at_ns", config->at_ns);
     set_integer(object, "repeat", config->repetition_count);
     set_integer(object, "nodes", config->nodes.node_count);
-    set_integer(object, "mtu", ports_loopback_mtu());
+    json_object_set_new(object, "mtu",
+                        user->path != NULL ? json_null() : json_integer(ports_loopback_mtu()));
     set_integer(object, "rate_per_s", config->rate_per_s);
     set_integer(object, "size_bytes", config->record_bytes);
     set_integer(object, "election_min_ns", config->nodes.election_min_ns);

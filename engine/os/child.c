@@ -97,7 +97,7 @@ static bool is_missing_from_path(const char *program)
 int child_start(struct child *child, const struct child_config *config, struct fault *fault)
 {
     ASSERT(config->argv != NULL && config->argv[0] != NULL);
-    *child = (struct child){0};
+    *child = (struct child){.keeps_group = config->keeps_group};
     (void)signal(SIGCHLD, SIG_DFL); /* If it were ignored, the exit code would be lost. */
     int messages = STDERR_FILENO;
     if (config->messages != NULL) {
@@ -152,6 +152,10 @@ bool child_has_ended(struct child *child)
 {
     if (!is_running(child)) {
         return true;
+    }
+    if (child->keeps_group) {
+        child->ended = waitpid(child->pid, &child->status, WNOHANG) == child->pid;
+        return child->ended;
     }
     siginfo_t end = {0};
     if (waitid(P_PID, (id_t)child->pid, &end, WEXITED | WNOHANG | WNOWAIT) == 0 &&

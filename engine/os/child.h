@@ -28,6 +28,7 @@ struct child_config {
     int input;               /* Its stdin; not given: /dev/null. */
     int output;              /* Its stdout; not given: `messages`, else the caller's stderr. */
     int errors;              /* Its stderr; likewise. */
+    bool keeps_group; /* If it ends by itself, what it has started in the background runs on. */
 };
 
 /* All zero is a child that was never started. */
@@ -35,6 +36,7 @@ struct child {
     pid_t pid;  /* 0: never started. After the end it must not get signals: use child_signal(). */
     bool ended; /* The process was reaped, and `status` is valid. */
     int status; /* As waitpid() reports it. */
+    bool keeps_group;
     char messages[PATH_MAX]; /* The file of its messages, or "". */
 };
 
@@ -46,7 +48,7 @@ MUST_USE int
 child_start(struct child *child, const struct child_config *config, struct fault *fault);
 
 /* Whether the child has ended or was never started. Never blocks. When a child ends, the other
- * processes of its group are killed. */
+ * processes of its group are killed, unless it `keeps_group`. */
 bool child_has_ended(struct child *child);
 
 /* Whether a signal has stopped all threads of the child. Never blocks. */

@@ -21,6 +21,7 @@ foreach name, parts : {
   'compare': ['report/test_compare.py', ['default', 'asan']],
   'failover': ['failover/test_failover.py', ['default', 'asan']],
   'failover_long': ['failover/test_failover_long.py', ['measure']],
+  'failover_running': ['failover/test_running.py', ['commands']],
   'flags': ['sweep/test_flags.py', ['default', 'asan']],
   'folder': ['results/test_folder.py', ['default', 'asan']],
   'hlog_java': ['results/test_hlog_java.py', ['peers']],

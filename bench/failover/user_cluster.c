@@ -1,0 +1,177 @@
+/* user_cluster.c: see user_cluster.h. */
+#include "bench/failover/user_cluster.h"
+
+#include "engine/base/clock.h"
+#include "engine/os/child.h"
+#include "engine/tools/common/command.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define VOTERS_MIN       3u
+#define COMMAND_WAIT_S   120u
+#define COMMAND_AGAIN_NS 1000000u
+#define RETURN_WAIT_NS   (300 * CLOCK_NS_PER_S) /* A machine may have to boot. */
+#define VARIABLE_BYTES   (CONFIG_HOST_BYTES + 32u)
+
+/* ---- The commands. ---- */
+
+static int start_command(const struct user_cluster *cluster,
+                         const char *command,
+                         uint8_t id,
+                         struct child *child,
+                         struct fault *fault)
+{
+    const struct config *config = &cluster->view.config;
+    uint32_t place = query_index_of(config, id);
+    if (place >= config->node_count) {
+        return fault_set(fault, FAULT_FAILED, "node %u leads, but was no voter at the start", id);
+    }
+    const struct config_node *node = &config->nodes[place];
+    char address[NIC_ADDRESS_BYTES];
+    char variables[3][VARIABLE_BYTES];
+    (void)nic_address_text(node->address, address);
+    (void)snprintf(variables[0], VARIABLE_BYTES, "THOLE_NODE=%u", id);
+    (void)snprintf(variables[1], VARIABLE_BYTES, "THOLE_ADDRESS=%s", address);
+    address[strcspn(address, ":")] = '\0';
+    (void)snprintf(variables[2], VARIABLE_BYTES, "THOLE_HOST=%s",
+                   node->host[0] != '\0' ? node->host : address);
+    const char *argv[] = {"env", variables[0], variables[1], variables[2],
+                          "sh",  "-c",         command,      NULL};
+    struct child_config start = {.argv = argv, .keeps_group = true};
+    return child_start(child, &start, fault) != 0 ? (int)fault->code : 0;
+}
+
+/* Wait for the end of a command, under load unless `appender` is NULL. */
+static int
+await_command(struct child *child, const char *flag, struct appender *appender, struct fault *fault)
+{
+    uint64_t end_ns = clock_now_ns() + COMMAND_WAIT_S * CLOCK_NS_PER_S;
+    int code = 0;
+    while (!child_has_ended(child) && clock_now_ns() < end_ns) {
+        /* Half of a command may leave a state that the user has not foreseen: let it end. */
+        if (appender != NULL && code == 0) {
+            code = appender_run_for(appender, COMMAND_AGAIN_NS, fault);
+        } else {
+            clock_sleep_ns(COMMAND_AGAIN_NS);
+        }
+    }
+    bool is_late = !child_has_ended(child);
+    char end[CHILD_TEXT_BYTES];
+    child_stop(child, CHILD_STOP_NS);
+    if (code == 0 && is_late) {
+        return fault_set(fault, FAULT_FAILED,
+                         "--%s has not ended in %u s: start a node in the background", flag,
+                         COMMAND_WAIT_S);
+    }
+    if (code == 0 && !child_has_succeeded(child)) {
+        return fault_set(fault, FAULT_FAILED, "--%s %s: it must exit with 0", flag,
+                         child_describe_end(child, end));
+    }
+    return code;
+}
+
+int user_cluster_break(struct user_cluster *cluster,
+                       uint8_t node,
+                       struct appender *appender,
+                       struct fault *fault)
+{
+    struct child child = {0};
+    if (start_command(cluster, cluster->config.fault_command, node, &child, fault) != 0) {
+        return fault->code;
+    }
+    cluster->broken = node;
+    return await_command(&child, "fault-command", appender, fault);
+}
+
+int user_cluster_heal(struct user_cluster *cluster, struct appender *appender, struct fault *fault)
+{
+    struct child child = {0};
+    uint8_t node = cluster->broken;
+    ASSERT(node != 0);
+    cluster->broken = 0;
+    if (start_command(cluster, cluster->config.heal_command, node, &child, fault) != 0) {
+        return fault->code;
+    }
+    return await_command(&child, "heal-command", appender, fault);
+}
+
+/* ---- The nodes. ---- */
+
+int user_cluster_check_term(struct user_cluster *cluster, uint64_t old_term, struct fault *fault)
+{
+    struct cluster_query *view = &cluster->view;
+    query_status(&view->query, QUERY_TIMEOUT_NS, view->answers);
+    for (uint32_t i = 0; i < view->config.node_count; i++) {
+        if (view->answers[i].reachable && view->answers[i].status.term > old_term) {
+            return 0;
+        }
+    }
+    return fault_set(fault, FAULT_FAILED,
+                     "no election followed --fault-command: it must stop node $THOLE_NODE or cut "
+                     "it off, and end only when that has happened");
+}
+
+static bool is_interrupted(struct cluster_query *view, void *context)
+{
+    const struct user_cluster *cluster = context;
+    (void)view;
+    return *cluster->interrupted != 0;
+}
+
+static int wait_healthy(struct user_cluster *cluster,
+                        uint64_t timeout_ns,
+                        const char *when,
+                        struct fault *fault)
+{
+    struct health_wait wait = {
+        .timeout_ns = timeout_ns, .ends = is_interrupted, .context = cluster};
+    char line[HEALTH_LINE_BYTES];
+    if (cluster_wait_healthy(&cluster->view, &wait)) {
+        return 0;
+    }
+    return *cluster->interrupted != 0
+               ? fault_set(fault, FAULT_FAILED, "interrupted")
+               : fault_set(fault, FAULT_UNAVAILABLE, "the cluster must be healthy %s: %s", when,
+                           health_line(&cluster->view.health, line));
+}
+
+int user_cluster_wait_healthy(struct user_cluster *cluster, struct fault *fault)
+{
+    return wait_healthy(cluster, RETURN_WAIT_NS, "after --heal-command", fault);
+}
+
+int user_cluster_open(struct user_cluster *cluster,
+                      const struct user_cluster_config *config,
+                      const volatile sig_atomic_t *interrupted,
+                      struct fault *fault)
+{
+    static struct config voters; /* Too large for the stack. */
+    cluster->config = *config;
+    cluster->interrupted = interrupted;
+    if (config_load(&voters, config->path, fault) != 0 ||
+        member_view_keep_voters(&voters, fault) != 0 ||
+        config_check_voters(&voters, config->path, fault) != 0) {
+        return fault->code;
+    }
+    if (voters.node_count < VOTERS_MIN) {
+        return fault_set(fault, FAULT_USAGE,
+                         "-c: a cluster needs %u voters to outlive its leader; this one has %u",
+                         VOTERS_MIN, voters.node_count);
+    }
+    cluster->is_open = cluster_query_init(&cluster->view, &voters, fault) == 0;
+    return cluster->is_open
+               ? wait_healthy(cluster, 3 * voters.election_max_ns, "before a fault", fault)
+               : (int)fault->code;
+}
+
+void user_cluster_close(struct user_cluster *cluster)
+{
+    struct fault fault = {0};
+    if (cluster->broken != 0 && user_cluster_heal(cluster, NULL, &fault) != 0) {
+        (void)command_fail(&fault);
+    }
+    if (cluster->is_open) {
+        query_close(&cluster->view.query);
+    }
+}
