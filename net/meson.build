@@ -39,7 +39,8 @@ else
 endif
 net_lib = static_library(
   'net',
-  'dpdk/nic_dpdk.c', 'dpdk/nic_dpdk_capture.c', 'dpdk/nic_dpdk_drivers.c', 'dpdk/nic_dpdk_eal.c',
+  'dpdk/inbox.c', 'dpdk/nic_dpdk.c', 'dpdk/nic_dpdk_capture.c', 'dpdk/nic_dpdk_device.c',
+  'dpdk/nic_dpdk_drivers.c', 'dpdk/nic_dpdk_eal.c', 'dpdk/nic_dpdk_hand_over.c',
   'dpdk/nic_dpdk_open.c', 'dpdk/nic_dpdk_pool.c', 'dpdk/nic_dpdk_port.c', 'dpdk/nic_dpdk_watch.c',
   'kernel/capture_file.c', 'kernel/card.c', 'kernel/interface.c', 'kernel/interface_check.c', 'kernel/netlink.c',
   'kernel/survey.c', 'kernel/xdp.c', pcapng_sources,

@@ -66,9 +66,12 @@ struct nic_accept {
     X(tx_no_buffer) X(tx_unknown) \
     X(rx_arp) X(rx_arp_bad) X(rx_arp_conflicts) X(rx_echoes) X(rx_echoes_bad) X(tx_arp) \
     X(tx_unresolved) X(neighbours_moved) X(neighbours_evicted) X(link_losses) X(tx_external) \
-    X(tx_copied) X(rx_joined) X(tx_joined) X(tx_join_refusals) X(tx_join_pauses)
+    X(tx_copied) X(rx_joined) X(tx_joined) X(tx_join_refusals) X(tx_join_pauses) \
+    X(rx_handed_over) X(rx_hand_over_drops)
 /* clang-format on */
 COUNTERS_DECLARE(nic, NIC_COUNTERS);
+/* The last ones, which only a nic that shares its device has. */
+#define NIC_HAND_OVER_COUNTERS 2u
 
 struct nic;
 struct capture;
@@ -92,6 +95,7 @@ struct nic {
      * waiting for it. Only a full burst leaves it set. */
     bool has_more_frames;
     bool link_is_down;       /* At the latest check. Ports without a link never set it. */
+    bool shares_device;      /* It is one of several queues of a port. */
     struct capture *capture; /* NULL: no capture. */
 };
 

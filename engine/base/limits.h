@@ -209,6 +209,12 @@
  * advance only every two seconds. */
 #define PORT_MUTE_CHECKS 50u
 
+#define PORT_QUEUES_MAX      64u
+#define PORT_XDP_QUEUES_MAX  32u       /* Each is a device, and DPDK has RTE_MAX_ETHPORTS. */
+#define PORT_INBOX_SLOTS     2048u     /* Packets that other queues have received for one queue. */
+#define PORT_ABSENT_NS       20000000u /* A stand-in empties a queue that is not polled so long. */
+#define PORT_STAND_IN_NAP_NS 100000u   /* Between its polls while it finds packets. */
+
 /* At start a port sends ARP probes for its own address, and waits for a conflict after each one. */
 #define PORT_PROBES   2u
 #define PORT_PROBE_NS 60000000u

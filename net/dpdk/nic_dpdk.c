@@ -477,7 +477,8 @@ int nic_dpdk_ring_open(struct nic **nics, const struct nic_ring_config *given, s
     struct nic_ring_config config = config_with_defaults(given);
     uint64_t bytes = nic_dpdk_ring_memory_bytes(given);
     struct eal_arguments arguments = {.count = config.eal_argc, .values = config.eal_argv};
-    struct eal_needs needs = {.memory_bytes = bytes};
+    struct eal_needs needs = {.memory_bytes =
+                                  bytes * (config.set_count > 0 ? config.set_count : 1)};
     int result = eal_start(&needs, &arguments, fault);
     if (result != 0) {
         return result;

@@ -16,9 +16,10 @@ struct nic_ring_config {
     const struct nic_address *addresses; /* One for each port, all different. */
     uint32_t count;                      /* 1 to NIC_ENDPOINTS_MAX. */
     uint32_t frame_bytes_max;            /* FRAME_BYTES_MIN to FRAME_BYTES_MAX. */
-    uint32_t slots;    /* Frames that can wait at one port: a power of two. 0: NIC_RING_SLOTS. */
-    uint32_t buffers;  /* Frames that one port may have in flight. 0: NIC_BUFFERS. */
-    uint32_t eal_argc; /* The arguments after `--`, for EAL. */
+    uint32_t slots;     /* Frames that can wait at one port: a power of two. 0: NIC_RING_SLOTS. */
+    uint32_t buffers;   /* Frames that one port may have in flight. 0: NIC_BUFFERS. */
+    uint32_t set_count; /* Such sets of ports that the process will open. 0: one. */
+    uint32_t eal_argc;  /* The arguments after `--`, for EAL. */
     char *const *eal_argv;
 };
 

@@ -61,13 +61,21 @@ struct nic_capture {
     /* For the writer, and for the close after the writer has ended. */
     pthread_t thread;
     struct rte_pcapng *file;
-    int fd;                       /* `file` closes it. */
-    struct pcapng_port port;      /* With the blocks for one burst of packets. */
-    struct rte_ring *socket_ring; /* Of the port that represents a socket, if there is one. */
+    int fd;                  /* `file` closes it. */
+    struct pcapng_port port; /* With the blocks for one burst of packets. */
+    bool is_of_socket;
     uint64_t bytes_max;
     uint64_t last_cycles; /* Of the latest packet in the file. */
     struct capture_report report;
 };
+
+/* What the captures of a process share. One thread opens and closes them all. */
+static struct {
+    uint32_t opened_count;        /* For unique names. */
+    uint32_t socket_count;        /* Open captures of sockets. */
+    struct rte_ring *socket_ring; /* Of the port that represents those sockets. */
+    uint16_t socket_port_id;
+} captures;
 
 static struct nic_capture *to_nic_capture(struct capture *base)
 {
@@ -367,28 +375,34 @@ static uint32_t buffer_room_bytes(uint32_t snap_bytes)
 uint64_t nic_dpdk_capture_memory_bytes(const struct capture_file *file, uint32_t packet_max)
 {
     uint32_t snap_bytes = snap_bytes_max(file, packet_max);
-    return pool_bytes(CAPTURE_BUFFERS, buffer_room_bytes(snap_bytes)) +
-           pool_bytes(WRITE_BURST, rte_pcapng_mbuf_size(snap_bytes));
+    uint64_t bytes = pool_bytes(CAPTURE_BUFFERS, buffer_room_bytes(snap_bytes)) +
+                     pool_bytes(WRITE_BURST, rte_pcapng_mbuf_size(snap_bytes));
+    return file->count > 1 ? file->count * bytes : bytes;
 }
 
-/* Choose the DPDK port that the file names for the packets. For a socket, which has none, create a
- * ring port that carries nothing. */
+static int socket_port_open(void)
+{
+    captures.socket_ring = rte_ring_create("udp", 2, SOCKET_ID_ANY, RING_F_SP_ENQ | RING_F_SC_DEQ);
+    if (captures.socket_ring == NULL) {
+        return -ENOMEM;
+    }
+    int port_id = rte_eth_from_rings("udp", &captures.socket_ring, 1, &captures.socket_ring, 1, 0);
+    captures.socket_port_id = (uint16_t)port_id;
+    return port_id < 0 ? -ENODEV : 0;
+}
+
+/* Choose the DPDK port that the file names for the packets. Sockets have none, and share a ring
+ * port that carries nothing. */
 static int port_choose(struct nic_capture *capture, struct nic *nic)
 {
     if (nic->ops == &nic_port_ops) {
-        capture->port.id = ((const struct nic_port *)(const void *)nic)->port_id;
+        capture->port.id = ((const struct nic_queue *)(const void *)nic)->device_id;
         return 0;
     }
-    capture->socket_ring = rte_ring_create("udp", 2, SOCKET_ID_ANY, RING_F_SP_ENQ | RING_F_SC_DEQ);
-    if (capture->socket_ring == NULL) {
-        return -ENOMEM;
-    }
-    int port_id = rte_eth_from_rings("udp", &capture->socket_ring, 1, &capture->socket_ring, 1, 0);
-    if (port_id < 0) {
-        return -ENODEV;
-    }
-    capture->port.id = (uint16_t)port_id;
-    return 0;
+    capture->is_of_socket = true;
+    int result = captures.socket_count++ == 0 ? socket_port_open() : 0;
+    capture->port.id = captures.socket_port_id;
+    return result;
 }
 
 /* The size of the longest packet. A socket receives frames of any size, whatever the MTU of its
@@ -401,11 +415,15 @@ static uint32_t packet_bytes_max(const struct nic *nic)
 
 static int pools_open(struct nic_capture *capture)
 {
+    char name[RTE_MEMPOOL_NAMESIZE];
+    uint32_t number = captures.opened_count++;
+    (void)snprintf(name, sizeof name, "capture%u", number);
     capture->buffers =
-        rte_pktmbuf_pool_create("capture", CAPTURE_BUFFERS, 0, 0,
+        rte_pktmbuf_pool_create(name, CAPTURE_BUFFERS, 0, 0,
                                 (uint16_t)buffer_room_bytes(capture->snap_bytes), SOCKET_ID_ANY);
+    (void)snprintf(name, sizeof name, "capture_blocks%u", number);
     capture->port.blocks =
-        rte_pktmbuf_pool_create("capture_blocks", WRITE_BURST, 0, 0,
+        rte_pktmbuf_pool_create(name, WRITE_BURST, 0, 0,
                                 (uint16_t)rte_pcapng_mbuf_size(capture->snap_bytes), SOCKET_ID_ANY);
     return capture->buffers != NULL && capture->port.blocks != NULL ? 0 : -ENOMEM;
 }
@@ -451,9 +469,9 @@ static void capture_free(struct nic_capture *capture)
     }
     rte_mempool_free(capture->buffers);
     rte_mempool_free(capture->port.blocks);
-    if (capture->socket_ring != NULL) {
+    if (capture->is_of_socket && --captures.socket_count == 0) {
         (void)rte_vdev_uninit(SOCKET_PORT);
-        rte_ring_free(capture->socket_ring);
+        rte_ring_free(captures.socket_ring);
     }
     struct mem mem = capture->mem; /* It contains `capture` itself. */
     mem_close(&mem);

@@ -6,63 +6,40 @@
  */
 #define _GNU_SOURCE /* DPDK's headers need it. */
 #include "net/dpdk/nic_dpdk_capture.h"
+#include "net/dpdk/nic_dpdk_device.h"
 #include "net/dpdk/nic_dpdk_eal.h"
-#include "net/dpdk/nic_dpdk_pool.h"
-#include "net/dpdk/nic_dpdk_port_data.h"
+#include "net/dpdk/nic_dpdk_hand_over.h"
 #include "net/kernel/card.h"
 #include "net/kernel/filter.h"
 
 #include <errno.h>
 #include <linux/mempolicy.h>
 #include <net/if.h>
-#include <rte_bus_vdev.h>
-#include <rte_errno.h>
 #include <rte_malloc.h>
-#include <rte_version.h>
-#include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
-#define CACHE_LINE        64u
-#define POOL_OVERHEAD     (4u << 20)
-#define PACKET_RING_BYTES (4u << 20) /* For each direction; others' traffic comes in bursts. */
-#define GVE_MTU_MAX       4080u      /* DPDK 22.11 receives into one buffer of at most 4 KiB. */
-#define NAP_NS            1000000u
-#define ARGUMENT_BYTES    256u
-#define IPV4_UDP_BYTES    (IPV4_BYTES + UDP_BYTES)
-
-struct plan {
-    const struct nic_port_config *config;
-    const struct nic_spec *spec;
-    uint32_t mtu;
-    uint32_t mtu_min; /* That the frames need. */
-    struct pool_plan pool;
-    int numa_node;   /* Of the card, or CARD_NO_NODE. */
-    uint32_t number; /* Counts the ports of this process. */
-    char arguments[ARGUMENT_BYTES];
-};
-
-static bool has_interface(enum nic_kind kind)
-{
-    return kind == NIC_AF_PACKET || kind == NIC_AF_XDP;
-}
+#define CACHE_LINE     64u
+#define POOL_OVERHEAD  (4u << 20)
+#define NAP_NS         1000000u
+#define IPV4_UDP_BYTES (IPV4_BYTES + UDP_BYTES)
 
 /* ---- Sizes ---- */
 
 /* Choose MTU and sizes. */
-static int plan_fill(struct plan *plan, const struct interface *interface, struct fault *fault)
+static int plan_fill(struct port_plan *plan, const struct interface *interface, struct fault *fault)
 {
-    static uint32_t port_number; /* Only the thread that starts the ports writes it. */
+    static uint32_t queue_number; /* Only the thread that starts the ports writes it. */
     const struct nic_spec *spec = plan->spec;
     uint32_t frame_bytes_min =
         plan->config->frame_bytes_min == 0 ? FRAME_BYTES_MIN : plan->config->frame_bytes_min;
-    plan->number = port_number++;
+    plan->first_number = queue_number;
+    queue_number += plan->queue_count;
     plan->mtu_min = frame_bytes_min + IPV4_UDP_BYTES;
     plan->numa_node = card_numa_node("", spec);
-    uint32_t interface_mtu = has_interface(spec->kind) ? interface->mtu : PORT_MTU_MAX;
+    uint32_t interface_mtu = device_has_interface(spec->kind) ? interface->mtu : PORT_MTU_MAX;
     int result = interface_mtu_check(spec, interface_mtu, frame_bytes_min, &plan->mtu, fault);
     if (result != 0) {
         return result;
@@ -83,245 +60,72 @@ static int plan_fill(struct plan *plan, const struct interface *interface, struc
     return 0;
 }
 
-/* A card must have its memory on its own NUMA node. Other ports only prefer that. */
-static int socket_of(const struct plan *plan)
+/* The longest packet that a buffer holds, and so an inbox. */
+static uint32_t packet_bytes_max(const struct port_plan *plan)
 {
-    bool is_bound = plan->spec->kind == NIC_PCI && plan->numa_node != CARD_NO_NODE;
-    return is_bound ? plan->numa_node : SOCKET_ID_ANY;
+    return plan->pool.data_room - RTE_PKTMBUF_HEADROOM;
 }
 
-/* ---- The driver ---- */
-
-/* Set the device's name and its arguments. */
-static void device_describe(struct plan *plan, struct nic_port *port)
+static uint64_t inbox_bytes(const struct port_plan *plan)
 {
-    char *name = port->name;
-    const struct nic_spec *spec = plan->spec;
-    uint32_t frame_bytes = pool_packet_frame_bytes(plan->mtu);
-    uint32_t page_bytes = (uint32_t)getpagesize(); /* The blocks of a packet socket are pages. */
-    switch (spec->kind) {
-    case NIC_AF_PACKET:
-        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_af_packet%u", plan->number);
-        (void)snprintf(plan->arguments, ARGUMENT_BYTES,
-                       "iface=%s,blocksz=%u,framesz=%u,framecnt=%u", spec->device,
-                       frame_bytes < page_bytes ? page_bytes : frame_bytes, frame_bytes,
-                       PACKET_RING_BYTES / frame_bytes);
-        return;
-    case NIC_AF_XDP:
-        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_af_xdp%u", plan->number);
-        /* Without a budget the driver makes no system call to receive. But it then waits for up to
-         * a second when a zero-copy card lacks buffers. A veth has no such mode. */
-        (void)snprintf(plan->arguments, ARGUMENT_BYTES, "iface=%s,start_queue=%u%s", spec->device,
-                       spec->queue,
-                       strcmp(port->interface.driver, "veth") == 0 ? ",busy_budget=0" : "");
-        return;
-    case NIC_TAP:
-        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_tap%u", plan->number);
-        (void)snprintf(plan->arguments, ARGUMENT_BYTES, "iface=%s", spec->device);
-        return;
-    case NIC_VDEV: {
-        size_t bytes = strcspn(spec->device, ",");
-        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "%.*s", (int)bytes, spec->device);
-        (void)snprintf(plan->arguments, ARGUMENT_BYTES, "%s",
-                       spec->device[bytes] == ',' ? spec->device + bytes + 1 : "");
-        return;
-    }
-    case NIC_PCI:
-        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "%s", spec->device);
-        return;
-    case NIC_RING:
-    case NIC_UDP:
-        break;
-    }
-    ASSERT(spec->kind == NIC_PCI);
+    return plan->queue_count > 1 ? inbox_memory_bytes(PORT_INBOX_SLOTS, packet_bytes_max(plan)) : 0;
 }
 
-/* What helps if a driver rejects its device, according to its message. */
-static const char *probe_remedy(enum nic_kind kind, const char *message)
+/* ---- Queues ---- */
+
+/* Memory that only CPUs use lies with the one that polls the queue, if its node has some. */
+static void *queue_memory(const struct port_plan *plan, uint32_t number, uint64_t bytes)
 {
-    if (strstr(message, "PACKET_FANOUT") != NULL) {
-        return "DPDK numbers its packet sockets by the ids of the process and the interface, and "
-               "another process in this network namespace has the same number. Start again to "
-               "get another one";
-    }
-    if (kind == NIC_PCI) {
-        return "Its driver may not be installed (librte-meta-net), or may reject an `arg=`. `-- "
-               "--log-level=debug` shows more";
-    }
-    return kind == NIC_AF_XDP ? "The driver of the interface may lack AF_XDP, or its queue is in "
-                                "use: try af_packet"
-                              : "See the interface with `ip -d link`";
+    void *near =
+        rte_zmalloc_socket("queue", bytes, CACHE_LINE, device_polling_socket(plan, number));
+    return near != NULL ? near : rte_zmalloc("queue", bytes, CACHE_LINE);
 }
 
-/* Drivers name the ports of a card in their own ways. Of several ports the first is used. */
-static int card_port_find(const char *bdf, uint16_t *port_id)
+static int memory_fault(struct fault *fault)
 {
-    for (uint16_t id = 0; id < RTE_MAX_ETHPORTS; id++) {
-        struct rte_eth_dev_info info;
-        if (rte_eth_dev_is_valid_port(id) && rte_eth_dev_info_get(id, &info) == 0 &&
-            strcmp(rte_dev_name(info.device), bdf) == 0) {
-            *port_id = id;
-            return 0;
+    fault_set(fault, FAULT_ENVIRONMENT, "DPDK has no memory left for a port");
+    return -ENOMEM;
+}
+
+static int queues_create(struct nic_port *port, const struct port_plan *plan, struct fault *fault)
+{
+    for (uint32_t number = 0; number < plan->queue_count; number++) {
+        struct nic_queue *queue = queue_memory(plan, number, sizeof(*queue));
+        if (queue == NULL) {
+            return memory_fault(fault);
         }
-    }
-    return -ENODEV;
-}
-
-static int device_probe(struct nic_port *port, struct plan *plan, struct fault *fault)
-{
-    device_describe(plan, port);
-    bool is_card = port->kind == NIC_PCI;
-    int result = is_card ? card_port_find(port->name, &port->port_id)
-                         : rte_vdev_init(port->name, plan->arguments);
-    port->has_device = result == 0;
-    if (result == 0 && !is_card) {
-        result = rte_eth_dev_get_port_by_name(port->name, &port->port_id);
-    }
-    if (result != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT, "DPDK's driver rejects `%s:%s` (%s). %s. DPDK said: %s",
-                  nic_kind_name(port->kind), plan->spec->device, strerror(-result),
-                  probe_remedy(port->kind, eal_last_message()), eal_last_message());
-    }
-    return result;
-}
-
-/* Whether the driver shares the card with an interface of the kernel, whose MTU it would change. */
-static bool is_shared(const struct plan *plan, const struct rte_eth_dev_info *info)
-{
-    return plan->spec->kind == NIC_PCI && info->if_index != 0;
-}
-
-static bool is_early_gve(const struct rte_eth_dev_info *info)
-{
-    return RTE_VERSION < RTE_VERSION_NUM(23, 7, 0, 0) && strcmp(info->driver_name, "net_gve") == 0;
-}
-
-static uint32_t driver_mtu_max(const struct plan *plan, const struct rte_eth_dev_info *info)
-{
-    char name[IF_NAMESIZE];
-    struct interface interface;
-    if (is_shared(plan, info) && if_indextoname(info->if_index, name) != NULL &&
-        interface_read(name, &interface) == 0) {
-        return interface.mtu;
-    }
-    return is_early_gve(info) && info->max_mtu > GVE_MTU_MAX ? GVE_MTU_MAX : info->max_mtu;
-}
-
-/* An existing interface keeps its MTU. Any other port stays within that of its driver. */
-static int driver_fit(struct plan *plan, const struct rte_eth_dev_info *info, struct fault *fault)
-{
-    const struct nic_spec *spec = plan->spec;
-    uint32_t mtu_max = driver_mtu_max(plan, info);
-    /* It offers LRO only with that format, and would crash when it creates the queues. */
-    if (is_early_gve(info) && (info->rx_offload_capa & RTE_ETH_RX_OFFLOAD_TCP_LRO) != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "the card %s has queues in the format DQO, which needs DPDK 23.11 or later",
-                  spec->device);
-        return -ENOTSUP;
-    }
-    if (has_interface(spec->kind) || plan->mtu <= mtu_max) {
-        return 0;
-    }
-    if (spec->mtu == 0 && mtu_max >= plan->mtu_min) {
-        plan->mtu = mtu_max;
-        return 0;
-    }
-    fault_set(fault, FAULT_ENVIRONMENT,
-              "`%s:%s` carries packets of at most %u bytes, and the node needs %u%s",
-              nic_kind_name(spec->kind), spec->device, mtu_max,
-              spec->mtu != 0 ? spec->mtu : plan->mtu_min,
-              is_shared(plan, info) ? ". Raise the MTU of its interface with `ip link`" : "");
-    return -EMSGSIZE;
-}
-
-static int
-queues_start(struct nic_port *port, const struct plan *plan, const struct rte_eth_dev_info *info)
-{
-    if (info->max_rx_queues == 0 || info->max_tx_queues == 0) {
-        return -ENOTSUP;
-    }
-    /* Without a value DPDK configures RTE_ETHER_MTU. */
-    bool sets_mtu =
-        !has_interface(port->kind) && (plan->mtu > RTE_ETHER_MTU || info->max_mtu < RTE_ETHER_MTU);
-    struct rte_eth_conf plain = {
-        .rxmode.mtu = sets_mtu ? plan->mtu : 0,
-        .intr_conf.rmv = (*info->dev_flags & RTE_ETH_DEV_INTR_RMV) != 0,
-    };
-    uint32_t socket = (uint32_t)socket_of(plan);
-    uint16_t rx_descriptors = PORT_DESCRIPTORS;
-    uint16_t tx_descriptors = PORT_DESCRIPTORS;
-    int result = rte_eth_dev_configure(port->port_id, 1, 1, &plain);
-    if (result == 0 && sets_mtu && !is_shared(plan, info)) {
-        result = rte_eth_dev_set_mtu(port->port_id, (uint16_t)plan->mtu);
-    }
-    if (result == 0) {
-        result = rte_eth_dev_adjust_nb_rx_tx_desc(port->port_id, &rx_descriptors, &tx_descriptors);
-    }
-    if (result == 0) {
-        result = rte_eth_rx_queue_setup(port->port_id, 0, rx_descriptors, socket, NULL, port->pool);
-    }
-    if (result == 0) {
-        result = rte_eth_tx_queue_setup(port->port_id, 0, tx_descriptors, socket, NULL);
-    }
-    if (result == 0) {
-        result = rte_eth_dev_start(port->port_id);
-    }
-    if (result == 0 && plan->spec->vlan != 0) {
-        /* Otherwise many cards drop packets with the tag of a VLAN that they do not know. A driver
-         * that cannot do it has no such filter. */
-        (void)rte_eth_promiscuous_enable(port->port_id);
-    }
-    return result;
-}
-
-static int device_start(struct nic_port *port, struct plan *plan, struct fault *fault)
-{
-    bool is_xdp = port->kind == NIC_AF_XDP;
-    int domain = port->kind == NIC_AF_PACKET ? AF_PACKET : -1; /* -1: no socket has it. */
-    domain = is_xdp ? AF_XDP : domain;
-    struct interface_sockets sockets;
-    interface_sockets_list(&sockets, domain);
-    int result = device_probe(port, plan, fault);
-    if (result != 0) {
-        return result;
-    }
-    struct rte_eth_dev_info info;
-    result = rte_eth_dev_info_get(port->port_id, &info);
-    if (result == 0 && driver_fit(plan, &info, fault) != 0) {
-        return -ENOTSUP;
-    }
-    if (result == 0) {
-        (void)snprintf(port->facts.driver, sizeof(port->facts.driver), "%.31s", info.driver_name);
-        port->pool = pool_open(&plan->pool, plan->number, socket_of(plan));
-        result = port->pool == NULL ? -ENOMEM : queues_start(port, plan, &info);
-    }
-    if (result != 0) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "cannot start the port `%s:%s` (%s): it needs %llu MiB of DPDK's memory, one "
-                  "queue each way and packets of %u bytes. DPDK said: %s%s%s",
-                  nic_kind_name(port->kind), plan->spec->device, strerror(-result),
-                  (unsigned long long)(pool_bytes(&plan->pool) >> 20) + 1,
-                  plan->mtu + ETHERNET_BYTES, eal_last_message(), is_xdp ? "; libxdp: " : "",
-                  is_xdp ? xdp_last_warning() : "");
-        return result;
-    }
-    port->started = true;
-    port->wait_fd = interface_sockets_find_new(&sockets, domain);
-    if (port->xdp.fd >= 0) {
-        xdp_record(&port->xdp);
+        queue->nic.self.ipv4 = plan->config->self.ipv4;
+        queue->nic.self.port = plan->queues[number].udp_port;
+        queue->port = port;
+        queue->number = number;
+        queue->vlan = (uint16_t)plan->spec->vlan;
+        queue->socket_fd = -1;
+        queue->event_fd = -1;
+        queue->epoll_fd = -1;
+        port->udp_ports[number] = queue->nic.self.port;
+        port->queues[port->queue_count++] = queue;
     }
     return 0;
 }
 
-/* Let the kernel drop unwanted packets: a packet socket receives everything on the segment. */
-static int packets_filter(const struct nic_port *port, const struct plan *plan, struct fault *fault)
+/* Let the kernel drop unwanted packets: a packet socket receives everything on the segment. Any
+ * socket of the port may get the packets of any queue. */
+static int
+packets_filter(const struct nic_port *port, const struct port_plan *plan, struct fault *fault)
 {
-    if (port->kind != NIC_AF_PACKET || port->wait_fd < 0 || plan->config->accept.word_count == 0) {
+    if (port->kind != NIC_AF_PACKET || plan->queues[0].accept.word_count == 0) {
         return 0;
     }
     struct filter filter;
-    filter_packets(&filter, &plan->config->accept, plan->config->self);
-    int result = filter_attach(port->wait_fd, &filter);
+    filter_packets(&filter, plan->config->self.ipv4);
+    for (uint32_t i = 0; i < port->queue_count; i++) {
+        filter_packets_add(&filter, plan->queues[i].udp_port, &plan->queues[i].accept);
+    }
+    int result = 0;
+    for (uint32_t i = 0; i < port->queue_count && result == 0; i++) {
+        int fd = port->queues[i]->socket_fd;
+        result = fd >= 0 ? filter_attach(fd, &filter) : 0;
+    }
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "cannot start the port `%s:%s`: the kernel refuses SO_ATTACH_FILTER: %s. Run "
@@ -333,36 +137,105 @@ static int packets_filter(const struct nic_port *port, const struct plan *plan, 
 
 /* Choose the port's MAC address. The kernel's end of a tap interface has the address of the DPDK
  * port and would drop frames from it as its own, so the port needs another one there. */
-static struct mac mac_choose(const struct nic_port *port, uint32_t ipv4)
+static struct mac mac_choose(const struct nic_queue *queue)
 {
     struct rte_ether_addr address;
     struct mac mac = {{0}};
-    bool is_tap = strcmp(port->facts.driver, "net_tap") == 0;
-    if (!is_tap && rte_eth_macaddr_get(port->port_id, &address) == 0) {
+    bool is_tap = strcmp(queue->facts.driver, "net_tap") == 0;
+    if (!is_tap && rte_eth_macaddr_get(queue->device_id, &address) == 0) {
         memcpy(mac.bytes, address.addr_bytes, MAC_BYTES);
     }
-    return mac_is_unicast(&mac) ? mac : mac_from_ipv4(ipv4);
+    return mac_is_unicast(&mac) ? mac : mac_from_ipv4(queue->nic.self.ipv4);
+}
+
+/* Where the kernel has put the first buffer; CARD_NO_NODE: it does not say. */
+static int numa_node_of(const struct rte_mempool *pool)
+{
+    int node = CARD_NO_NODE;
+    void *address = STAILQ_FIRST(&pool->mem_list)->addr;
+    (void)syscall(SYS_get_mempolicy, &node, NULL, 0ul, address, MPOL_F_NODE | MPOL_F_ADDR);
+    return node;
+}
+
+static void queue_describe(struct nic_queue *queue, const struct port_plan *plan)
+{
+    struct nic_port_facts *facts = &queue->facts;
+    bool is_xdp = plan->spec->kind == NIC_AF_XDP;
+    memcpy(facts->mac, queue->endpoint.self.mac.bytes, MAC_BYTES);
+    facts->mtu = plan->mtu;
+    facts->memory_bytes = pool_bytes(&plan->pool) + inbox_bytes(plan);
+    facts->numa_node = plan->numa_node != CARD_NO_NODE ? numa_node_of(queue->pool) : CARD_NO_NODE;
+    facts->queue = plan->spec->queue + queue->number;
+    facts->is_zero_copy = is_xdp && interface_socket_is_zero_copy(queue->socket_fd);
+    facts->needs_steering = is_xdp && queue->port->interface.rx_queues > plan->queue_count;
+}
+
+static int queue_init(struct nic_queue *queue, const struct port_plan *plan, struct fault *fault)
+{
+    struct headers_end self = {.mac = mac_choose(queue), .address = queue->nic.self};
+    endpoint_init(&queue->endpoint, &self, plan->config->fresh_ns, &queue->nic.counters);
+    queue->endpoint.accept = plan->queues[queue->number].accept;
+    queue->endpoint.gateway = (struct endpoint_gateway){
+        .ipv4 = plan->spec->gateway_ipv4,
+        .mask = nic_spec_mask(plan->spec),
+    };
+    queue->nic.ops = &nic_port_ops;
+    uint32_t frame_bytes = plan->mtu - IPV4_UDP_BYTES;
+    queue->nic.frame_bytes_max = frame_bytes < FRAME_BYTES_MAX ? frame_bytes : FRAME_BYTES_MAX;
+    queue->nic.shares_device = plan->queue_count > 1;
+    queue->open = true;
+    queue_describe(queue, plan);
+    if (!queue->nic.shares_device) {
+        return 0;
+    }
+    void *inbox = queue_memory(plan, queue->number, inbox_bytes(plan));
+    if (inbox == NULL) {
+        return memory_fault(fault);
+    }
+    int result = hand_over_open(queue, inbox, packet_bytes_max(plan));
+    if (result != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "cannot create the descriptors that wake a queue: %s. See `ulimit -n`",
+                  strerror(-result));
+    }
+    return result;
 }
 
 /* ---- The segment ---- */
 
 /* Process packets for a while. Frames are dropped. */
-static void segment_listen(struct nic_port *port, uint64_t nap_ns)
+static void segment_listen(const struct nic_port *port, uint64_t nap_ns)
 {
     struct timespec nap = {.tv_nsec = NAP_NS};
     for (uint64_t i = 0; i < nap_ns / NAP_NS; i++) {
-        struct nic_frame frames[RX_BURST_MAX];
-        uint32_t count = nic_rx_burst(&port->nic, frames, RX_BURST_MAX);
-        nic_rx_release(&port->nic, frames, count);
+        for (uint32_t number = 0; number < port->queue_count; number++) {
+            struct nic *nic = &port->queues[number]->nic;
+            struct nic_frame frames[RX_BURST_MAX];
+            nic_rx_release(nic, frames, nic_rx_burst(nic, frames, RX_BURST_MAX));
+        }
         (void)nanosleep(&nap, NULL);
     }
 }
 
-static int watch_start(struct nic_port *port, struct fault *fault)
+static int threads_start(struct nic_port *port, struct fault *fault)
 {
-    const struct watch_target target = {port->port_id, port->kind, port->facts.driver,
-                                        port->interface.name, port->wait_fd};
+    struct watch_target target = {
+        .kind = port->kind,
+        .driver = port->queues[0]->facts.driver,
+        .interface = port->interface.name,
+        .queue_count = port->queue_count,
+    };
+    for (uint32_t i = 0; i < port->queue_count; i++) {
+        struct nic_queue *queue = port->queues[i];
+        queue->watch.device_id = queue->device_id;
+        queue->watch.queue_id = queue->queue_id;
+        queue->watch.socket_fd = queue->socket_fd;
+        target.queues[i] = &queue->watch;
+    }
     int result = port_watch_start(&port->watch, &target);
+    if (result == 0 && port->queue_count > 1) {
+        result = hand_over_start(port);
+    }
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "cannot start the thread that watches the port: %s",
                   strerror(-result));
@@ -372,27 +245,31 @@ static int watch_start(struct nic_port *port, struct fault *fault)
 
 /* A card's link goes down for seconds when its driver starts or gets an XDP program, and probes
  * would be lost meanwhile. A port whose link stays down opens all the same. */
-static void link_wait(struct nic_port *port)
+static void link_wait(const struct nic_port *port)
 {
     bool is_expected = port->kind == NIC_PCI || (port->interface.flags & IFF_RUNNING) != 0;
     segment_listen(port, NAP_NS);
     for (uint64_t waited_ns = 0;
-         is_expected && port->nic.link_is_down && waited_ns < PORT_LINK_WAIT_NS;
+         is_expected && port->queues[0]->nic.link_is_down && waited_ns < PORT_LINK_WAIT_NS;
          waited_ns += NAP_NS) {
         segment_listen(port, NAP_NS);
     }
-    port->nic.counters.link_losses = 0;
+    for (uint32_t i = 0; i < port->queue_count; i++) {
+        port->queues[i]->nic.counters.link_losses = 0;
+    }
 }
 
-static int address_claim(struct nic_port *port, struct fault *fault)
+/* The first queue speaks for all. It gets every ARP packet. */
+static int address_claim(const struct nic_port *port, struct fault *fault)
 {
+    struct nic_queue *first = port->queues[0];
     link_wait(port);
     for (uint32_t i = 0; i < PORT_PROBES; i++) {
-        nic_port_send_arp(port, 0, port->nic.self.ipv4);
+        nic_queue_send_arp(first, 0, first->nic.self.ipv4);
         segment_listen(port, PORT_PROBE_NS);
     }
-    if (port->nic.counters.rx_arp_conflicts > 0) {
-        uint32_t ipv4 = port->nic.self.ipv4;
+    if (first->nic.counters.rx_arp_conflicts > 0) {
+        uint32_t ipv4 = first->nic.self.ipv4;
         fault_set(
             fault, FAULT_ENVIRONMENT,
             "the address %u.%u.%u.%u is taken: another host on this segment replies to ARP "
@@ -401,8 +278,8 @@ static int address_claim(struct nic_port *port, struct fault *fault)
             ipv4 >> 24, ipv4 >> 16 & 255u, ipv4 >> 8 & 255u, ipv4 & 255u);
         return -EADDRINUSE;
     }
-    port->has_address = true;
-    nic_port_send_arp(port, port->nic.self.ipv4, port->nic.self.ipv4);
+    first->has_address = true;
+    nic_queue_send_arp(first, first->nic.self.ipv4, first->nic.self.ipv4);
     return 0;
 }
 
@@ -410,17 +287,15 @@ static int address_claim(struct nic_port *port, struct fault *fault)
 
 void nic_port_free(struct nic_port *port)
 {
+    hand_over_stop(port);
     port_watch_stop(&port->watch);
-    if (port->started) {
-        (void)rte_eth_dev_stop(port->port_id);
+    devices_close(port);
+    for (uint32_t i = 0; i < port->queue_count; i++) {
+        hand_over_close(port->queues[i]);
+        rte_mempool_free(port->queues[i]->pool);
+        rte_free(port->queues[i]->inbox);
+        rte_free(port->queues[i]);
     }
-    if (port->has_device) {
-        (void)rte_eth_dev_close(port->port_id);
-        if (port->kind != NIC_PCI) {
-            (void)rte_vdev_uninit(port->name);
-        }
-    }
-    rte_mempool_free(port->pool);
     xdp_release(&port->xdp);
     if (port->interface.name[0] != '\0') {
         interface_restore(&port->interface);
@@ -436,7 +311,7 @@ uint64_t nic_dpdk_port_pinned_bytes(enum nic_kind kind)
 
 /* Check what must hold before EAL starts. */
 static int requirements_check(const struct nic_port_config *config,
-                              struct plan *plan,
+                              struct port_plan *plan,
                               struct interface *interface,
                               struct fault *fault)
 {
@@ -444,10 +319,11 @@ static int requirements_check(const struct nic_port_config *config,
     struct interface_needs needs = {
         .spec = spec,
         .self = config->self,
-        .pinned_bytes = nic_dpdk_port_pinned_bytes(spec->kind),
+        .queue_count = plan->queue_count,
+        .pinned_bytes = plan->queue_count * nic_dpdk_port_pinned_bytes(spec->kind),
     };
     int result = 0;
-    if (has_interface(spec->kind)) {
+    if (device_has_interface(spec->kind)) {
         result = interface_check(&needs, interface, fault);
     } else {
         result = interface_address_check(spec, config->self.ipv4, fault);
@@ -461,96 +337,83 @@ static int requirements_check(const struct nic_port_config *config,
     return result == 0 ? plan_fill(plan, interface, fault) : result;
 }
 
-/* Where the kernel has put the first buffer; CARD_NO_NODE: it does not say. */
-static int numa_node_of(const struct rte_mempool *pool)
+static int eal_start_for(const struct port_plan *plan, struct fault *fault)
 {
-    int node = CARD_NO_NODE;
-    void *address = STAILQ_FIRST(&pool->mem_list)->addr;
-    (void)syscall(SYS_get_mempolicy, &node, NULL, 0ul, address, MPOL_F_NODE | MPOL_F_ADDR);
-    return node;
-}
-
-static void port_init(struct nic_port *port, const struct plan *plan)
-{
-    struct headers_end self = {.mac = mac_choose(port, plan->config->self.ipv4),
-                               .address = plan->config->self};
-    endpoint_init(&port->endpoint, &self, plan->config->fresh_ns, &port->nic.counters);
-    port->endpoint.accept = plan->config->accept;
-    port->endpoint.gateway = (struct endpoint_gateway){
-        .ipv4 = plan->spec->gateway_ipv4,
-        .mask = nic_spec_mask(plan->spec),
-    };
-    port->nic.ops = &nic_port_ops;
-    port->nic.self = self.address;
-    uint32_t frame_bytes = plan->mtu - IPV4_UDP_BYTES;
-    port->nic.frame_bytes_max = frame_bytes < FRAME_BYTES_MAX ? frame_bytes : FRAME_BYTES_MAX;
-    port->open = true;
-    memcpy(port->facts.mac, self.mac.bytes, MAC_BYTES);
-    port->facts.mtu = plan->mtu;
-    port->facts.numa_node =
-        plan->numa_node != CARD_NO_NODE ? numa_node_of(port->pool) : CARD_NO_NODE;
-    port->facts.is_zero_copy =
-        port->kind == NIC_AF_XDP && interface_socket_is_zero_copy(port->wait_fd);
-    port->facts.needs_steering = port->kind == NIC_AF_XDP && port->interface.rx_queues > 1;
-    port->facts.memory_bytes = pool_bytes(&plan->pool);
-}
-
-int nic_dpdk_port_open(struct nic **out, const struct nic_port_config *config, struct fault *fault)
-{
-    ASSERT(config->spec->kind != NIC_RING);
-    ASSERT(config->spec->kind != NIC_UDP);
-    struct plan plan = {.config = config, .spec = config->spec};
-    struct interface interface = {0};
-    int result = requirements_check(config, &plan, &interface, fault);
-    if (result != 0) {
-        return result;
-    }
+    const struct nic_port_config *config = plan->config;
     struct eal_arguments arguments = {.count = config->eal_argc, .values = config->eal_argv};
-    uint32_t port_count = config->port_count == 0 ? 1 : config->port_count;
+    uint64_t port_count = config->port_count == 0 ? 1 : config->port_count;
+    uint64_t queue_bytes = pool_bytes(&plan->pool) + inbox_bytes(plan) + POOL_OVERHEAD;
     struct eal_needs needs = {
-        .memory_bytes = port_count * (pool_bytes(&plan.pool) + POOL_OVERHEAD),
+        .memory_bytes = port_count * plan->queue_count * queue_bytes,
         .huge_pages = true,
         .pci = config->spec->kind == NIC_PCI ? config->spec->device : NULL,
         .pci_arguments = config->spec->arguments,
-        .has_numa_node = plan.numa_node != CARD_NO_NODE,
-        .numa_node = plan.numa_node,
+        .has_numa_node = plan->numa_node != CARD_NO_NODE,
+        .numa_node = plan->numa_node,
     };
     if (config->capture != NULL) {
         needs.memory_bytes +=
-            nic_dpdk_capture_memory_bytes(config->capture, plan.mtu + ETHERNET_BYTES);
+            nic_dpdk_capture_memory_bytes(config->capture, plan->mtu + ETHERNET_BYTES);
     }
-    result = eal_start(&needs, &arguments, fault);
+    return eal_start(&needs, &arguments, fault);
+}
+
+static int port_start(struct nic_port *port, struct port_plan *plan, struct fault *fault)
+{
+    int result = queues_create(port, plan, fault);
+    if (result == 0 && port->kind == NIC_AF_XDP) {
+        result = xdp_claim(&port->xdp, &port->interface, fault);
+    }
+    if (result == 0) {
+        result = devices_start(port, plan, fault);
+    }
+    if (result == 0) {
+        result = packets_filter(port, plan, fault);
+    }
+    for (uint32_t i = 0; i < port->queue_count && result == 0; i++) {
+        result = queue_init(port->queues[i], plan, fault);
+    }
+    if (result == 0) {
+        result = threads_start(port, fault);
+    }
+    return result == 0 ? address_claim(port, fault) : result;
+}
+
+int nic_dpdk_port_open(struct nic **nics, const struct nic_port_config *config, struct fault *fault)
+{
+    ASSERT(config->spec->kind != NIC_RING);
+    ASSERT(config->spec->kind != NIC_UDP);
+    ASSERT(config->queue_count <= PORT_QUEUES_MAX);
+    const struct nic_queue_config only = {config->self.port, config->accept, .cpu = -1};
+    struct port_plan plan = {
+        .config = config,
+        .spec = config->spec,
+        .queues = config->queue_count == 0 ? &only : config->queues,
+        .queue_count = config->queue_count == 0 ? 1 : config->queue_count,
+    };
+    struct interface interface = {0};
+    int result = requirements_check(config, &plan, &interface, fault);
+    if (result == 0) {
+        result = eal_start_for(&plan, fault);
+    }
     if (result != 0) {
         return result;
     }
-    struct nic_port *port = rte_zmalloc_socket("port", sizeof(*port), CACHE_LINE, socket_of(&plan));
+    struct nic_port *port = rte_zmalloc("port", sizeof(*port), CACHE_LINE);
     if (port == NULL) {
-        fault_set(fault, FAULT_ENVIRONMENT, "DPDK has no memory left for a port");
-        return -ENOMEM;
+        return memory_fault(fault);
     }
     port->kind = config->spec->kind;
-    port->vlan = (uint16_t)config->spec->vlan;
     port->interface = interface;
-    port->wait_fd = -1;
     port->xdp.fd = -1;
-    result = port->kind == NIC_AF_XDP ? xdp_claim(&port->xdp, &interface, fault) : 0;
-    if (result == 0) {
-        result = device_start(port, &plan, fault);
-    }
-    if (result == 0) {
-        result = packets_filter(port, &plan, fault);
-    }
-    if (result == 0) {
-        port_init(port, &plan);
-        result = watch_start(port, fault);
-    }
-    if (result == 0) {
-        result = address_claim(port, fault);
-    }
+    result = port_start(port, &plan, fault);
     if (result != 0) {
         nic_port_free(port);
         return result;
     }
-    *out = &port->nic;
+    port->open_count = port->queue_count;
+    for (uint32_t i = 0; i < port->queue_count; i++) {
+        nics[i] = &port->queues[i]->nic;
+    }
     return 0;
 }

@@ -10,6 +10,7 @@
 
 #include <rte_mbuf.h>
 #include <stdint.h>
+#include <string.h>
 
 struct rte_pcapng; /* An open file. */
 
@@ -21,11 +22,19 @@ struct pcapng_port {
     struct rte_mempool *blocks; /* For packets in the format of the file. */
 };
 
+#define PCAPNG_TIME_OFFSET 12u /* In an Enhanced Packet Block. */
+
+static inline void pcapng_set_time(struct rte_mbuf *block, uint64_t time)
+{
+    const uint32_t halves[] = {(uint32_t)(time >> 32), (uint32_t)time};
+    memcpy(rte_pktmbuf_mtod_offset(block, void *, PCAPNG_TIME_OFFSET), halves, sizeof halves);
+}
+
 /* Describe the port in the file. Returns a negative number on failure. */
 MUST_USE int pcapng_add_port(struct rte_pcapng *file, uint16_t port);
 
 /* Copy a packet into a block of the file. It was captured at `cycles` of the time stamp counter,
- * which must never decrease. Returns NULL if the pool is empty. */
+ * which must never decrease in one file. Returns NULL if the pool is empty. */
 struct rte_mbuf *pcapng_copy(const struct pcapng_port *port,
                              const struct rte_mbuf *packet,
                              uint64_t cycles,

@@ -4,17 +4,6 @@
 #include "net/dpdk/nic_dpdk_pcapng.h"
 
 #include <rte_pcapng.h>
-#include <string.h>
-
-/* The beginning of an Enhanced Packet Block. Until the library writes the block, the time is in
- * cycles. */
-struct block_start {
-    uint32_t type;
-    uint32_t bytes;
-    uint32_t interface;
-    uint32_t time_high;
-    uint32_t time_low;
-};
 
 struct rte_mbuf *pcapng_copy(const struct pcapng_port *port,
                              const struct rte_mbuf *packet,
@@ -24,13 +13,9 @@ struct rte_mbuf *pcapng_copy(const struct pcapng_port *port,
     struct rte_mbuf *block = rte_pcapng_copy(port->id, 0, packet, port->blocks, port->snap_bytes,
                                              (enum rte_pcapng_direction)direction, NULL);
     if (block != NULL) {
-        /* The library has noted the present time, but the packet has waited for the writer. */
-        struct block_start start;
-        uint8_t *at = rte_pktmbuf_mtod(block, uint8_t *);
-        memcpy(&start, at, sizeof start);
-        start.time_high = (uint32_t)(cycles >> 32);
-        start.time_low = (uint32_t)cycles;
-        memcpy(at, &start, sizeof start);
+        /* The library has noted the present time, but the packet has waited for the writer. Until
+         * the library writes the block, the time is in cycles. */
+        pcapng_set_time(block, cycles);
     }
     return block;
 }

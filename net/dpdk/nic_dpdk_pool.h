@@ -1,5 +1,5 @@
 /* nic_dpdk_pool.h: the buffers of an Ethernet port: how large and how many they are, and where they
- * lie. Only nic_dpdk_open.c uses it.
+ * lie. Each queue has a pool.
  */
 #ifndef NET_DPDK_NIC_DPDK_POOL_H
 #define NET_DPDK_NIC_DPDK_POOL_H
@@ -25,7 +25,7 @@ uint32_t pool_packet_frame_bytes(uint32_t mtu);
 struct pool_plan pool_plan(enum nic_kind kind, uint32_t mtu, uint32_t count);
 uint64_t pool_bytes(const struct pool_plan *plan);
 
-/* Create the pool on a NUMA node, or on SOCKET_ID_ANY. `number` counts the ports of this process.
+/* Create the pool on a NUMA node, or on SOCKET_ID_ANY. `number` counts the queues of this process.
  * NULL: there is no memory. */
 struct rte_mempool *pool_open(const struct pool_plan *plan, uint32_t number, int socket);
 

@@ -1,25 +1,23 @@
 /* nic_dpdk_port.c: sending and receiving through an open Ethernet port. See nic_dpdk_port.h.
  *
- * All traffic uses queue 0. A reply to ARP or ping goes out in the buffer of its request. A frame
- * is copied into one buffer of the port's pool.
+ * A reply to ARP or ping goes out in the buffer of its request. A frame is copied into one buffer
+ * of the queue's pool.
  */
 #define _GNU_SOURCE /* DPDK's headers need it; CLOCK_MONOTONIC_COARSE. */
 #include "net/dpdk/nic_dpdk_capture.h"
-#include "net/dpdk/nic_dpdk_port_data.h"
+#include "net/dpdk/nic_dpdk_hand_over.h"
 
 #include <time.h>
 
 #define NS_A_SECOND  1000000000ull
 #define VLAN_ID_MASK 0xfffu /* The other bits of a tag are its priority. */
 
-static struct nic_port *to_port(struct nic *nic)
+static struct nic_queue *to_queue(struct nic *nic)
 {
-    return (struct nic_port *)(void *)nic;
+    return (struct nic_queue *)(void *)nic;
 }
 
-/* This clock is cheap, and its resolution of a few milliseconds suffices for the ages of
- * neighbours. */
-static uint64_t coarse_now_ns(void)
+uint64_t nic_port_coarse_now_ns(void)
 {
     struct timespec now;
     int result = clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
@@ -31,43 +29,43 @@ static uint64_t coarse_now_ns(void)
 
 /* Read what the watch has found. A link that comes back may be on another segment, so announce the
  * address there. */
-static void findings_read(struct nic_port *port)
+static void findings_read(struct nic_queue *queue)
 {
-    port->check_count = atomic_load(&port->watch.check_count);
-    port->nic.counters.rx_no_buffer = atomic_load(&port->watch.rx_no_buffer);
-    bool is_down = !atomic_load(&port->watch.is_link_up);
-    if (UNLIKELY(is_down != port->nic.link_is_down)) {
-        port->nic.link_is_down = is_down;
-        port->nic.counters.link_losses += is_down;
-        if (!is_down && port->has_address) {
-            nic_port_send_arp(port, port->nic.self.ipv4, port->nic.self.ipv4);
+    queue->check_count = atomic_load(&queue->watch.check_count);
+    queue->nic.counters.rx_no_buffer = atomic_load(&queue->watch.rx_no_buffer);
+    bool is_down = !atomic_load(&queue->watch.is_link_up);
+    if (UNLIKELY(is_down != queue->nic.link_is_down)) {
+        queue->nic.link_is_down = is_down;
+        queue->nic.counters.link_losses += is_down;
+        if (!is_down && queue->has_address) {
+            nic_queue_send_arp(queue, queue->nic.self.ipv4, queue->nic.self.ipv4);
         }
     }
 }
 
 /* ---- VLAN tags: only the driver and the segment see them. ---- */
 
-static void tags_add(const struct nic_port *port, struct rte_mbuf **buffers, uint32_t count)
+static void tags_add(const struct nic_queue *queue, struct rte_mbuf **buffers, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        buffers[i]->vlan_tci = port->vlan;
+        buffers[i]->vlan_tci = queue->vlan;
         int result = rte_vlan_insert(&buffers[i]);
-        ASSERT(result == 0); /* Every buffer has headroom, and this port alone refers to it. */
+        ASSERT(result == 0); /* Every buffer has headroom, and this queue alone refers to it. */
     }
 }
 
 /* Remove the tags. Free the packets without a tag or with another one, and return the number of the
  * others. */
-static uint32_t tags_remove(struct nic_port *port, struct rte_mbuf **buffers, uint32_t count)
+static uint32_t tags_remove(struct nic_queue *queue, struct rte_mbuf **buffers, uint32_t count)
 {
     uint32_t kept = 0;
     for (uint32_t i = 0; i < count; i++) {
         bool is_tagged = buffers[i]->data_len >= ETHERNET_BYTES + VLAN_TAG_BYTES &&
                          rte_vlan_strip(buffers[i]) == 0;
-        if (is_tagged && (buffers[i]->vlan_tci & VLAN_ID_MASK) == port->vlan) {
+        if (is_tagged && (buffers[i]->vlan_tci & VLAN_ID_MASK) == queue->vlan) {
             buffers[kept++] = buffers[i];
         } else {
-            port->nic.counters.rx_not_mine++;
+            queue->nic.counters.rx_not_mine++;
             rte_pktmbuf_free(buffers[i]);
         }
     }
@@ -75,21 +73,21 @@ static uint32_t tags_remove(struct nic_port *port, struct rte_mbuf **buffers, ui
 }
 
 /* Send packets and return how many the driver accepted. The others are freed. */
-static uint32_t packets_send(struct nic_port *port, struct rte_mbuf **buffers, uint32_t count)
+static uint32_t packets_send(struct nic_queue *queue, struct rte_mbuf **buffers, uint32_t count)
 {
-    struct capture *capture = port->nic.capture;
+    struct capture *capture = queue->nic.capture;
     if (UNLIKELY(capture != NULL)) {
         nic_dpdk_capture_sending(capture, buffers, count);
     }
-    if (UNLIKELY(port->vlan != 0)) {
-        tags_add(port, buffers, count);
+    if (UNLIKELY(queue->vlan != 0)) {
+        tags_add(queue, buffers, count);
     }
-    port_watch_count(&port->watch.offered, count);
-    atomic_store_explicit(&port->watch.is_sending, true, memory_order_relaxed);
-    uint32_t sent = rte_eth_tx_burst(port->port_id, 0, buffers, (uint16_t)count);
-    atomic_store_explicit(&port->watch.is_sending, false, memory_order_relaxed);
+    queue_watch_count(&queue->watch.offered, count);
+    atomic_store_explicit(&queue->watch.is_sending, true, memory_order_relaxed);
+    uint32_t sent = rte_eth_tx_burst(queue->device_id, queue->queue_id, buffers, (uint16_t)count);
+    atomic_store_explicit(&queue->watch.is_sending, false, memory_order_relaxed);
     ASSERT(sent <= count);
-    port_watch_count(&port->watch.accepted, sent);
+    queue_watch_count(&queue->watch.accepted, sent);
     if (UNLIKELY(capture != NULL)) {
         nic_dpdk_capture_sent(capture, sent);
     }
@@ -103,13 +101,13 @@ static uint32_t packets_send(struct nic_port *port, struct rte_mbuf **buffers, u
 
 /* Process one packet. Returns true if it carries a frame for the caller. Otherwise the packet is
  * freed, or becomes a reply in `replies`. */
-static bool packet_receive(struct nic_port *port,
+static bool packet_receive(struct nic_queue *queue,
                            struct rte_mbuf *buffer,
                            struct nic_frame *frame,
                            struct rte_mbuf **replies,
                            uint32_t *reply_count)
 {
-    struct nic_counters *counters = &port->nic.counters;
+    struct nic_counters *counters = &queue->nic.counters;
     /* e1000 splits a packet at a power of two, although the first buffer has room for all of it. */
     if (UNLIKELY(buffer->nb_segs != 1) && rte_pktmbuf_linearize(buffer) != 0) {
         headers_count(counters, HEADERS_LONG); /* Longer than any frame. */
@@ -120,7 +118,7 @@ static bool packet_receive(struct nic_port *port,
     uint8_t *packet = rte_pktmbuf_mtod(buffer, uint8_t *);
     uint32_t packet_bytes = buffer->data_len;
     struct headers_found found;
-    switch (endpoint_receive(&port->endpoint, packet, &packet_bytes, port->now_ns, &found)) {
+    switch (endpoint_receive(&queue->endpoint, packet, &packet_bytes, queue->now_ns, &found)) {
     case ENDPOINT_FRAME:
         break;
     case ENDPOINT_REPLY:
@@ -145,62 +143,114 @@ static bool packet_receive(struct nic_port *port,
     return true;
 }
 
-/* Receive one burst, append its frames to `frames` and add their number to `*count`. Returns the
- * number of packets, which may be larger. */
-static uint32_t packets_receive(struct nic_port *port,
-                                struct nic_frame *frames,
-                                uint32_t frames_max,
-                                uint32_t *count)
+/* Process packets, write their frames to `frames`, and return the number of those. */
+static uint32_t packets_process(struct nic_queue *queue,
+                                struct rte_mbuf **buffers,
+                                uint32_t count,
+                                struct nic_frame *frames)
 {
-    struct rte_mbuf *buffers[RX_BURST_MAX];
     struct rte_mbuf *replies[RX_BURST_MAX];
-    uint32_t received = rte_eth_rx_burst(port->port_id, 0, buffers, (uint16_t)frames_max);
-    ASSERT(received <= frames_max);
-    uint32_t kept = LIKELY(port->vlan == 0) ? received : tags_remove(port, buffers, received);
+    uint32_t kept = LIKELY(queue->vlan == 0) ? count : tags_remove(queue, buffers, count);
     /* Capture first: the endpoint writes replies over requests. */
-    if (UNLIKELY(port->nic.capture != NULL)) {
-        nic_dpdk_capture_received(port->nic.capture, buffers, kept);
+    if (UNLIKELY(queue->nic.capture != NULL)) {
+        nic_dpdk_capture_received(queue->nic.capture, buffers, kept);
     }
     uint32_t frame_count = 0;
     uint32_t reply_count = 0;
     for (uint32_t i = 0; i < kept; i++) {
         frame_count +=
-            packet_receive(port, buffers[i], &frames[frame_count], replies, &reply_count);
+            packet_receive(queue, buffers[i], &frames[frame_count], replies, &reply_count);
     }
     if (UNLIKELY(reply_count > 0)) {
-        (void)packets_send(port, replies, reply_count);
+        (void)packets_send(queue, replies, reply_count);
     }
-    *count += frame_count;
-    return received;
+    return frame_count;
+}
+
+/* If most packets of a burst are no frames, there may be more behind them. The number of bursts is
+ * limited, so that the caller's clock advances. */
+static uint32_t
+driver_receive(struct nic_queue *queue, struct nic_frame *frames, uint32_t frames_max)
+{
+    uint32_t count = 0;
+    uint32_t wanted = frames_max;
+    uint32_t received = wanted;
+    for (uint32_t i = 0; i < RX_BURSTS_MAX && received == wanted && count < frames_max; i++) {
+        struct rte_mbuf *buffers[RX_BURST_MAX];
+        uint32_t own_count = 0;
+        wanted = frames_max - count;
+        if (queue->inbox == NULL) {
+            received =
+                rte_eth_rx_burst(queue->device_id, queue->queue_id, buffers, (uint16_t)wanted);
+            own_count = received;
+        } else {
+            own_count = hand_over_receive(queue, buffers, wanted, &received);
+        }
+        ASSERT(received <= wanted);
+        if (own_count > 0) {
+            count += packets_process(queue, buffers, own_count, frames + count);
+        }
+    }
+    return count;
+}
+
+static uint32_t
+inbox_receive(struct nic_queue *queue, struct nic_frame *frames, uint32_t frames_max)
+{
+    uint32_t count = 0;
+    uint32_t collected = 1;
+    for (uint32_t i = 0; i < RX_BURSTS_MAX && collected > 0 && count < frames_max; i++) {
+        struct rte_mbuf *buffers[RX_BURST_MAX];
+        collected =
+            hand_over_collect(queue, buffers, frames_max - count, &queue->endpoint.only_learns);
+        if (collected > 0) {
+            count += packets_process(queue, buffers, collected, frames + count);
+        }
+    }
+    queue->endpoint.only_learns = false;
+    queue->nic.counters.rx_handed_over += count;
+    queue->nic.counters.rx_hand_over_drops =
+        atomic_load_explicit(&queue->inbox->drop_count, memory_order_relaxed);
+    if (count == 0 && collected == 0) {
+        inbox_rest(queue->inbox);
+    }
+    return count;
+}
+
+/* The inbox has the older packets. But if it fills a burst, the driver's queue goes first in the
+ * next one, because other queues wait for what it holds. */
+static uint32_t both_receive(struct nic_queue *queue, struct nic_frame *frames, uint32_t frames_max)
+{
+    atomic_store_explicit(&queue->polled_ns, queue->now_ns, memory_order_relaxed);
+    if (queue->reads_inbox_last) {
+        queue->reads_inbox_last = false;
+        uint32_t count = driver_receive(queue, frames, frames_max);
+        return count + inbox_receive(queue, frames + count, frames_max - count);
+    }
+    uint32_t count = inbox_receive(queue, frames, frames_max);
+    queue->reads_inbox_last = count == frames_max;
+    return count + driver_receive(queue, frames + count, frames_max - count);
 }
 
 static uint32_t port_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t frames_max)
 {
-    struct nic_port *port = to_port(nic);
-    ASSERT(port->open);
-    ASSERT(port->held_count == 0);
-    port->now_ns = coarse_now_ns();
-    if (UNLIKELY(atomic_load_explicit(&port->watch.check_count, memory_order_relaxed) !=
-                 port->check_count)) {
-        findings_read(port);
+    struct nic_queue *queue = to_queue(nic);
+    ASSERT(queue->open);
+    ASSERT(queue->held_count == 0);
+    queue->now_ns = nic_port_coarse_now_ns();
+    if (UNLIKELY(atomic_load_explicit(&queue->watch.check_count, memory_order_relaxed) !=
+                 queue->check_count)) {
+        findings_read(queue);
     }
-    uint32_t count = 0;
-    uint32_t wanted = frames_max;
-    uint32_t received = wanted;
-    /* If most packets of a burst are no frames, there may be more behind them. The number of bursts
-     * is limited, so that the caller's clock advances. */
-    for (uint32_t i = 0; i < RX_BURSTS_MAX && received == wanted && count < frames_max; i++) {
-        wanted = frames_max - count;
-        received = packets_receive(port, frames + count, wanted, &count);
-    }
-    port->held_count = count;
-    return count;
+    queue->held_count = queue->inbox == NULL ? driver_receive(queue, frames, frames_max)
+                                             : both_receive(queue, frames, frames_max);
+    return queue->held_count;
 }
 
 static void port_rx_release(struct nic *nic, const struct nic_frame *frames, uint32_t count)
 {
-    struct nic_port *port = to_port(nic);
-    ASSERT(count <= port->held_count);
+    struct nic_queue *queue = to_queue(nic);
+    ASSERT(count <= queue->held_count);
     struct rte_mbuf *buffers[RX_BURST_MAX];
     for (uint32_t i = 0; i < count; i++) {
         ASSERT(frames[i].owner != NULL);
@@ -209,19 +259,20 @@ static void port_rx_release(struct nic *nic, const struct nic_frame *frames, uin
     if (count > 0) {
         rte_pktmbuf_free_bulk(buffers, count);
     }
-    port->held_count -= count;
+    queue->held_count -= count;
 }
 
 /* ---- Transmit ---- */
 
-static struct rte_mbuf *packet_alloc(struct nic_port *port, uint32_t bytes)
+static struct rte_mbuf *packet_alloc(struct nic_queue *queue, uint32_t bytes)
 {
-    struct rte_mbuf *buffer = rte_pktmbuf_alloc(port->pool);
+    struct rte_mbuf *buffer = rte_pktmbuf_alloc(queue->pool);
     if (UNLIKELY(buffer == NULL)) {
-        port->nic.counters.tx_no_buffer++;
-        port_watch_count(&port->watch.offered, 1);
-        if (port->kind == NIC_AF_XDP) { /* Its driver frees sent buffers only within a burst. */
-            (void)rte_eth_tx_burst(port->port_id, 0, &buffer, 0);
+        queue->nic.counters.tx_no_buffer++;
+        queue_watch_count(&queue->watch.offered, 1);
+        if (queue->port->kind ==
+            NIC_AF_XDP) { /* Its driver frees sent buffers only within a burst. */
+            (void)rte_eth_tx_burst(queue->device_id, queue->queue_id, &buffer, 0);
         }
         return NULL;
     }
@@ -231,27 +282,27 @@ static struct rte_mbuf *packet_alloc(struct nic_port *port, uint32_t bytes)
     return buffer;
 }
 
-void nic_port_send_arp(struct nic_port *port, uint32_t sender_ipv4, uint32_t target_ipv4)
+void nic_queue_send_arp(struct nic_queue *queue, uint32_t sender_ipv4, uint32_t target_ipv4)
 {
-    struct rte_mbuf *buffer = packet_alloc(port, ETHERNET_PACKET_MIN);
+    struct rte_mbuf *buffer = packet_alloc(queue, ETHERNET_PACKET_MIN);
     if (buffer == NULL) {
         return;
     }
     uint8_t *packet = rte_pktmbuf_mtod(buffer, uint8_t *);
-    endpoint_request(&port->endpoint, sender_ipv4, target_ipv4, packet);
-    (void)packets_send(port, &buffer, 1);
+    endpoint_request(&queue->endpoint, sender_ipv4, target_ipv4, packet);
+    (void)packets_send(queue, &buffer, 1);
 }
 
 static struct rte_mbuf *
-copy_build(struct nic_port *port, const struct nic_send *send, const struct headers_end *to)
+copy_build(struct nic_queue *queue, const struct nic_send *send, const struct headers_end *to)
 {
     uint32_t payload_bytes = send->head_bytes + send->body_bytes;
-    struct rte_mbuf *buffer = packet_alloc(port, HEADERS_BYTES + payload_bytes);
+    struct rte_mbuf *buffer = packet_alloc(queue, HEADERS_BYTES + payload_bytes);
     if (UNLIKELY(buffer == NULL)) {
         return NULL;
     }
     uint8_t *packet = rte_pktmbuf_mtod(buffer, uint8_t *);
-    headers_build(packet, &port->endpoint.self, to, payload_bytes);
+    headers_build(packet, &queue->endpoint.self, to, payload_bytes);
     memcpy(packet + HEADERS_BYTES, send->head, send->head_bytes);
     if (send->body_bytes > 0) {
         memcpy(packet + HEADERS_BYTES + send->head_bytes, send->body, send->body_bytes);
@@ -260,38 +311,38 @@ copy_build(struct nic_port *port, const struct nic_send *send, const struct head
 }
 
 /* NULL: the frame is dropped and counted. */
-static struct rte_mbuf *frame_build(struct nic_port *port, const struct nic_send *send)
+static struct rte_mbuf *frame_build(struct nic_queue *queue, const struct nic_send *send)
 {
     uint32_t payload_bytes = send->head_bytes + send->body_bytes;
     ASSERT(payload_bytes > 0);
-    ASSERT(payload_bytes <= port->nic.frame_bytes_max);
+    ASSERT(payload_bytes <= queue->nic.frame_bytes_max);
     struct headers_end to = {.address = send->to};
     uint32_t wanted_ipv4 = 0;
-    bool known = endpoint_route(&port->endpoint, send->to, port->now_ns, &to.mac, &wanted_ipv4);
+    bool known = endpoint_route(&queue->endpoint, send->to, queue->now_ns, &to.mac, &wanted_ipv4);
     if (UNLIKELY(wanted_ipv4 != 0)) {
-        nic_port_send_arp(port, port->nic.self.ipv4, wanted_ipv4);
+        nic_queue_send_arp(queue, queue->nic.self.ipv4, wanted_ipv4);
     }
     if (UNLIKELY(!known)) {
         return NULL;
     }
-    return copy_build(port, send, &to);
+    return copy_build(queue, send, &to);
 }
 
 static uint32_t port_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count)
 {
-    struct nic_port *port = to_port(nic);
-    ASSERT(port->open);
+    struct nic_queue *queue = to_queue(nic);
+    ASSERT(queue->open);
     struct rte_mbuf *buffers[TX_BURST_MAX];
     uint32_t frame_bytes[TX_BURST_MAX]; /* The burst gives the buffers away. */
     uint32_t made = 0;
     for (uint32_t i = 0; i < count; i++) {
-        struct rte_mbuf *buffer = frame_build(port, &sends[i]);
+        struct rte_mbuf *buffer = frame_build(queue, &sends[i]);
         if (buffer != NULL) {
             frame_bytes[made] = buffer->pkt_len - HEADERS_BYTES;
             buffers[made++] = buffer;
         }
     }
-    uint32_t sent = made > 0 ? packets_send(port, buffers, made) : 0;
+    uint32_t sent = made > 0 ? packets_send(queue, buffers, made) : 0;
     ASSERT(sent <= made);
     for (uint32_t i = 0; i < sent; i++) {
         nic->counters.tx_bytes += frame_bytes[i];
@@ -304,16 +355,20 @@ static uint32_t port_tx_burst(struct nic *nic, const struct nic_send *sends, uin
 
 static int port_wait_fd(const struct nic *nic)
 {
-    return ((const struct nic_port *)(const void *)nic)->wait_fd;
+    const struct nic_queue *queue = (const struct nic_queue *)(const void *)nic;
+    return queue->inbox == NULL ? queue->socket_fd : queue->epoll_fd;
 }
 
 static void port_close(struct nic *nic)
 {
-    struct nic_port *port = to_port(nic);
-    ASSERT(port->open);
-    ASSERT(port->held_count == 0);
-    port->open = false;
-    nic_port_free(port);
+    struct nic_queue *queue = to_queue(nic);
+    ASSERT(queue->open);
+    ASSERT(queue->held_count == 0);
+    queue->open = false;
+    atomic_store(&queue->polled_ns, 0);
+    if (--queue->port->open_count == 0) {
+        nic_port_free(queue->port);
+    }
 }
 
 const struct nic_ops nic_port_ops = {
@@ -327,11 +382,11 @@ const struct nic_ops nic_port_ops = {
 struct nic_port_facts nic_dpdk_port_facts(const struct nic *nic)
 {
     ASSERT(nic->ops == &nic_port_ops);
-    return ((const struct nic_port *)(const void *)nic)->facts;
+    return ((const struct nic_queue *)(const void *)nic)->facts;
 }
 
 enum nic_port_failure nic_dpdk_port_failure(const struct nic *nic)
 {
     ASSERT(nic->ops == &nic_port_ops);
-    return atomic_load(&((const struct nic_port *)(const void *)nic)->watch.failure);
+    return atomic_load(&((const struct nic_queue *)(const void *)nic)->port->watch.failure);
 }

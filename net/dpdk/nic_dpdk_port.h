@@ -1,8 +1,8 @@
 /* nic_dpdk_port.h: a port over one Ethernet device of DPDK: af_packet, af_xdp, tap, a card, or any
  * other driver.
  *
- * The port uses one receive and one transmit queue, and needs no offload. It copies each frame
- * into a buffer of its own.
+ * The port has one or more queues. Each is a `struct nic` with a UDP port, a receive queue and a
+ * transmit queue of its own. It needs no offload, and copies each frame into a buffer of its own.
  * The port itself replies to ARP and ping for the node's address (net/ethernet/endpoint.h), so the
  * kernel must not have that address.
  *
@@ -16,26 +16,37 @@
 #include "net/nic.h"
 #include "net/spec.h"
 
+struct nic_queue_config {
+    uint16_t udp_port;
+    struct nic_accept accept;
+    int cpu; /* That will poll it; -1: unknown. */
+};
+
 struct nic_port_config {
     const struct nic_spec *spec; /* Any kind except NIC_RING and NIC_UDP. */
     struct nic_address self;
     struct nic_accept accept; /* Other frames are dropped, if possible by the kernel. */
+    /* Up to PORT_QUEUES_MAX. With a count of 0 there is one, of `self.port` and `accept`. */
+    const struct nic_queue_config *queues;
+    uint32_t queue_count;
     uint32_t frame_bytes_min; /* The least frame_bytes_max that is useful. 0: FRAME_BYTES_MIN. */
     uint64_t fresh_ns;        /* As in endpoint_init(). */
-    uint32_t buffers;         /* In the port's pool. 0: as many as the queues need. */
+    uint32_t buffers;         /* In each queue's pool. 0: as many as the driver needs. */
     uint32_t port_count; /* Which this process opens in all; 0: one. EAL reserves memory for all. */
     const struct capture_file *capture; /* Memory is reserved for it, too; or NULL. */
     uint32_t eal_argc;                  /* The arguments after `--`, for EAL. */
     char *const *eal_argv;
 };
 
-/* Properties of an open port. */
+/* Properties of one queue of an open port. */
 struct nic_port_facts {
     char driver[32];
     uint8_t mac[6];
     uint32_t mtu;
     uint64_t memory_bytes; /* For buffers, from EAL. */
     int numa_node;         /* On which the buffers lie; CARD_NO_NODE if the card has none. */
+    uint32_t queue;        /* Its number in the device or the interface. */
+    bool has_rule;         /* The driver has accepted a flow rule for it. */
     bool is_zero_copy;     /* AF_XDP: the card reads and writes the buffers itself. */
     bool needs_steering;   /* The interface has other queues than the port's. */
 };
@@ -50,20 +61,22 @@ enum nic_port_failure {
 };
 
 /* Open the port, check with ARP probes that no other host has the address, and announce it. This
- * blocks for about PORT_PROBES x PORT_PROBE_NS, and up to PORT_LINK_WAIT_NS for the link. One
- * thread at a time may use the port. Returns 0, or -errno with `fault` set and nothing left open or
- * changed. */
+ * blocks for about PORT_PROBES x PORT_PROBE_NS, and up to PORT_LINK_WAIT_NS for the link. Returns
+ * 0, or -errno with `fault` set and nothing left open or changed.
+ *
+ * `nics` gets one for each queue. One thread at a time may use each, and no queue depends on the
+ * polling of another. One thread closes them, in any order; the last close ends the port. */
 MUST_USE int
-nic_dpdk_port_open(struct nic **out, const struct nic_port_config *config, struct fault *fault);
+nic_dpdk_port_open(struct nic **nics, const struct nic_port_config *config, struct fault *fault);
 
-/* The memory that a port of this kind locks, with the default MTU. 0: none that counts against
- * RLIMIT_MEMLOCK. */
+/* The memory that each queue of such a port locks, with the default MTU. 0: none that counts
+ * against RLIMIT_MEMLOCK. */
 uint64_t nic_dpdk_port_pinned_bytes(enum nic_kind kind);
 
 /* The properties of a port that nic_dpdk_port_open() opened. */
 struct nic_port_facts nic_dpdk_port_facts(const struct nic *nic);
 
-/* Any thread may ask this. */
+/* Any thread may ask this. The queues of a port fail together. */
 enum nic_port_failure nic_dpdk_port_failure(const struct nic *nic);
 
 #endif

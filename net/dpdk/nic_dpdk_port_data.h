@@ -1,8 +1,9 @@
-/* nic_dpdk_port_data.h: the state of an open Ethernet port. net/dpdk/nic_dpdk_open.c creates it,
- * and net/dpdk/nic_dpdk_port.c uses it. */
+/* nic_dpdk_port_data.h: the state of an open Ethernet port and of its queues.
+ * net/dpdk/nic_dpdk_open.c creates it, and net/dpdk/nic_dpdk_port.c uses it. */
 #ifndef NET_DPDK_NIC_DPDK_PORT_DATA_H
 #define NET_DPDK_NIC_DPDK_PORT_DATA_H
 
+#include "net/dpdk/inbox.h"
 #include "net/dpdk/nic_dpdk_port.h"
 #include "net/dpdk/nic_dpdk_watch.h"
 #include "net/ethernet/endpoint.h"
@@ -13,34 +14,67 @@
 #include <rte_mbuf.h>
 #include <rte_mempool.h>
 
-struct nic_port {
-    struct nic nic; /* First, for to_port(). */
+/* A receive queue and a transmit queue, with all that their thread needs. */
+struct nic_queue {
+    struct nic nic; /* First, for to_queue(). */
     struct endpoint endpoint;
+    struct nic_port *port;
     struct rte_mempool *pool;
-    uint16_t port_id;
+    uint32_t number;      /* Among the port's queues. */
+    uint16_t device_id;   /* DPDK's port id. */
+    uint16_t queue_id;    /* Within the device. */
     uint16_t vlan;        /* The tag of all packets; 0: they have none. */
     uint32_t held_count;  /* Frames that the caller has not released. */
     uint64_t now_ns;      /* Of the latest receive call, from a coarse clock. */
     uint32_t check_count; /* Of the watch, when its findings were last read. */
     bool has_address;     /* No other host has claimed it. */
     bool open;
-    int wait_fd; /* Of the driver's socket; -1: none. */
-    struct port_watch watch;
+    int socket_fd; /* Of the driver; -1: none. */
+    struct queue_watch watch;
+    struct nic_port_facts facts;
 
-    /* For nic_port_free(). If the open fails, only a part of it is set. */
-    enum nic_kind kind;
-    bool has_device;
-    bool started;
+    /* Only a port with several queues uses these: see nic_dpdk_hand_over.h. */
+    struct inbox *inbox;
+    int event_fd; /* Of the inbox; -1: none. */
+    int epoll_fd; /* For the socket and the inbox; -1: none. */
+    bool reads_inbox_last;
+    _Atomic bool is_receiving;  /* A thread is at the driver's receive queue. */
+    _Atomic uint64_t polled_ns; /* By the owner, from a coarse clock; 0: it is closed. */
+};
+
+/* A device of DPDK. af_xdp has one for each queue, and other drivers one for all. */
+struct nic_device {
     char name[RTE_ETH_NAME_MAX_LEN];
+    uint16_t id;
+    bool exists;
+    bool started;
+    bool has_rules;
+};
+
+/* What the queues share. If the open fails, only a part of it is set. */
+struct nic_port {
+    enum nic_kind kind;
+    uint32_t queue_count;
+    uint16_t udp_ports[PORT_QUEUES_MAX];
+    struct nic_queue *queues[PORT_QUEUES_MAX];
+    struct inbox *inboxes[PORT_QUEUES_MAX]; /* So that no producer reads another queue's state. */
+    uint32_t open_count;                    /* Of the queues. */
+    uint32_t device_count;
+    struct nic_device devices[PORT_QUEUES_MAX];
     struct interface interface; /* Before the open. An empty name: there is none. */
     struct xdp_claim xdp;
-    struct nic_port_facts facts;
+    struct port_watch watch;
+    pthread_t stand_in;
+    _Atomic bool has_stand_in; /* Clearing it ends that thread. */
 };
 
 extern const struct nic_ops nic_port_ops;
 
+/* This clock is cheap, and advances every few milliseconds. */
+uint64_t nic_port_coarse_now_ns(void);
+
 /* Send an ARP request; see arp_build_request(). */
-void nic_port_send_arp(struct nic_port *port, uint32_t sender_ipv4, uint32_t target_ipv4);
+void nic_queue_send_arp(struct nic_queue *queue, uint32_t sender_ipv4, uint32_t target_ipv4);
 
 /* Close everything that the open has opened so far, and free the port. */
 void nic_port_free(struct nic_port *port);

@@ -9,6 +9,7 @@
 #include <rte_lcore.h>
 #include <rte_timer.h>
 #include <signal.h>
+#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
@@ -48,16 +49,15 @@ static bool link_is_up(const struct watch_target *target)
         return interface_is_running(target->interface);
     }
     struct rte_eth_link link;
-    return rte_eth_link_get_nowait(target->port_id, &link) == 0 &&
+    return rte_eth_link_get_nowait(target->queues[0]->device_id, &link) == 0 &&
            link.link_status == RTE_ETH_LINK_UP;
 }
 
 /* After a bad receive descriptor ena needs a reset, and raises no event. */
-static bool has_receive_errors(const struct port_watch *watch)
+static bool has_receive_errors(const struct queue_watch *queue)
 {
     uint64_t count = 0;
-    return rte_eth_xstats_get_by_id(watch->target.port_id, &watch->error_count_id, &count, 1) ==
-               1 &&
+    return rte_eth_xstats_get_by_id(queue->device_id, &queue->error_count_id, &count, 1) == 1 &&
            count != 0;
 }
 
@@ -68,34 +68,53 @@ static void fail(struct port_watch *watch, enum nic_port_failure failure)
     (void)atomic_compare_exchange_strong(&watch->failure, &none, failure);
 }
 
-static void check(struct port_watch *watch)
-{
-    const struct watch_target *target = &watch->target;
-    struct tx_sample sample = {
-        .offered = atomic_load(&watch->offered),
-        .is_sending = atomic_load(&watch->is_sending),
-        .is_link_up = link_is_up(target),
-    };
+/* What a check has read of a device. */
+struct device_sample {
+    bool is_link_up;
+    bool has_stats;
     struct rte_eth_stats stats;
-    if (target->socket_fd >= 0) {
-        interface_socket_clear_error(target->socket_fd);
+};
+
+static void
+queue_check(struct port_watch *watch, struct queue_watch *queue, struct device_sample *device)
+{
+    struct tx_sample sample = {
+        .offered = atomic_load(&queue->offered),
+        .is_sending = atomic_load(&queue->is_sending),
+        .is_link_up = device->is_link_up,
+    };
+    if (queue->socket_fd >= 0) {
+        interface_socket_clear_error(queue->socket_fd);
     }
-    if (target->kind == NIC_AF_PACKET && target->socket_fd >= 0) {
-        atomic_fetch_add(&watch->rx_no_buffer, interface_packets_dropped(target->socket_fd));
-    } else if (rte_eth_stats_get(target->port_id, &stats) == 0) {
-        atomic_store(&watch->rx_no_buffer, stats.imissed + stats.rx_nombuf);
-        sample.sent = stats.opackets;
+    if (watch->target.kind == NIC_AF_PACKET && queue->socket_fd >= 0) {
+        atomic_fetch_add(&queue->rx_no_buffer, interface_packets_dropped(queue->socket_fd));
+    } else if (queue->queue_id == 0) {
+        device->has_stats = rte_eth_stats_get(queue->device_id, &device->stats) == 0;
+        if (device->has_stats) {
+            atomic_store(&queue->rx_no_buffer, device->stats.imissed + device->stats.rx_nombuf);
+        }
     }
-    if (watch->has_error_count && has_receive_errors(watch)) {
+    if (queue->has_error_count && has_receive_errors(queue)) {
         fail(watch, NIC_PORT_RESET);
     }
-    sample.accepted = atomic_load(&watch->accepted);
-    bool is_blocked = sample.is_sending && sample.offered == watch->progress.last.offered;
-    if (!tx_progress_check(&watch->progress, &sample)) {
+    sample.accepted = atomic_load(&queue->accepted);
+    bool is_blocked = sample.is_sending && sample.offered == queue->by_device.last.offered;
+    /* The packets of other queues raise the device's count, and would hide a queue that is mute. */
+    bool works = watch->target.queue_count == 1 || tx_progress_check(&queue->by_driver, &sample);
+    sample.sent = device->has_stats ? device->stats.opackets : 0;
+    if (!tx_progress_check(&queue->by_device, &sample) || !works) {
         fail(watch, is_blocked ? NIC_PORT_BLOCKED : NIC_PORT_MUTE);
     }
-    atomic_store(&watch->is_link_up, sample.is_link_up);
-    atomic_fetch_add(&watch->check_count, 1);
+    atomic_store(&queue->is_link_up, sample.is_link_up);
+    atomic_fetch_add(&queue->check_count, 1);
+}
+
+static void check(struct port_watch *watch)
+{
+    struct device_sample device = {.is_link_up = link_is_up(&watch->target)};
+    for (uint32_t i = 0; i < watch->target.queue_count; i++) {
+        queue_check(watch, watch->target.queues[i], &device);
+    }
 }
 
 static void timer_run(struct rte_timer *timer)
@@ -136,24 +155,29 @@ static void *watch_run(void *context)
     return NULL;
 }
 
+/* Only a card has such events, and it is one device. */
+static uint16_t events_device(const struct port_watch *watch)
+{
+    return watch->target.queues[0]->device_id;
+}
+
 static void events_unregister(struct port_watch *watch)
 {
     for (uint32_t i = 0; i < FATAL_EVENTS; i++) {
-        while (rte_eth_dev_callback_unregister(watch->target.port_id, fatal_events[i], on_event,
+        while (rte_eth_dev_callback_unregister(events_device(watch), fatal_events[i], on_event,
                                                watch) == -EAGAIN) {
             (void)sched_yield(); /* The callback is running. */
         }
     }
 }
 
-/* The thread gets no signals: those of the process are for its main thread. */
-static int thread_start(struct port_watch *watch)
+int port_thread_start(pthread_t *thread, void *(*run)(void *), void *context)
 {
     sigset_t all;
     sigset_t before;
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    int result = -pthread_create(&watch->thread, NULL, watch_run, watch);
+    int result = -pthread_create(thread, NULL, run, context);
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     return result;
 }
@@ -162,17 +186,22 @@ int port_watch_start(struct port_watch *watch, const struct watch_target *target
 {
     watch->target = *target;
     watch->timer_lcore = rte_lcore_id();
-    watch->has_error_count =
-        is_ena(target) &&
-        rte_eth_xstats_get_id_by_name(target->port_id, "rx_q0_errors", &watch->error_count_id) == 0;
+    for (uint32_t i = 0; i < target->queue_count && is_ena(target); i++) {
+        struct queue_watch *queue = target->queues[i];
+        char name[RTE_ETH_XSTATS_NAME_SIZE];
+        (void)snprintf(name, sizeof name, "rx_q%u_errors", queue->queue_id);
+        queue->has_error_count =
+            rte_eth_xstats_get_id_by_name(queue->device_id, name, &queue->error_count_id) == 0;
+    }
     int result = sem_init(&watch->stop, 0, 0);
     ASSERT(result == 0);
     for (uint32_t i = 0; i < FATAL_EVENTS && result == 0; i++) {
-        result = rte_eth_dev_callback_register(target->port_id, fatal_events[i], on_event, watch);
+        result =
+            rte_eth_dev_callback_register(events_device(watch), fatal_events[i], on_event, watch);
     }
     if (result == 0) {
         check(watch);
-        result = thread_start(watch);
+        result = port_thread_start(&watch->thread, watch_run, watch);
     }
     if (result != 0) {
         events_unregister(watch);

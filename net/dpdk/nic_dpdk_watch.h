@@ -14,16 +14,8 @@
 #include <semaphore.h>
 #include <stdatomic.h>
 
-/* What the thread watches. */
-struct watch_target {
-    uint16_t port_id;
-    enum nic_kind kind;
-    const char *driver;    /* Borrowed. */
-    const char *interface; /* Borrowed; "": the kernel has none for the port. */
-    int socket_fd;         /* Of the driver; -1: none. */
-};
-
-struct port_watch {
+/* What the thread shares with the poll loop of one queue. */
+struct queue_watch {
     /* The poll loop writes these. The counts are of packets. */
     _Atomic uint64_t offered;
     _Atomic uint64_t accepted; /* By the driver. */
@@ -31,15 +23,33 @@ struct port_watch {
 
     /* The thread writes these, and then counts the check. */
     _Atomic bool is_link_up;
-    _Atomic uint64_t rx_no_buffer;
+    _Atomic uint64_t rx_no_buffer; /* A device's own count goes to its first queue. */
     _Atomic uint32_t check_count;
-    _Atomic enum nic_port_failure failure; /* A driver's thread may write it, too. */
 
-    struct watch_target target;
-    struct tx_progress progress;
+    /* Set before the start. */
+    uint16_t device_id;
+    uint16_t queue_id;
+    int socket_fd; /* Of the driver; -1: none. */
+
+    struct tx_progress by_device; /* Judged by what the device has sent. */
+    struct tx_progress by_driver; /* By what the driver has accepted from this queue. */
     bool has_error_count;
-    uint64_t error_count_id; /* Among the port's extended statistics. */
-    unsigned timer_lcore;    /* Where the driver has armed its timers. */
+    uint64_t error_count_id; /* Among the device's extended statistics. */
+};
+
+/* What the thread watches. The pointers are borrowed. */
+struct watch_target {
+    enum nic_kind kind;
+    const char *driver;
+    const char *interface; /* "": the kernel has none for the port. */
+    uint32_t queue_count;
+    struct queue_watch *queues[PORT_QUEUES_MAX]; /* Those of one device are adjacent. */
+};
+
+struct port_watch {
+    _Atomic enum nic_port_failure failure; /* A driver's thread may write it, too. */
+    struct watch_target target;
+    unsigned timer_lcore; /* Where the driver has armed its timers. */
     sem_t stop;
     pthread_t thread;
     bool is_running;
@@ -52,8 +62,12 @@ MUST_USE int port_watch_start(struct port_watch *watch, const struct watch_targe
 /* End the thread, if it runs. Call this before the device stops. */
 void port_watch_stop(struct port_watch *watch);
 
+/* Start a thread of a port. It gets no signals: those of the process are for its main thread.
+ * Returns 0 or -errno. */
+MUST_USE int port_thread_start(pthread_t *thread, void *(*run)(void *), void *context);
+
 /* For the poll loop, which is the only writer. */
-static inline void port_watch_count(_Atomic uint64_t *counter, uint32_t packets)
+static inline void queue_watch_count(_Atomic uint64_t *counter, uint32_t packets)
 {
     uint64_t sum = atomic_load_explicit(counter, memory_order_relaxed) + packets;
     atomic_store_explicit(counter, sum, memory_order_relaxed);

@@ -16,6 +16,7 @@ void endpoint_init(struct endpoint *endpoint,
     endpoint->counters = counters;
     endpoint->accept = (struct nic_accept){0};
     endpoint->gateway = (struct endpoint_gateway){0};
+    endpoint->only_learns = false;
     endpoint->arp = (struct endpoint_answers){0};
     endpoint->echoes = (struct endpoint_answers){0};
     neighbours_init(&endpoint->neighbours, fresh_ns == 0 ? NEIGHBOUR_FRESH_NS : fresh_ns);
@@ -79,7 +80,7 @@ arp_receive(struct endpoint *endpoint, uint8_t *packet, uint32_t *packet_bytes, 
                                    : neighbours_refresh(&endpoint->neighbours, found.sender_ipv4,
                                                         &found.sender_mac, now_ns));
     }
-    if (!found.is_request || found.target_ipv4 != own) {
+    if (!found.is_request || found.target_ipv4 != own || endpoint->only_learns) {
         return ENDPOINT_DROPPED;
     }
     if (!answer_allowed(endpoint, &endpoint->arp, now_ns)) {

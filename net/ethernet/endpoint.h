@@ -30,6 +30,7 @@ struct endpoint {
     struct endpoint_gateway gateway;
     struct nic_counters *counters;
     struct nic_accept accept;
+    bool only_learns; /* From ARP requests: another endpoint of this address replies. */
     struct endpoint_answers arp;
     struct endpoint_answers echoes;
     struct neighbours neighbours;

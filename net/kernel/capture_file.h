@@ -17,6 +17,7 @@ struct capture_file {
     char path[CAPTURE_PATH_BYTES];
     uint64_t bytes_max;
     uint32_t snap_bytes; /* Captured of each packet, headers included. */
+    uint32_t count;      /* Of such captures in this process; 0: one. */
     int fd;
 };
 

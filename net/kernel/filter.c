@@ -1,7 +1,7 @@
 /* filter.c: see filter.h.
  *
- * A condition that does not hold jumps to the last instruction, which drops the packet. The kernel
- * also drops a packet if an instruction loads bytes beyond its end.
+ * A condition that does not hold jumps to the end of its section, which drops the packet. The
+ * kernel also drops a packet if an instruction loads bytes beyond its end.
  *
  * Source: Linux, Documentation/networking/filter.rst.
  */
@@ -14,9 +14,8 @@
 #include <errno.h>
 #include <sys/socket.h>
 
-#define TO_DROP UINT8_MAX /* A jump to the last instruction, until finish() knows its distance. */
-
-_Static_assert(FILTER_CODE_MAX >= 20 + 2 * NIC_ACCEPT_WORDS, "the longer program fits");
+/* A jump to the end of the section, until finish() knows its distance. */
+#define TO_DROP UINT8_MAX
 
 static void emit(struct filter *filter, struct sock_filter instruction)
 {
@@ -40,6 +39,11 @@ static void pass(struct filter *filter)
     emit(filter, (struct sock_filter)BPF_STMT(BPF_RET | BPF_K, UINT32_MAX));
 }
 
+static void drop(struct filter *filter)
+{
+    emit(filter, (struct sock_filter)BPF_STMT(BPF_RET | BPF_K, 0));
+}
+
 /* Require the words of `accept`. The payload begins at offset `payload_at`. */
 static void
 require_words(struct filter *filter, const struct nic_accept *accept, uint32_t payload_at)
@@ -52,16 +56,15 @@ require_words(struct filter *filter, const struct nic_accept *accept, uint32_t p
     }
 }
 
-/* Pass the packets that meet all conditions, and set the distances of the jumps to the drop. */
+/* End a section, and set the distances of its jumps to the drop. */
 static void finish(struct filter *filter)
 {
-    pass(filter);
-    uint16_t drop = filter->count;
-    emit(filter, (struct sock_filter)BPF_STMT(BPF_RET | BPF_K, 0));
-    for (uint16_t i = 0; i < drop; i++) {
+    uint16_t end = filter->count;
+    drop(filter);
+    for (uint16_t i = 0; i < end; i++) {
         struct sock_filter *code = &filter->code[i];
-        code->jf = code->jf == TO_DROP ? (uint8_t)(drop - i - 1) : code->jf;
-        code->jt = code->jt == TO_DROP ? (uint8_t)(drop - i - 1) : code->jt;
+        code->jf = code->jf == TO_DROP ? (uint8_t)(end - i - 1) : code->jf;
+        code->jt = code->jt == TO_DROP ? (uint8_t)(end - i - 1) : code->jt;
     }
 }
 
@@ -72,10 +75,11 @@ void filter_datagrams(struct filter *filter, const struct nic_accept *accept)
     /* The filter sees the UDP header too. */
     require(filter, BPF_JGE, UDP_BYTES + accept->bytes_min);
     require_words(filter, accept, UDP_BYTES);
+    pass(filter);
     finish(filter);
 }
 
-void filter_packets(struct filter *filter, const struct nic_accept *accept, struct nic_address self)
+void filter_packets(struct filter *filter, uint32_t ipv4)
 {
     *filter = (struct filter){.count = 0};
     load(filter, BPF_H, OFFSET_ETHERTYPE);
@@ -85,7 +89,7 @@ void filter_packets(struct filter *filter, const struct nic_accept *accept, stru
     load(filter, BPF_B, OFFSET_IPV4);
     require(filter, BPF_JEQ, IPV4_VERSION_AND_IHL);
     load(filter, BPF_W, OFFSET_IPV4_TO);
-    require(filter, BPF_JEQ, self.ipv4);
+    require(filter, BPF_JEQ, ipv4);
     load(filter, BPF_H, OFFSET_IPV4_FLAGS);
     emit(filter,
          (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, IPV4_FRAGMENT_MASK, TO_DROP, 0));
@@ -93,12 +97,26 @@ void filter_packets(struct filter *filter, const struct nic_accept *accept, stru
     emit(filter, (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, PROTOCOL_ICMP, 0, 1));
     pass(filter);
     require(filter, BPF_JEQ, PROTOCOL_UDP);
+    emit(filter, (struct sock_filter)BPF_STMT(BPF_JMP | BPF_JA, 1));
+    finish(filter);
+    drop(filter);
+}
+
+/* Each port has a section, because a condition jumps at most 255 instructions. The section takes
+ * the place of the last instruction, which drops the datagrams to other ports. */
+void filter_packets_add(struct filter *filter, uint16_t udp_port, const struct nic_accept *accept)
+{
+    filter->count--;
     load(filter, BPF_H, OFFSET_UDP_TO);
-    require(filter, BPF_JEQ, self.port);
+    uint16_t test = filter->count;
+    emit(filter, (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, udp_port, 0, 0));
     load(filter, BPF_H, OFFSET_UDP_BYTES);
     require(filter, BPF_JGE, UDP_BYTES + accept->bytes_min);
     require_words(filter, accept, HEADERS_BYTES);
+    pass(filter);
     finish(filter);
+    filter->code[test].jf = (uint8_t)(filter->count - test - 1);
+    drop(filter);
 }
 
 int filter_attach(int fd, const struct filter *filter)

@@ -11,7 +11,8 @@
 
 #include <linux/filter.h>
 
-#define FILTER_CODE_MAX 32u
+#define FILTER_PORT_CODE (6u + 2u * NIC_ACCEPT_WORDS) /* For each UDP port. */
+#define FILTER_CODE_MAX  (16u + PORT_QUEUES_MAX * FILTER_PORT_CODE)
 
 struct filter {
     struct sock_filter code[FILTER_CODE_MAX];
@@ -21,12 +22,12 @@ struct filter {
 /* Build a filter for a UDP socket. It passes the datagrams that `accept` describes. */
 void filter_datagrams(struct filter *filter, const struct nic_accept *accept);
 
-/* Build a filter for a packet socket on Ethernet. It passes ARP packets, ICMP packets to `self`,
- * and unfragmented datagrams to `self` that `accept` describes. It drops packets with a VLAN tag or
- * IPv4 options. */
-void filter_packets(struct filter *filter,
-                    const struct nic_accept *accept,
-                    struct nic_address self);
+/* Build a filter for a packet socket on Ethernet. It passes ARP packets, and ICMP packets to
+ * `ipv4`. It drops packets with a VLAN tag or IPv4 options. */
+void filter_packets(struct filter *filter, uint32_t ipv4);
+
+/* Let that filter also pass the unfragmented datagrams to `udp_port` that `accept` describes. */
+void filter_packets_add(struct filter *filter, uint16_t udp_port, const struct nic_accept *accept);
 
 /* Attach the filter to a socket. Returns 0 or -errno. */
 MUST_USE int filter_attach(int fd, const struct filter *filter);

@@ -199,10 +199,11 @@ void interface_sockets_list(struct interface_sockets *sockets, int domain)
     }
 }
 
-int interface_sockets_find_new(const struct interface_sockets *before, int domain)
+int interface_sockets_find_new(struct interface_sockets *known, int domain)
 {
     for (uint32_t fd = 0; fd < INTERFACE_FDS_MAX; fd++) {
-        if ((before->bits[fd / 64] >> fd % 64 & 1u) == 0 && is_socket_in((int)fd, domain)) {
+        if ((known->bits[fd / 64] >> fd % 64 & 1u) == 0 && is_socket_in((int)fd, domain)) {
+            known->bits[fd / 64] |= 1ull << fd % 64;
             return (int)fd;
         }
     }

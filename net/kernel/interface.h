@@ -56,6 +56,7 @@ MUST_USE int interface_kernel_address(uint32_t ipv4,
 struct interface_needs {
     const struct nic_spec *spec; /* Its kind is NIC_AF_PACKET or NIC_AF_XDP. */
     struct nic_address self;     /* The node's address. 0: unknown, and not checked. */
+    uint32_t queue_count;        /* Of the port; at least 1. */
     uint64_t pinned_bytes;       /* Memory that the driver locks. */
 };
 
@@ -66,7 +67,7 @@ enum interface_requirement {
     INTERFACE_USE,     /* The machine does not use it itself, or `force` is set. */
     INTERFACE_ADDRESS, /* No interface of the kernel has the node's address. */
     INTERFACE_PINNED,  /* This process may lock the driver's memory; raises its soft limit. */
-    INTERFACE_QUEUES,  /* All packets arrive on the port's queue, or the spec names one. */
+    INTERFACE_QUEUES,  /* All packets arrive on the port's queues, or the spec names them. */
 };
 #define INTERFACE_REQUIREMENTS (INTERFACE_QUEUES + 1u)
 
@@ -115,8 +116,9 @@ struct interface_sockets {
 
 void interface_sockets_list(struct interface_sockets *sockets, int domain);
 
-/* The lowest descriptor of such a socket that is not in `before`, or -1. */
-int interface_sockets_find_new(const struct interface_sockets *before, int domain);
+/* The lowest descriptor of such a socket that is not in `known`, or -1. It is then added to
+ * `known`, so that repeated calls find a driver's sockets in the order of their creation. */
+int interface_sockets_find_new(struct interface_sockets *known, int domain);
 
 /* Packets that a packet socket dropped since the previous call because its buffer was full. */
 uint32_t interface_packets_dropped(int fd);

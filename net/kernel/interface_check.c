@@ -183,15 +183,23 @@ state_check(const struct nic_spec *spec, struct interface *interface, struct fau
     return 0;
 }
 
-/* A socket of AF_XDP receives from one queue, and a card spreads packets over all of them. */
-static int
-queues_check(const struct nic_spec *spec, const struct interface *interface, struct fault *fault)
+static void queues_fault(const struct interface_needs *needs, uint32_t count, struct fault *fault)
 {
-    uint32_t count = interface->rx_queues;
-    if (spec->kind != NIC_AF_XDP || (spec->queue < count && (count == 1 || spec->has_queue))) {
-        return 0;
-    }
-    if (spec->has_queue) {
+    const struct nic_spec *spec = needs->spec;
+    if (needs->queue_count > 1 && spec->queue + needs->queue_count > count) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%s has too few queues: it has %u, and the %u groups need queues %u to %u. Use "
+                  "af_packet, run fewer groups on it (`--group LIST`), or add queues with",
+                  spec->device, count, needs->queue_count, spec->queue,
+                  spec->queue + needs->queue_count - 1);
+    } else if (needs->queue_count > 1) {
+        fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "%s spreads packets over %u queues, and the %u groups would get those of only one "
+            "each. Steer their packets and ARP to adjacent queues and name the first with "
+            "`q=N`, or leave one queue for each group with",
+            spec->device, count, needs->queue_count);
+    } else if (spec->has_queue) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "%s has no queue %u: it receives on %u. Choose another `q=`, or add queues with",
                   spec->device, spec->queue, count);
@@ -203,7 +211,30 @@ queues_check(const struct nic_spec *spec, const struct interface *interface, str
             "queue with",
             spec->device, count);
     }
-    uint32_t wanted = spec->queue + 1;
+}
+
+/* A socket of AF_XDP receives from one queue, and a card spreads packets over all of them. */
+static int queues_check(const struct interface_needs *needs,
+                        const struct interface *interface,
+                        struct fault *fault)
+{
+    const struct nic_spec *spec = needs->spec;
+    uint32_t count = interface->rx_queues;
+    uint32_t wanted = spec->queue + needs->queue_count;
+    if (spec->kind != NIC_AF_XDP) {
+        return 0;
+    }
+    if (needs->queue_count > PORT_XDP_QUEUES_MAX) {
+        fault_set(fault, FAULT_USAGE,
+                  "af_xdp has too few queues: DPDK allows %u, and each of the %u groups needs one. "
+                  "Run fewer groups on it (`--group LIST`), or use `--net udp`",
+                  PORT_XDP_QUEUES_MAX, needs->queue_count);
+        return -EINVAL;
+    }
+    if (wanted == count || (wanted < count && spec->has_queue)) {
+        return 0;
+    }
+    queues_fault(needs, count, fault);
     if (interface->has_combined_queues) {
         fault_remedy(fault, "ethtool -L %s combined %u", spec->device, wanted);
     } else {
@@ -231,7 +262,7 @@ int interface_check_requirement(enum interface_requirement requirement,
     case INTERFACE_PINNED:
         return pinned_check(spec, needs->pinned_bytes, fault);
     case INTERFACE_QUEUES:
-        return queues_check(spec, interface, fault);
+        return queues_check(needs, interface, fault);
     }
     ASSERT(requirement < INTERFACE_REQUIREMENTS);
     return -EINVAL;

@@ -146,6 +146,7 @@ void survey_port(const struct nic_spec *spec,
     struct interface_needs needs = {
         .spec = spec,
         .self = self,
+        .queue_count = 1,
         .pinned_bytes = nic_dpdk_port_pinned_bytes(spec->kind),
     };
     *port = (struct survey_port){0};

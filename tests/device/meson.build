@@ -15,6 +15,7 @@ device_tests = {
   ],
   'nic_socket_runs': [[net_socket, refusing_runs], []],
   'nic_eal': [[net], []],
+  'inbox': [[net, threads], []],
   'nic_capture': [[net, threads], []],
   'disk': [[storage, uring, threads, failing_ring, assert_mock], []],
 }
@@ -29,7 +30,7 @@ foreach name, parts : device_tests
       dependencies: parts[0] + [base, cmocka],
       override_options: gnu11 + unoptimized,
     ),
-    suite: ['default', 'asan'] + (name in ['disk', 'nic_capture', 'nic_ring', 'nic_socket'] ? ['tsan'] : []),
+    suite: ['default', 'asan'] + (name in ['disk', 'inbox', 'nic_capture', 'nic_ring', 'nic_socket'] ? ['tsan'] : []),
     timeout: 120,
     workdir: meson.current_build_dir(),
   )
@@ -38,8 +39,8 @@ endforeach
 # One program for every driver: the ports stand on a segment of its own.
 nic_port = executable(
   'test_nic_port',
-  'test_nic_port.c', 'nic_cases.c', 'nic_entries.c', 'nic_rig.c', 'nic_segment.c', 'segment.c',
-  '../../bench/run/veth.c',
+  'test_nic_port.c', 'nic_cases.c', 'nic_entries.c', 'nic_queues.c', 'nic_rig.c', 'nic_segment.c',
+  'segment.c', '../../bench/run/veth.c',
   include_directories: root, dependencies: [net, engine, dpdk, threads, base, cmocka], override_options: gnu11,
   link_args: '-Wl,--wrap=rte_eth_stats_get',
 )

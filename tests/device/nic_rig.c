@@ -72,11 +72,11 @@ int rig_port_try_open(struct nic **nic,
     return nic_dpdk_port_open(nic, &config, fault);
 }
 
-struct nic *rig_port_open(uint32_t port, const char *options, const struct nic_port_config *more)
+static void
+port_open(struct nic **nics, uint32_t port, const char *options, const struct nic_port_config *more)
 {
-    struct nic *nic = NULL;
     struct fault fault = {0};
-    if (rig_port_try_open(&nic, port, options, more, &fault) != 0) {
+    if (rig_port_try_open(nics, port, options, more, &fault) != 0) {
         fail_msg("%s", fault.text);
     }
     if (rig_is_tap()) { /* Connect the kernel's end to the bridge. */
@@ -84,7 +84,27 @@ struct nic *rig_port_open(uint32_t port, const char *options, const struct nic_p
         (void)snprintf(words, sizeof(words), "link set t%u addrgenmode none master br0 up", port);
         assert_true(segment_ip(words));
     }
+}
+
+struct nic *rig_port_open(uint32_t port, const char *options, const struct nic_port_config *more)
+{
+    struct nic *nic = NULL;
+    port_open(&nic, port, options, more);
     return nic;
+}
+
+void rig_queues_open(struct nic **nics, uint32_t count)
+{
+    struct nic_queue_config queues[PORT_QUEUES_MAX];
+    for (uint32_t i = 0; i < count; i++) {
+        queues[i] = (struct nic_queue_config){
+            .udp_port = (uint16_t)(RIG_PORT + i),
+            .accept = {.bytes_min = sizeof i, .word_count = 1},
+        };
+        memcpy(queues[i].accept.words[0].bytes, &i, sizeof i);
+    }
+    assert_true(!rig_is_xdp() || segment_pair_replace(0, count));
+    port_open(nics, 0, "", &(struct nic_port_config){.queues = queues, .queue_count = count});
 }
 
 const struct nic_port_config rig_plain;

@@ -44,6 +44,11 @@ int rig_port_try_open(struct nic **nic,
                       struct fault *fault);
 struct nic *rig_port_open(uint32_t port, const char *options, const struct nic_port_config *more);
 
+/* Open port 0 with several queues. Queue N has the UDP port RIG_PORT + N, and accepts the frames
+ * whose first four bytes are N. With af_xdp the interface gets `count` queues until the test ends.
+ */
+void rig_queues_open(struct nic **nics, uint32_t count);
+
 /* Open all ports and let them reach each other; close them. */
 void rig_open(struct nic_cases *cases, const struct nic_port_config *more);
 void rig_close(const struct nic_cases *cases);
@@ -65,5 +70,14 @@ void segment_case_one_burst_reaches_a_frame_behind_unwanted_ones(void **state);
 void segment_case_interface_in_use_is_refused_with_a_remedy(void **state);
 void segment_case_address_of_another_host_is_refused(void **state);
 void segment_case_close_restores_the_interface(void **state);
+
+/* ---- Tests of a port with several queues (nic_queues.c) ---- */
+
+void queues_case_each_queue_gets_exactly_its_own_frames(void **state);
+void queues_case_every_queue_learns_from_arp_and_one_replies(void **state);
+void queues_case_sleeping_owner_wakes_for_a_frame(void **state);
+void queues_case_full_inbox_drops_only_its_own_frames(void **state);
+void queues_case_closed_queue_holds_back_no_other(void **state);
+void queues_case_too_few_queues_are_refused_with_a_remedy(void **state);
 
 #endif

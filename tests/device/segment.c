@@ -33,15 +33,25 @@ void segment_describe(const char *interface, char *text, uint32_t bytes)
     }
 }
 
-static bool pair_create(uint32_t number)
+static bool pair_create(uint32_t number, uint32_t queue_count)
 {
     char add[WORDS_BYTES];
     char up[WORDS_BYTES];
     char join[WORDS_BYTES];
-    (void)snprintf(add, sizeof(add), "link add p%u type veth peer name b%u", number, number);
+    (void)snprintf(add, sizeof(add),
+                   "link add p%u numrxqueues %u numtxqueues %u type veth "
+                   "peer name b%u numrxqueues %u numtxqueues %u",
+                   number, queue_count, queue_count, number, queue_count, queue_count);
     (void)snprintf(up, sizeof(up), "link set p%u addrgenmode none up", number);
     (void)snprintf(join, sizeof(join), "link set b%u addrgenmode none master br0 up", number);
     return segment_ip(add) && segment_ip(up) && segment_ip(join);
+}
+
+bool segment_pair_replace(uint32_t number, uint32_t queue_count)
+{
+    char remove[WORDS_BYTES];
+    (void)snprintf(remove, sizeof(remove), "link del p%u", number);
+    return segment_ip(remove) && pair_create(number, queue_count);
 }
 
 const char *segment_open(bool needs_root)
@@ -58,7 +68,7 @@ const char *segment_open(bool needs_root)
         segment_ip("link set br0 addrgenmode none up") &&
         segment_ip("address add 10.9.0.100/24 dev br0");
     for (uint32_t i = 0; i < PAIRS && created; i++) {
-        created = pair_create(i);
+        created = pair_create(i, 1);
     }
     return created ? NULL : "no bridge or no virtual cards can be created here";
 }

@@ -17,6 +17,9 @@
  * Returns NULL, or why it failed; with `needs_root` it fails without root privilege outside. */
 const char *segment_open(bool needs_root);
 
+/* Create a pair anew, with so many queues. At first each has one. */
+bool segment_pair_replace(uint32_t number, uint32_t queue_count);
+
 /* Run `ip` with these arguments. Returns whether it succeeded. */
 bool segment_ip(const char *words);
 

@@ -240,6 +240,35 @@ static void port_that_sends_nothing_fails(void **state)
     rig_close(&cases);
 }
 
+/* The driver of device 0, which accepts nothing from its first queue. */
+static uint16_t first_queue_mute_tx(void *queue, struct rte_mbuf **buffers, uint16_t count)
+{
+    return queue == rte_eth_fp_ops[0].txq.data[0] ? 0 : fake_driver.real(queue, buffers, count);
+}
+
+static void mute_queue_fails_although_another_one_sends(void **state)
+{
+    (void)state;
+    struct nic_cases cases = {.count = 2};
+    rig_queues_open(cases.nics, 2);
+    fake_driver_install(0);
+    rte_eth_fp_ops[0].tx_pkt_burst = first_queue_mute_tx;
+    static const uint8_t head = 1;
+    const struct nic_send send = {
+        .to = {SEGMENT_KERNEL_IPV4, RIG_PORT}, .head = &head, .head_bytes = 1};
+    for (uint32_t rounds = 0; nic_dpdk_port_failure(cases.nics[1]) == NIC_PORT_WORKS; rounds++) {
+        assert_in_range(rounds, 0, RIG_POLL_TRIES);
+        assert_int_equal(nic_tx_burst(cases.nics[0], &send, 1), 0);
+        (void)nic_tx_burst(cases.nics[1], &send, 1);
+        rig_poll(&cases, 10);
+    }
+    fake_driver_remove();
+    assert_true(cases.nics[1]->counters.tx_frames >= PORT_MUTE_CHECKS / 2);
+    assert_int_equal(nic_dpdk_port_failure(cases.nics[0]), NIC_PORT_MUTE);
+    nic_close(cases.nics[0]);
+    nic_close(cases.nics[1]);
+}
+
 static void port_whose_card_asks_for_a_reset_fails(void **state)
 {
     (void)state;
@@ -318,6 +347,9 @@ static int run(const struct CMUnitTest *test)
     }
     int status = 0;
     bool ended = child > 0 && waitpid(child, &status, 0) == child && WIFEXITED(status);
+    if (rig_is_xdp() && !segment_pair_replace(0, 1)) { /* The test may have added queues. */
+        return 1;
+    }
     if (!ended) {
         (void)printf("%s ended by a signal\n", test->name);
     }
@@ -363,6 +395,13 @@ int main(int argc, char **argv)
         {cmocka_unit_test(segment_case_interface_in_use_is_refused_with_a_remedy), ""},
         {cmocka_unit_test(segment_case_address_of_another_host_is_refused), ""},
         {cmocka_unit_test(segment_case_close_restores_the_interface), ""},
+        {cmocka_unit_test(queues_case_each_queue_gets_exactly_its_own_frames), "tap"},
+        {cmocka_unit_test(queues_case_every_queue_learns_from_arp_and_one_replies), "tap"},
+        {cmocka_unit_test(queues_case_sleeping_owner_wakes_for_a_frame), ""},
+        {cmocka_unit_test(queues_case_full_inbox_drops_only_its_own_frames), "tap"},
+        {cmocka_unit_test(queues_case_closed_queue_holds_back_no_other), "tap"},
+        {cmocka_unit_test(queues_case_too_few_queues_are_refused_with_a_remedy), "tap vhost"},
+        {cmocka_unit_test(mute_queue_fails_although_another_one_sends), "tap"},
     };
     int failed = 0;
     for (uint32_t i = 0; i < sizeof(tests) / sizeof(tests[0]); i++) {

@@ -129,7 +129,11 @@ static void packet_filter_drops_only_what_the_endpoint_drops(void **state)
     prng_init(&prng, SEED);
     endpoint_init(&endpoint, &self, 0, &counters);
     endpoint.accept = accept_words;
-    filter_packets(&filter, &accept_words, self_address);
+    /* The endpoint's port is the last of as many as a filter holds. */
+    filter_packets(&filter, self_address.ipv4);
+    for (uint32_t i = PORT_QUEUES_MAX; i-- > 0;) {
+        filter_packets_add(&filter, (uint16_t)(self_address.port + 100 * i), &accept_words);
+    }
     sockets_open(&filter);
     for (uint32_t run = 0; run < RANDOM_RUNS; run++) {
         uint32_t bytes = packet_make(&prng, packet);

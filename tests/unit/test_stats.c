@@ -97,7 +97,7 @@ static void every_counter_is_reported_once_by_its_name(void **state)
 {
     (void)state;
     struct capture capture = {0};
-    struct nic nic = {.frame_bytes_max = 1472, .capture = &capture};
+    struct nic nic = {.frame_bytes_max = 1472, .shares_device = true, .capture = &capture};
     struct wire_counters wire;
     struct replica_counters replica;
     struct wire_item fact = {.name = "port.mtu", .name_bytes = 8, .value = 1500};

@@ -24,10 +24,12 @@ struct section {
 };
 
 static const char *const port_traffic[] = {
-    "rx_frames",      "rx_bytes",  "tx_frames",        "tx_bytes",           "rx_arp",
-    "rx_echoes",      "tx_arp",    "neighbours_moved", "neighbours_evicted", "link_losses",
-    "tx_external",    "tx_copied", "rx_joined",        "tx_joined",          "tx_join_refusals",
-    "tx_join_pauses", NULL,
+    "rx_frames",      "rx_bytes",         "tx_frames",
+    "tx_bytes",       "rx_arp",           "rx_echoes",
+    "tx_arp",         "neighbours_moved", "neighbours_evicted",
+    "link_losses",    "tx_external",      "tx_copied",
+    "rx_joined",      "tx_joined",        "tx_join_refusals",
+    "tx_join_pauses", "rx_handed_over",   NULL,
 };
 static const char *const frames_traffic[] = {"ok", NULL};
 static const char *const capture_traffic[] = {"packets", NULL};
@@ -125,9 +127,10 @@ uint32_t stats_write(const struct stats_sources *sources,
                      struct wire_stats_reply *reply)
 {
     const struct capture *capture = sources->nic->capture;
+    uint32_t port_count =
+        COUNTERS_OF(nic) - (sources->nic->shares_device ? 0 : NIC_HAND_OVER_COUNTERS);
     const struct section sections[] = {
-        {"port.", nic_counter_names, &sources->nic->counters, COUNTERS_OF(nic), port_traffic,
-         false},
+        {"port.", nic_counter_names, &sources->nic->counters, port_count, port_traffic, false},
         {"frames.", wire_counter_names, sources->wire, COUNTERS_OF(wire), frames_traffic, false},
         {"replica.", replica_counter_names, sources->replica, COUNTERS_OF(replica), replica_drops,
          true},

@@ -1,0 +1,59 @@
+/* inbox.h: a bounded queue of packets, which any thread fills and one thread, its owner, empties.
+ *
+ * A producer copies a packet into a slot, so a full inbox holds none of the producer's buffers. No
+ * call waits for another thread. The slots have sequence numbers, as in Dmitry Vyukov's bounded
+ * queue. The inbox must not know what a packet contains.
+ */
+#ifndef NET_DPDK_INBOX_H
+#define NET_DPDK_INBOX_H
+
+#include "engine/base/assert.h"
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#define INBOX_ALIGN 64u
+
+struct inbox_slot {
+    _Atomic uint32_t sequence; /* Its position while it is free, and one more while it is filled. */
+    uint32_t bytes;
+    bool is_copy; /* Another inbox has the original. */
+    uint8_t packet[];
+};
+
+/* The slots follow it in memory. */
+struct inbox {
+    uint32_t slot_count; /* A power of two. */
+    uint32_t slot_bytes;
+    uint32_t packet_bytes_max;
+    int event_fd; /* Readable while packets wait; -1: the owner waits for no descriptor. */
+    _Atomic uint64_t drop_count;
+    _Alignas(INBOX_ALIGN) _Atomic uint32_t head; /* The next position to fill. */
+    _Alignas(INBOX_ALIGN) _Atomic bool is_signalled;
+    _Alignas(INBOX_ALIGN) uint32_t tail; /* The next position to read. Only for the owner. */
+};
+
+uint64_t inbox_memory_bytes(uint32_t slot_count, uint32_t packet_bytes_max);
+
+/* `inbox` has inbox_memory_bytes(). `event_fd` is a borrowed eventfd that does not block, or -1. */
+void inbox_init(struct inbox *inbox, uint32_t slot_count, uint32_t packet_bytes_max, int event_fd);
+
+/* Producer: get a slot for a packet, fill it, and publish it. NULL: the inbox is full or the packet
+ * is too long, and the packet is counted as dropped. */
+struct inbox_slot *inbox_reserve(struct inbox *inbox, uint32_t bytes);
+void inbox_publish(struct inbox_slot *slot);
+
+/* Producer: call this after a burst. It makes a system call only if the owner has found the inbox
+ * empty since the previous one, and so may be asleep. */
+void inbox_wake(struct inbox *inbox);
+
+/* Owner: the oldest packet, or NULL. It stays valid until inbox_pop(). */
+const struct inbox_slot *inbox_peek(struct inbox *inbox);
+void inbox_pop(struct inbox *inbox);
+
+/* Owner: call this when the inbox is empty. The descriptor then stays quiet until a packet
+ * comes. */
+void inbox_rest(struct inbox *inbox);
+
+#endif

@@ -1,0 +1,415 @@
+/* nic_dpdk_device.c: see nic_dpdk_device.h. */
+#define _GNU_SOURCE /* DPDK's headers need it. */
+#include "net/dpdk/nic_dpdk_device.h"
+
+#include "engine/os/host.h"
+#include "net/dpdk/nic_dpdk_eal.h"
+#include "net/kernel/card.h"
+
+#include <errno.h>
+#include <net/if.h>
+#include <rte_bus_vdev.h>
+#include <rte_flow.h>
+#include <rte_version.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define PACKET_RING_BYTES (4u << 20) /* For each direction; others' traffic comes in bursts. */
+#define GVE_MTU_MAX       4080u      /* DPDK 22.11 receives into one buffer of at most 4 KiB. */
+#define ARGUMENT_BYTES    256u
+
+/* A device while it starts. */
+struct start {
+    struct nic_port *port;
+    struct port_plan *plan;
+    struct nic_device *device;
+    uint32_t first; /* The number of its first queue. */
+    uint32_t count; /* Of its queues. */
+    char arguments[ARGUMENT_BYTES];
+    struct rte_eth_dev_info info;
+};
+
+/* ---- NUMA ---- */
+
+int device_polling_socket(const struct port_plan *plan, uint32_t number)
+{
+    int cpu = plan->queues[number].cpu;
+    for (uint32_t i = 0; cpu >= 0 && i < rte_socket_count(); i++) {
+        char cpus[HOST_TEXT_BYTES];
+        host_numa_cpus(rte_socket_id_by_idx(i), cpus);
+        if (host_list_has(cpus, cpu)) {
+            return rte_socket_id_by_idx(i);
+        }
+    }
+    return SOCKET_ID_ANY;
+}
+
+/* A card must have its memory on its own NUMA node. Other ports only prefer that. */
+static int card_socket(const struct port_plan *plan)
+{
+    bool is_bound = plan->spec->kind == NIC_PCI && plan->numa_node != CARD_NO_NODE;
+    return is_bound ? plan->numa_node : SOCKET_ID_ANY;
+}
+
+/* Buffers that no card is near lie with the CPU that polls them, if its node has the memory. */
+static struct rte_mempool *queue_pool_open(const struct port_plan *plan, uint32_t number)
+{
+    int near =
+        plan->numa_node == CARD_NO_NODE ? device_polling_socket(plan, number) : SOCKET_ID_ANY;
+    uint32_t name = plan->first_number + number;
+    struct rte_mempool *pool = near != SOCKET_ID_ANY ? pool_open(&plan->pool, name, near) : NULL;
+    return pool != NULL ? pool : pool_open(&plan->pool, name, card_socket(plan));
+}
+
+/* ---- The driver ---- */
+
+/* Set the device's name and its arguments. */
+static void device_describe(struct start *start)
+{
+    const struct port_plan *plan = start->plan;
+    char *name = start->device->name;
+    uint32_t number = plan->first_number + start->first;
+    const struct nic_spec *spec = plan->spec;
+    uint32_t frame_bytes = pool_packet_frame_bytes(plan->mtu);
+    uint32_t page_bytes = (uint32_t)getpagesize(); /* The blocks of a packet socket are pages. */
+    switch (spec->kind) {
+    case NIC_AF_PACKET:
+        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_af_packet%u", number);
+        (void)snprintf(start->arguments, ARGUMENT_BYTES,
+                       "iface=%s,blocksz=%u,framesz=%u,framecnt=%u,qpairs=%u", spec->device,
+                       frame_bytes < page_bytes ? page_bytes : frame_bytes, frame_bytes,
+                       PACKET_RING_BYTES / frame_bytes, start->count);
+        return;
+    case NIC_AF_XDP:
+        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_af_xdp%u", number);
+        /* Without a budget the driver makes no system call to receive. But it then waits for up to
+         * a second when a zero-copy card lacks buffers. A veth has no such mode. */
+        (void)snprintf(start->arguments, ARGUMENT_BYTES, "iface=%s,start_queue=%u%s", spec->device,
+                       spec->queue + start->first,
+                       strcmp(start->port->interface.driver, "veth") == 0 ? ",busy_budget=0" : "");
+        return;
+    case NIC_TAP:
+        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_tap%u", number);
+        (void)snprintf(start->arguments, ARGUMENT_BYTES, "iface=%s", spec->device);
+        return;
+    case NIC_VDEV: {
+        size_t bytes = strcspn(spec->device, ",");
+        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "%.*s", (int)bytes, spec->device);
+        (void)snprintf(start->arguments, ARGUMENT_BYTES, "%s",
+                       spec->device[bytes] == ',' ? spec->device + bytes + 1 : "");
+        return;
+    }
+    case NIC_PCI:
+        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "%s", spec->device);
+        return;
+    case NIC_RING:
+    case NIC_UDP:
+        break;
+    }
+    ASSERT(spec->kind == NIC_PCI);
+}
+
+/* What helps if a driver rejects its device, according to its message. */
+static const char *probe_remedy(enum nic_kind kind, const char *message)
+{
+    if (strstr(message, "PACKET_FANOUT") != NULL) {
+        return "DPDK numbers its packet sockets by the ids of the process and the interface, and "
+               "another process in this network namespace has the same number. Start again to "
+               "get another one";
+    }
+    if (kind == NIC_PCI) {
+        return "Its driver may not be installed (librte-meta-net), or may reject an `arg=`. `-- "
+               "--log-level=debug` shows more";
+    }
+    return kind == NIC_AF_XDP ? "The driver of the interface may lack AF_XDP, or its queue is in "
+                                "use: try af_packet"
+                              : "See the interface with `ip -d link`";
+}
+
+/* Drivers name the ports of a card in their own ways. Of several ports the first is used. */
+static int card_port_find(const char *bdf, uint16_t *port_id)
+{
+    for (uint16_t id = 0; id < RTE_MAX_ETHPORTS; id++) {
+        struct rte_eth_dev_info info;
+        if (rte_eth_dev_is_valid_port(id) && rte_eth_dev_info_get(id, &info) == 0 &&
+            strcmp(rte_dev_name(info.device), bdf) == 0) {
+            *port_id = id;
+            return 0;
+        }
+    }
+    return -ENODEV;
+}
+
+static int device_probe(struct start *start, struct fault *fault)
+{
+    struct nic_device *device = start->device;
+    const struct nic_spec *spec = start->plan->spec;
+    device_describe(start);
+    bool is_card = spec->kind == NIC_PCI;
+    int result = is_card ? card_port_find(device->name, &device->id)
+                         : rte_vdev_init(device->name, start->arguments);
+    device->exists = result == 0;
+    if (result == 0 && !is_card) {
+        result = rte_eth_dev_get_port_by_name(device->name, &device->id);
+    }
+    if (result != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "DPDK's driver rejects `%s:%s` (%s). %s. DPDK said: %s",
+                  nic_kind_name(spec->kind), spec->device, strerror(-result),
+                  probe_remedy(spec->kind, eal_last_message()), eal_last_message());
+    }
+    return result;
+}
+
+/* Whether the driver shares the card with an interface of the kernel, whose MTU it would change. */
+static bool is_shared(const struct port_plan *plan, const struct rte_eth_dev_info *info)
+{
+    return plan->spec->kind == NIC_PCI && info->if_index != 0;
+}
+
+static bool is_early_gve(const struct rte_eth_dev_info *info)
+{
+    return RTE_VERSION < RTE_VERSION_NUM(23, 7, 0, 0) && strcmp(info->driver_name, "net_gve") == 0;
+}
+
+static uint32_t driver_mtu_max(const struct port_plan *plan, const struct rte_eth_dev_info *info)
+{
+    char name[IF_NAMESIZE];
+    struct interface interface;
+    if (is_shared(plan, info) && if_indextoname(info->if_index, name) != NULL &&
+        interface_read(name, &interface) == 0) {
+        return interface.mtu;
+    }
+    return is_early_gve(info) && info->max_mtu > GVE_MTU_MAX ? GVE_MTU_MAX : info->max_mtu;
+}
+
+/* An existing interface keeps its MTU. Any other port stays within that of its driver. */
+static int
+driver_fit(struct port_plan *plan, const struct rte_eth_dev_info *info, struct fault *fault)
+{
+    const struct nic_spec *spec = plan->spec;
+    uint32_t mtu_max = driver_mtu_max(plan, info);
+    /* It offers LRO only with that format, and would crash when it creates the queues. */
+    if (is_early_gve(info) && (info->rx_offload_capa & RTE_ETH_RX_OFFLOAD_TCP_LRO) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "the card %s has queues in the format DQO, which needs DPDK 23.11 or later",
+                  spec->device);
+        return -ENOTSUP;
+    }
+    if (device_has_interface(spec->kind) || plan->mtu <= mtu_max) {
+        return 0;
+    }
+    if (spec->mtu == 0 && mtu_max >= plan->mtu_min) {
+        plan->mtu = mtu_max;
+        return 0;
+    }
+    fault_set(fault, FAULT_ENVIRONMENT,
+              "`%s:%s` carries packets of at most %u bytes, and the node needs %u%s",
+              nic_kind_name(spec->kind), spec->device, mtu_max,
+              spec->mtu != 0 ? spec->mtu : plan->mtu_min,
+              is_shared(plan, info) ? ". Raise the MTU of its interface with `ip link`" : "");
+    return -EMSGSIZE;
+}
+
+static int queue_count_check(const struct start *start, struct fault *fault)
+{
+    const struct rte_eth_dev_info *info = &start->info;
+    const struct nic_spec *spec = start->plan->spec;
+    uint32_t most =
+        info->max_rx_queues < info->max_tx_queues ? info->max_rx_queues : info->max_tx_queues;
+    if (start->count == 1 || start->count <= most) {
+        return 0;
+    }
+    bool is_virtio = strncmp(info->driver_name, "net_virtio", strlen("net_virtio")) == 0;
+    fault_set(fault, FAULT_ENVIRONMENT,
+              "`%s:%s` has too few queues: it has %u, and each of the %u groups needs one. %sRun "
+              "fewer groups on it (`--group LIST`), or use `--net udp`",
+              nic_kind_name(spec->kind), spec->device, most, start->count,
+              is_virtio ? "virtio gets more with `queues=N`, and QEMU also needs `mq=on`. " : "");
+    return -ENOSPC;
+}
+
+/* ---- Queues ---- */
+
+static int device_configure(const struct start *start)
+{
+    const struct port_plan *plan = start->plan;
+    const struct rte_eth_dev_info *info = &start->info;
+    if (info->max_rx_queues == 0 || info->max_tx_queues == 0) {
+        return -ENOTSUP;
+    }
+    /* Without a value DPDK configures RTE_ETHER_MTU. */
+    bool sets_mtu = !device_has_interface(plan->spec->kind) &&
+                    (plan->mtu > RTE_ETHER_MTU || info->max_mtu < RTE_ETHER_MTU);
+    struct rte_eth_conf settings = {
+        .rxmode.mtu = sets_mtu ? plan->mtu : 0,
+        .intr_conf.rmv = (*info->dev_flags & RTE_ETH_DEV_INTR_RMV) != 0,
+    };
+    /* A card that accepts no flow rule would leave all handing over to its first queue. */
+    uint64_t hashes = info->flow_type_rss_offloads & RTE_ETH_RSS_NONFRAG_IPV4_UDP;
+    if (start->count > 1 && plan->spec->kind == NIC_PCI && hashes != 0) {
+        settings.rxmode.mq_mode = RTE_ETH_MQ_RX_RSS;
+        settings.rx_adv_conf.rss_conf.rss_hf = hashes;
+    }
+    uint16_t count = (uint16_t)start->count;
+    int result = rte_eth_dev_configure(start->device->id, count, count, &settings);
+    if (result == 0 && sets_mtu && !is_shared(plan, info)) {
+        result = rte_eth_dev_set_mtu(start->device->id, (uint16_t)plan->mtu);
+    }
+    return result;
+}
+
+static int queue_setup(const struct start *start, uint16_t queue_id)
+{
+    struct nic_queue *queue = start->port->queues[start->first + queue_id];
+    uint16_t id = start->device->id;
+    queue->device_id = id;
+    queue->queue_id = queue_id;
+    (void)snprintf(queue->facts.driver, sizeof(queue->facts.driver), "%.31s",
+                   start->info.driver_name);
+    queue->pool = queue_pool_open(start->plan, queue->number);
+    if (queue->pool == NULL) {
+        return -ENOMEM;
+    }
+    uint32_t socket = (uint32_t)card_socket(start->plan);
+    uint16_t rx_descriptors = PORT_DESCRIPTORS;
+    uint16_t tx_descriptors = PORT_DESCRIPTORS;
+    int result = rte_eth_dev_adjust_nb_rx_tx_desc(id, &rx_descriptors, &tx_descriptors);
+    if (result == 0) {
+        result = rte_eth_rx_queue_setup(id, queue_id, rx_descriptors, socket, NULL, queue->pool);
+    }
+    return result == 0 ? rte_eth_tx_queue_setup(id, queue_id, tx_descriptors, socket, NULL)
+                       : result;
+}
+
+static int queues_start(const struct start *start)
+{
+    int result = device_configure(start);
+    for (uint32_t i = 0; i < start->count && result == 0; i++) {
+        result = queue_setup(start, (uint16_t)i);
+    }
+    if (result == 0) {
+        result = rte_eth_dev_start(start->device->id);
+    }
+    if (result == 0 && start->plan->spec->vlan != 0) {
+        /* Otherwise many cards drop packets with the tag of a VLAN that they do not know. A driver
+         * that cannot do it has no such filter. */
+        (void)rte_eth_promiscuous_enable(start->device->id);
+    }
+    return result;
+}
+
+/* Ask the device to put the packets for a queue's UDP port there. Returns whether it does. */
+static bool queue_steer(const struct nic_queue *queue)
+{
+    const struct rte_flow_attr ingress = {.ingress = 1};
+    const struct rte_flow_item_ipv4 ipv4 = {.hdr.dst_addr = rte_cpu_to_be_32(queue->nic.self.ipv4)};
+    const struct rte_flow_item_ipv4 ipv4_mask = {.hdr.dst_addr = UINT32_MAX};
+    const struct rte_flow_item_udp udp = {.hdr.dst_port = rte_cpu_to_be_16(queue->nic.self.port)};
+    const struct rte_flow_item_udp udp_mask = {.hdr.dst_port = UINT16_MAX};
+    const struct rte_flow_item pattern[] = {
+        {.type = RTE_FLOW_ITEM_TYPE_ETH},
+        {.type = queue->vlan != 0 ? RTE_FLOW_ITEM_TYPE_VLAN : RTE_FLOW_ITEM_TYPE_VOID},
+        {.type = RTE_FLOW_ITEM_TYPE_IPV4, .spec = &ipv4, .mask = &ipv4_mask},
+        {.type = RTE_FLOW_ITEM_TYPE_UDP, .spec = &udp, .mask = &udp_mask},
+        {.type = RTE_FLOW_ITEM_TYPE_END},
+    };
+    const struct rte_flow_action_queue target = {.index = queue->queue_id};
+    const struct rte_flow_action actions[] = {
+        {.type = RTE_FLOW_ACTION_TYPE_QUEUE, .conf = &target},
+        {.type = RTE_FLOW_ACTION_TYPE_END},
+    };
+    struct rte_flow_error error;
+    return rte_flow_validate(queue->device_id, &ingress, pattern, actions, &error) == 0 &&
+           rte_flow_create(queue->device_id, &ingress, pattern, actions, &error) != NULL;
+}
+
+/* ---- Start and close ---- */
+
+static void start_fault(const struct port_plan *plan, int error, struct fault *fault)
+{
+    bool is_xdp = plan->spec->kind == NIC_AF_XDP;
+    char queues[sizeof "4294967295 queues"] = "one queue";
+    if (plan->queue_count > 1) {
+        (void)snprintf(queues, sizeof queues, "%u queues", plan->queue_count);
+    }
+    fault_set(fault, FAULT_ENVIRONMENT,
+              "cannot start the port `%s:%s` (%s): it needs %llu MiB of DPDK's memory, %s each way "
+              "and packets of %u bytes. DPDK said: %s%s%s",
+              nic_kind_name(plan->spec->kind), plan->spec->device, strerror(-error),
+              (unsigned long long)(plan->queue_count * pool_bytes(&plan->pool) >> 20) + 1, queues,
+              plan->mtu + ETHERNET_BYTES, eal_last_message(), is_xdp ? "; libxdp: " : "",
+              is_xdp ? xdp_last_warning() : "");
+}
+
+static int device_start(struct start *start, struct fault *fault)
+{
+    struct nic_port *port = start->port;
+    int domain = port->kind == NIC_AF_PACKET ? AF_PACKET : -1; /* -1: no socket has it. */
+    domain = port->kind == NIC_AF_XDP ? AF_XDP : domain;
+    struct interface_sockets sockets;
+    interface_sockets_list(&sockets, domain);
+    int result = device_probe(start, fault);
+    if (result != 0) {
+        return result;
+    }
+    result = rte_eth_dev_info_get(start->device->id, &start->info);
+    if (result == 0 && (driver_fit(start->plan, &start->info, fault) != 0 ||
+                        queue_count_check(start, fault) != 0)) {
+        return -ENOTSUP;
+    }
+    result = result == 0 ? queues_start(start) : result;
+    if (result != 0) {
+        start_fault(start->plan, result, fault);
+        return result;
+    }
+    start->device->started = true;
+    if (port->xdp.fd >= 0) {
+        xdp_record(&port->xdp);
+    }
+    for (uint32_t i = 0; i < start->count; i++) {
+        struct nic_queue *queue = port->queues[start->first + i];
+        queue->socket_fd = interface_sockets_find_new(&sockets, domain);
+        queue->facts.has_rule = start->count > 1 && queue_steer(queue);
+        start->device->has_rules = start->device->has_rules || queue->facts.has_rule;
+    }
+    return 0;
+}
+
+/* The af_xdp driver of DPDK 22.11 refuses a second queue on a veth, and frees several queues
+ * wrongly. So each queue is a device there. */
+int devices_start(struct nic_port *port, struct port_plan *plan, struct fault *fault)
+{
+    port->device_count = port->kind == NIC_AF_XDP ? port->queue_count : 1;
+    int result = 0;
+    for (uint32_t i = 0; i < port->device_count && result == 0; i++) {
+        struct start start = {.port = port,
+                              .plan = plan,
+                              .device = &port->devices[i],
+                              .first = i,
+                              .count = port->queue_count / port->device_count};
+        result = device_start(&start, fault);
+    }
+    return result;
+}
+
+void devices_close(struct nic_port *port)
+{
+    for (uint32_t i = 0; i < port->device_count; i++) {
+        const struct nic_device *device = &port->devices[i];
+        if (device->has_rules) {
+            struct rte_flow_error error;
+            (void)rte_flow_flush(device->id, &error);
+        }
+        if (device->started) {
+            (void)rte_eth_dev_stop(device->id);
+        }
+        if (device->exists) {
+            (void)rte_eth_dev_close(device->id);
+        }
+        if (device->exists && port->kind != NIC_PCI) {
+            (void)rte_vdev_uninit(device->name);
+        }
+    }
+}
