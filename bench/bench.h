@@ -13,5 +13,6 @@ extern const struct command command_compare;
 extern const struct command command_floor_disk;
 extern const struct command command_floor_net;
 extern const struct command command_floor_all;
+extern const struct command command_floor_serve;
 
 #endif

@@ -4,9 +4,10 @@ bench_uring_lib = static_library(
   include_directories: root, dependencies: [base, uring], override_options: gnu11,
 )
 bench_sources = files(
-  'floor/cmd_floor.c', 'floor/echo.c', 'floor/floor.c', 'floor/floor_client.c', 'floor/floor_frame.c',
+  'floor/cmd_floor.c', 'floor/cmd_floor_serve.c', 'floor/echo.c', 'floor/floor.c',
+  'floor/floor_addresses.c', 'floor/floor_client.c', 'floor/floor_frame.c',
   'floor/floor_nodes.c', 'floor/floor_port.c', 'floor/floor_report.c', 'floor/floor_run.c',
-  'floor/floor_writes.c',
+  'floor/floor_server.c', 'floor/floor_writes.c',
   'load/backlog.c', 'load/client_sender.c', 'load/load.c', 'load/load_loop.c', 'load/record_payload.c',
   'load/ticker.c',
   'options/cmd_bench.c', 'options/options.c', 'options/options_bench.c',

@@ -213,7 +213,7 @@ int appender_open(struct appender *appender,
         .context = appender,
     };
     struct thole_error error;
-    appender->client = thole_open(&options, &error);
+    appender->client = thole_open_group(&options, config->group, &error);
     if (appender->client == NULL) {
         return fault_set(fault, FAULT_ENVIRONMENT, "%s", error.text);
     }

@@ -15,8 +15,9 @@
 
 struct appender_config {
     const char *path; /* Of the cluster's configuration. */
-    raft_set nodes;   /* From which the records are read back. */
-    bool is_shared;   /* The log has records of other clients. */
+    uint32_t group;
+    raft_set nodes; /* From which the records are read back. */
+    bool is_shared; /* The log has records of other clients. */
     uint64_t rate_per_s;
     uint32_t record_bytes;
     uint64_t timeout_ns; /* A record without an answer for so long ends the run. */

@@ -80,6 +80,8 @@ static const struct option_row failover_options[] = {
      OPTION_TEXT(struct failover_arguments, config.nodes.folder), OF_NEW_NODES},
     {"config", "FILE", "Measure the running cluster of this configuration",
      OPTION_TEXT(struct failover_arguments, config.user.path), .letter = 'c'},
+    {"group", "N", "With -c: the Raft group whose leader fails, and which gets the load (0)",
+     OPTION_NUMBER(struct failover_arguments, config.user.group, 0, GROUPS_MAX - 1)},
     {"fault-command", "COMMAND",
      "With -c: a shell command that makes the leader fail: $THOLE_NODE, on $THOLE_HOST",
      OPTION_TEXT(struct failover_arguments, config.user.fault_command)},
@@ -112,7 +114,8 @@ static int failover_check(void *arguments, struct fault *fault)
     struct failover_config *config = &((struct failover_arguments *)arguments)->config;
     struct node_processes_config *nodes = &config->nodes;
     const struct user_cluster_config *user = &config->user;
-    if (user->path != NULL || user->fault_command != NULL || user->heal_command != NULL) {
+    if (user->path != NULL || user->fault_command != NULL || user->heal_command != NULL ||
+        user->group != 0) {
         return check_user_flags(arguments, fault);
     }
     config_default_local(&defaults, NODES_MIN);

@@ -149,6 +149,7 @@ static json_t *config_json(const struct failover_config *config)
         user->path != NULL ? "command" : failover_kind_names[config->kind], "durable",
         config->nodes.durable, "file", json_string(user->path), "fault_command",
         json_string(user->fault_command), "heal_command", json_string(user->heal_command));
+    set_integer(object, "group", user->group);
     set_integer(object, "at_ns", config->at_ns);
     set_integer(object, "repeat", config->repetition_count);
     set_integer(object, "nodes", config->nodes.node_count);

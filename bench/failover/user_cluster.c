@@ -2,6 +2,7 @@
 #include "bench/failover/user_cluster.h"
 
 #include "engine/base/clock.h"
+#include "engine/config/group.h"
 #include "engine/os/child.h"
 #include "engine/tools/common/command.h"
 
@@ -150,7 +151,11 @@ int user_cluster_open(struct user_cluster *cluster,
     cluster->config = *config;
     cluster->interrupted = interrupted;
     if (config_load(&voters, config->path, fault) != 0 ||
-        member_view_keep_voters(&voters, fault) != 0 ||
+        config_check_group(&voters, config->path, config->group, fault) != 0) {
+        return fault->code;
+    }
+    config_group(&voters, config->group, &voters);
+    if (member_view_keep_voters(&voters, fault) != 0 ||
         config_check_voters(&voters, config->path, fault) != 0) {
         return fault->code;
     }

@@ -12,6 +12,7 @@
 
 struct user_cluster_config {
     const char *path; /* Of the configuration; NULL: the run starts its own nodes. */
+    uint32_t group;
     const char *fault_command;
     const char *heal_command;
 };

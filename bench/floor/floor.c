@@ -6,56 +6,45 @@
  */
 #include "bench/floor/floor.h"
 
-#include "bench/floor/floor_frame.h"
 #include "engine/base/assert.h"
 #include "engine/base/entry.h"
 
 #include <string.h>
 
+/* The cookie of a write is the id of its round or probe, and above it its owner: the number of the
+ * node that leads the round, or OWNER_PROBE. */
+#define OWNER_SHIFT 56u
+#define OWNER_PROBE VOTERS_MAX
+#define ID_MAX      ((1ull << OWNER_SHIFT) - 1)
+
 uint64_t floor_memory_bytes(void)
 {
-    return FLOOR_REQUESTS_MAX * sizeof(struct floor_request) + ENTRY_BYTES_MAX +
-           sizeof(struct floor_measured) + 4 * PAGE_BYTES;
+    return FLOOR_REQUESTS_MAX * sizeof(struct floor_request) + ENTRY_BYTES_MAX + 4 * PAGE_BYTES;
 }
 
 void floor_init(struct floor *floor, struct mem *mem, const struct floor_config *config)
 {
     ASSERT(config->node_count >= 1);
     ASSERT(config->node_count <= VOTERS_MAX);
+    ASSERT(config->leader < config->node_count);
+    ASSERT(floor_head_bytes(FLOOR_REPLY) <= floor_head_bytes(FLOOR_REQUEST));
     *floor = (struct floor){.config = *config};
     floor->requests =
         mem_alloc(mem, "floor: requests", FLOOR_REQUESTS_MAX, sizeof(struct floor_request), 64);
     floor->payload = mem_alloc(mem, "floor: payload", 1, ENTRY_BYTES_MAX, PAGE_BYTES);
     memset(floor->payload, 0xa5, ENTRY_BYTES_MAX);
-    if (config->measured == NULL) {
-        floor->config.measured =
-            mem_alloc(mem, "floor: histograms", 1, sizeof(struct floor_measured), 64);
-    }
-    floor->write.latency = &floor->config.measured->write_ns;
-    floor->peer_echo.latency = &floor->config.measured->peer_echo_ns;
     for (uint32_t i = 0; i < config->node_count; i++) {
-        floor->nodes[i] =
-            (struct floor_node){.floor = floor, .number = i, .nic = config->nics[i], .event = -1};
+        floor->nodes[i] = (struct floor_node){
+            .floor = floor, .number = i, .link = {config->nics[i], config->cluster}, .event = -1};
     }
 }
 
-void floor_begin(struct floor *floor, enum floor_mode mode, uint32_t write_pages)
-{
-    ASSERT(write_pages >= 1);
-    ASSERT(write_pages <= ENTRY_PAGES_MAX);
-    floor->mode = mode;
-    floor->write_pages = write_pages;
-    floor->request_head = floor->request_tail;
-    floor->write.began_ns = 0;
-    floor->peer_echo.began_ns = 0;
-    memset(floor->rounds, 0, sizeof(floor->rounds));
-}
-
-/* The disk returns the id of the round, or 0 for a write that belongs to none. */
-static void submit_write(struct floor_node *node, uint32_t pages, uint64_t round_id)
+static void submit_write(struct floor_node *node, uint32_t pages, uint32_t owner, uint64_t id)
 {
     ASSERT(pages <= ENTRY_PAGES_MAX);
-    floor_disk_write(node->disk, node->floor->payload, pages * PAGE_BYTES, round_id);
+    ASSERT(id <= ID_MAX);
+    floor_disk_write(node->disk, node->floor->payload, pages * PAGE_BYTES,
+                     (uint64_t)owner << OWNER_SHIFT | id);
     node->writes_in_flight++;
 }
 
@@ -63,10 +52,15 @@ static void
 send_head(struct floor_node *node, struct nic_address to, enum floor_frame_kind kind, uint64_t id)
 {
     struct floor_frame frame = {.kind = (uint8_t)kind, .id = id};
-    floor_frame_send(node->nic, to, &frame, NULL);
+    floor_link_send(&node->link, to, &frame, NULL);
 }
 
-/* ---- Rounds, at node 1. ---- */
+static struct floor_node *leader_of(struct floor *floor)
+{
+    return &floor->nodes[floor->config.leader];
+}
+
+/* ---- Rounds, at the leader. ---- */
 
 static struct floor_request *request_at(struct floor *floor, uint64_t number)
 {
@@ -88,7 +82,7 @@ static void count_copy(struct floor *floor, uint64_t round_id)
         const struct floor_request *request = request_at(floor, round->first_request + i);
         struct floor_frame frame = {
             .kind = FLOOR_REPLY, .id = request->first_sequence, .count = request->count};
-        floor_frame_send(floor->nodes[0].nic, floor->config.client, &frame, NULL);
+        floor_link_send(&leader_of(floor)->link, request->client, &frame, NULL);
     }
     round->id = 0;
 }
@@ -96,7 +90,7 @@ static void count_copy(struct floor *floor, uint64_t round_id)
 /* Put the waiting requests that fit one entry into a round, forward it and write it. */
 static void begin_round(struct floor *floor, uint64_t now_ns)
 {
-    struct floor_node *leader = &floor->nodes[0];
+    struct floor_node *leader = leader_of(floor);
     uint32_t body_bytes_max = entry_body_bytes_max(ENTRY_PAGES_MAX);
     uint32_t body_bytes = 0;
     uint64_t first_request = floor->request_head;
@@ -117,14 +111,19 @@ static void begin_round(struct floor *floor, uint64_t now_ns)
         .began_ns = now_ns,
     };
     uint32_t pages = entry_pages(body_bytes);
-    pages = pages > floor->write_pages ? pages : floor->write_pages;
-    for (uint32_t i = 1; i < floor->config.node_count; i++) {
-        struct floor_frame frame = {
-            .kind = FLOOR_FORWARD, .id = id, .count = pages, .bytes = entry_used_bytes(body_bytes)};
-        floor_frame_send(leader->nic, floor->config.addresses[i], &frame, floor->payload);
+    uint32_t pages_min = request_at(floor, first_request)->pages;
+    pages = pages > pages_min ? pages : pages_min;
+    struct floor_frame frame = {.kind = FLOOR_FORWARD,
+                                .pages = (uint16_t)pages,
+                                .id = id,
+                                .bytes = entry_used_bytes(body_bytes)};
+    for (uint32_t i = 0; i < floor->config.node_count; i++) {
+        if (i != leader->number) {
+            floor_link_send(&leader->link, floor->config.addresses[i], &frame, floor->payload);
+        }
     }
     if (leader->disk != NULL) {
-        submit_write(leader, pages, id);
+        submit_write(leader, pages, leader->number, id);
     } else {
         count_copy(floor, id);
     }
@@ -150,126 +149,149 @@ static bool is_gate_open(struct floor *floor, uint64_t now_ns)
     uint32_t rounds_max = waiting_bytes > ENTRY_BYTES_MAX / 2 ? UNCOMMITTED_MAX : UNCOMMITTED_MIN;
     bool slot_is_free = floor->rounds[(floor->last_round + 1) % UNCOMMITTED_MAX].id == 0;
     return waiting_bytes > 0 && under_way < rounds_max && slot_is_free &&
-           floor->nodes[0].writes_in_flight < FLOOR_WRITES_MAX;
+           leader_of(floor)->writes_in_flight < FLOOR_WRITES_MAX;
 }
 
-/* Begin what the mode asks node 1 for. Returns the work done. */
-static uint32_t lead(struct floor_node *node, uint64_t now_ns)
+/* A request counts only if as much payload has arrived as it announces, so that a short frame
+ * cannot make the leader forward a long one. */
+static void receive_request(struct floor *floor,
+                            const struct floor_frame *frame,
+                            const struct nic_frame *received)
+{
+    floor->payload_bytes += received->bytes - floor_head_bytes(FLOOR_REQUEST);
+    if (!frame->last || frame->bytes == 0 || frame->bytes > floor->payload_bytes ||
+        frame->bytes > entry_body_bytes_max(ENTRY_PAGES_MAX)) {
+        return;
+    }
+    floor->payload_bytes -= frame->bytes;
+    if (floor->request_tail - floor->request_head < FLOOR_REQUESTS_MAX / 2) {
+        *request_at(floor, floor->request_tail++) = (struct floor_request){
+            frame->id, received->from, frame->count, frame->bytes, frame->pages};
+    }
+}
+
+/* ---- Single writes and echoes, at the leader. ---- */
+
+static void begin_probe(struct floor_node *node,
+                        const struct floor_frame *question,
+                        struct nic_address client,
+                        uint64_t now_ns)
 {
     struct floor *floor = node->floor;
-    switch (floor->mode) {
-    case FLOOR_COMMIT:
-        if (!is_gate_open(floor, now_ns)) {
-            return 0;
-        }
-        begin_round(floor, now_ns);
-        return 1;
-    case FLOOR_DISK:
-        if (node->disk == NULL || node->writes_in_flight > 0 ||
-            !floor_timer_begin(&floor->write, now_ns)) {
-            return 0;
-        }
-        submit_write(node, floor->write_pages, 0);
-        return 1;
-    case FLOOR_PEER_ECHO:
-        if (floor->config.node_count < 2 || !floor_timer_begin(&floor->peer_echo, now_ns)) {
-            return 0;
-        }
-        send_head(node, floor->config.addresses[1], FLOOR_ECHO, floor->peer_echo.id);
-        return 1;
+    bool writes = question->kind == FLOOR_TIME_WRITE;
+    bool can_write =
+        node->disk != NULL && question->pages > 0 && node->writes_in_flight < FLOOR_WRITES_MAX;
+    if (writes ? !can_write : question->peer >= floor->config.node_count) {
+        return;
     }
-    return 0;
+    uint64_t id = ++floor->last_probe;
+    floor->probes[id % FLOOR_PROBES_MAX] = (struct floor_probe){id, question->id, client, now_ns};
+    if (writes) {
+        submit_write(node, question->pages, OWNER_PROBE, id);
+    } else {
+        send_head(node, floor->config.addresses[question->peer], FLOOR_ECHO, id);
+    }
+}
+
+static void end_probe(struct floor *floor, uint64_t id, uint64_t now_ns)
+{
+    struct floor_probe *probe = &floor->probes[id % FLOOR_PROBES_MAX];
+    if (id == 0 || probe->id != id) {
+        return;
+    }
+    uint64_t time_ns = now_ns - probe->began_ns;
+    struct floor_frame frame = {.kind = FLOOR_TIME_REPLY,
+                                .id = probe->question_id,
+                                .time_ns = time_ns < UINT32_MAX ? (uint32_t)time_ns : UINT32_MAX};
+    floor_link_send(&leader_of(floor)->link, probe->client, &frame, NULL);
+    probe->id = 0;
 }
 
 /* ---- Frames and writes, at every node. ---- */
 
-static void receive_request(struct floor *floor, const struct floor_frame *frame)
+/* Return the number of the node at this address, or the node count if there is none. */
+static uint32_t number_at(const struct floor *floor, struct nic_address address)
 {
-    bool fits = frame->bytes > 0 && frame->bytes <= entry_body_bytes_max(ENTRY_PAGES_MAX);
-    if (frame->last && fits && floor->request_tail - floor->request_head < FLOOR_REQUESTS_MAX / 2) {
-        *request_at(floor, floor->request_tail++) = (struct floor_request){
-            .first_sequence = frame->id, .count = frame->count, .bytes = frame->bytes};
+    uint32_t number = 0;
+    while (number < floor->config.node_count &&
+           !nic_address_equal(floor->config.addresses[number], address)) {
+        number++;
     }
+    return number;
 }
 
-static void receive_forward(struct floor_node *node, const struct floor_frame *frame)
+static void
+receive_forward(struct floor_node *node, const struct floor_frame *frame, struct nic_address from)
 {
-    if (!frame->last || frame->count == 0 || frame->count > ENTRY_PAGES_MAX ||
-        node->writes_in_flight >= FLOOR_WRITES_MAX) {
+    uint32_t owner = number_at(node->floor, from);
+    if (owner == node->floor->config.node_count || !frame->last || frame->pages == 0 ||
+        frame->id > ID_MAX || node->writes_in_flight >= FLOOR_WRITES_MAX) {
         return;
     }
     if (node->disk != NULL) {
-        submit_write(node, frame->count, frame->id);
+        submit_write(node, frame->pages, owner, frame->id);
     } else {
-        send_head(node, node->floor->config.addresses[0], FLOOR_ACK, frame->id);
+        send_head(node, from, FLOOR_ACK, frame->id);
     }
 }
 
-/* The client repeats a FLOOR_BEGIN until it is confirmed. */
-static void
-receive_begin(struct floor_node *node, const struct floor_frame *frame, struct nic_address from)
+static void answer_hello(struct floor_node *node, uint64_t id, struct nic_address client)
 {
-    struct floor *floor = node->floor;
-    if (node->number != 0 || frame->mode > FLOOR_PEER_ECHO || frame->count == 0 ||
-        frame->count > ENTRY_PAGES_MAX) {
-        return;
-    }
-    if (frame->id != floor->begin_id) {
-        floor->config.client = from;
-        floor_begin(floor, (enum floor_mode)frame->mode, frame->count);
-        floor->begin_id = frame->id;
-    }
-    send_head(node, from, FLOOR_BEGUN, frame->id);
+    const struct floor_config *config = &node->floor->config;
+    struct floor_frame frame = {
+        .kind = FLOOR_HELLO_REPLY,
+        .id = id,
+        .identity = {(uint8_t)node->number, (uint8_t)config->node_count, config->durable,
+                     config->port_kind},
+    };
+    floor_link_send(&node->link, client, &frame, NULL);
 }
 
 static void
 receive_frame(struct floor_node *node, const struct nic_frame *received, uint64_t now_ns)
 {
+    struct floor *floor = node->floor;
     struct floor_frame frame;
-    if (!floor_frame_decode(received, &frame)) {
-        return; /* A late frame of the replicas, which used the port before. */
+    if (!floor_link_decode(&node->link, received, &frame) || frame.pages > ENTRY_PAGES_MAX) {
+        return; /* Such as a late frame of the replicas, which used the port before. */
     }
-    switch (frame.kind) {
-    case FLOOR_REQUEST:
-        receive_request(node->floor, &frame);
-        break;
-    case FLOOR_FORWARD:
-        receive_forward(node, &frame);
-        break;
-    case FLOOR_ACK:
-        count_copy(node->floor, frame.id);
-        break;
-    case FLOOR_BEGIN:
-        receive_begin(node, &frame, received->from);
-        break;
-    case FLOOR_ECHO:
+    bool leads = node == leader_of(floor);
+    if (frame.kind == FLOOR_REQUEST && leads) {
+        receive_request(floor, &frame, received);
+    } else if (frame.kind == FLOOR_FORWARD) {
+        receive_forward(node, &frame, received->from);
+    } else if (frame.kind == FLOOR_ACK) {
+        count_copy(floor, frame.id);
+    } else if (frame.kind == FLOOR_ECHO) {
         send_head(node, received->from, FLOOR_ECHO_REPLY, frame.id);
-        break;
-    case FLOOR_ECHO_REPLY:
-        floor_timer_end(&node->floor->peer_echo, frame.id, now_ns);
-        break;
-    default:
-        break;
+    } else if (frame.kind == FLOOR_ECHO_REPLY) {
+        end_probe(floor, frame.id, now_ns);
+    } else if (frame.kind == FLOOR_HELLO) {
+        answer_hello(node, frame.id, received->from);
+    } else if ((frame.kind == FLOOR_TIME_WRITE || frame.kind == FLOOR_TIME_ECHO) && leads) {
+        begin_probe(node, &frame, received->from, now_ns);
     }
 }
 
 static uint32_t collect_writes(struct floor_node *node, uint64_t now_ns)
 {
     struct floor *floor = node->floor;
-    uint64_t round_ids[UNCOMMITTED_MAX];
+    uint64_t cookies[UNCOMMITTED_MAX];
     if (node->writes_in_flight == 0) {
         return 0;
     }
-    uint32_t count = floor_disk_poll(node->disk, round_ids, UNCOMMITTED_MAX);
+    uint32_t count = floor_disk_poll(node->disk, cookies, UNCOMMITTED_MAX);
     ASSERT(count <= node->writes_in_flight);
     node->writes_in_flight -= count;
     for (uint32_t i = 0; i < count; i++) {
-        if (round_ids[i] == 0) {
-            floor_timer_end(&floor->write, floor->write.id, now_ns);
-        } else if (node->number == 0) {
-            count_copy(floor, round_ids[i]);
+        uint32_t owner = (uint32_t)(cookies[i] >> OWNER_SHIFT);
+        uint64_t id = cookies[i] & ID_MAX;
+        if (owner == OWNER_PROBE) {
+            end_probe(floor, id, now_ns);
+        } else if (owner == node->number) {
+            count_copy(floor, id);
         } else {
-            send_head(node, floor->config.addresses[0], FLOOR_ACK, round_ids[i]);
+            send_head(node, floor->config.addresses[owner], FLOOR_ACK, id);
         }
     }
     return count;
@@ -291,14 +313,15 @@ static uint32_t node_poll(void *context, uint64_t now_ns)
     struct floor_node *node = context;
     struct nic_frame frames[RX_BURST_MAX];
     node->polled_ns = now_ns;
-    uint32_t count = nic_rx_burst(node->nic, frames, RX_BURST_MAX);
+    uint32_t count = nic_rx_burst(node->link.nic, frames, RX_BURST_MAX);
     for (uint32_t i = 0; i < count; i++) {
         receive_frame(node, &frames[i], now_ns);
     }
-    nic_rx_release(node->nic, frames, count);
+    nic_rx_release(node->link.nic, frames, count);
     uint32_t work = count + collect_writes(node, now_ns);
-    if (node->number == 0) {
-        work += lead(node, now_ns);
+    if (node == leader_of(node->floor) && is_gate_open(node->floor, now_ns)) {
+        begin_round(node->floor, now_ns);
+        work++;
     }
     node->working = count > 0 || node->writes_in_flight > 0;
     return work;
@@ -313,7 +336,7 @@ static bool node_is_working(const void *context)
 static bool node_leads(const void *context)
 {
     const struct floor_node *node = context;
-    return node->number == 0;
+    return node->number == node->floor->config.leader;
 }
 
 static uint64_t node_deadline_ns(const void *context)

@@ -3,21 +3,26 @@
  * The floor uses the threads, CPUs, ports, idle policy, frame sizes, write sizes and schedule of
  * the run, but no Raft, log or checksums. Its unit is a *round*, the counterpart of an entry:
  *
- *     node 1          collects requests as the engine's commit gate does, writes the round, and
+ *     the leader      collects requests as the engine's commit gate does, writes the round, and
  *                     forwards it
  *     other nodes     write it on arrival, and acknowledge when the write is durable
- *     node 1          replies to the requests at the completion that makes a quorum
+ *     the leader      replies to the requests at the completion that makes a quorum
  *
  * So the result is a distribution of whole rounds, not a sum of medians.
  *
- * The nodes in this process share one struct floor. A node in a process of its own
- * (bench/floor/floor_nodes.h) has a struct floor to itself, and node 1 learns from FLOOR_BEGIN
- * frames what to measure. The floor must not know replicas.
+ * The nodes in this process share one struct floor, and the first one leads. A server
+ * (bench/floor/floor_server.h) has a struct floor to itself: it leads the requests that it gets,
+ * and follows all other servers. A node keeps nothing about a client between two requests, so any
+ * number of clients can measure at once. The floor must not know replicas.
+ *
+ * Invariant: an answer to a client is no longer than its question. All other frames go to the
+ * configured nodes.
  */
 #ifndef BENCH_FLOOR_FLOOR_H
 #define BENCH_FLOOR_FLOOR_H
 
 #include "bench/floor/floor_disk.h"
+#include "bench/floor/floor_frame.h"
 #include "bench/load/load.h"
 #include "engine/base/fault.h"
 #include "engine/base/histogram.h"
@@ -30,36 +35,27 @@
 
 #define FLOOR_REQUESTS_MAX LOAD_OUTSTANDING_MAX
 #define FLOOR_ROUND_NS     100000000u /* A round that takes longer has lost a frame, and ends. */
-#define FLOOR_WAIT_NS                                                                              \
-    10000000u /* Longest wait of a loop, which poll_loop_select() cannot wake.                     \
-               */
+/* The longest wait of a loop, which poll_loop_select() cannot wake. */
+#define FLOOR_WAIT_NS    10000000u
 #define FLOOR_WRITES_MAX (DISK_QUEUE_MAX / 2) /* In flight at one node. */
-
-enum floor_mode {
-    FLOOR_COMMIT,    /* Node 1 runs rounds, and answers echoes of the client. */
-    FLOOR_DISK,      /* Node 1 writes, one write after the other. */
-    FLOOR_PEER_ECHO, /* Node 1 sends echoes to node 2, one after the other. */
-};
-
-/* What node 1 measures itself. The client measures the rest. */
-struct floor_measured {
-    struct histogram write_ns;
-    struct histogram peer_echo_ns;
-};
+#define FLOOR_PROBES_MAX 256u                 /* Writes and echoes that a leader times at once. */
 
 struct floor_config {
+    uint64_t cluster; /* Frames without this id are dropped. */
     uint32_t node_count;
+    uint32_t leader;              /* The number of the node that accepts requests here. */
     struct nic *nics[VOTERS_MAX]; /* Of the nodes in this process. */
     struct nic_address addresses[VOTERS_MAX];
-    struct nic_address client;       /* Replaced by the sender of a FLOOR_BEGIN. */
-    bool durable;                    /* False: no writes, as in memory mode. */
-    struct floor_measured *measured; /* The caller's; NULL: allocated from `mem`. */
+    uint8_t port_kind; /* enum nic_kind, for FLOOR_HELLO_REPLY. */
+    bool durable;      /* False: no writes, as in memory mode. */
 };
 
 struct floor_request {
     uint64_t first_sequence;
+    struct nic_address client;
     uint32_t count;
     uint32_t bytes;
+    uint32_t pages;
 };
 
 struct floor_round {
@@ -70,38 +66,20 @@ struct floor_round {
     uint64_t began_ns;
 };
 
-/* Measures echoes or writes, of which only one at a time is under way. */
-struct floor_timer {
-    struct histogram *latency;
-    uint64_t began_ns; /* 0: none is under way. */
-    uint64_t id;       /* Of the last one. */
+/* A write or an echo that the leader times for a client. */
+struct floor_probe {
+    uint64_t id; /* 0: the slot is free. */
+    uint64_t question_id;
+    struct nic_address client;
+    uint64_t began_ns;
 };
-
-/* Returns false while an earlier one is under way. */
-static inline bool floor_timer_begin(struct floor_timer *timer, uint64_t now_ns)
-{
-    if (timer->began_ns != 0) {
-        return false;
-    }
-    timer->began_ns = now_ns;
-    timer->id++;
-    return true;
-}
-
-static inline void floor_timer_end(struct floor_timer *timer, uint64_t id, uint64_t now_ns)
-{
-    if (timer->began_ns != 0 && timer->id == id) {
-        histogram_record(timer->latency, now_ns - timer->began_ns);
-        timer->began_ns = 0;
-    }
-}
 
 struct floor;
 
 struct floor_node {
     struct floor *floor;
     uint32_t number; /* From 0. */
-    struct nic *nic;
+    struct floor_link link;
     struct floor_disk *disk; /* NULL in memory mode. */
     const char *path;        /* Of a file whose whole length has been written. */
     int event;               /* The caller's eventfd for the disk; -1: none. */
@@ -112,19 +90,17 @@ struct floor_node {
 
 struct floor {
     struct floor_config config;
-    enum floor_mode mode;
-    uint32_t write_pages; /* The least that one write has. */
     struct floor_node nodes[VOTERS_MAX];
     uint8_t *payload; /* Of frames and writes: ENTRY_BYTES_MAX arbitrary bytes. */
-    /* The rest is node 1's. */
+    /* The rest is the leader's. */
     struct floor_request *requests; /* Slot = number & (FLOOR_REQUESTS_MAX - 1). */
     uint64_t request_head;          /* The first that is in no round yet. */
     uint64_t request_tail;
     struct floor_round rounds[UNCOMMITTED_MAX]; /* Slot = id % UNCOMMITTED_MAX. */
     uint64_t last_round;
-    uint64_t begin_id; /* Of the last FLOOR_BEGIN. */
-    struct floor_timer write;
-    struct floor_timer peer_echo;
+    uint64_t payload_bytes;                      /* Received, and in no request yet. */
+    struct floor_probe probes[FLOOR_PROBES_MAX]; /* Slot = id % FLOOR_PROBES_MAX. */
+    uint64_t last_probe;
 };
 
 uint64_t floor_memory_bytes(void);
@@ -133,20 +109,17 @@ void floor_init(struct floor *floor, struct mem *mem, const struct floor_config 
 /* The task that polls a node. */
 struct poll_loop_task floor_task(struct floor_node *node);
 
-/* Forget what was under way, and measure something else. Only while no node is polled, or on the
- * thread that polls node 1. */
-void floor_begin(struct floor *floor, enum floor_mode mode, uint32_t write_pages);
-
-/* The client's side: it sends the records of a load, and echoes. */
+/* The client's side: it sends the records of a load, and questions, one at a time. */
 struct floor_client {
-    struct nic *nic;
-    struct nic_address leader; /* Node 1. */
+    struct floor_link link;
+    struct nic_address leader;
     struct load *load;
     uint32_t record_bytes;  /* Payload of one record. */
+    uint32_t write_pages;   /* The least that one write has. */
     const uint8_t *payload; /* ENTRY_BYTES_MAX arbitrary bytes. */
-    struct floor_timer echo;
-    uint64_t begin_id; /* Of the last FLOOR_BEGIN. */
-    bool begun;        /* Node 1 has confirmed it. */
+    uint64_t question_id;   /* Of the last question. */
+    uint64_t answered_ns;   /* When its answer arrived; 0: not yet. */
+    struct floor_frame answer;
 };
 
 /* A load_send function; `context` is the struct floor_client. */
@@ -160,11 +133,9 @@ uint32_t floor_client_poll(struct floor_client *client, uint64_t now_ns);
 uint32_t floor_outstanding_max(uint32_t outstanding_max, uint32_t record_bytes);
 uint32_t floor_frames_max(uint32_t outstanding_max, uint32_t record_bytes);
 
-/* Send one echo, unless one is under way. */
-void floor_client_echo(struct floor_client *client, uint64_t now_ns);
-
-/* Have node 1, in a process of its own, call floor_begin(). The caller repeats this with the same
- * `client->begin_id` until `client->begun`; node 1 begins once. */
-void floor_client_begin(struct floor_client *client, enum floor_mode mode, uint32_t write_pages);
+/* Send a question, and set its id. Answers to earlier questions are ignored from now on. */
+void floor_client_ask(struct floor_client *client,
+                      struct nic_address to,
+                      struct floor_frame question);
 
 #endif

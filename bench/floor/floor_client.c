@@ -1,6 +1,5 @@
 /* floor_client.c: the client's side of the commit floor. */
 #include "bench/floor/floor.h"
-#include "bench/floor/floor_frame.h"
 #include "engine/base/clock.h"
 #include "engine/base/entry.h"
 #include "engine/wire/wire.h"
@@ -27,56 +26,50 @@ void floor_client_send(void *context, uint64_t first_sequence, uint32_t count, u
     (void)now_ns;
     struct floor_client *client = context;
     uint32_t record_bytes = record_body_bytes(client->record_bytes);
-    uint32_t room = client->nic->frame_bytes_max - wire_head_bytes(WIRE_REQUEST);
+    uint32_t room = client->link.nic->frame_bytes_max - wire_head_bytes(WIRE_REQUEST);
     uint32_t records_max = room / record_bytes;
     records_max = records_max < REQUEST_RECORDS_MAX ? records_max : REQUEST_RECORDS_MAX;
     records_max = records_max > 0 ? records_max : 1; /* It needs several fragments. */
     for (uint32_t sent = 0; sent < count;) {
         uint32_t records = count - sent < records_max ? count - sent : records_max;
         struct floor_frame frame = {.kind = FLOOR_REQUEST,
+                                    .pages = (uint16_t)client->write_pages,
                                     .id = first_sequence + sent,
                                     .count = records,
                                     .bytes = records * record_bytes};
-        floor_frame_send(client->nic, client->leader, &frame, client->payload);
+        floor_link_send(&client->link, client->leader, &frame, client->payload);
         sent += records;
     }
 }
 
-void floor_client_echo(struct floor_client *client, uint64_t now_ns)
+void floor_client_ask(struct floor_client *client,
+                      struct nic_address to,
+                      struct floor_frame question)
 {
-    if (floor_timer_begin(&client->echo, now_ns)) {
-        struct floor_frame frame = {.kind = FLOOR_ECHO, .id = client->echo.id};
-        floor_frame_send(client->nic, client->leader, &frame, NULL);
-    }
-}
-
-void floor_client_begin(struct floor_client *client, enum floor_mode mode, uint32_t write_pages)
-{
-    struct floor_frame frame = {
-        .kind = FLOOR_BEGIN, .mode = (uint16_t)mode, .id = client->begin_id, .count = write_pages};
-    floor_frame_send(client->nic, client->leader, &frame, NULL);
+    question.id = ++client->question_id;
+    client->answered_ns = 0;
+    floor_link_send(&client->link, to, &question, NULL);
 }
 
 uint32_t floor_client_poll(struct floor_client *client, uint64_t now_ns)
 {
     struct nic_frame frames[RX_BURST_MAX];
-    uint32_t count = nic_rx_burst(client->nic, frames, RX_BURST_MAX);
+    uint32_t count = nic_rx_burst(client->link.nic, frames, RX_BURST_MAX);
     if (count > 0) {
         now_ns = clock_now_ns(); /* The request may have left after the caller read the clock. */
     }
     for (uint32_t i = 0; i < count; i++) {
         struct floor_frame frame;
-        if (!floor_frame_decode(&frames[i], &frame)) {
+        if (!floor_link_decode(&client->link, &frames[i], &frame)) {
             continue;
         }
         if (frame.kind == FLOOR_REPLY) {
             load_answered(client->load, frame.id, frame.count, WIRE_OK, now_ns);
-        } else if (frame.kind == FLOOR_ECHO_REPLY) {
-            floor_timer_end(&client->echo, frame.id, now_ns);
-        } else if (frame.kind == FLOOR_BEGUN && frame.id == client->begin_id) {
-            client->begun = true;
+        } else if (frame.id == client->question_id && client->answered_ns == 0) {
+            client->answer = frame;
+            client->answered_ns = now_ns;
         }
     }
-    nic_rx_release(client->nic, frames, count);
+    nic_rx_release(client->link.nic, frames, count);
     return count;
 }

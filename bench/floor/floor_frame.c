@@ -7,21 +7,28 @@
 #include <string.h>
 
 /* The engine's frame of the same purpose, whose head is as long. */
-static const enum wire_kind engine_kinds[] = {
-    [FLOOR_REQUEST] = WIRE_REQUEST, [FLOOR_REPLY] = WIRE_REPLY, [FLOOR_FORWARD] = WIRE_ENTRY,
-    [FLOOR_ACK] = WIRE_ACK,         [FLOOR_ECHO] = WIRE_ACK,    [FLOOR_ECHO_REPLY] = WIRE_ACK,
-    [FLOOR_BEGIN] = WIRE_ACK,       [FLOOR_BEGUN] = WIRE_ACK,
-};
+static enum wire_kind engine_kind(enum floor_frame_kind kind)
+{
+    return kind == FLOOR_REQUEST   ? WIRE_REQUEST
+           : kind == FLOOR_REPLY   ? WIRE_REPLY
+           : kind == FLOOR_FORWARD ? WIRE_ENTRY
+                                   : WIRE_ACK;
+}
 
-void floor_frame_send(struct nic *nic,
-                      struct nic_address to,
-                      const struct floor_frame *frame,
-                      const uint8_t *payload)
+uint32_t floor_head_bytes(enum floor_frame_kind kind)
+{
+    return wire_head_bytes(engine_kind(kind));
+}
+
+void floor_link_send(const struct floor_link *link,
+                     struct nic_address to,
+                     const struct floor_frame *frame,
+                     const uint8_t *payload)
 {
     ASSERT(frame->bytes <= ENTRY_BYTES_MAX);
-    uint32_t head_bytes = wire_head_bytes(engine_kinds[frame->kind]);
-    ASSERT(head_bytes >= sizeof(*frame));
-    uint32_t room = nic->frame_bytes_max - head_bytes;
+    uint32_t head_bytes = floor_head_bytes(frame->kind);
+    ASSERT(head_bytes >= sizeof(*frame) + sizeof(link->cluster));
+    uint32_t room = link->nic->frame_bytes_max - head_bytes;
     uint32_t sent_bytes = 0;
     do {
         uint32_t left = frame->bytes - sent_bytes;
@@ -31,12 +38,13 @@ void floor_frame_send(struct nic *nic,
         fragment.last = bytes == left;
         uint8_t head[WIRE_HEAD_BYTES_MAX] = {0};
         memcpy(head, &fragment, sizeof(fragment));
+        memcpy(head + sizeof(fragment), &link->cluster, sizeof(link->cluster));
         struct nic_send send = {.to = to,
                                 .head = head,
                                 .body = bytes > 0 ? payload + sent_bytes : NULL,
                                 .head_bytes = head_bytes,
                                 .body_bytes = bytes};
-        (void)nic_tx_burst(nic, &send, 1);
+        (void)nic_tx_burst(link->nic, &send, 1);
         sent_bytes += bytes;
     } while (sent_bytes < frame->bytes);
 }
@@ -48,4 +56,13 @@ bool floor_frame_decode(const struct nic_frame *received, struct floor_frame *fr
     }
     memcpy(frame, received->data, sizeof(*frame));
     return frame->magic == FLOOR_MAGIC;
+}
+
+bool floor_link_decode(const struct floor_link *link,
+                       const struct nic_frame *received,
+                       struct floor_frame *frame)
+{
+    return floor_frame_decode(received, frame) && frame->kind < FLOOR_KIND_END &&
+           received->bytes >= floor_head_bytes(frame->kind) &&
+           memcmp(received->data + sizeof(*frame), &link->cluster, sizeof(link->cluster)) == 0;
 }

@@ -19,28 +19,60 @@ enum floor_frame_kind {
     FLOOR_ACK,
     FLOOR_ECHO,
     FLOOR_ECHO_REPLY,
-    FLOOR_BEGIN,
-    FLOOR_BEGUN,
+    FLOOR_HELLO,
+    FLOOR_HELLO_REPLY,
+    FLOOR_TIME_WRITE, /* Time one durable write. */
+    FLOOR_TIME_ECHO,  /* Time one echo of a peer. */
+    FLOOR_TIME_REPLY,
+    FLOOR_KIND_END,
+};
+
+/* What a node says about itself. */
+struct floor_identity {
+    uint8_t number; /* From 0. */
+    uint8_t node_count;
+    uint8_t durable;
+    uint8_t port_kind; /* enum nic_kind */
 };
 
 struct floor_frame {
-    uint32_t magic; /* Set by floor_frame_send(), as is `last`. */
+    uint32_t magic; /* Set by floor_link_send(), as is `last`. */
     uint8_t kind;   /* enum floor_frame_kind */
     uint8_t last;   /* True in the last fragment. */
-    uint16_t mode;  /* enum floor_mode, in FLOOR_BEGIN. */
-    uint64_t id;    /* Of the first record, of a round, of an echo or of a FLOOR_BEGIN. */
-    uint32_t count; /* Records, or pages to write. */
+    uint16_t pages; /* The least that the write for this frame has. */
+    uint64_t id;    /* Of the first record, of a round, or of a question. */
+    union {
+        uint32_t count;                 /* Records of a FLOOR_REQUEST or FLOOR_REPLY. */
+        uint32_t peer;                  /* Its number, in FLOOR_TIME_ECHO. */
+        uint32_t time_ns;               /* FLOOR_TIME_REPLY */
+        struct floor_identity identity; /* FLOOR_HELLO_REPLY */
+    };
     uint32_t bytes; /* Payload of all fragments together. */
 };
 
 _Static_assert(sizeof(struct floor_frame) == FLOOR_FRAME_BYTES_MIN, "the shortest frame is a head");
 
+/* A port of the commit floor. Each of its frames has the cluster's id behind the head. */
+struct floor_link {
+    struct nic *nic;
+    uint64_t cluster;
+};
+
 /* Send a frame with the first `frame->bytes` of `payload`, in as many fragments as the port needs.
  * A frame that the port drops is lost. */
-void floor_frame_send(struct nic *nic,
-                      struct nic_address to,
-                      const struct floor_frame *frame,
-                      const uint8_t *payload);
+void floor_link_send(const struct floor_link *link,
+                     struct nic_address to,
+                     const struct floor_frame *frame,
+                     const uint8_t *payload);
+
+/* Returns false for a frame that is not the floor's, is of another cluster, or is shorter than the
+ * head of its kind. */
+MUST_USE bool floor_link_decode(const struct floor_link *link,
+                                const struct nic_frame *received,
+                                struct floor_frame *frame);
+
+/* The length of a frame of this kind without payload. */
+uint32_t floor_head_bytes(enum floor_frame_kind kind);
 
 /* Returns false for a frame that is not the floor's. */
 MUST_USE bool floor_frame_decode(const struct nic_frame *received, struct floor_frame *frame);

@@ -1,6 +1,7 @@
-/* floor_nodes.h: the commit floor of a running cluster: one process beside each of its nodes.
+/* floor_nodes.h: the commit floor of a running cluster: one process beside each of its nodes,
+ * for nodes on this machine.
  *
- * Each process has one polling thread, a socket at its node's address on a port that the kernel
+ * Each process is a floor server, with a socket at its node's address on a port that the kernel
  * chooses, and a file in its node's data folder. If the nodes have ports of their own, the process
  * enters its node's network namespace and uses another interface there, because a DPDK device
  * belongs to one process.
@@ -13,7 +14,7 @@
 #ifndef BENCH_FLOOR_FLOOR_NODES_H
 #define BENCH_FLOOR_FLOOR_NODES_H
 
-#include "bench/floor/floor.h"
+#include "bench/floor/floor_server.h"
 #include "engine/base/fault.h"
 #include "engine/node/idle.h"
 #include "net/spec.h"
@@ -24,14 +25,16 @@
 #include <sys/types.h>
 
 struct floor_nodes_config {
+    uint64_t cluster;
     uint32_t node_count;
     struct {
+        uint8_t id;
         struct nic_address address; /* Of the cluster's node. */
         const char *folder;         /* Of its data; not used in memory mode. */
         const char *namespace;      /* Path of its network namespace; NULL: this process's. */
         int cpu;                    /* -1: not pinned. */
-    } nodes[VOTERS_MAX];            /* The first is node 1 of the floor. */
-    const struct nic_spec *net;     /* NULL: kernel sockets. Otherwise `address` is the floor's. */
+    } nodes[VOTERS_MAX];
+    const struct nic_spec *net; /* NULL: kernel sockets. Otherwise `address` is the floor's. */
     bool durable;
     enum idle_mode idle;
     int common_cpu; /* idle_share_cpu(); -1: none. */
@@ -49,15 +52,9 @@ MUST_USE int floor_nodes_start(struct floor_nodes *nodes,
                                const struct floor_nodes_config *config,
                                struct fault *fault);
 
-/* The address of node 1, to which the client sends. */
-struct nic_address floor_nodes_leader(const struct floor_nodes *nodes);
+struct nic_address floor_nodes_address(const struct floor_nodes *nodes, uint32_t number);
 
-bool floor_nodes_are_alive(struct floor_nodes *nodes);
-
-/* What node 1 has measured. A histogram may change while node 1 measures for it. */
-const struct floor_measured *floor_nodes_measured(const struct floor_nodes *nodes);
-
-/* Kill the processes, if any run. What they measured is lost. */
+/* Kill the processes, if any run. */
 void floor_nodes_stop(struct floor_nodes *nodes);
 
 #endif

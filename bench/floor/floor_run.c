@@ -5,26 +5,64 @@
 
 #include <string.h>
 
-#define PART_MIN_NS     20000000u
-#define PART_SHARE      25u         /* Each part takes this fraction of the rounds' time. */
-#define ECHO_WAIT_NS    1000000000u /* Longest wait for enough echoes. */
-#define ROUND_WAIT_NS   1000000000u /* Then a record has been lost with its round. */
-#define CATCH_UP_NS     250000000u
-#define BEGIN_REPEAT_NS 10000000u /* Then a FLOOR_BEGIN without an answer is sent again. */
-#define BEGINS_MAX      100u
+#define PART_MIN_NS   20000000u
+#define PART_SHARE    25u         /* Each part takes this fraction of the rounds' time. */
+#define PART_MAX_NS   1000000000u /* Longest wait for enough answers. */
+#define ROUND_WAIT_NS 1000000000u /* Then a record has been lost with its round. */
+#define CATCH_UP_NS   250000000u
+/* A server is silent if it answers none of so many questions. The first waits so long, and each
+ * further one twice as long as the one before. */
+#define ATTEMPTS_MAX 8u
+#define ATTEMPT_NS   10000000ull
 
 void floor_run_give_up(struct floor_run *floor, const char *why)
 {
     (void)snprintf(floor->why, sizeof(floor->why), "%.*s", (int)sizeof(floor->why) - 1, why);
+    floor->servers.count = 0;
     floor_nodes_stop(&floor->nodes);
 }
 
-void floor_run_fork(struct floor_run *floor, const struct floor_nodes_config *config)
+void floor_run_fork(struct floor_run *floor,
+                    const struct floor_nodes_config *config,
+                    uint32_t leader)
 {
     struct fault fault = {0};
     if (floor_nodes_start(&floor->nodes, config, &fault) != 0) {
         floor_run_give_up(floor, fault.text);
+        return;
     }
+    floor->servers =
+        (struct floor_servers){config->cluster, config->node_count, leader, config->durable};
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        floor->servers.ids[i] = config->nodes[i].id;
+        floor->servers.addresses[i] = floor_nodes_address(&floor->nodes, i);
+    }
+}
+
+int floor_run_use_servers(struct floor_run *floor,
+                          const struct floor_addresses *given,
+                          const char *path,
+                          uint8_t leader,
+                          struct fault *fault)
+{
+    struct config file; /* The servers know neither groups nor changes of the members. */
+    struct floor_servers *servers = &floor->servers;
+    if (config_load(&file, path, fault) != 0 || config_check_voters(&file, path, fault) != 0 ||
+        floor_addresses_expand(given, &file, "floor-servers", servers->addresses, fault) != 0) {
+        return fault->code;
+    }
+    servers->cluster = file.cluster;
+    servers->durable = file.durability == CONFIG_DSYNC;
+    servers->count = file.node_count;
+    servers->leader = 0;
+    for (uint32_t i = 0; i < file.node_count; i++) {
+        servers->ids[i] = file.nodes[i].id;
+        servers->leader = file.nodes[i].id == leader ? i : servers->leader;
+    }
+    if (servers->ids[servers->leader] != leader) {
+        floor_run_give_up(floor, "the leader has no floor server, because the file lacks it");
+    }
+    return 0;
 }
 
 void floor_run_close(struct floor_run *floor)
@@ -42,7 +80,7 @@ static struct load_config without_intervals(const struct load_config *load)
 uint64_t floor_run_memory_bytes(const struct load_config *load)
 {
     struct load_config config = without_intervals(load);
-    return load_memory_bytes(&config) + sizeof(struct histogram) + ENTRY_BYTES_MAX;
+    return load_memory_bytes(&config) + 3 * sizeof(struct histogram) + ENTRY_BYTES_MAX;
 }
 
 void floor_run_init(struct floor_run *floor,
@@ -55,67 +93,133 @@ void floor_run_init(struct floor_run *floor,
     config.outstanding_max = floor_outstanding_max(config.outstanding_max, record_bytes);
     load_init(&floor->load, mem, &config);
     floor->client = (struct floor_client){
-        .nic = nic,
+        .link = {nic, floor->servers.cluster},
+        .leader = floor->local != NULL ? floor->local->addresses[0].address
+                                       : floor->servers.addresses[floor->servers.leader],
         .load = &floor->load,
         .record_bytes = record_bytes,
         .payload = mem_alloc(mem, "floor: payload", 1, ENTRY_BYTES_MAX, 64),
-        .echo.latency = mem_alloc(mem, "floor: echo", 1, sizeof(struct histogram), 64),
     };
-    if (floor_run_exists(floor)) {
-        floor->client.leader = floor->local != NULL ? floor->local->addresses[0].address
-                                                    : floor_nodes_leader(&floor->nodes);
+    floor->write_ns = mem_alloc(mem, "floor: histograms", 3, sizeof(struct histogram), 64);
+    floor->client_echo_ns = floor->write_ns + 1;
+    floor->peer_echo_ns = floor->write_ns + 2;
+}
+
+/* ---- Questions. ---- */
+
+/* Ask once, and wait for the answer. Returns the time until it came, or 0 if it did not. */
+static uint64_t ask(struct floor_run *floor,
+                    struct driver *driver,
+                    struct nic_address to,
+                    struct floor_frame question,
+                    uint64_t timeout_ns)
+{
+    struct floor_client *client = &floor->client;
+    uint64_t begin_ns = clock_now_ns();
+    uint64_t now_ns = begin_ns;
+    floor_client_ask(client, to, question);
+    idle_step(&driver->idle, now_ns, 1, true, UINT64_MAX);
+    while (client->answered_ns == 0 && now_ns - begin_ns < timeout_ns) {
+        now_ns = clock_now_ns();
+        uint32_t work = floor_client_poll(client, now_ns);
+        idle_step(&driver->idle, now_ns, work, work > 0, begin_ns + timeout_ns);
+    }
+    return client->answered_ns != 0 ? client->answered_ns - begin_ns : 0;
+}
+
+static bool answers(struct floor_run *floor,
+                    struct driver *driver,
+                    struct nic_address to,
+                    struct floor_frame question)
+{
+    for (uint32_t i = 0; i < ATTEMPTS_MAX; i++) {
+        if (ask(floor, driver, to, question, ATTEMPT_NS << i) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Return what is wrong with this server, or NULL. */
+static const char *examine_server(struct floor_run *floor, struct driver *driver, uint32_t number)
+{
+    const struct floor_servers *servers = &floor->servers;
+    struct floor_frame hello = {.kind = FLOOR_HELLO};
+    if (!answers(floor, driver, servers->addresses[number], hello)) {
+        return floor->nodes.shared != NULL
+                   ? "has stopped answering"
+                   : "does not answer: run `thole floor serve` there, with this cluster's file";
+    }
+    struct floor_identity identity = floor->client.answer.identity;
+    if (identity.number != number || identity.node_count != servers->count ||
+        (identity.durable != 0) != servers->durable || identity.port_kind > NIC_VDEV) {
+        return "was started with another --node, or with other nodes or durability in its file";
+    }
+    floor->port_kinds[number] = (enum nic_kind)identity.port_kind;
+    struct floor_frame echo = {.kind = FLOOR_TIME_ECHO, .peer = number};
+    if (number != servers->leader && !answers(floor, driver, floor->client.leader, echo)) {
+        return "does not answer that of the leader: give all of them the same --servers";
+    }
+    return NULL;
+}
+
+/* A quorum would complete the rounds, but its floor is not that of the whole cluster. So the run
+ * gives the floor up unless all servers answer. The leader's comes first: the others need it. */
+static void check_servers(struct floor_run *floor, struct driver *driver)
+{
+    const struct floor_servers *servers = &floor->servers;
+    for (uint32_t i = 0; i < servers->count; i++) {
+        uint32_t number = (servers->leader + i) % servers->count;
+        const char *wrong = examine_server(floor, driver, number);
+        if (wrong != NULL) {
+            char address[NIC_ADDRESS_BYTES];
+            char why[RESULT_TEXT_BYTES];
+            (void)snprintf(why, sizeof(why), "the floor server of node %u at %s %s",
+                           servers->ids[number],
+                           nic_address_text(servers->addresses[number], address), wrong);
+            floor_run_give_up(floor, why);
+        }
     }
 }
 
 /* ---- Measuring. ---- */
 
-/* Receive frames, or wait for one until `end_ns`. Returns the time. */
-static uint64_t poll_once(struct floor_run *floor, struct driver *driver, uint64_t end_ns)
-{
-    uint64_t now_ns = clock_now_ns();
-    uint32_t work = floor_client_poll(&floor->client, now_ns);
-    idle_step(&driver->idle, now_ns, work, work > 0, end_ns);
-    return clock_now_ns();
-}
-
-/* Have the floor's nodes begin this part. Returns false if they do not answer. */
-static bool begin_part(struct floor_run *floor, struct driver *driver, enum floor_mode mode)
+/* Ask the leader again and again. A busy machine or a long way gives few answers: then the part
+ * goes on until they are enough for a median. */
+static void measure_part(struct floor_run *floor,
+                         struct driver *driver,
+                         struct floor_frame question,
+                         uint64_t part_ns,
+                         struct histogram *latency)
 {
     struct floor_client *client = &floor->client;
-    if (floor->local != NULL) {
-        cluster_local_pause(floor->local);
-        floor_begin(&floor->local->floor, mode, floor->write_pages);
-        cluster_local_run_floor(floor->local);
-    }
-    driver_wait_for(driver, nic_wait_fd(client->nic));
-    client->begin_id++;
-    client->begun = floor->local != NULL;
-    for (uint32_t i = 0; i < BEGINS_MAX && !client->begun; i++) {
-        floor_client_begin(client, mode, floor->write_pages);
-        uint64_t repeat_ns = clock_now_ns() + BEGIN_REPEAT_NS;
-        while (poll_once(floor, driver, repeat_ns) < repeat_ns && !client->begun) {
-        }
-    }
-    return client->begun;
-}
-
-/* Wait while node 1 measures. In FLOOR_COMMIT mode the client measures echoes meanwhile. */
-static void
-measure_part(struct floor_run *floor, struct driver *driver, enum floor_mode mode, uint64_t part_ns)
-{
-    struct floor_client *client = &floor->client;
-    client->echo.began_ns = 0;
     uint64_t begin_ns = clock_now_ns();
-    uint64_t now_ns = begin_ns;
-    uint64_t length_ns = part_ns;
-    while (now_ns - begin_ns < length_ns && !driver_is_interrupted(driver)) {
-        if (mode == FLOOR_COMMIT) {
-            /* A busy machine answers few echoes: wait longer until they are enough for a median. */
-            length_ns = histogram_supports(client->echo.latency, 50) ? part_ns : ECHO_WAIT_NS;
-            floor_client_echo(client, now_ns);
+    while (clock_now_ns() - begin_ns < (histogram_supports(latency, 50) ? part_ns : PART_MAX_NS) &&
+           !driver_is_interrupted(driver)) {
+        uint64_t time_ns = ask(floor, driver, client->leader, question, ROUND_WAIT_NS);
+        if (time_ns != 0) {
+            histogram_record(latency,
+                             question.kind == FLOOR_ECHO ? time_ns : client->answer.time_ns);
         }
-        now_ns = poll_once(floor, driver, now_ns + PART_MIN_NS);
     }
+}
+
+static void measure_parts(struct floor_run *floor, struct driver *driver, uint64_t part_ns)
+{
+    const struct floor_config *local = floor->local != NULL ? &floor->local->floor.config : NULL;
+    uint32_t node_count = local != NULL ? local->node_count : floor->servers.count;
+    if (local != NULL ? local->durable : floor->servers.durable) {
+        struct floor_frame write = {.kind = FLOOR_TIME_WRITE,
+                                    .pages = (uint16_t)floor->client.write_pages};
+        measure_part(floor, driver, write, part_ns, floor->write_ns);
+    }
+    if (node_count > 1) {
+        struct floor_frame echo = {.kind = FLOOR_TIME_ECHO,
+                                   .peer = (floor->servers.leader + 1) % node_count};
+        measure_part(floor, driver, echo, part_ns, floor->peer_echo_ns);
+    }
+    measure_part(floor, driver, (struct floor_frame){.kind = FLOOR_ECHO}, part_ns,
+                 floor->client_echo_ns);
 }
 
 /* The floor repeats no lost frame. The records of such a round count as refused, so that the wait
@@ -131,27 +235,22 @@ static int poll_rounds(void *context, struct load *load, uint64_t now_ns, struct
     return (int)work;
 }
 
-static bool measure(struct floor_run *floor, struct driver *driver, uint64_t length_ns)
+static void measure(struct floor_run *floor, struct driver *driver, uint64_t length_ns)
 {
-    static const enum floor_mode parts[] = {FLOOR_DISK, FLOOR_PEER_ECHO, FLOOR_COMMIT};
     uint64_t part_ns = length_ns / PART_SHARE > PART_MIN_NS ? length_ns / PART_SHARE : PART_MIN_NS;
-    for (uint32_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
-        if (!begin_part(floor, driver, parts[i])) {
-            return false;
-        }
-        measure_part(floor, driver, parts[i], part_ns);
-    }
+    measure_parts(floor, driver, part_ns);
     struct load_plan plan = {
         .load = &floor->load,
         .sender = {.context = &floor->client,
-                   .descriptor = nic_wait_fd(floor->client.nic),
+                   .descriptor = nic_wait_fd(floor->client.link.nic),
                    .send = floor_client_send,
                    .poll = poll_rounds},
         .length_ns = length_ns,
         .catch_up_ns = CATCH_UP_NS,
     };
     struct fault none = {0};
-    return begin_part(floor, driver, FLOOR_COMMIT) && driver_run(driver, &plan, NULL, &none) == 0;
+    int code = driver_run(driver, &plan, NULL, &none);
+    ASSERT(code == 0); /* Only a sender fails a load. */
 }
 
 void floor_run_measure(struct floor_run *floor,
@@ -162,12 +261,19 @@ void floor_run_measure(struct floor_run *floor,
     if (!floor_run_exists(floor) || driver_is_interrupted(driver)) {
         return;
     }
-    floor->write_pages = write_pages;
-    bool has_answered = measure(floor, driver, length_ns);
+    ASSERT(write_pages >= 1);
+    floor->client.write_pages = write_pages < ENTRY_PAGES_MAX ? write_pages : ENTRY_PAGES_MAX;
+    driver_wait_for(driver, nic_wait_fd(floor->client.link.nic));
     if (floor->local != NULL) {
+        cluster_local_run_floor(floor->local);
+        measure(floor, driver, length_ns);
         cluster_local_pause(floor->local);
-    } else if (!has_answered || !floor_nodes_are_alive(&floor->nodes)) {
-        floor_run_give_up(floor, "a process of the floor stopped answering");
+        return;
+    }
+    check_servers(floor, driver);
+    if (floor_run_exists(floor)) {
+        measure(floor, driver, length_ns);
+        check_servers(floor, driver);
     }
 }
 
@@ -179,14 +285,12 @@ void floor_run_result(struct floor_run *floor, struct result *result)
     if (!floor_run_exists(floor)) {
         return;
     }
-    floor->measured = floor->local != NULL ? *floor->local->floor.config.measured
-                                           : *floor_nodes_measured(&floor->nodes);
     result->floors = (struct result_floors){
-        .disk = &floor->measured.write_ns,
-        .client_echo = floor->client.echo.latency,
-        .peer_echo = &floor->measured.peer_echo_ns,
+        .disk = floor->write_ns,
+        .client_echo = floor->client_echo_ns,
+        .peer_echo = floor->peer_echo_ns,
         .commit = floor->load.response,
         .commit_outside = floor->load.outside,
-        .write_pages = floor->write_pages,
+        .write_pages = floor->client.write_pages,
     };
 }

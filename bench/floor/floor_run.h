@@ -1,37 +1,62 @@
 /* floor_run.h: the floor of a run, as the client's thread measures it before and after the load.
  *
- * The floor's nodes are those of a cluster in this process, or processes of their own
- * (bench/floor/floor_nodes.h). Its rounds get the run's load from the run's load loop. This module
- * must not know the system that the run measures.
+ * The floor's nodes are those of a cluster in this process, processes that the run forks
+ * (bench/floor/floor_nodes.h), or servers that the user has started. Its rounds get the run's load
+ * from the run's load loop. This module must not know the system that the run measures.
  */
 #ifndef BENCH_FLOOR_FLOOR_RUN_H
 #define BENCH_FLOOR_FLOOR_RUN_H
 
+#include "bench/floor/floor_addresses.h"
 #include "bench/floor/floor_nodes.h"
 #include "bench/result/result.h"
 #include "bench/run/cluster_local.h"
 #include "bench/run/driver.h"
 
+/* Nodes in other processes. */
+struct floor_servers {
+    uint64_t cluster;
+    uint32_t count;
+    uint32_t leader; /* The number of the one that gets the requests. */
+    bool durable;
+    uint8_t ids[VOTERS_MAX]; /* Of the cluster's nodes beside them, for messages. */
+    struct nic_address addresses[VOTERS_MAX];
+};
+
 /* All zero is a run without a floor. */
 struct floor_run {
     struct cluster_local *local; /* The caller sets it, if that cluster has the floor's nodes. */
+    struct floor_servers servers;
     struct floor_nodes nodes;
-    char why[RESULT_TEXT_BYTES]; /* Why there are no processes; empty: they run, or none should. */
+    char why[RESULT_TEXT_BYTES]; /* Why there are no servers; empty: they answer, or none should. */
+    enum nic_kind port_kinds[VOTERS_MAX]; /* As the servers report them. */
     struct floor_client client;
     struct load load;
-    uint32_t write_pages;
-    struct floor_measured measured; /* A copy that outlives the processes. */
+    struct histogram *write_ns;
+    struct histogram *client_echo_ns;
+    struct histogram *peer_echo_ns;
 };
 
-/* Fork the floor's processes. If that fails, the run has no floor, and its result says why. */
-void floor_run_fork(struct floor_run *floor, const struct floor_nodes_config *config);
+/* Fork the floor's processes; that of number `leader` gets the requests. If that fails, the run has
+ * no floor, and its result says why. */
+void floor_run_fork(struct floor_run *floor,
+                    const struct floor_nodes_config *config,
+                    uint32_t leader);
+
+/* Use the servers that the user has started with the configuration at `path`. That beside node
+ * `leader` gets the requests. Returns 0, or an enum fault_code with `fault` set. */
+MUST_USE int floor_run_use_servers(struct floor_run *floor,
+                                   const struct floor_addresses *given,
+                                   const char *path,
+                                   uint8_t leader,
+                                   struct fault *fault);
 
 /* Stop the processes, if any run. The result will give this reason for the missing floor. */
 void floor_run_give_up(struct floor_run *floor, const char *why);
 
 static inline bool floor_run_exists(const struct floor_run *floor)
 {
-    return floor->local != NULL || floor->nodes.shared != NULL;
+    return floor->local != NULL || floor->servers.count > 0;
 }
 
 uint64_t floor_run_memory_bytes(const struct load_config *load);

@@ -2,6 +2,7 @@
 #ifndef BENCH_OPTIONS_OPTIONS_H
 #define BENCH_OPTIONS_OPTIONS_H
 
+#include "bench/floor/floor_addresses.h"
 #include "bench/result/result.h"
 #include "bench/run/cluster_local.h"
 #include "bench/run/log_size.h"
@@ -56,6 +57,7 @@ struct options {
     const char *net_given;   /* NULL: --net was not given. */
     struct ports_spec net;   /* Of a cluster in this process. */
     /* Of the floor beside a running cluster: */
+    struct floor_addresses floor_servers;
     struct nic_spec floor_net;
     bool floor_net_given;
     uint32_t floor_ipv4;
@@ -75,8 +77,9 @@ struct options {
 extern const struct option_row options_demo_table[];
 extern const struct option_row options_load_table[];
 
-/* A rate within the row's limits, or max, into a uint64_t; a struct options_cpus. */
-option_reader options_read_rate, options_read_cpus;
+/* A rate within the row's limits, or max, into a uint64_t; a struct options_cpus; the struct
+ * nic_spec of a port between processes. */
+option_reader options_read_rate, options_read_cpus, options_read_port;
 
 /* The `collect` of a command whose struct begins with a struct options. */
 int options_collect(const struct option_entry *entry,

@@ -35,8 +35,10 @@ read_namespaces(const struct option_row *row, const char *text, void *member, st
     return 0;
 }
 
-static int
-read_floor_net(const struct option_row *row, const char *text, void *member, struct fault *fault)
+int options_read_port(const struct option_row *row,
+                      const char *text,
+                      void *member,
+                      struct fault *fault)
 {
     struct nic_spec *spec = member;
     (void)row;
@@ -113,13 +115,17 @@ const struct option_row options_system_table[] = {
      OPTION_TEXT(struct options, slow_disk)},
     {"closed", NULL, "A closed loop: each client waits for its answer",
      OPTION_SWITCH(struct options, closed)},
+    {"floor-servers", "LIST",
+     "With -c: measure the floor through the `thole floor serve` beside each "
+     "node: " FLOOR_ADDRESSES_FORM,
+     OPTION_READ(struct options, floor_servers, floor_addresses_read)},
     {"floor-ns", "PATHS",
      "With -c: network namespaces in which to measure the floor, one for each node, separated by "
      "commas",
      .read = read_namespaces},
     {"floor-net", "SPEC",
      "With -c: the floor's port in these namespaces, such as af_packet:eth1 (udp)",
-     OPTION_READ(struct options, floor_net, read_floor_net),
+     OPTION_READ(struct options, floor_net, options_read_port),
      OPTION_GIVEN(struct options, floor_net_given)},
     {"floor-address", "A.B.C.D",
      "With -c: address of the first such port; the other ports have the addresses after it",
@@ -230,6 +236,12 @@ static int check_place(const struct options *options, struct fault *fault)
     if (is_running && configured != NULL) {
         return flags_refuse(flags, configured, "config", fault,
                             "--%s: with -c the configuration decides this", configured);
+    }
+    if (floor_addresses_are_given(&options->floor_servers) &&
+        (!is_running || floor_flag(options) != NULL)) {
+        return flags_refuse(
+            flags, "floor-servers", floor_flag(options), fault,
+            "--floor-servers needs -c, and replaces --floor-ns, --floor-net and --floor-address");
     }
     if (starts != NULL && floor_flag(options) != NULL) {
         return flags_refuse(

@@ -353,7 +353,6 @@ static int start_loop(struct cluster_local *cluster, FILE *memory_out, struct fa
 {
     struct floor_config floor = {
         .node_count = cluster->config.node_count,
-        .client = cluster->addresses[cluster->config.node_count].address,
         .durable = cluster->config.durable,
     };
     for (uint32_t i = 0; i < floor.node_count; i++) {

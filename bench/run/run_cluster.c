@@ -95,13 +95,15 @@ static bool can_stand_in(const struct run_cluster *run, uint32_t number, struct 
     struct stat status;
     if (options->floor_namespaces[number] == NULL && !ports_address_is_local(node->address)) {
         fault_set(fault, FAULT_ENVIRONMENT,
-                  "node %u is on another machine, or in another network namespace (--floor-ns)",
+                  "node %u is on another machine (--floor-servers), or in another network "
+                  "namespace (--floor-ns)",
                   node->id);
         return false;
     }
     if (!options->floor_net_given && strcmp(node->spec, "udp") != 0) {
         fault_set(fault, FAULT_ENVIRONMENT,
-                  "node %u has the port `%s`: its floor needs one of the same kind (--floor-net)",
+                  "node %u has the port `%s`: its floor needs one of the same kind "
+                  "(--floor-servers or --floor-net)",
                   node->id, node->spec);
         return false;
     }
@@ -113,39 +115,50 @@ static bool can_stand_in(const struct run_cluster *run, uint32_t number, struct 
     return true;
 }
 
-/* Start one process for each node. The leader's is node 1 of the floor. */
-static void start_floor(struct run_cluster *run)
+/* Start one process for each node. */
+static void fork_floor(struct run_cluster *run)
 {
     const struct options *options = run->options;
     const struct config *cluster = &run->cluster;
-    if (options->no_floor) {
-        floor_run_give_up(&run->phases.floor, "not asked for");
-        return;
-    }
-    struct floor_nodes_config floor = {.node_count = cluster->node_count,
+    struct floor_nodes_config floor = {.cluster = cluster->cluster,
+                                       .node_count = cluster->node_count,
                                        .net = options->floor_net_given ? &options->floor_net : NULL,
                                        .durable = cluster->durability == CONFIG_DSYNC,
                                        .idle = options->idle,
                                        .common_cpu = run->common_cpu};
     struct fault fault = {0};
-    uint32_t next = 1;
+    uint32_t leader = 0;
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         const struct config_node *node = &cluster->nodes[i];
         if (!can_stand_in(run, i, &fault)) {
             floor_run_give_up(&run->phases.floor, fault.text);
             return;
         }
-        uint32_t number = node->id == run->leader ? 0 : next++;
-        ASSERT(number < cluster->node_count);
-        floor.nodes[number].address = node->address;
+        leader = node->id == run->leader ? i : leader;
+        floor.nodes[i].id = node->id;
+        floor.nodes[i].address = node->address;
         if (options->floor_net_given && options->floor_net.kind != NIC_UDP) {
-            floor.nodes[number].address.ipv4 = options->floor_ipv4 + i;
+            floor.nodes[i].address.ipv4 = options->floor_ipv4 + i;
         }
-        floor.nodes[number].namespace = options->floor_namespaces[i];
-        floor.nodes[number].folder = node->data;
-        floor.nodes[number].cpu = options->cpus.count > 1 ? options->cpus.list[i] : -1;
+        floor.nodes[i].namespace = options->floor_namespaces[i];
+        floor.nodes[i].folder = node->data;
+        floor.nodes[i].cpu = options->cpus.count > 1 ? options->cpus.list[i] : -1;
     }
-    floor_run_fork(&run->phases.floor, &floor);
+    floor_run_fork(&run->phases.floor, &floor, leader);
+}
+
+static int start_floor(struct run_cluster *run, struct fault *fault)
+{
+    const struct options *options = run->options;
+    if (options->no_floor) {
+        floor_run_give_up(&run->phases.floor, "not asked for");
+    } else if (floor_addresses_are_given(&options->floor_servers)) {
+        return floor_run_use_servers(&run->phases.floor, &options->floor_servers,
+                                     options->config_path, run->leader, fault);
+    } else {
+        fork_floor(run);
+    }
+    return 0;
 }
 
 /* ---- Around each load. ---- */
@@ -324,7 +337,9 @@ static int execute(struct run_cluster *run, struct result *result, struct fault 
     if (!run->query_is_open || find_leader(run, fault) != 0) {
         return fault->code;
     }
-    start_floor(run); /* It forks, so it comes before files and threads. */
+    if (start_floor(run, fault) != 0) { /* It may fork, so it comes before files and threads. */
+        return fault->code;
+    }
     struct phases_system system = {.context = run,
                                    .before_load = before_load,
                                    .after_load = after_load,

@@ -175,6 +175,7 @@ open_floor(struct system_run *run, const struct driver_config *driver, struct fa
                                        .idle = driver->idle,
                                        .common_cpu = driver->common_cpu};
     for (uint32_t i = 0; i < nodes.node_count; i++) {
+        nodes.nodes[i].id = (uint8_t)(i + 1);
         nodes.nodes[i].address = address;
         nodes.nodes[i].folder = run->folder.path;
         nodes.nodes[i].cpu = -1;
@@ -182,9 +183,9 @@ open_floor(struct system_run *run, const struct driver_config *driver, struct fa
     if (run->options->no_floor) {
         floor_run_give_up(floor, "not asked for");
     } else {
-        floor_run_fork(floor, &nodes);
+        floor_run_fork(floor, &nodes, 0);
     }
-    address = floor_run_exists(floor) ? floor_nodes_leader(&floor->nodes) : address;
+    address = floor_run_exists(floor) ? floor->servers.addresses[0] : address;
     struct ports_one port = {.peers = &address,
                              .peer_count = 1,
                              .frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN};

@@ -1,0 +1,120 @@
+/* floor_server.c: see floor_server.h. */
+#include "bench/floor/floor_server.h"
+
+#include "engine/wire/wire.h"
+#include "storage/disks/disk_uring.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+static int open_port(struct floor_server *server,
+                     const struct floor_server_config *config,
+                     struct fault *fault)
+{
+    struct nic_address peers[VOTERS_MAX];
+    struct ports_one one = {
+        .spec = config->net,
+        .self = config->addresses[config->number],
+        .peers = peers,
+        .frame_bytes_min = wire_head_bytes(WIRE_ENTRY) + FRAGMENT_BYTES_MIN,
+        .eal_argc = config->eal_argc,
+        .eal_argv = config->eal_argv,
+    };
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        if (i != config->number) {
+            peers[one.peer_count++] = config->addresses[i];
+        }
+    }
+    return ports_open_one(&server->ports, &one, fault) != 0 ? (int)fault->code : 0;
+}
+
+/* Start a poll loop like that of a node. It opens the file at `path`, unless that is NULL. */
+static int start_loop(struct floor_server *server,
+                      const struct floor_server_config *config,
+                      const char *path,
+                      struct fault *fault)
+{
+    struct floor_node *node = &server->floor.nodes[config->number];
+    struct poll_loop_config loop = {.cpu = config->cpu,
+                                    .idle = config->idle,
+                                    .common_cpu = config->common_cpu,
+                                    .mem = &server->mem};
+    node->path = path;
+    node->event = server->event;
+    poll_loop_init(&server->loop, &loop);
+    server->loop_runs =
+        ports_start_loop(&server->ports, &server->loop, floor_task(node), node->event, fault) == 0;
+    node->path = NULL;
+    return server->loop_runs ? 0 : (int)fault->code;
+}
+
+static int start_loop_with_file(struct floor_server *server,
+                                const struct floor_server_config *config,
+                                struct fault *fault)
+{
+    char path[PATH_MAX];
+    int length = snprintf(path, sizeof(path), "%s/floor-%ld", config->folder, (long)getpid());
+    if (length < 0 || (size_t)length >= sizeof(path)) {
+        return fault_set(fault, FAULT_ENVIRONMENT, "the name of the folder %.64s... is too long",
+                         config->folder);
+    }
+    server->event = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    if (server->event < 0) {
+        return fault_set(fault, FAULT_ENVIRONMENT, "no eventfd for the floor: %s", strerror(errno));
+    }
+    if (disk_file_create(path, FLOOR_SERVER_FILE_BYTES, fault) != 0) {
+        return fault->code;
+    }
+    int code = start_loop(server, config, path, fault);
+    (void)unlink(path);
+    return code;
+}
+
+int floor_server_open(struct floor_server *server,
+                      const struct floor_server_config *config,
+                      struct fault *fault)
+{
+    memset(server, 0, sizeof(*server));
+    server->event = -1;
+    if (mem_open(&server->mem, floor_memory_bytes()) != 0) {
+        return fault_set(fault, FAULT_ENVIRONMENT, "no memory for a server of the floor");
+    }
+    if (open_port(server, config, fault) != 0) {
+        return fault->code;
+    }
+    struct floor_config floor = {
+        .cluster = config->cluster,
+        .node_count = config->node_count,
+        .leader = config->number,
+        .port_kind = (uint8_t)server->ports.spec.kind,
+        .durable = config->folder != NULL,
+    };
+    memcpy(floor.addresses, config->addresses, sizeof(floor.addresses));
+    floor.nics[config->number] = server->ports.nics[0];
+    floor_init(&server->floor, &server->mem, &floor);
+    return floor.durable ? start_loop_with_file(server, config, fault)
+                         : start_loop(server, config, NULL, fault);
+}
+
+void floor_server_begin(struct floor_server *server)
+{
+    poll_loop_select(&server->loop, 0);
+}
+
+void floor_server_close(struct floor_server *server)
+{
+    if (server->loop_runs) {
+        poll_loop_stop(&server->loop);
+    }
+    if (server->event >= 0) {
+        (void)close(server->event);
+    }
+    ports_close(&server->ports);
+    if (server->mem.base != NULL) {
+        mem_close(&server->mem);
+    }
+}

@@ -1,0 +1,51 @@
+/* floor_server.h: one node of the commit floor, with a port, a poll loop and a file of its own.
+ *
+ * The file has FLOOR_SERVER_FILE_BYTES and loses its name as soon as it is open, so nothing is left
+ * behind however the process ends. A server writes nowhere else. It must not know configuration
+ * files.
+ */
+#ifndef BENCH_FLOOR_FLOOR_SERVER_H
+#define BENCH_FLOOR_FLOOR_SERVER_H
+
+#include "bench/floor/floor.h"
+#include "bench/run/ports.h"
+
+#define FLOOR_SERVER_FILE_BYTES (16u * 1024u * 1024u)
+
+struct floor_server_config {
+    uint64_t cluster;
+    uint32_t node_count;
+    uint32_t number;                          /* Of this server, from 0. */
+    struct nic_address addresses[VOTERS_MAX]; /* Its own port may be 0: the kernel chooses. */
+    const struct nic_spec *net;               /* NULL: a kernel socket. */
+    uint32_t eal_argc;
+    char *const *eal_argv;
+    const char *folder; /* Of the file; NULL: it writes nothing, as a node in memory mode. */
+    int cpu;            /* -1: not pinned. */
+    enum idle_mode idle;
+    int common_cpu; /* idle_share_cpu(); -1: none. */
+};
+
+/* Too large for the stack. */
+struct floor_server {
+    struct mem mem;
+    struct ports ports; /* One. */
+    struct floor floor;
+    struct poll_loop loop;
+    bool loop_runs;
+    int event; /* Of the disk; -1: none. */
+};
+
+/* Open the port, write the file and start the loop's thread. Call it before the process has other
+ * threads. Returns 0, or an enum fault_code with `fault` set. floor_server_close() follows in both
+ * cases. */
+MUST_USE int floor_server_open(struct floor_server *server,
+                               const struct floor_server_config *config,
+                               struct fault *fault);
+
+/* Serve from now on. Until then the caller may change floor.config.addresses. */
+void floor_server_begin(struct floor_server *server);
+
+void floor_server_close(struct floor_server *server);
+
+#endif
