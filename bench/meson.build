@@ -12,7 +12,7 @@ bench_sources = files(
   'load/ticker.c',
   'options/cmd_bench.c', 'options/options.c', 'options/options_bench.c',
   'result/hlog.c', 'result/intervals.c', 'result/pauses.c', 'result/report.c', 'result/result.c',
-  'result/result_json.c', 'result/statistics.c',
+  'result/result_json.c', 'result/statistics.c', 'result/sum.c',
   'run/cluster_local.c', 'run/cost.c', 'run/cost_cluster.c', 'run/driver.c', 'run/log_size.c',
   'run/out_folder.c', 'run/phases.c', 'run/ports.c', 'run/run.c', 'run/run_cluster.c',
   'run/veth.c', 'run/watcher.c',
@@ -21,7 +21,7 @@ bench_sources = files(
 bench_dependencies = [engine, storage, net, jansson, libcrypto, dependency('zlib'), cc.find_library('m')]
 
 # Each folder adds its sources and its libraries.
-foreach folder : ['compare', 'failover', 'page', 'peer_clients', 'processes', 'readers', 'speed', 'sweep', 'targets', 'workloads']
+foreach folder : ['compare', 'failover', 'groups', 'page', 'peer_clients', 'processes', 'readers', 'speed', 'sweep', 'targets', 'workloads']
   subdir(folder)
 endforeach
 

@@ -258,7 +258,8 @@ int comparison_init(struct comparison *comparison, struct fault *fault)
     for (uint32_t side = 0; side < SIDE_COUNT; side++) {
         struct saved_runs *saved = &comparison->sides[side];
         saved->accepts_unfinished = true;
-        if (saved_runs_add(saved, comparison->paths[side], fault) != 0) {
+        if (saved_runs_add(saved, comparison->paths[side], fault) != 0 ||
+            saved_runs_add_generators(saved, fault) != 0) {
             return FAULT_USAGE;
         }
         if (saved->run_count == 0 && saved->unfinished == NULL) {

@@ -28,7 +28,8 @@ static int compare_numbers(const struct saved_file *a, const struct saved_file *
 /* Closed loops have no rate, so they come before open ones. */
 static int compare_loads(const struct saved_file *a, const struct saved_file *b)
 {
-    static const char *const numbers[] = {"config.nodes", "config.size_bytes", "config.rate_per_s"};
+    static const char *const numbers[] = {"config.groups", "config.nodes", "config.size_bytes",
+                                          "config.rate_per_s"};
     int order = 0;
     for (size_t i = 0; order == 0 && i < sizeof(numbers) / sizeof(numbers[0]); i++) {
         order = compare_numbers(a, b, numbers[i]);

@@ -18,6 +18,7 @@
 static const struct input_rule result_rules[] = {
     {"config", INPUT_OBJECT, true},
     {"config.nodes", INPUT_AMOUNT, true},
+    {"config.groups", INPUT_AMOUNT, false},
     {"config.size_bytes", INPUT_AMOUNT, true},
     {"config.load", INPUT_STRING, true},
     {"config.outstanding", INPUT_AMOUNT, true},
@@ -32,6 +33,8 @@ static const struct input_rule result_rules[] = {
     {"cluster.id", INPUT_STRING, false},
     {"cluster.file", INPUT_STRING, false},
     {"cluster.addresses", INPUT_ARRAY, false},
+    {"generator.number", INPUT_AMOUNT, false},
+    {"generator.count", INPUT_AMOUNT, false},
     {"durable", INPUT_BOOLEAN, true},
     {"valid", INPUT_BOOLEAN, true},
     {"invalid_reasons", INPUT_ARRAY, true},
@@ -263,6 +266,10 @@ void saved_runs_fini(struct saved_runs *saved)
         free(saved->files[i].path);
         json_decref(saved->files[i].object);
         traits_fini(&saved->files[i].traits);
+        if (saved->files[i].sum != NULL) {
+            result_sum_fini(saved->files[i].sum);
+            free(saved->files[i].sum);
+        }
     }
     for (uint32_t i = 0; i < saved->group_count; i++) {
         json_decref(saved->groups[i].system);

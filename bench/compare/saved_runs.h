@@ -9,6 +9,7 @@
 #include "bench/compare/metrics.h"
 #include "bench/compare/traits.h"
 #include "bench/result/statistics.h"
+#include "bench/result/sum.h"
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"
 
@@ -20,7 +21,8 @@
 #define SAVED_RESULT_NAME "result.json"
 #define SAVED_UNFINISHED  "no result: the run failed, was killed, or is still running"
 
-enum saved_kind { SAVED_RESULT, SAVED_SWEEP, SAVED_FAILOVER };
+/* SAVED_GENERATOR is a result that has become part of another one. */
+enum saved_kind { SAVED_RESULT, SAVED_SWEEP, SAVED_FAILOVER, SAVED_GENERATOR };
 
 struct saved_file {
     enum saved_kind kind;
@@ -28,7 +30,8 @@ struct saved_file {
     dev_t device; /* With `inode`: a file that is found twice counts once. */
     ino_t inode;
     json_t *object;
-    struct traits traits; /* Of a result. */
+    struct traits traits;   /* Of a result. */
+    struct result_sum *sum; /* Of several generators, whose run this is; otherwise NULL. */
 };
 
 /* The repetitions of one system under one load. */
@@ -54,6 +57,10 @@ struct saved_runs {
 /* Add one file, or the results and summaries at any depth below a folder. Returns 0, or
  * FAULT_USAGE if there is none, or one is unreadable or is not what `thole bench` writes. */
 MUST_USE int saved_runs_add(struct saved_runs *saved, const char *path, struct fault *fault);
+
+/* Replace the results of generators that began together by their sum, after the last file was
+ * added. Returns 0, or FAULT_USAGE if the figures of a generator are missing or broken. */
+MUST_USE int saved_runs_add_generators(struct saved_runs *saved, struct fault *fault);
 
 /* Sort and group the runs, once, after the last one was added. */
 void saved_runs_group(struct saved_runs *saved);

@@ -24,6 +24,7 @@ static const struct {
     [TRAIT_LOOP] = {"the load"},
     [TRAIT_SIZE] = {"the record size"},
     [TRAIT_NODES] = {"the number of nodes"},
+    [TRAIT_GROUPS] = {"the number of groups and generators"},
     [TRAIT_READERS] = {"the set of readers"},
     [TRAIT_VERSION] = {"the version", "config.target_version"},
     [TRAIT_SETTINGS] = {"the system's configuration", "config.target_settings"},
@@ -117,6 +118,19 @@ static json_t *optional_number_text(const json_t *number, const char *unit)
     return number != NULL ? json_sprintf("%g%s", json_number_value(number), unit) : json_string("");
 }
 
+static json_t *groups_text(const json_t *result)
+{
+    char groups[TEXT_BYTES] = "";
+    double group_count = number_at(result, "config.groups");
+    double generator_count = number_at(result, "config.generators");
+    if (group_count > 1) {
+        (void)snprintf(groups, sizeof(groups), "%g groups%s", group_count,
+                       generator_count > 1 ? ", " : "");
+    }
+    return generator_count > 1 ? json_sprintf("%s%g generators", groups, generator_count)
+                               : json_string(groups);
+}
+
 /* Write the texts that are not simply a string of the result. */
 static void compose(json_t **texts, const json_t *result)
 {
@@ -137,6 +151,7 @@ static void compose(json_t **texts, const json_t *result)
     texts[TRAIT_LOOP] = loop_text(result);
     texts[TRAIT_SIZE] = size_text(result);
     texts[TRAIT_NODES] = json_sprintf("%.0f node%s", node_count, node_count == 1 ? "" : "s");
+    texts[TRAIT_GROUPS] = groups_text(result);
     texts[TRAIT_READERS] = readers_text(result);
     texts[TRAIT_DURATION] = optional_number_text(input_at(result, "config.duration_s"), " s");
     /* In a closed loop this number is the load itself. */

@@ -23,6 +23,7 @@ enum trait {
     TRAIT_LOOP,
     TRAIT_SIZE,
     TRAIT_NODES,
+    TRAIT_GROUPS,
     TRAIT_READERS,
     /* The circumstances. */
     TRAIT_VERSION,

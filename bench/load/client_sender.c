@@ -113,6 +113,10 @@ static int report_committed(struct client_sender *sender,
         return fault_set(fault, FAULT_FAILED,
                          "the cluster acknowledged a record without its offset");
     }
+    if (!sender->has_commit) {
+        sender->has_commit = true;
+        sender->first_offset = first->offset;
+    }
     if (config->readers != NULL) {
         readers_acked(config->readers, &acks);
     }

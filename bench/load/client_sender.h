@@ -32,6 +32,8 @@ struct client_sender {
     bool is_blocked;      /* The writer accepts no record before its next outcome. */
     uint64_t progress_ns; /* Of the last commit, or of the first append after a time without any. */
     uint64_t check_ns;
+    uint64_t first_offset; /* Of the first commit since the caller last cleared `has_commit`. */
+    bool has_commit;
     uint8_t payloads[RECORD_BYTES_MAX];
 };
 

@@ -38,7 +38,10 @@ static void *thread_main(void *context)
         if (ticker->line.response == NULL) {
             return NULL;
         }
+        flockfile(stderr);
+        fputs(ticker->label, stderr);
         print_line(&ticker->line);
+        funlockfile(stderr);
         histogram_reset(ticker->line.response);
         atomic_store(&ticker->is_busy, false);
     }

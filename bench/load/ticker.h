@@ -21,6 +21,7 @@ struct ticker_line {
 };
 
 struct ticker {
+    char label[16]; /* It begins each line. The caller may set it after ticker_start(). */
     struct load *load;
     struct histogram *histograms; /* Two. */
     uint64_t line_ns;             /* When the last line was due, since the begin of the load. */

@@ -63,7 +63,9 @@ const struct option_row options_load_table[] = {
      OPTION_NUMBER(struct options, outstanding, 1, LOAD_OUTSTANDING_MAX)},
     {"arrivals", "KIND", "Open loop: poisson or uniform (poisson)",
      OPTION_CHOICE(struct options, uniform, arrival_names)},
-    {"net", "SPEC", "Ports (ring): " PORTS_FORM, OPTION_TEXT(struct options, net_given)},
+    {"net", "SPEC",
+     "Ports (ring): " PORTS_FORM ". With -c: the port of the generator, such as af_xdp:eth1 (udp)",
+     OPTION_TEXT(struct options, net_given)},
     {"seed", "N", "Seed of all random numbers (1)",
      OPTION_NUMBER(struct options, seed, 0, INT64_MAX)},
     {"no-floor", NULL, "Do not measure the floor", OPTION_SWITCH(struct options, no_floor)},
@@ -96,14 +98,15 @@ int options_collect(const struct option_entry *entry,
     return flags_add(&((struct options *)options)->flags, (struct flag){entry->row, text}, fault);
 }
 
-/* Return one node's share of the free space below the logs' folder, which may not exist yet. */
+/* Return one log's share of the free space below the logs' folder, which may not exist yet. */
 static uint64_t free_bytes_of_node(const struct options *options)
 {
     char path[PATH_MAX];
     struct statvfs space;
     (void)snprintf(path, sizeof(path), "%s", options->folder != NULL ? options->folder : ".");
     bool known = statvfs(path, &space) == 0 || statvfs(dirname(path), &space) == 0;
-    return known ? (uint64_t)space.f_bavail * space.f_frsize / options->nodes : 0;
+    uint32_t log_count = options->nodes * (options->groups > 0 ? options->groups : 1);
+    return known ? (uint64_t)space.f_bavail * space.f_frsize / log_count : 0;
 }
 
 int options_apply(struct options *options, struct fault *fault)
@@ -160,7 +163,7 @@ static void interrupt(int signal_number)
     interrupted = 1;
 }
 
-const volatile sig_atomic_t *options_catch_interrupts(void)
+volatile sig_atomic_t *options_catch_interrupts(void)
 {
     struct sigaction action = {.sa_handler = interrupt, .sa_flags = SA_RESTART};
     (void)sigaction(SIGINT, &action, NULL);
@@ -183,11 +186,11 @@ int options_prepare(const struct options *options)
     return 0;
 }
 
-int options_print(const struct options *options, const char *command, struct result *result)
+void options_judge(const struct options *options, const char *command, struct result *result)
 {
-    struct fault fault = {0};
     struct result_config *config = &result->config;
     struct load_config load = options_load(options);
+    result->generator = options->generator;
     config->command = command;
     config->command_line = command_typed_words();
     config->name = options->name;
@@ -213,6 +216,11 @@ int options_print(const struct options *options, const char *command, struct res
     }
     result->strict = options->strict;
     result_judge(result);
+}
+
+int options_deliver(const struct options *options, const struct result *result)
+{
+    struct fault fault = {0};
     if (options->out != NULL && out_folder_write(options->out, result, &fault) != 0) {
         return command_fail(&fault);
     }
@@ -220,4 +228,10 @@ int options_print(const struct options *options, const char *command, struct res
         return result_print_json(result, stdout);
     }
     return result_print_report(result, stdout, command_has_colors(stdout));
+}
+
+int options_print(const struct options *options, const char *command, struct result *result)
+{
+    options_judge(options, command, result);
+    return options_deliver(options, result);
 }

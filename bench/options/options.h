@@ -10,13 +10,14 @@
 #include "bench/workloads/flags.h"
 #include "engine/base/clock.h"
 #include "engine/base/text/units.h"
+#include "engine/config/group.h"
 
 #include <signal.h>
 #include <stdbool.h>
 
 #define OPTIONS_NODES "1 to 7; an even number outlives no more failures than one fewer"
 
-#define OPTIONS_CPUS_MAX 64u
+#define OPTIONS_CPUS_MAX ((VOTERS_MAX + 1) * GROUPS_MAX)
 
 struct options_cpus {
     uint32_t count; /* 0: not given. */
@@ -56,6 +57,7 @@ struct options {
     const char *slow_disk;   /* As `start --slow-disk`, for one disk at a time; NULL: none. */
     const char *net_given;   /* NULL: --net was not given. */
     struct ports_spec net;   /* Of a cluster in this process. */
+    uint32_t own_ipv4;       /* Of the client on a DPDK port, with -c; 0: not given. */
     /* Of the floor beside a running cluster: */
     struct floor_addresses floor_servers;
     struct nic_spec floor_net;
@@ -64,6 +66,11 @@ struct options {
     const char *floor_namespaces[VOTERS_MAX];
     uint32_t floor_namespace_count;
     struct option_words eal;
+    uint32_t groups; /* 0: not given. */
+    uint32_t group;  /* Of --group, or the place of this run among `groups`. */
+    bool group_given;
+    struct result_generator generator;
+    struct team *team; /* The runs of the other groups (bench/groups/groups.h); NULL: none. */
 };
 
 #define OPTIONS_DEFAULT                                                                            \
@@ -104,7 +111,7 @@ static inline int options_client_cpu(const struct options_cpus *cpus)
 
 /* Catch SIGINT, SIGTERM and SIGHUP, so that a run can remove its files. The result becomes true
  * with the first signal. */
-const volatile sig_atomic_t *options_catch_interrupts(void);
+volatile sig_atomic_t *options_catch_interrupts(void);
 
 struct load_config options_load(const struct options *options);
 
@@ -115,6 +122,10 @@ MUST_USE int options_prepare(const struct options *options);
 /* Judge and print the result, and write the files of --out. `command` is the name of the command.
  * Returns the exit code. */
 int options_print(const struct options *options, const char *command, struct result *result);
+
+/* The two halves of that. */
+void options_judge(const struct options *options, const char *command, struct result *result);
+int options_deliver(const struct options *options, const struct result *result);
 
 /* Carry out a run with replicas in this process (bench/run/run.c), or against the running cluster
  * of the configuration at `path` (bench/run/run_cluster.c). Both print the result and return the

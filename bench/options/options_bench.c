@@ -1,6 +1,8 @@
 /* options_bench.c: see options_bench.h. */
 #include "bench/options/options_bench.h"
 
+#include "bench/groups/generator.h"
+#include "bench/groups/groups.h"
 #include "bench/workloads/workload.h"
 #include "engine/config/config.h"
 
@@ -113,6 +115,11 @@ const struct option_row options_system_table[] = {
      "With replicas in this process: stall one disk at a time. 5ms,share=0.5 stalls it for 5 ms "
      "before 0.5 % of its writes",
      OPTION_TEXT(struct options, slow_disk)},
+    {"group", "G", "With -c: measure only this group (all groups)",
+     OPTION_NUMBER(struct options, group, 0, GROUPS_MAX - 1),
+     OPTION_GIVEN(struct options, group_given)},
+    {"address", "A.B.C.D", "With -c and a DPDK port as --net: the generator's address on that port",
+     OPTION_READ(struct options, own_ipv4, read_ipv4)},
     {"closed", NULL, "A closed loop: each client waits for its answer",
      OPTION_SWITCH(struct options, closed)},
     {"floor-servers", "LIST",
@@ -136,6 +143,18 @@ const struct option_row options_system_table[] = {
 const struct option_row options_run_table[] = {
     {"clients", "N", "Clients of the closed loop, each with one record under way (1)",
      OPTION_NUMBER(struct options, clients, 1, LOAD_OUTSTANDING_MAX)},
+    {"groups", "N",
+     "Raft groups, each with the whole load and a client thread of its own. --cpu then takes N "
+     "CPUs in place of each one (1; with -c, all groups)",
+     OPTION_NUMBER(struct options, groups, 1, GROUPS_MAX)},
+    {"generator", "I/N",
+     "With -c: this is generator I of N, which get different seeds. `thole report` adds their "
+     "results",
+     OPTION_READ(struct options, generator, generator_read_number)},
+    {"start-at", "TIME",
+     "Begin the measured load at this time, such as 14:05:00 or 2026-12-28T14:05:00Z. Warm-up and "
+     "floor come before it",
+     OPTION_READ(struct options, generator.start_date_ns, generator_read_start)},
     OPTION_TABLE(options_system_table),
     OPTION_TABLE(options_demo_table),
     {0},
@@ -184,7 +203,8 @@ find_given(const struct options *options, const char *const *flags, const char *
 
 static int check_target(const struct options *options, struct fault *fault)
 {
-    static const char *const of_thole[] = {"log-size", "retention", "net", "slow-disk", NULL};
+    static const char *const of_thole[] = {"log-size",  "retention", "net",
+                                           "slow-disk", "groups",    NULL};
     const struct flags *flags = &options->flags;
     const char *name = find_given(options, of_thole, reader_flag(options));
     if (name != NULL) {
@@ -254,6 +274,10 @@ static int check_place(const struct options *options, struct fault *fault)
                             "--slow-disk needs replicas in this process: start nodes with `thole "
                             "start --slow-disk`, and measure them with -c alone");
     }
+    if (options->own_ipv4 != 0 && !is_running) {
+        return flags_refuse(flags, "address", NULL, fault,
+                            "--address is for the port of a generator: give -c FILE and --net too");
+    }
     if (options->slow_disk != NULL && options->memory) {
         return flags_refuse(flags, "slow-disk", "durability", fault,
                             "--slow-disk: --durability memory uses no disk: give one of "
@@ -262,12 +286,33 @@ static int check_place(const struct options *options, struct fault *fault)
     return 0;
 }
 
+static int check_groups(const struct options *options, struct fault *fault)
+{
+    const struct flags *flags = &options->flags;
+    if (options->group_given && options->config_path == NULL) {
+        return flags_refuse(flags, "group", NULL, fault,
+                            "--group chooses a group of a running cluster: give -c FILE too, or "
+                            "--groups N for new groups");
+    }
+    if (options->generator.count > 1 && reader_flag(options) != NULL) {
+        return flags_refuse(flags, "generator", reader_flag(options), fault,
+                            "--%s follows the records of one generator: give one of them",
+                            reader_flag(options));
+    }
+    if (options->group_given && options->groups > 0) {
+        return flags_refuse(flags, "group", "groups", fault,
+                            "--group measures one group, and --groups several: give one of them");
+    }
+    return options->groups > 0 ? groups_check_cpus(&options->cpus, options->groups, fault) : 0;
+}
+
 int options_bench_apply(struct options *options, struct fault *fault)
 {
     const struct flags *flags = &options->flags;
     if (options_apply(options, fault) != 0 ||
         (options->target != NULL && check_target(options, fault) != 0) ||
-        check_place(options, fault) != 0) {
+        check_place(options, fault) != 0 || check_groups(options, fault) != 0 ||
+        generator_check(options, fault) != 0) {
         return fault->code;
     }
     if (options_has(options, "clients") && !options->closed) {

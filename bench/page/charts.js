@@ -23,6 +23,10 @@ const DIMENSIONS = [
         x: {title: "nodes", format: (count) => (Number.isInteger(count) ? String(count) : ""),
             logarithmic: false},
         at: (group) => shownResult(group).config.nodes},
+    {id: "by-groups", title: "Latency by number of groups", part: "groups",
+        x: {title: "groups", format: (count) => (Number.isInteger(count) ? String(count) : ""),
+            logarithmic: false},
+        at: (group) => shownResult(group).config.groups ?? 1},
 ];
 
 /** The stages of a commit, and the stage at whose end each begins. */

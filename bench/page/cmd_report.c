@@ -165,6 +165,9 @@ static int make_page(struct report *report)
             return command_fail(&fault);
         }
     }
+    if (saved_runs_add_generators(&report->saved, &fault) != 0) {
+        return command_fail(&fault);
+    }
     saved_runs_group(&report->saved);
     json_t *data = page_data(&report->saved, &fault);
     struct library library;
@@ -194,7 +197,8 @@ const struct command command_report = {
         "Make one HTML page of the runs in and below the folders, and print its path. The page "
         "works offline. It shows the systems side by side; latency by percentile, over time and "
         "by rate; the stages of a commit; and the floor and the pauses of the machine. Runs with "
-        "the same name, system and load count as repetitions."
+        "the same name, system and load count as repetitions. Generators that began together "
+        "count as one run: their rates are added, and their histograms merged."
         "\vExit codes: 0 the page is written, also if runs in it are invalid; 2 a folder has no "
         "run, or a file of one is broken; 3 the charting library (Debian's libjs-dygraphs) is "
         "missing, or the page cannot be written.\n\n"

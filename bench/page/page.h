@@ -17,7 +17,7 @@ extern const unsigned char page_script[];
  * Each is null if the run has no such file. A result under another name than result.json has none,
  * because the files beside it may be of another run. Returns 0, or FAULT_USAGE for a broken file.
  */
-MUST_USE int run_files_read(const char *result_path, json_t *object, struct fault *fault);
+MUST_USE int run_files_read(const struct saved_file *run, json_t *object, struct fault *fault);
 
 /* ---- page_data.c ---- */
 

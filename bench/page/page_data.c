@@ -56,9 +56,13 @@ static json_t *metrics_json(const struct saved_group *group)
 static json_t *load_json(const struct saved_group *group)
 {
     json_t *const *texts = group->runs->traits.texts;
-    return json_pack("{s:O, s:O, s:O, s:O, s:O}", "name", group->load, "loop", texts[TRAIT_LOOP],
-                     "size", texts[TRAIT_SIZE], "nodes", texts[TRAIT_NODES], "readers",
-                     texts[TRAIT_READERS]);
+    json_t *load = json_pack("{s:O, s:O, s:O, s:O, s:O}", "name", group->load, "loop",
+                             texts[TRAIT_LOOP], "size", texts[TRAIT_SIZE], "nodes",
+                             texts[TRAIT_NODES], "readers", texts[TRAIT_READERS]);
+    if (json_string_length(texts[TRAIT_GROUPS]) > 0) {
+        json_object_set(load, "groups", texts[TRAIT_GROUPS]);
+    }
+    return load;
 }
 
 static json_t *group_json(const struct saved_group *group, struct fault *fault)
@@ -78,7 +82,7 @@ static json_t *group_json(const struct saved_group *group, struct fault *fault)
                                "load", load_json(group), "runs", runs, "refused_shares", shares,
                                "shown", (int)shown, "metrics", metrics_json(group), "notes", notes);
     ASSERT(object != NULL);
-    if (run_files_read(group->runs[shown].path, object, fault) != 0) {
+    if (run_files_read(&group->runs[shown], object, fault) != 0) {
         json_decref(object);
         return NULL;
     }

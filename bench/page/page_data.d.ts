@@ -43,6 +43,7 @@ interface Load {
     loop: string;
     size: string;
     nodes: string;
+    groups?: string;
     readers: string;
 }
 

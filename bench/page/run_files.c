@@ -3,6 +3,7 @@
 
 #include "bench/compare/input.h"
 #include "bench/compare/saved_runs.h"
+#include "bench/run/out_folder.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -116,8 +117,9 @@ static const struct {
     {"machine", "machine.json", parse_machine},
 };
 
-int run_files_read(const char *result_path, json_t *object, struct fault *fault)
+int run_files_read(const struct saved_file *run, json_t *object, struct fault *fault)
 {
+    const char *result_path = run->path;
     const char *slash = strrchr(result_path, '/');
     const char *name = slash != NULL ? slash + 1 : result_path;
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
@@ -127,11 +129,18 @@ int run_files_read(const char *result_path, json_t *object, struct fault *fault)
         (void)snprintf(path, sizeof(path), "%.*s%s", (int)(name - result_path), result_path,
                        files[i].name);
         bool absent = stat(path, &status) == 0 ? !S_ISREG(status.st_mode) : errno == ENOENT;
-        if (absent || strcmp(name, SAVED_RESULT_NAME) != 0) {
+        absent = absent || strcmp(name, SAVED_RESULT_NAME) != 0;
+        bool is_summed = run->sum != NULL && files[i].parse != parse_machine;
+        if (is_summed) {
+            input = (struct input){.path = path};
+            input.text = out_folder_text(files[i].name, &run->sum->result, &input.bytes);
+            absent = input.text == NULL;
+        }
+        if (absent) {
             json_object_set_new(object, files[i].key, json_null());
             continue;
         }
-        if (input_open(&input, path, fault) != 0) {
+        if (!is_summed && input_open(&input, path, fault) != 0) {
             return FAULT_USAGE;
         }
         json_t *value = files[i].parse(&input, fault);

@@ -55,7 +55,7 @@ function objectiveCell(group) {
 /** @param {any} search */
 function searchRow(search) {
     return [
-        formatKnown(search.nodes, String),
+        formatKnown(search.nodes, String) + (search.groups > 1 ? `, ${search.groups} groups` : ""),
         formatKnown(search.size_bytes, trimmed(formatBytes)),
         element("b", search.highest_rate_per_s ? formatRate(search.highest_rate_per_s) : "none"),
         formatKnown(search.failed_rate_per_s, formatRate),

@@ -14,4 +14,9 @@
  * SOCK_DGRAM. Returns 0, or FAULT_ENVIRONMENT with `fault` set. */
 MUST_USE int free_ports_find(int type, uint32_t count, uint16_t *ports, struct fault *fault);
 
+/* Find UDP ports for `count` nodes, such that the ports of all their groups are free and differ.
+ * Returns as above. */
+MUST_USE int
+free_ports_find_nodes(uint32_t count, uint32_t group_count, uint16_t *ports, struct fault *fault);
+
 #endif

@@ -3,6 +3,7 @@
 
 #include "bench/processes/free_ports.h"
 #include "engine/base/text/units.h"
+#include "engine/config/group.h"
 #include "engine/os/file.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
@@ -24,6 +25,9 @@ static void print_config(FILE *file, const struct node_processes_config *config,
 {
     char text[3][UNITS_TEXT_BYTES];
     fprintf(file, "[cluster]\nid = %016" PRIx64 "\n", random_id());
+    if (config->group_count > 1) {
+        fprintf(file, "groups = %u\n", config->group_count);
+    }
     for (uint32_t node = 1; node <= config->node_count; node++) {
         fprintf(file, "\n[node %u]\naddress = 127.0.0.1:%u\ndata = n%u\n", node, ports[node - 1],
                 node);
@@ -43,7 +47,8 @@ static void print_config(FILE *file, const struct node_processes_config *config,
 static int write_config(struct node_processes *nodes, struct fault *fault)
 {
     uint16_t ports[VOTERS_MAX];
-    if (free_ports_find(SOCK_DGRAM, nodes->config.node_count, ports, fault) != 0) {
+    if (free_ports_find_nodes(nodes->config.node_count, nodes->config.group_count, ports, fault) !=
+        0) {
         return fault->code;
     }
     (void)snprintf(nodes->path, sizeof nodes->path, "%s/" CONFIG_FILE_DEFAULT, nodes->folder.path);
@@ -79,7 +84,7 @@ run_command(struct node_processes *nodes, const char *command, uint8_t node, str
 {
     const struct node_processes_config *config = &nodes->config;
     char id[NUMBER_BYTES];
-    char cpu[NUMBER_BYTES];
+    char cpus[GROUPS_MAX * NUMBER_BYTES] = "";
     char messages[PATH_MAX];
     (void)snprintf(id, sizeof id, "%u", node);
     (void)snprintf(messages, sizeof messages, "%s/n%u.txt", nodes->folder.path, node);
@@ -91,9 +96,12 @@ run_command(struct node_processes *nodes, const char *command, uint8_t node, str
         argv[count++] = idle_mode_name(config->idle);
     }
     if (starts && config->cpus != NULL) {
-        (void)snprintf(cpu, sizeof cpu, "%d", config->cpus[node - 1]);
+        for (uint32_t group = 0; group < config->group_count; group++) {
+            (void)snprintf(cpus + strlen(cpus), NUMBER_BYTES, "%s%d", group > 0 ? "," : "",
+                           config->cpus[(node - 1u) * config->group_count + group]);
+        }
         argv[count++] = "--cpu";
-        argv[count++] = cpu;
+        argv[count++] = cpus;
     }
     struct child_config child = {.argv = argv, .program = CHILD_THIS_PROGRAM, .messages = messages};
     return child_start(&nodes->children[node - 1], &child, fault) == 0 ? 0 : fault->code;
@@ -189,6 +197,7 @@ int node_processes_open(struct node_processes *nodes,
     ASSERT(config->node_count >= 1 && config->node_count <= VOTERS_MAX);
     memset(nodes, 0, sizeof *nodes);
     nodes->config = *config;
+    nodes->config.group_count = config->group_count > 0 ? config->group_count : 1;
     if (run_folder_open(&nodes->folder, config->folder, fault) != 0 ||
         write_config(nodes, fault) != 0 || load_config(nodes, fault) != 0 ||
         (config->durable && format_logs(nodes, fault) != 0)) {

@@ -23,7 +23,8 @@ static int check_options(const struct options *options, struct fault *fault)
             fault, FAULT_USAGE, "%s needs replicas in this process: leave it out, or leave out %s",
             refused_flag(options), options->processes ? "--processes" : "--readers and --catch-up");
     }
-    if (options->cpus.count > 2 && options->cpus.count != options->nodes + 1) {
+    uint32_t row_count = options->cpus.count / options->groups;
+    if (row_count > 2 && row_count != options->nodes + 1) {
         return fault_set(
             fault, FAULT_USAGE,
             "--cpu: give one CPU for all nodes or one for each of the %u, and the client's "
@@ -33,32 +34,36 @@ static int check_options(const struct options *options, struct fault *fault)
     return 0;
 }
 
-/* Name a CPU for each node, and the client's last, so that the floor runs where the nodes do. */
+/* Name CPUs for each node, and the client's last, so that the floor runs where the nodes do. Each
+ * of them has a row of one CPU for each group. */
 static void list_all_cpus(struct options *options)
 {
-    if (options->cpus.count == 0 || options->cpus.count == options->nodes + 1) {
+    const struct options_cpus given = options->cpus;
+    uint32_t groups = options->groups;
+    if (given.count == 0 || given.count == (options->nodes + 1) * groups) {
         return;
     }
-    int client_cpu = options_client_cpu(&options->cpus);
-    for (uint32_t i = 1; i < options->nodes; i++) {
-        options->cpus.list[i] = options->cpus.list[0];
+    options->cpus.count = (options->nodes + 1) * groups;
+    for (uint32_t i = 0; i < options->cpus.count; i++) {
+        uint32_t row = i / groups < options->nodes ? 0 : given.count - groups;
+        options->cpus.list[i] = given.list[row + i % groups];
     }
-    options->cpus.list[options->nodes] = client_cpu;
-    options->cpus.count = options->nodes + 1;
 }
 
 int processes_run(const struct options *options)
 {
     static struct node_processes nodes;
     struct fault fault = {0};
-    if (check_options(options, &fault) != 0) {
+    struct options run = *options;
+    run.groups = run.groups > 0 ? run.groups : 1;
+    if (check_options(&run, &fault) != 0) {
         return command_fail(&fault);
     }
-    struct options run = *options;
     list_all_cpus(&run);
     struct node_processes_config config = {
         .folder = run.folder,
         .node_count = run.nodes,
+        .group_count = run.groups,
         .durable = !run.memory,
         .log_bytes = run.log_bytes,
         .retention_bytes = run.retention_bytes,

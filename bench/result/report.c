@@ -40,15 +40,20 @@ static const char *color(bool colors, const char *escape)
     return colors ? escape : "";
 }
 
+static void print_us(FILE *out, const struct histogram *h, double at)
+{
+    if (h == NULL || !histogram_supports(h, at)) {
+        fprintf(out, " %8s", "-");
+    } else {
+        fprintf(out, " %8.1f", (double)histogram_percentile(h, at) / 1e3);
+    }
+}
+
 static void print_row(FILE *out, const char *title, const struct histogram *h)
 {
     fprintf(out, "  %-24s", title);
     for (uint32_t i = 0; i < RESULT_PERCENTILES; i++) {
-        if (h == NULL || !histogram_supports(h, result_percentiles[i].at)) {
-            fprintf(out, " %8s", "-");
-        } else {
-            fprintf(out, " %8.1f", (double)histogram_percentile(h, result_percentiles[i].at) / 1e3);
-        }
+        print_us(out, h, result_percentiles[i].at);
     }
     if (h != NULL && h->count > 0) {
         fprintf(out, " %8.1f", (double)h->max / 1e3);
@@ -114,6 +119,9 @@ static void print_load(const struct result *result, FILE *out)
         print_text(out, " ", config->target_version, "");
         fputs(": ", out);
     }
+    if (result->group_count > 0) {
+        fprintf(out, "%u groups, each with ", result->group_count);
+    }
     fprintf(out, "%u replica%s", config->nodes, config->nodes == 1 ? "" : "s");
     print_text(out, " over ", config->net, "");
     if (config->mtu != 0) {
@@ -159,7 +167,11 @@ static void print_placement(const struct result *result, FILE *out)
 {
     const struct result_config *config = &result->config;
     int interrupt_cpu = result->machine.device.interrupt_cpu;
-    if (!result->in_process) {
+    if (result->group_count > 0) {
+        fprintf(out, "%s, a client thread for each group",
+                result->in_process ? "replicas in this process"
+                                   : "replicas are processes of their own");
+    } else if (!result->in_process) {
         char cpu[RESULT_CPU_BYTES];
         fprintf(out, "replicas are processes of their own, client on %s",
                 result_cpu_text(config->client_cpu, cpu));
@@ -183,6 +195,10 @@ static void print_origin(const struct result *result, FILE *out)
         fprintf(out, ", cluster %016" PRIx64, result->cluster.id);
         print_text(out, " of ", result->cluster.path, "");
     }
+    if (result->generator.count > 1) {
+        fprintf(out, ", generator %u of %u (`thole report` adds them)", result->generator.number,
+                result->generator.count);
+    }
     fputc('\n', out);
 }
 
@@ -198,6 +214,37 @@ static void print_config(const struct result *result, FILE *out, bool colors)
     char disk[RESULT_DISK_BYTES];
     fprintf(out, "%s, %u CPUs, Linux %s\n%s\n", host->cpu, host->cpu_count, host->kernel,
             result_disk_text(&result->machine.device, disk));
+}
+
+static void print_group(const struct result *result, FILE *out, const char *title)
+{
+    fprintf(out, "%5s %10.0f", title, result_achieved_per_s(result));
+    print_us(out, result->response, 50);
+    print_us(out, result->response, 99);
+    print_us(out, result->floors.commit, 50);
+    fprintf(out, " %6s", result->reason_count == 0 ? "yes" : "NO");
+}
+
+static void print_groups(const struct result *result, FILE *out)
+{
+    if (result->group_count == 0) {
+        return;
+    }
+    fputs("\ngroup  records/s   p50 us   p99 us floor us  valid\n", out);
+    for (uint32_t i = 0; i < result->group_count; i++) {
+        const struct result_config *config = &result->groups[i]->config;
+        char text[RESULT_CPU_BYTES];
+        (void)snprintf(text, sizeof(text), "%u", i);
+        print_group(result->groups[i], out, text);
+        if (result->in_process) {
+            fprintf(out, "  replicas on %s", result_cpu_text(config->replicas_cpu, text));
+        } else {
+            fprintf(out, "  leader %u", config->leader);
+        }
+        fprintf(out, ", client on %s\n", result_cpu_text(config->client_cpu, text));
+    }
+    print_group(result, out, "all");
+    fputc('\n', out);
 }
 
 static void print_ratios(const struct result *result, FILE *out, bool outside)
@@ -443,6 +490,7 @@ int result_print_report(const struct result *result, FILE *out, bool colors)
         print_origin(result, out);
     }
     print_config(result, out, colors);
+    print_groups(result, out);
     print_latencies(result, out);
     print_floor(result, out);
     print_counts(result, out);

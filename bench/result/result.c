@@ -185,7 +185,7 @@ bool result_includes_pauses(const struct result *result, double at)
                PAUSED_RATIO * (double)histogram_percentile(result->outside, at);
 }
 
-static void judge_latencies(struct result *result)
+void result_judge_latencies(struct result *result)
 {
     result->latency_why[0] = '\0';
     if (result->reason_count > 0) {
@@ -217,7 +217,7 @@ void result_judge(struct result *result)
     judge_load(result);
     judge_records(result);
     judge_readers(result);
-    judge_latencies(result);
+    result_judge_latencies(result);
 }
 
 int result_code(const struct result *result)
@@ -228,7 +228,7 @@ int result_code(const struct result *result)
 
 bool result_per_record(const struct result *result, struct cost_count total, double *value)
 {
-    if (!total.known || result->counts.acked == 0) {
+    if (!total.known || total.shared || result->counts.acked == 0) {
         return false;
     }
     *value = (double)total.value / (double)result->counts.acked;

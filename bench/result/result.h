@@ -122,8 +122,20 @@ struct result_cluster {
     struct nic_address addresses[VOTERS_MAX];
 };
 
+/* One of several load generators, which begin at one time. */
+struct result_generator {
+    uint32_t number;        /* From 1; 0: the run has one generator. */
+    uint32_t count;         /* Of all. */
+    uint64_t start_date_ns; /* Of --start-at, since 1970; 0: not given. */
+};
+
 struct result {
     struct result_config config;
+    const struct result *const
+        *groups;          /* Of a sum over groups; the configuration is that of each. */
+    uint32_t group_count; /* 0: it is no such sum. */
+    struct result_generator generator;
+    uint64_t first_offset; /* Of the measured load in the log, with -c. */
     struct result_cluster cluster;
     struct result_machine machine;
     struct load_counts counts;
@@ -216,6 +228,9 @@ bool result_includes_pauses(const struct result *result, double at);
 
 /* Judge the run and its latencies. */
 void result_judge(struct result *result);
+
+/* Judge only the latencies. The reasons for which the run is invalid are complete. */
+void result_judge_latencies(struct result *result);
 
 /* Return the exit code of a judged result: 0 or FAULT_FAILED. */
 int result_code(const struct result *result);

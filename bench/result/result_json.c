@@ -328,7 +328,7 @@ static json_t *command_line_json(char *const *words)
     return array;
 }
 
-json_t *result_json(const struct result *result)
+static json_t *one_json(const struct result *result)
 {
     json_t *reasons = json_array();
     for (uint32_t i = 0; i < result->reason_count; i++) {
@@ -368,6 +368,31 @@ json_t *result_json(const struct result *result)
                     result->durability_proof != NULL ? result->durability_proof : json_null());
     json_object_set_new(object, "cost_per_record", cost_json(result));
     json_object_set_new(object, "readers", readers_json(&result->readers));
+    return object;
+}
+
+json_t *result_json(const struct result *result)
+{
+    json_t *object = one_json(result);
+    const struct result_generator *generator = &result->generator;
+    if (generator->number > 0) {
+        double late_ns = result->began_s * 1e9 - (double)generator->start_date_ns;
+        json_object_set_new(object, "generator",
+                            json_pack("{s:i, s:i, s:o, s:I, s:o}", "number", (int)generator->number,
+                                      "count", (int)generator->count, "start_ms",
+                                      payload_number(generator->start_date_ns / 1000000u),
+                                      "late_ns", (json_int_t)(late_ns > 0 ? late_ns : 0),
+                                      "first_offset", payload_number(result->first_offset)));
+    }
+    if (result->group_count > 0) {
+        json_t *groups = json_array();
+        for (uint32_t i = 0; i < result->group_count; i++) {
+            json_array_append_new(groups, one_json(result->groups[i]));
+        }
+        json_object_set_new(json_object_get(object, "config"), "groups",
+                            json_integer(result->group_count));
+        json_object_set_new(object, "groups", groups);
+    }
     return object;
 }
 

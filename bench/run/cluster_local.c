@@ -189,6 +189,7 @@ static int open_ports(struct cluster_local *cluster, struct fault *fault)
     struct ports_config ports = {
         .spec = config->net,
         .node_count = config->node_count,
+        .set_count = config->group_count,
         .slots = slots_for(config->frames_max),
         .frame_bytes_min = wire_head_bytes(WIRE_ENTRY) + FRAGMENT_BYTES_MIN,
         .eal_argc = config->eal_argc,

@@ -46,7 +46,8 @@ struct cluster_local_config {
     uint64_t retention_bytes;
     uint64_t log_memory_bytes;
     const struct ports_spec *net;
-    uint32_t frames_max; /* Of the load, under way at once; at most CLUSTER_FRAMES_MAX. */
+    uint32_t group_count; /* Such clusters in this process; 0: one. */
+    uint32_t frames_max;  /* Of the load, under way at once; at most CLUSTER_FRAMES_MAX. */
     enum idle_mode idle;
     int cpu;             /* Of the replicas; -1: not pinned. */
     bool shares_cpu;     /* The client is on the same CPU. */

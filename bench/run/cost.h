@@ -21,6 +21,7 @@
 struct cost_count {
     bool known;
     uint64_t value;
+    bool shared; /* It includes the loads of other groups or generators: only their sum has it. */
 };
 
 /* Totals of the measured load. The report divides them by the acknowledged records. */

@@ -143,7 +143,7 @@ void cost_cluster_close(struct cost_cluster *cost)
  * not answer. */
 static struct cost_count received_bytes(struct cost_cluster *cost)
 {
-    static struct query_stats answers[NODES_MAX]; /* Too large for the stack. */
+    struct query_stats *answers = cost->answers;
     struct cost_count sum = {cost->wire_bytes.known, cost->client->counters.rx_bytes};
     if (sum.known) {
         query_stats(&cost->query, cost->running, QUERY_TIMEOUT_NS, answers);

@@ -16,6 +16,7 @@ struct cost_cluster {
     const struct config *cluster; /* The caller's, as the next. */
     const struct nic *client;
     struct query query;
+    struct query_stats answers[NODES_MAX];
     bool query_is_open;
     raft_set running;
     uint32_t server_count;

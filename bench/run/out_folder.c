@@ -2,6 +2,7 @@
 #include "bench/run/out_folder.h"
 
 #include "bench/result/intervals.h"
+#include "bench/result/sum.h"
 #include "engine/os/file.h"
 
 #include <errno.h>
@@ -42,6 +43,16 @@ static bool has_tail(const struct result *result)
 static bool write_result(const struct result *result, FILE *out)
 {
     return result_dump(result_json(result), JSON_INDENT(2), out);
+}
+
+static bool has_other_generators(const struct result *result)
+{
+    return result->generator.count > 1;
+}
+
+static bool write_generator(const struct result *result, FILE *out)
+{
+    return result_dump(result_sum_save(result), JSON_COMPACT, out);
 }
 
 static bool write_machine(const struct result *result, FILE *out)
@@ -112,6 +123,7 @@ static const struct out_file files[] = {
     {"response.hgrm", NULL, write_response},
     {"floor.hgrm", has_floor, write_floor},
     {"tail.hgrm", has_tail, write_tail},
+    {OUT_GENERATOR_NAME, has_other_generators, write_generator},
     {OUT_PARTIAL_NAME, NULL, write_result},
 };
 
@@ -221,4 +233,20 @@ int out_folder_write(const char *folder, const struct result *result, struct fau
         return fail(fault, "write", result_path);
     }
     return 0;
+}
+
+char *out_folder_text(const char *name, const struct result *result, size_t *bytes)
+{
+    const struct out_file *file = files;
+    while (strcmp(file->name, name) != 0) {
+        file++;
+        ASSERT(file < files + sizeof(files) / sizeof(files[0]));
+    }
+    char *text = NULL;
+    if (file->is_due == NULL || file->is_due(result)) {
+        FILE *out = open_memstream(&text, bytes);
+        bool is_written = out != NULL && file->write(result, out) && fclose(out) == 0;
+        ASSERT(is_written);
+    }
+    return text;
 }

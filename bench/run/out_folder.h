@@ -12,7 +12,8 @@
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"
 
-#define OUT_PARTIAL_NAME "result.json.partial"
+#define OUT_PARTIAL_NAME   "result.json.partial"
+#define OUT_GENERATOR_NAME "generator.json"
 
 /* Create the folder and its parents, and check that files can be created in it, so that a run fails
  * before it begins. Returns 0, or an enum fault_code with `fault` set. */
@@ -28,5 +29,9 @@ MUST_USE int out_folder_begin(const char *folder, struct fault *fault);
 /* Prepare the folder, and replace the files of an earlier run by those of this judged result.
  * Returns as above. */
 MUST_USE int out_folder_write(const char *folder, const struct result *result, struct fault *fault);
+
+/* Return the text that the file of this name would have, which the caller frees; NULL if the result
+ * has no such file. */
+char *out_folder_text(const char *name, const struct result *result, size_t *bytes);
 
 #endif

@@ -10,6 +10,7 @@
 #define BENCH_RUN_PHASES_H
 
 #include "bench/floor/floor_run.h"
+#include "bench/groups/team.h"
 #include "bench/run/cost.h"
 
 struct phases_config {
@@ -19,6 +20,8 @@ struct phases_config {
     uint32_t record_bytes;
     struct nic *nic;     /* The client's port to the floor. */
     uint64_t more_bytes; /* Memory that the owner allocates from phases->mem. */
+    struct team *team;   /* With which each phase begins; NULL: none. */
+    uint32_t group;      /* Its place in the team. */
 };
 
 struct phases_system {

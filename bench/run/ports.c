@@ -7,6 +7,7 @@
 
 #include "bench/run/veth.h"
 #include "engine/base/assert.h"
+#include "engine/config/group.h"
 #include "net/dpdk/nic_dpdk.h"
 #include "net/dpdk/nic_dpdk_port.h"
 #include "net/udp/nic_socket.h"
@@ -19,6 +20,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#define DPDK_PORTS_MAX  32u  /* RTE_MAX_ETHPORTS, as distributions build DPDK. */
 #define GREETINGS_MAX   400u /* Rounds in which every port greets every other. */
 #define GREETING_NAP_NS 5000000
 #define LOOPBACK        0x7f000001u
@@ -30,6 +32,8 @@
 
 _Static_assert(VOTERS_MAX + 1 <= VETH_COUNT_MAX, "every port has an interface");
 _Static_assert(CLIENT_HOST > VOTERS_MAX, "the client's address is not a node's");
+
+static uint32_t dpdk_port_count; /* Open in this process. Only the main thread opens such ports. */
 
 /* ---- Specs. ---- */
 
@@ -119,6 +123,13 @@ void ports_prepare_loop(const struct ports *ports, struct poll_loop_config *conf
     }
 }
 
+void ports_enter_thread(const struct ports *ports)
+{
+    if (ports->spec.kind != NIC_UDP) {
+        nic_dpdk_thread_enter();
+    }
+}
+
 int ports_start_loop(const struct ports *ports,
                      struct poll_loop *loop,
                      struct poll_loop_task task,
@@ -163,6 +174,9 @@ static int open_next(struct ports *ports,
                      : nic_dpdk_port_open(nic, &port, fault);
     if (result == 0) {
         ports->addresses[ports->open_count++] = (*nic)->self;
+        if (!udp) {
+            dpdk_port_count++;
+        }
         ports->bytes += udp ? 0 : nic_dpdk_port_facts(*nic).memory_bytes;
     }
     return result;
@@ -188,12 +202,46 @@ int ports_open_one(struct ports *ports, const struct ports_one *config, struct f
     return result == 0 ? open_next(ports, config, 0, fault) : result;
 }
 
+int ports_open_queues(struct ports *const *queues,
+                      uint32_t count,
+                      const struct ports_one *config,
+                      struct fault *fault)
+{
+    ASSERT(count >= 1 && count <= GROUPS_MAX);
+    struct nic *nics[GROUPS_MAX];
+    struct nic_queue_config each[GROUPS_MAX];
+    for (uint32_t i = 0; i < count; i++) {
+        each[i] = (struct nic_queue_config){
+            .udp_port = (uint16_t)(config->self.port + i * GROUP_PORT_STEP), .cpu = -1};
+    }
+    struct nic_port_config port = {
+        .spec = config->spec,
+        .self = config->self,
+        .queues = each,
+        .queue_count = count,
+        .frame_bytes_min = config->frame_bytes_min,
+        .eal_argc = config->eal_argc,
+        .eal_argv = config->eal_argv,
+    };
+    int result = nic_dpdk_port_open(nics, &port, fault);
+    for (uint32_t i = 0; i < count && result == 0; i++) {
+        *queues[i] = (struct ports){.spec = *config->spec,
+                                    .count = 1,
+                                    .open_count = 1,
+                                    .nics = {nics[i]},
+                                    .addresses = {nics[i]->self}};
+        dpdk_port_count++;
+    }
+    return result;
+}
+
 static int open_ring(struct ports *ports, const struct ports_config *config, struct fault *fault)
 {
     struct nic_ring_config ring = {
         .addresses = ports->addresses,
         .count = ports->count,
         .frame_bytes_max = FRAME_BYTES_MAX,
+        .set_count = config->set_count,
         .slots = config->slots,
         .buffers = config->slots == 0 ? 0 : config->slots * 2 - 1,
         .eal_argc = config->eal_argc,
@@ -201,6 +249,7 @@ static int open_ring(struct ports *ports, const struct ports_config *config, str
     };
     int result = nic_dpdk_ring_open(ports->nics, &ring, fault);
     ports->open_count = result == 0 ? ports->count : 0;
+    dpdk_port_count += ports->open_count;
     ports->bytes = nic_dpdk_ring_memory_bytes(&ring);
     return result;
 }
@@ -283,6 +332,27 @@ static int open_each(struct ports *ports, const struct ports_config *config, str
     return result == 0 ? connect_ports(ports, fault) : result;
 }
 
+static int check_sets(const struct ports_config *config, struct fault *fault)
+{
+    enum nic_kind kind = config->spec->spec.kind;
+    uint32_t sets_max = DPDK_PORTS_MAX / (config->node_count + 1);
+    if (config->set_count > 1 && kind != NIC_RING && kind != NIC_UDP) {
+        fault_set(fault, FAULT_USAGE,
+                  "--net %s: groups in this process use ring or udp. For other ports, start nodes "
+                  "with groups, and measure them with -c",
+                  config->spec->text);
+        return -EINVAL;
+    }
+    if (config->set_count > sets_max && kind == NIC_RING) {
+        fault_set(fault, FAULT_USAGE,
+                  "--groups %u: DPDK has %u ports in a process, enough for %u such groups over "
+                  "ring: give fewer groups or --nodes, or --net udp",
+                  config->set_count, DPDK_PORTS_MAX, sets_max);
+        return -EINVAL;
+    }
+    return 0;
+}
+
 int ports_open(struct ports *ports, const struct ports_config *config, struct fault *fault)
 {
     ASSERT(config->node_count >= 1);
@@ -295,7 +365,10 @@ int ports_open(struct ports *ports, const struct ports_config *config, struct fa
                                   ? (struct nic_address){.ipv4 = LOOPBACK}
                                   : (struct nic_address){IPV4_BASE + host, UDP_PORT};
     }
-    int result = 0;
+    int result = check_sets(config, fault);
+    if (result != 0) {
+        return result;
+    }
     if (spec->kind == NIC_RING) {
         return open_ring(ports, config, fault);
     }
@@ -320,7 +393,10 @@ void ports_close(struct ports *ports)
         nic_close(ports->nics[i]);
     }
     if (ports->open_count > 0 && ports->spec.kind != NIC_UDP) {
-        nic_dpdk_stop();
+        dpdk_port_count -= ports->open_count;
+        if (dpdk_port_count == 0) {
+            nic_dpdk_stop();
+        }
     }
     ports->open_count = 0;
     if (ports->mem.base != NULL) {

@@ -35,7 +35,8 @@ MUST_USE bool ports_spec_parse(const char *text, struct ports_spec *spec);
 struct ports_config {
     const struct ports_spec *spec;
     uint32_t node_count; /* The client has one more port. */
-    uint32_t slots;      /* Frames that can wait at one port of a ring; 0: the default. */
+    uint32_t set_count; /* Such sets that the process opens; 0: one. Only ring and udp have more. */
+    uint32_t slots;     /* Frames that can wait at one port of a ring; 0: the default. */
     uint32_t frame_bytes_min;
     uint32_t eal_argc; /* For DPDK, unchanged. */
     char *const *eal_argv;
@@ -70,7 +71,17 @@ struct ports_one {
 MUST_USE int
 ports_open_one(struct ports *ports, const struct ports_one *config, struct fault *fault);
 
+/* Open a DPDK port with one queue for each of `count` groups. Queue G becomes the single port of
+ * queues[G], at the UDP port of group G. Returns as above. */
+MUST_USE int ports_open_queues(struct ports *const *queues,
+                               uint32_t count,
+                               const struct ports_one *config,
+                               struct fault *fault);
+
 void ports_close(struct ports *ports);
+
+/* Announce the calling thread to DPDK, if the ports use DPDK. */
+void ports_enter_thread(const struct ports *ports);
 
 /* Have the thread of a poll loop announce itself to DPDK, if the ports use DPDK. */
 void ports_prepare_loop(const struct ports *ports, struct poll_loop_config *config);

@@ -1,14 +1,15 @@
 /* run.c: one benchmark run over replicas in this process.
  *
  * The replicas run during each load (bench/run/phases.h). They stop while the floor is measured on
- * the same threads. The calling thread is the client's.
+ * the same threads. Each group has such a run: one thread for its replicas, and one for its client.
  *
- * Invariant: this thread reads a replica (status, profile) only while the replicas are stopped, and
- * it stops them only when the client has nothing under way.
+ * Invariant: the client's thread reads a replica (status, profile) only while the replicas are
+ * stopped, and it stops them only when the client has nothing under way.
  */
 #define _GNU_SOURCE /* CPU affinity. */
 #include "bench/options/options.h"
 
+#include "bench/groups/groups.h"
 #include "bench/load/client_sender.h"
 #include "bench/run/phases.h"
 #include "engine/base/assert.h"
@@ -37,6 +38,7 @@ struct run_config {
     uint64_t warmup_ns;
     int client_cpu;        /* -1: not pinned. */
     bool client_exclusive; /* poll_loop_cpu_is_own() */
+    const volatile sig_atomic_t *interrupted;
     bool keep_files;
     bool verbose; /* Print the allocated memory to stderr. */
 };
@@ -50,7 +52,10 @@ struct totals {
 };
 
 struct run {
+    struct group_run *group;
     struct run_config config;
+    char folder[PATH_MAX];
+    struct phases_system system;
     struct cluster_local cluster;
     struct phases phases;
     struct client_sender sender;
@@ -174,8 +179,7 @@ static void get_status(void *context, uint64_t timeout_ns, struct query_answer a
     }
 }
 
-static int
-open_verifier(struct run *run, const volatile sig_atomic_t *interrupted, struct fault *fault)
+static int open_verifier(struct run *run, struct fault *fault)
 {
     const struct run_config *config = &run->config;
     struct verify_logs_config logs = {
@@ -186,7 +190,7 @@ open_verifier(struct run *run, const volatile sig_atomic_t *interrupted, struct 
         .retention_bytes = config->cluster.retention_bytes,
         .status = get_status,
         .context = run,
-        .interrupted = interrupted,
+        .interrupted = config->interrupted,
     };
     for (uint32_t i = 0; i < config->cluster.node_count; i++) {
         logs.nodes[i].id = run->cluster.addresses[i].id;
@@ -195,11 +199,10 @@ open_verifier(struct run *run, const volatile sig_atomic_t *interrupted, struct 
     return config->cluster.durable ? verifier_open(&run->verifier, &logs, fault) : 0;
 }
 
-static int open_client(struct run *run,
-                       const volatile sig_atomic_t *interrupted,
-                       struct sender *sender,
-                       struct fault *fault)
+static int open_client(void *context, struct fault *fault)
 {
+    struct run *run = context;
+    struct sender *sender = &run->system.sender;
     const struct run_config *config = &run->config;
     uint32_t node_count = config->cluster.node_count;
     struct client_sender_config client = {
@@ -224,12 +227,14 @@ static int open_client(struct run *run,
                    .exclusive_cpu = config->client_exclusive,
                    .shares_cpu =
                        config->client_cpu >= 0 && config->client_cpu == config->cluster.cpu,
-                   .interrupted = interrupted},
+                   .interrupted = config->interrupted},
         .load = config->load,
         .warmup_ns = config->warmup_ns,
         .record_bytes = config->record_bytes,
         .nic = client.port.nic,
         .more_bytes = STAGE_COUNT * sizeof(struct histogram),
+        .team = run->group->options.team,
+        .group = run->group->options.group,
     };
     run->phases.floor.local = config->cluster.floors ? &run->cluster : NULL;
     if (phases_open(&run->phases, &phases, fault) != 0 ||
@@ -254,18 +259,30 @@ static void print_memory(const struct run *run)
 
 /* ---- The result. ---- */
 
-/* The replicas share one thread, so leader and followers cannot be told apart. Together they have
- * the CPU time of this process, with the kernel's workers for io_uring, less that of the
- * benchmark's own threads. */
-static struct result_cost measured_cost(const struct run *run)
+/* The CPU time that the benchmark's own threads took for one group. */
+static struct cost_count own_cpu_ns(const struct run *run)
+{
+    struct cost_count own_ns = run->phases.meter.sum.client_cpu_ns;
+    cost_add_growth(&own_ns, run->before.watcher_cpu_ns, run->after.watcher_cpu_ns);
+    cost_add_growth(&own_ns, run->before.verifier_cpu_ns, run->after.verifier_cpu_ns);
+    return own_ns;
+}
+
+/* The replicas share one thread, so leader and followers cannot be told apart. Those of all groups
+ * together have the CPU time of this process, with the kernel's workers for io_uring, less that of
+ * the benchmark's own threads. */
+static struct result_cost measured_cost(const struct run *run, const struct groups *groups)
 {
     struct result_cost cost = cost_meter_result(&run->phases.meter, COST_NO_LEADER);
     struct cost_count process_ns = cost.servers_cpu_ns;
-    struct cost_count own_ns = cost.client_cpu_ns;
-    cost_add_growth(&own_ns, run->before.watcher_cpu_ns, run->after.watcher_cpu_ns);
-    cost_add_growth(&own_ns, run->before.verifier_cpu_ns, run->after.verifier_cpu_ns);
+    struct cost_count own_ns = {.known = true};
+    for (uint32_t i = 0; i < groups->count; i++) {
+        cost_add_growth(&own_ns, (struct cost_count){.known = true},
+                        own_cpu_ns(groups->list[i].run));
+    }
     cost.servers_cpu_ns.value = 0;
     cost_add_growth(&cost.servers_cpu_ns, own_ns, process_ns);
+    cost.servers_cpu_ns.shared = cost.disk_bytes.shared = cost.flushes.shared = groups->count > 1;
     cost.wire_bytes = (struct cost_count){true, run->after.wire_bytes - run->before.wire_bytes};
     return cost;
 }
@@ -301,48 +318,39 @@ static void fill_result(struct run *run, struct result *result)
     result->write_pages = run->after.writes.pages - run->before.writes.pages;
     result->writes_in_flight =
         result->writes > 0 ? (double)in_flight_sum / (double)result->writes : 0;
-    result->cost = measured_cost(run);
     if (run->verifier != NULL) {
         verifier_finish(run->verifier, result);
     }
 }
 
-static int execute(struct run *run,
-                   const struct run_config *config,
-                   const volatile sig_atomic_t *interrupted,
-                   struct result *result,
-                   struct fault *fault)
+static int measure(void *context, struct fault *fault)
 {
-    ASSERT(config->load.duration_ns > 0);
-    run->config = *config;
-    struct phases_system system = {.context = run,
-                                   .before_load = before_load,
-                                   .after_load = after_load,
-                                   .write_pages = write_pages};
-    FILE *memory_out = config->verbose ? stderr : NULL;
-    if (cluster_local_open(&run->cluster, &config->cluster, memory_out, fault) != 0 ||
-        open_verifier(run, interrupted, fault) != 0 ||
-        open_client(run, interrupted, &system.sender, fault) != 0) {
-        return fault->code;
-    }
-    if (config->verbose) {
+    struct run *run = context;
+    if (run->config.verbose) {
+        flockfile(stderr);
         print_memory(run);
+        funlockfile(stderr);
     }
+    ports_enter_thread(&run->cluster.ports);
     if (find_leader(run, fault) != 0 ||
-        phases_run(&run->phases, &system, run->cluster.nodes[0].thread, fault) != 0) {
+        phases_run(&run->phases, &run->system, run->cluster.nodes[0].thread, fault) != 0) {
         return fault->code;
     }
-    fill_result(run, result);
+    fill_result(run, &run->group->result);
     return 0;
 }
 
-static void close_run(struct run *run)
+static void close_run(void *context)
 {
+    struct run *run = context;
     verifier_close(run->verifier);
     client_sender_close(&run->sender);
     phases_close(&run->phases);
     if (run->cluster.config.node_count > 0) {
         cluster_local_close(&run->cluster, !run->config.keep_files);
+    }
+    if (run->folder[0] != '\0' && !run->config.keep_files) {
+        (void)rmdir(run->folder);
     }
 }
 
@@ -387,6 +395,28 @@ static void choose_cpus(const struct options *options, int interrupt_cpu, struct
      * faster then, and few records meet a pause. */
     if (run->load.outstanding_max > 1) {
         cluster->common_cpu = polling_thread_common_cpu(interrupt_cpu);
+    }
+}
+
+/* Without --cpu, each group gets two of the allowed CPUs if there are enough, and otherwise one. */
+static void spread_groups(struct options *options)
+{
+    cpu_set_t allowed;
+    int cpus[2 * GROUPS_MAX];
+    uint32_t count = 0;
+    if (options->cpus.count > 0 || options->groups == 1 ||
+        sched_getaffinity(0, sizeof(allowed), &allowed) != 0) {
+        return;
+    }
+    for (int cpu = 0; cpu < CPU_SETSIZE && count < 2 * options->groups; cpu++) {
+        if (CPU_ISSET((size_t)cpu, &allowed)) {
+            cpus[count++] = cpu;
+        }
+    }
+    ASSERT(count > 0);
+    options->cpus.list[options->cpus.count++] = cpus[options->group % count];
+    if (count == 2 * options->groups) {
+        options->cpus.list[options->cpus.count++] = cpus[options->groups + options->group];
     }
 }
 
@@ -443,6 +473,7 @@ static struct run_config run_config(const struct options *options, const char *f
                     .retention_bytes = options->retention_bytes,
                     .log_memory_bytes = LOG_MEMORY_BYTES,
                     .net = &options->net,
+                    .group_count = options->groups,
                     .frames_max = floor_frames_max(load.outstanding_max, options->size_bytes),
                     .idle = options->idle,
                     .seed = options->seed,
@@ -451,6 +482,7 @@ static struct run_config run_config(const struct options *options, const char *f
         .load = load,
         .record_bytes = options->size_bytes,
         .warmup_ns = options->warmup_ns,
+        .interrupted = options->team->interrupted,
         .keep_files = options->folder != NULL,
         .verbose = options->verbose,
     };
@@ -478,37 +510,70 @@ static void fill_config(const struct options *options,
     }
 }
 
+/* Open the replicas and the verifier of one group, on the main thread. */
+static int open_run(struct group_run *group, const char *folder, struct fault *fault)
+{
+    struct run *run = group->run;
+    struct options *options = &group->options;
+    struct result_machine *machine = &group->result.machine;
+    run->group = group;
+    run->system = (struct phases_system){.context = run,
+                                         .before_load = before_load,
+                                         .after_load = after_load,
+                                         .write_pages = write_pages};
+    if (options->groups > 1 && !options->memory) {
+        (void)snprintf(run->folder, sizeof(run->folder), "%.4000s/group%u", folder, options->group);
+        (void)mkdir(run->folder, 0755); /* If this fails, so does the creation of a log. */
+    }
+    run->config = run_config(options, run->folder[0] != '\0' ? run->folder : folder);
+    result_machine(machine, folder);
+    spread_groups(options);
+    choose_cpus(options, options->memory ? -1 : machine->device.interrupt_cpu, &run->config);
+    if (parse_slow_disk(options, &run->config.cluster.slow_disk, fault) != 0 ||
+        cluster_local_open(&run->cluster, &run->config.cluster, options->verbose ? stderr : NULL,
+                           fault) != 0) {
+        return fault->code;
+    }
+    return open_verifier(run, fault);
+}
+
+static int execute(struct groups *groups, const char *folder, struct fault *fault)
+{
+    for (uint32_t i = 0; i < groups->count; i++) {
+        if (open_run(&groups->list[i], folder, fault) != 0) {
+            return fault->code;
+        }
+    }
+    if (groups_measure(groups, (struct team_work){open_client, measure}, fault) != 0) {
+        return fault->code;
+    }
+    for (uint32_t i = 0; i < groups->count; i++) {
+        struct group_run *group = &groups->list[i];
+        const struct run *run = group->run;
+        group->result.cost = measured_cost(run, groups);
+        fill_config(&group->options, &run->config.cluster, &group->result.config);
+    }
+    return 0;
+}
+
 int options_run(struct options *options, const char *command)
 {
-    static struct run run; /* These are too large for the stack. */
-    static struct result result;
     const char *net = options->net_given != NULL ? options->net_given : "ring";
     struct fault fault = {0};
     if (!ports_spec_parse(net, &options->net)) {
         fault_set(&fault, FAULT_USAGE, "--net: `%.64s` is none of %s", net, PORTS_FORM);
         return command_fail(&fault);
     }
-    struct cluster_slow_disk slow_disk;
-    if (parse_slow_disk(options, &slow_disk, &fault) != 0) {
-        return command_fail(&fault);
-    }
     char folder[PATH_MAX] = ".";
     if (!options->memory && create_folder(options, folder, sizeof(folder), &fault) != 0) {
         return command_fail(&fault);
     }
-    const volatile sig_atomic_t *interrupted = options_catch_interrupts();
-    result_machine(&result.machine, folder);
-    struct run_config config = run_config(options, folder);
-    config.cluster.slow_disk = slow_disk;
-    choose_cpus(options, options->memory ? -1 : result.machine.device.interrupt_cpu, &config);
-    int code = execute(&run, &config, interrupted, &result, &fault);
-    if (code == 0) {
-        fill_config(options, &config.cluster, &result.config);
-        code = options_print(options, command, &result);
-    } else {
-        code = command_fail(&fault);
-    }
-    close_run(&run);
+    struct groups groups;
+    uint32_t count = options->groups > 0 ? options->groups : 1;
+    bool has_run = groups_open(&groups, options, count, sizeof(struct run), &fault) == 0 &&
+                   execute(&groups, folder, &fault) == 0;
+    int code = has_run ? groups_print(&groups, command) : command_fail(&fault);
+    groups_close(&groups, close_run);
     if (!options->memory && options->folder == NULL) {
         (void)rmdir(folder);
     }

@@ -1,12 +1,13 @@
 /* run_cluster.c: one benchmark run against the running nodes of a cluster.
  *
- * This process is the client, and sends over a kernel socket. It can neither stop the nodes nor
- * read their memory: it queries their status, measures the floor in processes of its own
- * (bench/floor/floor_nodes.h), and verifies the records as bench/verify/verify_logs.h says.
+ * This process is the client, and sends over a kernel socket or a DPDK port. It can neither stop
+ * the nodes nor read their memory: it queries their status, measures the floor in processes of its
+ * own (bench/floor/floor_nodes.h), and verifies the records as bench/verify/verify_logs.h says.
  */
 #define _GNU_SOURCE /* CPU sets. */
 #include "bench/options/options.h"
 
+#include "bench/groups/groups.h"
 #include "bench/load/client_sender.h"
 #include "bench/run/cost_cluster.h"
 #include "bench/run/phases.h"
@@ -21,9 +22,13 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#define GENERATOR_UDP_PORT 7000u /* Of group 0 on a DPDK port. */
+
 struct run_cluster {
     const struct options *options;
-    struct config cluster;
+    struct result *result;
+    struct config cluster; /* Of one group. */
+    struct phases_system system;
     int common_cpu; /* idle_share_cpu(); -1: none. */
     const volatile sig_atomic_t *interrupted;
     uint64_t payload_seed;
@@ -33,6 +38,7 @@ struct run_cluster {
     struct verifier *verifier; /* NULL: the logs are in memory. */
     struct readers *readers;   /* NULL: there are none. */
     struct cost_cluster cost;
+    char client_text[RESULT_TEXT_BYTES];
     uint8_t leader; /* At the start. */
     uint64_t term;  /* Of that leader. */
 
@@ -167,6 +173,7 @@ static void before_load(void *context, uint64_t length_ns, bool measured)
 {
     struct run_cluster *run = context;
     if (measured) {
+        run->sender.has_commit = false;
         cost_cluster_resume(&run->cost);
     }
     if (run->verifier != NULL) {
@@ -274,6 +281,8 @@ static int open_client(struct run_cluster *run, struct sender *sender, struct fa
         .warmup_ns = options->warmup_ns,
         .record_bytes = options->size_bytes,
         .nic = run->ports.nics[0],
+        .team = options->team,
+        .group = options->group,
     };
     if (phases_open(&run->phases, &phases, fault) != 0 ||
         cost_cluster_open(&run->cost, &run->cluster, phases.nic, options->floor_namespaces,
@@ -318,7 +327,9 @@ static void fill_result(struct run_cluster *run, struct result *result)
     result->cluster.path = run->options->config_path;
     result->config.nodes = cluster->node_count;
     result->config.net = cluster->nodes[0].spec;
-    result->config.client = "own process, udp";
+    (void)snprintf(run->client_text, sizeof(run->client_text), "own process, %s",
+                   nic_kind_name(run->ports.spec.kind));
+    result->config.client = run->client_text;
     result->config.log_bytes = cluster->size_bytes;
     result->config.retention_bytes = cluster->retention_bytes;
     result->config.mtu = ports_mtu(&run->ports);
@@ -327,39 +338,39 @@ static void fill_result(struct run_cluster *run, struct result *result)
     result->config.posix = run->posix;
 }
 
-static int execute(struct run_cluster *run, struct result *result, struct fault *fault)
+static int open_run(void *context, struct fault *fault)
 {
-    const struct options *options = run->options;
-    ASSERT(options->duration_ns > 0);
-    run->payload_seed = random_id(); /* No record of an earlier run looks like one of this. */
-    run->durable = true;
-    run->query_is_open = cluster_query_init(&run->nodes, &run->cluster, fault) == 0;
-    if (!run->query_is_open || find_leader(run, fault) != 0) {
-        return fault->code;
-    }
-    if (start_floor(run, fault) != 0) { /* It may fork, so it comes before files and threads. */
-        return fault->code;
-    }
-    struct phases_system system = {.context = run,
-                                   .before_load = before_load,
-                                   .after_load = after_load,
-                                   .write_pages = write_pages};
+    struct run_cluster *run = context;
+    run->system = (struct phases_system){.context = run,
+                                         .before_load = before_load,
+                                         .after_load = after_load,
+                                         .write_pages = write_pages};
     if (open_verifier(run, fault) != 0 || open_readers(run, fault) != 0 ||
-        open_client(run, &system.sender, fault) != 0) {
+        open_client(run, &run->system.sender, fault) != 0) {
         return fault->code;
     }
-    if (options->verbose) {
+    if (run->options->verbose) {
         (void)client_sender_print_memory(&run->sender, &run->phases.mem, stderr);
     }
-    if (phases_run(&run->phases, &system, 0, fault) != 0) {
-        return fault->code;
-    }
-    fill_result(run, result);
     return 0;
 }
 
-static void close_run(struct run_cluster *run)
+static int measure(void *context, struct fault *fault)
 {
+    struct run_cluster *run = context;
+    ports_enter_thread(&run->ports);
+    if (phases_run(&run->phases, &run->system, 0, fault) != 0) {
+        return fault->code;
+    }
+    fill_result(run, run->result);
+    run->result->first_offset = run->sender.first_offset;
+    groups_mark_shared(run->options, &run->result->cost);
+    return 0;
+}
+
+static void close_run(void *context)
+{
+    struct run_cluster *run = context;
     readers_close(run->readers);
     verifier_close(run->verifier);
     cost_cluster_close(&run->cost);
@@ -377,17 +388,6 @@ static void close_run(struct run_cluster *run)
 static int
 check_options(const struct options *options, const struct config *cluster, struct fault *fault)
 {
-    if (options->eal.count > 0) {
-        return fault_set(fault, FAULT_USAGE,
-                         "arguments after `--` are for DPDK, which the port udp does not use");
-    }
-    if (options->net_given != NULL && strcmp(options->net_given, "udp") != 0) {
-        return fault_set(
-            fault, FAULT_USAGE,
-            "--net %.64s: a running cluster is measured over a kernel socket; give --net udp "
-            "or leave it out",
-            options->net_given);
-    }
     if (options->cpus.count > 1 && options->cpus.count != cluster->node_count + 1) {
         return fault_set(
             fault, FAULT_USAGE,
@@ -420,7 +420,7 @@ static void warn_if_crowded(const struct options *options, const struct config *
         return;
     }
     uint32_t sides = options->no_floor ? 1 : 2;
-    uint32_t loops = sides * cluster->node_count + 1;
+    uint32_t loops = (sides * cluster->node_count + 1) * options->groups;
     if (ports_address_is_local(cluster->nodes[0].address) &&
         loops > (uint32_t)CPU_COUNT(&allowed)) {
         fprintf(
@@ -445,25 +445,124 @@ static const char *local_folder(const struct config *cluster)
     return ".";
 }
 
+/* Find the leader of one group, and start its floor. That forks, so it comes before threads. */
+static int prepare_run(struct group_run *group,
+                       const struct config *whole,
+                       const char *path,
+                       uint32_t number,
+                       struct fault *fault)
+{
+    struct run_cluster *run = group->run;
+    const struct options *options = &group->options;
+    struct config *cluster = &run->cluster;
+    config_group(whole, number, cluster);
+    if (member_view_keep_voters(cluster, fault) != 0 ||
+        config_check_voters(cluster, path, fault) != 0 ||
+        check_options(options, cluster, fault) != 0) {
+        return fault->code;
+    }
+    run->options = options;
+    run->result = &group->result;
+    run->interrupted = options->team->interrupted;
+    result_machine(&run->result->machine, local_folder(cluster));
+    int interrupt_cpu = run->result->machine.device.interrupt_cpu;
+    bool may_share = options->cpus.count == 0 && options->groups == 1;
+    run->common_cpu = may_share ? polling_thread_common_cpu(interrupt_cpu) : -1;
+    if (options->group == 0) {
+        warn_if_crowded(options, cluster);
+    }
+    run->payload_seed = random_id(); /* No record of an earlier run looks like one of this. */
+    run->durable = true;
+    run->query_is_open = cluster_query_init(&run->nodes, cluster, fault) == 0;
+    if (!run->query_is_open || find_leader(run, fault) != 0) {
+        return fault->code;
+    }
+    return start_floor(run, fault);
+}
+
+/* Read the generator's own port. */
+static int parse_port(const struct options *options, struct nic_spec *spec, struct fault *fault)
+{
+    const char *text = options->net_given != NULL ? options->net_given : "udp";
+    if (!nic_spec_parse(text, spec) || spec->kind == NIC_RING) {
+        return fault_set(fault, FAULT_USAGE,
+                         "--net %.64s: a running cluster is measured over one port; give --net "
+                         "udp, or a DPDK port such as af_xdp:eth1",
+                         text);
+    }
+    if (spec->kind == NIC_UDP && options->eal.count > 0) {
+        return fault_set(fault, FAULT_USAGE,
+                         "arguments after `--` are for DPDK, which the port udp does not use");
+    }
+    if (spec->kind == NIC_UDP && options->own_ipv4 != 0) {
+        return fault_set(fault, FAULT_USAGE,
+                         "--address is for a DPDK port: give one with --net, or leave it out");
+    }
+    if (spec->kind != NIC_UDP && options->own_ipv4 == 0) {
+        return fault_set(fault, FAULT_USAGE,
+                         "--net %.64s needs --address: a free address in the nodes' network, which "
+                         "no kernel has",
+                         text);
+    }
+    return 0;
+}
+
+/* Give each group a queue of the generator's DPDK port. Sockets are opened with the clients. */
+static int open_queues(struct groups *groups, const struct nic_spec *spec, struct fault *fault)
+{
+    const struct options *options = groups->options;
+    struct ports *queues[GROUPS_MAX];
+    for (uint32_t i = 0; i < groups->count; i++) {
+        queues[i] = &((struct run_cluster *)groups->list[i].run)->ports;
+    }
+    struct ports_one port = {.spec = spec,
+                             .self = {options->own_ipv4, GENERATOR_UDP_PORT},
+                             .frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN,
+                             .eal_argc = (uint32_t)options->eal.count,
+                             .eal_argv = options->eal.list};
+    return ports_open_queues(queues, groups->count, &port, fault) == 0 ? 0 : fault->code;
+}
+
+static int
+execute(struct groups *groups, const struct config *whole, const char *path, struct fault *fault)
+{
+    uint32_t first = groups->options->group; /* 0 without --group. */
+    struct nic_spec spec;
+    if (parse_port(groups->options, &spec, fault) != 0) {
+        return fault->code;
+    }
+    for (uint32_t i = 0; i < groups->count; i++) {
+        if (prepare_run(&groups->list[i], whole, path, first + i, fault) != 0) {
+            return team_name_fault(groups->count, i, fault);
+        }
+    }
+    if (spec.kind != NIC_UDP && open_queues(groups, &spec, fault) != 0) {
+        return fault->code;
+    }
+    return groups_measure(groups, (struct team_work){open_run, measure}, fault);
+}
+
 int options_run_cluster(const struct options *options, const char *path)
 {
-    static struct run_cluster run; /* These are too large for the stack. */
-    static struct result result;
-    struct config *cluster = &run.cluster;
+    static struct config whole; /* Too large for the stack. */
     struct fault fault = {0};
-    if (config_load(cluster, path, &fault) != 0 || member_view_keep_voters(cluster, &fault) != 0 ||
-        config_check_voters(cluster, path, &fault) != 0 ||
-        check_options(options, cluster, &fault) != 0) {
+    if (config_load(&whole, path, &fault) != 0) {
         return command_fail(&fault);
     }
-    run.options = options;
-    run.interrupted = options_catch_interrupts();
-    result_machine(&result.machine, local_folder(cluster));
-    int interrupt_cpu = result.machine.device.interrupt_cpu;
-    run.common_cpu = options->cpus.count > 0 ? -1 : polling_thread_common_cpu(interrupt_cpu);
-    warn_if_crowded(options, cluster);
-    int code = execute(&run, &result, &fault);
-    code = code == 0 ? options_print(options, "bench run", &result) : command_fail(&fault);
-    close_run(&run);
+    uint32_t count = options->group_given  ? 1
+                     : options->groups > 0 ? options->groups
+                                           : whole.group_count;
+    if (options->group + count > whole.group_count) {
+        fault_set(&fault, FAULT_USAGE, "--%s %u: %.200s has %u group%s; give at most %u",
+                  options->group_given ? "group" : "groups",
+                  options->group_given ? options->group : count, path, whole.group_count,
+                  whole.group_count == 1 ? "" : "s", whole.group_count - options->group_given);
+        return command_fail(&fault);
+    }
+    struct groups groups;
+    bool has_run = groups_open(&groups, options, count, sizeof(struct run_cluster), &fault) == 0 &&
+                   execute(&groups, &whole, path, &fault) == 0;
+    int code = has_run ? groups_print(&groups, "bench run") : command_fail(&fault);
+    groups_close(&groups, close_run);
     return code;
 }

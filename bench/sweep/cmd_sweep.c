@@ -48,6 +48,7 @@ const struct command command_bench_sweep = {
         "\vExamples:\n"
         "  thole bench sweep --rates 10k,50k,100k --out rates\n"
         "  thole bench sweep --clients 1,16,256 --sizes 64,1KiB --repeat 3\n"
+        "  thole bench sweep --groups 1,2,4,8 --rate max --durability memory\n"
         "  thole bench sweep --objective 'p99.9<=500us'\n"
         "  thole bench sweep --workload latency --replicas 1,3,5 --json\n"
         "  thole bench sweep --target etcd --rates 1k,2k,4k --objective 'p99<10ms'",

@@ -57,3 +57,9 @@ json_t *measurement_config(const struct measurement *measurement, const char *ke
 {
     return json_object_get(json_object_get(measurement->result, "config"), key);
 }
+
+uint32_t measurement_groups(const struct measurement *measurement)
+{
+    json_int_t count = json_integer_value(measurement_config(measurement, "groups"));
+    return count > 0 ? (uint32_t)count : 1;
+}

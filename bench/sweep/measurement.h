@@ -51,4 +51,7 @@ MUST_USE bool measurement_read(struct measurement *measurement, json_t *result, 
 /* Return the member `key` of the result's `config`, or NULL. */
 json_t *measurement_config(const struct measurement *measurement, const char *key);
 
+/* Return the groups of the run, each of which had its load. */
+uint32_t measurement_groups(const struct measurement *measurement);
+
 #endif

@@ -25,6 +25,8 @@ read_objective(const struct option_row *row, const char *text, void *objective, 
 }
 
 const struct option_row plan_options[] = {
+    [AXIS_GROUPS] = {"groups", "LIST", "Numbers of Raft groups, such as 1,2,4; each gets the load",
+                     OPTION_NUMBER(struct plan, lists[AXIS_GROUPS].item, 1, GROUPS_MAX)},
     [AXIS_REPLICAS] = {"replicas", "LIST", "Numbers of replicas, such as 1,3,5",
                        OPTION_NUMBER(struct plan, lists[AXIS_REPLICAS].item, 1, VOTERS_MAX)},
     [AXIS_SIZE] = {"sizes", "LIST", "Sizes of a record, such as 64,1KiB",
@@ -58,9 +60,8 @@ static const struct {
     const char *flag;  /* The flag of a run. */
     const char *label; /* For people. */
 } axes[AXIS_COUNT] = {
-    [AXIS_REPLICAS] = {"nodes", "replicas"},
-    [AXIS_SIZE] = {"size", "size"},
-    [AXIS_CLIENTS] = {"clients", "clients"},
+    [AXIS_GROUPS] = {"groups", "groups"}, [AXIS_REPLICAS] = {"nodes", "replicas"},
+    [AXIS_SIZE] = {"size", "size"},       [AXIS_CLIENTS] = {"clients", "clients"},
     [AXIS_RATE] = {"rate", "rate"},
 };
 
@@ -212,7 +213,7 @@ static int check_lists(struct plan *plan, const struct flags *flags, struct faul
     }
     if (!has_list && !plan->has_objective && flags_find(flags, "repeat") == NULL) {
         return option_refuse(fault, "nothing to sweep: give --rates, --sizes, --clients, "
-                                    "--replicas, --repeat or --objective");
+                                    "--replicas, --groups, --repeat or --objective");
     }
     if (plan->point_count * plan->repeat > PLAN_RUNS_MAX) {
         return flags_refuse(flags, "repeat", NULL, fault,

@@ -43,11 +43,20 @@ static json_t *run_json(const struct plan *plan, const struct sweep_run *run)
         plan->has_objective && !is_met ? why : NULL, "result", run->measurement.result);
 }
 
+/* Only a sweep with groups names them. Returns `object`. */
+static json_t *with_groups(json_t *object, const struct plan *plan, const struct measurement *run)
+{
+    if (plan_varies(plan, AXIS_GROUPS) || measurement_groups(run) > 1) {
+        json_object_set_new(object, "groups", json_integer(measurement_groups(run)));
+    }
+    return object;
+}
+
 static json_t *row_json(const struct plan *plan, const struct sweep_row *row)
 {
     static const char *const load_keys[] = {"nodes", "size_bytes", "load", "rate_per_s",
                                             "outstanding"};
-    json_t *object = json_object();
+    json_t *object = with_groups(json_object(), plan, &row->runs[0]->measurement);
     for (uint32_t i = 0; i < sizeof(load_keys) / sizeof(load_keys[0]); i++) {
         json_object_set(object, load_keys[i],
                         measurement_config(&row->runs[0]->measurement, load_keys[i]));
@@ -94,13 +103,12 @@ static json_t *searches_json(const struct sweep *sweep)
     for (uint32_t i = 0; i < sweep->plan->point_count && i < sweep->run_count; i++) {
         const struct measurement *first = &sweep->runs[i].measurement;
         struct search_state state = search_state(&sweep->searches[i]);
-        json_array_append_new(searches,
-                              json_pack("{s:O?, s:O?, s:o, s:o, s:b}", "nodes",
-                                        measurement_config(first, "nodes"), "size_bytes",
-                                        measurement_config(first, "size_bytes"),
-                                        "highest_rate_per_s", rate_json(state.passed_per_s),
-                                        "failed_rate_per_s", rate_json(state.failed_per_s),
-                                        "complete", search_next(&sweep->searches[i]) == 0));
+        json_t *search = json_pack(
+            "{s:O?, s:O?, s:o, s:o, s:b}", "nodes", measurement_config(first, "nodes"),
+            "size_bytes", measurement_config(first, "size_bytes"), "highest_rate_per_s",
+            rate_json(state.passed_per_s), "failed_rate_per_s", rate_json(state.failed_per_s),
+            "complete", search_next(&sweep->searches[i]) == 0);
+        json_array_append_new(searches, with_groups(search, sweep->plan, first));
     }
     return searches;
 }

@@ -129,7 +129,7 @@ static void run_searches(struct sweep *sweep, const struct runner *runner)
         enum search_outcome miss = run->is_overloaded ? SEARCH_OVERLOADED : SEARCH_MISSED;
         search_record(&sweep->searches[i],
                       objective_is_met(&plan->objective, run, why) ? SEARCH_MET : miss,
-                      run->figures[FIGURE_ACHIEVED]);
+                      run->figures[FIGURE_ACHIEVED] / measurement_groups(run));
         sweep_print_rows(sweep, sweep->run_count);
     }
 }

@@ -8,7 +8,8 @@
 
 #define CELL_BYTES 32u
 
-static const char *const axis_titles[AXIS_COUNT] = {"replicas", "size, B", "clients", "rate/s"};
+static const char *const axis_titles[AXIS_COUNT] = {"groups", "replicas", "size, B", "clients",
+                                                    "rate/s"};
 
 static bool is_shown(const struct plan *plan, enum figure figure)
 {
@@ -42,6 +43,9 @@ static void print_shared(const struct plan *plan, const struct measurement *firs
     if (mtu > 0) {
         printf(" (MTU %lld)", mtu);
     }
+    if (!plan_varies(plan, AXIS_GROUPS) && measurement_groups(first) > 1) {
+        printf(", %u groups", measurement_groups(first));
+    }
     if (!plan_varies(plan, AXIS_REPLICAS)) {
         long long nodes = json_integer_value(measurement_config(first, "nodes"));
         printf(", %lld replica%s", nodes, nodes == 1 ? "" : "s");
@@ -67,6 +71,9 @@ static void print_heading(const struct sweep *sweep)
     char objective[OBJECTIVE_TEXT_BYTES];
     print_shared(plan, &sweep->runs[0].measurement);
     printf("latencies in us, from the due time; floor: p50 of the machine's commit floor");
+    if (plan_varies(plan, AXIS_GROUPS) || measurement_groups(&sweep->runs[0].measurement) > 1) {
+        printf("\neach group gets the load; achieved/s is the sum of the groups");
+    }
     if (has_spread(plan)) {
         printf("\nmedians of %u runs; spread: highest minus lowest p50, to the median",
                plan->repeat);

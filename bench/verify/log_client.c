@@ -24,7 +24,7 @@ int log_client_open_port(struct ports *ports,
         addresses[i] = cluster->nodes[i].address;
         out->nodes[i] = (struct client_node){cluster->nodes[i].id, addresses[i]};
     }
-    if (ports_open_one(ports, &port, fault) != 0) {
+    if (ports->open_count == 0 && ports_open_one(ports, &port, fault) != 0) {
         return fault->code;
     }
     out->nic = ports->nics[0];

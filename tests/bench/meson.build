@@ -24,6 +24,8 @@ foreach name, parts : {
   'failover_running': ['failover/test_running.py', ['commands']],
   'flags': ['sweep/test_flags.py', ['default', 'asan']],
   'folder': ['results/test_folder.py', ['default', 'asan']],
+  'generators': ['groups/test_generators.py', ['default', 'asan']],
+  'groups': ['groups/test_groups.py', ['default', 'asan', 'tsan']],
   'hlog_java': ['results/test_hlog_java.py', ['peers']],
   'library_speed': ['load/test_library_speed.py', ['measure']],
   'overload': ['load/test_overload.py', ['default', 'asan', 'tsan']],
