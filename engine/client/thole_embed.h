@@ -30,6 +30,8 @@ struct thole_setup {
     /* For all random choices, including the client's id, so each client of a cluster needs another
      * one. 0: a random seed. */
     uint64_t seed;
+    /* Optional: the configuration of one group, in place of the file that the options name. */
+    const struct config *config;
     uint32_t group;        /* Of the cluster that the options name. */
     bool stops_at_refused; /* Stop the session when a condition does not hold. */
     bool only_reads;       /* The writer gets the least memory that is possible. */

@@ -228,6 +228,8 @@ static int plan_make(struct plan *plan, const struct thole_options *options, str
     int result = 0;
     if (setup->port != NULL) {
         copy_cluster(&plan->config, setup->port);
+    } else if (setup->config != NULL) {
+        plan->config = *setup->config;
     } else {
         result = find_cluster(&plan->config, options, fault);
         result = result != 0 ? result : choose_group(&plan->config, options, setup->group, fault);

@@ -28,15 +28,30 @@ static void move_port(uint16_t *port, uint32_t group)
     }
 }
 
+uint64_t config_group_id(uint64_t cluster, uint32_t group)
+{
+    return cluster ^ group * ID_STEP;
+}
+
+bool config_group_data(const char *data,
+                       bool is_device,
+                       uint32_t group,
+                       char out[CONFIG_PATH_BYTES])
+{
+    size_t length = strlen(data);
+    if (group == 0 || length == 0) {
+        return snprintf(out, CONFIG_PATH_BYTES, "%s", data) < (int)CONFIG_PATH_BYTES;
+    }
+    const char *joint = is_device ? "." : data[length - 1] == '/' ? "group" : "/group";
+    return snprintf(out, CONFIG_PATH_BYTES, "%s%s%u", data, joint, group) < (int)CONFIG_PATH_BYTES;
+}
+
 static void move_data(struct config_node *node, uint32_t group)
 {
-    size_t at = strlen(node->data);
-    if (group == 0 || at == 0) {
-        return;
-    }
-    const char *joint = node->data_is_device ? "." : node->data[at - 1] == '/' ? "group" : "/group";
-    int bytes = snprintf(node->data + at, sizeof node->data - at, "%s%u", joint, group);
-    ASSERT(bytes > 0 && (size_t)bytes < sizeof node->data - at);
+    char data[CONFIG_PATH_BYTES] = "";
+    bool fits = config_group_data(node->data, node->data_is_device, group, data);
+    ASSERT(fits);
+    memcpy(node->data, data, sizeof data);
 }
 
 void config_group(const struct config *all, uint32_t group, struct config *one)
@@ -45,7 +60,7 @@ void config_group(const struct config *all, uint32_t group, struct config *one)
     if (one != all) {
         *one = *all;
     }
-    one->cluster ^= group * ID_STEP;
+    one->cluster = config_group_id(one->cluster, group);
     one->group_count = 1;
     one->given &= ~(1u << CONFIG_KEY_GROUPS);
     for (uint32_t i = 0; i < one->node_count; i++) {

@@ -20,6 +20,11 @@
  */
 void config_group(const struct config *all, uint32_t group, struct config *one);
 
+/* The cluster id and the `data` of a group by these rules. False: the name is too long. */
+uint64_t config_group_id(uint64_t cluster, uint32_t group);
+MUST_USE bool
+config_group_data(const char *data, bool is_device, uint32_t group, char out[CONFIG_PATH_BYTES]);
+
 /* Check that every group gets an id, ports and logs of its own. config_parse() does this for a
  * file. Returns false with the cause and the remedy in `why`. */
 MUST_USE bool config_groups_fit(const struct config *all, char why[FAULT_TEXT_BYTES / 2]);

@@ -35,6 +35,7 @@ static const struct {
     {&command_sessions},
     {&command_leader_show, "Operate a cluster"},
     {&command_leader_transfer},
+    {&command_leader_spread},
     {&command_member_list},
     {&command_member_add},
     {&command_member_promote},

@@ -17,7 +17,7 @@ COMMANDS = [["demo"], ["bench", "run"], ["bench", "sweep"], ["bench", "failover"
             ["floor", "all"], ["log", "ls"], ["log", "dump"], ["log", "verify"],
             ["log", "diff"], ["log", "backup"], ["format"], ["version"], ["start"], ["status"],
             ["check"], ["append"], ["backup"], ["restore"], ["recover"], ["lock"],
-            ["read"], ["tail"], ["leader", "show"], ["leader", "transfer"],
+            ["read"], ["tail"], ["leader", "show"], ["leader", "transfer"], ["leader", "spread"],
             ["upgrade"], ["trim"], ["sessions"], ["position"],
             ["member", "list"], ["member", "add"], ["member", "promote"], ["member", "remove"],
             ["member", "replace"], ["member", "move"],

@@ -1,7 +1,9 @@
 /* cmd_check.c: `thole check`: the health of a cluster as one line and an exit code, for monitoring
  * and for scripts that wait. */
 #include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/group_agreement.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
 
 #include <stdio.h>
 
@@ -14,6 +16,7 @@ struct check {
 
 static const struct option_row check_options[] = {
     OPTION_CONFIG(struct check, flags.path),
+    OPTION_GROUP,
     {"wait", "DURATION", "Wait up to DURATION for the cluster to be healthy",
      OPTION_DURATION(struct check, wait_ns, 0, UINT64_MAX)},
     {0},
@@ -38,6 +41,7 @@ static bool wait_healthy(struct cluster_query *cluster, void *context)
         .timeout_ns = check->wait_ns, .examines = true, .ends = files_contradict, .context = check};
     check->agreed_ns = query_waited_ns(&cluster->query);
     (void)cluster_wait_healthy(cluster, &wait);
+    group_agreement_judge(cluster);
     return true;
 }
 
@@ -62,12 +66,13 @@ const struct command command_check = {
     .usage = "[-c FILE]",
     .help = "Print in one line whether the cluster is healthy: a leader accepts appends; every "
             "member answers, follows the leader and has what is committed; and no "
-            "node reports a fault. `thole status` shows every node."
+            "node reports a fault. `thole status` shows every node. Several groups get a line "
+            "each; they must have the same members, and all files the same number of groups."
             "\vExit codes: 0 healthy; 1 not healthy, also after --wait; 2 the file is wrong, or "
             "with --wait: the nodes' configuration files contradict each other, which waiting "
             "cannot end.\n\n"
             "Examples:\n  thole check -c cluster.ini\n  thole check -c cluster.ini --wait 30s",
     .options = check_options,
-    .arguments = &(struct check){.wait_ns = 0},
+    .arguments = &(struct check){.flags.all_groups = true},
     .run = check_run,
 };

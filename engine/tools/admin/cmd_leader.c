@@ -1,15 +1,17 @@
-/* cmd_leader.c: `thole leader show` and `thole leader transfer`: which node leads, and moving
+/* cmd_leader.c: `thole leader show`, `transfer` and `spread`: which node leads, and moving
  * leadership to another one.
  *
  * A leader only answers that a transfer has begun. How it ended shows in later status queries:
  * another node leads in a newer term; or the old leader accepts appends again in its old term,
  * which it does not do during a transfer.
  */
+#include "engine/base/fitness.h"
 #include "engine/base/level.h"
 #include "engine/base/text/units.h"
 #include "engine/tools/cluster/cluster_query.h"
 #include "engine/tools/cluster/health_retention.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 
 #include <inttypes.h>
@@ -31,16 +33,23 @@ struct transfer {
 
 static const struct option_row show_options[] = {
     OPTION_CONFIG(struct cluster_flags, path),
+    OPTION_GROUP,
     OPTION_JSON(struct cluster_flags, json),
+    {0},
+};
+
+static const struct option_row spread_options[] = {
+    OPTION_CONFIG(struct transfer, flags.path),
+    OPTION_GROUP,
+    {"timeout", "DURATION", "Wait up to DURATION for the transfer to end (10s)",
+     OPTION_DURATION(struct transfer, timeout_ns, 1, UINT64_MAX)},
+    OPTION_JSON(struct transfer, flags.json),
     {0},
 };
 
 static const struct option_row transfer_options[] = {
     {NULL, "ID", NULL, OPTION_NODE(struct transfer, to)},
-    OPTION_CONFIG(struct transfer, flags.path),
-    {"timeout", "DURATION", "Wait up to DURATION for the transfer to end (10s)",
-     OPTION_DURATION(struct transfer, timeout_ns, 1, UINT64_MAX)},
-    OPTION_JSON(struct transfer, flags.json),
+    OPTION_TABLE(spread_options),
     {0},
 };
 
@@ -268,6 +277,47 @@ static int transfer_run(void *arguments)
     return cluster_run(&transfer->flags, transfer_leadership, print_transfer, transfer);
 }
 
+/* Group G belongs to voter G mod count, in the order of the ids. */
+static const struct query_answer *find_owner(const struct cluster_query *cluster, uint8_t *owner)
+{
+    raft_set voters = query_select(&cluster->config, cluster->answers, query_counts_as_voter);
+    ASSERT(voters != 0);
+    for (uint32_t before = groups_current() % set_count(voters); before > 0; before--) {
+        voters &= voters - 1;
+    }
+    *owner = (uint8_t)__builtin_ctzll(voters);
+    return query_answer_of(&cluster->config, cluster->answers, *owner);
+}
+
+/* Appends wait during a transfer, so none begins that is likely to fail. */
+static bool transfer_to_owner(struct cluster_query *cluster, void *context)
+{
+    struct transfer *transfer = context;
+    const struct health *health = &cluster->health;
+    cluster_query_examine(cluster);
+    if (health->leader == 0) {
+        fault_no_leader(cluster, "");
+        return false;
+    }
+    const struct query_answer *owner = find_owner(cluster, &transfer->to);
+    if (transfer->to != health->leader &&
+        (!owner->reachable || owner->lags || owner->status.faulty ||
+         owner->status.leader != health->leader || owner->facts.fitness != FITNESS_FIT)) {
+        fault_set(&cluster->fault, FAULT_FAILED,
+                  "node %u remains the leader, because node %u does not work or has not caught up: "
+                  "see `thole status -c %.100s`, then repeat this command",
+                  health->leader, transfer->to, cluster->path);
+        return transfer->flags.json;
+    }
+    return transfer_leadership(cluster, transfer);
+}
+
+static int spread_run(void *arguments)
+{
+    struct transfer *transfer = arguments;
+    return cluster_run(&transfer->flags, transfer_to_owner, print_transfer, transfer);
+}
+
 const struct command command_leader_show = {
     .name = "leader show",
     .summary = "Show which node is the leader",
@@ -275,7 +325,7 @@ const struct command command_leader_show = {
     .help = "Show which node is the leader, and its term. Exits with 4 when there is no leader."
             "\vExample:\n  thole leader show -c cluster.ini",
     .options = show_options,
-    .arguments = &(struct cluster_flags){0},
+    .arguments = &(struct cluster_flags){.all_groups = true},
     .run = show_run,
 };
 
@@ -294,4 +344,19 @@ const struct command command_leader_transfer = {
     .options = transfer_options,
     .arguments = &(struct transfer){.timeout_ns = TRANSFER_TIMEOUT_NS},
     .run = transfer_run,
+};
+
+const struct command command_leader_spread = {
+    .name = "leader spread",
+    .summary = "Distribute the leaders of the groups over the voters",
+    .usage = "[-c FILE]",
+    .help = "Transfer the leadership of group 0 to the voter with the lowest id, that of group 1 "
+            "to the next voter, and so on in a circle. A group keeps its leader if that voter "
+            "does not work or has not caught up."
+            "\vExit codes: 0 every group has its leader; 1 a group keeps another one; 4 a group "
+            "has no leader, or a transfer did not end within --timeout.\n\n"
+            "Example:\n  thole leader spread -c cluster.ini",
+    .options = spread_options,
+    .arguments = &(struct transfer){.flags.all_groups = true, .timeout_ns = TRANSFER_TIMEOUT_NS},
+    .run = spread_run,
 };

@@ -4,11 +4,14 @@
 #include "engine/base/text/units.h"
 #include "engine/config/host_names.h"
 #include "engine/tools/admin/member_steps.h"
+#include "engine/tools/cluster/group_agreement.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define REPLACE_WAIT_NS 10000000000ull
@@ -18,6 +21,8 @@ struct member_command {
     struct cluster_flags flags;
     struct member_steps steps;
     bool (*act)(struct member_steps *steps); /* False: the fault is set. */
+    enum raft_change_kind kind;              /* Of all commands but the list. */
+    bool *is_done; /* Shared, by group: an earlier run has made the change. NULL: one group. */
 };
 
 /* ---- Arguments. ---- */
@@ -34,7 +39,14 @@ read_node(const struct option_row *row, const char *text, void *member, struct f
     uint16_t port = 0;
     const char *equals = strchr(text, '=');
     if (equals == NULL) {
-        return option_refuse(fault, "is not ID=ADDRESS, e.g. 4=10.0.0.4:7001");
+        bool is_id = units_parse_number(text, 1, NODE_ID_MAX, &id);
+        return is_id ? option_refuse(
+                           fault,
+                           "names the node, but not where it listens: add its host and port, "
+                           "e.g. %u=10.0.0.4:7001",
+                           (uint32_t)id)
+                     : option_refuse(fault,
+                                     "is not a node's id and its address, e.g. 4=10.0.0.4:7001");
     }
     if (snprintf(number, sizeof number, "%.*s", (int)(equals - text), text) >= (int)sizeof number ||
         !units_parse_number(number, 1, NODE_ID_MAX, &id)) {
@@ -56,6 +68,7 @@ read_node(const struct option_row *row, const char *text, void *member, struct f
 
 static const struct option_row list_options[] = {
     OPTION_CONFIG(struct member_command, flags.path),
+    OPTION_GROUP,
     {"json", NULL, "Print the members as one JSON object",
      OPTION_SWITCH(struct member_command, flags.json), .letter = 'j'},
     {0},
@@ -232,16 +245,112 @@ static bool move(struct member_steps *steps)
     return true;
 }
 
+/* The typed port is that of group 0. False: the fault is set. */
+static bool derive_address(struct member_steps *steps)
+{
+    uint32_t last = groups_file()->group_count - 1;
+    if (steps->text[0] == '\0' || last == 0) {
+        return true;
+    }
+    char *port = strrchr(steps->text, ':');
+    size_t room = sizeof steps->text - (size_t)(port - steps->text);
+    if (steps->address.port + last * GROUP_PORT_STEP > UINT16_MAX || room < sizeof ":65535") {
+        fault_set(&steps->cluster->fault, FAULT_USAGE,
+                  "nothing was changed: %s leaves no port for group %u, which adds %u to it: "
+                  "choose a lower port",
+                  steps->text, last, last * GROUP_PORT_STEP);
+        return false;
+    }
+    steps->address.port += (uint16_t)(groups_current() * GROUP_PORT_STEP);
+    (void)snprintf(port, room, ":%u", steps->address.port);
+    return true;
+}
+
+/* Refuse an address at which one group would get the port of another member's other group. */
+static bool check_ports(struct member_steps *steps)
+{
+    const struct query_members *view = &steps->cluster->members;
+    for (uint32_t i = 0; i < view->reply.count && steps->text[0] != '\0'; i++) {
+        const struct wire_member *member = &view->list[i];
+        struct nic_address other = wire_member_address(member);
+        uint32_t distance = (uint32_t)abs(other.port - steps->address.port);
+        bool is_same_node = member->id == steps->node;
+        if (!is_same_node && other.ipv4 == steps->address.ipv4 && distance != 0 &&
+            distance % GROUP_PORT_STEP == 0 &&
+            distance / GROUP_PORT_STEP < groups_file()->group_count) {
+            fault_set(&steps->cluster->fault, FAULT_FAILED,
+                      "nothing was changed: the ports of nodes %u and %u would overlap, because "
+                      "each group adds %u to them: choose another port",
+                      steps->node, member->id, GROUP_PORT_STEP);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A file with too few groups would leave the others with the old members. */
+static bool check_group_count(struct cluster_query *cluster)
+{
+    cluster_query_status(cluster, cluster->status_timeout_ns);
+    cluster_query_facts(cluster);
+    uint32_t most = group_agreement_most(cluster);
+    if (most > groups_file()->group_count) {
+        fault_set(&cluster->fault, FAULT_USAGE,
+                  "nothing was changed: a node runs %u groups, and %.200s has fewer: set `groups = "
+                  "%u` in its [cluster]",
+                  most, cluster->path, most);
+    }
+    return cluster->fault.code == 0;
+}
+
+/* False: the fault is set. */
+static bool begin(struct cluster_query *cluster, struct member_command *command)
+{
+    command->steps.cluster = cluster;
+    cluster->status_timeout_ns = QUERY_RESEND_NS; /* The node to remove is often dead. */
+    return derive_address(&command->steps);
+}
+
+/* What is checked in every group before any changes. A replacement finds its own next step. */
+static bool survey(struct cluster_query *cluster, void *context)
+{
+    struct member_command *command = context;
+    struct member_steps *steps = &command->steps;
+    const struct raft_change change = {command->kind, steps->node};
+    if (!begin(cluster, command) || !member_find_leader(steps) || !check_ports(steps) ||
+        !check_group_count(cluster) || !member_find_leader(steps)) {
+        return false;
+    }
+    command->is_done[groups_current()] =
+        command->kind != RAFT_REPLACE && cluster->members.reply.committed &&
+        cluster->members.reply.outgoing == 0 && member_has_effect(steps, &change);
+    return true;
+}
+
 static bool act_on_members(struct cluster_query *cluster, void *context)
 {
     struct member_command *command = context;
-    command->steps.cluster = cluster;
-    cluster->status_timeout_ns = QUERY_RESEND_NS; /* The node to remove is often dead. */
-    if (!command->act(&command->steps)) {
+    struct member_steps *steps = &command->steps;
+    bool is_done = command->is_done != NULL && command->is_done[groups_current()];
+    bool is_unchecked = command->act != list && command->is_done == NULL;
+    if (!begin(cluster, command) || (is_unchecked && !check_group_count(cluster))) {
         return false;
     }
-    member_warn_retention(&command->steps);
+    if (is_done) {
+        fprintf(stderr, "this group has the change already\n");
+    }
+    if (!(is_done ? list : command->act)(steps)) {
+        return false;
+    }
+    member_warn_retention(steps);
     return true;
+}
+
+static int print_nothing(struct cluster_query *cluster, void *context)
+{
+    (void)cluster;
+    (void)context;
+    return 0;
 }
 
 static int print_members(struct cluster_query *cluster, void *context)
@@ -254,10 +363,43 @@ static int print_members(struct cluster_query *cluster, void *context)
     return 0;
 }
 
-static int member_run(void *arguments)
+static int run_group(void *arguments)
 {
     struct member_command *command = arguments;
     return cluster_run(&command->flags, act_on_members, print_members, command);
+}
+
+/* A change that all groups have already is refused by the first, as if it were the only one. */
+static int survey_groups(struct member_command *command)
+{
+    struct cluster_flags all = command->flags;
+    all.all_groups = true;
+    command->is_done = groups_share(GROUPS_MAX * sizeof(bool));
+    int code = cluster_run(&all, survey, print_nothing, command);
+    if (memchr(command->is_done, false, groups_covered()) == NULL) {
+        command->is_done[0] = false;
+    }
+    return code;
+}
+
+static int member_run(void *arguments)
+{
+    struct member_command *command = arguments;
+    struct fault fault = {0};
+    if (groups_load(command->flags.path, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    int code = groups_file()->group_count > 1 ? survey_groups(command) : 0;
+    if (code != 0) {
+        return code;
+    }
+    code = groups_each(&(struct groups_job){groups_covered(), GROUPS_UNTIL_FAILURE,
+                                            command->flags.json, run_group, command});
+    if (code != 0 && groups_covered() > 1) {
+        fprintf(stderr, "thole: the later groups are unchanged. If `thole member list` shows that "
+                        "the groups differ, remove the cause and repeat this command\n");
+    }
+    return code;
 }
 
 #define EXIT_CODES                                                                                 \
@@ -272,8 +414,8 @@ const struct command command_member_list = {
             "each lacks. The file needs to list only one node that answers. Exits with 4 if none "
             "does.\vExample:\n  thole member list -c cluster.ini",
     .options = list_options,
-    .arguments = &(struct member_command){.act = list},
-    .run = member_run,
+    .arguments = &(struct member_command){.act = list, .flags.all_groups = true},
+    .run = run_group,
 };
 
 const struct command command_member_add = {
@@ -284,7 +426,7 @@ const struct command command_member_add = {
             "node before or afterwards, with a file that lists it and a member." EXIT_CODES
             "Example:\n  thole member add 4=10.0.0.4:7001 -c cluster.ini",
     .options = address_options,
-    .arguments = &(struct member_command){.act = add},
+    .arguments = &(struct member_command){.kind = RAFT_ADD, .act = add},
     .run = member_run,
 };
 
@@ -296,7 +438,7 @@ const struct command command_member_promote = {
         "Make a learner a voter. Without --wait this is refused until it has caught up." EXIT_CODES
         "Example:\n  thole member promote 4 --wait 30s -c cluster.ini",
     .options = promote_options,
-    .arguments = &(struct member_command){.act = promote},
+    .arguments = &(struct member_command){.kind = RAFT_PROMOTE, .act = promote},
     .run = member_run,
 };
 
@@ -307,7 +449,7 @@ const struct command command_member_remove = {
     .help = "Remove a voter or a learner. A leader that is removed transfers leadership." EXIT_CODES
             "Example:\n  thole member remove 3 -c cluster.ini",
     .options = remove_options,
-    .arguments = &(struct member_command){.act = remove_member},
+    .arguments = &(struct member_command){.kind = RAFT_REMOVE, .act = remove_member},
     .run = member_run,
 };
 
@@ -323,7 +465,9 @@ const struct command command_member_replace = {
         "repeat the command." EXIT_CODES
         "Example:\n  thole member replace 3 4=10.0.0.4:7001 -c cluster.ini",
     .options = replace_options,
-    .arguments = &(struct member_command){.act = member_replace, .steps.wait_ns = REPLACE_WAIT_NS},
+    .arguments = &(struct member_command){.kind = RAFT_REPLACE,
+                                          .act = member_replace,
+                                          .steps.wait_ns = REPLACE_WAIT_NS},
     .run = member_run,
 };
 
@@ -335,6 +479,6 @@ const struct command command_member_move = {
             "address, before or afterwards." EXIT_CODES
             "Example:\n  thole member move 2=db2.example:7001 -c cluster.ini",
     .options = address_options,
-    .arguments = &(struct member_command){.act = move},
+    .arguments = &(struct member_command){.kind = RAFT_MOVE, .act = move},
     .run = member_run,
 };

@@ -3,6 +3,7 @@
 #include "engine/client/protocol/unavailable.h"
 #include "engine/tools/cluster/cluster_query.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 
 #include <inttypes.h>
@@ -23,6 +24,7 @@ struct net_stat {
 
 static const struct option_row stat_options[] = {
     OPTION_CONFIG(struct net_stat, flags.path),
+    OPTION_GROUP,
     {"node", "N", "Query only this node (all)", OPTION_NODE(struct net_stat, node)},
     {"all", NULL, "Also show counters that are 0 on every node",
      OPTION_SWITCH(struct net_stat, all)},

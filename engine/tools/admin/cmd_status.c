@@ -1,11 +1,14 @@
 /* cmd_status.c: `thole status`: the status of every node, and the health of the cluster. */
 #include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/group_agreement.h"
 #include "engine/tools/cluster/status_print.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 
 static const struct option_row status_options[] = {
     OPTION_CONFIG(struct cluster_flags, path),
+    OPTION_GROUP,
     {"json", NULL, "Print one JSON object; with --watch, one a line",
      OPTION_SWITCH(struct cluster_flags, json), .letter = 'j'},
     {"watch", NULL, "Print the status again every second, until interrupted",
@@ -17,6 +20,7 @@ static bool examine(struct cluster_query *cluster, void *context)
 {
     (void)context;
     cluster_query_examine(cluster);
+    group_agreement_judge(cluster);
     return true;
 }
 
@@ -49,6 +53,6 @@ const struct command command_status = {
             "otherwise with 1. The reasons are below the table, or with --json on stderr."
             "\vExample:\n  thole status -c cluster.ini",
     .options = status_options,
-    .arguments = &(struct cluster_flags){0},
+    .arguments = &(struct cluster_flags){.all_groups = true},
     .run = status_run,
 };

@@ -9,6 +9,7 @@
 #include "engine/client/thole_embed.h"
 #include "engine/tools/cluster/cluster_query.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 
 #include <inttypes.h>
@@ -27,6 +28,7 @@ struct trim {
 
 static const struct option_row trim_options[] = {
     OPTION_CONFIG(struct trim, flags.path),
+    OPTION_GROUP,
     {"before", "OFFSET", "Keep the records from this offset on (required)",
      OPTION_NUMBER(struct trim, request.before, 0, CLIENT_OFFSET_MAX), .required = true},
     {"force", NULL, "Also pass the stored positions of readers", OPTION_SWITCH(struct trim, force)},

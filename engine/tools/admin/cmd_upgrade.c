@@ -12,6 +12,7 @@
 #include "engine/tools/cluster/health_retention.h"
 #include "engine/tools/cluster/status_print.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 
 #include <stdio.h>
@@ -21,7 +22,8 @@
 
 struct upgrade {
     struct cluster_flags flags;
-    bool confirmed;              /* By --yes. */
+    bool confirmed;  /* By --yes. */
+    bool *was_asked; /* Shared by the groups: the user has confirmed it for a lower one. */
     struct wire_upgrade request; /* With level 0 it only asks whether the level can be raised. */
     struct wire_upgrade_reply reply; /* The latest; level 0: none was received. */
     bool raised;                     /* By this command. */
@@ -38,6 +40,7 @@ read_removed_node(const struct option_row *row, const char *text, void *node, st
 
 static const struct option_row upgrade_options[] = {
     OPTION_CONFIG(struct upgrade, flags.path),
+    OPTION_GROUP,
     {"yes", NULL, "Do not ask for a confirmation", OPTION_SWITCH(struct upgrade, confirmed)},
     {"remove", "ID", "Also remove this member, so that it need not answer or know the level",
      OPTION_WITHIN(struct upgrade, request.remove, read_removed_node, 1, NODE_ID_MAX)},
@@ -180,7 +183,7 @@ static bool request_level(struct cluster_query *cluster, struct upgrade *upgrade
 static bool confirm(struct cluster_query *cluster, const struct upgrade *upgrade)
 {
     const struct wire_upgrade_reply *reply = &upgrade->reply;
-    if (upgrade->confirmed) {
+    if (upgrade->confirmed || *upgrade->was_asked) {
         return true;
     }
     if (upgrade->request.remove != 0) {
@@ -200,8 +203,9 @@ static bool confirm(struct cluster_query *cluster, const struct upgrade *upgrade
             "The cluster is at feature level %u, and every member knows level %u.\n"
             "There is no way back: versions that do not know level %u can neither open the logs "
             "of\nthis cluster afterwards nor join it.\n"
-            "Raise it to level %u? [y/N] ",
-            reply->level, reply->wanted, reply->wanted, reply->wanted);
+            "Raise it to level %u%s? [y/N] ",
+            reply->level, reply->wanted, reply->wanted, reply->wanted,
+            groups_is_child() ? ", in all groups" : "");
     int answer = getchar();
     for (int rest = answer; rest != '\n' && rest != EOF;) {
         rest = getchar();
@@ -211,6 +215,7 @@ static bool confirm(struct cluster_query *cluster, const struct upgrade *upgrade
                   reply->level);
         return false;
     }
+    *upgrade->was_asked = true;
     return true;
 }
 
@@ -250,10 +255,22 @@ static int print_level(struct cluster_query *cluster, void *context)
     return 0;
 }
 
-static int upgrade_run(void *arguments)
+static int upgrade_group(void *arguments)
 {
     struct upgrade *upgrade = arguments;
     return cluster_run(&upgrade->flags, raise_level, print_level, upgrade);
+}
+
+static int upgrade_run(void *arguments)
+{
+    struct upgrade *upgrade = arguments;
+    struct fault fault = {0};
+    if (groups_load(upgrade->flags.path, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    upgrade->was_asked = groups_share(sizeof *upgrade->was_asked);
+    return groups_each(&(struct groups_job){groups_covered(), GROUPS_UNTIL_FAILURE,
+                                            upgrade->flags.json, upgrade_group, upgrade});
 }
 
 const struct command command_upgrade = {

@@ -87,7 +87,7 @@ bool member_examine_node(struct member_steps *steps)
 
 /* ---- One change. ---- */
 
-static bool has_effect(const struct member_steps *steps, const struct raft_change *change)
+bool member_has_effect(const struct member_steps *steps, const struct raft_change *change)
 {
     const struct query_members *view = &steps->cluster->members;
     bool is_member = member_view_find(view, change->node) != NULL;
@@ -239,7 +239,7 @@ bool member_change(struct member_steps *steps,
                           : !member_find_leader(steps)) {
             return state.is_sent && fail_unconfirmed(steps);
         }
-        bool is_begun = state.is_sent && has_effect(steps, &state.request.what);
+        bool is_begun = state.is_sent && member_has_effect(steps, &state.request.what);
         if (is_begun && members->committed && members->outgoing == 0) {
             steps->has_changed = true;
             return true;

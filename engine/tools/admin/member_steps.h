@@ -32,6 +32,9 @@ MUST_USE bool member_examine_node(struct member_steps *steps);
 MUST_USE bool
 member_change(struct member_steps *steps, enum raft_change_kind kind, uint8_t node, uint8_t old);
 
+/* Whether the members that the leader reported last show this change. */
+bool member_has_effect(const struct member_steps *steps, const struct raft_change *change);
+
 /* Wait until the learner steps->node has what is committed now. */
 MUST_USE bool member_await_learner(struct member_steps *steps);
 

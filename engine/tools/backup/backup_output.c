@@ -5,6 +5,7 @@
 #include "engine/config/config.h"
 #include "engine/os/file.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
 #include "storage/kernel/disk_content.h"
 
 #include <errno.h>
@@ -36,6 +37,34 @@ int backup_check_flags(void *arguments, struct fault *fault)
             fault, "--json: the backup goes to stdout; write it to a file with --output FILE");
     }
     return 0;
+}
+
+struct backup_job {
+    struct backup_flags *flags;
+    int (*run)(void *);
+};
+
+static int back_up_group(void *context)
+{
+    static char name[PATH_MAX + 8];
+    const struct backup_job *job = context;
+    job->flags->path = groups_file_name(job->flags->path, name);
+    return job->run(job->flags);
+}
+
+int backup_each_group(struct backup_flags *flags, uint32_t count, int (*run)(void *))
+{
+    struct backup_job job = {flags, run};
+    struct fault fault = {0};
+    if (count > 1 && strcmp(flags->path, "-") == 0) {
+        option_refuse(&fault,
+                      "each of the %u groups needs a file: give --output FILE, which writes FILE.0 "
+                      "to FILE.%u",
+                      count, count - 1);
+        return command_fail(&fault);
+    }
+    return groups_each(
+        &(struct groups_job){count, GROUPS_IN_TURN, flags->json, back_up_group, &job});
 }
 
 static void write_fault(const struct backup_output *output, int error, struct fault *fault)

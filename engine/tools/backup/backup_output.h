@@ -24,6 +24,10 @@ struct backup_flags {
 extern const struct option_row backup_output_options[];
 int backup_check_flags(void *arguments, struct fault *fault);
 
+/* Run such a command for `count` groups. With several, flags->path becomes FILE.G for group G.
+ * `run` gets `flags`. Returns the exit code. */
+MUST_USE int backup_each_group(struct backup_flags *flags, uint32_t count, int (*run)(void *));
+
 struct backup_output {
     const char *path; /* "-": stdout. */
     FILE *file;

@@ -10,6 +10,7 @@
 #include "engine/tools/backup/backup_output.h"
 #include "engine/tools/cluster/cluster_query.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 #include "engine/tools/records/record_reader.h"
 
@@ -36,6 +37,7 @@ struct backup {
 
 static const struct option_row backup_options[] = {
     OPTION_CONFIG(struct backup, reader.path),
+    OPTION_GROUP,
     {"node", "N", "Copy from this node (the leader)", OPTION_NODE(struct backup, reader.read.node)},
     {"linearizable", NULL,
      "Copy all records that were committed before the call: a leader confirms its leadership and "
@@ -66,7 +68,7 @@ static int check_source(struct backup *backup, struct fault *fault)
     static struct cluster_query cluster; /* Large. */
     uint8_t node = backup->reader.read.node;
     const struct wire_status_reply *outsider = NULL;
-    if (config_load(&cluster.config, backup->reader.path, fault) != 0 ||
+    if (groups_config(backup->reader.path, &cluster.config, fault) != 0 ||
         query_open(&cluster.query, &cluster.config, fault) != 0) {
         return fault->code;
     }
@@ -238,7 +240,7 @@ static int print_summary(const struct backup *backup)
     return payload_print_json(object, JSON_INDENT(2));
 }
 
-static int backup_run(void *arguments)
+static int back_up_group(void *arguments)
 {
     struct backup *backup = arguments;
     struct fault fault = {0};
@@ -269,6 +271,16 @@ static int backup_run(void *arguments)
     return fault.code != 0 ? command_fail(&fault) : code;
 }
 
+static int backup_run(void *arguments)
+{
+    struct backup *backup = arguments;
+    struct fault fault = {0};
+    if (groups_load(backup->reader.path, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    return backup_each_group(&backup->flags, groups_covered(), back_up_group);
+}
+
 const struct command command_backup = {
     .name = "backup",
     .summary = "Copy the committed records to one file",
@@ -279,7 +291,7 @@ const struct command command_backup = {
         "creates a new cluster from it, with every record at its offset. FILE gets its name "
         "when it is complete, and `thole restore` recognises an incomplete backup. Without a "
         "leader, entries at the end of the node's log that are not known to be committed are "
-        "left out, and their number is reported."
+        "left out, and their number is reported. With several groups, group G goes to FILE.G."
         "\vExit codes: 0 copied; 1 the first records were trimmed before they were copied, or "
         "--node is no member and lacks records; 3 "
         "cannot write, or FILE holds a backup that reaches further; 4 there is no leader, or no "

@@ -1,5 +1,6 @@
 /* cmd_log_backup.c: `thole log backup`: copy every record of a stopped node to one file. */
 #include "engine/tools/backup/backup_log.h"
+#include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/payload.h"
 
@@ -53,10 +54,11 @@ static int print_summary(const struct log_backup *backup)
     return payload_print_json(object, JSON_INDENT(2));
 }
 
-static int log_backup_run(void *arguments)
+static int back_up_group(void *arguments)
 {
     struct log_backup *backup = arguments;
     struct fault fault = {0};
+    backup->data = group_logs_enter(backup->data);
     if (backup_log_open(&backup->log, backup->data, &fault) != 0) {
         return command_fail(&fault);
     }
@@ -71,6 +73,12 @@ static int log_backup_run(void *arguments)
     return fault.code != 0 ? command_fail(&fault) : code;
 }
 
+static int log_backup_run(void *arguments)
+{
+    struct log_backup *backup = arguments;
+    return backup_each_group(&backup->flags, group_logs_count(backup->data), back_up_group);
+}
+
 const struct command command_log_backup = {
     .name = "log backup",
     .summary = "Copy all records of a stopped node's log to one file",
@@ -79,7 +87,8 @@ const struct command command_log_backup = {
         "Copy all records in the log of a stopped node to one file, including the last ones, "
         "which may not be committed. `thole restore` creates a new cluster from it. This is for "
         "the last remaining log of a cluster; while the cluster runs, use `thole backup`. Of a "
-        "damaged log the records before the damage are copied."
+        "damaged log the records before the damage are copied. If DATA holds several groups, group "
+        "G goes to FILE.G."
         "\vExit codes: 0 copied; 1 the log is damaged, and the records before the damage are "
         "copied; 3 DATA is not a log or is open in a running node, or FILE cannot be written or "
         "holds a backup that reaches further.\n\n"

@@ -3,9 +3,11 @@
  * The command copies the log to a backup and restores that backup. It only reads the old log.
  */
 #include "engine/tools/backup/backup_log.h"
-#include "engine/tools/backup/restore_nodes.h"
+#include "engine/tools/backup/restore_groups.h"
+#include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 
 #include <inttypes.h>
@@ -16,7 +18,8 @@
 
 struct recover_command {
     struct restore_arguments arguments;
-    const char *data; /* Folder or device of the surviving log. */
+    const char *data;   /* Folder or device of the surviving log. */
+    const char *output; /* As typed, without the group. */
     bool accepts_damage;
     bool replace;
     struct config config;
@@ -97,10 +100,13 @@ static int check_survivor(const struct recover_command *command, struct fault *f
 }
 
 /* Write the backup. Returns the code of the fault. */
-static int copy_survivor(struct recover_command *command, struct fault *fault)
+static int copy_survivor(void *context, struct fault *fault)
 {
+    struct recover_command *command = context;
     struct backup_log *survivor = &command->survivor;
-    if (backup_log_open(survivor, command->data, fault) != 0) {
+    command->data = group_logs_enter(command->data);
+    if (restore_load_config(&command->config, &command->arguments, fault) != 0 ||
+        backup_log_open(survivor, command->data, fault) != 0) {
         return fault->code;
     }
     int code = check_config(command, fault);
@@ -142,29 +148,32 @@ static void print_next_steps(const struct recover_command *command, FILE *out)
 {
     const struct restore_arguments *arguments = &command->arguments;
     char id[RESTORE_ID_BYTES];
+    char choice[24] = "";
+    if (groups_has_choice()) {
+        (void)snprintf(choice, sizeof choice, " --group %u", groups_current());
+    }
     fprintf(out, "\nKeep all nodes of the old cluster stopped, and give %s to every client.\n",
             arguments->path);
     if (arguments->node != 0 && command->config.node_count > 1) {
-        fprintf(out, "Copy %s and %s to the other machines, and create their logs:\n",
-                arguments->path, arguments->backup_path);
+        fprintf(out, "Copy %s and %s%s to the other machines, and create their logs:\n",
+                arguments->path, command->output, groups_is_child() ? ".*" : "");
         for (uint32_t i = 0; i < command->config.node_count; i++) {
             uint8_t node = command->config.nodes[i].id;
             if (node != arguments->node) {
-                fprintf(out, "  thole restore -c %s %s --node %u --restore-id %s\n",
-                        arguments->path, arguments->backup_path, node,
-                        restore_id_format(&command->restore.id, id));
+                fprintf(out, "  thole restore -c %s %s --node %u --restore-id %s%s\n",
+                        arguments->path, command->output, node,
+                        restore_printed_id(&command->restore, arguments, id), choice);
             }
         }
     }
     fprintf(out, "Start each node with `thole start -c %s --node N`.\n", arguments->path);
 }
 
-static int recover_run(void *arguments)
+static int recover_group(void *arguments)
 {
     struct recover_command *command = arguments;
     struct fault fault = {0};
-    if (restore_load_config(&command->config, &command->arguments, &fault) != 0 ||
-        copy_survivor(command, &fault) != 0) {
+    if (copy_survivor(command, &fault) != 0) {
         return command_fail(&fault);
     }
     json_t *summary =
@@ -174,7 +183,9 @@ static int recover_run(void *arguments)
     }
     FILE *out = command->arguments.json ? stderr : stdout;
     print_losses(command, out);
-    print_next_steps(command, out);
+    if (!groups_is_child() || groups_current() + 1 == groups_covered()) {
+        print_next_steps(command, out);
+    }
     if (!command->arguments.json) {
         json_decref(summary);
         return 0;
@@ -187,6 +198,25 @@ static int recover_run(void *arguments)
     return payload_print_json(summary, JSON_INDENT(2));
 }
 
+static int recover_run(void *arguments)
+{
+    struct recover_command *command = arguments;
+    struct fault fault = {0};
+    uint32_t stored = group_logs_count(command->data);
+    if (groups_load(command->arguments.path, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    if (!groups_has_choice() && stored > groups_covered()) {
+        option_refuse(
+            &fault, "%.200s holds the logs of %u groups: set `groups = %u` in [cluster] of %.200s",
+            command->data, stored, stored, command->arguments.path);
+        return command_fail(&fault);
+    }
+    command->output = command->arguments.backup_path;
+    return restore_groups(
+        &(struct restore_job){&command->arguments, copy_survivor, recover_group, command});
+}
+
 const struct command command_recover = {
     .name = "recover",
     .summary = "Create a new cluster from the log of a surviving node",
@@ -197,7 +227,8 @@ const struct command command_recover = {
         "nodes had are lost, even acknowledged ones; the command prints where they begin. It "
         "does not change DATA. The new configuration needs another `id` and empty data folders. "
         "If the nodes have machines of their own, give --node: the command prints what to run "
-        "on the others."
+        "on the others. With several groups it recovers all from DATA; with --group, DATA is the "
+        "folder of that group."
         "\vExit codes: 0 recovered; 1 the log is damaged or has no entries; 2 the configuration "
         "has the old `id`, or it or --output names DATA; 3 DATA is not a log or is open in a "
         "running node, the backup cannot be written, or a data folder is not empty or too "

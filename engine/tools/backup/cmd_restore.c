@@ -1,5 +1,5 @@
 /* cmd_restore.c: `thole restore`: create the logs of a new cluster from a backup. */
-#include "engine/tools/backup/restore_nodes.h"
+#include "engine/tools/backup/restore_groups.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/payload.h"
 
@@ -14,7 +14,7 @@ static const struct option_row restore_options[] = {
     {0},
 };
 
-static int restore_run(void *context)
+static int restore_group(void *context)
 {
     const struct restore_arguments *arguments = context;
     static struct config config;   /* Large. */
@@ -34,6 +34,11 @@ static int restore_run(void *context)
     return 0;
 }
 
+static int restore_run(void *arguments)
+{
+    return restore_groups(&(struct restore_job){arguments, NULL, restore_group, arguments});
+}
+
 const struct command command_restore = {
     .name = "restore",
     .summary = "Create a new cluster's logs from a backup",
@@ -44,7 +49,8 @@ const struct command command_restore = {
         "have machines of their own, run this on each with --node, the same backup and the same "
         "configuration; the first run prints a restore id that the others need. A log gets its "
         "name when it is complete. After an interruption run this again with the id: complete logs "
-        "stay. Without the id it is another restore, and its nodes ignore those of the first."
+        "stay. Without the id it is another restore, and its nodes ignore those of the first. With "
+        "several groups it reads group G from BACKUP.G."
         "\vExit codes: 0 restored; 1 the backup is damaged; 2 the configuration has the `id` of "
         "the cluster in the backup, or --restore-id belongs to another backup or configuration; 3 "
         "a data folder is not empty, or too small.\n\n"

@@ -2,7 +2,9 @@
 #include "engine/tools/backup/restore_nodes.h"
 
 #include "engine/os/file.h"
+#include "engine/raft/quorum.h"
 #include "engine/tools/common/create_log.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 #include "engine/tools/common/tool_disk.h"
 #include "storage/kernel/disk_content.h"
@@ -21,6 +23,7 @@ const struct option_row restore_flags[] = {
     {"config", "FILE", "The new cluster's configuration, with an `id` of its own",
      OPTION_TEXT(struct restore_arguments, path), .letter = 'c',
      .if_absent = option_default_config},
+    OPTION_GROUP,
     {"node", "N", "Create only the log of this node (of all nodes)",
      OPTION_NODE(struct restore_arguments, node)},
     {"json", NULL, "Print a summary as one JSON object",
@@ -40,7 +43,7 @@ int restore_load_config(struct config *config,
                         const struct restore_arguments *arguments,
                         struct fault *fault)
 {
-    if (config_load(config, arguments->path, fault) != 0 ||
+    if (groups_config(arguments->path, config, fault) != 0 ||
         config_check_voters(config, arguments->path, fault) != 0) {
         return fault->code;
     }
@@ -207,6 +210,47 @@ restore_node(struct restore *restore, const struct config_node *node, struct fau
 
 /* ---- All chosen nodes. ---- */
 
+static bool is_chosen(const struct restore_arguments *arguments, uint8_t id)
+{
+    return arguments->node == 0 || arguments->node == id;
+}
+
+/* `already`: the nodes that an earlier run has restored. Returns the code of the fault. */
+static int check_nodes(const struct restore *restore,
+                       const struct restore_arguments *arguments,
+                       raft_set *already,
+                       struct fault *fault)
+{
+    const struct config *config = restore->config;
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        uint8_t id = config->nodes[i].id;
+        bool is_restored = false;
+        if (is_chosen(arguments, id) &&
+            (config_node_of(config, id, fault) == NULL ||
+             check_node(restore, &config->nodes[i], &is_restored, fault) != 0)) {
+            return fault->code;
+        }
+        *already |= is_restored ? set_of(id) : 0;
+    }
+    return 0;
+}
+
+int restore_check_nodes(const struct restore *restore,
+                        const struct restore_arguments *arguments,
+                        struct fault *fault)
+{
+    raft_set already = 0;
+    return check_nodes(restore, arguments, &already, fault);
+}
+
+const char *restore_printed_id(const struct restore *restore,
+                               const struct restore_arguments *arguments,
+                               char *text)
+{
+    return restore_id_format(arguments->whole_id.number != 0 ? &arguments->whole_id : &restore->id,
+                             text);
+}
+
 /* Check that the logs of all chosen nodes can be created, then create them, and append each to
  * `list`. Returns the code of the fault. */
 static int create_logs(struct restore *restore,
@@ -215,45 +259,38 @@ static int create_logs(struct restore *restore,
                        struct fault *fault)
 {
     const struct config *config = restore->config;
-    const struct config_node *chosen[VOTERS_MAX];
-    bool already[VOTERS_MAX]; /* Restored by an earlier run. */
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        uint32_t id = config->nodes[i].id;
-        if (arguments->node != 0 && arguments->node != id) {
-            continue;
-        }
-        chosen[count] = config_node_of(config, id, fault);
-        if (chosen[count] == NULL ||
-            check_node(restore, chosen[count], &already[count], fault) != 0) {
-            return fault->code;
-        }
-        count++;
-    }
+    raft_set restored = 0;
     char text[RESTORE_ID_BYTES];
+    if (check_nodes(restore, arguments, &restored, fault) != 0) {
+        return fault->code;
+    }
     fprintf(stderr,
             "restore id %s: needed with --restore-id on other machines, and to continue after an "
             "interruption\n",
-            restore_id_format(&restore->id, text));
-    for (uint32_t i = 0; i < count; i++) {
-        const struct config_node *node = chosen[i];
-        if (!already[i] && restore_node(restore, node, fault) != 0) {
+            restore_printed_id(restore, arguments, text));
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        const struct config_node *node = &config->nodes[i];
+        bool already = set_has(restored, node->id);
+        if (!is_chosen(arguments, node->id)) {
+            continue;
+        }
+        if (!already && restore_node(restore, node, fault) != 0) {
             return fault->code;
         }
         fprintf(stderr, "%s node %u of cluster %016" PRIx64 " in %s\n",
-                already[i] ? "already restored:" : "restored", node->id, config->cluster,
-                node->data);
+                already ? "already restored:" : "restored", node->id, config->cluster, node->data);
         json_array_append_new(list, json_pack("{s:i, s:b, s:o}", "node", (int)node->id, "already",
-                                              (int)already[i], "data", payload_path(node->data)));
+                                              (int)already, "data", payload_path(node->data)));
     }
     return 0;
 }
 
-static json_t *summarize(const struct restore *restore, json_t *nodes)
+static json_t *
+summarize(const struct restore *restore, const struct restore_arguments *arguments, json_t *nodes)
 {
     char text[RESTORE_ID_BYTES];
     return payload_object((struct payload_member[]){
-        {"restore_id", json_string(restore_id_format(&restore->id, text))},
+        {"restore_id", json_string(restore_printed_id(restore, arguments, text))},
         {"cluster", payload_id(restore->config->cluster)},
         {"source_cluster", payload_id(restore->source.cluster)},
         {"source_node", payload_number(restore->source.node)},
@@ -277,7 +314,7 @@ json_t *restore_nodes(struct restore *restore,
     if (restore_check(restore, config, arguments->path, arguments->backup_path, fault) == 0 &&
         restore_join(restore, arguments->id.number != 0 ? &arguments->id : NULL, fault) == 0 &&
         create_logs(restore, arguments, nodes, fault) == 0) {
-        summary = summarize(restore, nodes);
+        summary = summarize(restore, arguments, nodes);
         ASSERT(summary != NULL);
     }
     json_decref(nodes);

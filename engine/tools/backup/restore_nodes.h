@@ -15,12 +15,13 @@
 struct restore_arguments {
     const char *path; /* Of the new cluster's configuration. */
     const char *backup_path;
-    uint32_t node;        /* 0: all. */
-    struct restore_id id; /* Number 0: a new restore. */
+    uint32_t node;              /* 0: all. */
+    struct restore_id id;       /* Number 0: a new restore. */
+    struct restore_id whole_id; /* Of all groups, if there are several; else number 0. */
     bool json;
 };
 
-/* The rows of --config, --node and --json, and the reader of a struct restore_id. */
+/* The rows of --config, --group, --node and --json, and the reader of a struct restore_id. */
 extern const struct option_row restore_flags[];
 option_reader restore_read_id;
 
@@ -29,6 +30,17 @@ option_reader restore_read_id;
 MUST_USE int restore_load_config(struct config *config,
                                  const struct restore_arguments *arguments,
                                  struct fault *fault);
+
+/* Check that the logs of the chosen nodes can be created with restore->id. Writes nothing. Returns
+ * the code of the fault. */
+MUST_USE int restore_check_nodes(const struct restore *restore,
+                                 const struct restore_arguments *arguments,
+                                 struct fault *fault);
+
+/* Write the id that the user passes on into `text`, RESTORE_ID_BYTES, and return it. */
+const char *restore_printed_id(const struct restore *restore,
+                               const struct restore_arguments *arguments,
+                               char *text);
 
 /* Create the logs of the chosen nodes, and report each on stderr. Returns a summary, which the
  * caller owns; or NULL with the fault set. */

@@ -4,7 +4,9 @@
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
 #include "engine/tools/cluster/examine.h"
+#include "engine/tools/cluster/group_agreement.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
 
 #define PENDING_PAUSE_NS 5000000u  /* Before the same leader is asked again. */
 #define STATUS_PAUSE_NS  10000000u /* Before all nodes are asked again, ... */
@@ -30,7 +32,7 @@ int cluster_query_init(struct cluster_query *cluster,
 int cluster_query_open(struct cluster_query *cluster, const char *path, bool follows)
 {
     cluster->path = path;
-    if (config_load(&cluster->config, path, &cluster->fault) != 0 ||
+    if (groups_config(path, &cluster->config, &cluster->fault) != 0 ||
         open_query(cluster, &cluster->fault) != 0) {
         return command_fail(&cluster->fault);
     }
@@ -51,6 +53,8 @@ struct cluster_job {
     bool (*work)(struct cluster_query *cluster, void *context);
     int (*print)(struct cluster_query *cluster, void *context);
     void *context;
+    const struct cluster_flags *flags;
+    int code; /* Of the last run for all groups. */
 };
 
 /* Work without a result has failed, which also ends --watch. */
@@ -62,19 +66,47 @@ static int work_and_print(void *context)
     return has_result ? job->print(job->cluster, job->context) : FAULT_INTERNAL;
 }
 
+static int run_group(void *context)
+{
+    struct cluster_job *job = context;
+    const struct cluster_flags *flags = job->flags;
+    bool watch = flags->watch && !groups_is_child();
+    int code = cluster_query_open(job->cluster, flags->path, watch || flags->follows);
+    if (code != 0) {
+        return code;
+    }
+    code = command_watch(watch, flags->json, work_and_print, job);
+    return cluster_query_close(job->cluster, code);
+}
+
+static int run_all_groups(void *context)
+{
+    struct cluster_job *job = context;
+    const struct groups_job each = {groups_covered(), GROUPS_AT_ONCE, job->flags->json, run_group,
+                                    job};
+    group_agreement_init();
+    job->code = groups_each(&each);
+    if (job->flags->watch) {
+        groups_resolve_hosts();
+    }
+    return job->code == FAULT_ENVIRONMENT ? FAULT_INTERNAL : job->code; /* That ends --watch. */
+}
+
 int cluster_run(const struct cluster_flags *flags,
                 bool (*work)(struct cluster_query *cluster, void *context),
                 int (*print)(struct cluster_query *cluster, void *context),
                 void *context)
 {
     static struct cluster_query cluster;
-    struct cluster_job job = {&cluster, work, print, context};
-    int code = cluster_query_open(&cluster, flags->path, flags->watch || flags->follows);
-    if (code != 0) {
-        return code;
+    struct cluster_job job = {&cluster, work, print, context, flags};
+    if (groups_load(flags->path, &cluster.fault) != 0) {
+        return command_fail(&cluster.fault);
     }
-    code = command_watch(flags->watch, flags->json, work_and_print, &job);
-    return cluster_query_close(&cluster, code);
+    if (!flags->all_groups || groups_covered() == 1) {
+        return run_group(&job);
+    }
+    (void)command_watch(flags->watch, flags->json, run_all_groups, &job);
+    return job.code;
 }
 
 /* ---- Questions to all nodes. ---- */

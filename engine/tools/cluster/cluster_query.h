@@ -26,8 +26,9 @@ struct cluster_query {
 struct cluster_flags {
     const char *path; /* Of the configuration. */
     bool json;
-    bool watch;   /* Work and print again every second. */
-    bool follows; /* Look up the hosts of the configuration again and again, as `watch` does. */
+    bool all_groups; /* Without --group, run for all groups at once. Else refuse several. */
+    bool watch;      /* Work and print again every second. */
+    bool follows;    /* Look up the hosts of the configuration again and again, as `watch` does. */
 };
 
 /* Open the cluster, call `work`, call `print` if `work` returns that it has a result, and close the

@@ -20,20 +20,25 @@ int command_fail(const struct fault *fault)
     return fault->code;
 }
 
+/* messages_begin() and groups_each() replace standard streams by those without a descriptor. */
+static int descriptor_of(FILE *stream)
+{
+    return stream == stderr ? STDERR_FILENO : stream == stdout ? STDOUT_FILENO : fileno(stream);
+}
+
 bool command_has_colors(FILE *stream)
 {
     const char *no_color = getenv("NO_COLOR");
     if (no_color != NULL && no_color[0] != '\0') {
         return false;
     }
-    /* messages_begin() replaces stderr by a stream without a descriptor. */
-    return isatty(stream == stderr ? STDERR_FILENO : fileno(stream)) == 1;
+    return isatty(descriptor_of(stream)) == 1;
 }
 
 uint32_t command_columns(FILE *stream)
 {
     struct winsize window = {0};
-    bool known = ioctl(fileno(stream), TIOCGWINSZ, &window) == 0 && window.ws_col > 0;
+    bool known = ioctl(descriptor_of(stream), TIOCGWINSZ, &window) == 0 && window.ws_col > 0;
     return known ? window.ws_col : UINT32_MAX;
 }
 

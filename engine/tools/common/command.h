@@ -78,6 +78,7 @@ extern const struct command command_lab_status;
 extern const struct command command_lab_stop;
 extern const struct command command_lab_up;
 extern const struct command command_leader_show;
+extern const struct command command_leader_spread;
 extern const struct command command_leader_transfer;
 extern const struct command command_log_backup;
 extern const struct command command_log_diff;

@@ -39,6 +39,13 @@ uint64_t random_id(void)
 
 /* ---- What is in the way. ---- */
 
+static bool is_group_folder(const char *name)
+{
+    size_t word = strlen("group");
+    return strncmp(name, "group", word) == 0 && name[word] != '\0' &&
+           name[word + strspn(name + word, "0123456789")] == '\0';
+}
+
 int create_log_check_folder(const char *data, const char *known, struct fault *fault)
 {
     struct folder folder;
@@ -50,7 +57,8 @@ int create_log_check_folder(const char *data, const char *known, struct fault *f
     const char *allowed = known == NULL ? DATA_LOG_NAME DISK_FILE_UNFORMATTED : known;
     const char *found = NULL;
     while (found == NULL && folder_next(&folder)) {
-        bool ignored = strcmp(folder.name, allowed) == 0 || strcmp(folder.name, "lost+found") == 0;
+        bool ignored = strcmp(folder.name, allowed) == 0 ||
+                       strcmp(folder.name, "lost+found") == 0 || is_group_folder(folder.name);
         found = ignored ? NULL : folder.name;
     }
     if (found != NULL) {
@@ -108,29 +116,40 @@ static bool is_unfinished(const char *path, const struct stat *status)
            create_log_check_no_entries(path, "", &ignored) == 0;
 }
 
+int create_log_check(const char *data, struct fault *fault)
+{
+    char path[PATH_MAX];
+    struct stat status;
+    if (stat(data, &status) != 0 || !data_log_path(data, path, sizeof path)) {
+        return 0;
+    }
+    if (stat(path, &status) != 0) {
+        return create_log_check_folder(data, NULL, fault);
+    }
+    if (S_ISBLK(status.st_mode)) {
+        const char *advice =
+            "keep a copy of it, give --force to destroy it, or name another device";
+        int result = disk_content_check_empty(path, fault);
+        return result == 0 ? create_log_check_no_entries(path, advice, fault) : result;
+    }
+    if (!is_unfinished(path, &status)) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "%s holds a log already: give --force to destroy it, or name another folder",
+                  data);
+        return -EEXIST;
+    }
+    return 0;
+}
+
 /* Refuse what must not be lost, or with `force` remove an old log if one of `bytes` fits in its
  * place. */
 static int
 clear_path(const char *data, const char *path, uint64_t bytes, bool force, struct fault *fault)
 {
     struct stat status;
-    if (stat(path, &status) != 0) {
-        return force ? 0 : create_log_check_folder(data, NULL, fault);
-    }
-    if (S_ISBLK(status.st_mode)) {
-        int result = force ? 0 : disk_content_check_empty(path, fault);
-        if (!force && result == 0) {
-            result = create_log_check_no_entries(
-                path, "keep a copy of it, give --force to destroy it, or name another device",
-                fault);
-        }
+    int result = force ? 0 : create_log_check(data, fault);
+    if (result != 0 || stat(path, &status) != 0 || S_ISBLK(status.st_mode)) {
         return result;
-    }
-    if (!force && !is_unfinished(path, &status)) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "%s holds a log already: give --force to destroy it, or name another folder",
-                  data);
-        return -EEXIST;
     }
     if (!S_ISREG(status.st_mode)) {
         fault_set(fault, FAULT_ENVIRONMENT, "%s is not a file: name a folder or a block device",
@@ -139,7 +158,7 @@ clear_path(const char *data, const char *path, uint64_t bytes, bool force, struc
     }
     char part[PATH_MAX + NAME_MAX];
     (void)snprintf(part, sizeof part, "%s" DISK_FILE_UNFORMATTED, path);
-    int result = disk_file_remove(part, fault);
+    result = disk_file_remove(part, fault);
     if (result == 0) {
         result = disk_file_check_replacement(path, bytes, fault);
     }
@@ -148,11 +167,25 @@ clear_path(const char *data, const char *path, uint64_t bytes, bool force, struc
 
 /* ---- Creation. ---- */
 
+/* Like mkdir(). A further group may be the first to need the node's folder. */
+static int make_folder(const char *data)
+{
+    char parent[PATH_MAX];
+    const char *slash = strrchr(data, '/');
+    if (slash != NULL && is_group_folder(slash + 1)) {
+        (void)snprintf(parent, sizeof parent, "%.*s", (int)(slash - data), data);
+        if (mkdir(parent, 0755) == 0 && file_sync_entry(parent) != 0) {
+            return -1;
+        }
+    }
+    return mkdir(data, 0755);
+}
+
 int create_log_folder(const char *data, bool *created, struct fault *fault)
 {
     struct stat status;
     *created = stat(data, &status) != 0;
-    if (*created && mkdir(data, 0755) != 0) {
+    if (*created && make_folder(data) != 0) {
         int error = errno;
         fault_set(fault, FAULT_ENVIRONMENT, "cannot create the folder %.200s: %s", data,
                   strerror(error));

@@ -31,6 +31,10 @@ MUST_USE int create_log(const char *data,
                         bool force,
                         struct fault *fault);
 
+/* Refuse what create_log() would refuse to replace without `force`. Changes nothing. Returns 0, or
+ * -errno with the fault set. */
+MUST_USE int create_log_check(const char *data, struct fault *fault);
+
 /* How to create a log with other contents. */
 struct log_source {
     uint64_t bytes;
@@ -49,9 +53,9 @@ create_log_from(const char *path, const struct log_source *source, struct fault 
  * fault set. */
 MUST_USE int create_log_folder(const char *data, bool *created, struct fault *fault);
 
-/* Check that a folder is empty, apart from what mkfs creates and the file `known`; with NULL, apart
- * from what an interrupted format left, and the message offers --force. Returns 0, or -errno with
- * the fault set. */
+/* Check that a folder is empty, apart from what mkfs creates, the folders of groups and the file
+ * `known`; with NULL, apart from what an interrupted format left, and the message offers --force.
+ * Returns 0, or -errno with the fault set. */
 MUST_USE int create_log_check_folder(const char *data, const char *known, struct fault *fault);
 
 /* Check that a device whose ends are zero holds no entries of a log either. `advice` ends the

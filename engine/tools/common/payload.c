@@ -161,8 +161,21 @@ json_t *payload_add_name(json_t *object, const char *old_name, const char *name)
     return object;
 }
 
+static uint32_t label = UINT32_MAX; /* The group of every object; UINT32_MAX: none. */
+
+void payload_label_json(uint32_t group)
+{
+    label = group;
+}
+
 int payload_print_json(json_t *object, size_t flags)
 {
+    if (label != UINT32_MAX && object != NULL) {
+        json_t *labelled = json_pack("{s:i}", "group", (int)label);
+        (void)json_object_update_new(labelled, object);
+        object = labelled;
+        flags = JSON_COMPACT;
+    }
     char *text = json_dumps(object, flags);
     json_decref(object);
     if (text == NULL) {

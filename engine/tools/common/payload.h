@@ -58,6 +58,9 @@ void payload_print(const uint8_t *bytes, uint32_t count);
  */
 int payload_print_json(json_t *object, size_t flags);
 
+/* From now on payload_print_json() prints each object on one line, with the member `group`. */
+void payload_label_json(uint32_t group);
+
 /* Version 0.1.0 named a member `old_name`. Add it under its present name, too. Returns `object`. */
 json_t *payload_add_name(json_t *object, const char *old_name, const char *name);
 

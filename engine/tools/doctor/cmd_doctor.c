@@ -1,8 +1,10 @@
 /* cmd_doctor.c: `thole doctor`: check whether this machine meets the requirements of a node, or of
  * `thole demo`. */
 #define _GNU_SOURCE /* CPU_SETSIZE */
+#include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 #include "engine/tools/doctor/doctor.h"
 
@@ -42,12 +44,13 @@ static const struct option_row doctor_options[] = {
      OPTION_TEXT(struct doctor, plan.config), .letter = 'c'},
     {"node", "N", "The node of the configuration (its first)",
      OPTION_NODE(struct doctor, plan.node)},
+    OPTION_GROUP,
     {"dir", "DIR", "The demo's folder (the current one)", OPTION_TEXT(struct doctor, plan.data)},
     {"net", "SPEC", "Network port instead of the configuration's `spec`",
      OPTION_TEXT(struct doctor, plan.spec_text)},
     {"idle", "MODE", "What a poll loop does without work: auto, spin, yield, block or sleep (auto)",
      OPTION_CHOICE(struct doctor, plan.idle, idle_mode_names)},
-    {"cpu", "LIST", "CPUs of the poll loops: one for a node, two for the demo (any)",
+    {"cpu", "LIST", "CPUs of the poll loops: one for each group of a node, two for the demo (any)",
      OPTION_READ(struct doctor, plan, read_cpus)},
     OPTION_JSON(struct doctor, json),
     {0},
@@ -56,11 +59,9 @@ static const struct option_row doctor_options[] = {
 static int doctor_check(void *arguments, struct fault *fault)
 {
     struct doctor_plan *plan = &((struct doctor *)arguments)->plan;
-    if (plan->node != 0 && option_default_config(NULL, NULL, &plan->config, fault) != 0) {
+    if ((plan->node != 0 || groups_has_choice()) &&
+        option_default_config(NULL, NULL, &plan->config, fault) != 0) {
         return fault->code;
-    }
-    if (plan->config != NULL && plan->cpu_count > 1) {
-        return option_refuse(fault, "--cpu: a node has one poll loop, which runs on one CPU");
     }
     if (plan->config != NULL && plan->data != NULL) {
         return option_refuse(fault,
@@ -89,7 +90,7 @@ static void plan_demo(struct doctor_plan *plan)
 static int plan_node(struct doctor_plan *plan, struct fault *fault)
 {
     static struct config cluster;
-    if (config_load(&cluster, plan->config, fault) != 0) {
+    if (groups_config(plan->config, &cluster, fault) != 0) {
         return fault->code;
     }
     plan->node = plan->node != 0 ? plan->node : cluster.nodes[0].id;
@@ -103,7 +104,7 @@ static int plan_node(struct doctor_plan *plan, struct fault *fault)
     plan->cache_protected = cluster.cache_protected;
     plan->data = self->data;
     plan->log_bytes = cluster.size_bytes;
-    plan->memory_bytes = node_memory_bytes(&cluster, self);
+    plan->memory_bytes = groups_file()->group_count * node_memory_bytes(&cluster, self);
     plan->spec_text = plan->spec_text != NULL ? plan->spec_text : self->spec;
     plan->self = self->address;
     plan->host = self->host[0] != '\0' ? self->host : NULL;
@@ -200,7 +201,7 @@ static int print_json(const struct doctor_plan *plan, const struct doctor_rows *
     return payload_print_json(report, JSON_INDENT(2));
 }
 
-static int doctor_run(void *arguments)
+static int examine_group(void *arguments)
 {
     static struct doctor_facts facts; /* Large. */
     static struct doctor_rows rows;
@@ -218,6 +219,34 @@ static int doctor_run(void *arguments)
         print_table(&doctor->plan, &rows);
     }
     return code == 0 && rows.counts[DOCTOR_ERROR] > 0 ? FAULT_FAILED : code;
+}
+
+static int doctor_run(void *arguments)
+{
+    struct doctor *doctor = arguments;
+    const struct doctor_plan *plan = &doctor->plan;
+    struct fault fault = {0};
+    if (plan->config == NULL) {
+        return examine_group(doctor);
+    }
+    if (groups_load(plan->config, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    const struct config *file = groups_file();
+    if (plan->cpu_count > file->group_count) {
+        option_refuse(&fault,
+                      "--cpu: a node has one poll loop for each group, which runs on one CPU: name "
+                      "at most %u",
+                      file->group_count);
+        return command_fail(&fault);
+    }
+    if (group_logs_check(file, plan->node != 0 ? (uint8_t)plan->node : file->nodes[0].id, &fault) !=
+        0) {
+        (void)command_fail(&fault);
+        return FAULT_FAILED; /* Like a row that is an error. */
+    }
+    return groups_each(&(struct groups_job){groups_covered(), GROUPS_IN_TURN, doctor->json,
+                                            examine_group, doctor});
 }
 
 const struct command command_doctor = {

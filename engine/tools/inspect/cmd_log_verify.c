@@ -1,6 +1,8 @@
 /* cmd_log_verify.c: `thole log verify`: check a stopped node's log by the rules of recovery, and
  * list the damage. */
+#include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 #include "engine/tools/inspect/offline.h"
 
@@ -185,10 +187,11 @@ static int verify_log(struct verify *verify)
     return code == 0 && !is_whole(found, &verify->options) ? FAULT_FAILED : code;
 }
 
-static int verify_run(void *arguments)
+static int verify_group(void *arguments)
 {
     struct verify *verify = arguments;
     struct fault fault = {0};
+    verify->options.data = group_logs_enter(verify->options.data);
     const struct recover_visitor visitor = {.entry = count_entry, .context = verify};
     if (offline_open(&verify->offline, verify->options.data, &visitor, 0, &fault) != 0) {
         return command_fail(&fault);
@@ -204,6 +207,13 @@ static int verify_run(void *arguments)
     return fault.code != 0 ? command_fail(&fault) : code;
 }
 
+static int verify_run(void *arguments)
+{
+    const struct offline_options *options = arguments;
+    return groups_each(&(struct groups_job){group_logs_count(options->data), GROUPS_IN_TURN,
+                                            options->json, verify_group, arguments});
+}
+
 const struct command command_log_verify = {
     .name = "log verify",
     .summary = "Check whether a stopped node's log is whole",
@@ -212,7 +222,8 @@ const struct command command_log_verify = {
             "list what is damaged: entries, and pages in which no entry can be recognised. A "
             "damaged copy of the snapshot at the log's start counts, although the next start "
             "restores it from the other copy. With --from or --to, damage after the range does not "
-            "count. Damage before it does, because entries after damage cannot be proven."
+            "count. Damage before it does, because entries after damage cannot be proven. If DATA "
+            "holds several groups, all are checked; DATA/log names group 0 alone."
             "\vExit codes: 0 clean, or torn by a power cut where nothing was acknowledged; 1 "
             "damaged; 3 DATA is not a log, is of another version, or is open in a running node.\n\n"
             "Example:\n  thole log verify n1",

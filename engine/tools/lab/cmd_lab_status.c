@@ -1,7 +1,9 @@
 /* cmd_lab_status.c: `thole lab status`: show a lab's nodes, its active faults, and the cluster as
  * its clients see it. */
 #include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/group_agreement.h"
 #include "engine/tools/cluster/status_print.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 #include "engine/tools/common/slow_disk.h"
 #include "engine/tools/lab/host.h"
@@ -24,25 +26,6 @@ static const struct option_row status_options[] = {
     OPTION_JSON(struct status_arguments, json),
     {0},
 };
-
-/* Query the cluster from the clients' host, which this process enters. Returns the exit code, with
- * the fault printed. */
-static int query_from_home(const struct lab *lab, struct cluster_query *cluster)
-{
-    char path[PATH_MAX];
-    struct fault fault = {0};
-    uint32_t home = lab_find_host(lab, LAB_HOME, &fault);
-    if (home == LAB_SWITCH || lab_visit(lab, home, &fault) != 0) {
-        return command_fail(&fault);
-    }
-    lab_path(lab, LAB_CONFIG, 0, path);
-    int code = cluster_query_open(cluster, path, false);
-    if (code != 0) {
-        return code;
-    }
-    cluster_query_examine(cluster);
-    return cluster_query_close(cluster, 0);
-}
 
 static const char *process_state(const struct lab *lab, uint32_t number)
 {
@@ -174,39 +157,73 @@ static int print_json(const struct lab *lab, json_t *faults, const struct cluste
     return code;
 }
 
+/* ---- The command. ---- */
+
+struct lab_view {
+    struct lab lab;
+    json_t *faults;
+    bool json;
+    char path[PATH_MAX]; /* Of the configuration. */
+};
+
+/* Print one group as the clients see it. In JSON each group's object describes the whole lab. */
+static int print_group(void *context)
+{
+    static struct cluster_query cluster; /* Large. */
+    const struct lab_view *view = context;
+    bool has_nodes = view->lab.node_count > 0;
+    int code = has_nodes ? cluster_query_open(&cluster, view->path, false) : 0;
+    if (has_nodes && code == 0) {
+        cluster_query_examine(&cluster);
+        group_agreement_judge(&cluster);
+        code = cluster_query_close(&cluster, 0);
+    }
+    if (code == 0 && view->json) {
+        code = print_json(&view->lab, json_incref(view->faults), &cluster);
+    } else if (code == 0 && has_nodes) {
+        status_print_table(&cluster.config, cluster.answers, &cluster.health);
+    }
+    return code == 0 && has_nodes && !cluster.health.healthy ? FAULT_FAILED : code;
+}
+
+/* Enter the clients' host, and read the configuration. Returns the code of the fault. */
+static int visit_home(struct lab_view *view, struct fault *fault)
+{
+    uint32_t home = lab_find_host(&view->lab, LAB_HOME, fault);
+    if (home == LAB_SWITCH || lab_visit(&view->lab, home, fault) != 0) {
+        return fault->code;
+    }
+    lab_path(&view->lab, LAB_CONFIG, 0, view->path);
+    return groups_load(view->path, fault);
+}
+
 static int status_run(void *context)
 {
     const struct status_arguments *arguments = context;
-    static struct lab lab; /* Large. */
-    static struct cluster_query cluster;
+    static struct lab_view view; /* Large. */
+    struct lab *lab = &view.lab;
     struct fault fault = {0};
-    if (lab_open_running(&lab, lab_arguments_dir(&arguments->lab), &fault) != 0) {
+    if (lab_open_running(lab, lab_arguments_dir(&arguments->lab), &fault) != 0) {
         return command_fail(&fault);
     }
-    lab_close(&lab);
-    json_t *faults = switch_faults(&lab, &fault);
-    if (faults == NULL) {
+    lab_close(lab);
+    view.json = arguments->json;
+    view.faults = switch_faults(lab, &fault);
+    if (view.faults == NULL || (lab->node_count > 0 && visit_home(&view, &fault) != 0)) {
+        json_decref(view.faults);
         return command_fail(&fault);
     }
-    int code = lab.node_count > 0 ? query_from_home(&lab, &cluster) : 0;
-    if (code != 0) {
-        json_decref(faults);
-        return code;
+    if (!view.json) {
+        printf("lab in %s, %s%s\n", lab->dir, lab->node_count > 0 ? lab->spec : "without nodes",
+               lab->user_namespace ? ", in a user namespace" : "");
+        print_nodes(lab);
+        print_faults(view.faults);
     }
-    if (arguments->json) {
-        code = print_json(&lab, faults, &cluster);
-    } else {
-        printf("lab in %s, %s%s\n", lab.dir, lab.node_count > 0 ? lab.spec : "without nodes",
-               lab.user_namespace ? ", in a user namespace" : "");
-        print_nodes(&lab);
-        print_faults(faults);
-        if (lab.node_count > 0) {
-            status_print_table(&cluster.config, cluster.answers, &cluster.health);
-        }
-        json_decref(faults);
-    }
-    bool healthy = lab.node_count == 0 || cluster.health.healthy;
-    return code == 0 && !healthy ? FAULT_FAILED : code;
+    group_agreement_init();
+    int code = groups_each(&(struct groups_job){lab->node_count > 0 ? groups_covered() : 1,
+                                                GROUPS_AT_ONCE, view.json, print_group, &view});
+    json_decref(view.faults);
+    return code;
 }
 
 const struct command command_lab_status = {

@@ -1,6 +1,7 @@
 /* cmd_lab_up.c: `thole lab up` and `thole lab down`: create a test cluster on this machine, and
  * remove it. */
 #define _GNU_SOURCE /* signalfd, ppoll */
+#include "engine/config/group.h"
 #include "engine/node/idle.h"
 #include "engine/tools/lab/host.h"
 #include "engine/tools/lab/lab.h"
@@ -21,8 +22,9 @@
 
 struct up_arguments {
     struct lab_arguments lab; /* First. */
-    const char *net;          /* NULL: not given. So is 0 in the next two. */
+    const char *net;          /* NULL: not given. So is 0 in the next three. */
     uint32_t nodes;
+    uint32_t groups;
     uint64_t size_bytes;
     enum config_durability durability;
     bool durability_given;
@@ -43,6 +45,8 @@ static const struct option_row up_options[] = {
      "Ports of the nodes: udp, af_packet or af_xdp, with options as in af_xdp,mtu=3400 (af_packet)",
      OPTION_TEXT(struct up_arguments, net)},
     {"nodes", "N", "Number of nodes (3)", OPTION_NUMBER(struct up_arguments, nodes, 1, VOTERS_MAX)},
+    {"groups", "N", "Number of Raft groups in each node (1)",
+     OPTION_NUMBER(struct up_arguments, groups, 1, GROUPS_MAX)},
     {"size", "SIZE", "Size of each node's log (64MiB)",
      OPTION_SIZE(struct up_arguments, size_bytes, 1, UINT64_MAX)},
     {"durability", "MODE", "dsync or memory (dsync)",
@@ -64,7 +68,7 @@ static const struct option_row up_options[] = {
 static int up_check(void *context, struct fault *fault)
 {
     const struct up_arguments *arguments = context;
-    bool wants_nodes = arguments->net != NULL || arguments->nodes != 0 ||
+    bool wants_nodes = arguments->net != NULL || arguments->nodes != 0 || arguments->groups != 0 ||
                        arguments->size_bytes != 0 || arguments->durability_given ||
                        arguments->idle_given;
     if (arguments->no_nodes && (arguments->hosts == NULL || wants_nodes)) {
@@ -162,6 +166,8 @@ static int check_old_config(const struct lab *lab,
     const char *differs = NULL;
     if (arguments->nodes != 0 && arguments->nodes != config->node_count) {
         differs = "--nodes";
+    } else if (arguments->groups != 0 && arguments->groups != config->group_count) {
+        differs = "--groups";
     } else if (arguments->size_bytes != 0 && arguments->size_bytes != config->size_bytes) {
         differs = "--size";
     } else if (arguments->durability_given && arguments->durability != config->durability) {
@@ -194,6 +200,7 @@ static int find_cluster(struct lab *lab,
     const char *net = arguments->net != NULL ? arguments->net : "af_packet";
     struct lab_cluster cluster = {
         .node_count = arguments->nodes != 0 ? arguments->nodes : UP_NODES,
+        .group_count = arguments->groups != 0 ? arguments->groups : 1,
         .size_bytes = arguments->size_bytes != 0 ? arguments->size_bytes : UP_SIZE_BYTES,
         .durability = durability_names[arguments->durability],
         .spec = spec,
@@ -225,6 +232,8 @@ static int find_cluster(struct lab *lab,
     }
     if (result == 0) {
         (void)snprintf(lab->spec, sizeof lab->spec, "%s", config->spec);
+        bool needs_queues = config->group_count > 1 && strncmp(lab->spec, "af_xdp", 6) == 0;
+        lab->queue_count = needs_queues ? config->group_count : 0;
         (void)snprintf(lab->idle, sizeof lab->idle, "%s", idle_mode_name(arguments->idle));
     }
     return result;

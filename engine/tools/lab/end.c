@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 
 #include "engine/base/clock.h"
+#include "engine/config/group.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/lab/lab.h"
 #include "engine/tools/lab/nodes.h"
@@ -129,16 +130,31 @@ static int delete_path(const char *path, bool is_folder)
     return result == 0 || errno == ENOENT ? 0 : -errno;
 }
 
+/* Delete a group's log and its folder. `path` tells what failed. */
+static int delete_log(const char *data, uint32_t group, char path[PATH_MAX])
+{
+    char folder[CONFIG_PATH_BYTES];
+    if (group > 0 && !config_group_data(data, false, group, folder)) {
+        return 0;
+    }
+    (void)snprintf(path, PATH_MAX, "%.4000s/" DATA_LOG_NAME, group > 0 ? folder : data);
+    int result = delete_path(path, false);
+    if (result != 0 && (result != -ENOTDIR || group > 0)) {
+        return result == -ENOTDIR ? 0 : result;
+    }
+    *strrchr(path, '/') = '\0';
+    return delete_path(path, true);
+}
+
 int lab_remove_files(const struct lab *lab, struct fault *fault)
 {
     char path[PATH_MAX];
     int result = 0;
     for (uint32_t i = 1; i <= VOTERS_MAX && result == 0; i++) {
-        lab_path(lab, LAB_DATA "/" DATA_LOG_NAME, i, path);
-        result = delete_path(path, false);
-        if (result == 0 || result == -ENOTDIR) {
-            lab_path(lab, LAB_DATA, i, path);
-            result = delete_path(path, true);
+        char data[PATH_MAX];
+        lab_path(lab, LAB_DATA, i, data);
+        for (uint32_t group = GROUPS_MAX; group-- > 0 && result == 0;) {
+            result = delete_log(data, group, path);
         }
         if (result == 0) {
             lab_path(lab, LAB_OUTPUT, i, path);

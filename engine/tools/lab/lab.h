@@ -77,6 +77,7 @@ struct lab {
     uint64_t switch_inode;
     uint32_t host_count;
     struct lab_host hosts[LAB_HOSTS_MAX];
+    uint32_t queue_count; /* Of every interface; 0: the kernel's default. Only `lab up` knows it. */
     uint32_t node_count;
     struct process_id nodes[VOTERS_MAX]; /* Of node i + 1. */
 };

@@ -6,6 +6,7 @@
 #include "engine/os/file.h"
 #include "engine/tools/cluster/cluster_query.h"
 #include "engine/tools/common/create_log.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/lab/host.h"
 
 #include <errno.h>
@@ -36,6 +37,9 @@ int nodes_write_config(const struct lab *lab,
         return -error;
     }
     fprintf(file, "[cluster]\nid = %016" PRIx64 "\n", random_id());
+    if (cluster->group_count > 1) {
+        fprintf(file, "groups = %u\n", cluster->group_count);
+    }
     for (uint32_t i = 0; i < lab->host_count; i++) {
         if (lab->hosts[i].node != 0) {
             fprintf(file, "[node %u]\naddress = %s:%u\ndata = n%u\n", lab->hosts[i].node,
@@ -53,9 +57,8 @@ int nodes_write_config(const struct lab *lab,
     return 0;
 }
 
-int nodes_format(const struct lab *lab, const struct config *config, struct fault *fault)
+static int format_group(const struct config *config, struct fault *fault)
 {
-    ASSERT(config->node_count == lab->node_count);
     for (uint32_t i = 0; i < config->node_count && config->durability == CONFIG_DSYNC; i++) {
         const struct config_node *node = &config->nodes[i];
         char path[PATH_MAX];
@@ -76,6 +79,18 @@ int nodes_format(const struct lab *lab, const struct config *config, struct faul
         }
     }
     return 0;
+}
+
+int nodes_format(const struct lab *lab, const struct config *config, struct fault *fault)
+{
+    static struct config group; /* Large. */
+    int result = 0;
+    ASSERT(config->node_count == lab->node_count);
+    for (uint32_t i = 0; i < config->group_count && result == 0; i++) {
+        config_group(config, i, &group);
+        result = format_group(&group, fault);
+    }
+    return result;
 }
 
 void nodes_last_line(const struct lab *lab, uint32_t number, char line[NODES_LINE_BYTES])
@@ -212,11 +227,17 @@ int nodes_start(struct lab *lab, uint32_t number, struct fault *fault)
 /* ---- Waiting for a healthy cluster. ---- */
 
 /* In the child at the clients' host. */
-static int wait_until_healthy(const struct config *config, struct fault *fault)
+static int wait_until_healthy(const struct config *file, uint32_t group, struct fault *fault)
 {
+    static struct config config; /* Large, like the next. */
     static struct cluster_query cluster;
     char line[HEALTH_LINE_BYTES];
-    if (cluster_query_init(&cluster, config, fault) != 0) {
+    char label[24] = "";
+    if (file->group_count > 1) {
+        (void)snprintf(label, sizeof label, "group %u: ", group);
+    }
+    config_group(file, group, &config);
+    if (cluster_query_init(&cluster, &config, fault) != 0) {
         return fault->code;
     }
     cluster_wait_healthy(&cluster, &(struct health_wait){.timeout_ns = START_TIMEOUT_NS});
@@ -224,9 +245,9 @@ static int wait_until_healthy(const struct config *config, struct fault *fault)
     health_line(&cluster.health, line);
     if (!cluster.health.healthy) {
         return fault_set(fault, FAULT_UNAVAILABLE,
-                         "the nodes run, but the cluster is not healthy: %s", line);
+                         "the nodes run, but the cluster is not healthy: %s%s", label, line);
     }
-    printf("%s\n", line);
+    printf("%s%s\n", label, line);
     return 0;
 }
 
@@ -248,8 +269,9 @@ int nodes_wait_healthy(const struct lab *lab, struct fault *fault)
         if (result != 0) {
             fault_set(fault, FAULT_INTERNAL, "cannot enter the clients' host: %s",
                       strerror(-result));
-        } else {
-            (void)wait_until_healthy(&config, fault);
+        }
+        for (uint32_t group = 0; group < config.group_count && fault->code == 0; group++) {
+            (void)wait_until_healthy(&config, group, fault);
         }
         (void)!write(ends[1], fault, sizeof *fault);
         (void)fflush(stdout);

@@ -16,6 +16,7 @@
 
 struct lab_cluster {
     uint32_t node_count;
+    uint32_t group_count;
     uint64_t size_bytes; /* Of one log. */
     const char *durability;
     const char *spec; /* Of every node's port. */

@@ -43,6 +43,11 @@ static int nft(const struct lab *lab, const struct lab_text *text, struct fault 
 static int create_bridge(const struct lab *lab, struct fault *fault)
 {
     struct lab_text text = empty_input();
+    char queues[64] = "";
+    if (lab->queue_count != 0) {
+        (void)snprintf(queues, sizeof queues, "numtxqueues %u numrxqueues %u ", lab->queue_count,
+                       lab->queue_count);
+    }
     lab_text_add(&text, "link add name br0 type bridge stp_state 0 mcast_snooping 0\n"
                         "link set br0 addrgenmode none\nlink set br0 up\n");
     for (uint32_t i = 0; i < lab->host_count; i++) {
@@ -50,10 +55,10 @@ static int create_bridge(const struct lab *lab, struct fault *fault)
         char path[LAB_NAMESPACE_BYTES];
         lab_namespace(lab, i, path);
         lab_text_add(&text,
-                     "link add name %s type veth peer name eth0 netns %s\n"
+                     "link add name %s %stype veth peer name eth0 %snetns %s\n"
                      "link set dev %s addrgenmode none\n"
                      "link set dev %s master br0\nlink set dev %s up\n",
-                     name, path, name, name, name);
+                     name, queues, queues, path, name, name, name);
         if (strcmp(lab->spec, "udp") != 0) {
             /* A DPDK port would get the frames of UDP_SEGMENT as one packet, and drop it. */
             lab_text_add(&text, "link set dev %s gso_max_segs 1\n", name);

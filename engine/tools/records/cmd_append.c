@@ -4,6 +4,7 @@
  * for the offset of a repeated line (append_outcomes.c), it appends no further line.
  */
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/records/append.h"
 
 #include "engine/base/clock.h"
@@ -22,6 +23,7 @@ static struct append append_state; /* Large: without an initializer it takes no 
 
 static const struct option_row append_options[] = {
     OPTION_CONFIG(struct append, options.config_path),
+    OPTION_GROUP,
     {"session", "NAME",
      "Use the session of this name, which outlives the command: a line that is repeated with its "
      "number is appended only once",
@@ -139,7 +141,8 @@ static void append_lines(struct append *append, struct fault *fault)
 static int append_run(void *arguments)
 {
     struct append *append = arguments;
-    const struct thole_setup setup = {.stops_at_refused = true};
+    static struct config config; /* Large. */
+    const struct thole_setup setup = {.config = &config, .stops_at_refused = true};
     struct fault fault = {0};
     append->options.memory_bytes = APPEND_MEMORY_BYTES;
     append->options.records_max = APPEND_LINES_MAX;
@@ -147,7 +150,8 @@ static int append_run(void *arguments)
         append->options.timeout_ns = APPEND_TIMEOUT_NS;
     }
     append->search_offset = THOLE_START;
-    if (connect_open(&append->options, &setup, &append->client, &fault) != 0) {
+    if (groups_config(append->options.config_path, &config, &fault) != 0 ||
+        connect_open(&append->options, &setup, &append->client, &fault) != 0) {
         return command_fail(&fault);
     }
     if (append->first != 0) {

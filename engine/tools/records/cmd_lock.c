@@ -5,6 +5,7 @@
  */
 #include "engine/client/thole_embed.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/records/connect.h"
 #include "engine/tools/records/job_lines.h"
 
@@ -35,6 +36,7 @@ struct lock_command {
 
 static const struct option_row lock_options[] = {
     OPTION_CONFIG(struct lock_command, options.config_path),
+    OPTION_GROUP,
     {"append", NULL,
      "Append each line that COMMAND prints as a record, under the lock, and print its offset",
      OPTION_SWITCH(struct lock_command, appends)},
@@ -196,12 +198,14 @@ static int release(struct lock_command *command)
 
 static int lock_run(void *arguments)
 {
-    static struct job_lines relay; /* Large. */
+    static struct job_lines relay; /* Large, like the next. */
+    static struct config config;
     struct lock_command *command = arguments;
     struct fault fault = {0};
     command->relay = &relay;
-    if (thole_open_with(&command->options, &(struct thole_setup){0}, &command->client, &fault) !=
-        0) {
+    if (groups_config(command->options.config_path, &config, &fault) != 0 ||
+        thole_open_with(&command->options, &(struct thole_setup){.config = &config},
+                        &command->client, &fault) != 0) {
         return command_fail(&fault);
     }
     if (acquire(command, &fault) == 0) {

@@ -3,6 +3,7 @@
 #include "engine/base/level.h"
 #include "engine/tools/cluster/cluster_query.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 
 #include <inttypes.h>
@@ -21,6 +22,7 @@ struct position {
 
 static const struct option_row position_options[] = {
     OPTION_CONFIG(struct position, flags.path),
+    OPTION_GROUP,
     {NULL, "NAME", NULL, OPTION_NAME(struct position, name, READER_NAME_MAX)},
     {NULL, "OFFSET", NULL,
      OPTION_NUMBER(struct position, request.reader.offset, 0, CLIENT_OFFSET_MAX),

@@ -2,6 +2,7 @@
  * in how they choose the range. */
 #define _DEFAULT_SOURCE /* fwrite_unlocked() */
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 #include "engine/tools/records/record_reader.h"
 
@@ -21,6 +22,7 @@ struct read_command {
 
 static const struct option_row common_options[] = {
     OPTION_CONFIG(struct read_command, reader.path),
+    OPTION_GROUP,
     {"node", "N", "Read from this node (the leader)",
      OPTION_NODE(struct read_command, reader.read.node)},
     {"from", "OFFSET", "Start here (read: the log start; tail: the last ten)",

@@ -9,6 +9,7 @@
 #include "engine/client/lock/lock.h"
 #include "engine/tools/cluster/cluster_query.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 
 #include <inttypes.h>
@@ -37,6 +38,7 @@ struct sessions {
 
 static const struct option_row sessions_options[] = {
     OPTION_CONFIG(struct sessions, flags.path),
+    OPTION_GROUP,
     {"end", "NAME", "End the session of this name instead of listing all",
      OPTION_NAME(struct sessions, end, SESSION_NAME_MAX)},
     {"force", NULL, "End it even if it belongs to a lock that is held",

@@ -1,5 +1,6 @@
 /* record_reader.c: see record_reader.h. */
 #include "engine/tools/records/record_reader.h"
+#include "engine/tools/common/groups.h"
 
 #include "engine/base/clock.h"
 
@@ -29,8 +30,7 @@ static bool is_other_cluster(struct record_reader *reader, uint64_t now_ns)
         return false;
     }
     reader->config_read_ns = now_ns;
-    return config_load(&now, reader->path, &ignored) == 0 &&
-           now.cluster != thole_config(reader->client)->cluster;
+    return config_load(&now, reader->path, &ignored) == 0 && now.cluster != groups_file()->cluster;
 }
 
 /* Run the read until it ends. Returns the code of the fault. */
@@ -83,8 +83,10 @@ int record_reader_open(struct record_reader *reader, struct fault *fault)
 {
     const struct thole_options options = {
         .config_path = reader->path, .timeout_ns = READ_TIMEOUT_NS, .records_max = 1};
-    const struct thole_setup setup = {.only_reads = true};
-    if (connect_open(&options, &setup, &reader->client, fault) != 0) {
+    static struct config config; /* Large. */
+    const struct thole_setup setup = {.config = &config, .only_reads = true};
+    if (groups_config(reader->path, &config, fault) != 0 ||
+        connect_open(&options, &setup, &reader->client, fault) != 0) {
         return fault->code;
     }
     if (reader->read.node != 0) {

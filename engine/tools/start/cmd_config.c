@@ -1,5 +1,6 @@
 /* cmd_config.c: `thole config`: the configuration as thole reads it, with all defaults. */
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 
 #include "engine/base/assert.h"
@@ -22,6 +23,7 @@ struct config_command {
 
 static const struct option_row config_options[] = {
     OPTION_CONFIG(struct config_command, path),
+    OPTION_GROUP,
     {NULL, "FILE", NULL, OPTION_TEXT(struct config_command, argument)},
     OPTION_JSON(struct config_command, json),
     {0},
@@ -149,7 +151,9 @@ static int print_keys(const struct config *config,
                     path);
             }
         }
-        printf("%s = ", config_key_name(key));
+        /* The file of a group is for clients. They do not use this key, and 0.1.0 refuses it. */
+        bool is_comment = key == CONFIG_KEY_WRITE_CACHE && groups_has_choice();
+        printf("%s%s = ", is_comment ? "; " : "", config_key_name(key));
         payload_print((const uint8_t *)value, (uint32_t)strlen(value));
         print_remark(config, node, key);
         putchar('\n');
@@ -272,8 +276,12 @@ static int config_run(void *arguments)
     const struct config_command *command = arguments;
     static struct config config; /* Large. */
     struct fault fault = {0};
-    if (config_load(&config, command->path, &fault) != 0) {
+    if (groups_load(command->path, &fault) != 0) {
         return command_fail(&fault);
+    }
+    config = *groups_file();
+    if (groups_has_choice()) {
+        config_group(&config, groups_current(), &config);
     }
     for (uint32_t i = 0; i < config.node_count; i++) {
         if (config.nodes[i].data_fault[0] != '\0') {
@@ -294,7 +302,8 @@ const struct command command_config = {
         "Check a configuration, and print every key with its value as thole reads it. Defaults "
         "are marked, and paths are absolute. The output is a configuration file with the same "
         "meaning. With --json sizes are in bytes and times in nanoseconds, and `defaults` lists "
-        "the keys that are not in the file."
+        "the keys that are not in the file. With --group it prints a file for that group alone, "
+        "which clients of all versions accept."
         "\vExample:\n  thole config -c cluster.ini",
     .options = config_options,
     .arguments = &(struct config_command){0},

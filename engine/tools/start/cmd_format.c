@@ -1,6 +1,8 @@
-/* cmd_format.c: `thole format`: create the empty log of one node. */
+/* cmd_format.c: `thole format`: create the empty logs of one node, one for each group. */
+#include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
+#include "engine/tools/common/groups.h"
 
 #include "engine/base/text/units.h"
 #include "engine/config/config.h"
@@ -14,10 +16,12 @@ struct format {
     const char *path;
     uint32_t node;
     bool force;
+    bool keeps; /* The logs that exist. */
 };
 
 static const struct option_row format_options[] = {
     OPTION_CONFIG(struct format, path),
+    OPTION_GROUP,
     {"node", "N", "Create the log of this node", OPTION_NODE(struct format, node),
      .required = true},
     {"force", NULL, "Replace an existing log, if the new one fits; other files stay",
@@ -43,44 +47,96 @@ print_formatted(const struct config *config, const struct config_node *node, uin
             PAGE_BYTES >> 10);
 }
 
-/* Returns the code of the fault. */
-static int
-format_node(const struct format *format, const struct config *config, struct fault *fault)
+/* Get the current group's configuration and its node. NULL: the fault is set. */
+static const struct config_node *
+find_node(const struct format *format, struct config *config, struct fault *fault)
 {
+    if (groups_config(format->path, config, fault) != 0) {
+        return NULL;
+    }
     const struct config_node *node = config_node_of(config, format->node, fault);
-    if (node == NULL) {
-        return fault->code;
+    if (node != NULL && config->durability == CONFIG_MEMORY) {
+        fault_set(fault, FAULT_USAGE,
+                  "%s sets `durability = memory`, so its nodes have no logs to format",
+                  format->path);
     }
-    if (config->durability == CONFIG_MEMORY) {
-        return fault_set(fault, FAULT_USAGE,
-                         "%s sets `durability = memory`, so its nodes have no logs to format",
-                         format->path);
-    }
-    const struct format_config log = {
-        .cluster = config->cluster,
-        .store = random_id(),
-        .node = node->id,
-        .segment_bytes = config->segment_bytes,
-    };
-    uint64_t bytes = config->size_bytes / PAGE_BYTES * PAGE_BYTES;
-    if (disk_durability_check(node->data, config->cache_protected, fault) != 0 ||
-        create_log(node->data, bytes, &log, format->force, fault) != 0) {
-        return fault->code;
-    }
-    print_formatted(config, node, bytes);
-    return 0;
+    return fault->code == 0 ? node : NULL;
 }
 
-static int format_run(void *arguments)
+/* With several groups only the missing logs are created. */
+static bool is_kept(const struct format *format, const struct config *config)
+{
+    return format->keeps && groups_is_child() && group_logs_has(config, (uint8_t)format->node);
+}
+
+/* Refuse what format_group() would refuse. Writes nothing. */
+static int check_group(void *arguments)
 {
     static struct config config; /* Large. */
     const struct format *format = arguments;
     struct fault fault = {0};
-    if (config_load(&config, format->path, &fault) != 0 ||
-        format_node(format, &config, &fault) != 0) {
+    const struct config_node *node = find_node(format, &config, &fault);
+    if (node == NULL || (!is_kept(format, &config) && !format->force &&
+                         create_log_check(node->data, &fault) != 0)) {
         return command_fail(&fault);
     }
     return 0;
+}
+
+static int format_group(void *arguments)
+{
+    static struct config config; /* Large. */
+    const struct format *format = arguments;
+    struct fault fault = {0};
+    const struct config_node *node = find_node(format, &config, &fault);
+    if (node == NULL) {
+        return command_fail(&fault);
+    }
+    if (is_kept(format, &config)) {
+        fprintf(stderr, "kept the log in %s\n", node->data);
+        return 0;
+    }
+    const struct format_config log = {
+        .cluster = config.cluster,
+        .store = random_id(),
+        .node = node->id,
+        .segment_bytes = config.segment_bytes,
+    };
+    uint64_t bytes = config.size_bytes / PAGE_BYTES * PAGE_BYTES;
+    if (disk_durability_check(node->data, config.cache_protected, &fault) != 0 ||
+        create_log(node->data, bytes, &log, format->force, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    print_formatted(&config, node, bytes);
+    return 0;
+}
+
+static bool lacks_log(const struct format *format)
+{
+    static struct config config; /* Large. */
+    for (uint32_t group = 0; group < groups_file()->group_count; group++) {
+        config_group(groups_file(), group, &config);
+        if (!group_logs_has(&config, (uint8_t)format->node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int format_run(void *arguments)
+{
+    struct format *format = arguments;
+    struct fault fault = {0};
+    if (groups_load(format->path, &fault) != 0 ||
+        group_logs_check(groups_file(), (uint8_t)format->node, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    /* If none is missing, the command is refused as with one group. */
+    format->keeps = !format->force && lacks_log(format);
+    struct groups_job job = {groups_covered(), GROUPS_UNTIL_FAILURE, false, check_group, format};
+    int code = job.count > 1 ? groups_each(&job) : 0;
+    job.run = format_group;
+    return code != 0 ? code : groups_each(&job);
 }
 
 const struct command command_format = {
@@ -88,7 +144,8 @@ const struct command command_format = {
     .summary = "Create the empty log of one node",
     .usage = "[-c FILE] --node N",
     .help = "Create the empty log of a node in its data folder. Every block is written once, so "
-            "that no later write waits for the filesystem."
+            "that no later write waits for the filesystem. With several groups it creates the logs "
+            "that are missing, also while the node runs; --force replaces all."
             "\vExample:\n  thole format -c cluster.ini --node 1",
     .options = format_options,
     .arguments = &(struct format){0},

@@ -1,0 +1,90 @@
+/* group_logs.c: see group_logs.h. */
+#include "engine/tools/cluster/group_logs.h"
+
+#include "engine/config/group.h"
+#include "engine/tools/cluster/local_log.h"
+#include "engine/tools/common/create_log.h"
+#include "engine/tools/common/groups.h"
+
+#include <limits.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* The cluster id in the node's log at the place of a group; 0: there is no such log. */
+static uint64_t
+stored_cluster(const struct config *config, uint8_t node, uint32_t group, char path[PATH_MAX])
+{
+    char data[CONFIG_PATH_BYTES];
+    struct superblock superblock;
+    struct fault ignored = {0};
+    const struct config_node *self = config_node_of(config, node, &ignored);
+    bool is_there = self != NULL && config->durability == CONFIG_DSYNC &&
+                    group_logs_data(self->data, group, data) &&
+                    data_log_path(data, path, PATH_MAX) && access(path, F_OK) == 0 &&
+                    local_log_superblock(path, &superblock) && superblock.node == node;
+    return is_there ? superblock.cluster : 0;
+}
+
+bool group_logs_data(const char *data, uint32_t group, char out[CONFIG_PATH_BYTES])
+{
+    struct stat status;
+    bool is_device = stat(data, &status) == 0 && S_ISBLK(status.st_mode);
+    return config_group_data(data, is_device, group, out);
+}
+
+bool group_logs_has(const struct config *group, uint8_t node)
+{
+    char path[PATH_MAX];
+    return stored_cluster(group, node, 0, path) == group->cluster;
+}
+
+int group_logs_check(const struct config *file, uint8_t node, struct fault *fault)
+{
+    char path[PATH_MAX] = "";
+    for (uint32_t place = GROUPS_MAX; place-- > 0;) {
+        uint64_t stored = stored_cluster(file, node, place, path);
+        uint32_t owner = 0;
+        while (owner < GROUPS_MAX && config_group_id(file->cluster, owner) != stored) {
+            owner++;
+        }
+        if (stored == 0 || owner == GROUPS_MAX) {
+            continue;
+        }
+        if (owner != place) {
+            return fault_set(fault, FAULT_ENVIRONMENT,
+                             "%.200s is the log of group %u, in the place of group %u: move each "
+                             "log back, or correct the mounts and links",
+                             path, owner, place);
+        }
+        if (place >= file->group_count) {
+            return fault_set(fault, FAULT_USAGE,
+                             "%.200s is the log of group %u, but the last group of the "
+                             "configuration is %u: set `groups = %u` in [cluster]",
+                             path, place, file->group_count - 1, place + 1);
+        }
+    }
+    return 0;
+}
+
+uint32_t group_logs_count(const char *data)
+{
+    char folder[CONFIG_PATH_BYTES];
+    char path[PATH_MAX];
+    for (uint32_t group = GROUPS_MAX - 1; group > 0; group--) {
+        if (group_logs_data(data, group, folder) && data_log_path(folder, path, sizeof path) &&
+            access(path, F_OK) == 0) {
+            return group + 1;
+        }
+    }
+    return 1;
+}
+
+const char *group_logs_enter(const char *data)
+{
+    static char folder[CONFIG_PATH_BYTES];
+    if (!groups_is_child() || groups_current() == 0) {
+        return data;
+    }
+    /* No group has a path that is too long, and none has the empty one. */
+    return group_logs_data(data, groups_current(), folder) ? folder : "";
+}

@@ -1,0 +1,23 @@
+/* group_logs.h: the logs of a node's groups on this machine. Only reads, and takes no lock. */
+#ifndef ENGINE_TOOLS_CLUSTER_GROUP_LOGS_H
+#define ENGINE_TOOLS_CLUSTER_GROUP_LOGS_H
+
+#include "engine/config/config.h"
+
+/* Write the folder or device of a group into `out`. Returns false if its name is too long. */
+MUST_USE bool group_logs_data(const char *data, uint32_t group, char out[CONFIG_PATH_BYTES]);
+
+/* Whether the node has its log, with the configuration of one group. */
+bool group_logs_has(const struct config *group, uint8_t node);
+
+/* Refuse a log of one group in the place of another, and a log of a group that the file lacks.
+ * `file` has all groups. Returns the code of the fault. */
+MUST_USE int group_logs_check(const struct config *file, uint8_t node, struct fault *fault);
+
+/* How many groups DATA holds logs for: one more than the last of them, and at least 1. */
+uint32_t group_logs_count(const char *data);
+
+/* Returns `data`, or in a child of groups_each() the folder or device of its group. */
+const char *group_logs_enter(const char *data);
+
+#endif
