@@ -139,6 +139,7 @@ uint32_t survey_names(char names[SURVEY_INTERFACES_MAX][INTERFACE_NAME_BYTES])
 
 void survey_port(const struct nic_spec *spec,
                  struct nic_address self,
+                 uint32_t queue_count,
                  const struct survey_interface *found,
                  struct survey_port *port)
 {
@@ -146,8 +147,8 @@ void survey_port(const struct nic_spec *spec,
     struct interface_needs needs = {
         .spec = spec,
         .self = self,
-        .queue_count = 1,
-        .pinned_bytes = nic_dpdk_port_pinned_bytes(spec->kind),
+        .queue_count = queue_count,
+        .pinned_bytes = queue_count * nic_dpdk_port_pinned_bytes(spec->kind),
     };
     *port = (struct survey_port){0};
     for (uint32_t requirement = 0; requirement < INTERFACE_REQUIREMENTS; requirement++) {

@@ -69,10 +69,11 @@ MUST_USE int survey_interface(const char *name, struct survey_interface *found);
 /* Read the names of all interfaces, in the order of their indexes. Returns their number. */
 uint32_t survey_names(char names[SURVEY_INTERFACES_MAX][INTERFACE_NAME_BYTES]);
 
-/* Check a port with this spec, af_packet or af_xdp, as a start would. `found` describes the spec's
- * device; it is NULL if that does not exist. */
+/* Check a port with this spec, af_packet or af_xdp, and so many queues, as a start would. `found`
+ * describes the spec's device; it is NULL if that does not exist. */
 void survey_port(const struct nic_spec *spec,
                  struct nic_address self,
+                 uint32_t queue_count,
                  const struct survey_interface *found,
                  struct survey_port *port);
 

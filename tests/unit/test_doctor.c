@@ -533,6 +533,9 @@ static void interface_is_judged(void **state)
     facts.interface.xdp = (struct xdp_state){.id = 5, .ours = true};
     expect("XDP program", DOCTOR_NOTE, "");
     assert_non_null(strstr(row_of("XDP program")->current, "left by"));
+    facts.plan.group = 1;
+    facts.plan.group_count = 2;
+    expect("steering", DOCTOR_NOTE, "sudo ethtool -N eth1 flow-type udp4 dst-port 7001 action 3");
     facts.interface.xdp = (struct xdp_state){.id = 5, .unknown = true};
     expect("XDP program", DOCTOR_NOTE, "");
     facts.plan.spec.kind = NIC_AF_PACKET;

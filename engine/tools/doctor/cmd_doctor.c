@@ -77,6 +77,7 @@ static void plan_demo(struct doctor_plan *plan)
 {
     static struct config cluster; /* Large. */
     config_default_local(&cluster, DEMO_NODES);
+    plan->group_count = 1;
     plan->durable = true;
     plan->data = plan->data != NULL ? plan->data : ".";
     plan->log_bytes = DEMO_NODES * (DEMO_LOG_BYTES + DEMO_DISK_TEST_BYTES);
@@ -99,12 +100,14 @@ static int plan_node(struct doctor_plan *plan, struct fault *fault)
         return fault->code;
     }
     plan->cluster = cluster.cluster;
+    plan->group = groups_current();
+    plan->group_count = groups_file()->group_count;
     plan->has_peers = cluster.node_count > 1;
     plan->durable = cluster.durability == CONFIG_DSYNC;
     plan->cache_protected = cluster.cache_protected;
     plan->data = self->data;
     plan->log_bytes = cluster.size_bytes;
-    plan->memory_bytes = groups_file()->group_count * node_memory_bytes(&cluster, self);
+    plan->memory_bytes = plan->group_count * node_memory_bytes(&cluster, self);
     plan->spec_text = plan->spec_text != NULL ? plan->spec_text : self->spec;
     plan->self = self->address;
     plan->host = self->host[0] != '\0' ? self->host : NULL;

@@ -37,7 +37,7 @@ static int survey_entry(const char *name, struct net_entry *entry)
     for (uint32_t i = 0; i < PORT_KINDS && result == 0; i++) {
         entry->specs[i] = (struct nic_spec){.kind = port_kinds[i]};
         (void)snprintf(entry->specs[i].device, INTERFACE_NAME_BYTES, "%.15s", name);
-        survey_port(&entry->specs[i], (struct nic_address){0}, &entry->found, &entry->ports[i]);
+        survey_port(&entry->specs[i], (struct nic_address){0}, 1, &entry->found, &entry->ports[i]);
     }
     return result;
 }

@@ -51,7 +51,9 @@ struct doctor_plan {
     const char *config; /* The configuration file; NULL: the demo. */
     uint32_t node;
     uint64_t cluster;
-    bool has_peers; /* Other nodes exist, which can repair a damaged log. */
+    uint32_t group;       /* That is judged. */
+    uint32_t group_count; /* Of the file; at least 1. */
+    bool has_peers;       /* Other nodes exist, which can repair a damaged log. */
     bool durable;
     bool cache_protected; /* By `write_cache` in [storage]. */
     enum idle_mode idle;

@@ -40,8 +40,8 @@ static void collect_interface(struct doctor_facts *facts)
 {
     const struct nic_spec *spec = &facts->plan.spec;
     facts->has_interface = survey_interface(spec->device, &facts->interface) == 0;
-    survey_port(spec, facts->plan.self, facts->has_interface ? &facts->interface : NULL,
-                &facts->port);
+    survey_port(spec, facts->plan.self, facts->plan.group_count,
+                facts->has_interface ? &facts->interface : NULL, &facts->port);
     if (facts->has_interface) {
         uint32_t mtu;
         int result = interface_mtu_check(spec, facts->interface.interface.mtu,
@@ -53,7 +53,7 @@ static void collect_interface(struct doctor_facts *facts)
 static void collect_net(struct doctor_facts *facts)
 {
     const struct nic_spec *spec = &facts->plan.spec;
-    facts->port_locked_bytes = nic_dpdk_port_pinned_bytes(spec->kind);
+    facts->port_locked_bytes = facts->plan.group_count * nic_dpdk_port_pinned_bytes(spec->kind);
     int result = 0;
     switch (spec->kind) {
     case NIC_RING:

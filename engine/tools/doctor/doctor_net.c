@@ -113,6 +113,19 @@ static void judge_xdp(const struct doctor_facts *facts, struct doctor_rows *rows
     }
 }
 
+/* The card's rules are not read, so this is always a note. */
+static void judge_steering(const struct doctor_plan *plan, struct doctor_rows *rows)
+{
+    uint32_t queue = plan->spec.queue + plan->group;
+    struct doctor_row *row =
+        doctor_add(rows, "steering", DOCTOR_NOTE, "a rule of the card for each group",
+                   "not checked: without a rule for queue %u, %s", queue,
+                   plan->spec.has_queue ? "packets of this group may be lost"
+                                        : "other groups hand packets over");
+    doctor_remedy(row, "sudo ethtool -N %s flow-type udp4 dst-port %u action %u", plan->spec.device,
+                  plan->self.port, queue);
+}
+
 static void judge_interface(const struct doctor_facts *facts, struct doctor_rows *rows)
 {
     static const struct {
@@ -134,7 +147,10 @@ static void judge_interface(const struct doctor_facts *facts, struct doctor_rows
             lacks_address(facts, requirements[i].name, requirements[i].required, rows)) {
             continue;
         }
-        doctor_add_fault(rows, requirements[i].name, requirements[i].required,
+        bool has_groups = i == INTERFACE_QUEUES && facts->plan.group_count > 1;
+        doctor_add_fault(rows, requirements[i].name,
+                         has_groups ? "for af_xdp one for each group, or `q=` in the spec"
+                                    : requirements[i].required,
                          &facts->port.faults[i], requirements[i].current);
     }
     if (!facts->has_interface) {
@@ -153,6 +169,10 @@ static void judge_interface(const struct doctor_facts *facts, struct doctor_rows
     judge_link(facts, rows);
     if (facts->plan.spec.kind == NIC_AF_XDP) {
         judge_xdp(facts, rows);
+    }
+    if (facts->plan.spec.kind == NIC_AF_XDP && facts->plan.group_count > 1 &&
+        doctor_has_address(&facts->plan)) {
+        judge_steering(&facts->plan, rows);
     }
 }
 
