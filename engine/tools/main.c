@@ -63,6 +63,7 @@ static const struct {
     {&command_floor_disk},
     {&command_floor_net},
     {&command_floor_all},
+    {&command_floor_serve},
     {&command_lab_up, "Test with faults, on this machine"},
     {&command_lab_status},
     {&command_lab_shell},

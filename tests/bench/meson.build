@@ -23,6 +23,8 @@ foreach name, parts : {
   'failover_long': ['failover/test_failover_long.py', ['measure']],
   'failover_running': ['failover/test_running.py', ['commands']],
   'flags': ['sweep/test_flags.py', ['default', 'asan']],
+  'floor_ports': ['results/test_floor_ports.py', ['network']],
+  'floor_servers': ['results/test_floor_servers.py', ['commands']],
   'folder': ['results/test_folder.py', ['default', 'asan']],
   'generators': ['groups/test_generators.py', ['default', 'asan']],
   'groups': ['groups/test_groups.py', ['default', 'asan', 'tsan']],
