@@ -58,6 +58,8 @@ if not client_only
   libcrypto = dependency('libcrypto')
   threads = dependency('threads')
 endif
+# engine/seal/libsodium.c loads that library at run time, so nothing links it.
+has_libsodium = cc.has_header('sodium.h', required: client_only ? get_option('libsodium') : true)
 
 # What the client library needs: of net/ and storage/ the part before subdir_done().
 subdir('engine/base')

@@ -24,13 +24,18 @@ struct nic_address {
 };
 #define NIC_ADDRESS_BYTES 24u /* For the text of an address. */
 
+/* What the holder of a key may send. Each role includes the ones before it. */
+enum nic_role { NIC_ROLE_NONE, NIC_ROLE_READER, NIC_ROLE_WRITER, NIC_ROLE_ADMIN, NIC_ROLE_NODE };
+
 /* A received frame. `data` has no particular alignment, so copy headers out of it. It stays valid
  * until nic_rx_release(). */
 struct nic_frame {
     const uint8_t *data;
     uint32_t bytes;
     struct nic_address from;
-    void *owner; /* The implementation's buffer. */
+    uint8_t role;    /* The sender's enum nic_role. NIC_ROLE_NONE: the port has no keys. */
+    bool was_sealed; /* The port has verified a tag, which took the place of the checksum. */
+    void *owner;     /* The implementation's buffer. */
 };
 
 /* A frame to send: `head`, followed by `body`. The port copies both before tx_burst() returns. */
@@ -97,7 +102,14 @@ struct nic {
     bool link_is_down;       /* At the latest check. Ports without a link never set it. */
     bool shares_device;      /* It is one of several queues of a port. */
     struct capture *capture; /* NULL: no capture. */
+    struct nic *inner;       /* The port that this layer wraps; NULL: it is no layer. */
 };
+
+/* The port itself, also behind a layer. It has the counters, the link and the capture. */
+static inline struct nic *nic_device(struct nic *nic)
+{
+    return nic->inner != NULL ? nic->inner : nic;
+}
 
 /* Receive up to `frames_max` frames, 1 to RX_BURST_MAX. Returns their number. */
 static inline uint32_t nic_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t frames_max)

@@ -68,6 +68,36 @@
 #define RX_BURST_MAX          32u   /* Frames of one receive call, and of one send call. */
 #define TX_BURST_MAX          32u
 
+/* ---- Keys and sealed frames (engine/seal/seal.h) ---- */
+
+#define KEYS_MAX     256u /* Of one key file. */
+#define KEY_NAME_MAX 40u
+
+#define SEAL_DESTINATIONS (2u * NODES_MAX) /* Addresses to which a port begins handshakes. */
+#define SEAL_CLIENTS      16384u           /* Sessions of a node for its clients. */
+#define SEAL_ADDRESS_SESSIONS                                                                      \
+    4u                            /* Proven sessions with one address, and as many unproven ones.  \
+                                   */
+#define SEAL_EVICTION_STEPS   64u /* Slots among which a new session finds its own. */
+#define SEAL_IDLE_NS          5000000000ull /* A session that is silent so long may be evicted. */
+#define SEAL_SWEEP_NS         100000000u /* Between two searches for expired sessions, to wipe. */
+#define SEAL_SWEEP_STEPS      64u
+#define SEAL_RENEW_FRAMES     (1u << 26)
+#define SEAL_RENEW_NS         600000000000ull
+#define SEAL_WINDOW_FRAMES    1024u /* A frame that so many others have overtaken is dropped. */
+#define SEAL_CIPHERS          64u   /* Sessions whose expanded keys are cached. */
+#define SEAL_HELD_FRAMES      4u    /* That wait for the session with one address. */
+#define SEAL_HELD_BYTES       512u  /* Of each. */
+#define SEAL_HELD_NS          200000000u
+#define SEAL_HELLO_REPEAT_NS  10000000u   /* It doubles with each repeat, up to 16 times as long. */
+#define SEAL_HANDSHAKE_NS     3000000000u /* A handshake without an answer is given up. */
+#define SEAL_HELLOS_WAITING   64u         /* Of clients, and as many of peers. */
+#define SEAL_HANDSHAKES_PER_S 2000u       /* With clients, and as many with peers. */
+#define SEAL_CHECKS_PER_ANSWER                                                                     \
+    8u /* HELLO frames with a wrong tag that cost as much as one answer. */
+#define SEAL_REFUSALS_PER_S 10000u
+#define SEAL_RATE_BURST     64u /* Handshakes, or refusals, that may exceed their rate. */
+
 /* ---- Streams: entries from the leader to one follower ---- */
 
 #define STREAM_ENTRIES_MAX         256u /* Sent and not yet acknowledged as received. */

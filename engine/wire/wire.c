@@ -228,8 +228,10 @@ const char *wire_role_name(enum wire_role role)
 
 /* Copy the head, and check that the frame is complete and its checksum correct. */
 static enum wire_reason
-head_decode(const uint8_t *data, uint32_t bytes, struct head_layout *head, uint32_t *head_bytes)
+head_decode(const struct nic_frame *received, struct head_layout *head, uint32_t *head_bytes)
 {
+    const uint8_t *data = received->data;
+    uint32_t bytes = received->bytes;
     struct header_layout *header = &head->header;
     if (bytes < WIRE_HEADER_BYTES) {
         return WIRE_DROP_short_frame;
@@ -248,7 +250,8 @@ head_decode(const uint8_t *data, uint32_t bytes, struct head_layout *head, uint3
         return WIRE_DROP_wrong_length;
     }
     if (header->kind >= sizeof fixed_bytes || fixed_bytes[header->kind] == 0) {
-        return WIRE_DROP_unknown_kind;
+        return wire_refused_role(data, bytes) != NIC_ROLE_NONE ? WIRE_DROP_key_required
+                                                               : WIRE_DROP_unknown_kind;
     }
     *head_bytes = WIRE_HEADER_BYTES + fixed_bytes[header->kind];
     if (bytes < *head_bytes) {
@@ -256,6 +259,9 @@ head_decode(const uint8_t *data, uint32_t bytes, struct head_layout *head, uint3
     }
     memcpy((uint8_t *)head + WIRE_HEADER_BYTES, data + WIRE_HEADER_BYTES,
            *head_bytes - WIRE_HEADER_BYTES);
+    if (received->was_sealed) {
+        return WIRE_DROP_ok;
+    }
     uint32_t crc = header->crc;
     header->crc = 0;
     uint32_t computed_crc = crc32c(0, head, *head_bytes);
@@ -351,12 +357,27 @@ enum wire_reason wire_decode(const struct wire_self *self,
                              struct wire_frame *out,
                              struct wire_counters *counters)
 {
+    return wire_receive(self, &(struct nic_frame){.data = data, .bytes = bytes}, out, counters);
+}
+
+enum wire_reason wire_receive(const struct wire_self *self,
+                              const struct nic_frame *received,
+                              struct wire_frame *out,
+                              struct wire_counters *counters)
+{
+    const uint8_t *data = received->data;
+    uint32_t bytes = received->bytes;
     ASSERT(data != NULL);
     ASSERT(self->node <= NODE_ID_MAX);
     uint64_t *counts = (uint64_t *)(void *)counters;
     struct head_layout head;
     uint32_t head_bytes = 0;
-    enum wire_reason reason = head_decode(data, bytes, &head, &head_bytes);
+    enum wire_reason reason = head_decode(received, &head, &head_bytes);
+    /* Before the addresses, because a node queries an unknown sender. */
+    if (received->role != NIC_ROLE_NONE && reason == WIRE_DROP_ok &&
+        received->role < wire_role_of(data, bytes)) {
+        reason = WIRE_DROP_role_too_low;
+    }
     if (reason == WIRE_DROP_ok) {
         reason = header_check(self, &head.header);
     }

@@ -2,8 +2,8 @@
  *
  * wire_decode() makes every check, once. All other code only asserts what it guarantees. It drops
  * bad frames without a reply, and counts them by reason. Integers are little endian, and
- * docs/reference/wire.md has the layout of every frame. Each header reserves room for an
- * authentication tag (design D17), which must be zero.
+ * docs/reference/wire.md has the layout of every frame. Each header has room for the tag of
+ * engine/seal/, which is zero by the time that a frame is decoded.
  *
  *     frame = header (WIRE_HEADER_BYTES) | fixed part of its kind | payload
  *
@@ -20,6 +20,7 @@
 #include "engine/raft/raft.h"
 #include "engine/wire/admin_frames.h"
 #include "engine/wire/flow_frames.h"
+#include "net/nic.h"
 
 #include <stdint.h>
 
@@ -475,7 +476,7 @@ struct wire_frame {
     X(ok) X(short_frame) X(long_frame) X(wrong_length) X(wrong_magic) X(newer_version) \
     X(wrong_version) X(unknown_kind) X(wrong_crc) X(wrong_cluster) X(wrong_group) \
     X(wrong_destination) X(own_frame) X(unknown_sender) X(wrong_boot) X(nonzero_tag) X(bad_field) \
-    X(absurd_term)
+    X(absurd_term) X(role_too_low) X(key_required)
 /* clang-format on */
 COUNTERS_DECLARE(wire, WIRE_COUNTERS);
 
@@ -503,6 +504,22 @@ MUST_USE enum wire_reason wire_decode(const struct wire_self *self,
                                       uint32_t bytes,
                                       struct wire_frame *out,
                                       struct wire_counters *counters);
+
+/* Decode a frame that a port has received. Beyond wire_decode() this checks the sender's role, and
+ * accepts a verified tag in place of the CRC. */
+MUST_USE enum wire_reason wire_receive(const struct wire_self *self,
+                                       const struct nic_frame *received,
+                                       struct wire_frame *out,
+                                       struct wire_counters *counters);
+
+/* The lowest role that may send some frame of a kind, and the lowest that may send this frame. An
+ * unknown kind needs NIC_ROLE_NODE. `bytes` is at least FRAME_BYTES_MIN. */
+enum nic_role wire_kind_role(enum wire_kind kind);
+enum nic_role wire_role_of(const uint8_t *data, uint32_t bytes);
+
+/* If the frame says that a node refuses a plain frame (WIRE_DROP_key_required): the role that this
+ * needed. Otherwise NIC_ROLE_NONE. Any host can forge such a frame. */
+enum nic_role wire_refused_role(const uint8_t *data, uint32_t bytes);
 
 /* Encode the header and the fixed part into `head`, which has WIRE_HEAD_BYTES_MAX bytes. Returns
  * their size. The caller sends the payload behind them.

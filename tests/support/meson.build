@@ -12,7 +12,7 @@ assert_mock = declare_dependency(
 # These need no cmocka.
 models = declare_dependency(
   link_with: static_library(
-    'models', 'disk_model.c', 'frames.c', 'loop_nic.c', 'walk_check.c', kwargs: support,
+    'models', 'disk_model.c', 'frames.c', 'loop_nic.c', 'seal_world.c', 'walk_check.c', kwargs: support,
   ),
   include_directories: root,
 )

@@ -253,8 +253,7 @@ static uint32_t
 receive_frame(struct client *client, const struct nic_frame *received, uint64_t now_ns)
 {
     struct wire_frame frame;
-    if (wire_decode(&client->self, received->data, received->bytes, &frame,
-                    &client->wire_counters) != WIRE_DROP_ok) {
+    if (wire_receive(&client->self, received, &frame, &client->wire_counters) != WIRE_DROP_ok) {
         return 0;
     }
     client_versions_receive(client, &frame);

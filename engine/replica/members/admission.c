@@ -3,8 +3,7 @@
 
 bool replica_decode(struct replica *r, const struct nic_frame *received, struct wire_frame *frame)
 {
-    enum wire_reason reason =
-        wire_decode(&r->self, received->data, received->bytes, frame, &r->wire_counters);
+    enum wire_reason reason = wire_receive(&r->self, received, frame, &r->wire_counters);
     if (reason != WIRE_DROP_ok) {
         r->counters.frames_dropped++;
         if (reason == WIRE_DROP_unknown_sender && frame->header.from != 0) {

@@ -124,7 +124,7 @@ bool replica_decode_reply(struct replica *r,
         .incarnation = r->self.incarnation,
     };
     struct wire_counters ignored = {0}; /* replica_decode() counts frames that are no reply. */
-    if (wire_decode(&client, received->data, received->bytes, reply, &ignored) != WIRE_DROP_ok ||
+    if (wire_receive(&client, received, reply, &ignored) != WIRE_DROP_ok ||
         reply->header.token > r->members->queries.token) {
         return false;
     }

@@ -1,0 +1,61 @@
+/* crypto.c: see crypto.h. */
+#include "engine/seal/crypto.h"
+
+#include <string.h>
+
+#define NONCE_BYTES 12u
+
+/* Noise: four zeros, then the counter; big endian for AESGCM and little endian for ChaChaPoly. */
+static void nonce_write(enum suite suite, uint64_t counter, uint8_t nonce[NONCE_BYTES])
+{
+    uint64_t ordered = suite == SUITE_AESGCM ? __builtin_bswap64(counter) : counter;
+    memset(nonce, 0, NONCE_BYTES - sizeof ordered);
+    memcpy(nonce + NONCE_BYTES - sizeof ordered, &ordered, sizeof ordered);
+}
+
+void cipher_init(const struct sodium *sodium,
+                 struct cipher *cipher,
+                 enum suite suite,
+                 const uint8_t key[CRYPTO_KEY_BYTES])
+{
+    cipher->suite = suite;
+    if (suite == SUITE_AESGCM) {
+        ASSERT(sodium->has_aes);
+        int result = sodium->aes_expand((void *)cipher->state, key);
+        ASSERT(result == 0);
+    } else {
+        memcpy(cipher->state, key, CRYPTO_KEY_BYTES);
+    }
+}
+
+void cipher_seal(const struct sodium *sodium,
+                 const struct cipher *cipher,
+                 const struct cipher_message *message,
+                 uint8_t tag[CRYPTO_TAG_BYTES])
+{
+    uint8_t nonce[NONCE_BYTES];
+    nonce_write(cipher->suite, message->nonce, nonce);
+    const void *key = cipher->state;
+    int result = cipher->suite == SUITE_AESGCM
+                     ? sodium->aes_seal(message->out, tag, NULL, message->in, message->in_bytes,
+                                        message->data, message->data_bytes, NULL, nonce, key)
+                     : sodium->chacha_seal(message->out, tag, NULL, message->in, message->in_bytes,
+                                           message->data, message->data_bytes, NULL, nonce, key);
+    ASSERT(result == 0);
+}
+
+bool cipher_open(const struct sodium *sodium,
+                 const struct cipher *cipher,
+                 const struct cipher_message *message,
+                 const uint8_t tag[CRYPTO_TAG_BYTES])
+{
+    uint8_t nonce[NONCE_BYTES];
+    nonce_write(cipher->suite, message->nonce, nonce);
+    const void *key = cipher->state;
+    int result = cipher->suite == SUITE_AESGCM
+                     ? sodium->aes_open(message->out, NULL, message->in, message->in_bytes, tag,
+                                        message->data, message->data_bytes, nonce, key)
+                     : sodium->chacha_open(message->out, NULL, message->in, message->in_bytes, tag,
+                                           message->data, message->data_bytes, nonce, key);
+    return result == 0;
+}

@@ -1,0 +1,258 @@
+/* initiator.c: begins handshakes with nodes, and holds short frames until a session is there.
+ *
+ * The latest frames without payload are held even after they were sent. The node may have restarted
+ * and lost the session, and a lost PRE_VOTE would cost a failover another election timeout.
+ *
+ * REFUSED is not authentic. It may start a handshake, but it never ends a session.
+ */
+#include "engine/seal/internal.h"
+
+#define REPEAT_NS_MAX (16ull * SEAL_HELLO_REPEAT_NS)
+
+static struct destination *destination_find(struct seal *seal, struct nic_address address)
+{
+    for (uint32_t i = 0; i < seal->config.destinations_max; i++) {
+        struct destination *destination = &seal->destinations[i];
+        if (destination->used_ns != 0 && nic_address_equal(destination->address, address)) {
+            return destination;
+        }
+    }
+    return NULL;
+}
+
+static struct link *opening_link(struct seal *seal, const struct destination *destination)
+{
+    struct link *link = link_find(seal, destination->opening, destination->address);
+    return link != NULL && link->state == LINK_OPENING ? link : NULL;
+}
+
+static void end_handshake(struct seal *seal, struct destination *destination)
+{
+    struct link *link = opening_link(seal, destination);
+    if (link != NULL) {
+        link_end(seal, link);
+    }
+    destination->repeat_ns = 0;
+    seal->sodium.wipe(&destination->noise, sizeof destination->noise);
+}
+
+/* A new destination replaces the one that was unused for longest. */
+static struct destination *destination_use(struct seal *seal, struct nic_address address)
+{
+    struct destination *found = destination_find(seal, address);
+    if (UNLIKELY(found == NULL)) {
+        found = &seal->destinations[0];
+        for (uint32_t i = 1; i < seal->config.destinations_max; i++) {
+            found = seal->destinations[i].used_ns < found->used_ns ? &seal->destinations[i] : found;
+        }
+        end_handshake(seal, found);
+        *found = (struct destination){.address = address};
+    }
+    found->used_ns = seal->now_ns;
+    return found;
+}
+
+/* The wait for the next repeat is the age of the handshake, so it doubles. */
+static void send_hello(struct seal *seal, struct destination *destination, const struct link *link)
+{
+    uint64_t wait_ns = seal->now_ns - link->made_ns + SEAL_HELLO_REPEAT_NS;
+    destination->hello_ns = seal->now_ns;
+    destination->repeat_ns = seal->now_ns + (wait_ns < REPEAT_NS_MAX ? wait_ns : REPEAT_NS_MAX);
+    if (seal->state->due_ns == 0 || destination->repeat_ns < seal->state->due_ns) {
+        seal->state->due_ns = destination->repeat_ns;
+    }
+    seal->counters.hellos_sent++;
+    seal_send_own(seal, link->address, &link->hello, sizeof link->hello);
+}
+
+static void begin_handshake(struct seal *seal, struct destination *destination, enum suite suite)
+{
+    end_handshake(seal, destination);
+    struct link *link = link_add(seal, destination->address, true);
+    if (link == NULL) {
+        return;
+    }
+    link_enter(seal, link, LINK_OPENING);
+    link->suite = suite;
+    link->key = seal->keys.own;
+    link->role = NIC_ROLE_NODE;
+    link->is_initiator = true;
+    struct hello_layout *hello = &link->hello;
+    hello->prefix = seal_prefix(seal, WIRE_HELLO, sizeof *hello);
+    hello->prefix.from = seal->config.node;
+    hello->prefix.group = destination->group;
+    hello->prefix.session = link->number;
+    memcpy(hello->key_id, seal->key_ids[link->key], sizeof hello->key_id);
+    hello->suite = (uint8_t)suite;
+    hello->encrypts = seal->keys.encrypts;
+    struct noise *noise = &destination->noise;
+    noise_init(&seal->sodium, noise, suite, seal->keys.keys[link->key].secret, hello,
+               offsetof(struct hello_layout, message));
+    seal_random(seal, noise->secret, sizeof noise->secret);
+    noise_write_first(&seal->sodium, noise, hello->message);
+    seal->sodium.wipe_stack(HANDSHAKE_STACK_BYTES);
+    destination->opening = link->number;
+    send_hello(seal, destination, link);
+}
+
+static void want_session(struct seal *seal, struct destination *destination)
+{
+    const struct link *link = opening_link(seal, destination);
+    if (link == NULL || link->key != seal->keys.own) {
+        begin_handshake(seal, destination, seal->sodium.has_aes ? SUITE_AESGCM : SUITE_CHACHAPOLY);
+    } else if (seal->now_ns - destination->hello_ns >= SEAL_HELLO_REPEAT_NS) {
+        send_hello(seal, destination, link);
+    }
+}
+
+bool initiator_prepare(struct seal *seal, const struct nic_send *send, const struct link *link)
+{
+    uint32_t bytes = send->head_bytes + send->body_bytes;
+    bool is_held = bytes <= SEAL_HELD_BYTES && (send->body_bytes == 0 || link == NULL);
+    bool needs_session = link == NULL || link_is_old(seal, link);
+    if (!is_held && LIKELY(!needs_session)) {
+        return false;
+    }
+    struct destination *destination = destination_use(seal, send->to);
+    memcpy(&destination->group, send->head + offsetof(struct prefix_layout, group),
+           sizeof destination->group);
+    if (is_held) {
+        struct held_frame *held = &destination->held[destination->held_next++ % SEAL_HELD_FRAMES];
+        held->held_ns = seal->now_ns;
+        held->bytes = bytes;
+        held->was_sent = link != NULL;
+        memcpy(held->data, send->head, send->head_bytes);
+        if (send->body_bytes > 0) {
+            memcpy(held->data + send->head_bytes, send->body, send->body_bytes);
+        }
+    }
+    if (UNLIKELY(needs_session)) {
+        want_session(seal, destination);
+    }
+    return is_held;
+}
+
+void initiator_release(struct seal *seal, struct link *link)
+{
+    struct destination *destination = destination_find(seal, link->address);
+    if (destination == NULL) {
+        return;
+    }
+    struct nic_send sends[SEAL_HELD_FRAMES];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < SEAL_HELD_FRAMES; i++) {
+        struct held_frame *held =
+            &destination->held[(destination->held_next + i) % SEAL_HELD_FRAMES];
+        if (held->bytes > 0 && seal->now_ns - held->held_ns < SEAL_HELD_NS &&
+            (!held->was_sent || destination->has_lost_frames)) {
+            struct nic_send send = {
+                .to = link->address, .head = held->data, .head_bytes = held->bytes};
+            sends[count] = seal_frame(seal, link, &send, count);
+            count++;
+            held->bytes = 0;
+        }
+    }
+    destination->has_lost_frames = false;
+    if (count > 0) {
+        seal->counters.tx_held += count;
+        (void)nic_tx_burst(seal->nic.inner, sends, count);
+    }
+}
+
+/* A forged WELCOME must not spoil the handshake, so this works on a copy of its state. */
+static bool read_welcome(struct seal *seal,
+                         const struct destination *destination,
+                         const struct welcome_layout *welcome,
+                         struct link *link)
+{
+    struct noise noise = destination->noise;
+    struct grant_layout grant;
+    bool is_valid =
+        noise_read_second(&seal->sodium, &noise, welcome->message, sizeof grant, &grant) &&
+        grant.role >= NIC_ROLE_READER && grant.role <= NIC_ROLE_NODE;
+    if (is_valid) {
+        noise_split(&seal->sodium, &noise, link->tx_key, link->rx_key);
+        link->remote_number = grant.session;
+        link->granted = (enum nic_role)grant.role;
+        link->encrypts = grant.encrypts != 0;
+    }
+    seal->sodium.wipe(&noise, sizeof noise);
+    seal->sodium.wipe_stack(HANDSHAKE_STACK_BYTES);
+    return is_valid;
+}
+
+void initiator_welcome(struct seal *seal, const struct nic_frame *frame)
+{
+    struct welcome_layout welcome;
+    memcpy(&welcome, frame->data, sizeof welcome);
+    struct destination *destination = destination_find(seal, frame->from);
+    struct link *link = destination == NULL ? NULL : opening_link(seal, destination);
+    if (link == NULL) {
+        seal->counters.rx_replayed++;
+        return;
+    }
+    struct prefix_layout expected = seal_welcome_prefix(seal, &link->hello);
+    if (memcmp(&welcome.prefix, &expected, sizeof expected) != 0 ||
+        !rate_allows(&seal->state->welcomes, HANDSHAKE_COST_NS, seal->now_ns) ||
+        !read_welcome(seal, destination, &welcome, link)) {
+        seal->counters.handshakes_invalid++;
+        return;
+    }
+    link_enter(seal, link, LINK_PROVEN);
+    link_note_heard(seal, link);
+    end_handshake(seal, destination);
+    if (link->granted >= seal->refusal.needed) {
+        seal->refusal = (struct seal_refusal){0};
+    }
+    initiator_release(seal, link);
+}
+
+void initiator_refused(struct seal *seal, const struct nic_frame *frame)
+{
+    struct refused_layout refused;
+    memcpy(&refused, frame->data, sizeof refused);
+    seal->counters.rx_refusals++;
+    if (refused.cause == WIRE_REFUSED_PLAIN && seal->keys.sends_plain) {
+        seal_note_refusal(seal, SEAL_KEY_REQUIRED, frame->from);
+    } else if (refused.cause == WIRE_REFUSED_SESSION) {
+        const struct link *link = link_choose(seal, frame->from, false);
+        if (link != NULL && refused.prefix.session == link->remote_number &&
+            refused.prefix.counter < link->tx_counter) {
+            struct destination *destination = destination_use(seal, frame->from);
+            destination->group = link->hello.prefix.group;
+            destination->has_lost_frames = true;
+            want_session(seal, destination);
+        }
+        return;
+    }
+    struct destination *destination = destination_find(seal, frame->from);
+    const struct link *link = destination == NULL ? NULL : opening_link(seal, destination);
+    if (link == NULL || refused.prefix.session != link->number) {
+        return;
+    }
+    if (refused.cause == WIRE_REFUSED_KEY) {
+        seal_note_refusal(seal, SEAL_UNKNOWN_KEY, frame->from);
+    } else if (refused.cause == WIRE_REFUSED_SUITE && link->suite == SUITE_AESGCM) {
+        begin_handshake(seal, destination, SUITE_CHACHAPOLY); /* It is slower, but as safe. */
+    }
+}
+
+uint64_t initiator_poll(struct seal *seal)
+{
+    uint64_t due_ns = UINT64_MAX;
+    for (uint32_t i = 0; i < seal->config.destinations_max; i++) {
+        struct destination *destination = &seal->destinations[i];
+        if (destination->repeat_ns != 0 && destination->repeat_ns <= seal->now_ns) {
+            const struct link *link = opening_link(seal, destination);
+            if (link == NULL || seal->now_ns - link->made_ns >= SEAL_HANDSHAKE_NS) {
+                end_handshake(seal, destination);
+            } else {
+                send_hello(seal, destination, link);
+            }
+        }
+        if (destination->repeat_ns != 0 && destination->repeat_ns < due_ns) {
+            due_ns = destination->repeat_ns;
+        }
+    }
+    return due_ns;
+}

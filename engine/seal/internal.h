@@ -1,0 +1,226 @@
+/* internal.h: the state of the layer, for the files of this folder.
+ *
+ * Everything that belongs to a session is in struct seal_state and its arrays. All zeros there
+ * means that there are no sessions, which is what the child of a fork() finds.
+ */
+#ifndef ENGINE_SEAL_INTERNAL_H
+#define ENGINE_SEAL_INTERNAL_H
+
+#include "engine/base/mem.h"
+#include "engine/seal/noise.h"
+#include "engine/seal/replay_window.h"
+#include "engine/seal/seal.h"
+#include "engine/wire/seal_frames.h"
+
+#include <sys/types.h>
+
+#define LINK_SLOTS_MAX 65536u /* The lower half of a session's number is its slot. */
+
+enum link_state {
+    LINK_FREE,
+    LINK_PLAIN,    /* No session: the address has sent a plain request, and gets plain replies. */
+    LINK_OPENING,  /* This side has sent HELLO. */
+    LINK_UNPROVEN, /* This side has sent WELCOME, and sends nothing else. */
+    LINK_PROVEN,
+};
+
+/* A session of the layer. The engine's other sessions are those of clients, in the log. */
+struct link {
+    enum link_state state;
+    enum suite suite;
+    struct nic_address address;
+    uint32_t next; /* 1 + the next slot with the same hash of the address; 0: none. */
+    uint32_t number;
+    uint32_t remote_number;
+    uint32_t tx_counter;
+    uint32_t key;          /* Its place in seal.keys. */
+    enum nic_role role;    /* Of the other side. */
+    enum nic_role granted; /* Of this side. */
+    bool is_peer;          /* The other side is a node. */
+    bool is_initiator;
+    bool encrypts;
+    uint64_t made_ns;
+    uint64_t heard_ns;
+    uint64_t made_order; /* Values of seal_state.order, because times may be equal. */
+    uint64_t heard_order;
+    struct replay_window window;
+    uint8_t tx_key[CRYPTO_KEY_BYTES];
+    uint8_t rx_key[CRYPTO_KEY_BYTES];
+    struct hello_layout hello; /* Both are kept to be repeated. */
+    struct welcome_layout welcome;
+};
+
+struct link_ciphers {
+    const struct link *link; /* NULL: unused. */
+    struct cipher tx;
+    struct cipher rx;
+};
+
+struct held_frame {
+    uint64_t held_ns;
+    uint32_t bytes; /* 0: none. */
+    bool was_sent;
+    uint8_t data[SEAL_HELD_BYTES];
+};
+
+/* A node with which this side begins handshakes. */
+struct destination {
+    struct nic_address address;
+    uint64_t used_ns;   /* 0: unused. */
+    uint64_t hello_ns;  /* When the latest HELLO left. */
+    uint64_t repeat_ns; /* When the next one is due; 0: never. */
+    uint32_t opening;   /* The number of the session in LINK_OPENING, if that still exists. */
+    uint32_t held_next;
+    uint16_t group;
+    bool has_lost_frames; /* The node has refused a frame, because it lacks the session. */
+    struct noise noise;
+    struct held_frame held[SEAL_HELD_FRAMES];
+};
+
+/* A limit on the rate of some work. Each piece moves `busy_ns` on by its cost. */
+struct rate {
+    uint64_t busy_ns;
+};
+
+struct hello_queue {
+    struct rate rate;
+    uint32_t first;
+    uint32_t count;
+    struct waiting_hello {
+        struct nic_address from;
+        struct hello_layout hello;
+    } waiting[SEAL_HELLOS_WAITING];
+};
+
+struct seal_state {
+    uint64_t order;
+    uint64_t due_ns; /* When handshakes need work; 0: never. It may be too early. */
+    uint64_t sweep_ns;
+    uint32_t sweep_slot;
+    uint32_t proven_count;
+    uint32_t peer_hand; /* Where the search for a slot goes on. */
+    uint32_t client_hand;
+    struct rate refusals;
+    struct rate welcomes;
+    struct hello_queue peer_hellos;
+    struct hello_queue client_hellos;
+    struct link_ciphers ciphers[SEAL_CIPHERS];
+};
+
+struct seal {
+    struct nic nic;
+    struct seal_config config; /* With the defaults filled in. */
+    struct sodium sodium;
+    struct seal_counters counters;
+    struct seal_refusal refusal;
+    struct nic_address plain_sender;
+    uint64_t now_ns; /* Of the current burst. */
+    uint64_t hash_factor;
+    uint32_t peer_slots; /* The first slots of `links`. The others are for clients. */
+    uint32_t slot_count;
+    pid_t process; /* Only where the kernel cannot wipe state_mem for a child; otherwise 0. */
+    struct seal_state *state;
+    struct link *links;
+    uint32_t *buckets; /* slot_count chains, by the hash of the address. */
+    struct destination *destinations;
+    uint8_t *rx_buffers; /* A burst of FRAME_BYTES_MAX each. */
+    uint8_t *tx_buffers;
+    struct seal_keys keys;
+    uint8_t key_ids[KEYS_MAX][WIRE_KEY_ID_BYTES];
+    struct mem state_mem;
+    struct mem mem;
+};
+
+static inline struct seal *to_seal(struct nic *nic)
+{
+    ASSERT(seal_is_layer(nic));
+    return (struct seal *)(void *)nic;
+}
+
+static inline void seal_random(const struct seal *seal, void *out, uint32_t bytes)
+{
+    seal->config.environment.random(seal->config.environment.context, out, bytes);
+}
+
+/* The earliest time for more work, of which one piece costs `cost_ns`. */
+static inline uint64_t rate_free_ns(const struct rate *rate, uint64_t cost_ns)
+{
+    uint64_t burst_ns = (SEAL_RATE_BURST - 1) * cost_ns;
+    return rate->busy_ns > burst_ns ? rate->busy_ns - burst_ns : 0;
+}
+
+static inline void rate_spend(struct rate *rate, uint64_t cost_ns, uint64_t now_ns)
+{
+    rate->busy_ns = (rate->busy_ns > now_ns ? rate->busy_ns : now_ns) + cost_ns;
+}
+
+static inline bool rate_allows(struct rate *rate, uint64_t cost_ns, uint64_t now_ns)
+{
+    if (rate_free_ns(rate, cost_ns) > now_ns) {
+        return false;
+    }
+    rate_spend(rate, cost_ns, now_ns);
+    return true;
+}
+
+#define HANDSHAKE_COST_NS (1000000000ull / SEAL_HANDSHAKES_PER_S)
+#define REFUSAL_COST_NS   (1000000000ull / SEAL_REFUSALS_PER_S)
+/* More than libsodium's deepest call, whose locals hold secrets. */
+#define HANDSHAKE_STACK_BYTES 8192u
+
+/* ---- seal.c ---- */
+
+/* Read the clock, before a burst uses any session. */
+void seal_begin_burst(struct seal *seal);
+void seal_note_refusal(struct seal *seal, enum seal_cause cause, struct nic_address node);
+
+/* ---- links.c: the table of sessions. ---- */
+
+/* A new session, or NULL if all slots near the hand are in use. */
+struct link *link_add(struct seal *seal, struct nic_address address, bool is_peer);
+/* Change the state. The oldest session in that state ends if its address then has too many. */
+void link_enter(struct seal *seal, struct link *link, enum link_state state);
+void link_end(struct seal *seal, struct link *link);
+/* The session with this number and address, or NULL. */
+struct link *link_find(struct seal *seal, uint32_t number, struct nic_address address);
+/* The next session with an address, or NULL. `after` is NULL for the first. */
+struct link *link_next(struct seal *seal, struct nic_address address, const struct link *after);
+/* The session in which a frame goes to an address, or NULL. Only a reply may go to a client. */
+struct link *link_choose(struct seal *seal, struct nic_address address, bool is_reply);
+bool link_is_old(const struct seal *seal, const struct link *link);
+void link_note_heard(struct seal *seal, struct link *link);
+const struct link_ciphers *link_ciphers(struct seal *seal, const struct link *link);
+void links_sweep(struct seal *seal);
+
+/* ---- initiator.c ---- */
+
+/* Keep a short frame for a node, and begin a handshake if `link` is missing or old. Returns whether
+ * the frame is kept. */
+bool initiator_prepare(struct seal *seal, const struct nic_send *send, const struct link *link);
+void initiator_welcome(struct seal *seal, const struct nic_frame *frame);
+void initiator_refused(struct seal *seal, const struct nic_frame *frame);
+/* Send the frames that wait for a session with this node, which has just been proven. */
+void initiator_release(struct seal *seal, struct link *link);
+/* Repeat the HELLO frames that are due. Returns when the next one is, or UINT64_MAX. */
+uint64_t initiator_poll(struct seal *seal);
+
+/* ---- responder.c ---- */
+
+void responder_hello(struct seal *seal, const struct nic_frame *frame);
+void responder_refuse(struct seal *seal, const struct nic_frame *frame, enum wire_refusal cause);
+/* Answer at most one HELLO. Returns when the next answer is due, or UINT64_MAX. */
+uint64_t responder_poll(struct seal *seal);
+
+/* ---- send.c and receive.c ---- */
+
+/* Seal a frame into buffer `number` of the burst. Returns what to pass to the port. */
+struct nic_send
+seal_frame(struct seal *seal, struct link *link, const struct nic_send *send, uint32_t number);
+/* Send a frame of the layer itself. */
+void seal_send_own(struct seal *seal, struct nic_address to, const void *frame, uint32_t bytes);
+struct prefix_layout seal_prefix(const struct seal *seal, enum wire_seal_kind kind, uint32_t bytes);
+struct prefix_layout seal_welcome_prefix(const struct seal *seal, const struct hello_layout *hello);
+uint32_t seal_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count);
+uint32_t seal_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t frames_max);
+
+#endif

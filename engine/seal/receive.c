@@ -1,0 +1,186 @@
+/* receive.c: opens incoming frames, and passes those of the layer itself on. See seal.h.
+ *
+ * Invariant: a sealed frame changes its session only after its tag is verified. Frames are opened
+ * into buffers of the layer, so those of the port are released at once.
+ */
+#include "engine/seal/internal.h"
+
+/* Verify the tag, and write the frame to `out` as its sender encoded it, but for the CRC. */
+static bool unseal(struct seal *seal,
+                   const struct link *link,
+                   const struct nic_frame *frame,
+                   struct prefix_layout prefix,
+                   uint8_t *out)
+{
+    uint32_t readable_bytes = prefix.form == WIRE_ENCRYPTED ? WIRE_HEADER_BYTES : frame->bytes;
+    memcpy(out, frame->data, readable_bytes);
+    memset(out + WIRE_TAG_OFFSET, 0, WIRE_TAG_BYTES);
+    struct cipher_message message = {
+        .nonce = prefix.counter,
+        .data = out,
+        .data_bytes = readable_bytes,
+        .in = frame->data + readable_bytes,
+        .out = out + readable_bytes,
+        .in_bytes = frame->bytes - readable_bytes,
+    };
+    bool is_authentic = cipher_open(&seal->sodium, &link_ciphers(seal, link)->rx, &message,
+                                    frame->data + WIRE_TAG_OFFSET);
+    prefix.form = WIRE_PLAIN;
+    prefix.session = 0;
+    prefix.counter = 0;
+    memcpy(out, &prefix, sizeof prefix);
+    return is_authentic;
+}
+
+/* Returns the sender's role, or NIC_ROLE_NONE to drop the frame. So do the next two. */
+static enum nic_role receive_sealed(struct seal *seal,
+                                    const struct nic_frame *frame,
+                                    struct prefix_layout prefix,
+                                    uint8_t *out)
+{
+    struct link *link = link_find(seal, prefix.session, frame->from);
+    if (UNLIKELY(link == NULL || link->state == LINK_OPENING)) {
+        seal->counters.rx_unknown_session++;
+        responder_refuse(seal, frame, WIRE_REFUSED_SESSION);
+        return NIC_ROLE_NONE;
+    }
+    if (UNLIKELY(!unseal(seal, link, frame, prefix, out))) {
+        /* After a restart another session may have the number by chance. */
+        seal->counters.rx_wrong_tag++;
+        responder_refuse(seal, frame, WIRE_REFUSED_SESSION);
+        return NIC_ROLE_NONE;
+    }
+    if (UNLIKELY(!replay_is_new(&link->window, prefix.counter))) {
+        seal->counters.rx_replayed++;
+        return NIC_ROLE_NONE;
+    }
+    replay_accept(&link->window, prefix.counter);
+    link_note_heard(seal, link);
+    link->encrypts |= prefix.form == WIRE_ENCRYPTED; /* The sender's file has changed. */
+    if (UNLIKELY(link->state == LINK_UNPROVEN)) {
+        link_enter(seal, link, LINK_PROVEN);
+        if (link->is_peer) {
+            initiator_release(seal, link);
+        }
+    }
+    if (UNLIKELY(seal->refusal.cause != SEAL_NOT_REFUSED) &&
+        seal->refusal.cause != SEAL_ROLE_TOO_LOW) {
+        seal->refusal = (struct seal_refusal){0};
+    }
+    seal->counters.rx_sealed++;
+    return link->role;
+}
+
+static void note_plain_client(struct seal *seal, struct nic_address address)
+{
+    struct link *link = link_next(seal, address, NULL);
+    while (link != NULL && link->state != LINK_PLAIN) {
+        link = link_next(seal, address, link);
+    }
+    link = link != NULL ? link : link_add(seal, address, false);
+    if (link != NULL) {
+        link->made_ns = seal->now_ns;
+        link_note_heard(seal, link);
+    }
+}
+
+static enum nic_role receive_plain(struct seal *seal,
+                                   const struct nic_frame *frame,
+                                   struct prefix_layout prefix,
+                                   uint8_t *out)
+{
+    if (wire_role_of(frame->data, frame->bytes) > seal->keys.plain_role) {
+        seal->counters.rx_plain_refused++;
+        responder_refuse(seal, frame, WIRE_REFUSED_PLAIN);
+        return NIC_ROLE_NONE;
+    }
+    if (prefix.kind >= WIRE_REQUEST && !wire_claims_client_reply(frame->data, frame->bytes)) {
+        note_plain_client(seal, frame->from);
+    }
+    memcpy(out, frame->data, frame->bytes);
+    seal->plain_sender = frame->from;
+    seal->counters.rx_plain++;
+    return seal->keys.plain_role;
+}
+
+static enum nic_role receive(struct seal *seal, const struct nic_frame *frame, uint8_t *out)
+{
+    struct prefix_layout prefix = {0};
+    if (LIKELY(frame->bytes >= FRAME_BYTES_MIN && frame->bytes <= FRAME_BYTES_MAX)) {
+        memcpy(&prefix, frame->data, sizeof prefix);
+    }
+    if (UNLIKELY(prefix.magic != WIRE_MAGIC || prefix.version != WIRE_VERSION ||
+                 prefix.cluster != seal->config.cluster || prefix.frame_bytes != frame->bytes ||
+                 prefix.form > WIRE_ENCRYPTED)) {
+        seal->counters.rx_malformed++;
+    } else if (LIKELY(prefix.form != WIRE_PLAIN)) {
+        return receive_sealed(seal, frame, prefix, out);
+    } else if (prefix.kind < WIRE_HELLO || prefix.kind > WIRE_REFUSED) {
+        return receive_plain(seal, frame, prefix, out);
+    } else if (prefix.kind == WIRE_HELLO && frame->bytes == sizeof(struct hello_layout)) {
+        responder_hello(seal, frame);
+    } else if (prefix.kind == WIRE_WELCOME && frame->bytes == sizeof(struct welcome_layout)) {
+        initiator_welcome(seal, frame);
+    } else if (prefix.kind == WIRE_REFUSED && frame->bytes == sizeof(struct refused_layout)) {
+        initiator_refused(seal, frame);
+    } else {
+        seal->counters.handshakes_invalid++;
+    }
+    return NIC_ROLE_NONE;
+}
+
+/* Receive one burst of the port, and append what it yields to the `count` frames. Returns their new
+ * number. */
+static uint32_t
+receive_burst(struct seal *seal, struct nic_frame *frames, uint32_t count, uint32_t frames_max)
+{
+    struct nic_frame received[RX_BURST_MAX];
+    uint32_t received_count = nic_rx_burst(seal->nic.inner, received, frames_max - count);
+    if (received_count == 0) {
+        return count;
+    }
+    seal_begin_burst(seal);
+    for (uint32_t i = 0; i < received_count; i++) {
+        uint8_t *out = seal->rx_buffers + (size_t)count * FRAME_BYTES_MAX;
+        enum nic_role role = receive(seal, &received[i], out);
+        if (LIKELY(role != NIC_ROLE_NONE)) {
+            frames[count++] = (struct nic_frame){
+                .data = out,
+                .bytes = received[i].bytes,
+                .from = received[i].from,
+                .role = (uint8_t)role,
+                .was_sealed = received[i].data[offsetof(struct prefix_layout, form)] != WIRE_PLAIN,
+            };
+        }
+    }
+    nic_rx_release(seal->nic.inner, received, received_count);
+    return count;
+}
+
+static void poll_handshakes(struct seal *seal)
+{
+    seal_begin_burst(seal);
+    if (seal->state->due_ns != 0 && seal->now_ns >= seal->state->due_ns) {
+        uint64_t answer_ns = responder_poll(seal);
+        uint64_t repeat_ns = initiator_poll(seal);
+        uint64_t due_ns = answer_ns < repeat_ns ? answer_ns : repeat_ns;
+        seal->state->due_ns = due_ns == UINT64_MAX ? 0 : due_ns;
+    }
+}
+
+uint32_t seal_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t frames_max)
+{
+    struct seal *seal = to_seal(nic);
+    uint32_t count = 0;
+    /* A short burst must not leave frames in the port that its descriptor does not signal. The port
+     * gets no new ones while it has those, so this ends. */
+    do {
+        count = receive_burst(seal, frames, count, frames_max);
+    } while (count < frames_max && nic->inner->has_more_frames);
+    nic->has_more_frames = nic->inner->has_more_frames;
+    nic->link_is_down = nic->inner->link_is_down;
+    if (UNLIKELY(seal->state->due_ns != 0)) {
+        poll_handshakes(seal);
+    }
+    return count;
+}

@@ -1,0 +1,198 @@
+/* responder.c: a node answers handshakes, and refuses frames.
+ *
+ * A HELLO waits in a queue, and each burst answers at most one, so handshakes cannot starve
+ * commits. Peers have a queue and a rate of their own. Every frame from here answers one frame, and
+ * is no longer than that.
+ */
+#include "engine/seal/internal.h"
+
+void responder_refuse(struct seal *seal, const struct nic_frame *frame, enum wire_refusal cause)
+{
+    struct prefix_layout prefix;
+    struct refused_layout refused = {
+        .prefix = seal_prefix(seal, WIRE_REFUSED, sizeof refused),
+        .cause = (uint8_t)cause,
+        .role = cause == WIRE_REFUSED_PLAIN ? (uint8_t)wire_role_of(frame->data, frame->bytes) : 0,
+    };
+    ASSERT(frame->bytes >= sizeof refused);
+    if (seal->config.node == 0 ||
+        !rate_allows(&seal->state->refusals, REFUSAL_COST_NS, seal->now_ns)) {
+        return;
+    }
+    memcpy(&prefix, frame->data, sizeof prefix);
+    refused.prefix.from = seal->config.node;
+    refused.prefix.group = prefix.group;
+    refused.prefix.session = prefix.session;
+    refused.prefix.counter = prefix.counter;
+    seal->counters.tx_refusals++;
+    seal_send_own(seal, frame->from, &refused, sizeof refused);
+}
+
+static void
+refuse_hello(struct seal *seal, const struct waiting_hello *waiting, enum wire_refusal cause)
+{
+    struct nic_frame frame = {.data = (const uint8_t *)&waiting->hello,
+                              .bytes = sizeof waiting->hello,
+                              .from = waiting->from};
+    seal->counters.hellos_unknown_key += cause == WIRE_REFUSED_KEY;
+    seal->counters.hellos_busy += cause == WIRE_REFUSED_BUSY;
+    responder_refuse(seal, &frame, cause);
+}
+
+/* The place of the key that a HELLO names, or keys.count. */
+static uint32_t key_of(const struct seal *seal, const struct hello_layout *hello)
+{
+    uint32_t key = 0;
+    while (key < seal->keys.count &&
+           memcmp(seal->key_ids[key], hello->key_id, sizeof hello->key_id) != 0) {
+        key++;
+    }
+    return key;
+}
+
+/* A command that uses the key file of a node is still a client, and cannot speak Raft. */
+static enum nic_role
+role_of(const struct seal *seal, const struct hello_layout *hello, uint32_t key)
+{
+    enum nic_role role = seal->keys.keys[key].role;
+    return role == NIC_ROLE_NODE && hello->prefix.from == 0 ? NIC_ROLE_ADMIN : role;
+}
+
+/* Whether this HELLO has a session already. It gets the same WELCOME until that is proven. */
+static bool repeat_welcome(struct seal *seal, const struct waiting_hello *waiting)
+{
+    for (struct link *link = NULL; (link = link_next(seal, waiting->from, link)) != NULL;) {
+        if (memcmp(&link->hello, &waiting->hello, sizeof link->hello) == 0) {
+            if (link->state == LINK_UNPROVEN) {
+                seal_send_own(seal, link->address, &link->welcome, sizeof link->welcome);
+            }
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_waiting(const struct hello_queue *queue, const struct waiting_hello *waiting)
+{
+    for (uint32_t i = 0; i < queue->count; i++) {
+        const struct waiting_hello *other =
+            &queue->waiting[(queue->first + i) % SEAL_HELLOS_WAITING];
+        if (nic_address_equal(other->from, waiting->from) &&
+            memcmp(&other->hello, &waiting->hello, sizeof other->hello) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void responder_hello(struct seal *seal, const struct nic_frame *frame)
+{
+    struct waiting_hello waiting = {.from = frame->from};
+    const struct hello_layout *hello = &waiting.hello;
+    memcpy(&waiting.hello, frame->data, sizeof waiting.hello);
+    /* A node's own HELLO may be reflected to it. */
+    if (seal->config.node == 0 || hello->prefix.from == seal->config.node) {
+        seal->counters.handshakes_invalid++;
+        return;
+    }
+    uint32_t key = key_of(seal, hello);
+    if (key == seal->keys.count) {
+        refuse_hello(seal, &waiting, WIRE_REFUSED_KEY);
+        return;
+    }
+    if (hello->suite != SUITE_CHACHAPOLY &&
+        (hello->suite != SUITE_AESGCM || !seal->sodium.has_aes)) {
+        refuse_hello(seal, &waiting, WIRE_REFUSED_SUITE);
+        return;
+    }
+    bool is_peer = role_of(seal, hello, key) == NIC_ROLE_NODE;
+    struct hello_queue *queue = is_peer ? &seal->state->peer_hellos : &seal->state->client_hellos;
+    if (repeat_welcome(seal, &waiting) || is_waiting(queue, &waiting)) {
+        seal->counters.rx_replayed++;
+    } else if (queue->count == SEAL_HELLOS_WAITING) {
+        refuse_hello(seal, &waiting, WIRE_REFUSED_BUSY);
+    } else {
+        queue->waiting[(queue->first + queue->count++) % SEAL_HELLOS_WAITING] = waiting;
+        seal->state->due_ns = seal->now_ns;
+    }
+}
+
+/* Make the session for an authentic HELLO, and send WELCOME. */
+static void
+welcome(struct seal *seal, const struct waiting_hello *waiting, uint32_t key, struct noise *noise)
+{
+    enum nic_role role = role_of(seal, &waiting->hello, key);
+    struct link *link = link_add(seal, waiting->from, role == NIC_ROLE_NODE);
+    if (link == NULL) {
+        refuse_hello(seal, waiting, WIRE_REFUSED_BUSY);
+        return;
+    }
+    link_enter(seal, link, LINK_UNPROVEN);
+    link->suite = noise->suite;
+    link->remote_number = waiting->hello.prefix.session;
+    link->key = key;
+    link->role = role;
+    link->granted = NIC_ROLE_NODE;
+    link->encrypts = waiting->hello.encrypts != 0 || seal->keys.encrypts;
+    link->hello = waiting->hello;
+    link->welcome.prefix = seal_welcome_prefix(seal, &link->hello);
+    struct grant_layout grant = {link->number, (uint8_t)role, link->encrypts};
+    seal_random(seal, noise->secret, sizeof noise->secret);
+    if (!noise_write_second(&seal->sodium, noise, &grant, sizeof grant, link->welcome.message)) {
+        seal->counters.handshakes_invalid++;
+        link_end(seal, link);
+        return;
+    }
+    noise_split(&seal->sodium, noise, link->rx_key, link->tx_key);
+    seal->counters.hellos_answered++;
+    seal_send_own(seal, link->address, &link->welcome, sizeof link->welcome);
+}
+
+/* Returns whether the HELLO was authentic, which makes it expensive. */
+static bool answer(struct seal *seal, const struct waiting_hello *waiting)
+{
+    const struct hello_layout *hello = &waiting->hello;
+    uint32_t key = key_of(seal, hello);
+    if (key == seal->keys.count) { /* The keys were replaced while it waited. */
+        refuse_hello(seal, waiting, WIRE_REFUSED_KEY);
+        return false;
+    }
+    struct noise noise;
+    noise_init(&seal->sodium, &noise, (enum suite)hello->suite, seal->keys.keys[key].secret, hello,
+               offsetof(struct hello_layout, message));
+    bool is_authentic = noise_read_first(&seal->sodium, &noise, hello->message);
+    if (is_authentic) {
+        welcome(seal, waiting, key, &noise);
+    } else {
+        seal->counters.handshakes_invalid++;
+    }
+    seal->sodium.wipe(&noise, sizeof noise);
+    seal->sodium.wipe_stack(HANDSHAKE_STACK_BYTES);
+    return is_authentic;
+}
+
+static uint64_t queue_due_ns(const struct hello_queue *queue)
+{
+    return queue->count == 0 ? UINT64_MAX : rate_free_ns(&queue->rate, HANDSHAKE_COST_NS);
+}
+
+uint64_t responder_poll(struct seal *seal)
+{
+    struct hello_queue *peers = &seal->state->peer_hellos;
+    struct hello_queue *clients = &seal->state->client_hellos;
+    bool has_answered = false;
+    for (uint32_t i = 0; i < SEAL_CHECKS_PER_ANSWER && !has_answered; i++) {
+        struct hello_queue *queue = queue_due_ns(peers) <= seal->now_ns ? peers : clients;
+        if (queue_due_ns(queue) > seal->now_ns) {
+            break;
+        }
+        has_answered = answer(seal, &queue->waiting[queue->first]);
+        queue->first = (queue->first + 1) % SEAL_HELLOS_WAITING;
+        queue->count--;
+        rate_spend(&queue->rate, HANDSHAKE_COST_NS / (has_answered ? 1 : SEAL_CHECKS_PER_ANSWER),
+                   seal->now_ns);
+    }
+    uint64_t due_ns = queue_due_ns(peers);
+    due_ns = queue_due_ns(clients) < due_ns ? queue_due_ns(clients) : due_ns;
+    return due_ns > seal->now_ns ? due_ns : seal->now_ns;
+}

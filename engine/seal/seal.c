@@ -1,0 +1,305 @@
+/* seal.c: opens and closes the layer, and replaces its keys. See seal.h. */
+#define _DEFAULT_SOURCE /* getrandom(), madvise() */
+#include "engine/seal/internal.h"
+
+#include "engine/base/clock.h"
+
+#include <errno.h>
+#include <sys/mman.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#define LINE_BYTES      64u
+#define ALIGNMENT_BYTES (4u * LINE_BYTES) /* Lost between the parts of one region. */
+
+_Static_assert(KEY_SECRET_BYTES == CRYPTO_KEY_BYTES, "a secret is Noise's psk");
+_Static_assert(SEAL_RENEW_FRAMES <= UINT32_MAX / 2, "a counter never wraps");
+
+COUNTERS_DEFINE(seal, SEAL_COUNTERS);
+
+static const struct seal *to_const_seal(const struct nic *nic)
+{
+    ASSERT(seal_is_layer(nic));
+    return (const struct seal *)(const void *)nic;
+}
+
+void seal_begin_burst(struct seal *seal)
+{
+    if (UNLIKELY(seal->process != 0) && seal->process != getpid()) {
+        seal->sodium.wipe(seal->state_mem.base, seal->state_mem.bytes);
+        seal->process = getpid();
+    }
+    seal->now_ns = seal->config.environment.now_ns(seal->config.environment.context);
+    links_sweep(seal);
+}
+
+/* ---- Keys ---- */
+
+/* The place of the same secret with the same role in `keys`, or keys->count. */
+static uint32_t place_of(const struct seal_key *key, const struct seal_keys *keys)
+{
+    uint32_t at = 0;
+    while (at < keys->count &&
+           (keys->keys[at].role != key->role ||
+            memcmp(keys->keys[at].secret, key->secret, KEY_SECRET_BYTES) != 0)) {
+        at++;
+    }
+    return at;
+}
+
+static void keep_sessions(struct seal *seal, const struct seal_keys *keys)
+{
+    uint32_t places[KEYS_MAX] = {0};
+    for (uint32_t i = 0; i < seal->keys.count; i++) {
+        places[i] = place_of(&seal->keys.keys[i], keys);
+    }
+    for (uint32_t i = 0; i < seal->slot_count; i++) {
+        struct link *link = &seal->links[i];
+        bool is_plain = link->state == LINK_PLAIN;
+        if (link->state == LINK_FREE || (is_plain && keys->plain_role != NIC_ROLE_NONE)) {
+            continue;
+        }
+        if (is_plain || places[link->key] == keys->count) {
+            link_end(seal, link);
+        } else {
+            link->key = places[link->key];
+        }
+    }
+}
+
+void seal_set_keys(struct nic *nic, const struct seal_keys *keys)
+{
+    static const uint8_t label[] = "thole key id";
+    struct seal *seal = to_seal(nic);
+    ASSERT(keys->count <= KEYS_MAX);
+    ASSERT(keys->own < keys->count);
+    ASSERT(seal->config.node == 0 || keys->keys[keys->own].role == NIC_ROLE_NODE);
+    keep_sessions(seal, keys);
+    seal->sodium.wipe(&seal->keys, sizeof seal->keys);
+    seal->keys.count = keys->count;
+    seal->keys.own = keys->own;
+    seal->keys.encrypts = keys->encrypts;
+    if (seal->config.node != 0) {
+        seal->keys.sends_plain = keys->sends_plain;
+        seal->keys.plain_role = keys->plain_role;
+    }
+    for (uint32_t i = 0; i < keys->count; i++) {
+        uint8_t hash[CRYPTO_KEY_BYTES];
+        ASSERT(keys->keys[i].role != NIC_ROLE_NONE);
+        seal->keys.keys[i] = keys->keys[i];
+        (void)seal->sodium.hmac(hash, label, sizeof label - 1, keys->keys[i].secret);
+        memcpy(seal->key_ids[i], hash, WIRE_KEY_ID_BYTES);
+    }
+    seal->sodium.wipe_stack(HANDSHAKE_STACK_BYTES);
+    seal->refusal = (struct seal_refusal){0};
+}
+
+/* ---- What the layer reports ---- */
+
+void seal_note_refusal(struct seal *seal, enum seal_cause cause, struct nic_address node)
+{
+    struct seal_refusal *refusal = &seal->refusal;
+    if (refusal->cause == SEAL_ROLE_TOO_LOW && cause != SEAL_ROLE_TOO_LOW) {
+        return; /* What is certain outweighs what is claimed. */
+    }
+    if (refusal->cause != cause) {
+        *refusal = (struct seal_refusal){.cause = cause, .since_ns = seal->now_ns};
+    }
+    refusal->latest_ns = seal->now_ns;
+    refusal->node = node;
+}
+
+struct seal_refusal seal_refusal(const struct nic *nic)
+{
+    return seal_is_layer(nic) ? to_const_seal(nic)->refusal : (struct seal_refusal){0};
+}
+
+uint64_t seal_deadline_ns(const struct nic *nic)
+{
+    uint64_t due_ns = seal_is_layer(nic) ? to_const_seal(nic)->state->due_ns : 0;
+    return due_ns == 0 ? UINT64_MAX : due_ns;
+}
+
+const struct seal_counters *seal_counters(const struct nic *nic)
+{
+    return &to_const_seal(nic)->counters;
+}
+
+struct seal_facts seal_facts(const struct nic *nic)
+{
+    const struct seal *seal = to_const_seal(nic);
+    struct seal_facts facts = {
+        .memory_bytes = seal->mem.bytes + seal->state_mem.bytes,
+        .key_count = seal->keys.count,
+        .session_count = seal->state->proven_count,
+        .encrypts = seal->keys.encrypts,
+        .sends_plain = seal->keys.sends_plain,
+        .plain_role = seal->keys.plain_role,
+        .has_aes = seal->sodium.has_aes,
+        .plain_sender = seal->plain_sender,
+    };
+    for (uint32_t i = 0; i < seal->keys.count; i++) {
+        uint64_t id = 0;
+        memcpy(&id, seal->key_ids[i], sizeof id);
+        facts.fingerprint += id * (2u * seal->keys.keys[i].role + 1u);
+    }
+    facts.fingerprint >>= 11;
+    return facts;
+}
+
+/* ---- The port ---- */
+
+static void seal_rx_release(struct nic *nic, const struct nic_frame *frames, uint32_t count)
+{
+    (void)nic;
+    (void)frames;
+    (void)count;
+}
+
+static int seal_wait_fd(const struct nic *nic)
+{
+    return nic_wait_fd(nic->inner);
+}
+
+struct nic *seal_unwrap(struct nic *nic)
+{
+    struct seal *seal = to_seal(nic);
+    struct nic *inner = nic->inner;
+    struct sodium sodium = seal->sodium;
+    struct mem regions[] = {seal->state_mem, seal->mem}; /* `seal` is in the second. */
+    for (size_t i = 0; i < sizeof regions / sizeof regions[0]; i++) {
+        sodium.wipe(regions[i].base, regions[i].bytes);
+        mem_close(&regions[i]);
+    }
+    crypto_unload(&sodium);
+    return inner;
+}
+
+static void seal_close(struct nic *nic)
+{
+    nic_close(seal_unwrap(nic));
+}
+
+static const struct nic_ops seal_ops = {
+    .rx_burst = seal_rx_burst,
+    .rx_release = seal_rx_release,
+    .tx_burst = seal_tx_burst,
+    .wait_fd = seal_wait_fd,
+    .close = seal_close,
+};
+
+/* ---- Opening ---- */
+
+static uint64_t system_now_ns(void *context)
+{
+    (void)context;
+    return clock_now_ns();
+}
+
+static void system_random(void *context, uint8_t *out, uint32_t bytes)
+{
+    (void)context;
+    ssize_t got = 0;
+    do { /* Only the wait for the kernel's first entropy can be interrupted. */
+        got = getrandom(out, bytes, 0);
+    } while (got < 0 && errno == EINTR);
+    ASSERT(got == (ssize_t)bytes);
+}
+
+static struct seal_config with_defaults(struct seal_config config)
+{
+    struct seal_environment *environment = &config.environment;
+    environment->now_ns = environment->now_ns != NULL ? environment->now_ns : system_now_ns;
+    environment->random = environment->random != NULL ? environment->random : system_random;
+    config.keys = NULL;
+    config.destinations_max =
+        config.destinations_max != 0 ? config.destinations_max : SEAL_DESTINATIONS;
+    config.clients_max = config.clients_max != 0 ? config.clients_max : SEAL_CLIENTS;
+    config.clients_max = config.node != 0 ? config.clients_max : 0;
+    config.renew_frames = config.renew_frames != 0 ? config.renew_frames : SEAL_RENEW_FRAMES;
+    config.renew_ns = config.renew_ns != 0 ? config.renew_ns : SEAL_RENEW_NS;
+    ASSERT(config.renew_frames <= SEAL_RENEW_FRAMES);
+    ASSERT(config.renew_frames >= SEAL_HELD_FRAMES);
+    return config;
+}
+
+static int open_secret_mem(struct mem *mem, uint64_t bytes)
+{
+    int result = mem_open(mem, bytes + ALIGNMENT_BYTES);
+    if (result == 0 && madvise(mem->base, mem->bytes, MADV_DONTDUMP) != 0) {
+        mem_close(mem);
+        return -ENOMEM;
+    }
+    return result;
+}
+
+/* Returns NULL without memory. */
+static struct seal *allocate(const struct seal_config *config)
+{
+    uint32_t peer_slots = config->destinations_max * (2 * SEAL_ADDRESS_SESSIONS + 1);
+    uint32_t slots = peer_slots + config->clients_max;
+    ASSERT(slots <= LINK_SLOTS_MAX);
+    uint64_t buffers_bytes = (uint64_t)(RX_BURST_MAX + TX_BURST_MAX) * FRAME_BYTES_MAX;
+    uint64_t state_bytes = sizeof(struct seal_state) +
+                           slots * (sizeof(struct link) + sizeof(uint32_t)) +
+                           config->destinations_max * sizeof(struct destination);
+    struct mem mem;
+    if (open_secret_mem(&mem, sizeof(struct seal) + buffers_bytes) != 0) {
+        return NULL;
+    }
+    struct seal *seal = mem_alloc(&mem, "layer", 1, sizeof *seal, LINE_BYTES);
+    seal->rx_buffers = mem_alloc(&mem, "opened", RX_BURST_MAX, FRAME_BYTES_MAX, LINE_BYTES);
+    seal->tx_buffers = mem_alloc(&mem, "sealed", TX_BURST_MAX, FRAME_BYTES_MAX, LINE_BYTES);
+    seal->mem = mem;
+    struct mem *state = &seal->state_mem;
+    if (open_secret_mem(state, state_bytes) != 0) {
+        mem_close(&mem);
+        return NULL;
+    }
+    seal->state = mem_alloc(state, "handshakes", 1, sizeof *seal->state, LINE_BYTES);
+    seal->links = mem_alloc(state, "sessions", slots, sizeof *seal->links, LINE_BYTES);
+    seal->buckets = mem_alloc(state, "buckets", slots, sizeof *seal->buckets, LINE_BYTES);
+    seal->destinations = mem_alloc(state, "destinations", config->destinations_max,
+                                   sizeof *seal->destinations, LINE_BYTES);
+    seal->peer_slots = peer_slots;
+    seal->slot_count = slots;
+    /* A child of fork() that went on in a session would repeat the nonces of its parent. */
+    seal->process = madvise(state->base, state->bytes, MADV_WIPEONFORK) == 0 ? 0 : getpid();
+    return seal;
+}
+
+int seal_open(struct nic **nic, const struct seal_config *config, struct fault *fault)
+{
+    struct nic *inner = *nic;
+    ASSERT(!seal_is_layer(inner));
+    struct sodium sodium;
+    if (config->environment.sodium != NULL) {
+        sodium = *config->environment.sodium;
+        sodium.library = NULL; /* The caller unloads it. */
+    } else if (crypto_load(&sodium, fault) != 0) {
+        return -ENOTSUP;
+    }
+    struct seal_config complete = with_defaults(*config);
+    struct seal *seal = allocate(&complete);
+    if (seal == NULL) {
+        crypto_unload(&sodium);
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  "no memory for the sessions of the keys. Free some, or raise `ulimit -v`");
+        return -ENOMEM;
+    }
+    seal->nic = (struct nic){
+        .ops = &seal_ops,
+        .self = inner->self,
+        .frame_bytes_max = inner->frame_bytes_max,
+        .rx_buffer_bytes = inner->rx_buffer_bytes,
+        .link_is_down = inner->link_is_down,
+        .inner = inner,
+    };
+    seal->config = complete;
+    seal->sodium = sodium;
+    seal_random(seal, &seal->hash_factor, sizeof seal->hash_factor);
+    seal->hash_factor |= 1;
+    seal_set_keys(&seal->nic, config->keys);
+    *nic = &seal->nic;
+    return 0;
+}
