@@ -5,7 +5,7 @@ python = find_program('python3')
 
 # The Python programs, by name. Each gets the path of `thole`, then its `args`.
 python_tests = {'runner': {'file': files('test_runner.py'), 'suite': ['default']}}
-foreach folder : ['support', 'trace', 'unit', 'fuzz', 'device', 'crash', 'cli', 'cluster', 'compat', 'bench', 'vm', 'platforms']
+foreach folder : ['support', 'trace', 'unit', 'seal', 'fuzz', 'device', 'crash', 'cli', 'cluster', 'compat', 'bench', 'vm', 'platforms']
   subdir(folder)
 endforeach
 foreach name, one : python_tests
@@ -39,7 +39,7 @@ endforeach
 sim = executable(
   'sim',
   'sim/answer.c', 'sim/behind.c',
-  'sim/chaos.c', 'sim/check.c', 'sim/corruption.c', 'sim/disk.c', 'sim/full.c', 'sim/ledger.c',
+  'sim/chaos.c', 'sim/check.c', 'sim/corruption.c', 'sim/disk.c', 'sim/full.c', 'sim/keys.c', 'sim/ledger.c',
   'sim/link.c', 'sim/main.c', 'sim/members.c', 'sim/members_check.c', 'sim/minority.c',
   'sim/mistakes.c', 'sim/node.c', 'sim/program.c', 'sim/program_fetch.c', 'sim/program_identity.c',
   'sim/program_lock.c', 'sim/program_writer.c', 'sim/queue.c', 'sim/record.c',

@@ -77,6 +77,7 @@ static uint32_t rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t fra
             .data = frame->data,
             .bytes = frame->bytes,
             .from = {link_address(frame->from).ipv4, frame->from_port},
+            .role = frame->role,
             .owner = frame,
         };
     }
@@ -159,6 +160,9 @@ void link_open(struct sim *sim, struct sim_nic *nic, uint32_t endpoint, uint32_t
         .sim = sim,
         .endpoint = endpoint,
     };
+    if (sim->swarm.has_keys) {
+        keys_open(sim, endpoint, nic == &sim->stray.nic);
+    }
 }
 
 void link_drop(struct sim *sim, struct sim_nic *nic)
@@ -263,20 +267,38 @@ static bool is_too_large(const struct sim *sim, const struct sim_frame *frame)
     return narrow || frame->bytes > swarm->frame_bytes[frame->to];
 }
 
+/* stray_node.c appends to the stray node from the address of the unknown sender, past the layer. */
+static bool is_sealed(const struct sim *sim, const struct sim_frame *frame)
+{
+    return sim->swarm.has_keys && !(frame->from == SIM_UNKNOWN_SENDER && frame->to_stray);
+}
+
 /* Send a complete frame through the network. */
 static void frame_leave(struct sim *sim, uint32_t slot, bool once)
 {
     struct sim_frame *frame = &sim->frames[slot];
+    if (frame->from_stray || frame->to_stray) {
+        stray_node_check_frame(sim, frame);
+    } else {
+        unknown_sender_overhear(sim, frame);
+    }
+    if (is_sealed(sim, frame)) {
+        struct nic_address to = {link_address(frame->to).ipv4, port_of(sim, frame->to)};
+        keys_send(sim, frame, frame->to_stray ? stray_node_address(sim) : to);
+        link_release(sim, slot);
+    } else {
+        link_carry(sim, frame, once);
+    }
+}
+
+void link_carry(struct sim *sim, struct sim_frame *frame, bool once)
+{
+    uint32_t slot = (uint32_t)(frame - sim->frames);
     uint32_t from = frame->from;
     uint32_t to = frame->to;
     bool is_of_stray = frame->from_stray || frame->to_stray;
     bool is_isolated = is_of_stray && from < sim->swarm.node_count && to < sim->swarm.node_count &&
                        sim->now_ns < sim->stray.isolated_until_ns;
-    if (is_of_stray) {
-        stray_node_check_frame(sim, frame);
-    } else {
-        unknown_sender_overhear(sim, frame);
-    }
     if (sim->partitioned_until_ns[from][to] > sim->now_ns || echo_mutes(sim, from, to) ||
         is_isolated) {
         sim->totals->faults.frame_cut++;
@@ -325,6 +347,7 @@ static uint32_t frame_begin(struct sim *sim, uint32_t from, uint32_t to, uint32_
     frame->from_port = port_of(sim, from);
     frame->from_stray = false;
     frame->to_stray = false;
+    frame->role = NIC_ROLE_NONE;
     frame->sent_ns = sim->now_ns;
     frame->late = false;
     frame->copy = false;
@@ -396,6 +419,24 @@ void link_send(struct sim *sim, uint32_t from, uint32_t to, const struct nic_sen
     frame_leave(sim, slot, once);
 }
 
+struct sim_frame *
+link_route(struct sim *sim, uint32_t from, bool is_stray, const struct nic_send *send)
+{
+    uint32_t to = send->to.ipv4 - ADDRESS_BASE;
+    bool to_stray = !is_stray && stray_node_is_at(sim, send->to);
+    bool is_reached = to_stray || send->to.port == port_of(sim, to);
+    uint32_t slot = is_reached ? frame_fill(sim, from, to, send) : UINT32_MAX;
+    if (slot == UINT32_MAX) {
+        return NULL;
+    }
+    struct sim_frame *frame = &sim->frames[slot];
+    frame->from_port = is_stray ? stray_node_address(sim).port : frame->from_port;
+    frame->from_stray = is_stray;
+    frame->to_stray = to_stray;
+    frame->stray_kind = (uint8_t)sim->stray.kind;
+    return frame;
+}
+
 /* Count a frame that arrives after one which was sent later on the same link. */
 static void overtaken_count(struct sim *sim, const struct sim_frame *frame)
 {
@@ -456,6 +497,10 @@ bool link_deliver(struct sim *sim, const struct sim_event *event)
     overtaken_count(sim, frame);
     sim_hash(sim, ((uint64_t)frame->to << 40 | (uint64_t)frame->from << 32) |
                       crc32c(0, frame->data, frame->bytes));
+    if (is_sealed(sim, frame) && !keys_receive(sim, frame)) {
+        link_release(sim, event->slot);
+        return false;
+    }
     if (frame->to_stray && sim->stray.state == SIM_STRAY_RUNS && frame->to == sim->stray.number) {
         sim->stray.wake_ns = sim->now_ns;
         return rx_push(sim, &sim->stray.nic, event->slot);

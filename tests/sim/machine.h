@@ -17,6 +17,7 @@ struct sim_frame {
     bool from_stray; /* The stray node on the host `from` has sent it ... */
     bool to_stray;   /* ... or the one on the host `to` gets it. */
     uint8_t stray_kind;
+    uint8_t role; /* Of its sender, once keys.c has opened it. */
     uint64_t sent_ns;
     bool late;
     bool copy;      /* A duplicate, or injected by the unknown sender. */

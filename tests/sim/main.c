@@ -10,6 +10,7 @@
  *     sim --seeds FIRST:COUNT --members         the members change all the time
  *     sim --seeds FIRST:COUNT --full            the logs become full, and an operator trims
  *     sim --seeds FIRST:COUNT --mistakes        --members with damage and stray nodes
+ *     sim --seeds FIRST:COUNT --keys            frames are sealed, and a forger attacks them
  *
  * Exit code 0: no violation. With --covered also: every state that the mode must reach was reached.
  * 1: otherwise. 2: wrong usage.
@@ -78,6 +79,11 @@ static const char *const wanted_mistake_states[] = {
     "promotions", "removals", "replacements", "snapshots_installed", "locks_acquired",
     "locks_broken", NULL,
 };
+static const char *const wanted_key_states[] = {
+    "handshakes", "sealed_by_chacha", "held_frames", "keys_rotated", "replays_dropped",
+    "wrong_tags", "forged_refusals", "forged_changes", "forged_inventions", "forged_repeats",
+    "restarts", "went_back", "old_machines", "commits", "fetched", NULL,
+};
 /* clang-format on */
 
 struct mode {
@@ -95,6 +101,7 @@ static const struct mode modes[] = {
     {"--members", &members_mode, wanted_member_states, .wants_often = true},
     {"--full", &full_mode, wanted_full_states},
     {"--mistakes", &mistakes_mode, wanted_mistake_states, .wants_often = true},
+    {"--keys", &keys_mode, wanted_key_states},
 };
 
 struct options {
@@ -118,7 +125,7 @@ static uint64_t seeds_with[COVER_COUNT]; /* How many seeds reached each state. *
 static const char usage[] =
     "usage: sim --seeds FIRST:COUNT | --seed N  [--json] [--hash] [--events-max N] [--covered]\n"
     "       [--harm STRIDE | --rot | --back | --minority | --behind | --members | --full |\n"
-    "        --mistakes]\n";
+    "        --mistakes | --keys]\n";
 
 static bool number_parse(const char *text, char until, uint64_t *number, const char **rest)
 {

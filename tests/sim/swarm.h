@@ -92,6 +92,7 @@ struct sim_swarm {
     uint32_t burst_max;
     uint32_t fetch_ppm; /* A program begins, pauses or resumes a fetch. */
     uint32_t lock_ppm;  /* A program appends only while it holds the lock. */
+    bool has_keys;      /* keys.c seals all frames. */
     bool has_strays;    /* mistakes.c starts stray nodes. */
 };
 

@@ -50,7 +50,9 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(requests_spanning) X(request_pieces) X(receipts) X(read_streams) X(read_repairs)             \
     X(read_frames) X(read_proofs) X(read_blocks) X(locks_acquired) X(locks_broken) \
     X(new_logs) X(old_machines) X(old_founders) X(test_beds) X(test_bed_clients) X(strays_led)     \
-    X(strays_superseded) X(stray_claims) X(programs_misled) X(discards_refused)
+    X(strays_superseded) X(stray_claims) X(programs_misled) X(discards_refused)                    \
+    X(handshakes) X(sealed_by_chacha) X(held_frames) X(keys_rotated) X(replays_dropped)            \
+    X(wrong_tags) X(forged_refusals) X(forged_changes) X(forged_inventions) X(forged_repeats)
 COUNTERS_DECLARE(sim_cover, SIM_COVERS);
 
 /* clang-format on */
