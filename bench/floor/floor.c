@@ -7,6 +7,7 @@
 #include "bench/floor/floor.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/clock.h"
 #include "engine/base/entry.h"
 
 #include <string.h>
@@ -170,12 +171,11 @@ static void receive_request(struct floor *floor,
     }
 }
 
-/* ---- Single writes and echoes, at the leader. ---- */
+/* ---- Single writes and echoes, at the leader. They read the clock themselves, because a write may
+ * complete in the iteration that submits it. ---- */
 
-static void begin_probe(struct floor_node *node,
-                        const struct floor_frame *question,
-                        struct nic_address client,
-                        uint64_t now_ns)
+static void
+begin_probe(struct floor_node *node, const struct floor_frame *question, struct nic_address client)
 {
     struct floor *floor = node->floor;
     bool writes = question->kind == FLOOR_TIME_WRITE;
@@ -185,7 +185,8 @@ static void begin_probe(struct floor_node *node,
         return;
     }
     uint64_t id = ++floor->last_probe;
-    floor->probes[id % FLOOR_PROBES_MAX] = (struct floor_probe){id, question->id, client, now_ns};
+    floor->probes[id % FLOOR_PROBES_MAX] =
+        (struct floor_probe){id, question->id, client, clock_now_ns()};
     if (writes) {
         submit_write(node, question->pages, OWNER_PROBE, id);
     } else {
@@ -193,13 +194,13 @@ static void begin_probe(struct floor_node *node,
     }
 }
 
-static void end_probe(struct floor *floor, uint64_t id, uint64_t now_ns)
+static void end_probe(struct floor *floor, uint64_t id)
 {
     struct floor_probe *probe = &floor->probes[id % FLOOR_PROBES_MAX];
     if (id == 0 || probe->id != id) {
         return;
     }
-    uint64_t time_ns = now_ns - probe->began_ns;
+    uint64_t time_ns = clock_now_ns() - probe->began_ns;
     struct floor_frame frame = {.kind = FLOOR_TIME_REPLY,
                                 .id = probe->question_id,
                                 .time_ns = time_ns < UINT32_MAX ? (uint32_t)time_ns : UINT32_MAX};
@@ -247,8 +248,7 @@ static void answer_hello(struct floor_node *node, uint64_t id, struct nic_addres
     floor_link_send(&node->link, client, &frame, NULL);
 }
 
-static void
-receive_frame(struct floor_node *node, const struct nic_frame *received, uint64_t now_ns)
+static void receive_frame(struct floor_node *node, const struct nic_frame *received)
 {
     struct floor *floor = node->floor;
     struct floor_frame frame;
@@ -265,15 +265,15 @@ receive_frame(struct floor_node *node, const struct nic_frame *received, uint64_
     } else if (frame.kind == FLOOR_ECHO) {
         send_head(node, received->from, FLOOR_ECHO_REPLY, frame.id);
     } else if (frame.kind == FLOOR_ECHO_REPLY) {
-        end_probe(floor, frame.id, now_ns);
+        end_probe(floor, frame.id);
     } else if (frame.kind == FLOOR_HELLO) {
         answer_hello(node, frame.id, received->from);
     } else if ((frame.kind == FLOOR_TIME_WRITE || frame.kind == FLOOR_TIME_ECHO) && leads) {
-        begin_probe(node, &frame, received->from, now_ns);
+        begin_probe(node, &frame, received->from);
     }
 }
 
-static uint32_t collect_writes(struct floor_node *node, uint64_t now_ns)
+static uint32_t collect_writes(struct floor_node *node)
 {
     struct floor *floor = node->floor;
     uint64_t cookies[UNCOMMITTED_MAX];
@@ -287,7 +287,7 @@ static uint32_t collect_writes(struct floor_node *node, uint64_t now_ns)
         uint32_t owner = (uint32_t)(cookies[i] >> OWNER_SHIFT);
         uint64_t id = cookies[i] & ID_MAX;
         if (owner == OWNER_PROBE) {
-            end_probe(floor, id, now_ns);
+            end_probe(floor, id);
         } else if (owner == node->number) {
             count_copy(floor, id);
         } else {
@@ -315,10 +315,10 @@ static uint32_t node_poll(void *context, uint64_t now_ns)
     node->polled_ns = now_ns;
     uint32_t count = nic_rx_burst(node->link.nic, frames, RX_BURST_MAX);
     for (uint32_t i = 0; i < count; i++) {
-        receive_frame(node, &frames[i], now_ns);
+        receive_frame(node, &frames[i]);
     }
     nic_rx_release(node->link.nic, frames, count);
-    uint32_t work = count + collect_writes(node, now_ns);
+    uint32_t work = count + collect_writes(node);
     if (node == leader_of(node->floor) && is_gate_open(node->floor, now_ns)) {
         begin_round(node->floor, now_ns);
         work++;
