@@ -4,10 +4,12 @@
 
 #include "engine/config/host_names.h"
 
+#include <errno.h>
 #include <netdb.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -36,14 +38,16 @@ struct member_host {
     bool has_result; /* The host was found, or the system has said that there is none. */
 };
 
-/* Static, because the thread may still resolve a name when the node stops. */
-static struct {
+/* It is never freed, because its thread may still resolve a name when the node stops. */
+struct host_watch {
     struct watched_host hosts[NODES_MAX];
     bool active; /* The thread runs. */
     sem_t wake;  /* A member has a new host. */
     pthread_mutex_t members_lock;
     struct member_host members[NODE_ID_MAX + 1];
-} watch = {.members_lock = PTHREAD_MUTEX_INITIALIZER};
+};
+
+static struct host_watch client_watch = {.members_lock = PTHREAD_MUTEX_INITIALIZER};
 
 static void resolve_listed(struct watched_host *host, uint32_t round)
 {
@@ -56,56 +60,56 @@ static void resolve_listed(struct watched_host *host, uint32_t round)
     }
 }
 
-static void resolve_member(struct member_host *host, uint32_t round)
+static void resolve_member(struct host_watch *watch, struct member_host *host, uint32_t round)
 {
-    (void)pthread_mutex_lock(&watch.members_lock);
+    (void)pthread_mutex_lock(&watch->members_lock);
     const struct member_host copy = *host;
-    (void)pthread_mutex_unlock(&watch.members_lock);
+    (void)pthread_mutex_unlock(&watch->members_lock);
     uint32_t ipv4 = 0;
     bool is_due = copy.ipv4 == 0 || (copy.rounds != 0 && round % copy.rounds == 0);
     if (copy.name[0] == '\0' || !is_due) {
         return;
     }
     int error = config_host_resolve(copy.name, copy.ipv4, &ipv4);
-    (void)pthread_mutex_lock(&watch.members_lock);
+    (void)pthread_mutex_lock(&watch->members_lock);
     if (error != EAI_AGAIN && strcmp(host->name, copy.name) == 0) {
         host->ipv4 = error == 0 ? ipv4 : host->ipv4;
         host->has_result = true;
     }
-    (void)pthread_mutex_unlock(&watch.members_lock);
+    (void)pthread_mutex_unlock(&watch->members_lock);
 }
 
-static void *watch_run(void *unused)
+static void *watch_run(void *argument)
 {
-    (void)unused;
+    struct host_watch *watch = argument;
     for (uint32_t round = 1;; round++) {
         struct timespec until;
         (void)clock_gettime(CLOCK_MONOTONIC, &until);
         until.tv_sec += PAUSE_S;
-        (void)sem_clockwait(&watch.wake, CLOCK_MONOTONIC, &until);
+        (void)sem_clockwait(&watch->wake, CLOCK_MONOTONIC, &until);
         for (uint32_t node = 1; node <= NODE_ID_MAX; node++) {
-            resolve_member(&watch.members[node], round);
+            resolve_member(watch, &watch->members[node], round);
         }
         for (uint32_t i = 0; i < NODES_MAX; i++) {
-            resolve_listed(&watch.hosts[i], round);
+            resolve_listed(&watch->hosts[i], round);
         }
     }
     return NULL;
 }
 
-static int start_thread(struct fault *fault)
+static int start_thread(struct host_watch *watch, struct fault *fault)
 {
     pthread_t thread;
     pthread_attr_t detached;
-    int error = sem_init(&watch.wake, 0, 0);
+    int error = sem_init(&watch->wake, 0, 0);
     ASSERT(error == 0);
     error = pthread_attr_init(&detached);
     ASSERT(error == 0);
     error = pthread_attr_setdetachstate(&detached, PTHREAD_CREATE_DETACHED);
     ASSERT(error == 0);
-    error = pthread_create(&thread, &detached, watch_run, NULL);
+    error = pthread_create(&thread, &detached, watch_run, watch);
     (void)pthread_attr_destroy(&detached);
-    watch.active = error == 0;
+    watch->active = error == 0;
     if (error != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "cannot start a thread that resolves host names: %s",
                   strerror(error));
@@ -126,72 +130,87 @@ static bool add_host(const struct config_node *node, struct watched_host *host)
     return true;
 }
 
-int host_watch_start(const struct config *config,
+int host_watch_start(struct host_watch **started,
+                     const struct config *config,
                      const struct config_node *self,
                      FILE *out,
                      struct fault *fault)
 {
-    ASSERT(!watch.active);
     int result = config_host_check_self(config, self, fault);
     if (result != 0) {
         return result;
     }
+    struct host_watch *watch = calloc(1, sizeof *watch);
+    if (watch == NULL) {
+        fault_set(fault, FAULT_ENVIRONMENT, "no memory to watch the host names of the peers");
+        return -ENOMEM;
+    }
+    result = pthread_mutex_init(&watch->members_lock, NULL);
+    ASSERT(result == 0);
+    *started = watch;
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct config_node *peer = &config->nodes[i];
-        if (peer != self && add_host(peer, &watch.hosts[i]) && peer->address.port == 0) {
+        if (peer != self && add_host(peer, &watch->hosts[i]) && peer->address.port == 0) {
             struct fault missing;
             config_host_fault(peer, &missing);
             fprintf(out, "%s. It is looked up again\n", missing.text);
         }
     }
-    return start_thread(fault);
+    return start_thread(watch, fault);
 }
 
 int host_watch_follow(const struct config *config, struct fault *fault)
 {
-    if (watch.active) {
+    struct host_watch *watch = &client_watch;
+    if (watch->active) {
         return 0; /* A command may connect more than once. */
     }
     bool has_hosts = false;
     for (uint32_t i = 0; i < config->node_count; i++) {
-        if (add_host(&config->nodes[i], &watch.hosts[i])) {
+        if (add_host(&config->nodes[i], &watch->hosts[i])) {
             has_hosts = true;
-            host_watch_set_rate(i, HOST_WATCH_SELDOM);
+            host_watch_set_rate(watch, i, HOST_WATCH_SELDOM);
         }
     }
-    return has_hosts ? start_thread(fault) : 0;
+    return has_hosts ? start_thread(watch, fault) : 0;
 }
 
-const char *host_watch_name(uint32_t slot)
+struct host_watch *host_watch_of_client(void)
 {
-    return watch.hosts[slot].watched ? watch.hosts[slot].name : NULL;
+    return &client_watch;
 }
 
-void host_watch_set_rate(uint32_t slot, enum host_watch_rate rate)
+const char *host_watch_name(const struct host_watch *watch, uint32_t slot)
 {
-    atomic_store_explicit(&watch.hosts[slot].rounds, rounds_between[rate], memory_order_relaxed);
+    return watch->hosts[slot].watched ? watch->hosts[slot].name : NULL;
 }
 
-bool host_watch_collect(uint32_t slot, struct nic_address *address)
+void host_watch_set_rate(struct host_watch *watch, uint32_t slot, enum host_watch_rate rate)
 {
-    struct watched_host *host = &watch.hosts[slot];
+    atomic_store_explicit(&watch->hosts[slot].rounds, rounds_between[rate], memory_order_relaxed);
+}
+
+bool host_watch_collect(struct host_watch *watch, uint32_t slot, struct nic_address *address)
+{
+    struct watched_host *host = &watch->hosts[slot];
     uint32_t ipv4 =
-        watch.active ? atomic_exchange_explicit(&host->found, 0, memory_order_acquire) : 0;
+        watch->active ? atomic_exchange_explicit(&host->found, 0, memory_order_acquire) : 0;
     if (ipv4 != 0) {
         *address = (struct nic_address){ipv4, host->port};
     }
     return ipv4 != 0;
 }
 
-enum host_watch_result host_watch_member(uint8_t node,
+enum host_watch_result host_watch_member(struct host_watch *watch,
+                                         uint8_t node,
                                          const char *text,
                                          enum host_watch_rate rate,
                                          struct nic_address *address)
 {
-    struct member_host *host = &watch.members[node];
+    struct member_host *host = &watch->members[node];
     char name[CONFIG_HOST_BYTES] = "";
     bool is_host = config_host_parse(text, name, &address->port);
-    if (pthread_mutex_trylock(&watch.members_lock) != 0) {
+    if (pthread_mutex_trylock(&watch->members_lock) != 0) {
         return HOST_WATCH_PENDING;
     }
     bool is_new = strcmp(host->name, name) != 0;
@@ -203,9 +222,9 @@ enum host_watch_result host_watch_member(uint8_t node,
     host->rounds = rounds_between[rate];
     address->ipv4 = host->ipv4;
     bool has_result = host->has_result;
-    (void)pthread_mutex_unlock(&watch.members_lock);
+    (void)pthread_mutex_unlock(&watch->members_lock);
     if (is_new && is_host) {
-        (void)sem_post(&watch.wake);
+        (void)sem_post(&watch->wake);
     }
     if (!has_result) {
         return HOST_WATCH_PENDING;

@@ -14,7 +14,8 @@
 
 #define NS_PER_S 1000000000ull
 
-#define LOOPS_MAX 2u /* Poll loops of one process: that of the replicas, and a client's. */
+/* The poll loops of this process. By default that of the replicas, and a client's. */
+static uint32_t loop_count = 2;
 
 /* The last long pause that any loop of this process has detected. A loop that sleeps detects few.
  */
@@ -37,6 +38,12 @@ bool idle_thread_has_one_cpu(void)
     cpu_set_t set;
     CPU_ZERO(&set);
     return sched_getaffinity(0, sizeof(set), &set) == 0 && CPU_COUNT(&set) == 1;
+}
+
+void idle_set_loop_count(uint32_t count)
+{
+    ASSERT(count > 0);
+    loop_count = count;
 }
 
 void idle_set_fds(struct idle *idle, const int *fds, uint32_t fd_count)
@@ -74,7 +81,7 @@ void idle_init(
     }
     idle->quota = quota_millicpus(&quota);
     uint32_t cpu_count = host_process_cpus();
-    cpu_budget_init(&idle->budget, cpu_count < LOOPS_MAX ? cpu_count : LOOPS_MAX, idle->quota);
+    cpu_budget_init(&idle->budget, cpu_count < loop_count ? cpu_count : loop_count, idle->quota);
     cpu_sharing_init(&idle->sharing, false);
 }
 

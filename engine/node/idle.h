@@ -90,6 +90,10 @@ struct idle {
     uint64_t pause_count;
 };
 
+/* Set how many loops this process runs, if not two: a quota that has a CPU for each is no limit.
+ * Call this before any of them starts. */
+void idle_set_loop_count(uint32_t count);
+
 /* Call this on the thread that polls. `fds` are the wait descriptors of its ports and disks, -1 for
  * a device that has none. */
 void idle_init(

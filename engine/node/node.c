@@ -1,16 +1,14 @@
-/* node.c: start and stop a node. See node.h.
+/* node.c: start and stop one group of a node. See node.h.
  *
- * Invariant: a device is in `struct node` only while it is open, so close_all() works after any
+ * Invariant: a device is in `struct node` only while it is open, so node_close() works after any
  * failure. From its first submit on the disk belongs to the poll loop's thread, which closes it.
  */
 #include "engine/node/internal.h"
 
 #include "engine/base/clock.h"
-#include "engine/config/host_watch.h"
 #include "engine/node/polling_thread.h"
 #include "engine/wire/wire.h"
 #include "net/dpdk/nic_dpdk.h"
-#include "net/dpdk/nic_dpdk_capture.h"
 #include "net/udp/nic_socket.h"
 #include "storage/kernel/disk_survey.h"
 
@@ -30,6 +28,7 @@ static int task_open(void *context, uint64_t now_ns, struct fault *fault)
     int result = replica_open(node->replica, now_ns, fault);
     if (result == 0) {
         node_report_open(node, now_ns);
+        atomic_store_explicit(&node->was_opened, true, memory_order_release);
     }
     return result;
 }
@@ -85,7 +84,7 @@ static void fill_replica_config(const struct node_config *config, struct replica
     const struct config *cluster = config->cluster;
     *replica = (struct replica_config){
         .cluster = cluster->cluster,
-        .group = NODE_GROUP,
+        .group = 0, /* The cluster's id tells the groups apart. */
         .self = config->self->id,
         .node_count = cluster->node_count,
         .election_min_ns = cluster->election_min_ns,
@@ -139,11 +138,18 @@ uint32_t node_frame_bytes_min(void)
     return wire_head_bytes(WIRE_ENTRY) + FRAGMENT_BYTES_MIN;
 }
 
-static int open_memory(struct node *node, const struct replica_config *replica, struct fault *fault)
+/* On the loop's thread: the kernel takes the pages from the NUMA node of its CPU. A node with one
+ * group, or without a CPU of its own, prefers that of the card. */
+static int open_memory(void *context, struct fault *fault)
 {
-    const struct config *cluster = node->config.cluster;
-    bool durable = cluster->durability == CONFIG_DSYNC;
-    uint64_t bytes = memory_bytes(&node->config, replica);
+    struct node *node = context;
+    if (node->loop_count == 1 || node->config.cpu < 0) {
+        node_port_prefer_memory(node);
+    }
+    struct replica_config replica;
+    fill_replica_config(&node->config, &replica);
+    bool durable = node->config.cluster->durability == CONFIG_DSYNC;
+    uint64_t bytes = memory_bytes(&node->config, &replica);
     int result = mem_open_huge(&node->mem, bytes);
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "no memory for node %u: it needs %llu MiB%s",
@@ -156,8 +162,8 @@ static int open_memory(struct node *node, const struct replica_config *replica, 
 /* The CPU that all poll loops share while CPU time is limited: that of the disk's interrupts. */
 static int common_cpu(const struct node *node)
 {
-    if (node->config.cpu >= 0) {
-        return -1; /* The user chose a CPU. */
+    if (node->config.cpu >= 0 || node->loop_count > 1) {
+        return -1; /* The user chose a CPU, or wants one for each group. */
     }
     struct disk_device device = {.interrupt_cpu = -1};
     if (node->config.cluster->durability == CONFIG_DSYNC) {
@@ -166,38 +172,41 @@ static int common_cpu(const struct node *node)
     return polling_thread_common_cpu(device.interrupt_cpu);
 }
 
-void node_watch(struct node *node)
+int node_create(struct node *node,
+                const struct node_config *config,
+                uint32_t loop_count,
+                struct fault *fault)
 {
-    if (UNLIKELY(disk_is_stuck(node->opened_disk, &node->disk_watch, clock_now_ns()))) {
-        node->config.stuck(&node->config);
+    ASSERT(config->self != NULL);
+    ASSERT(config->cluster->durability == CONFIG_MEMORY || config->log_path != NULL);
+    node->config = *config;
+    node->loop_count = loop_count;
+    node->out = config->out;
+    struct peer_hosts *hosts = &node->peer_hosts;
+    *hosts = (struct peer_hosts){.config = config->cluster, .out = config->out};
+    int result = host_watch_start(&hosts->watch, config->cluster, config->self, config->out, fault);
+    if (result != 0) {
+        return result;
     }
-}
-
-/* Called on the thread of node_start() and node_stop() while they wait for the poll loop. */
-static void watch_loop(void *context)
-{
-    struct node *node = context;
-    struct disk *disk = node->opened_disk;
-    node_watch(node);
-    if (!node->started &&
-        node->config.opening(atomic_load_explicit(&disk->transfer_bytes, memory_order_relaxed))) {
-        disk_cancel(disk);
-    }
-}
-
-static int start_loop(struct node *node, struct fault *fault)
-{
-    node->opened_disk = node->disk;
-    struct poll_loop_config config = {
-        .cpu = node->config.cpu,
-        .idle = node->config.idle,
+    struct poll_loop_config loop = {
+        .cpu = config->cpu,
+        .idle = config->idle,
         .common_cpu = common_cpu(node),
         .mem = &node->mem,
+        .prepare = open_memory,
+        .prepare_context = node,
         .enter = node_has_eal(node) ? nic_dpdk_thread_enter : NULL,
         .leave = node_has_eal(node) ? nic_dpdk_thread_leave : NULL,
-        .waiting = watch_loop,
-        .waiting_context = node,
     };
+    poll_loop_init(&node->loop, &loop);
+    result = poll_loop_create(&node->loop, fault);
+    node->has_thread = result == 0;
+    return result;
+}
+
+static void open_loop(struct node *node)
+{
+    node->opened_disk = node->disk;
     struct poll_loop_set set = {
         .task_count = 1,
         .tasks = {{
@@ -217,102 +226,87 @@ static int start_loop(struct node *node, struct fault *fault)
     if (disk_wait_fd(node->disk) >= 0) {
         set.fds[set.fd_count++] = disk_wait_fd(node->disk);
     }
-    poll_loop_init(&node->loop, &config);
-    uint32_t number = poll_loop_add_set(&node->loop, &set);
-    int result = poll_loop_start(&node->loop, fault);
-    if (result == 0) {
-        node->started = true;
-        poll_loop_select(&node->loop, number);
-    }
-    return result;
+    poll_loop_open(&node->loop, poll_loop_add_set(&node->loop, &set));
 }
 
-static void close_all(struct node *node)
+void node_run(struct node *node)
 {
-    ASSERT(node->capture == NULL);
+    struct replica_config replica;
+    fill_replica_config(&node->config, &replica);
+    add_address_texts(node, &replica);
+    node_port_describe(node);
+    replica.facts = node->facts;
+    replica.fact_count = node->fact_count;
+    node->replica = replica_create(&node->mem, &replica, node->nic, node->disk);
+    if (node->config.verbose) {
+        mem_print(&node->mem, node->out);
+    }
+    node_port_print(node, node->out);
+    node_disk_print(node, node->out);
+    open_loop(node);
+}
+
+void node_leave(struct node *node)
+{
+    bool reads_log = !node_was_opened(node) || atomic_load(&node->repairing);
+    if (node->opened_disk != NULL && reads_log) {
+        disk_cancel(node->opened_disk); /* The loop's thread may be reading the whole log. */
+    }
+    poll_loop_leave(&node->loop);
+}
+
+void node_close(struct node *node)
+{
+    if (node_was_opened(node)) {
+        node_port_print_counters(node, node->out);
+    }
+    node_capture_close(node, node->out);
     bool closed = node->disk == NULL || disk_close_unless_busy(node->disk);
     node->disk = closed ? NULL : node->disk;
     if (node->nic != NULL) {
         nic_close(node->nic);
         node->nic = NULL;
     }
-    if (node_has_eal(node)) {
-        nic_dpdk_stop();
-    }
     if (node->mem.base != NULL && closed) {
         mem_close(&node->mem);
     }
 }
 
-int node_start(struct node *node, const struct node_config *config, FILE *out, struct fault *fault)
+/* ---- For the main thread. ---- */
+
+void node_watch(struct node *node)
 {
-    ASSERT(config->self != NULL);
-    ASSERT(config->cluster->durability == CONFIG_MEMORY || config->log_path != NULL);
-    memset(node, 0, sizeof *node);
-    node->config = *config;
-    node->out = out;
-    node->peer_hosts = (struct peer_hosts){.config = config->cluster, .out = out};
-    struct replica_config replica;
-    fill_replica_config(config, &replica);
-    add_address_texts(node, &replica);
-    node_port_prefer_memory(node);
-    int result = host_watch_start(config->cluster, config->self, out, fault);
-    if (result == 0) {
-        result = open_memory(node, &replica, fault);
+    if (UNLIKELY(disk_is_stuck(node->opened_disk, &node->disk_watch, clock_now_ns()))) {
+        node->config.stuck(&node->config);
     }
-    /* The disk comes first: its lock finds a second process that runs this node. */
-    if (result == 0) {
-        result = node_disk_open(node, fault);
-    }
-    if (result == 0) {
-        result = node_port_open(node, fault);
-    }
-    if (result == 0 && config->pcap != NULL) {
-        result = nic_dpdk_capture_open(&node->capture, node->nic, config->pcap, fault);
-    }
-    if (result == 0) {
-        node_port_describe(node);
-        replica.facts = node->facts;
-        replica.fact_count = node->fact_count;
-        node->replica = replica_create(&node->mem, &replica, node->nic, node->disk);
-        if (config->verbose) {
-            mem_print(&node->mem, out);
-        }
-        node_port_print(node, out);
-        node_disk_print(node, out);
-        result = start_loop(node, fault);
-    }
-    if (result != 0) {
-        node_capture_close(node, out);
-        close_all(node);
-    }
-    return result;
 }
 
-/* Print the port's counters that are not 0, on one line. */
-static void print_counters(const struct node *node, FILE *out)
+enum node_state node_state(const struct node *node)
 {
-    const struct nic_counters *counters = &node->nic->counters;
-    uint64_t values[sizeof(*counters) / sizeof(uint64_t)];
-    memcpy(values, counters, sizeof values);
-    fprintf(out, "port counted:");
-    for (uint32_t i = 0; i < sizeof values / sizeof values[0]; i++) {
-        if (values[i] > 0) {
-            fprintf(out, " %s %llu", nic_counter_names[i], (unsigned long long)values[i]);
-        }
+    if (poll_loop_stage(&node->loop) == POLL_LOOP_ENDED || node_failure(node) != 0) {
+        return NODE_FAILED;
     }
-    fprintf(out, "\n");
+    if (!node_was_opened(node)) {
+        return NODE_OPENING;
+    }
+    return atomic_load(&node->repairing) ? NODE_REPAIRING : NODE_SERVING;
 }
 
-void node_stop(struct node *node, FILE *counters_out)
+bool node_was_opened(const struct node *node)
 {
-    ASSERT(node->started);
-    if (node_is_repairing(node)) {
-        disk_cancel(node->opened_disk); /* The loop's thread may be reading the whole log. */
+    return atomic_load_explicit(&node->was_opened, memory_order_acquire);
+}
+
+uint64_t node_read_bytes(const struct node *node)
+{
+    return atomic_load_explicit(&node->opened_disk->transfer_bytes, memory_order_relaxed);
+}
+
+void node_name_group(const struct node_config *config, struct fault *fault)
+{
+    if (config->file->group_count > 1) {
+        const struct fault own = *fault;
+        fault_set(fault, own.code, "group %u: %s", config->group, own.text);
+        memcpy(fault->remedy, own.remedy, sizeof fault->remedy);
     }
-    poll_loop_stop(&node->loop);
-    print_counters(node, counters_out);
-    node_capture_close(node, counters_out);
-    node->started = false;
-    close_all(node);
 }

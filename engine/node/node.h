@@ -1,5 +1,6 @@
-/* node.h: one node of a cluster, which `thole start` runs: its port, its disk, its replica and the
- * poll loop. It must not know flags, signals or terminals.
+/* node.h: one Raft group of a node: its port, its disk, its replica and the poll loop. A process
+ * starts and stops its groups together (node_groups.h). It must not know flags, signals or
+ * terminals.
  */
 #ifndef ENGINE_NODE_NODE_H
 #define ENGINE_NODE_NODE_H
@@ -21,11 +22,14 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define NODE_GROUP 0u /* A node has one group. */
+#define NODE_GROUPS_FACT "groups" /* In STATS: the groups of the node's file, if several. */
 
 struct node_config {
-    const struct config *cluster;
+    const struct config *file; /* With all groups, as the operator wrote it. */
+    uint32_t group;
+    const struct config *cluster;   /* Of this group: config_group(). */
     const struct config_node *self; /* One of cluster->nodes. */
+    FILE *out;                      /* For this group's messages, also from the loop's thread. */
     const char *log_path;           /* A formatted log; not used in memory mode. */
     uint64_t store;                 /* Random: the store id of the log in memory mode. */
     uint64_t seed;                  /* Random: for the election timeouts. */
@@ -42,11 +46,8 @@ struct node_config {
     /* Called on the loop's thread when one of these has changed: node_failure(), node_missing(),
      * node_print_low_mtu_peers(), or node_is_repairing() to false. May be NULL. */
     void (*look)(void);
-    /* Called on the thread of node_start() about once a millisecond while the log is read, with the
-     * number of bytes read so far. Returns true to cancel the start. */
-    bool (*opening)(uint64_t read_bytes);
     /* A system call for the disk has blocked the loop's thread for DISK_DEAD_NS and may never
-     * return. This must end the process. Called by node_start(), node_watch() and node_stop(). */
+     * return. This must end the process. Called by node_watch() and node_groups_stop(). */
     void (*stuck)(const struct node_config *config);
 };
 
@@ -54,7 +55,8 @@ struct node_config {
 _Static_assert(NODE_FACTS_MAX <= REPLICA_PORT_FACTS_MAX, "a replica reports them");
 
 struct node {
-    struct node_config config;
+    _Alignas(PAGE_BYTES) struct node_config config; /* No two groups share a page. */
+    uint32_t loop_count;                            /* The groups that this process runs. */
     uint32_t fact_count;
     struct wire_item facts[NODE_FACTS_MAX]; /* About the port; they point to the texts below. */
     char fact_texts[NODE_FACTS_MAX][STATS_TEXT_MAX + 1];
@@ -68,11 +70,12 @@ struct node {
     char address_texts[NODES_MAX][MEMBER_ADDRESS_BYTES]; /* For struct replica_node. */
     struct replica *replica;
     struct poll_loop loop;
-    bool started;
-    FILE *out;          /* For reports from the loop's thread. */
-    uint64_t report_ns; /* When the progress of a repair is reported next. */
-    bool has_threshold; /* The replica has a vote threshold. */
-    bool is_waiting;    /* As reported last, like `is_removed`; see struct replica_status. */
+    bool has_thread;
+    _Atomic bool was_opened; /* The replica has read its log. */
+    FILE *out;               /* For reports from the loop's thread. */
+    uint64_t report_ns;      /* When the progress of a repair is reported next. */
+    bool has_threshold;      /* The replica has a vote threshold. */
+    bool is_waiting;         /* As reported last, like `is_removed`; see struct replica_status. */
     bool is_removed;
     bool is_superseded;
     uint64_t snapshots_reported;
@@ -87,24 +90,29 @@ struct node {
     uint64_t missing_ns;                         /* When `missing` is reported next. */
 };
 
-/* Open everything, recover the log and start the poll loop. Blocks during recovery. Lines about the
- * port and the disk go to `out`; the loop's thread writes its reports there later.
- *
- * Returns 0 when the node serves, or repairs its log and will serve then. Otherwise returns a
- * negative errno with `fault` set, and leaves nothing open; -ECANCELED: config->opening() cancelled
- * the start. */
-MUST_USE int
-node_start(struct node *node, const struct node_config *config, FILE *out, struct fault *fault);
+enum node_state {
+    NODE_OPENING,   /* It reads its log. */
+    NODE_REPAIRING, /* The log is damaged: it serves when its peers have sent the missing entries.
+                     */
+    NODE_SERVING,
+    NODE_FAILED, /* The log did not open, or node_failure(). */
+};
 
-/* The memory that node_start() allocates, which does not grow later. A disk without io_uring needs
- * a few pages more. */
+enum node_state node_state(const struct node *node);
+
+/* Whether the replica has read its log, and how many bytes of it so far. */
+bool node_was_opened(const struct node *node);
+uint64_t node_read_bytes(const struct node *node);
+
+/* If the node has several groups, put the number of this one before the text of its fault. */
+void node_name_group(const struct node_config *config, struct fault *fault);
+
+/* The memory that one group allocates, which does not grow later. A disk without io_uring needs a
+ * few pages more. */
 uint64_t node_memory_bytes(const struct config *cluster, const struct config_node *self);
 
 /* The smallest frame with which a node works. A port's MTU must allow it. */
 uint32_t node_frame_bytes_min(void);
-
-/* The log is damaged, and the node serves when its peers have sent the missing entries. */
-bool node_is_repairing(const struct node *node);
 
 /* 0, or the negative errno of the disk that failed: the replica has stopped. */
 int node_failure(const struct node *node);
@@ -112,7 +120,7 @@ int node_failure(const struct node *node);
 /* Whether the port works only when it is opened again. If so, `fault` is set. */
 bool node_port_has_failed(const struct node *node, struct fault *fault);
 
-/* Whether the port has failed so that node_stop() would never return. */
+/* Whether the port has failed so that node_groups_stop() would never return. */
 bool node_port_is_blocked(const struct node *node);
 
 /* Print which peers the largest frames do not reach, each once, and the remedy. */
@@ -126,9 +134,5 @@ void node_watch(struct node *node);
  * begins without that voter. */
 raft_set node_missing(const struct node *node);
 void node_note_unopened(struct node *node, uint8_t id, uint64_t store);
-
-/* Stop cleanly and close everything. Takes at most POLL_LOOP_STOP_NS, or longer if the disk hangs.
- * The port's counters go to `counters_out`. */
-void node_stop(struct node *node, FILE *counters_out);
 
 #endif

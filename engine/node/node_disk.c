@@ -26,13 +26,13 @@ uint64_t node_disk_memory_bytes(const struct node_config *config)
 
 /* io_uring and AF_XDP share the user's limit for locked memory. A port does not open without its
  * part. A disk works without locked buffers, only slower. */
-static bool may_lock_memory(const struct node *node)
+static bool may_lock_memory(const struct node *node, uint64_t locked_bytes)
 {
-    uint64_t port_bytes = nic_dpdk_port_pinned_bytes(node->config.spec->kind);
-    return port_bytes == 0 || host_memlock_bytes() >= node->mem.bytes + port_bytes;
+    uint64_t port_bytes = nic_dpdk_port_pinned_bytes(node->config.spec->kind) * node->loop_count;
+    return port_bytes == 0 || host_memlock_bytes() >= locked_bytes + port_bytes;
 }
 
-static int open_uring(struct node *node, struct fault *fault)
+static int open_uring(struct node *node, uint64_t locked_bytes, struct fault *fault)
 {
     bool modern;
     int result = disk_uring_probe(&modern, fault);
@@ -42,14 +42,15 @@ static int open_uring(struct node *node, struct fault *fault)
                        "; or give --io posix, a slower disk that is shown as degraded");
         return result;
     }
+    bool locks = may_lock_memory(node, locked_bytes);
     struct disk_uring_config config = {.path = node->config.log_path,
                                        .access = DISK_ACCESS_WRITE,
-                                       .region = may_lock_memory(node) ? node->mem.base : NULL,
+                                       .region = locks ? node->mem.base : NULL,
                                        .region_bytes = node->mem.bytes};
     return disk_uring_open(&node->disk, &node->mem, &config, fault);
 }
 
-static int open_file(struct node *node, struct fault *fault)
+static int open_file(struct node *node, uint64_t locked_bytes, struct fault *fault)
 {
     int result =
         disk_durability_check(node->config.log_path, node->config.cluster->cache_protected, fault);
@@ -57,7 +58,7 @@ static int open_file(struct node *node, struct fault *fault)
         return result;
     }
     if (!node->config.posix) {
-        return open_uring(node, fault);
+        return open_uring(node, locked_bytes, fault);
     }
     struct disk_posix_config config = {.path = node->config.log_path, .access = DISK_ACCESS_WRITE};
     return disk_posix_open(&node->disk, &node->mem, &config, fault);
@@ -78,10 +79,10 @@ static int open_memory_disk(struct node *node, struct fault *fault)
     return storage_format(node->disk, &format, page, &geometry, fault);
 }
 
-int node_disk_open(struct node *node, struct fault *fault)
+int node_disk_open(struct node *node, uint64_t locked_bytes, struct fault *fault)
 {
     bool durable = node->config.cluster->durability == CONFIG_DSYNC;
-    int result = durable ? open_file(node, fault) : open_memory_disk(node, fault);
+    int result = durable ? open_file(node, locked_bytes, fault) : open_memory_disk(node, fault);
     if (result == 0 && node->config.slow != NULL) {
         struct disk_slow_config config = {.below = node->disk, .settings = node->config.slow};
         struct disk *slow = NULL;

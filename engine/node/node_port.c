@@ -1,4 +1,4 @@
-/* node_port.c: open the port of a node, describe it, and end its capture. */
+/* node_port.c: open the ports of a node's groups, describe them, and end their captures. */
 #define _DEFAULT_SOURCE /* syscall() */
 #include "engine/node/internal.h"
 
@@ -75,21 +75,53 @@ void node_port_prefer_memory(const struct node *node)
     }
 }
 
-int node_port_open(struct node *node, struct fault *fault)
+/* One device, with a queue for each group. */
+static int open_device(struct node *nodes, uint32_t count, struct fault *fault)
 {
-    if (is_socket(node)) {
-        return open_socket(node, fault);
+    _Static_assert(GROUPS_MAX <= PORT_QUEUES_MAX, "each group has a queue");
+    struct nic_queue_config queues[GROUPS_MAX] = {0};
+    for (uint32_t i = 0; i < count; i++) {
+        queues[i] = (struct nic_queue_config){
+            .udp_port = nodes[i].config.self->address.port,
+            .accept = cluster_accept(nodes[i].config.cluster),
+            .cpu = nodes[i].config.cpu,
+        };
     }
+    const struct node_config *first = &nodes[0].config;
     struct nic_port_config config = {
-        .spec = node->config.spec,
-        .self = node->config.self->address,
-        .accept = cluster_accept(node->config.cluster),
+        .spec = first->spec,
+        .self = first->self->address,
+        .accept = queues[0].accept,
+        .queues = queues,
+        .queue_count = count > 1 ? count : 0,
         .frame_bytes_min = node_frame_bytes_min(),
-        .capture = node->config.pcap,
-        .eal_argc = node->config.eal_argc,
-        .eal_argv = node->config.eal_argv,
+        .capture = first->pcap,
+        .eal_argc = first->eal_argc,
+        .eal_argv = first->eal_argv,
     };
-    return nic_dpdk_port_open(&node->nic, &config, fault);
+    struct nic *nics[GROUPS_MAX];
+    int result = nic_dpdk_port_open(nics, &config, fault);
+    for (uint32_t i = 0; i < count && result == 0; i++) {
+        nodes[i].nic = nics[i];
+    }
+    return result;
+}
+
+int node_ports_open(struct node *nodes,
+                    uint32_t count,
+                    const struct node **failed,
+                    struct fault *fault)
+{
+    *failed = NULL;
+    int result = is_socket(nodes) ? 0 : open_device(nodes, count, fault);
+    for (struct node *node = nodes; node < nodes + count && result == 0; node++) {
+        *failed = node;
+        result = is_socket(node) ? open_socket(node, fault) : 0;
+        if (result == 0 && node->config.pcap != NULL) {
+            result = nic_dpdk_capture_open(&node->capture, node->nic, node->config.pcap, fault);
+        }
+    }
+    return result;
 }
 
 static void add_fact(struct node *node, const char *name, const char *text, uint64_t value)
@@ -116,6 +148,9 @@ void node_port_describe(struct node *node)
     char text[STATS_TEXT_MAX + 1];
     (void)snprintf(text, sizeof text, "%s%s%.50s", nic_kind_name(spec->kind),
                    spec->device[0] == '\0' ? "" : ":", spec->device);
+    if (node->config.file->group_count > 1) {
+        add_fact(node, NODE_GROUPS_FACT, "", node->config.file->group_count);
+    }
     add_fact(node, "port.spec", text, 0);
     if (is_socket(node)) {
         struct nic_socket_facts facts = nic_socket_facts(node->nic);
@@ -147,15 +182,15 @@ static void print_numa(const struct node *node, int buffers_node, FILE *out)
     fputc('\n', out);
 }
 
-static void print_steering(const struct node *node, FILE *out)
+static void print_steering(const struct node *node, uint32_t queue, FILE *out)
 {
     const struct nic_spec *spec = node->config.spec;
     fprintf(out,
             "port receives only on queue %u of %s. The card must steer the node's packets and ARP "
             "there: `ethtool -N %s flow-type udp4 dst-port %u action %u; ethtool -N %s flow-type "
             "ether proto 0x0806 action %u`\n",
-            spec->queue, spec->device, spec->device, node->nic->self.port, spec->queue,
-            spec->device, spec->queue);
+            queue, spec->device, spec->device, node->nic->self.port, queue, spec->device,
+            spec->queue);
 }
 
 void node_port_print(const struct node *node, FILE *out)
@@ -175,11 +210,25 @@ void node_port_print(const struct node *node, FILE *out)
         print_numa(node, facts.numa_node, out);
     }
     if (facts.needs_steering) {
-        print_steering(node, out);
+        print_steering(node, facts.queue, out);
     }
     if (node->nic->link_is_down) {
         fprintf(out, "port has no link, so it could not check that its address is free\n");
     }
+}
+
+void node_port_print_counters(const struct node *node, FILE *out)
+{
+    const struct nic_counters *counters = &node->nic->counters;
+    uint64_t values[sizeof(*counters) / sizeof(uint64_t)];
+    memcpy(values, counters, sizeof values);
+    fprintf(out, "port counted:");
+    for (uint32_t i = 0; i < sizeof values / sizeof values[0]; i++) {
+        if (values[i] > 0) {
+            fprintf(out, " %s %llu", nic_counter_names[i], (unsigned long long)values[i]);
+        }
+    }
+    fprintf(out, "\n");
 }
 
 bool node_port_is_blocked(const struct node *node)

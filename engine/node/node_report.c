@@ -192,7 +192,10 @@ static void report_waiting(const struct node *node)
 {
     char address[CONFIG_VALUE_BYTES];
     uint8_t id = node->config.self->id;
-    config_key_value(node->config.cluster, node->config.self, CONFIG_KEY_ADDRESS, address);
+    /* The operator types the address of the file, not that of this group. */
+    const struct config *file = node->config.file;
+    const struct config_node *self = &file->nodes[node->config.self - node->config.cluster->nodes];
+    config_key_value(file, self, CONFIG_KEY_ADDRESS, address);
     fprintf(node->out,
             "node %u has an empty log, and its cluster exists already: it waits for `thole member "
             "add %u=%s`, or `thole member replace OLD %u=%s`\n",
@@ -322,11 +325,6 @@ void node_report_poll(struct node *node, uint64_t now_ns, uint32_t work)
 }
 
 /* ---- For other threads. ---- */
-
-bool node_is_repairing(const struct node *node)
-{
-    return atomic_load_explicit(&node->repairing, memory_order_acquire);
-}
 
 int node_failure(const struct node *node)
 {

@@ -1,7 +1,6 @@
 /* peer_hosts.c: see peer_hosts.h. */
 #include "engine/node/peer_hosts.h"
 
-#include "engine/config/host_watch.h"
 #include "engine/replica/members/peer_address.h"
 
 #define POLL_NS 500000000u
@@ -22,7 +21,7 @@ static void poll_member(struct peer_hosts *hosts, struct replica *replica, uint8
     }
     hosts->members = text[0] != '\0' ? hosts->members | bit : hosts->members & ~bit;
     enum host_watch_result result =
-        host_watch_member(node, text, rates[replica_reach(replica, node)], &address);
+        host_watch_member(hosts->watch, node, text, rates[replica_reach(replica, node)], &address);
     if (result == HOST_WATCH_FOUND) {
         replica_resolve_member(replica, node, address);
     } else if (result == HOST_WATCH_NOT_FOUND) {
@@ -34,13 +33,13 @@ static void poll_host(struct peer_hosts *hosts, struct replica *replica, uint32_
 {
     uint8_t node = hosts->config->nodes[slot].id;
     enum host_watch_rate rate = rates[replica_reach(replica, node)];
-    host_watch_set_rate(slot, rate);
+    host_watch_set_rate(hosts->watch, slot, rate);
     struct nic_address address;
-    if (rate != HOST_WATCH_NEVER && host_watch_collect(slot, &address)) {
+    if (rate != HOST_WATCH_NEVER && host_watch_collect(hosts->watch, slot, &address)) {
         replica_move_peer(replica, node, address);
         char text[NIC_ADDRESS_BYTES];
         fprintf(hosts->out, "node %u now has the address %s, according to its host name %s\n", node,
-                nic_address_text(address, text), host_watch_name(slot));
+                nic_address_text(address, text), host_watch_name(hosts->watch, slot));
     }
 }
 
@@ -51,7 +50,7 @@ void peer_hosts_poll(struct peer_hosts *hosts, struct replica *replica, uint64_t
     }
     hosts->next_ns = now_ns + POLL_NS;
     for (uint32_t i = 0; i < hosts->config->node_count; i++) {
-        if (host_watch_name(i) != NULL) {
+        if (host_watch_name(hosts->watch, i) != NULL) {
             poll_host(hosts, replica, i);
         }
     }

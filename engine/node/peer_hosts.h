@@ -5,11 +5,13 @@
 #define ENGINE_NODE_PEER_HOSTS_H
 
 #include "engine/config/config.h"
+#include "engine/config/host_watch.h"
 #include "engine/replica/replica.h"
 
 #include <stdio.h>
 
 struct peer_hosts {
+    struct host_watch *watch;
     const struct config *config; /* Borrowed, like `out`. */
     FILE *out;                   /* Where new addresses are reported. */
     uint64_t next_ns;            /* When the hosts are examined next. */

@@ -14,11 +14,9 @@
 #include <sched.h>
 #include <stddef.h>
 
-#define POLL_LOOP_LEAVE    (UINT32_MAX - 1)
-#define POLL_LOOP_STARTING (UINT32_MAX - 2)
-#define POLL_LOOP_ENDED    (UINT32_MAX - 3)
-#define POLL_LOOP_NAP_NS   20000u   /* Between two checks of `wanted` or `active`. */
-#define POLL_LOOP_WAIT_NS  1000000u /* The same while tasks are opened or closed. */
+#define POLL_LOOP_LEAVE   (UINT32_MAX - 1)
+#define POLL_LOOP_NAP_NS  20000u   /* Between two checks of `wanted` or `active`. */
+#define POLL_LOOP_WAIT_NS 1000000u /* The same while tasks are opened or closed. */
 
 int poll_loop_pin(int cpu)
 {
@@ -44,7 +42,8 @@ void poll_loop_init(struct poll_loop *loop, const struct poll_loop_config *confi
     ASSERT(config->cpu >= -1);
     *loop = (struct poll_loop){.config = *config};
     atomic_init(&loop->wanted, POLL_LOOP_NONE);
-    atomic_init(&loop->active, POLL_LOOP_STARTING);
+    atomic_init(&loop->active, POLL_LOOP_NONE);
+    atomic_init(&loop->stage, POLL_LOOP_PREPARING);
 }
 
 uint32_t poll_loop_add_set(struct poll_loop *loop, const struct poll_loop_set *set)
@@ -93,7 +92,7 @@ static int open_set(struct poll_loop *loop, uint32_t number, uint64_t now_ns)
     return 0;
 }
 
-static int open_all(struct poll_loop *loop)
+static int prepare(struct poll_loop *loop)
 {
     int result = loop->config.cpu >= 0 ? poll_loop_pin(loop->config.cpu) : 0;
     if (result != 0) {
@@ -104,6 +103,13 @@ static int open_all(struct poll_loop *loop)
             loop->config.cpu);
         return result;
     }
+    const struct poll_loop_config *config = &loop->config;
+    return config->prepare != NULL ? config->prepare(config->prepare_context, &loop->fault) : 0;
+}
+
+static int open_all(struct poll_loop *loop)
+{
+    int result = 0;
     uint64_t now_ns = clock_now_ns();
     for (uint32_t i = 0; i < loop->set_count && result == 0; i++) {
         result = open_set(loop, i, now_ns);
@@ -248,15 +254,34 @@ static void run(struct poll_loop *loop)
     }
 }
 
-static void *thread_main(void *argument)
+static void set_stage(struct poll_loop *loop, enum poll_loop_stage stage)
 {
-    struct poll_loop *loop = argument;
+    atomic_store_explicit(&loop->stage, stage, memory_order_release);
+}
+
+/* Returns false if the thread is to end instead. */
+static bool wait_for_open(struct poll_loop *loop)
+{
+    set_stage(loop, POLL_LOOP_PREPARED);
+    while (true) {
+        /* In this order, so that a loop which was opened and then left closes its tasks. */
+        bool leaves = atomic_load_explicit(&loop->wanted, memory_order_acquire) == POLL_LOOP_LEAVE;
+        bool opens = poll_loop_stage(loop) == POLL_LOOP_OPENING;
+        if (opens || leaves) {
+            return opens;
+        }
+        clock_sleep_ns(POLL_LOOP_WAIT_NS);
+    }
+}
+
+static void run_tasks(struct poll_loop *loop)
+{
     if (loop->config.enter != NULL) {
         loop->config.enter();
     }
     loop->open_result = open_all(loop);
     if (loop->open_result == 0) {
-        atomic_store_explicit(&loop->active, POLL_LOOP_NONE, memory_order_release);
+        set_stage(loop, POLL_LOOP_OPEN);
         run(loop);
         for (uint32_t i = 0; i < loop->set_count; i++) {
             stop_set(loop, i);
@@ -267,40 +292,80 @@ static void *thread_main(void *argument)
         loop->config.leave();
     }
     polling_thread_fini();
-    atomic_store_explicit(&loop->active, POLL_LOOP_ENDED, memory_order_release);
+}
+
+static void *thread_main(void *argument)
+{
+    struct poll_loop *loop = argument;
+    loop->open_result = prepare(loop);
+    if (loop->open_result == 0 && wait_for_open(loop)) {
+        run_tasks(loop);
+    }
+    set_stage(loop, POLL_LOOP_ENDED);
     return NULL;
 }
 
-static void wait_for_thread(const struct poll_loop *loop)
+int poll_loop_create(struct poll_loop *loop, struct fault *fault)
 {
-    clock_sleep_ns(POLL_LOOP_WAIT_NS);
-    if (loop->config.waiting != NULL) {
-        loop->config.waiting(loop->config.waiting_context);
-    }
-}
-
-int poll_loop_start(struct poll_loop *loop, struct fault *fault)
-{
-    ASSERT(loop->set_count > 0);
     int result = -pthread_create(&loop->thread, NULL, thread_main, loop);
     if (result != 0) {
         fault_set(fault, FAULT_ENVIRONMENT, "cannot create a thread for the replicas");
         return result;
     }
     (void)pthread_setname_np(loop->thread, "thole-core"); /* A label for top and perf. */
-    uint32_t active = POLL_LOOP_STARTING;
-    while (active == POLL_LOOP_STARTING) {
-        wait_for_thread(loop);
-        active = atomic_load_explicit(&loop->active, memory_order_acquire);
-    }
-    if (active == POLL_LOOP_ENDED) {
-        result = pthread_join(loop->thread, NULL);
-        ASSERT(result == 0);
-        ASSERT(loop->open_result != 0);
-        *fault = loop->fault;
-        return loop->open_result;
-    }
     return 0;
+}
+
+void poll_loop_open(struct poll_loop *loop, uint32_t set)
+{
+    ASSERT(loop->set_count > 0);
+    ASSERT(set == POLL_LOOP_NONE || set < loop->set_count);
+    ASSERT(poll_loop_stage(loop) == POLL_LOOP_PREPARED);
+    atomic_store_explicit(&loop->wanted, set, memory_order_release);
+    set_stage(loop, POLL_LOOP_OPENING);
+}
+
+void poll_loop_leave(struct poll_loop *loop)
+{
+    atomic_store_explicit(&loop->wanted, POLL_LOOP_LEAVE, memory_order_release);
+}
+
+enum poll_loop_stage poll_loop_stage(const struct poll_loop *loop)
+{
+    return atomic_load_explicit(&loop->stage, memory_order_acquire);
+}
+
+int poll_loop_join(struct poll_loop *loop)
+{
+    int result = pthread_join(loop->thread, NULL);
+    ASSERT(result == 0);
+    return loop->open_result;
+}
+
+/* Wait for the end of a stage. Returns false if the thread has ended. */
+static bool wait_during(const struct poll_loop *loop, enum poll_loop_stage stage)
+{
+    while (poll_loop_stage(loop) == stage) {
+        clock_sleep_ns(POLL_LOOP_WAIT_NS);
+    }
+    return poll_loop_stage(loop) != POLL_LOOP_ENDED;
+}
+
+int poll_loop_start(struct poll_loop *loop, struct fault *fault)
+{
+    int result = poll_loop_create(loop, fault);
+    if (result != 0) {
+        return result;
+    }
+    if (wait_during(loop, POLL_LOOP_PREPARING)) {
+        poll_loop_open(loop, POLL_LOOP_NONE);
+    }
+    if (!wait_during(loop, POLL_LOOP_OPENING)) {
+        result = poll_loop_join(loop);
+        ASSERT(result != 0);
+        *fault = loop->fault;
+    }
+    return result;
 }
 
 void poll_loop_select(struct poll_loop *loop, uint32_t set)
@@ -314,10 +379,7 @@ void poll_loop_select(struct poll_loop *loop, uint32_t set)
 
 void poll_loop_stop(struct poll_loop *loop)
 {
-    atomic_store_explicit(&loop->wanted, POLL_LOOP_LEAVE, memory_order_release);
-    while (atomic_load_explicit(&loop->active, memory_order_acquire) != POLL_LOOP_ENDED) {
-        wait_for_thread(loop);
-    }
-    int result = pthread_join(loop->thread, NULL);
+    poll_loop_leave(loop);
+    int result = poll_loop_join(loop);
     ASSERT(result == 0);
 }

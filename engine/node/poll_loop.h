@@ -53,17 +53,26 @@ struct poll_loop_config {
     int common_cpu;      /* idle_share_cpu(); -1: none. */
     bool exclusive_core; /* poll_loop_cpu_is_own(). The thread must also be pinned to one CPU. */
     struct mem *mem;     /* To be sealed when all tasks are open; NULL: none. */
-    void (*enter)(void); /* Called on the thread first; leave() last. Both may be NULL. */
+    /* Called on the pinned thread first, so that it touches the memory that it will use. Returns 0
+     * or -errno. May be NULL. */
+    int (*prepare)(void *context, struct fault *fault);
+    void *prepare_context;
+    void (*enter)(
+        void); /* Called on the thread before the tasks open; leave() last. May be NULL. */
     void (*leave)(void);
-    /* Called on the caller's thread, about once a millisecond while poll_loop_start() and
-     * poll_loop_stop() wait for the loop's thread. May be NULL. */
-    void (*waiting)(void *context);
-    void *waiting_context;
 };
 
 #define POLL_LOOP_LIGHT_WORK 16u         /* Little work: about that of one short entry. */
 #define POLL_LOOP_STOP_NS    2000000000u /* Longest wait for a clean end. */
 #define POLL_LOOP_NONE       UINT32_MAX  /* No set runs. */
+
+enum poll_loop_stage {
+    POLL_LOOP_PREPARING,
+    POLL_LOOP_PREPARED, /* The thread waits for poll_loop_open(). */
+    POLL_LOOP_OPENING,
+    POLL_LOOP_OPEN,
+    POLL_LOOP_ENDED, /* On request, or after a failure to prepare or to open. */
+};
 
 struct poll_loop_clock {
     uint64_t stopped_ns; /* Sum of the time during which the set did not run. */
@@ -81,12 +90,13 @@ struct poll_loop {
     struct fault fault; /* Why a task did not open. */
     int open_result;
     _Atomic uint32_t wanted; /* Set number, POLL_LOOP_NONE, or POLL_LOOP_LEAVE. */
-    _Atomic uint32_t active; /* What the loop runs; POLL_LOOP_STARTING until everything is open. */
+    _Atomic uint32_t active; /* What the loop runs. */
+    _Atomic enum poll_loop_stage stage;
 };
 
 void poll_loop_init(struct poll_loop *loop, const struct poll_loop_config *config);
 
-/* Add a copy of a set, and return its number. Call this before poll_loop_start(). */
+/* Add a copy of a set, and return its number. Call this before the tasks are opened. */
 uint32_t poll_loop_add_set(struct poll_loop *loop, const struct poll_loop_set *set);
 
 /* Create the thread, open every task and seal the memory. No set runs yet. Returns 0, or a negative
@@ -99,6 +109,23 @@ void poll_loop_select(struct poll_loop *loop, uint32_t set);
 
 /* Stop and close every task, and end the thread. */
 void poll_loop_stop(struct poll_loop *loop);
+
+/* ---- The same in steps that do not wait, for a caller with several loops. ---- */
+
+/* Create the thread, which pins and prepares itself. Returns 0, or -errno with `fault` set. */
+MUST_USE int poll_loop_create(struct poll_loop *loop, struct fault *fault);
+
+/* Let the prepared thread open every task, and then run `set`, or none with POLL_LOOP_NONE. */
+void poll_loop_open(struct poll_loop *loop, uint32_t set);
+
+/* Let the thread stop and close its tasks, and end. This is possible at every stage. */
+void poll_loop_leave(struct poll_loop *loop);
+
+enum poll_loop_stage poll_loop_stage(const struct poll_loop *loop);
+
+/* Wait until the thread has ended. Returns 0, or the negative errno with which it failed to prepare
+ * or to open; loop->fault has the reason. */
+int poll_loop_join(struct poll_loop *loop);
 
 /* Pin the calling thread. 0 or -errno. */
 MUST_USE int poll_loop_pin(int cpu);

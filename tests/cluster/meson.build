@@ -9,12 +9,14 @@ cluster_tests = [
   'addresses', 'backup', 'behind', 'bench', 'change_refusals', 'changes', 'devices', 'disk',
   'ethernet', 'faults', 'frame_sizes', 'full', 'hang', 'history', 'hosts', 'identity', 'interrupts',
   'joining', 'kv', 'lab', 'leader', 'level', 'library', 'lock', 'log', 'machine_died', 'members',
-  'mend', 'messages', 'network', 'partitions', 'ports', 'positions', 'processes', 'reads',
-  'records', 'recover', 'retention', 'routes', 'scrub', 'sessions', 'start', 'storm', 'strays',
-  'wire',
+  'mend', 'messages', 'network', 'node_groups', 'partitions', 'ports', 'positions', 'processes',
+  'reads', 'records', 'recover', 'retention', 'routes', 'scrub', 'sessions', 'start', 'storm',
+  'strays', 'wire',
 ]
 # Between them, these start every thread that a node has.
-cluster_with_threads = ['bench', 'disk', 'hosts', 'messages', 'ports', 'processes', 'start', 'wire']
+cluster_with_threads = [
+  'bench', 'disk', 'hosts', 'messages', 'node_groups', 'ports', 'processes', 'start', 'wire',
+]
 # Their cases take longest, so they start first.
 cluster_slowest = ['changes', 'faults', 'hang', 'partitions']
 foreach name : cluster_tests
@@ -57,4 +59,22 @@ foreach port : ['af_packet', 'af_xdp']
       },
     }
   endforeach
+endforeach
+# And with two groups in each node. A row has the name, the file, further arguments and the suites.
+foreach one : [
+  ['faults_groups', 'faults', ['Death'], ['faults', 'tsan']],
+  ['partitions_groups', 'partitions', ['Cut', 'Weather'], ['faults', 'tsan']],
+  ['changes_groups', 'changes', ['LifeOfACluster'], ['faults', 'tsan']],
+  ['hosts_groups', 'hosts', ['-k', 'test_a_node_that_moves'], ['faults', 'tsan']],
+  ['faults_groups_af_packet', 'faults', ['Death', '--net', 'af_packet:eth0'], ['network']],
+  ['faults_groups_af_xdp', 'faults', ['Death', '--net', 'af_xdp:eth0'], ['network']],
+  ['partitions_groups_af_packet', 'partitions', ['Cut', '--net', 'af_packet:eth0'], ['network']],
+  ['partitions_groups_af_xdp', 'partitions', ['Cut', '--net', 'af_xdp:eth0'], ['network']],
+]
+  python_tests += {
+    'cluster_' + one[0]: {
+      'file': files('test_' + one[1] + '.py'), 'args': one[2] + ['--groups', '2'],
+      'suite': one[3] + ['variant'], 'timeout': 900, 'priority': 20,
+    },
+  }
 endforeach

@@ -61,7 +61,7 @@ class UnderLoad(Case):
         victim = victim or self.rng.choice([node for node in made.nodes if node.process])
         code, said = self.interrupt(victim, arguments)
         self.assertIn(code, (0, 1, 4), said)
-        if "nothing was changed" in said:
+        if said.count("nothing was changed") >= len(made.groups):
             self.assertEqual(self.stores(), before, said)
         if code != 0:
             print(f"    {said}", end="", flush=True)

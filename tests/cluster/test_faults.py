@@ -110,7 +110,7 @@ class Absence(FaultCase):
         appends = [history.Append(name, i, b"%s %d" % (name.encode(), i), load.now())
                    for i in range(count)]
         self.besides.appends += appends
-        done = harness.thole("append", "-c", made.path, "--timeout", "30s",
+        done = harness.thole("append", "-c", made.watched.path, "--timeout", "30s",
                              input=b"".join(one.payload + b"\n" for one in appends),
                              place=made.place, text=False)
         self.assertEqual(done.returncode, 0, done.stderr)

@@ -50,6 +50,7 @@ class Hosts(cluster.Light):
             node.address = f"127.0.0.{node.number}:{port}"
         with open(self.made.path, "w", encoding="ascii") as out:
             out.write(text)
+        self.made.write_group_files(self.made.path)
 
     def format(self):
         for node in self.made.nodes:
@@ -99,9 +100,10 @@ class Hosts(cluster.Light):
                    for number in [1, 2, 3]})
         moved.address = "127.0.0.9:" + moved.address.split(":")[1]
         moved.start()
-        made.wait(lambda: f"node {moved.number} now has the address {moved.address}"
-                  in made[leader].said(),
-                  "the leader finds it")
+        made.wait(lambda: all(f"node {moved.number} now has the address "
+                              f"{group.address(moved.address)}" in made[leader].said()
+                              for group in made.groups),
+                  "the leader's node finds it in every group")
         made.wait_healthy()
 
     def test_a_follower_finds_another_one_that_moves_while_a_leader_serves_both(self):

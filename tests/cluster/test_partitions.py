@@ -37,7 +37,7 @@ class Cut(PartitionCase):
             made.wait_status(lambda found: found["leader"] is None, "it has stepped down")
             mine = CLIENTS.index(client)
             acked = self.load.acked()[mine]
-            done = harness.thole("read", "-c", made.path, place=made.place)
+            done = harness.thole("read", "-c", made.watched.path, place=made.place)
             self.assert_exit(done, 4, "none of them leads")
             time.sleep(2)
             self.assertEqual(self.load.acked()[mine], acked)

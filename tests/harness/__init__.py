@@ -20,7 +20,7 @@ from .cases import alone, main, part, take_option, unsanitized
 from .crc import crc32c
 from .folders import BUILD, REPOSITORY, import_file, scratch_folder
 from .needs import need_bridge, need_programs, need_root
-from .options import LONG, NET, SEED, rng
+from .options import GROUPS, LONG, NET, SEED, rng
 from .places import HERE, NOBODY, OWN_MOUNTS, PLAIN_USER, Place, thole, together
 from .ports import free_ports
 from .processes import command_line, is_running, processes_in, thread_names, thread_states
@@ -30,10 +30,10 @@ from .waiting import PATIENCE_S, wait_for
 THOLE = os.environ.get("THOLE", os.path.join(REPOSITORY, "build", "thole"))
 
 __all__ = [
-    "BUILD", "Case", "HERE", "LONG", "NET", "NOBODY", "OWN_MOUNTS", "PATIENCE_S", "PLAIN_USER",
-    "Place", "REPOSITORY", "SEED", "alone", "command_line", "crc32c", "free_ports", "has_records",
-    "import_file", "is_running", "longer_and_longer", "main", "need_bridge", "need_programs",
-    "need_root", "none_was_answered", "part", "processes_in", "rng", "scratch_folder",
-    "take_option", "thole", "thread_names", "thread_states", "together", "unsanitized", "wait_for",
-    "wait_for_load",
+    "BUILD", "Case", "GROUPS", "HERE", "LONG", "NET", "NOBODY", "OWN_MOUNTS", "PATIENCE_S",
+    "PLAIN_USER", "Place", "REPOSITORY", "SEED", "alone", "command_line", "crc32c", "free_ports",
+    "has_records", "import_file", "is_running", "longer_and_longer", "main", "need_bridge",
+    "need_programs", "need_root", "none_was_answered", "part", "processes_in", "rng",
+    "scratch_folder", "take_option", "thole", "thread_names", "thread_states", "together",
+    "unsanitized", "wait_for", "wait_for_load",
 ]

@@ -16,10 +16,10 @@ WAIT = f"{harness.PATIENCE_S}s"
 WRITER_PAUSE_S = 0.03
 
 
-def free_address(taken):
+def free_address(taken, groups=harness.GROUPS):
     """An address of loopback that no socket has now, and that is not in `taken`."""
     while True:
-        address = f"127.0.0.1:{harness.free_ports(1)[0]}"
+        address = f"127.0.0.1:{harness.free_ports(1, groups)[0]}"
         if address not in taken:
             taken.add(address)
             return address
@@ -44,8 +44,8 @@ class Cluster(cluster.Cluster):
     `count`, not formatted yet. `storage` and `raft` are keys of these sections, and `flags` are for
     every start of a node."""
 
-    def __init__(self, count=3, storage=None, raft=None, flags=()):
-        super().__init__(count=0)
+    def __init__(self, count=3, storage=None, raft=None, flags=(), groups=harness.GROUPS):
+        super().__init__(count=0, groups=groups)
         self.settings = {"storage": {**SETTINGS["storage"], **(storage or {})},
                          "raft": {**SETTINGS["raft"], **(raft or {})}}
         self.id = cluster.CLUSTER_ID
@@ -64,7 +64,8 @@ class Cluster(cluster.Cluster):
 
     def create(self, number, address=None):
         """A node that no file lists yet."""
-        self.created.append(Node(self, number, address or free_address(self.addresses)))
+        address = address or free_address(self.addresses, len(self.groups))
+        self.created.append(Node(self, number, address))
         self.created[-1].flags = self.flags
         return self.created[-1]
 
@@ -73,7 +74,7 @@ class Cluster(cluster.Cluster):
         other keys than the cluster's. A program that starts meanwhile reads a whole file."""
         path = os.path.join(self.folder, name)
         with open(path + ".new", "w", encoding="ascii") as out:
-            out.write(f"[cluster]\nid = {self.id}\n")
+            out.write(cluster.cluster_section(self.id, len(self.groups)))
             for node in nodes:
                 out.write(f"[node {node.number}]\naddress = {node.address}\ndata = {node.data}\n")
             for section, keys in self.settings.items():
@@ -81,6 +82,7 @@ class Cluster(cluster.Cluster):
                 for key, value in {**keys, **changed.get(section, {})}.items():
                     out.write(f"{key} = {value}\n")
         os.replace(path + ".new", path)
+        self.write_group_files(path)
         return path
 
     def write_all(self):
@@ -119,8 +121,10 @@ class Cluster(cluster.Cluster):
     def member(self, *arguments, path=None):
         return self.command("member", *arguments, path=path)
 
-    def members(self, path=None):
+    def members(self, path=None, group=None):
         """The object of `thole member list --json`, from a leader and with no change under way."""
+        path = (group or self.watched).path_for(path or self.path)
+
         def look():
             done = self.member("list", "--json", path=path)
             found = json.loads(done.stdout) if done.returncode == 0 else {"leader": None}
@@ -128,10 +132,16 @@ class Cluster(cluster.Cluster):
         return self.wait(look, "a leader lists committed members")
 
     def roles(self):
-        return {member["id"]: member["role"] for member in self.members()["members"]}
+        """The role of each member; "mixed" where the groups differ."""
+        first, *others = found = [
+            {member["id"]: member["role"] for member in self.members(group=group)["members"]}
+            for group in self.groups]
+        return {number: role if all(one.get(number) == first.get(number) for one in others)
+                else "mixed" for roles in found for number, role in roles.items()}
 
     def member_addresses(self, path=None):
-        return {member["id"]: member["address"] for member in self.members(path)["members"]}
+        members = self.members(path, self.group(0))["members"]
+        return {member["id"]: member["address"] for member in members}
 
     def leader(self):
         return self[self.members()["leader"]]
@@ -194,19 +204,20 @@ class Light(Case):
 class Traffic:
     """The load during changes. A session writer and a reader run from the beginning to the end, and
     their file lists only the first nodes. A client of load.py adds short-lived programs, which use
-    the operator's file, and linearizable reads."""
+    the operator's file, and linearizable reads. Each group has such a client; the writer and the
+    reader use the watched group."""
 
     def __init__(self, case, made, rng):
         self.case = case
         self.made = made
-        path = made.write("first.ini", made.nodes)
+        path = made.watched.path_for(made.write("first.ini", made.nodes))
         self.sent = history.History()
         self.reader = Stream(case, "tail", "-c", path, "--follow", "--from", "0")
         self.writer = Stream(case, "append", "-c", path, "--session", "steady", "--first", "1")
         self.stopped = threading.Event()
         self.thread = threading.Thread(target=self.write)
         self.thread.start()
-        self.load = load.Load(made, rng, {"c1": harness.HERE})
+        self.load = load.Load(made, rng, {"c1": harness.HERE}, groups=made.groups)
         case.addCleanup(self.stop)
 
     def write(self):
@@ -245,17 +256,25 @@ class Traffic:
         case.assertEqual(len(self.writer.lines), len(self.sent.appends))
         for append, offset in zip(self.sent.appends, self.writer.lines):
             append.acknowledge(int(offset), load.now())
-        whole = self.load.history()
-        whole.merge(self.sent)
-        case.assertEqual({append.fate for append in whole.appends}, {history.OK})
-        records = case.read(self.made)
-        case.assertEqual(history.check(whole, 0, records)[:20], [])
-        for node in self.made.nodes:
-            case.assertTrue(case.read(self.made, "--node", node.number) == records,
-                            f"node {node.number} has other records")
+        records = [self.check_group(group) for group in self.made.groups][-1]
         self.made.wait(lambda: len(self.reader.lines) >= len(records), "the reader has all records")
         case.assertTrue(self.reader.lines == records, "the reader has printed other records")
         self.made.stop()
         for node in self.made.nodes:
-            case.assert_exit(thole("log", "verify", node.data), 0)
+            for group in self.made.groups:
+                case.assert_exit(thole("log", "verify", group.data(node.data)), 0)
         print(f"    {self.load.summary()}; {len(records)} records", flush=True)
+
+    def check_group(self, group):
+        """Every member has the records of which the clients were told. Returns them."""
+        case = self.case
+        whole = self.load.history(group)
+        if group is self.made.watched:
+            whole.merge(self.sent)
+        case.assertEqual({append.fate for append in whole.appends}, {history.OK})
+        records = case.read(group)
+        case.assertEqual(history.check(whole, 0, records)[:20], [])
+        for node in self.made.nodes:
+            case.assertTrue(case.read(group, "--node", node.number) == records,
+                            f"node {node.number} has other records")
+        return records

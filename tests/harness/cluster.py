@@ -11,7 +11,8 @@ import signal
 import subprocess
 
 import harness
-from harness import HERE, NET, PATIENCE_S, free_ports, thole, thread_states
+from harness import GROUPS, HERE, NET, PATIENCE_S, free_ports, thole, thread_states
+from harness.ports import GROUP_STEP
 from harness.processes import stat_fields
 
 CLUSTER_ID = "9f3c0a4e5b6d7788"
@@ -100,37 +101,93 @@ class Node:
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
+class Group:
+    """One Raft group of a cluster. Commands reach it through `path`, a file without `groups`. The
+    harness derives that file itself, so a node that derives other ids, ports or folders fails."""
+
+    def __init__(self, cluster, number):
+        self.cluster = cluster
+        self.number = number
+
+    @property
+    def path(self):
+        return self.path_for(self.cluster.path)
+
+    @property
+    def place(self):
+        return self.cluster.place
+
+    def path_for(self, path):
+        """This group's file for a file of the whole cluster."""
+        return f"{path}.{self.number}" if len(self.cluster.groups) > 1 else path
+
+    def address(self, address):
+        host, port = address.rsplit(":", 1)
+        return f"{host}:{int(port) + GROUP_STEP * self.number}"
+
+    def data(self, data):
+        return os.path.join(data, f"group{self.number}") if self.number > 0 else data
+
+    def write_file(self, path):
+        mask = self.number * 0x9e3779b97f4a7c15 % 2**64
+        derive = {"id": lambda text: f"{int(text, 16) ^ mask:016x}", "address": self.address,
+                  "data": self.data}
+        with open(path, encoding="ascii") as file:
+            text = re.sub(r"(?m)^groups = .*\n", "", file.read())
+        with open(self.path_for(path) + ".new", "w", encoding="ascii") as out:
+            out.write(re.sub(r"(?m)^(id|address|data) = (.*)$",
+                             lambda key: f"{key[1]} = {derive[key[1]](key[2])}", text))
+        os.replace(out.name, self.path_for(path))
+
+    def status(self):
+        """The object of `thole status --json`, with its exit code and what it says besides."""
+        done = thole("status", "-c", self.path, "--json", place=self.place)
+        found = json.loads(done.stdout)
+        found["exit"] = done.returncode
+        found["notes"] = done.stderr
+        return found
+
+
+def cluster_section(cluster_id, groups):
+    return f"[cluster]\nid = {cluster_id}\n" + (f"groups = {groups}\n" if groups > 1 else "")
+
+
 class Cluster:
     """Nodes 1 to `count` of one configuration, nothing formatted or started yet.
 
     With a network, node K stands at its host nK, and commands run at `place`, first of all its host
     `home`, which is to be out of every cut. `data` names the data folders or devices of the nodes,
     where they are not those of this cluster's own folder. `raft` is the text of the [raft] keys,
-    and `extra` follows it.
+    and `extra` follows it. `path` is the file with all `groups`.
     """
 
     def __init__(self, count=3, durability="dsync", extra="", storage="",
-                 size="32MiB", segment="1MiB", net=None, data=None, raft=STEADY):
+                 size="32MiB", segment="1MiB", net=None, data=None, raft=STEADY, groups=GROUPS):
+        self.groups = [Group(self, number) for number in range(groups)]
         self.folder = harness.scratch_folder()
         self.path = os.path.join(self.folder, "cluster.ini")
         if net is None:
             self.place = HERE
             self.nodes = [Node(self, number, f"127.0.0.1:{port}", HERE)
-                          for number, port in enumerate(free_ports(count), 1)]
+                          for number, port in enumerate(free_ports(count, groups), 1)]
         else:
             self.place = net["home"]
             self.nodes = [Node(self, number, f"{net.address(f'n{number}')}:{PORT}",
                                net[f"n{number}"]) for number in range(1, count + 1)]
+            if groups > 1 and NET and NET.startswith("af_xdp"):
+                for node in self.nodes:
+                    net.set_queues(f"n{node.number}", groups)
         for node in self.nodes:
             node.data = node.data if data is None else data[node.number - 1]
         with open(self.path, "w", encoding="ascii") as out:
-            out.write(f"[cluster]\nid = {CLUSTER_ID}\n")
+            out.write(cluster_section(CLUSTER_ID, groups))
             for node in self.nodes:
                 out.write(f"[node {node.number}]\naddress = {node.address}\n"
                           f"data = {f'n{node.number}' if data is None else node.data}\n")
             out.write(f"[net]\nspec = udp\n[storage]\nsize = {size}\nsegment = {segment}\n"
                       f"durability = {durability}\n{storage}"
                       f"[raft]\n{raft}{extra}")
+        self.write_group_files(self.path)
 
     def __getitem__(self, number):
         return self.nodes[number - 1]
@@ -159,24 +216,32 @@ class Cluster:
             code = node.stop()
             assert code == 0, f"node {node.number} ended with {code}: {node.said()[-2000:]}"
 
+    def group(self, number):
+        return self.groups[number]
+
+    @property
+    def watched(self):
+        """The group whose status and leader the methods of the cluster return: the last one."""
+        return self.groups[-1]
+
+    def write_group_files(self, path):
+        """With several groups, write PATH.G for each: an ordinary file of that group alone."""
+        for group in self.groups if len(self.groups) > 1 else []:
+            group.write_file(path)
+
     def status(self):
-        """The object of `thole status --json`, with its exit code and what it says besides."""
-        done = thole("status", "-c", self.path, "--json", place=self.place)
-        found = json.loads(done.stdout)
-        found["exit"] = done.returncode
-        found["notes"] = done.stderr
-        return found
+        return self.watched.status()
 
     def wait(self, holds, what):
         """Until `holds()` is true; its value. A failure describes the cluster."""
         return harness.wait_for(holds, what, self.describe)
 
     def wait_status(self, holds, what):
-        """Until the status is as wanted; that status."""
-        def look():
-            found = self.status()
+        """Until each group has had a status as wanted; that of the watched group."""
+        def look(group):
+            found = group.status()
             return found if holds(found) else None
-        return self.wait(look, what)
+        return [self.wait(lambda group=group: look(group), what) for group in self.groups][-1]
 
     def wait_healthy(self):
         return self.wait_status(lambda found: found["healthy"], "the cluster is healthy")
@@ -194,7 +259,7 @@ class Cluster:
             f"another than node {number} leads")
 
     def describe(self):
-        words = [f"status {self.status()}"]
+        words = [f"status {group.status()}" for group in self.groups]
         for node in self.nodes:
             if os.path.exists(node.said_path):
                 words.append(f"node {node.number} said: {node.said()[-500:]}")

@@ -11,7 +11,8 @@ CLIENTS = ["c1", "c2", "c3"]
 
 class FaultCase(cluster.Case):
     """A cluster with three concurrent clients; after the faults, everything that was acknowledged
-    is where it was said to be, on every node."""
+    is where it was said to be, on every node. With `--groups N` each group has such clients and is
+    checked, and the faults aim at the leader of the watched group."""
 
     def setUp(self):
         self.begin = time.monotonic()
@@ -30,7 +31,7 @@ class FaultCase(cluster.Case):
         self.rng = harness.rng(self)
         if net is None and harness.NET:
             net = self.network()
-        self.besides = history.History()  # What the test itself appended.
+        self.besides = history.History()  # What the test itself did in the watched group.
         self.made = self.cluster(size=more.pop("size", "64MiB"), net=net, raft=cluster.HASTY,
                                  **more)
         if not harness.LONG and not harness.NET:  # Polling nodes would take a whole CPU.
@@ -40,7 +41,7 @@ class FaultCase(cluster.Case):
         self.made.start()
         self.leader = self.made.wait_healthy()["leader"]
         places = {name: harness.HERE if net is None else net[name] for name in CLIENTS}
-        self.load = load.Load(self.made, self.rng, places)
+        self.load = load.Load(self.made, self.rng, places, groups=self.made.groups)
         self.addCleanup(self.load.stop)
         self.load.wait_progress()
         return self.made
@@ -67,20 +68,27 @@ class FaultCase(cluster.Case):
         self.load.check_alive()
         self.made.wait_status(lambda found: is_settled(found, numbers),
                               "all nodes know of the same committed records")
-        whole = self.load.history()
-        whole.merge(self.besides)
-        start, payloads, printed = load.read_all(self.made, numbers[0])
-        for number in numbers[1:]:
-            self.assertEqual(load.read_all(self.made, number)[2], printed,
-                             f"nodes {numbers[0]} and {number} differ")
-        self.check_history(whole, start, payloads)
+        count = sum(self.check_group(group, numbers) for group in self.made.groups)
         for client in self.load.clients:
             fates = {append.fate for append in client.history.appends}
             self.assertTrue(not client.named or fates == {history.OK}, f"{client.name}: {fates}")
         for node in self.made.nodes:
             self.assertEqual(node.stop(), 0, node.said())
-            self.assert_exit(harness.thole("log", "verify", node.data), 0)
-        self.say(f"{self.load.summary()}; {len(payloads)} records")
+            for group in self.made.groups:
+                self.assert_exit(harness.thole("log", "verify", group.data(node.data)), 0)
+        self.say(f"{self.load.summary()}; {count} records")
+
+    def check_group(self, group, numbers):
+        """These nodes have the same records, as the clients were told. Returns how many."""
+        whole = self.load.history(group)
+        if group is self.made.watched:
+            whole.merge(self.besides)
+        start, payloads, printed = load.read_all(group, numbers[0])
+        for number in numbers[1:]:
+            self.assertEqual(load.read_all(group, number)[2], printed,
+                             f"nodes {numbers[0]} and {number} differ in group {group.number}")
+        self.check_history(whole, start, payloads)
+        return len(payloads)
 
     def check_history(self, whole, start, payloads):
         found = history.check(whole, start, payloads)

@@ -105,12 +105,13 @@ class Client:
     each has a session of its own, and what it leaves in doubt is in the log once or not at all.
     """
 
-    def __init__(self, load, name, named, place, random):
+    def __init__(self, load, group, name, named, place, random):
         self.load = load
+        self.group = group
         self.name = name
         self.named = named
         self.place = place
-        self.path = load.made.path
+        self.path = group.path
         self.program = load.programs.get(name)  # Instead of THOLE, of its next processes.
         self.random = random
         self.history = history.History()
@@ -217,14 +218,15 @@ class Client:
 
 
 class Load:
-    """Clients of a cluster, at work from the beginning; c3 has no session of its name."""
+    """Clients of a cluster, at work from the beginning; c3 has no session of its name. With
+    `groups` each of these has such clients, and those of the last group are listed first."""
 
-    def __init__(self, made, rng, places, programs=None):
+    def __init__(self, made, rng, places, programs=None, groups=None):
         self.made = made
         self.programs = programs or {}
         self.give_up = history.FOREVER
-        self.clients = [Client(self, name, name != "c3", place, type(rng)(rng.random()))
-                        for name, place in places.items()]
+        self.clients = [Client(self, group, name, name != "c3", place, type(rng)(rng.random()))
+                        for group in reversed(groups or [made]) for name, place in places.items()]
         for client in self.clients:
             for thread in client.threads:
                 thread.start()
@@ -263,11 +265,12 @@ class Load:
             for thread in client.threads:
                 thread.join()
 
-    def history(self):
+    def history(self, group=None):
         whole = history.History()
         for client in self.clients:
-            whole.merge(client.history)
-            whole.merge(client.reads)
+            if group in (None, client.group):
+                whole.merge(client.history)
+                whole.merge(client.reads)
         return whole
 
     def summary(self):
@@ -282,7 +285,7 @@ class Load:
 
 
 def read_all(made, number):
-    """(start offset, payloads, what was printed) of a node's committed log."""
+    """(start offset, payloads, what was printed) of a committed log of a node or its group."""
     done = harness.thole("read", "-c", made.path, "--json", "--node", str(number), stdin=DEVNULL,
                          place=made.place, text=False)
     if done.returncode != 0:

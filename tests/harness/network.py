@@ -107,6 +107,14 @@ class Network:
             raise OSError(f"lab {' '.join(words)}: {done.stderr.strip()}")
         return done.stdout
 
+    def set_queues(self, name, count):
+        """Give both ends of a host's link so many queues, as af_xdp needs for so many groups."""
+        harness.need_programs("ethtool")
+        if count > os.cpu_count():
+            raise unittest.SkipTest(f"a veth has room for {count} queues only with as many CPUs")
+        for place, device in ((self[name], "eth0"), (self.switch, name)):
+            self.do(place, ["ethtool", "-L", device, "rx", str(count), "tx", str(count)], "")
+
     # ---- Faults ----
 
     def cut(self, ones, others):

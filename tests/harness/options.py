@@ -7,11 +7,13 @@ PARSER = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
 PARSER.add_argument("--seed", type=int, default=os.environ.get("THOLE_SEED", "0"))
 PARSER.add_argument("--long", action="store_true")
 PARSER.add_argument("--net", metavar="SPEC")
+PARSER.add_argument("--groups", type=int, default=1)
 GIVEN, _ = PARSER.parse_known_args()
 
 SEED = GIVEN.seed or random.SystemRandom().randrange(1, 1 << 31)
 LONG = GIVEN.long  # More rounds and records.
 NET = GIVEN.net  # The port of nodes in namespaces, instead of a kernel socket.
+GROUPS = GIVEN.groups  # Of every cluster whose test names no number.
 
 
 def rng(case):

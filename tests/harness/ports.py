@@ -4,6 +4,7 @@ import socket
 
 # Below the ports that the kernel hands out, so that no client has the port of a stopped node.
 PORTS = range(10000, 32000)
+GROUP_STEP = 100  # From a node's port in one group to that in the next.
 
 
 def reserve(port):
@@ -28,11 +29,13 @@ def is_unused(port):
     return True
 
 
-def free_ports(count):
-    """Ports that no socket has now, and that no other call or test gets while this one runs."""
+def free_ports(count, groups=1):
+    """Ports that no socket has now, and that no other call or test gets while this one runs. The
+    same holds for the ports that `groups` groups derive from them."""
     ports = []
     while len(ports) < count:
-        port = random.SystemRandom().choice(PORTS)
-        if reserve(port) and is_unused(port):
+        port = random.SystemRandom().choice(PORTS[:len(PORTS) - GROUP_STEP * (groups - 1)])
+        derived = range(port, port + GROUP_STEP * groups, GROUP_STEP)
+        if all(reserve(one) and is_unused(one) for one in derived):
             ports.append(port)
     return ports

@@ -241,8 +241,11 @@ static void list_of_numbers_is_accepted_only_as_a_whole(void **state)
     assert_true(units_parse_numbers("0,9,1", 9, numbers, 3, &count));
     assert_int_equal(count, 3);
     assert_int_equal(numbers[1], 9);
-    static const char *const wrong[] = {"",        ",",  "1,", ",1",  "1,,2",
-                                        "1,2,3,4", "10", "-1", "1 2", "a"};
+    static const char *const wrong[] = {"",    ",",     "1,",   ",1",   "1,,2", "1,2,3,4",
+                                        "10",  "-1",    "1 2",  "a",    "1-",   "2-1",
+                                        "0-3", "0,1-3", "8-10", "1-2-3"};
+    assert_true(units_parse_numbers("7,2-3", 9, numbers, 3, &count));
+    assert_memory_equal(numbers, ((int[]){7, 2, 3}), sizeof(numbers));
     assert_true(units_parse_numbers("0, 9, 1", 9, numbers, 3, &count));
     assert_int_equal(numbers[1], 9);
     for (uint32_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {

@@ -53,7 +53,7 @@ wait_for_result(uint8_t node, const char *text, struct nic_address *address)
     enum host_watch_result result = HOST_WATCH_PENDING;
     for (uint32_t i = 0; i < POLLS_MAX && result == HOST_WATCH_PENDING; i++) {
         pause_briefly();
-        result = host_watch_member(node, text, HOST_WATCH_NEVER, address);
+        result = host_watch_member(host_watch_of_client(), node, text, HOST_WATCH_NEVER, address);
     }
     return result;
 }
@@ -68,7 +68,8 @@ static void silent_name_server_is_no_result_and_is_asked_again(void **state)
     struct nic_address address;
     assert_int_equal(host_watch_follow(&config, &fault), 0);
     for (uint32_t i = 0; i < POLLS_MAX && !atomic_load(&was_late_asked); i++) {
-        assert_int_equal(host_watch_member(1, "late.test:7001", HOST_WATCH_NEVER, &address),
+        assert_int_equal(host_watch_member(host_watch_of_client(), 1, "late.test:7001",
+                                           HOST_WATCH_NEVER, &address),
                          HOST_WATCH_PENDING);
         pause_briefly();
     }
@@ -76,8 +77,9 @@ static void silent_name_server_is_no_result_and_is_asked_again(void **state)
 
     /* One thread does all lookups, so this result shows that the first lookup has ended. */
     assert_int_equal(wait_for_result(2, "gone.test:7002", &address), HOST_WATCH_NOT_FOUND);
-    assert_int_equal(host_watch_member(1, "late.test:7001", HOST_WATCH_NEVER, &address),
-                     HOST_WATCH_PENDING);
+    assert_int_equal(
+        host_watch_member(host_watch_of_client(), 1, "late.test:7001", HOST_WATCH_NEVER, &address),
+        HOST_WATCH_PENDING);
 
     atomic_store(&is_server_down, false);
     assert_int_equal(wait_for_result(1, "late.test:7001", &address), HOST_WATCH_FOUND);

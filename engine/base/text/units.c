@@ -322,25 +322,37 @@ bool units_parse_number(const char *text, uint64_t min, uint64_t max, uint64_t *
     return true;
 }
 
+/* Parse the first `bytes` of a text: "3", or "2-5". */
+static bool parse_range(const char *text, size_t bytes, uint64_t max, uint64_t ends[2])
+{
+    char first[UNITS_TEXT_BYTES];
+    (void)snprintf(first, sizeof(first), "%.*s", (int)bytes, text);
+    char *dash = strchr(first, '-');
+    if (dash != NULL) {
+        *dash = '\0';
+    }
+    return bytes < sizeof(first) && units_parse_number(first, 0, max, &ends[0]) &&
+           units_parse_number(dash != NULL ? dash + 1 : first, ends[0], max, &ends[1]);
+}
+
 bool units_parse_numbers(
     const char *text, uint64_t max, int *numbers, uint32_t count_max, uint32_t *count)
 {
     ASSERT(max <= INT32_MAX);
-    for (uint32_t i = 0; i < count_max; i++) {
-        char one[UNITS_TEXT_BYTES];
+    for (uint32_t found = 0; found < count_max; text++) {
         size_t bytes = strcspn(text, ",");
-        uint64_t number = 0;
-        (void)snprintf(one, sizeof(one), "%.*s", (int)bytes, text);
-        if (bytes >= sizeof(one) || !units_parse_number(one, 0, max, &number)) {
+        uint64_t ends[2] = {0};
+        if (!parse_range(text, bytes, max, ends) || ends[1] - ends[0] >= count_max - found) {
             return false;
         }
-        numbers[i] = (int)number;
+        for (uint64_t number = ends[0]; number <= ends[1]; number++) {
+            numbers[found++] = (int)number;
+        }
         text += bytes;
         if (*text == '\0') {
-            *count = i + 1;
+            *count = found;
             return true;
         }
-        text++;
     }
     return false;
 }

@@ -47,7 +47,7 @@ MUST_USE bool units_parse_percent(const char *text, uint64_t *ppm);
 /* A whole number from `min` to `max`. */
 MUST_USE bool units_parse_number(const char *text, uint64_t min, uint64_t max, uint64_t *number);
 
-/* At most `count_max` numbers from 0 to `max`, separated by commas. */
+/* At most `count_max` numbers from 0 to `max`, as numbers and ranges between commas: "0,2-5". */
 MUST_USE bool units_parse_numbers(
     const char *text, uint64_t max, int *numbers, uint32_t count_max, uint32_t *count);
 

@@ -72,7 +72,7 @@ static void update_addresses(const struct query *query)
         struct nic_address address;
         struct config_node *node = &query->followed->nodes[i];
         /* A member that the file lacks may have replaced a node with a host name. */
-        if (host_watch_collect(i, &address) && node->given != 0) {
+        if (host_watch_collect(host_watch_of_client(), i, &address) && node->given != 0) {
             node->address = address;
             node->is_learned = false;
             node->spare = (struct nic_address){0};

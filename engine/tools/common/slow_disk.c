@@ -2,6 +2,7 @@
 #include "engine/tools/common/slow_disk.h"
 
 #include "engine/base/text/units.h"
+#include "engine/config/config.h"
 #include "engine/tools/common/create_log.h"
 
 #include <inttypes.h>
@@ -15,6 +16,10 @@ static bool parse_option(const char *word, struct slow_disk *slow)
     }
     if (strncmp(word, "seed=", 5) == 0) {
         return units_parse_number(word + 5, 1, UINT64_MAX, &slow->seed);
+    }
+    if (strncmp(word, "group=", 6) == 0) {
+        slow->has_group = true;
+        return units_parse_number(word + 6, 0, GROUPS_MAX - 1, &slow->group);
     }
     if (strncmp(word, "file=", 5) == 0) {
         int bytes = snprintf(slow->path, sizeof slow->path, "%s", word + 5);

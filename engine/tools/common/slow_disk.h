@@ -1,6 +1,6 @@
 /* slow_disk.h: parses `--slow-disk`, which delays writes of a disk on request.
  *
- *     TIME[,share=PERCENT][,seed=N][,file=PATH]        5ms    5ms,share=0.5    0,file=n1.slow
+ *     TIME[,share=PERCENT][,seed=N][,file=PATH][,group=G]     5ms,share=0.5     0,file=n1.slow
  *
  * With file=PATH the settings are in that file, and may be changed while the node runs. If the file
  * exists already, its settings apply.
@@ -17,10 +17,13 @@
 
 #define SLOW_DISK_PATH_BYTES 512u
 
-#define SLOW_DISK_FORM "TIME[,share=PERCENT][,seed=N][,file=PATH], at most 60s, e.g. 5ms,share=0.5"
+#define SLOW_DISK_FORM                                                                             \
+    "TIME[,share=PERCENT][,seed=N][,file=PATH][,group=G], at most 60s, e.g. 5ms,share=0.5"
 
 struct slow_disk {
     bool is_given;
+    bool has_group; /* Only the disk of `group` is slow. */
+    uint64_t group;
     uint64_t delay_ns;
     uint64_t share;                  /* Of the writes, in parts per million. */
     uint64_t seed;                   /* 0: choose a random one. */

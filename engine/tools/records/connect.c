@@ -25,7 +25,7 @@ void connect_wait(struct thole *client, int input_fd)
     const struct config *config = thole_config(client);
     for (uint32_t i = 0; i < config->node_count; i++) {
         struct nic_address address;
-        if (host_watch_collect(i, &address)) {
+        if (host_watch_collect(host_watch_of_client(), i, &address)) {
             client_set_address(thole_core(client), config->nodes[i].id, address);
         }
     }

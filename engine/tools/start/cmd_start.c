@@ -1,9 +1,12 @@
 /* cmd_start.c: `thole start`: run one node of a cluster until a signal ends it.
  *
- * The command chooses the node, its port and its disk, and checks them before anything is opened.
- * Then start_serve() runs the node.
+ * The command chooses the node, its groups, its port and its disks, and checks them before anything
+ * is opened. Then start_serve() runs the node.
  */
 #define _GNU_SOURCE /* CPU_SETSIZE */
+#include "engine/base/text/units.h"
+#include "engine/config/group.h"
+#include "engine/os/host.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/slow_disk.h"
@@ -16,25 +19,42 @@
 #include <sched.h>
 #include <string.h>
 
+struct number_list {
+    uint32_t count; /* 0: the flag was not given. */
+    int numbers[GROUPS_MAX];
+};
+
 struct start {
     const char *path;
     uint32_t node;
+    struct number_list groups;
+    struct number_list cpus;
     const char *net;          /* NULL: the configuration's `spec`. */
     struct capture_file pcap; /* Its path is empty: no capture. */
     struct option_words eal;
     struct slow_disk slow;
-    struct node_config config; /* The flags fill a part, and the choose functions the rest. */
+    struct node_config config; /* What all groups have in common. */
 };
 
 /* ---- Flags. ---- */
 
-static int read_cpu(const struct option_row *row, const char *text, void *cpu, struct fault *fault)
+static int
+read_list(const struct option_row *row, const char *text, void *member, struct fault *fault)
 {
-    if (strchr(text, ',') != NULL) {
+    struct number_list *list = member;
+    if (!units_parse_numbers(text, row->max, list->numbers, GROUPS_MAX, &list->count)) {
         return option_refuse(fault,
-                             "is a list, but a node has one poll loop, which runs on one CPU");
+                             "is not a list such as 2 or 0,2-5, of up to %u numbers from 0 to %u",
+                             GROUPS_MAX, (uint32_t)row->max);
     }
-    return option_read_number(row, text, cpu, fault);
+    for (uint32_t i = 0; i < list->count; i++) {
+        for (uint32_t j = 0; j < i; j++) {
+            if (list->numbers[i] == list->numbers[j]) {
+                return option_refuse(fault, "has %d twice", list->numbers[i]);
+            }
+        }
+    }
+    return 0;
 }
 
 static int
@@ -68,17 +88,19 @@ static const struct option_row start_options[] = {
     {"idle", "MODE",
      "What the poll loop does without work: auto, spin, yield, block or sleep (auto)",
      OPTION_CHOICE(struct start, config.idle, idle_mode_names)},
-    {"cpu", "LIST", "The CPU to run on (any)",
-     OPTION_WITHIN(struct start, config.cpu, read_cpu, 0, CPU_SETSIZE - 1)},
+    {"cpu", "LIST", "The CPUs to run on, such as 2 or 2-5; the groups get them in turn (any)",
+     OPTION_WITHIN(struct start, cpus, read_list, 0, CPU_SETSIZE - 1)},
+    {"group", "LIST", "Run only these groups, such as 1 or 0,2-3 (all)",
+     OPTION_WITHIN(struct start, groups, read_list, 0, GROUPS_MAX - 1)},
     {"pcap", "FILE",
      "Capture the packets of the port in a new pcapng file, up to 64 MiB, or FILE,size=BYTES; with "
-     "FILE,snap=BYTES only the beginning of each packet",
+     "FILE,snap=BYTES only the beginning of each packet. With several groups, one FILE.G for each",
      OPTION_READ(struct start, pcap, read_pcap)},
     {"io", "io_uring|posix",
      "How the log is written (io_uring). posix makes one write at a time, on a thread, and is for "
      "systems without io_uring; `thole status` and results of benchmarks mention it",
      OPTION_CHOICE(struct start, config.posix, io_names)},
-    {"slow-disk", "TIME[,share=PERCENT][,seed=N][,file=PATH]",
+    {"slow-disk", "TIME[,share=PERCENT][,seed=N][,file=PATH][,group=G]",
      "For tests: delay the writes of the log, all or a share of them. The settings in the file can "
      "be changed while the node runs; `thole status` and results of benchmarks mention it",
      OPTION_READ(struct start, slow, read_slow_disk)},
@@ -119,15 +141,53 @@ static int choose_node(struct start *start, struct fault *fault)
     if (config_load(&cluster, start->path, fault) != 0) {
         return fault->code;
     }
-    config->cluster = &cluster;
+    config->file = &cluster;
     config->self = config_node_of(&cluster, start->node, fault);
-    config->store = random_id();
-    config->seed = random_id();
     /* In a larger cluster the other nodes restore what is damaged, so nothing must be given up. */
     if (config->self != NULL && config->accept == WAL_DISCARD_DAMAGED && cluster.node_count > 1) {
         fault_set(fault, FAULT_USAGE,
                   "--discard-damaged is only for a cluster of one node. Start without it: the node "
                   "gets the damaged entries from the other nodes");
+    }
+    return fault->code;
+}
+
+static int choose_groups(struct start *start, struct fault *fault)
+{
+    struct number_list *groups = &start->groups;
+    uint32_t count = start->config.file->group_count;
+    if (groups->count == 0) {
+        for (; groups->count < count; groups->count++) {
+            groups->numbers[groups->count] = (int)groups->count;
+        }
+    }
+    uint64_t highest = start->slow.group;
+    for (uint32_t i = 0; i < groups->count; i++) {
+        highest = (uint64_t)groups->numbers[i] > highest ? (uint64_t)groups->numbers[i] : highest;
+    }
+    if (config_check_group(start->config.file, start->path, (uint32_t)highest, fault) == 0 &&
+        start->config.accept != WAL_WHOLE && groups->count > 1) {
+        fault_set(fault, FAULT_USAGE,
+                  "%s gives up entries, so it acts on one group only: add --group G. Stop the node "
+                  "when that group serves, and start all groups without the flag",
+                  start_discard_flag(start->config.accept));
+    }
+    return fault->code;
+}
+
+static int check_cpus(const struct start *start, struct fault *fault)
+{
+    uint32_t group_count = start->groups.count;
+    uint32_t cpu_count = start->cpus.count > 0 ? start->cpus.count : host_process_cpus();
+    if (start->cpus.count > group_count) {
+        fault_set(fault, FAULT_USAGE,
+                  "--cpu lists %u CPUs, but each group runs on one: list at most %u",
+                  start->cpus.count, group_count);
+    } else if (start->config.idle == IDLE_SPIN && group_count > cpu_count) {
+        fault_set(fault, FAULT_USAGE,
+                  "--idle spin needs a CPU for each group, but %u groups would share %u: give the "
+                  "node more CPUs, or use --idle auto",
+                  group_count, cpu_count);
     }
     return fault->code;
 }
@@ -148,7 +208,6 @@ static int choose_port(struct start *start, struct fault *fault)
                   "arguments after `--` are for DPDK, which the port udp does not use");
     }
     config->spec = &spec;
-    config->pcap = start->pcap.path[0] != '\0' ? &start->pcap : NULL;
     config->eal_argc = (uint32_t)start->eal.count;
     config->eal_argv = start->eal.list;
     return fault->code;
@@ -161,19 +220,53 @@ static void print_warning(const char *headline, const char *rest)
             rest);
 }
 
-static int choose_disk(struct start *start, struct fault *fault)
+/* Make the configuration of the process's group number `i`, and find its log. */
+static int
+choose_group(const struct start *start, uint32_t i, struct node_config *config, struct fault *fault)
 {
-    static char log_path[PATH_MAX];
-    struct node_config *config = &start->config;
-    config->log_path = log_path;
-    if (config->cluster->durability == CONFIG_MEMORY) {
+    static struct config clusters[GROUPS_MAX]; /* Large. */
+    static char log_paths[GROUPS_MAX][PATH_MAX];
+    const struct config *file = start->config.file;
+    *config = start->config;
+    config->group = (uint32_t)start->groups.numbers[i];
+    config_group(file, config->group, &clusters[i]);
+    config->cluster = &clusters[i];
+    config->self = config_node_of(&clusters[i], start->node, fault);
+    config->log_path = log_paths[i];
+    config->store = random_id();
+    config->seed = random_id();
+    config->cpu = start->cpus.count > 0 ? start->cpus.numbers[i % start->cpus.count] : -1;
+    config->out = file->group_count > 1 ? messages_open_group(config->group) : stderr;
+    if (config->out == NULL) {
+        return fault_set(fault, FAULT_ENVIRONMENT, "no memory for its messages");
+    }
+    if (config->self != NULL && file->durability == CONFIG_DSYNC) {
+        return start_find_log(start->path, config->self, log_paths[i], fault);
+    }
+    return fault->code;
+}
+
+static int choose_disks(struct start *start, struct node_config *configs, struct fault *fault)
+{
+    if (start_check_groups(start->config.file, start->config.self, fault) != 0) {
+        return fault->code;
+    }
+    for (uint32_t i = 0; i < start->groups.count; i++) {
+        if (choose_group(start, i, &configs[i], fault) != 0 ||
+            start_check_owner(&configs[i], fault) != 0) {
+            node_name_group(&configs[i], fault);
+            return fault->code;
+        }
+    }
+    const struct node_config *config = &start->config;
+    if (config->file->durability == CONFIG_MEMORY) {
         print_warning("NOT DURABLE",
                       ": the configuration sets `durability = memory`. This node loses its log "
                       "when its process ends, and after a restart the other nodes ignore it");
         if (config->posix) {
             fault_set(fault, FAULT_USAGE, "--io: with `durability = memory` there is no disk");
         }
-    } else if (start_find_log(start->path, config->self, log_path, fault) == 0 && config->posix) {
+    } else if (config->posix) {
         print_warning(
             "DEGRADED",
             " on request: --io posix writes the log without io_uring, one request at a time");
@@ -181,7 +274,26 @@ static int choose_disk(struct start *start, struct fault *fault)
     return fault->code;
 }
 
-static int choose_disk_delay(struct start *start, struct fault *fault)
+/* With several groups in the file, group G captures in FILE.G. */
+static int
+choose_captures(const struct start *start, struct node_config *configs, struct fault *fault)
+{
+    static struct capture_file files[GROUPS_MAX];
+    for (uint32_t i = 0; i < start->groups.count && start->pcap.path[0] != '\0'; i++) {
+        struct capture_file *file = &files[i];
+        *file = start->pcap;
+        file->count = start->groups.count;
+        configs[i].pcap = file;
+        if (start->config.file->group_count > 1 &&
+            snprintf(file->path, sizeof file->path, "%s.%u", start->pcap.path, configs[i].group) >=
+                (int)sizeof file->path) {
+            return fault_set(fault, FAULT_USAGE, "--pcap: the path is too long: shorten it");
+        }
+    }
+    return 0;
+}
+
+static int choose_disk_delay(struct start *start, struct node_config *configs, struct fault *fault)
 {
     struct disk_slow_settings *settings = NULL;
     if (start->slow.is_given && slow_disk_settings(&start->slow, &settings, fault) == 0) {
@@ -189,25 +301,28 @@ static int choose_disk_delay(struct start *start, struct fault *fault)
         slow_disk_print(settings, stderr);
         fprintf(stderr, "\n");
     }
-    start->config.slow = settings;
+    for (uint32_t i = 0; i < start->groups.count; i++) {
+        bool is_slow = !start->slow.has_group || start->slow.group == configs[i].group;
+        configs[i].slow = is_slow ? settings : NULL;
+    }
     return fault->code;
 }
 
 static int start_run(void *arguments)
 {
+    static struct node_config configs[GROUPS_MAX];
     struct start *start = arguments;
     struct fault fault = {0};
     messages_begin();
     ignore_discard_of_service(&start->config);
-    if (choose_node(start, &fault) != 0 || choose_port(start, &fault) != 0 ||
-        choose_disk(start, &fault) != 0 || choose_disk_delay(start, &fault) != 0) {
+    if (choose_node(start, &fault) != 0 || choose_groups(start, &fault) != 0 ||
+        check_cpus(start, &fault) != 0 || choose_port(start, &fault) != 0 ||
+        choose_disks(start, configs, &fault) != 0 || choose_captures(start, configs, &fault) != 0 ||
+        choose_disk_delay(start, configs, &fault) != 0 ||
+        start_serve(start->path, configs, start->groups.count, &fault) != 0) {
         return command_fail(&fault);
     }
-    int result = start_serve(&start->config, &fault);
-    if (result == -ENODATA) {
-        start_fault_no_log(start->path, start->config.self, &fault);
-    }
-    return result != 0 ? command_fail(&fault) : 0;
+    return 0;
 }
 
 const struct command command_start = {
@@ -216,12 +331,14 @@ const struct command command_start = {
     .usage = "[-c FILE] --node N [-- EAL ARGUMENTS]",
     .help = "Run one node of a cluster. The node prints `serving node N pid P address A` when it "
             "serves, and stops cleanly on SIGTERM or SIGINT.\n\n"
+            "With `groups = N` each group runs on a thread of its own. The node serves when all "
+            "groups do, and ends when one fails.\n\n"
             "Create the node's log with `thole format` first. With `durability = memory` there is "
             "no log, and a restarted node has lost everything.\n\n"
             "A node with a damaged log first gets the damaged entries from other nodes, and prints "
             "what it waits for."
             "\vExample:\n  thole start -c cluster.ini --node 1",
     .options = start_options,
-    .arguments = &(struct start){.config = {.idle = IDLE_AUTO, .cpu = -1}},
+    .arguments = &(struct start){.config = {.idle = IDLE_AUTO}},
     .run = start_run,
 };

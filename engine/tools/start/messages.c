@@ -189,3 +189,36 @@ void messages_begin(void)
     const struct sigaction abort_action = {.sa_handler = at_abort, .sa_flags = (int)SA_RESETHAND};
     (void)sigaction(SIGABRT, &abort_action, NULL);
 }
+
+/* ---- The stream of a group. ---- */
+
+struct group_stream {
+    uint32_t group;
+    char line[LINE_BYTES_MAX]; /* The stream's buffer. */
+};
+
+static ssize_t group_put(void *cookie, const char *bytes, size_t count)
+{
+    const struct group_stream *own = cookie;
+    for (size_t at = 0; at < count;) {
+        const char *end = memchr(bytes + at, '\n', count - at);
+        size_t line_bytes = end != NULL ? (size_t)(end - bytes) - at : count - at;
+        fprintf(stderr, "group %u: %.*s\n", own->group, (int)line_bytes, bytes + at);
+        at += line_bytes + 1;
+    }
+    return (ssize_t)count;
+}
+
+FILE *messages_open_group(uint32_t group)
+{
+    struct group_stream *own = malloc(sizeof *own);
+    const cookie_io_functions_t functions = {.write = group_put};
+    FILE *stream = own != NULL ? fopencookie(own, "w", functions) : NULL;
+    if (stream == NULL) {
+        free(own);
+        return NULL;
+    }
+    own->group = group;
+    (void)setvbuf(stream, own->line, _IOLBF, sizeof own->line);
+    return stream;
+}

@@ -9,6 +9,9 @@
 #ifndef ENGINE_TOOLS_START_MESSAGES_H
 #define ENGINE_TOOLS_START_MESSAGES_H
 
+#include <stdint.h>
+#include <stdio.h>
+
 /* Call this once, before other threads write to stderr. When the process exits or aborts, it waits
  * until the queue is written, at most MESSAGES_END_NS. If memory or a thread is missing, stderr
  * stays unchanged. */
@@ -16,6 +19,10 @@ void messages_begin(void);
 
 /* Wait likewise; for use before _exit(). */
 void messages_end(void);
+
+/* A stream that passes each whole line to stderr, behind "group G: ". It stays open until the
+ * process ends. NULL: there is no memory. */
+FILE *messages_open_group(uint32_t group);
 
 #define MESSAGES_QUEUE_BYTES 65536u /* A power of two. */
 #define MESSAGES_END_NS      1000000000ull

@@ -1,5 +1,5 @@
-/* start.h: the parts of `thole start`. cmd_start.c makes a node's configuration of the flags and
- * the file, start_log.c looks at logs, and start_serve.c runs the node. */
+/* start.h: the parts of `thole start`. cmd_start.c makes the configuration of each group of the
+ * flags and the file, start_log.c looks at logs, and start_serve.c runs the node. */
 #ifndef ENGINE_TOOLS_START_START_H
 #define ENGINE_TOOLS_START_START_H
 
@@ -12,6 +12,13 @@ MUST_USE int start_find_log(const char *config_path,
                             const struct config_node *self,
                             char path[PATH_MAX],
                             struct fault *fault);
+
+/* With several groups in the file or on disk, refuse logs in the wrong place before any group
+ * writes to its own: those of other groups, and that of another node or cluster. Both return the
+ * code of the fault. */
+MUST_USE int
+start_check_groups(const struct config *file, const struct config_node *self, struct fault *fault);
+MUST_USE int start_check_owner(const struct node_config *config, struct fault *fault);
 
 /* Set the fault of a node whose data holds no log. Returns its code. */
 int start_fault_no_log(const char *config_path,
@@ -27,8 +34,11 @@ void start_print_discarded(const struct node *node);
  * without the voter. */
 void start_report_unopened_logs(struct node *node);
 
-/* Run the node until a signal or a failure ends it. Sets the callbacks of `config`. Returns 0, or
- * -errno with the fault set; -ENODATA: the file or device holds no log. */
-MUST_USE int start_serve(struct node_config *config, struct fault *fault);
+/* Run the groups until a signal or the failure of one ends them all. Sets the callbacks of
+ * `configs`. Returns the code of the fault. */
+MUST_USE int start_serve(const char *config_path,
+                         struct node_config *configs,
+                         uint32_t count,
+                         struct fault *fault);
 
 #endif

@@ -1,6 +1,7 @@
 /* start_log.c: what `thole start` finds out and reports about logs on this machine; see start.h. */
 #include "engine/tools/start/start.h"
 
+#include "engine/tools/cluster/group_logs.h"
 #include "engine/tools/cluster/local_log.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/start/notify.h"
@@ -69,6 +70,32 @@ int start_find_log(const char *config_path,
     return 0;
 }
 
+int start_check_groups(const struct config *file,
+                       const struct config_node *self,
+                       struct fault *fault)
+{
+    bool has_groups = file->durability == CONFIG_DSYNC &&
+                      (file->group_count > 1 || group_logs_count(self->data) > 1);
+    return has_groups ? group_logs_check(file, self->id, fault) : 0;
+}
+
+/* Recovery reports a superblock that cannot be read, and the owner of a node's only log. */
+int start_check_owner(const struct node_config *config, struct fault *fault)
+{
+    struct superblock found;
+    if (config->file->group_count == 1 || config->file->durability != CONFIG_DSYNC ||
+        !local_log_superblock(config->log_path, &found) ||
+        (found.cluster == config->cluster->cluster && found.node == config->self->id)) {
+        return 0;
+    }
+    return fault_set(
+        fault, FAULT_ENVIRONMENT,
+        "%.200s belongs to node %u of cluster %016llx, not to node %u of %016llx: check "
+        "`--node`, `id =`, `data =`, and the mounts and links",
+        config->log_path, found.node, (unsigned long long)found.cluster, config->self->id,
+        (unsigned long long)config->cluster->cluster);
+}
+
 const char *start_discard_flag(enum wal_accept accept)
 {
     return accept == WAL_DISCARD_DAMAGED ? "--discard-damaged" : "--discard-suspect";
@@ -82,18 +109,18 @@ void start_print_discarded(const struct node *node)
     uint32_t id = node->config.self->id;
     unsigned long long last = found->last.index;
     if (found->kind == RECOVER_SUSPECT || (damaged && found->kind == RECOVER_DAMAGED)) {
-        fprintf(stderr,
+        fprintf(node->out,
                 "DISCARDED: %s has truncated the log of node %u after index %llu. Later entries "
                 "that the node had acknowledged are given up, and session names may be lost with "
                 "them: see `thole sessions`. %s\n",
                 flag, id, last, found->what);
     } else if (recover_is_whole(found) && found->hard.vote_threshold.index != 0) {
-        fprintf(stderr,
+        fprintf(node->out,
                 "DISCARDED: %s gives up the entries after index %llu that the log of node %u has "
                 "lost. The node votes without a threshold again, and can become the leader\n",
                 flag, last, id);
     } else {
-        fprintf(stderr, "%s: the log of node %u is %s: nothing was discarded\n", flag, id,
+        fprintf(node->out, "%s: the log of node %u is %s: nothing was discarded\n", flag, id,
                 recover_kind_name(found->kind));
     }
 }

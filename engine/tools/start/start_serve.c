@@ -1,10 +1,11 @@
 /* start_serve.c: the main thread of `thole start`; see start.h.
  *
- * It starts the node and then waits for signals. The node runs on the thread of its poll loop.
- * Signals are blocked before that thread is created, so that they never interrupt it.
+ * It starts the node and then waits for signals. Each group runs on the thread of its poll loop.
+ * Signals are blocked before these threads are created, so that they never interrupt one.
  */
 #include "engine/tools/start/start.h"
 
+#include "engine/node/node_groups.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/start/messages.h"
 #include "engine/tools/start/notify.h"
@@ -21,17 +22,6 @@
 static void wake_main(void)
 {
     (void)kill(getpid(), WAKE_SIGNAL);
-}
-
-/* Called while the log is read. Returns whether SIGTERM or SIGINT, which are blocked, is pending:
- * then the start ends. */
-static bool watch_opening(uint64_t read_bytes)
-{
-    sigset_t pending;
-    int result = sigpending(&pending);
-    ASSERT(result == 0);
-    notify_reading(read_bytes);
-    return sigismember(&pending, SIGTERM) == 1 || sigismember(&pending, SIGINT) == 1;
 }
 
 static void fault_stuck(const struct node_config *config, struct fault *fault)
@@ -56,6 +46,7 @@ static void end_stuck(const struct node_config *config)
 {
     struct fault fault = {0};
     fault_stuck(config, &fault);
+    node_name_group(config, &fault);
     end_at_once(&fault);
 }
 
@@ -89,107 +80,190 @@ static void adjust_code(int result, struct fault *fault)
     }
 }
 
-/* Returns like node_start(). */
-static int open_node(struct node *node, const struct node_config *config, struct fault *fault)
+/* Empty the files of the first `count` captures, so that the next start can use them. */
+static void discard_captures(const struct node_config *configs, uint32_t count)
 {
-    int result = config->pcap == NULL ? 0 : capture_file_open(config->pcap, fault);
-    if (result != 0) {
-        return result;
+    for (uint32_t i = 0; i < count && configs[i].pcap != NULL; i++) {
+        capture_file_discard(configs[i].pcap);
     }
-    result = node_start(node, config, stderr, fault);
-    if (result != 0 && config->pcap != NULL) {
-        capture_file_discard(config->pcap);
+}
+
+/* Returns like node_groups_start(). */
+static int open_groups(struct node_groups *groups,
+                       const struct node_config *configs,
+                       uint32_t count,
+                       struct fault *fault)
+{
+    for (uint32_t i = 0; i < count && configs[i].pcap != NULL; i++) {
+        int result = capture_file_open(configs[i].pcap, fault);
+        if (result != 0) {
+            discard_captures(configs, i);
+            return result;
+        }
+    }
+    int result = node_groups_start(groups, configs, count, fault);
+    if (result != 0) {
+        discard_captures(configs, count);
     }
     adjust_code(result, fault);
     return result;
 }
 
-static void print_serving(const struct node *node)
+/* What the user and the service manager have been told. */
+struct progress {
+    bool opened[GROUPS_MAX];
+    bool serving[GROUPS_MAX];
+    uint32_t opened_count;
+    uint32_t serving_count;
+    bool is_printed; /* That all groups serve. */
+    bool is_notified;
+};
+
+/* Report the steps that group number `i` of the process has made. Returns false if it has failed.
+ */
+static bool watch_group(struct node *node, uint32_t i, struct progress *progress)
 {
-    char address[NIC_ADDRESS_BYTES];
-    fprintf(stderr, "serving node %u pid %ld address %s\n", node->config.self->id, (long)getpid(),
-            nic_address_text(node->nic->self, address));
+    node_watch(node);
+    enum node_state state = node_state(node);
+    if (!progress->opened[i] && node_was_opened(node)) {
+        progress->opened[i] = true;
+        progress->opened_count++;
+        if (node->config.accept != WAL_WHOLE) {
+            start_print_discarded(node);
+        }
+    }
+    if (!progress->serving[i] && state == NODE_SERVING) {
+        progress->serving[i] = true;
+        progress->serving_count++;
+        if (node->config.file->group_count > 1) {
+            char address[NIC_ADDRESS_BYTES];
+            fprintf(node->out, "serves at %s\n", nic_address_text(node->nic->self, address));
+        }
+    }
+    node_print_low_mtu_peers(node, node->out);
+    return state != NODE_FAILED;
 }
 
-/* Wait for SIGTERM, SIGINT or a failure of the node. Returns false, with `fault` set, if its port
- * has failed. Report to the user and the service manager when the node serves. Until then it
- * repairs its log, and extends the time limit of its start. */
-static bool wait_for_end(struct node *node, const sigset_t *signals, struct fault *fault)
+/* Report when all groups serve. Until then, extend the time limit of the service's start. */
+static void report_progress(const struct node_groups *groups, struct progress *progress)
+{
+    if (progress->opened_count < groups->count) {
+        uint64_t read_bytes = 0;
+        for (uint32_t i = 0; i < groups->count; i++) {
+            read_bytes += node_read_bytes(&groups->nodes[i]);
+        }
+        notify_reading(read_bytes);
+        return;
+    }
+    if (progress->serving_count < groups->count) {
+        notify_repairing();
+        return;
+    }
+    if (!progress->is_printed) {
+        const struct node *first = &groups->nodes[0];
+        char address[NIC_ADDRESS_BYTES];
+        fprintf(stderr, "serving node %u pid %ld address %s\n", first->config.self->id,
+                (long)getpid(), nic_address_text(first->nic->self, address));
+        progress->is_printed = true;
+    }
+    progress->is_notified = progress->is_notified || notify_ready();
+}
+
+/* Wait for SIGTERM, SIGINT or the failure of a group. Returns false, with `fault` set, if the port
+ * has failed. */
+static bool wait_for_end(struct node_groups *groups, const sigset_t *signals, struct fault *fault)
 {
     const struct timespec second = {.tv_sec = 1}; /* node_watch() must run that often. */
-    bool serves = false;
-    bool notified = false;
-    int number = 0;
-    do {
-        if (!serves && !node_is_repairing(node)) {
-            serves = true;
-            print_serving(node);
-        }
-        if (!serves) {
-            notify_repairing();
-        } else if (!notified) {
-            notified = notify_ready();
-        }
-        number = sigtimedwait(signals, NULL, &second);
+    const struct timespec moment = {.tv_nsec = 1000000};
+    struct progress progress = {0};
+    while (true) {
+        bool is_opening = progress.opened_count < groups->count;
+        int number = sigtimedwait(signals, NULL, is_opening ? &moment : &second);
         ASSERT(number > 0 || errno == EAGAIN || errno == EINTR);
-        node_watch(node);
-        node_print_low_mtu_peers(node, stderr);
-        start_report_unopened_logs(node);
-        if (node_port_has_failed(node, fault)) {
+        bool works = true;
+        for (uint32_t i = 0; i < groups->count; i++) {
+            works = watch_group(&groups->nodes[i], i, &progress) && works;
+            if (!is_opening || number == WAKE_SIGNAL) { /* Not every moment: it reads files. */
+                start_report_unopened_logs(&groups->nodes[i]);
+            }
+        }
+        if (node_port_has_failed(&groups->nodes[0], fault)) {
             return false;
         }
-    } while (number != SIGTERM && number != SIGINT && node_failure(node) == 0);
-    return true;
+        if (!works || number == SIGTERM || number == SIGINT) {
+            return true;
+        }
+        report_progress(groups, &progress);
+    }
 }
 
-/* Stop the node. Returns 0, or the negative errno of its disk with the fault set. */
-static int stop_node(struct node *node, struct fault *fault)
+/* Set the fault of a group that has ended because it failed. Returns its code, or 0. */
+static int find_fault(const char *config_path, const struct node *node, struct fault *fault)
 {
+    int refusal = node->loop.open_result;
     int failure = node_failure(node);
-    node_stop(node, stderr);
-    if (failure == 0) {
-        failure = node_failure(node); /* While stopping. */
-    }
-    if (failure == -ECANCELED) {
-        return 0; /* It was stopped while it repaired its log. */
-    }
-    if (failure != 0 && node->fault.code != 0) {
+    if (refusal == -ECANCELED) {
+        fprintf(node->out, "node %u was stopped while it read its log\n", node->config.self->id);
+    } else if (refusal == -ENODATA) {
+        start_fault_no_log(config_path, node->config.self, fault);
+    } else if (refusal != 0) {
+        *fault = node->loop.fault;
+        adjust_code(refusal, fault);
+    } else if (failure == 0 || failure == -ECANCELED) {
+        return 0; /* -ECANCELED: it was stopped while it repaired its log. */
+    } else if (node->fault.code != 0) {
         *fault = node->fault;
     } else if (failure == -ETIMEDOUT) {
         fault_stuck(&node->config, fault);
-    } else if (failure != 0) {
+    } else {
         fault_set(fault, FAULT_INTERNAL,
                   "node %u has stopped: its disk failed: %s. What it acknowledged stays valid. "
                   "Check the kernel's log (`dmesg`) and the disk before you start it again",
                   node->config.self->id, strerror(-failure));
     }
-    return failure;
+    return fault->code;
 }
 
-int start_serve(struct node_config *config, struct fault *fault)
+/* Set the fault of the first group that has failed, and print those of the others. */
+static void
+find_faults(const char *config_path, const struct node_groups *groups, struct fault *fault)
 {
-    static struct node node; /* Large. */
-    config->look = wake_main;
-    config->opening = watch_opening;
-    config->stuck = end_stuck;
+    for (uint32_t i = 0; i < groups->count; i++) {
+        const struct node *node = &groups->nodes[i];
+        struct fault own = {0};
+        if (!node_was_opened(node)) {
+            discard_captures(&node->config, 1);
+        }
+        if (find_fault(config_path, node, &own) == 0) {
+            continue;
+        }
+        node_name_group(&node->config, &own);
+        if (fault->code == 0) {
+            *fault = own;
+        } else {
+            (void)command_fail(&own);
+        }
+    }
+}
+
+int start_serve(const char *config_path,
+                struct node_config *configs,
+                uint32_t count,
+                struct fault *fault)
+{
+    static struct node_groups groups; /* Large. */
+    for (uint32_t i = 0; i < count; i++) {
+        configs[i].look = wake_main;
+        configs[i].stuck = end_stuck;
+    }
     const sigset_t signals = block_signals();
-    int result = open_node(&node, config, fault);
-    if (result == -ECANCELED) {
-        fprintf(stderr, "node %u was stopped while it read its log\n", config->self->id);
-        return 0;
+    if (open_groups(&groups, configs, count, fault) != 0) {
+        return fault->code;
     }
-    if (result != 0) {
-        return result;
-    }
-    if (config->accept != WAL_WHOLE) {
-        start_print_discarded(&node);
-    }
-    if (wait_for_end(&node, &signals, fault)) {
-        return stop_node(&node, fault);
-    }
-    if (node_port_is_blocked(&node)) {
+    if (!wait_for_end(&groups, &signals, fault) && node_port_is_blocked(&groups.nodes[0])) {
         end_at_once(fault);
     }
-    node_stop(&node, stderr);
-    return -EIO;
+    node_groups_stop(&groups);
+    find_faults(config_path, &groups, fault);
+    return fault->code;
 }

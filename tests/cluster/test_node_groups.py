@@ -1,0 +1,268 @@
+"""Several groups in one `thole start`: what it runs, what it refuses, and that no group's trouble
+costs another one its leader."""
+import glob
+import os
+import re
+import resource
+import socket
+
+import harness
+from harness import cluster, logfile, thole
+from harness.ethernet import EthernetCase
+from harness.records import Records
+from harness.sick import SlowDisk
+
+HELD_S = 9  # A request that takes 10 s ends the node.
+
+
+def loop_cpus(node):
+    """The CPUs that each poll loop of a node may run on."""
+    found = []
+    for task in glob.glob(f"/proc/{node.process.pid}/task/*"):
+        with open(f"{task}/comm", encoding="ascii") as file:
+            if file.read() == "thole-core\n":
+                found.append(sorted(os.sched_getaffinity(int(os.path.basename(task)))))
+    return sorted(found)
+
+
+def files_of(node):
+    """The content of every file in a node's folder."""
+    found = {}
+    for path in filter(os.path.isfile, glob.glob(f"{node.data}/**", recursive=True)):
+        with open(path, "rb") as file:
+            found[path] = file.read()
+    return found
+
+
+class GroupsCase(Records):
+    def formatted(self, count=1, groups=2, **more):
+        made = self.cluster(count, groups=groups, **more)
+        made.format()
+        return made
+
+    def leadership(self, group):
+        found = group.status()
+        self.assertTrue(found["available"], found)
+        return found["leader"], found["nodes"][found["leader"] - 1]["term"]
+
+
+class Running(GroupsCase):
+    def test_two_groups_keep_their_own_records_when_all_nodes_are_killed(self):
+        made = self.formatted(3, raft=cluster.HASTY)
+        cpus = sorted(os.sched_getaffinity(0))[:2]
+        made[1].flags += ["--cpu", ",".join(map(str, cpus))]
+        made.start()
+        self.assertEqual(loop_cpus(made[1]), [[cpus[0]], [cpus[-1]]])
+        made.wait_healthy()
+        self.assertEqual(self.append(made.group(0), b"a\nb\n"), b"0\n1\n")
+        self.assertEqual(self.append(made.group(1), b"c\n"), b"0\n")
+        for node in made.nodes:
+            node.kill()
+        made.start()
+        made.wait_healthy()
+        self.assertEqual([self.read(group, "--linearizable") for group in made.groups],
+                         [[(0, b"a"), (1, b"b")], [(0, b"c")]])
+        made.stop()
+        lines = made[1].said().splitlines()
+        self.assertEqual([line.split()[0] for line in lines if not re.match("group [01]: ", line)],
+                         ["serving"])
+        self.assertIn(f"group 1: serves at {made.group(1).address(made[1].address)}", lines)
+
+    @harness.part("commands")
+    def test_a_process_runs_only_the_listed_groups(self):
+        made = self.formatted(groups=4)
+        made[1].start("--group", "0,2-3")
+        self.assertEqual(len(loop_cpus(made[1])), 3)
+        for number in (0, 2, 3):
+            self.assertEqual(self.append(made.group(number), b"a\n", "--timeout", "30s"), b"0\n")
+        self.assertFalse(made.group(1).status()["nodes"][0]["reachable"])
+        self.background("start", "-c", made.path, "--node", "1", "--group", "1", "--idle", "block")
+        made.wait_healthy()
+
+    @harness.part("commands")
+    def test_the_largest_number_of_groups_serves(self):
+        made = self.cluster(1, groups=64, durability="memory", size="4MiB", segment="512KiB")
+        made.start()
+        self.assertEqual(len(loop_cpus(made[1])), 64)
+        self.assertEqual(self.append(made.group(63), b"a\n", "--timeout", "30s"), b"0\n")
+        self.assertEqual(made[1].stop(), 0, made[1].said())
+
+    @harness.part("commands")
+    def test_only_a_node_with_several_groups_reports_their_number(self):
+        for groups in (1, 3):
+            made, _ = self.healthy(count=1, groups=groups)
+            done = thole("net", "stat", "-c", made.watched.path, "--json")
+            self.assertEqual(re.findall(r'"groups": ?(\d+)', done.stdout), ["3"] * (groups > 1))
+
+    @harness.part("commands")
+    def test_each_group_captures_in_a_file_of_its_own(self):
+        made = self.formatted()
+        made[1].start("--pcap", self.path("capture"))
+        made.wait_healthy()
+        for group in made.groups:
+            self.append(group, b"record of group %d\n" % group.number)
+        made.stop()
+        for number in (0, 1):
+            with open(self.path(f"capture.{number}"), "rb") as file:
+                found = set(re.findall(rb"record of group (\d)", file.read()))
+            self.assertEqual(found, {b"%d" % number})
+
+    @harness.part("commands")
+    def test_a_group_whose_disk_fails_ends_the_process(self):
+        made, _ = self.healthy(count=1, groups=2)
+        # From here on writes behind the first 8 KiB of a file fail, and only group 1 writes.
+        resource.prlimit(made[1].process.pid, resource.RLIMIT_FSIZE, (8192, 8192))
+        thole("append", "-c", made.group(1).path, "--timeout", "1s", input="a\n")
+        self.assertEqual(made[1].wait_end(), 5, made[1].said())
+        self.assertIn("thole: group 1: node 1 has stopped: its disk failed", made[1].said())
+
+    @harness.part("commands")
+    def test_a_group_whose_log_does_not_open_ends_the_process(self):
+        made = self.formatted()
+        logfile.LogFile(made.group(1).data(made[1].data)).flip_at(*logfile.SUPERBLOCKS[::2], 100)
+        done = thole("start", "-c", made.path, "--node", "1")
+        self.assertNotEqual(done.returncode, 0)
+        self.assert_says(done, "thole: group 1: ", "superblock")
+        self.assertNotIn("serving", done.stderr)
+
+
+@harness.part("commands")
+class Refused(GroupsCase):
+    def assert_refused(self, made, flags, code, *words):
+        before = files_of(made[1])
+        done = thole("start", "-c", made.path, "--node", "1", *flags)
+        self.assert_exit(done, code, *words)
+        self.assertTrue(files_of(made[1]) == before, "a file has changed")
+
+    def test_flags_that_do_not_fit_the_groups(self):
+        made = self.formatted()
+        cpu = str(min(os.sched_getaffinity(0)))
+        for flags, words in [(["--group", "2"], "no group 2"), (["--group", "1,1"], "twice"),
+                             (["--group", "1-0"], "--group"), (["--cpu", "0-2"], "at most 2"),
+                             (["--slow-disk", "1ms,group=2"], "no group 2"),
+                             (["--idle", "spin", "--cpu", cpu], "a CPU for each group"),
+                             (["--discard-suspect"], "--group G"),
+                             (["--discard-damaged"], "--group G")]:
+            self.assert_refused(made, flags, 2, words)
+        self.assert_refused(made, ["--cpu", f"{cpu},1023"], 3, "group 1: ", "CPU 1023")
+        made[1].start("--group", "0", "--discard-suspect", "--idle", "spin", "--cpu", cpu)
+        self.assertIn("group 0: --discard-suspect", made[1].said())
+
+    def test_a_missing_log_of_a_group(self):
+        made = self.formatted()
+        os.remove(os.path.join(made.group(1).data(made[1].data), "log"))
+        self.assert_refused(made, [], 3, "group 1: ", f"thole format -c {made.path} --node 1")
+
+    def test_swapped_logs(self):
+        made = self.formatted(groups=3)
+        one, other = (os.path.join(made.group(number).data(made[1].data), "log")
+                      for number in (1, 2))
+        os.rename(one, one + ".moved")
+        os.rename(other, one)
+        os.rename(one + ".moved", other)
+        self.assert_refused(made, [], 3, "group 1", "group 2")
+
+    def test_the_log_of_another_node_in_a_group(self):
+        made = self.formatted(2)
+        os.replace(*(os.path.join(made.group(1).data(made[n].data), "log") for n in (2, 1)))
+        self.assert_refused(made, [], 3, "group 1", "node 2")
+
+    def test_fewer_groups_in_the_file_than_on_disk(self):
+        made = self.formatted(groups=3)
+        with open(made.path, encoding="ascii") as file:
+            text = file.read()
+        for line in ("groups = 2\n", ""):
+            with open(made.path, "w", encoding="ascii") as out:
+                out.write(text.replace("groups = 3\n", line))
+            self.assert_refused(made, [], 2, "groups = 3")
+
+    def test_a_port_of_a_group_that_is_in_use(self):
+        made = self.formatted()
+        host, port = made.group(1).address(made[1].address).split(":")
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as taken:
+            taken.bind((host, int(port)))
+            self.assert_refused(made, [], 3, "group 1: ", port)
+
+
+@harness.part("faults")
+class Isolation(GroupsCase):
+    def slow_disk(self, node, group):
+        disk = SlowDisk(node)
+        node.flags += [disk.flag[0], f"{disk.flag[1]},group={group}"]
+        return disk
+
+    def test_a_disk_that_stalls_moves_only_the_leader_of_its_group(self):
+        made = self.formatted(3, raft="election = 1s-2s\nheartbeat = 100ms\ndisk_stall = 2s\n")
+        disks = {node.number: self.slow_disk(node, 1) for node in made.nodes}
+        made.start()
+        leader = made.wait_healthy()["leader"]
+        made.wait(lambda: thole("leader", "transfer", str(leader), "-c",
+                                made.group(0).path).returncode == 0, "one node leads both groups")
+        made.wait_healthy()
+        before = self.leadership(made.group(0))
+        disks[leader].set(HELD_S)
+
+        def has_moved():
+            self.append(made.group(0), b"a\n")
+            self.append(made.group(1), b"b\n", "--timeout", "30s")
+            return made.group(1).status()["leader"] not in (None, leader)
+        made.wait(has_moved, "another node leads group 1")
+        disks[leader].set(0)
+        made.wait_healthy()
+        self.assertEqual(self.leadership(made.group(0)), before)
+
+    def test_a_group_serves_while_another_one_recovers(self):
+        """The slow group is the first one, so the other cannot have recovered before it."""
+        made = self.formatted(3)
+        disks = {node.number: self.slow_disk(node, 0) for node in made.nodes}
+        made.start()
+        made.wait_healthy()
+        before = self.leadership(made.group(1))
+        restarted, killed = (node for node in made.nodes if node.number != before[0])
+        restarted.kill()
+        disks[restarted.number].set(HELD_S)  # Recovery writes the superblock.
+        name = os.path.join(made.folder, "notify")
+        manager = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
+        manager.bind(name)
+        manager.settimeout(harness.PATIENCE_S)
+        restarted.start(env={**os.environ, "NOTIFY_SOCKET": name}, waits=False)
+        made.wait(lambda: made.group(1).status()["healthy"], "group 1 has all its nodes again")
+        killed.kill()  # Now every commit of group 1 needs the node that recovers.
+        self.append(made.group(1), b"a\n")
+        self.assertIn(b"reads its log", manager.recv(200))
+        self.assertEqual(self.leadership(made.group(1)), before)
+        self.assertNotIn("group 0: serves", restarted.said())
+        self.assertNotIn("serving", restarted.said())
+        disks[restarted.number].set(0)
+        while manager.recv(200) != b"READY=1":
+            pass
+        made.wait(lambda: "group 0: serves" in restarted.said(), "group 0 serves")
+        self.assertEqual(self.leadership(made.group(1)), before)
+
+    def test_a_signal_stops_a_group_that_serves_and_one_that_recovers(self):
+        made = self.formatted()
+        disk = self.slow_disk(made[1], 0)
+        made.start()
+        made.stop()
+        disk.set(HELD_S)
+        made[1].start(waits=False)
+        made.wait(lambda: "group 1: serves" in made[1].said(), "group 1 serves")
+        made[1].process.terminate()
+        self.assertEqual(made[1].wait_end(), 0, made[1].said())
+        self.assertIn("group 0: node 1 was stopped while it read its log", made[1].said())
+        self.assertIn("group 1: port counted", made[1].said())
+
+
+@harness.part("network")
+class Ethernet(EthernetCase):
+    def test_nodes_that_know_no_mac_address_elect_a_leader_in_every_group(self):
+        made = self.rigged(groups=2)
+        for node in made.nodes:
+            node.start("--net", harness.NET or "af_packet:eth0")
+        made.wait_healthy()
+        self.assertEqual([self.append(group, ["a"]) for group in made.groups], [[0], [0]])
+        made.stop()
+
+
+if __name__ == "__main__":
+    harness.main()
