@@ -353,11 +353,26 @@ static int print_nothing(struct cluster_query *cluster, void *context)
     return 0;
 }
 
+/* The nodes' answers are from before the change, so they lack a new member. While no leader reports
+ * the change again, the list of the leader that has confirmed it stays. */
+static void refresh_states(struct cluster_query *cluster)
+{
+    const struct query_members confirmed = cluster->members;
+    const struct query_members *view = &cluster->members;
+    cluster_query_status(cluster, cluster->status_timeout_ns);
+    if (view->reply.leader != view->from || view->reply.index < confirmed.reply.index) {
+        cluster->members = confirmed;
+    }
+}
+
 static int print_members(struct cluster_query *cluster, void *context)
 {
     const struct member_command *command = context;
     if (command->flags.json) {
         return payload_print_json(members_json(cluster), JSON_COMPACT);
+    }
+    if (command->act != list) {
+        refresh_states(cluster);
     }
     print_table(cluster);
     return 0;
