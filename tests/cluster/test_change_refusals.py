@@ -27,7 +27,7 @@ class WrongChanges(Refusals):
         made = self.cluster(1)
         for arguments, words in [
             (["add"], "ID=ADDRESS is missing"),
-            (["add", "4"], "is not ID=ADDRESS"),
+            (["add", "4"], "host and port"),
             (["add", "0=127.0.0.1:7001"], "1 to 63"),
             (["add", "64=127.0.0.1:7001"], "1 to 63"),
             (["add", "=127.0.0.1:7001"], "1 to 63"),
