@@ -90,8 +90,8 @@ class Groups(CommandCase):
         cpus = [str(cpu) for cpu in sorted(os.sched_getaffinity(0))[:2]]
         if len(cpus) < 2:
             raise unittest.SkipTest("two groups need two CPUs")
-        load = ["bench", "run", "--rate", "max", *MEMORY, "--no-floor", "--duration", "500ms",
-                "--warmup", "200ms"]
+        load = ["bench", "run", "--rate", "max", *MEMORY, "--no-floor", "--duration", "400ms",
+                "--warmup", "100ms", "--log-size", "32MiB"]
 
         def cpu_ns(result):
             cost = result["cost_per_record"]
