@@ -30,6 +30,7 @@ foreach name, parts : {
   'groups': ['groups/test_groups.py', ['default', 'asan', 'tsan']],
   'hlog_java': ['results/test_hlog_java.py', ['peers']],
   'library_speed': ['load/test_library_speed.py', ['measure']],
+  'machines': ['groups/test_machines.py', ['network']],
   'overload': ['load/test_overload.py', ['default', 'asan', 'tsan']],
   'page': ['report/test_page.py', ['peers']],
   'peers_script': ['peers/test_script.py', ['default']],

@@ -74,6 +74,17 @@ class Groups(CommandCase):
         self.assert_exit(page, 0)
         self.assertIn("3 nodes, 2 groups", page.stdout)
 
+    @harness.part("commands")
+    def test_nodes_in_processes_run_the_groups_on_the_given_cpus(self):
+        cpus = [min(os.sched_getaffinity(0)), max(os.sched_getaffinity(0))]
+        result = self.run_until(all_have_records, *RUN, *SMALL, "--processes", "--groups", "2",
+                                "--cpu", f"{cpus[0]},{cpus[1]}", "--readers", "1", first_ms=400)
+        self.assert_is_sum(result, 2)
+        self.assertEqual([group["config"]["client_cpu"] for group in result["groups"]], cpus)
+        self.assertEqual(result["verify"]["acked"], result["counts"]["acked"])
+        self.assertEqual(result["readers"]["received"], result["counts"]["acked"])
+        self.assertIsNone(result["floors_why"])
+
     def test_flags_that_do_not_fit_the_groups_are_refused(self):
         for flags, word in [(["--groups", "65"], "64"), (["--groups", "9"], "--net udp"),
                             (["--groups", "2", "--cpu", "0"], "0-1"),
