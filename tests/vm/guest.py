@@ -26,8 +26,11 @@ class Guest:
         self.kernel, self.filesystem = image
         self.accel = options.accel
         self.machine = options.machine
-        self.disk = Disk(folder / name / "log", 4, self.machine.disk_device(),
-                         options.ignore_flushes)
+        logs = {4: folder / name / "log"}
+        logs.update({5 + group: folder / name / f"group{group}" / "log"
+                     for group in range(1, self.machine.groups)})
+        self.disks = [Disk(path, slot, self.machine.disk_device(), options.ignore_flushes)
+                      for slot, path in logs.items()]
         self.floor_disk = Disk(self.folder / "floor", 5)
         with open(self.floor_disk.path, "wb") as file:
             file.truncate(FLOOR_DISK_BYTES)
@@ -43,7 +46,8 @@ class Guest:
                    "kernel": "virtio-net-pci,bus=pcie.0,addr=03.0"}
         for card, (tap, device) in enumerate(devices.items()):
             mac = f"52:54:00:77:0{card}:{self.number:02x}"  # `init` names the interfaces by it.
-            arguments += ["-netdev", f"tap,id={tap},ifname={tap},script=no,downscript=no",
+            queues = f",queues={self.machine.groups if tap == 'node' else 1}"
+            arguments += ["-netdev", f"tap,id={tap},ifname={tap},script=no,downscript=no{queues}",
                           "-device", f"{device},netdev={tap},mac={mac},romfile="]
         return arguments
 
@@ -56,8 +60,9 @@ class Guest:
             "-no-user-config", "-no-reboot", "-display", "none", "-kernel", self.kernel,
             "-initrd", self.filesystem, "-append", KERNEL_OPTIONS,
             *self.serial_port("console", f",logfile={self.folder}/console.txt,logappend=on"),
-            *self.serial_port("control", ""), *self.disk.start(),
-            *self.floor_disk.start(), *self.cards()]
+            *self.serial_port("control", ""),
+            *[word for disk in [*self.disks, self.floor_disk] for word in disk.start()],
+            *self.cards()]
         with open(self.folder / "qemu.txt", "ab") as output:
             self.process = subprocess.Popen(self.enter(self.name, *BOUND, *map(str, command)),
                                             stdin=subprocess.DEVNULL, stdout=output, stderr=output)
@@ -110,9 +115,10 @@ class Guest:
         self.run(f"printf '%s\\n' {lines} >{path}")
 
     def cut_power(self):
-        """End the guest at once. Returns how many writes of its log were kept and discarded."""
+        """End the guest at once. Returns how many writes of its logs were kept and discarded."""
         self.kill()
-        return self.disk.cut_power()
+        kept, lost = zip(*[disk.cut_power() for disk in self.disks])
+        return sum(kept), sum(lost)
 
     def kill(self):
         if self.process is not None:

@@ -22,7 +22,7 @@ class GuestCluster:
         hosts = [f"host{number}" for number in range(options.guests + 1, count + 1)]
         self.names = guests + hosts
         self.processes = {}
-        self.segment = Segment(thole, folder, guests, hosts, self.machine.mtu)
+        self.segment = Segment(thole, folder, guests, hosts, self.machine)
         self.guests = [Guest(name, folder, self.segment.enter, image, options) for name in guests]
         self.config = folder / "cluster.ini"
         self.config.write_text(self.text(lambda name: folder / name))
@@ -38,12 +38,18 @@ class GuestCluster:
         """The configuration. `data` is a function: where the log of a node is."""
         nodes = "".join(f"[node {number}]\naddress = {self.segment.addresses[name]}:{PORT}\n"
                         f"data = {data(name)}\n" for number, name in enumerate(self.names, start=1))
-        return (f"[cluster]\nid = 9f3c0a4e5b6d7788\n{nodes}[storage]\nsize = {LOG_SIZE}\n"
+        groups = f"groups = {self.machine.groups}\n" if self.machine.groups > 1 else ""
+        return (f"[cluster]\nid = 9f3c0a4e5b6d7788\n{groups}{nodes}[storage]\nsize = {LOG_SIZE}\n"
                 "durability = dsync\n[raft]\nelection = 1s-2s\nheartbeat = 50ms\n")
 
     def client(self, *command):
         """The command line that runs `thole` as a client on the host `home`."""
         return self.segment.enter("home", self.thole, *command)
+
+    def group_client(self, group, *command):
+        """The same for a command that works on one group of the cluster."""
+        choice = ["--group", str(group)] if self.machine.groups > 1 else []
+        return self.client(*command, "-c", self.config, *choice)
 
     def format(self):
         for number in range(1, len(self.names) + 1):
@@ -56,7 +62,7 @@ class GuestCluster:
         for guest in guests:
             guest.wait()
             guest.write("/etc/cluster.ini", self.text(lambda name: self.machine.log_device))
-            for command in self.machine.card_commands():
+            for command in self.machine.disk_commands() + self.machine.card_commands():
                 guest.run(command)
             guest.run(f"ip address add 10.77.0.{100 + guest.number}/24 dev kernel")
             guest.run(f"ip link set kernel mtu {min(self.machine.mtu, 1500)} up")
@@ -104,12 +110,12 @@ class GuestCluster:
                 yield name, line
 
     def lead_from(self, guest):
-        self.check(self.client("leader", "transfer", str(guest.number), "-c", self.config))
+        for group in range(self.machine.groups):
+            self.check(self.group_client(group, "leader", "transfer", str(guest.number)))
         self.wait_healthy()
 
-    def port_counters(self, guest):
-        command = self.client("net", "stat", "-c", self.config, "--node", str(guest.number),
-                              "--json")
+    def port_counters(self, guest, group):
+        command = self.group_client(group, "net", "stat", "--node", str(guest.number), "--json")
         counters = json.loads(self.check(command))["nodes"][0]["counters"]
         return {name.removeprefix("port."): value for name, value in counters.items()}
 

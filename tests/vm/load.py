@@ -1,4 +1,5 @@
 """What a run does with the cluster: measure it, append records, cut the power, read them back."""
+import concurrent.futures
 import json
 import subprocess
 import threading
@@ -65,7 +66,7 @@ def record(number, mtu):
 def check_rings(cluster, guest):
     """Returns a line about the packets of a guest's port, which must have passed its rings several
     times."""
-    counters = cluster.port_counters(guest)
+    counters = cluster.port_counters(guest, 0)
     line = f"{guest.name} has received {counters['rx_frames']} frames and sent " \
            f"{counters['tx_frames']}"
     has_peers = len(cluster.names) > 1
@@ -75,12 +76,26 @@ def check_rings(cluster, guest):
     return line
 
 
+def show_queues(cluster, guest):
+    """Yield a line for each queue of a guest's port, if it has several."""
+    for group in range(cluster.machine.groups if cluster.machine.groups > 1 else 0):
+        counters = cluster.port_counters(guest, group)
+        yield f"queue {group} of {guest.name} has received {counters['rx_frames']} frames, " \
+              f"{counters['rx_handed_over']} of them from other queues"
+
+
 def append(cluster, interrupt):
-    """Append records, and call `interrupt` when two thirds of them are acknowledged. Returns the
-    records by their offset."""
+    """Append records to all groups at once, and call `interrupt` when two thirds of the first
+    group's are acknowledged. Returns for each group the records by their offset."""
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        others = [threads.submit(append_to, cluster, group, None)
+                  for group in range(1, cluster.machine.groups)]
+        return [append_to(cluster, 0, interrupt), *[other.result() for other in others]]
+
+
+def append_to(cluster, group, interrupt):
     mtu = cluster.machine.mtu
-    process = subprocess.Popen(cluster.client("append", "-c", cluster.config, "--timeout",
-                                              "10s"), text=True,
+    process = subprocess.Popen(cluster.group_client(group, "append", "--timeout", "10s"), text=True,
                                stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                stderr=subprocess.PIPE)
     acknowledged = {}
@@ -103,24 +118,24 @@ def append(cluster, interrupt):
     interrupted = False
     for line in process.stdout:
         acknowledged[int(line)] = record(len(acknowledged), mtu)
-        if len(acknowledged) == INTERRUPTED_AT:
+        if interrupt and len(acknowledged) == INTERRUPTED_AT:
             interrupt()
             interrupted = True
     said = process.stderr.read()
     process.wait()
     writer.join()
-    if not interrupted:
+    if interrupt and not interrupted:
         raise RuntimeError(f"only {len(acknowledged)} records were acknowledged: {said}"
                            f"{cluster.said()}")
     return acknowledged
 
 
-def count_lost(cluster, acknowledged):
+def count_lost(cluster, group, acknowledged):
     """How many acknowledged records some node lacks, or does not have as they were sent."""
     lost = set()
     for node in range(1, len(cluster.names) + 1):
-        command = cluster.client("read", "-c", cluster.config, "--linearizable", "--json",
-                                 "--node", str(node))
+        command = cluster.group_client(group, "read", "--linearizable", "--json",
+                                       "--node", str(node))
         records = map(json.loads, cluster.check(command).splitlines())
         # The records of `bench run` are no text, so they have no "data".
         found = {record["offset"]: record.get("data") for record in records}

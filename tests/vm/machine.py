@@ -9,6 +9,7 @@ PCI_DRIVERS = {"uio": "uio_pci_generic", "virtio": "uio_pci_generic", "vfio": "v
 NETS = [*PCI_DRIVERS, "af_xdp", "af_packet"]
 DISKS = ["virtio", "nvme", "nvme-cached"]
 USUAL_MTU = 1500
+GROUPS_MAX = 3  # The bus has slots for so many disks.
 
 # QEMU emulates igb since version 8. Its kernel driver has zero-copy AF_XDP since Linux 6.14, and
 # the small kernel for clouds has no drivers of such cards.
@@ -31,6 +32,7 @@ class Machine:
     disk: str
     mtu: int
     has_numa: bool
+    groups: int  # Each has a queue pair of the card, and a disk.
 
     @property
     def card_address(self):
@@ -69,7 +71,7 @@ class Machine:
 
     def board(self):
         """QEMU's arguments for the CPUs, the memory and the buses."""
-        memory_mib = 1024 if self.has_numa or self.mtu > USUAL_MTU else 512
+        memory_mib = 1024 if self.has_numa or self.mtu > USUAL_MTU or self.groups > 1 else 512
         numa = [word.format(half=memory_mib // 2) for word in NUMA] if self.has_numa else []
         return ["-M", "q35", "-cpu", "max", "-smp", "2,sockets=2" if self.has_numa else "1",
                 "-m", memory_mib, *(IOMMU if self.net == "vfio" else []), *numa]
@@ -80,7 +82,7 @@ class Machine:
             device += ",iommu_platform=on,disable-legacy=on"
         if self.card == "virtio" and self.mtu != USUAL_MTU:
             device += f",host_mtu={self.mtu}"
-        return device
+        return device + (",mq=on" if self.groups > 1 else "")
 
     def disk_device(self):
         if self.disk == "virtio":
@@ -89,13 +91,19 @@ class Machine:
         return ("nvme,serial=log,logical_block_size=4096,physical_block_size=4096,"
                 f"write-cache={cache}")
 
+    def disk_commands(self):
+        """The disks of further groups follow that of the floor, and get the names of their logs."""
+        return [f"ln -s /dev/vd{chr(ord('b') + group)} {self.log_device}.{group}"
+                for group in range(1, self.groups)]
+
     def card_commands(self):
         """How the guest gives the card to the port, as in docs/operating/virtual-machines.md."""
         if self.net not in PCI_DRIVERS:
             return [f"ip link set node mtu {self.mtu} up"]
         driver = PCI_DRIVERS[self.net]
         folder = f"/sys/bus/pci/devices/{self.card_address}"
-        return [f"echo {128 if self.mtu > USUAL_MTU else 64} >/proc/sys/vm/nr_hugepages",
+        pages = (128 if self.mtu > USUAL_MTU else 64) * self.groups
+        return [f"echo {pages} >/proc/sys/vm/nr_hugepages",
                 *(["modprobe vfio_iommu_type1"] if self.net == "vfio" else []),
                 f"modprobe {driver}",
                 f"[ ! -e {folder}/driver ] || echo {self.card_address} >{folder}/driver/unbind",

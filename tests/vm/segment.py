@@ -13,18 +13,20 @@ ip address flush dev eth0
 ip link add br0 type bridge
 ip link set eth0 master br0
 ip link set br0 up
+ip tuntap add node mode tap $1
+ip tuntap add kernel mode tap
 for tap in node kernel; do
-    ip tuntap add $tap mode tap
     ip link set $tap mtu $0 master br0 up
 done
 """
 
 
 class Segment:
-    def __init__(self, thole, folder, guests, hosts, mtu):
+    def __init__(self, thole, folder, guests, hosts, machine):
         """`guests` and `hosts` are names. Clients run on the host `home`."""
         self.thole = str(thole)
         self.folder = folder / "lab"
+        mtu = machine.mtu
         names = [*guests, *hosts, "home"]
         self.process = subprocess.Popen(
             [*BOUND, self.thole, "lab", "up", "--no-nodes", "--hold", "--hosts", ",".join(names),
@@ -40,7 +42,8 @@ class Segment:
                          "mtu", str(mtu))
                 self.run(name, "ip", "link", "set", "eth0", "mtu", str(mtu))
             for guest in guests:
-                self.run(guest, "sh", "-c", BRIDGE, str(mtu))
+                self.run(guest, "sh", "-c", BRIDGE, str(mtu),
+                         "multi_queue" if machine.groups > 1 else "")
         except BaseException:
             self.close()
             raise

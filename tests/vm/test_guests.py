@@ -38,6 +38,12 @@ class Guests(unittest.TestCase):
         self.assertRegex(said, ALL_READ)
         self.assertEqual(said.count("driver net_virtio"), 3)
 
+    def test_two_groups_on_two_virtio_queues_survive_a_power_cut_of_all_guests(self):
+        said = self.run_guests("--groups", "2", "--no-measure", "--cut", "all")
+        self.assertRegex(said, r"\n(\d+) records acknowledged\n\1 of them read back")
+        self.assertEqual(said.count("driver net_virtio"), 6)
+        self.assertRegex(said, r"\nqueue 1 of vm1 has received [1-9]\d{3,} frames")
+
     def test_af_xdp(self):
         said = self.run_guests("--net", "af_xdp", "--no-measure")
         self.assertRegex(said, ALL_READ)

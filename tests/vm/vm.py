@@ -95,18 +95,22 @@ def run(cluster, options):
 
     def cut_power():
         say(load.check_rings(cluster, leader))
+        for line in load.show_queues(cluster, leader):
+            say(line)
         for guest in victims:
             kept, lost = guest.cut_power()
             say(f"power of {guest.name} cut: its disk kept {kept} writes and lost {lost}")
 
     acknowledged = load.append(cluster, cut_power)
-    say(f"{len(acknowledged)} records acknowledged")
+    count = sum(map(len, acknowledged))
+    say(f"{count} records acknowledged")
     cluster.boot(victims)
     cluster.start_nodes(victims)
-    lost = load.count_lost(cluster, acknowledged)
-    say(f"{len(acknowledged) - lost} of them read back from every node after the restart")
+    lost = sum(load.count_lost(cluster, group, records)
+               for group, records in enumerate(acknowledged))
+    say(f"{count - lost} of them read back from every node after the restart")
     say(f"in {time.monotonic() - begun:.0f} s")
-    return 0 if acknowledged and lost == 0 else 1
+    return 0 if all(acknowledged) and lost == 0 else 1
 
 
 def up(cluster):
@@ -166,6 +170,9 @@ def parse():
                         help="of the network (1500)")
     parser.add_argument("--disk", choices=machine.DISKS, default="virtio",
                         help="the disk of their logs (virtio). Nodes refuse nvme-cached")
+    parser.add_argument("--groups", type=int, default=1, metavar="N",
+                        choices=range(1, machine.GROUPS_MAX + 1),
+                        help="Raft groups, each with a queue pair and a disk of its own (1)")
     parser.add_argument("--numa", action="store_true",
                         help="guests with two NUMA nodes, and the card on the second")
     parser.add_argument("--no-measure", action="store_true", help="leave the measurements out")
@@ -186,8 +193,11 @@ def parse():
         parser.error(f"{options.thole} does not exist")
     if not 1280 <= options.mtu <= 9000:
         parser.error("--mtu: 1280 to 9000")
+    if options.groups > 1 and (options.card != "virtio" or options.disk != "virtio" or
+                               options.net == "af_xdp"):
+        parser.error("--groups needs the card and the disk virtio, and another port than af_xdp")
     options.machine = machine.Machine(options.card, options.net, options.disk, options.mtu,
-                                      options.numa)
+                                      options.numa, options.groups)
     return options
 
 
