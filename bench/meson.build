@@ -12,7 +12,7 @@ bench_sources = files(
   'load/ticker.c',
   'options/cmd_bench.c', 'options/options.c', 'options/options_bench.c',
   'result/hlog.c', 'result/intervals.c', 'result/pauses.c', 'result/report.c', 'result/result.c',
-  'result/result_json.c', 'result/statistics.c', 'result/sum.c',
+  'result/result_json.c', 'result/result_nodes.c', 'result/statistics.c', 'result/sum.c',
   'run/cluster_local.c', 'run/cost.c', 'run/cost_cluster.c', 'run/driver.c', 'run/log_size.c',
   'run/out_folder.c', 'run/phases.c', 'run/ports.c', 'run/run.c', 'run/run_cluster.c',
   'run/veth.c', 'run/watcher.c',

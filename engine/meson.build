@@ -19,7 +19,7 @@ engine_sources = files(
   'replica/space/retention_setting.c', 'replica/space/trim_goal.c', 'replica/space/trim_request.c',
   'replica/status/answers.c', 'replica/status/disk_stall.c', 'replica/status/health.c',
   'replica/status/session_list.c', 'replica/status/stages.c', 'replica/status/stats.c',
-  'replica/status/status.c',
+  'replica/status/stats_latency.c', 'replica/status/status.c',
   'replica/proposals/feature_level.c', 'replica/proposals/leadership.c', 'replica/proposals/member_change.c',
   'replica/proposals/proposals.c', 'replica/proposals/reader_positions.c',
   'replica/store/background_scrub.c', 'replica/store/disk_poll.c', 'replica/store/disk_reads.c',
@@ -40,5 +40,6 @@ engine = declare_dependency(
 node_sources = files(
   'config/host_watch.c',
   'node/node.c', 'node/node_disk.c', 'node/node_groups.c', 'node/node_port.c', 'node/node_report.c',
+  'node/node_stats.c',
   'node/peer_hosts.c',
 )

@@ -56,6 +56,7 @@ struct disk {
     bool hangs;
     _Atomic bool cancelled;           /* By disk_cancel(). */
     _Atomic uint64_t transfer_bytes;  /* Read and written by disk_transfer() so far. */
+    uint64_t written_bytes;           /* Of all writes that were submitted. */
     uint64_t submit_ns;               /* Time spent in submits that can block. */
     _Atomic uint64_t submit_since_ns; /* When the current submit began; 0: there is none. */
     /* The injected delay of a slow disk; NULL: another kind of disk. */
@@ -77,6 +78,9 @@ static inline uint32_t disk_submit(struct disk *disk, const struct disk_io *ios,
     uint32_t accepted = disk->ops->submit(disk, ios, count);
     ASSERT(accepted <= count);
     disk->in_flight += accepted;
+    for (uint32_t i = 0; i < accepted; i++) {
+        disk->written_bytes += ios[i].op == DISK_WRITE ? ios[i].bytes : 0;
+    }
     return accepted;
 }
 

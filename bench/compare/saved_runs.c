@@ -46,6 +46,8 @@ static const struct input_rule result_rules[] = {
     {"floors_ns", INPUT_OBJECT, false},
     {"pauses", INPUT_OBJECT, false},
     {"env", INPUT_OBJECT, false},
+    {"nodes", INPUT_ARRAY, false},
+    {"lacks", INPUT_ARRAY, false},
     {"command_line", INPUT_ARRAY, false},
     {0},
 };

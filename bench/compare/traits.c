@@ -38,6 +38,7 @@ static const struct {
     [TRAIT_FILESYSTEM] = {"the machine's filesystem", "env.filesystem"},
     [TRAIT_DEVICE] = {"the machine's disk", "env.device"},
     [TRAIT_BUILD_TYPE] = {"the build type", "env.build_type"},
+    [TRAIT_NODE_MACHINES] = {"a node's version or machine"},
 };
 
 static double number_at(const json_t *result, const char *keys)
@@ -131,6 +132,30 @@ static json_t *groups_text(const json_t *result)
                                : json_string(groups);
 }
 
+/* What each node runs, and on what. Equal neighbours appear once. */
+static json_t *node_machines_text(const json_t *result)
+{
+    const json_t *nodes = input_at(result, "nodes");
+    json_t *text = json_string("");
+    json_t *previous = NULL;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        json_t *own = json_sprintf("%s, %s, Linux %s, %s", text_at(node, "version", "?"),
+                                   text_at(node, "cpu", "?"), text_at(node, "kernel", "?"),
+                                   text_at(node, "device", "no disk"));
+        if (!json_equal(own, previous)) {
+            json_t *longer = json_sprintf("%s%s%s", json_string_value(text), i > 0 ? "; " : "",
+                                          json_string_value(own));
+            json_decref(text);
+            text = longer;
+        }
+        json_decref(previous);
+        previous = own;
+    }
+    json_decref(previous);
+    return text;
+}
+
 /* Write the texts that are not simply a string of the result. */
 static void compose(json_t **texts, const json_t *result)
 {
@@ -159,6 +184,7 @@ static void compose(json_t **texts, const json_t *result)
         optional_number_text(is_closed(result) ? NULL : input_at(result, "config.outstanding"), "");
     texts[TRAIT_VERIFIER] =
         json_string(json_is_true(input_at(result, "verify.beside_load")) ? "reading" : "");
+    texts[TRAIT_NODE_MACHINES] = node_machines_text(result);
     texts[TRAIT_CPU_COUNT] = optional_number_text(input_at(result, "env.cpus"), "");
 }
 

@@ -277,6 +277,27 @@ void floor_run_measure(struct floor_run *floor,
     }
 }
 
+void floor_run_describe(const struct floor_run *floor, struct result *result)
+{
+    if (floor->why[0] != '\0') {
+        result_lacks(result, "the floor: %s", floor->why);
+    }
+    for (uint32_t i = 0; i < result->nodes.count; i++) {
+        struct result_node *node = &result->nodes.list[i];
+        for (uint32_t k = 0; k < floor->servers.count; k++) {
+            if (floor->servers.ids[k] == node->id) {
+                node->floor_port = nic_kind_name(floor->port_kinds[k]);
+            }
+        }
+        const char *port = node->facts[NODE_PORT];
+        if (node->floor_port != NULL && port[0] != '\0' &&
+            strncmp(port, node->floor_port, strlen(node->floor_port)) != 0) {
+            result_lacks(result, "a floor over the port of node %u: that is %s, the floor's is %s",
+                         node->id, port, node->floor_port);
+        }
+    }
+}
+
 void floor_run_result(struct floor_run *floor, struct result *result)
 {
     load_remove_pauses(&floor->load);

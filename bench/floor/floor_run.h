@@ -78,6 +78,9 @@ void floor_run_measure(struct floor_run *floor,
 /* Fill in the floor, or why there is none. Once, at the end. */
 void floor_run_result(struct floor_run *floor, struct result *result);
 
+/* For a floor that the user has asked for: add its ports to result->nodes, and what it lacks. */
+void floor_run_describe(const struct floor_run *floor, struct result *result);
+
 /* Stop the processes, if any run. */
 void floor_run_close(struct floor_run *floor);
 

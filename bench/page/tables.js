@@ -121,6 +121,8 @@ function alerts() {
             `${counted(data.unfinished.length, "run")} without a result (failed, killed or still ` +
             `running): ${data.unfinished.join(", ")}.`),
         ...notes.map((note) => element("p.alert.mild", note)),
+        ...distinct(runs.flatMap((run) => run.content.lacks ?? []))
+            .map((lack) => element("p.alert.mild", `A result lacks ${lack}.`)),
     ];
 }
 
@@ -193,11 +195,38 @@ function floorCard(groups) {
     return made;
 }
 
-/** @param {any} result */
-function machineLine({env}) {
+/** @param {any} env of a result, or one of its nodes */
+function hostLine(env) {
     return [env?.cpu, env?.cpus && counted(env.cpus, "CPU"), env?.kernel && `Linux ${env.kernel}`,
         env?.filesystem && `${env.filesystem}${env.device ? ` on ${env.device}` : ""}`]
         .filter(Boolean).join(" · ") || "an unknown machine";
+}
+
+/**
+ * The machines on which the measured system ran.
+ * @param {any} result
+ */
+function machineLine({env, nodes}) {
+    return nodes?.length ? distinct(nodes.map(hostLine)).join("; ") : hostLine(env);
+}
+
+/**
+ * The client's machine, and each node with what it has counted during the load.
+ * @param {any} result
+ */
+function machineParts({env, nodes}) {
+    if (!nodes?.length) {
+        return [element("p", hostLine(env))];
+    }
+    const rows = nodes.map((/** @type {any} */ node) => [
+        `${node?.id} at ${node?.address}`, node?.version ?? MISSING,
+        element("span.wraps", hostLine(node)), node?.port ?? MISSING,
+        formatKnown(node?.cpu_ns, formatNs), formatKnown(node?.busy_ns, formatNs),
+        formatKnown(node?.disk_bytes, formatBytes), formatKnown(node?.flushes, formatCount),
+        formatKnown(node?.pauses, String)]);
+    return [element("p", `client: ${hostLine({...env, filesystem: null})}`),
+        table(["node", "version", "machine", "port", "CPU time", "busy", "written", "flushes",
+            "pauses"], rows, 4)];
 }
 
 /**
@@ -233,7 +262,7 @@ function setupCard(groups) {
             return [
                 element("h3", dot(colorOf(group.system)), group.system),
                 element("p", system.filter(Boolean).join(" · ")),
-                element("p", machineLine(result)),
+                ...machineParts(result),
                 element("p", originLine(result)),
                 result.command_line
                     ? element("pre", `$ ${formatCommand(result.command_line)}`) : null,

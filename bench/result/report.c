@@ -211,6 +211,11 @@ static void print_config(const struct result *result, FILE *out, bool colors)
     print_nodes(out, colors, "DEGRADED on request: no io_uring (--io posix), of node",
                 result->config.posix);
     print_placement(result, out);
+    if (result->nodes.count > 0) {
+        fprintf(out, "client: %u CPUs, %s, Linux %s\n", host->cpu_count, host->cpu, host->kernel);
+        result_nodes_print_machines(&result->nodes, out);
+        return;
+    }
     char disk[RESULT_DISK_BYTES];
     fprintf(out, "%s, %u CPUs, Linux %s\n%s\n", host->cpu, host->cpu_count, host->kernel,
             result_disk_text(&result->machine.device, disk));
@@ -272,10 +277,10 @@ static void print_latencies(const struct result *result, FILE *out)
     if (result->readers.tail_count > 0) {
         print_row(out, "arrival at tail -f", result->readers.tail_latency);
     }
-    if (result->in_process) {
+    if (result->stages != NULL) {
         print_head(out, "stages of a commit, us");
     }
-    for (uint32_t i = 0; i < STAGE_COUNT && result->in_process; i++) {
+    for (uint32_t i = 0; i < STAGE_COUNT && result->stages != NULL; i++) {
         print_row(out, stage_titles[i], &result->stages[i]);
     }
 }
@@ -493,6 +498,7 @@ int result_print_report(const struct result *result, FILE *out, bool colors)
     print_groups(result, out);
     print_latencies(result, out);
     print_floor(result, out);
+    result_nodes_print_counts(&result->nodes, out);
     print_counts(result, out);
     if (!is_brief) {
         print_costs(result, out);
@@ -500,6 +506,9 @@ int result_print_report(const struct result *result, FILE *out, bool colors)
     print_verify(result, out);
     print_readers(&result->readers, out);
     print_pauses(result, out);
+    for (uint32_t i = 0; i < result->lack_count; i++) {
+        print_text(out, "LACKS ", result->lacks[i], "\n");
+    }
     if (result->latency_why[0] != '\0') {
         fprintf(out, "\n%sLATENCY: NOT TRUSTED: %s%s\n", color(colors, YELLOW), result->latency_why,
                 plain);

@@ -70,6 +70,23 @@ void result_invalid(struct result *result, const char *format, ...)
     va_end(arguments);
 }
 
+void result_lacks(struct result *result, const char *format, ...)
+{
+    if (result->lack_count == RESULT_LACKS_MAX) {
+        return;
+    }
+    char *text = result->lacks[result->lack_count];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, RESULT_TEXT_BYTES, format, arguments);
+    va_end(arguments);
+    uint32_t first = 0;
+    while (strcmp(result->lacks[first], text) != 0) {
+        first++;
+    }
+    result->lack_count += first == result->lack_count;
+}
+
 static void judge_schedule(struct result *result)
 {
     const struct load_counts *counts = &result->counts;

@@ -8,6 +8,7 @@
 
 #include "bench/load/load.h"
 #include "bench/result/pauses.h"
+#include "bench/result/result_nodes.h"
 #include "bench/run/cost.h"
 #include "bench/verify/verify.h"
 #include "engine/base/histogram.h"
@@ -22,6 +23,7 @@
 #include <stdio.h>
 
 #define RESULT_REASONS_MAX 16u
+#define RESULT_LACKS_MAX   (3u * VOTERS_MAX + 4u)
 #define RESULT_TEXT_BYTES  160u
 
 /* The percentiles of a latency. Those up to p99 can make it untrusted. */
@@ -137,7 +139,8 @@ struct result {
     struct result_generator generator;
     uint64_t first_offset; /* Of the measured load in the log, with -c. */
     struct result_cluster cluster;
-    struct result_machine machine;
+    struct result_machine machine; /* The client's. */
+    struct result_nodes nodes;
     struct load_counts counts;
     double load_s;                     /* Length of the measured load's schedule. */
     bool backlog_grows;                /* An open loop offered more than the system served. */
@@ -147,9 +150,9 @@ struct result {
     const struct histogram *outside; /* Responses without what pauses explain. */
     const struct histogram *service;
     const struct histogram *delay; /* Without pauses. */
-    /* The replicas ran in this process. Otherwise their stages, writes and buffers are unknown. */
+    /* The replicas ran in this process. Otherwise their buffers are unknown. */
     bool in_process;
-    const struct histogram *stages; /* STAGE_COUNT of them, for all replicas together. */
+    const struct histogram *stages; /* STAGE_COUNT of them, for all replicas together; or NULL. */
     struct result_floors floors;
     char floors_why[RESULT_TEXT_BYTES]; /* Why a running cluster has no floor; empty: it has one. */
     bool verified;                      /* False: nothing was read. */
@@ -175,6 +178,8 @@ struct result {
                      RESULT_TEXT_BYTES]; /* Why the latencies are not trusted; empty: they are. */
     uint32_t reason_count;
     char reasons[RESULT_REASONS_MAX][RESULT_TEXT_BYTES]; /* Why the run is invalid. */
+    uint32_t lack_count;
+    char lacks[RESULT_LACKS_MAX][RESULT_TEXT_BYTES]; /* What it could not measure, and why. */
 };
 
 /* Fill in the counts, length, histograms, intervals and pauses of a finished load. They live as
@@ -193,6 +198,10 @@ void result_verify_count(struct result *result, struct result_count count);
 
 /* Add a reason why the run is invalid. */
 void result_invalid(struct result *result, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* Add "WHAT: WHY" to what the result lacks, unless it is there. The run stays valid. */
+void result_lacks(struct result *result, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* Return a count of the load as a rate. */

@@ -9,15 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char *const stage_keys[STAGE_COUNT] = {
-    [STAGE_RECEIVE] = "receive",
-    [STAGE_SUBMIT] = "submit",
-    [STAGE_LOCAL_DURABLE] = "local_durable",
-    [STAGE_FOLLOWER_DURABLE] = "follower_durable",
-    [STAGE_QUORUM] = "quorum",
-    [STAGE_REPLY] = "reply",
-};
-
 static json_t *or_null(bool known, json_t *value)
 {
     if (known) {
@@ -147,12 +138,13 @@ json_t *result_env_json(const struct result_machine *machine)
 
 static json_t *stages_json(const struct result *result)
 {
-    if (!result->in_process) {
+    if (result->stages == NULL) {
         return json_null();
     }
     json_t *object = json_object();
     for (uint32_t i = 0; i < STAGE_COUNT; i++) {
-        json_object_set_new(object, stage_keys[i], result_latency_json(&result->stages[i]));
+        json_object_set_new(object, replica_stage_names[i],
+                            result_latency_json(&result->stages[i]));
     }
     return object;
 }
@@ -223,7 +215,7 @@ static json_t *counts_json(const struct load_counts *counts)
 
 static json_t *writes_json(const struct result *result)
 {
-    if (!result->in_process) {
+    if (!result->in_process && result->writes == 0) {
         return json_null();
     }
     bool any = result->writes > 0;
@@ -319,6 +311,15 @@ static json_t *cluster_json(const struct result_cluster *cluster)
                      text(cluster->path), "addresses", addresses);
 }
 
+static json_t *lacks_json(const struct result *result)
+{
+    json_t *array = json_array();
+    for (uint32_t i = 0; i < result->lack_count; i++) {
+        json_array_append_new(array, string(result->lacks[i]));
+    }
+    return array;
+}
+
 static json_t *command_line_json(char *const *words)
 {
     json_t *array = json_array();
@@ -362,6 +363,8 @@ static json_t *one_json(const struct result *result)
     json_object_set_new(object, "counts", counts_json(&result->counts));
     json_object_set_new(object, "writes", writes_json(result));
     json_object_set_new(object, "env", result_env_json(&result->machine));
+    json_object_set_new(object, "nodes", result_nodes_json(&result->nodes));
+    json_object_set_new(object, "lacks", lacks_json(result));
     json_object_set_new(object, "name", text(result->config.name));
     json_object_set_new(object, "command_line", command_line_json(result->config.command_line));
     json_object_set(object, "durability_proof",

@@ -243,6 +243,12 @@ void result_sum_add(struct result_sum *sum,
     for (uint32_t i = 0; i < part->reason_count; i++) {
         result_invalid(result, "%s %u: %s", kind, number, part->reasons[i]);
     }
+    for (uint32_t i = 0; i < part->lack_count; i++) {
+        result_lacks(result, "%s", part->lacks[i]);
+    }
+    if (sum->part_count > 0) {
+        result_nodes_add(&result->nodes, &part->nodes);
+    }
     sum->part_count++;
 }
 

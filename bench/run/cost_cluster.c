@@ -1,178 +1,342 @@
 /* cost_cluster.c: see cost_cluster.h. */
 #include "bench/run/cost_cluster.h"
 
-#include "bench/run/ports.h"
-#include "engine/os/file.h"
-#include "engine/tools/common/create_log.h"
-#include "storage/kernel/disk_lock.h"
-#include "storage/kernel/disk_survey.h"
+#include "engine/base/text/units.h"
+#include "engine/node/node_stats.h"
+#include "engine/replica/status/stats_latency.h"
 
-#include <arpa/inet.h>
-#include <glob.h>
-#include <inttypes.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#define NAME_BYTES  48u
-#define PROC_PREFIX "/proc/"
+#define CLOCKS_AGREE_NS 10000000u
+#define BUCKET_PARTS    16u
 
-/* ---- The processes. ---- */
+static const struct cost_count zero = {.known = true};
 
-/* Get the name of the UDP socket at this address, as the links in /proc/PID/fd have it. */
-static bool find_socket(struct nic_address address, char name[NAME_BYTES])
+/* What the nodes have reported at one time, in the order of the configuration. */
+struct cost_sample_of_nodes {
+    struct query_stats stats[NODES_MAX];
+    uint64_t asked_ns; /* On the client's wall clock, as the next. */
+    uint64_t answered_ns;
+    uint64_t client_rx_bytes;
+    uint64_t query_bytes; /* Of the requests for `stats`. */
+    raft_set has_stages;
+    struct latency stages[VOTERS_MAX][STAGE_COUNT];
+};
+
+struct cost_samples {
+    struct cost_sample_of_nodes first; /* At cost_cluster_open(). */
+    struct cost_sample_of_nodes before;
+    struct cost_sample_of_nodes after;
+    struct query_stats buckets[NODES_MAX];
+    struct histogram stages[STAGE_COUNT];
+};
+
+/* ---- Asking. ---- */
+
+static void read_counters(struct cost_cluster *cost, struct cost_sample_of_nodes *sample)
 {
-    struct file_lines table;
-    char wanted[NAME_BYTES];
-    bool found = false;
-    (void)snprintf(wanted, sizeof(wanted), "%08X:%04X", htonl(address.ipv4), address.port);
-    file_lines_open(&table, "/proc/net/udp");
-    while (!found && file_lines_next(&table)) {
-        char local[NAME_BYTES];
-        char inode[NAME_BYTES / 2];
-        found =
-            sscanf(table.line, "%*s %47s %*s %*s %*s %*s %*s %*s %*s %23s", local, inode) == 2 &&
-            strcmp(local, wanted) == 0;
-        if (found) {
-            (void)snprintf(name, NAME_BYTES, "socket:[%s]", inode);
+    uint64_t sent_bytes = cost->query.nic->counters.tx_bytes;
+    sample->client_rx_bytes = cost->client->counters.rx_bytes;
+    sample->asked_ns = cost_clock_ns(CLOCK_REALTIME).value;
+    query_stats(&cost->query, cost->running, QUERY_TIMEOUT_NS, sample->stats);
+    sample->answered_ns = cost_clock_ns(CLOCK_REALTIME).value;
+    sample->query_bytes = cost->query.nic->counters.tx_bytes - sent_bytes;
+}
+
+/* Read the stages of the nodes that offer them in `offers`. Older nodes would drop the request. */
+static void read_stages(struct cost_cluster *cost,
+                        const struct query_stats offers[NODES_MAX],
+                        struct cost_sample_of_nodes *sample)
+{
+    const struct config *cluster = cost->cluster;
+    struct query_stats *answers = cost->samples->buckets;
+    sample->has_stages = 0;
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        bool has_stages = query_item_value(&offers[i], "histograms", 0) >= STAGE_COUNT;
+        sample->has_stages |= has_stages ? set_of(cluster->nodes[i].id) : 0;
+    }
+    for (uint32_t stage = 0; stage < STAGE_COUNT; stage++) {
+        query_histogram(&cost->query, sample->has_stages,
+                        (uint8_t)(REPLICA_HISTOGRAM_FIRST_STAGE + stage), answers);
+        for (uint32_t i = 0; i < cluster->node_count; i++) {
+            if (!answers[i].reachable || answers[i].count != STATS_LATENCY_ITEMS ||
+                answers[i].incarnation != offers[i].incarnation) {
+                sample->has_stages &= ~set_of(cluster->nodes[i].id);
+            }
+            for (uint32_t k = 0; k < LATENCY_BUCKETS; k++) {
+                sample->stages[i][stage].counts[k] =
+                    answers[i].items[STATS_LATENCY_FIRST_BUCKET + k].value;
+            }
         }
     }
-    file_lines_close(&table);
-    return found;
-}
-
-/* Return the process that has the socket at this address, or 0 if this user cannot see one. */
-static pid_t find_socket_owner(struct nic_address address)
-{
-    char name[NAME_BYTES];
-    glob_t links;
-    if (!find_socket(address, name) ||
-        glob(PROC_PREFIX "[0-9]*/fd/*", GLOB_NOSORT, NULL, &links) != 0) {
-        return 0;
-    }
-    pid_t pid = 0;
-    for (size_t i = 0; i < links.gl_pathc && pid == 0; i++) {
-        char target[NAME_BYTES] = "";
-        if (readlink(links.gl_pathv[i], target, sizeof(target) - 1) > 0 &&
-            strcmp(target, name) == 0) {
-            pid = (pid_t)strtol(links.gl_pathv[i] + strlen(PROC_PREFIX), NULL, 10);
-        }
-    }
-    globfree(&links);
-    return pid;
-}
-
-/* Return the process that has the node's log open, or 0. In memory mode there is no log. */
-static pid_t find_log_owner(const struct config *cluster, const struct config_node *node)
-{
-    char path[PATH_MAX];
-    struct disk_lock_owner owner;
-    bool found = cluster->durability != CONFIG_MEMORY && node->data[0] != '\0' &&
-                 data_log_path(node->data, path, sizeof(path)) &&
-                 disk_lock_owner_find(path, &owner);
-    return found ? (pid_t)owner.pid : 0;
-}
-
-static bool are_on_one_device(const char *folder, const char *other)
-{
-    struct disk_device devices[2];
-    disk_device_read(&devices[0], folder);
-    disk_device_read(&devices[1], other);
-    return strcmp(devices[0].name, devices[1].name) == 0;
-}
-
-static void add_node(struct cost_cluster *cost, const struct config_node *node, bool in_namespace)
-{
-    bool is_local = ports_address_is_local(node->address);
-    pid_t pid = is_local || in_namespace ? find_log_owner(cost->cluster, node) : 0;
-    if (cost->server_count == 0) {
-        cost->folder = node->data;
-    }
-    if (pid == 0 || (cost->folder != NULL && !are_on_one_device(cost->folder, node->data))) {
-        cost->folder = NULL;
-    }
-    cost->running |= 1ull << node->id;
-    cost->ids[cost->server_count] = node->id;
-    cost->pids[cost->server_count++] =
-        pid == 0 && is_local ? find_socket_owner(node->address) : pid;
 }
 
 int cost_cluster_open(struct cost_cluster *cost,
                       const struct config *cluster,
                       const struct nic *client,
-                      const char *const namespaces[VOTERS_MAX],
                       struct fault *fault)
 {
     ASSERT(cluster->node_count <= VOTERS_MAX);
-    *cost = (struct cost_cluster){.cluster = cluster, .client = client, .wire_bytes.known = true};
+    *cost = (struct cost_cluster){.cluster = cluster, .client = client};
     if (query_open(&cost->query, cluster, fault) != 0) {
         return fault->code;
     }
-    cost->query_is_open = true;
-    struct query_answer answers[NODES_MAX];
-    query_status(&cost->query, QUERY_TIMEOUT_NS, answers);
+    cost->samples = calloc(1, sizeof(*cost->samples));
+    if (cost->samples == NULL) {
+        query_close(&cost->query);
+        return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the counters of the nodes");
+    }
+    cost->running = query_all_nodes(cluster);
+    read_counters(cost, &cost->samples->first);
     for (uint32_t i = 0; i < cluster->node_count; i++) {
-        if (answers[i].reachable) {
-            add_node(cost, &cluster->nodes[i], namespaces[i] != NULL);
+        if (!cost->samples->first.stats[i].reachable) {
+            cost->running &= ~set_of(cluster->nodes[i].id);
         }
     }
     return 0;
 }
 
-uint32_t cost_cluster_place(const struct cost_cluster *cost, uint8_t node)
-{
-    for (uint32_t i = 0; i < cost->server_count; i++) {
-        if (cost->ids[i] == node) {
-            return i;
-        }
-    }
-    return COST_NO_LEADER;
-}
-
 void cost_cluster_close(struct cost_cluster *cost)
 {
-    if (cost->query_is_open) {
+    if (cost->samples != NULL) {
         query_close(&cost->query);
+        free(cost->samples);
+        cost->samples = NULL;
     }
 }
 
-/* ---- The wire. ---- */
-
-/* Return the bytes that the nodes and the client have received. The sum is unknown if a node does
- * not answer. */
-static struct cost_count received_bytes(struct cost_cluster *cost)
-{
-    struct query_stats *answers = cost->answers;
-    struct cost_count sum = {cost->wire_bytes.known, cost->client->counters.rx_bytes};
-    if (sum.known) {
-        query_stats(&cost->query, cost->running, QUERY_TIMEOUT_NS, answers);
-    }
-    for (uint32_t i = 0; i < cost->cluster->node_count && sum.known; i++) {
-        if ((cost->running >> cost->cluster->nodes[i].id & 1) == 0) {
-            continue;
-        }
-        const struct query_item *item =
-            answers[i].reachable ? query_find_item(&answers[i], "port.rx_bytes") : NULL;
-        sum.known = item != NULL;
-        sum.value += item != NULL ? item->value : 0;
-    }
-    return sum;
-}
-
+/* The counters are read next to the load, so that they do not count the requests for stages. */
 void cost_cluster_resume(struct cost_cluster *cost)
 {
-    cost->resumed_bytes = received_bytes(cost);
-    cost->wire_bytes.known = cost->resumed_bytes.known;
+    read_stages(cost, cost->samples->first.stats, &cost->samples->before);
+    read_counters(cost, &cost->samples->before);
 }
 
-/* The requests of one query fall into each span. They are no cost of the load. */
 void cost_cluster_stop(struct cost_cluster *cost)
 {
-    const struct nic_counters *own = &cost->query.nic->counters;
-    uint64_t sent_bytes = own->tx_bytes;
-    cost_add_growth(&cost->wire_bytes, cost->resumed_bytes, received_bytes(cost));
-    uint64_t query_bytes = own->tx_bytes - sent_bytes;
-    cost->wire_bytes.value -=
-        query_bytes < cost->wire_bytes.value ? query_bytes : cost->wire_bytes.value;
+    read_counters(cost, &cost->samples->after);
+    read_stages(cost, cost->samples->after.stats, &cost->samples->after);
+}
+
+/* ---- Growth. ---- */
+
+static bool has_run_on(const struct query_stats *before, const struct query_stats *after)
+{
+    return before->reachable && after->reachable && before->incarnation == after->incarnation;
+}
+
+static struct cost_count
+growth(const struct query_stats *before, const struct query_stats *after, const char *name)
+{
+    const struct query_item *from = query_find_item(before, name);
+    const struct query_item *to = query_find_item(after, name);
+    bool known =
+        has_run_on(before, after) && from != NULL && to != NULL && to->value >= from->value;
+    return (struct cost_count){.known = known, .value = known ? to->value - from->value : 0};
+}
+
+uint32_t cost_cluster_write_pages(struct cost_cluster *cost, uint8_t node)
+{
+    uint32_t place = query_index_of(cost->cluster, node);
+    struct query_stats *now = cost->samples->buckets;
+    if (place >= cost->cluster->node_count) {
+        return 0;
+    }
+    query_stats(&cost->query, cost->running & set_of(node), QUERY_TIMEOUT_NS, now);
+    const struct query_stats *first = &cost->samples->first.stats[place];
+    uint64_t writes = growth(first, &now[place], "log.writes").value;
+    uint64_t pages = growth(first, &now[place], "log.write_pages").value;
+    return writes > 0 ? (uint32_t)((pages + writes / 2) / writes) : 0;
+}
+
+/* ---- The result. ---- */
+
+/* The node read its clock at some time between the first request and the last reply. */
+static void
+compare_clocks(const struct cost_sample_of_nodes *sample, uint32_t place, struct result_node *node)
+{
+    uint64_t clock_ns = query_item_value(&sample->stats[place], "host.clock_ns", 0);
+    uint64_t error_ns = (sample->answered_ns - sample->asked_ns) / 2 + 1;
+    if (clock_ns != 0 && sample->answered_ns >= sample->asked_ns &&
+        (node->clock_error_ns == 0 || error_ns < node->clock_error_ns)) {
+        node->clock_offset_ns = (int64_t)(clock_ns - sample->asked_ns - error_ns);
+        node->clock_error_ns = error_ns;
+    }
+}
+
+static struct result_node describe_node(const struct cost_cluster *cost, uint32_t place)
+{
+    const struct cost_samples *samples = cost->samples;
+    const struct query_stats *first = &samples->first.stats[place];
+    struct result_node node = {
+        .id = cost->cluster->nodes[place].id,
+        .address = cost->cluster->nodes[place].address,
+        .cpu_count = (uint32_t)query_item_value(first, "host.cpus", 0),
+        .mtu = (uint32_t)query_item_value(first, "port.mtu", 0),
+    };
+    for (uint32_t i = 0; i < NODE_FACT_COUNT; i++) {
+        const struct query_item *item = query_find_item(first, node_fact_names[i].item);
+        if (item != NULL && strcmp(item->text, NODE_STATS_NONE) != 0) {
+            memcpy(node.facts[i], item->text, sizeof(node.facts[i]));
+        }
+    }
+    for (uint32_t i = 0; i < NODE_COUNT_COUNT; i++) {
+        node.counts[i] = growth(&samples->before.stats[place], &samples->after.stats[place],
+                                node_count_names[i].item);
+    }
+    compare_clocks(&samples->before, place, &node);
+    compare_clocks(&samples->after, place, &node);
+    return node;
+}
+
+static void say_what_lacks(const struct cost_cluster *cost, uint32_t place, struct result *result)
+{
+    const struct cost_samples *samples = cost->samples;
+    const struct result_node *node = &result->nodes.list[place];
+    uint64_t offset_ns = (uint64_t)llabs(node->clock_offset_ns);
+    char offset[UNITS_TEXT_BYTES];
+    if (!set_has(cost->running, node->id)) {
+        result_lacks(result, "machine and costs of node %u: it did not answer", node->id);
+    } else if (node->facts[NODE_VERSION][0] == '\0') {
+        result_lacks(result,
+                     "machine, CPU time, disk writes, pauses and stages of node %u: its version is "
+                     "too old to report them",
+                     node->id);
+    } else if (!has_run_on(&samples->before.stats[place], &samples->after.stats[place])) {
+        result_lacks(result, "costs of node %u: it stopped or restarted during the run", node->id);
+    }
+    if (offset_ns > node->clock_error_ns + CLOCKS_AGREE_NS) {
+        result_lacks(result,
+                     "a common time with node %u: its clock is %s %s the client's, from which the "
+                     "dates are; latencies do not depend on it",
+                     node->id, units_format_duration(offset_ns, offset),
+                     node->clock_offset_ns > 0 ? "ahead of" : "behind");
+    }
+}
+
+/* Whether an earlier node has counted the flushes of this node's device. */
+static bool
+shares_device(const struct cost_cluster *cost, const struct result *result, uint32_t place)
+{
+    const struct query_stats *stats = cost->samples->first.stats;
+    const struct result_node *nodes = result->nodes.list;
+    for (uint32_t i = 0; i < place; i++) {
+        if (query_item_value(&stats[i], "host.id", 0) ==
+                query_item_value(&stats[place], "host.id", 1) &&
+            strcmp(nodes[i].facts[NODE_DEVICE], nodes[place].facts[NODE_DEVICE]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void
+add_costs(const struct cost_cluster *cost, struct cost_leader leader, struct result *result)
+{
+    const struct cost_samples *samples = cost->samples;
+    struct result_cost *sum = &result->cost;
+    uint32_t follower_count = 0;
+    sum->servers_cpu_ns = sum->follower_cpu_ns = sum->disk_bytes = sum->flushes = zero;
+    sum->wire_bytes = zero;
+    sum->wire_bytes.value = samples->after.client_rx_bytes - samples->before.client_rx_bytes;
+    for (uint32_t i = 0; i < result->nodes.count; i++) {
+        const struct result_node *node = &result->nodes.list[i];
+        if (!set_has(cost->running, node->id)) {
+            continue;
+        }
+        cost_add_growth(&sum->servers_cpu_ns, zero, node->counts[NODE_CPU_NS]);
+        cost_add_growth(&sum->disk_bytes, zero, node->counts[NODE_DISK_BYTES]);
+        cost_add_growth(&sum->wire_bytes, zero, node->counts[NODE_RX_BYTES]);
+        if (!shares_device(cost, result, i)) {
+            cost_add_growth(&sum->flushes, zero, node->counts[NODE_FLUSHES]);
+        }
+        if (node->id != leader.id) {
+            cost_add_growth(&sum->follower_cpu_ns, zero, node->counts[NODE_CPU_NS]);
+            follower_count++;
+        } else if (leader.has_lasted) {
+            sum->leader_cpu_ns = node->counts[NODE_CPU_NS];
+        }
+    }
+    sum->follower_cpu_ns.known &= leader.has_lasted && follower_count > 0;
+    sum->follower_cpu_ns.value /= follower_count > 0 ? follower_count : 1;
+    /* The requests of one query fall into the span. They are no cost of the load. */
+    uint64_t query_bytes = samples->after.query_bytes;
+    sum->wire_bytes.value -=
+        query_bytes < sum->wire_bytes.value ? query_bytes : sum->wire_bytes.value;
+}
+
+static void add_writes(const struct cost_cluster *cost, struct result *result)
+{
+    struct cost_count writes = zero;
+    struct cost_count pages = zero;
+    struct cost_count in_flight = zero;
+    for (uint32_t i = 0; i < cost->cluster->node_count; i++) {
+        const struct query_stats *before = &cost->samples->before.stats[i];
+        const struct query_stats *after = &cost->samples->after.stats[i];
+        if (set_has(cost->running, cost->cluster->nodes[i].id)) {
+            cost_add_growth(&writes, zero, growth(before, after, "log.writes"));
+            cost_add_growth(&pages, zero, growth(before, after, "log.write_pages"));
+            cost_add_growth(&in_flight, zero, growth(before, after, "log.writes_in_flight"));
+        }
+    }
+    result->writes = writes.value;
+    result->write_pages = pages.value;
+    result->writes_in_flight =
+        writes.value > 0 ? (double)in_flight.value / (double)writes.value : 0;
+}
+
+/* Spread the new counts of each bucket evenly over its times. */
+static void
+add_latency(struct histogram *sum, const struct latency *before, const struct latency *after)
+{
+    for (uint32_t i = 0; i < LATENCY_BUCKETS; i++) {
+        uint64_t count =
+            after->counts[i] > before->counts[i] ? after->counts[i] - before->counts[i] : 0;
+        uint64_t from_ns = latency_bucket_ns(i);
+        uint64_t part_ns = (latency_bucket_ns(i + 1) - from_ns) / BUCKET_PARTS;
+        for (uint64_t k = 0, done = 0; k < BUCKET_PARTS; k++) {
+            uint64_t due = (count * (k + 1) + BUCKET_PARTS / 2) / BUCKET_PARTS;
+            histogram_record_many(sum, from_ns + k * part_ns, due - done);
+            done = due;
+        }
+    }
+}
+
+/* Only leaders time commits, so the stages are complete with the nodes that may have led. */
+static void add_stages(struct cost_cluster *cost, struct cost_leader leader, struct result *result)
+{
+    struct cost_samples *samples = cost->samples;
+    raft_set leaders = leader.has_lasted ? set_of(leader.id) : cost->running;
+    for (uint32_t i = 0; i < cost->cluster->node_count; i++) {
+        uint8_t id = cost->cluster->nodes[i].id;
+        if (!set_has(leaders, id)) {
+            continue;
+        }
+        if (!set_has(samples->before.has_stages & samples->after.has_stages, id) ||
+            samples->first.stats[i].incarnation != samples->after.stats[i].incarnation) {
+            result_lacks(result, "the stages of a commit: node %u %s, and did not report them", id,
+                         leader.has_lasted ? "led" : "may have led");
+            return;
+        }
+        for (uint32_t k = 0; k < STAGE_COUNT; k++) {
+            add_latency(&samples->stages[k], &samples->before.stages[i][k],
+                        &samples->after.stages[i][k]);
+        }
+    }
+    result->stages = samples->stages;
+}
+
+void cost_cluster_result(struct cost_cluster *cost,
+                         struct cost_leader leader,
+                         struct result *result)
+{
+    result->nodes.count = cost->cluster->node_count;
+    for (uint32_t i = 0; i < result->nodes.count; i++) {
+        result->nodes.list[i] = describe_node(cost, i);
+        say_what_lacks(cost, i, result);
+    }
+    add_costs(cost, leader, result);
+    add_writes(cost, result);
+    add_stages(cost, leader, result);
 }

@@ -207,8 +207,12 @@ static int after_load(void *context, bool measured, struct fault *fault)
 
 static uint32_t write_pages(void *context)
 {
-    const struct run_cluster *run = context;
-    return run->verifier != NULL ? verifier_write_pages(run->verifier) : 1;
+    struct run_cluster *run = context;
+    uint32_t pages = cost_cluster_write_pages(&run->cost, run->leader);
+    if (pages == 0 && run->verifier != NULL) { /* An older node does not count its writes. */
+        pages = verifier_write_pages(run->verifier);
+    }
+    return pages > 0 ? pages : 1;
 }
 
 /* ---- Opening. The other threads start before this one is pinned, to keep off its CPU. ---- */
@@ -285,25 +289,22 @@ static int open_client(struct run_cluster *run, struct sender *sender, struct fa
         .group = options->group,
     };
     if (phases_open(&run->phases, &phases, fault) != 0 ||
-        cost_cluster_open(&run->cost, &run->cluster, phases.nic, options->floor_namespaces,
-                          fault) != 0 ||
+        cost_cluster_open(&run->cost, &run->cluster, phases.nic, fault) != 0 ||
         client_sender_open(&run->sender, &client, &run->phases.load, sender, fault) != 0) {
         return fault->code;
     }
     client_sender_set_leader(&run->sender, run->leader);
-    cost_meter_init(&run->phases.meter, run->cost.pids, run->cost.server_count, run->cost.folder);
+    cost_meter_init(&run->phases.meter, NULL, 0, NULL);
     return 0;
 }
 
-/* The place of the node that has led during the whole run, or COST_NO_LEADER. */
-static uint32_t lasting_leader(struct run_cluster *run)
+static struct cost_leader lasting_leader(struct run_cluster *run)
 {
     const struct health *health = &run->nodes.health;
     cluster_wait_healthy(&run->nodes, &(struct health_wait){.timeout_ns = 0});
     note_disks(run, run->nodes.answers);
-    return health->leader == run->leader && health->term == run->term
-               ? cost_cluster_place(&run->cost, run->leader)
-               : COST_NO_LEADER;
+    return (struct cost_leader){run->leader,
+                                health->leader == run->leader && health->term == run->term};
 }
 
 static void fill_result(struct run_cluster *run, struct result *result)
@@ -321,8 +322,11 @@ static void fill_result(struct run_cluster *run, struct result *result)
     if (run->readers != NULL) {
         readers_finish(run->readers, result);
     }
-    result->cost = cost_meter_result(&run->phases.meter, lasting_leader(run));
-    result->cost.wire_bytes = run->cost.wire_bytes;
+    result->cost = cost_meter_result(&run->phases.meter, COST_NO_LEADER);
+    cost_cluster_result(&run->cost, lasting_leader(run), result);
+    if (!run->options->no_floor) {
+        floor_run_describe(&run->phases.floor, result);
+    }
     result->config.durable = cluster->durability == CONFIG_DSYNC && run->durable;
     result->cluster.path = run->options->config_path;
     result->config.nodes = cluster->node_count;
@@ -365,6 +369,7 @@ static int measure(void *context, struct fault *fault)
     fill_result(run, run->result);
     run->result->first_offset = run->sender.first_offset;
     groups_mark_shared(run->options, &run->result->cost);
+    run->result->cost.disk_bytes.shared = false; /* The nodes count them for each group. */
     return 0;
 }
 

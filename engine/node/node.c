@@ -140,6 +140,21 @@ uint32_t node_frame_bytes_min(void)
 
 /* On the loop's thread: the kernel takes the pages from the NUMA node of its CPU. A node with one
  * group, or without a CPU of its own, prefers that of the card. */
+static struct replica_more_items open_stats(struct node *node)
+{
+    const struct node_config *config = &node->config;
+    struct node_stats_config stats = {
+        .version = config->version,
+        .commit = config->commit,
+        .log_path = config->cluster->durability == CONFIG_DSYNC ? config->log_path : NULL,
+        .idle = config->idle,
+        .loop = &node->loop,
+        .disk = node->disk,
+        .replica = &node->replica,
+    };
+    return node_stats_init(&node->stats, &stats);
+}
+
 static int open_memory(void *context, struct fault *fault)
 {
     struct node *node = context;
@@ -237,6 +252,7 @@ void node_run(struct node *node)
     node_port_describe(node);
     replica.facts = node->facts;
     replica.fact_count = node->fact_count;
+    replica.more_items = open_stats(node);
     node->replica = replica_create(&node->mem, &replica, node->nic, node->disk);
     if (node->config.verbose) {
         mem_print(&node->mem, node->out);

@@ -8,6 +8,7 @@
 #include "engine/base/fault.h"
 #include "engine/base/mem.h"
 #include "engine/config/config.h"
+#include "engine/node/node_stats.h"
 #include "engine/node/peer_hosts.h"
 #include "engine/node/poll_loop.h"
 #include "engine/replica/replica.h"
@@ -33,6 +34,8 @@ struct node_config {
     const char *log_path;           /* A formatted log; not used in memory mode. */
     uint64_t store;                 /* Random: the store id of the log in memory mode. */
     uint64_t seed;                  /* Random: for the election timeouts. */
+    const char *version;            /* Of the program, as `commit`; for STATS. */
+    const char *commit;
     enum idle_mode idle;
     int cpu;                     /* -1: not pinned. */
     const struct nic_spec *spec; /* Not NIC_RING, which joins nodes of one process. */
@@ -70,6 +73,7 @@ struct node {
     char address_texts[NODES_MAX][MEMBER_ADDRESS_BYTES]; /* For struct replica_node. */
     struct replica *replica;
     struct poll_loop loop;
+    struct node_stats stats;
     bool has_thread;
     _Atomic bool was_opened; /* The replica has read its log. */
     FILE *out;               /* For reports from the loop's thread. */

@@ -40,7 +40,7 @@ bool poll_loop_cpu_is_own(int cpu, int other_cpu, int interrupt_cpu)
 void poll_loop_init(struct poll_loop *loop, const struct poll_loop_config *config)
 {
     ASSERT(config->cpu >= -1);
-    *loop = (struct poll_loop){.config = *config};
+    *loop = (struct poll_loop){.config = *config, .usage.due_ns = UINT64_MAX};
     atomic_init(&loop->wanted, POLL_LOOP_NONE);
     atomic_init(&loop->active, POLL_LOOP_NONE);
     atomic_init(&loop->stage, POLL_LOOP_PREPARING);
@@ -160,6 +160,16 @@ static const struct poll_loop_task *find_waiting_leader(const struct poll_loop_s
     return NULL;
 }
 
+static void count_usage(struct poll_loop_usage *usage, uint64_t now_ns)
+{
+    if (UNLIKELY(now_ns > usage->due_ns && now_ns - usage->due_ns >= POLL_LOOP_PAUSE_NS)) {
+        usage->pause_count++;
+        usage->pause_ns += now_ns - usage->due_ns;
+    } else if (usage->busy_since_ns != 0) {
+        usage->busy_ns += now_ns - usage->busy_since_ns;
+    }
+}
+
 /* One iteration of one set. A leader sees the ACK of a follower before the next follower runs, as
  * on separate machines: a commit waits for a quorum, and not for all. Under heavy load that would
  * only fill the queues of the followers beyond the CPU's caches. */
@@ -171,6 +181,7 @@ static void poll_set(struct poll_loop *loop, uint32_t number)
     ASSERT(loop->clocks[number].running);
     ASSERT(now_ns >= stopped_ns);
 
+    count_usage(&loop->usage, now_ns);
     struct iteration iteration = {.now_ns = now_ns - stopped_ns};
     for (uint32_t i = 0; i < set->task_count; i++) {
         uint32_t done = poll_task(&set->tasks[i], &iteration);
@@ -198,7 +209,11 @@ static void poll_set(struct poll_loop *loop, uint32_t number)
     if (deadline_ns < UINT64_MAX - stopped_ns) {
         deadline_ns += stopped_ns;
     }
-    idle_step(&loop->idles[number], now_ns, work, work > 0 && iteration.is_working, deadline_ns);
+    struct idle *idle = &loop->idles[number];
+    uint64_t wait_count = idle->wait_count;
+    idle_step(idle, now_ns, work, work > 0 && iteration.is_working, deadline_ns);
+    loop->usage.busy_since_ns = work > 0 ? now_ns : 0;
+    loop->usage.due_ns = idle->wait_count != wait_count ? idle->nap_end_ns : now_ns;
 }
 
 static void stop_set(struct poll_loop *loop, uint32_t number)
@@ -241,6 +256,8 @@ static void run(struct poll_loop *loop)
                 before = &loop->idles[wanted];
             }
             current = wanted;
+            loop->usage.busy_since_ns = 0;
+            loop->usage.due_ns = UINT64_MAX;
             atomic_store_explicit(&loop->active, current, memory_order_release);
         }
         if (current == POLL_LOOP_LEAVE) {

@@ -80,12 +80,24 @@ struct poll_loop_clock {
     bool running;
 };
 
+#define POLL_LOOP_PAUSE_NS 1000000u /* An iteration that begins so late follows a pause. */
+
+/* How the loop has spent its time. Only its thread may read this. */
+struct poll_loop_usage {
+    uint64_t busy_ns; /* In iterations that did work. */
+    uint64_t pause_count;
+    uint64_t pause_ns;
+    uint64_t busy_since_ns; /* The start of the last iteration if it did work, else 0. */
+    uint64_t due_ns;        /* Of the next iteration; UINT64_MAX: at any time. */
+};
+
 struct poll_loop {
     struct poll_loop_config config;
     uint32_t set_count;
     struct poll_loop_set sets[POLL_LOOP_SETS_MAX];
     struct poll_loop_clock clocks[POLL_LOOP_SETS_MAX];
     struct idle idles[POLL_LOOP_SETS_MAX];
+    struct poll_loop_usage usage;
     pthread_t thread;
     struct fault fault; /* Why a task did not open. */
     int open_result;

@@ -34,6 +34,15 @@ struct replica_node {
 
 #define REPLICA_PORT_FACTS_MAX 8u
 
+/* Further items for STATS, such as those about the machine. `item` is called on the replica's
+ * thread, only for a reply that reaches the item. Its strings must last until the next call. */
+#define REPLICA_MORE_ITEMS_MAX 28u
+struct replica_more_items {
+    uint32_t count;
+    struct wire_item (*item)(void *context, uint32_t number);
+    void *context;
+};
+
 struct replica_config {
     uint64_t cluster;
     uint16_t group;
@@ -55,8 +64,9 @@ struct replica_config {
     uint64_t seed;
     const struct wire_item *facts; /* About the port, for STATS; borrowed. */
     uint32_t fact_count;           /* Up to REPLICA_PORT_FACTS_MAX. */
-    enum wal_accept accept;        /* Which damaged logs to open, and with what loss. */
-    uint32_t level_newest;         /* 0: LEVEL_NEWEST. Tests simulate an older version with less. */
+    struct replica_more_items more_items;
+    enum wal_accept accept; /* Which damaged logs to open, and with what loss. */
+    uint32_t level_newest;  /* 0: LEVEL_NEWEST. Tests simulate an older version with less. */
 };
 
 /* The stages of a commit on the leader, each with its begin and end. */
@@ -68,6 +78,17 @@ enum replica_stage {
     STAGE_QUORUM,           /* Submitted -> committed. */
     STAGE_REPLY,            /* Committed -> reply handed to the port. */
     STAGE_COUNT
+};
+
+extern const char *const replica_stage_names[STAGE_COUNT];
+
+/* The histograms that a STATS can name. */
+enum replica_histogram {
+    REPLICA_HISTOGRAM_FIRST_STAGE = 1,
+    REPLICA_HISTOGRAM_COMMIT =
+        REPLICA_HISTOGRAM_FIRST_STAGE + STAGE_COUNT, /* First record received -> reply. */
+    REPLICA_HISTOGRAM_DISK_WRITE,
+    REPLICA_HISTOGRAM_LAST = REPLICA_HISTOGRAM_DISK_WRITE,
 };
 
 struct replica_status {
@@ -185,8 +206,8 @@ const struct replica_counters *replica_counters(const struct replica *replica);
 const struct wire_counters *replica_wire_counters(const struct replica *replica);
 const struct raft *replica_raft(const struct replica *replica);
 
-/* Histograms of the stages, by enum replica_stage. They are recorded while replica_trace_stages()
- * is on. */
+/* Exact histograms of the stages, by enum replica_stage. They are recorded while
+ * replica_trace_stages() is on. */
 void replica_trace_stages(struct replica *replica, bool on);
 const struct histogram *replica_stages(const struct replica *replica);
 

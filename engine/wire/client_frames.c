@@ -378,7 +378,7 @@ static enum wire_reason stats_decode(const struct head_layout *head, struct wire
         !wire_all_zero(fixed->reserved, sizeof fixed->reserved)) {
         return WIRE_DROP_bad_field;
     }
-    out->stats = (struct wire_stats){.first = fixed->first};
+    out->stats = (struct wire_stats){.first = fixed->first, .histogram = fixed->histogram};
     return WIRE_DROP_ok;
 }
 
@@ -625,6 +625,7 @@ void wire_client_encode(const struct wire_frame *frame, struct head_layout *head
     case WIRE_STATS:
         ASSERT(frame->stats.first < STATS_ITEMS_MAX);
         head->stats.first = frame->stats.first;
+        head->stats.histogram = frame->stats.histogram;
         return;
     case WIRE_STATS_REPLY:
         stats_reply_encode(&frame->stats_reply, &head->stats_reply);

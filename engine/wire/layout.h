@@ -254,7 +254,8 @@ struct transfer_reply_layout {
 
 struct stats_layout {
     uint16_t first;
-    uint8_t reserved[6];
+    uint8_t histogram;
+    uint8_t reserved[5];
 };
 
 struct stats_reply_layout {

@@ -466,6 +466,7 @@ static void durable_advance(struct wal *wal, uint64_t now_ns)
         wal->durable_position = oldest->end;
         wal->durable_last = oldest->last;
         wal->idle_since_ns = now_ns;
+        latency_record(&wal->write_latency, now_ns - oldest->submitted_ns);
         wal->flight_head++;
     }
 }
@@ -622,6 +623,11 @@ uint64_t wal_deadline_ns(const struct wal *wal)
 int wal_failed(const struct wal *wal)
 {
     return wal->failed;
+}
+
+const struct latency *wal_write_latency(const struct wal *wal)
+{
+    return &wal->write_latency;
 }
 
 const struct wal_counters *wal_counters(const struct wal *wal)

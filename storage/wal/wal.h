@@ -28,6 +28,7 @@
 #include "engine/base/counter.h"
 #include "engine/base/entry.h"
 #include "engine/base/fault.h"
+#include "engine/base/latency.h"
 #include "engine/base/mem.h"
 #include "storage/disk.h"
 #include "storage/recovery/recover.h"
@@ -231,5 +232,8 @@ void wal_stop_begin(struct wal *wal);
 /* clang-format on */
 COUNTERS_DECLARE(wal, WAL_COUNTERS);
 const struct wal_counters *wal_counters(const struct wal *wal);
+
+/* The times from the submit of a log write until it and all before it were durable. */
+const struct latency *wal_write_latency(const struct wal *wal);
 
 #endif

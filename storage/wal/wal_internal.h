@@ -124,6 +124,7 @@ struct wal {
     struct disk_io queue[DISK_QUEUE_MAX];
     uint32_t queue_count;
     struct wal_counters counters;
+    struct latency write_latency;
     uint8_t *superblock_page;
     uint8_t *watermark_page;
     uint8_t *snapshot_pages;

@@ -32,6 +32,7 @@ foreach name, parts : {
   'library_speed': ['load/test_library_speed.py', ['measure']],
   'machines': ['groups/test_machines.py', ['network']],
   'overload': ['load/test_overload.py', ['default', 'asan', 'tsan']],
+  'nodes': ['results/test_nodes.py', ['commands']],
   'page': ['report/test_page.py', ['peers']],
   'peers_script': ['peers/test_script.py', ['default']],
   'peers_servers': ['peers/test_servers.py', ['peers']],

@@ -74,8 +74,8 @@ class Bench(Roomy):
         self.assertEqual(found["verify"]["foreign"], 0)
         self.assertGreaterEqual(found["verify"]["acked"], counts["acked"])
         self.assert_only_its_records(found)
-        for unknown in ["stages_ns", "writes"]:
-            self.assertIsNone(found[unknown])
+        self.assertEqual([node["id"] for node in found["nodes"]], [1, 2, 3])
+        self.assertGreater(found["writes"]["count"], 0)
         self.assertEqual(self.folders(made), [["log"]] * 3, "the floor leaves no file")
 
     @harness.part("measure")

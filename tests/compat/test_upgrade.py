@@ -6,6 +6,7 @@ in a source archive or a shallow clone, the tests are skipped. A cluster that be
 release keeps to what that version understands.
 """
 import ctypes
+import json
 import os
 import re
 import shlex
@@ -218,6 +219,26 @@ class Together(Versions):
                 self.agree()
                 self.write(f"first{first}", 10)
                 made.stop()
+
+    def test_a_benchmark_says_what_it_lacks_of_an_older_node(self):
+        made = self.make([self.new, self.new, self.old], **RING)
+        made.start()
+        made.wait_healthy()
+        done = thole("bench", "run", "-c", made.path, "--rate", "200", "--duration", "1s",
+                     "--warmup", "0s", "--no-floor", "--json")
+        self.assertIn(done.returncode, [0, 1], done.stderr)
+        found = json.loads(done.stdout)
+        self.assertEqual([node["version"] for node in found["nodes"]],
+                         [found["tool"]["version"]] * 2 + [None])
+        self.assertEqual([node["port"] for node in found["nodes"]], ["udp"] * 3)
+        self.assertIn("node 3", found["lacks"][0])
+        self.assertIsNone(found["cost_per_record"]["servers_cpu_ns"])
+        self.assertGreater(found["cost_per_record"]["wire_bytes"], 0)
+        done = thole("net", "stat", "-c", made.path, "--json", program=self.old)
+        self.assert_exit(done, 0)
+        nodes = json.loads(done.stdout)["nodes"]
+        self.assertIn("loop.busy_ns", nodes[0]["counters"])
+        self.assertEqual(nodes[2]["drops"]["frames.bad_field"], 0, "it gets no new request")
 
     def start_slowly(self, made, first):
         """Only node `first` stands for election at once, and it starts before the others."""

@@ -1,6 +1,7 @@
 /* test_stats.c: a node reports every counter once, by its name. */
 #include "engine/replica/status/stats.h"
 
+#include "engine/replica/status/status_internal.h"
 #include "net/capture.h"
 #include "tests/support/cmocka.h"
 
@@ -106,7 +107,7 @@ static void every_counter_is_reported_once_by_its_name(void **state)
     fill(&wire, sizeof wire, &next);
     fill(&replica, sizeof replica, &next);
     fill(&capture.counters, sizeof capture.counters, &next);
-    const struct stats_sources sources = {&fact, 1, &nic, &wire, &replica};
+    const struct stats_sources sources = {&fact, 1, &nic, &wire, &replica, {0}};
     struct report report;
     struct report same;
     collect(&sources, STATS_BYTES_MAX, &report);
@@ -133,7 +134,7 @@ static void drops_are_distinguished_from_traffic(void **state)
     struct nic nic = {.frame_bytes_max = 1472, .link_is_down = true};
     struct wire_counters wire = {0};
     struct replica_counters replica = {0};
-    const struct stats_sources sources = {NULL, 0, &nic, &wire, &replica};
+    const struct stats_sources sources = {NULL, 0, &nic, &wire, &replica, {0}};
     struct report report;
     collect(&sources, STATS_BYTES_MAX, &report);
     static const char *const traffic[] = {
@@ -191,7 +192,7 @@ static void no_item_follows_the_last_number(void **state)
     struct nic nic = {.frame_bytes_max = 1472};
     struct wire_counters wire = {0};
     struct replica_counters replica = {0};
-    const struct stats_sources sources = {NULL, 0, &nic, &wire, &replica};
+    const struct stats_sources sources = {NULL, 0, &nic, &wire, &replica, {0}};
     uint8_t items[STATS_BYTES_MAX];
     struct wire_stats_reply reply;
     assert_int_equal(stats_write(&sources, STATS_ITEMS_MAX - 1, items, sizeof items, &reply), 0);
@@ -200,10 +201,69 @@ static void no_item_follows_the_last_number(void **state)
     assert_true(reply.total > 80);
 }
 
+static struct wire_item further_item(void *calls, uint32_t number)
+{
+    ++*(uint32_t *)calls;
+    return (struct wire_item){.name = "more", .name_bytes = 4, .value = number};
+}
+
+/* Released programs drop a reply with more than 256 items, whatever STATS_ITEMS_MAX becomes. */
+static void the_largest_cluster_reports_at_most_256_items(void **state)
+{
+    (void)state;
+    struct nic nic = {0};
+    struct wire_counters wire = {0};
+    struct replica_counters replica = {0};
+    struct wire_item facts[REPLICA_FACTS_MAX + REPLICA_PORT_FACTS_MAX];
+    uint32_t fact_count = sizeof facts / sizeof facts[0];
+    for (uint32_t i = 0; i < fact_count; i++) {
+        facts[i] = (struct wire_item){.name = "fact", .name_bytes = 4};
+    }
+    uint32_t calls = 0;
+    const struct stats_sources sources = {
+        facts, fact_count, &nic, &wire, &replica, {REPLICA_MORE_ITEMS_MAX, further_item, &calls}};
+    uint8_t items[STATS_BYTES_MAX];
+    struct wire_stats_reply reply;
+    (void)stats_write(&sources, 0, items, sizeof items, &reply);
+    assert_int_equal(calls, 0); /* Peers and clients ask only for this reply. */
+    struct report report;
+    collect(&sources, STATS_BYTES_MAX, &report);
+    assert_in_range(report.total, fact_count + REPLICA_MORE_ITEMS_MAX, 256);
+    assert_int_equal(report.values[report.total - 1], REPLICA_MORE_ITEMS_MAX - 1);
+}
+
+static void a_time_counts_in_the_bucket_that_is_named_after_its_end(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < LATENCY_BUCKETS; i++) {
+        uint64_t width_ns = latency_bucket_ns(i + 1) - latency_bucket_ns(i);
+        assert_int_equal(latency_bucket(latency_bucket_ns(i)), i);
+        assert_int_equal(latency_bucket(latency_bucket_ns(i + 1) - 1), i);
+        assert_true(width_ns == 16 || 8 * width_ns <= latency_bucket_ns(i));
+    }
+    assert_int_equal(latency_bucket(UINT64_MAX), LATENCY_BUCKETS - 1);
+    struct latency latency = {0};
+    latency_record(&latency, 1023);
+    latency_record(&latency, 1024);
+    struct report report = {0};
+    struct wire_stats_reply reply = {0};
+    do {
+        uint8_t items[STATS_BYTES_MAX];
+        uint32_t bytes =
+            stats_write_latency("commit", &latency, reply.first + reply.count, items, &reply);
+        report_add(&report, &reply, items, bytes);
+    } while (reply.first + reply.count < reply.total);
+    assert_int_equal(report.values[number_of(&report, "", "sum_ns")], 2047);
+    assert_int_equal(report.values[number_of(&report, "below.", "1024")], 1);
+    assert_int_equal(report.values[number_of(&report, "below.", "1152")], 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_counter_is_reported_once_by_its_name),
+        cmocka_unit_test(the_largest_cluster_reports_at_most_256_items),
+        cmocka_unit_test(a_time_counts_in_the_bucket_that_is_named_after_its_end),
         cmocka_unit_test(drops_are_distinguished_from_traffic),
         cmocka_unit_test(no_item_follows_the_last_number),
     };

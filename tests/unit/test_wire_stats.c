@@ -113,7 +113,8 @@ static void stats_with_a_bad_field_are_dropped(void **state)
     (void)state;
     assert_int_equal(decode_changed_frame(WIRE_STATS, 88, STATS_ITEMS_MAX - 1, 2), WIRE_DROP_ok);
     assert_int_equal(decode_changed_frame(WIRE_STATS, 88, STATS_ITEMS_MAX, 2), WIRE_DROP_bad_field);
-    for (uint32_t at = 90; at < 96; at++) {
+    assert_int_equal(decode_changed_frame(WIRE_STATS, 90, 1, 1), WIRE_DROP_ok); /* A histogram. */
+    for (uint32_t at = 91; at < 96; at++) {
         assert_int_equal(decode_changed_frame(WIRE_STATS, at, 1, 1), WIRE_DROP_bad_field);
     }
     assert_int_equal(decode_changed_frame(WIRE_STATS, 9, 0, 1), WIRE_DROP_ok); /* To any node. */

@@ -134,13 +134,8 @@ void replica_answer_status(struct replica *r,
     outbox_put(&r->outbox, from, &reply);
 }
 
-void replica_answer_stats(struct replica *r,
-                          const struct wire_frame *frame,
-                          struct nic_address from)
+static uint32_t write_counters(struct replica *r, uint32_t first, struct wire_stats_reply *reply)
 {
-    ASSERT(frame->header.kind == WIRE_STATS);
-    (void)outbox_flush(
-        &r->outbox); /* An earlier reply may still use the items in r->status->stats. */
     struct replica_facts facts;
     replica_fill_facts(r, &facts);
     const struct stats_sources sources = {
@@ -149,11 +144,43 @@ void replica_answer_stats(struct replica *r,
         .nic = r->nic,
         .wire = &r->wire_counters,
         .replica = &r->counters,
+        .more = r->config.more_items,
     };
+    return stats_write(&sources, first, r->status->stats, STATS_BYTES_MAX, reply);
+}
+
+static uint32_t
+write_histogram(struct replica *r, struct wire_stats request, struct wire_stats_reply *reply)
+{
+    static const struct latency empty;
+    const char *name = "commit";
+    const struct latency *latency = &r->status->commit_latency;
+    if (request.histogram == REPLICA_HISTOGRAM_DISK_WRITE) {
+        name = "disk_write";
+        latency = r->opened ? wal_write_latency(r->wal) : &empty;
+    } else if (request.histogram != REPLICA_HISTOGRAM_COMMIT) {
+        name = replica_stage_names[request.histogram - REPLICA_HISTOGRAM_FIRST_STAGE];
+        latency = &r->status->stage_latencies[request.histogram - REPLICA_HISTOGRAM_FIRST_STAGE];
+    }
+    return stats_write_latency(name, latency, request.first, r->status->stats, reply);
+}
+
+void replica_answer_stats(struct replica *r,
+                          const struct wire_frame *frame,
+                          struct nic_address from)
+{
+    ASSERT(frame->header.kind == WIRE_STATS);
+    if (frame->stats.histogram > REPLICA_HISTOGRAM_LAST) {
+        r->counters.frames_dropped++;
+        return;
+    }
+    /* An earlier reply may still use the items in r->status->stats. */
+    (void)outbox_flush(&r->outbox);
     struct wire_frame reply = replica_reply(r, frame, WIRE_STATS_REPLY);
     reply.payload = r->status->stats;
-    reply.payload_bytes = stats_write(&sources, frame->stats.first, r->status->stats,
-                                      STATS_BYTES_MAX, &reply.stats_reply);
+    reply.payload_bytes = frame->stats.histogram == 0
+                              ? write_counters(r, frame->stats.first, &reply.stats_reply)
+                              : write_histogram(r, frame->stats, &reply.stats_reply);
     outbox_put(&r->outbox, from, &reply);
 }
 

@@ -7,6 +7,15 @@
 
 #include <string.h>
 
+const char *const replica_stage_names[STAGE_COUNT] = {
+    [STAGE_RECEIVE] = "receive",
+    [STAGE_SUBMIT] = "submit",
+    [STAGE_LOCAL_DURABLE] = "local_durable",
+    [STAGE_FOLLOWER_DURABLE] = "follower_durable",
+    [STAGE_QUORUM] = "quorum",
+    [STAGE_REPLY] = "reply",
+};
+
 void replica_stages_reset(struct replica *r)
 {
     memset(r->status->times, 0, sizeof r->status->times);
@@ -17,11 +26,9 @@ void replica_stages_reset(struct replica *r)
 
 void replica_stage_sealed(struct replica *r, uint64_t index, uint64_t received_ns)
 {
-    if (r->status->tracing) {
-        r->status->times[index % STAGE_ENTRIES] =
-            (struct stage_times){.index = index, .received_ns = received_ns};
-        replica_stage_ended(r, STAGE_RECEIVE, index);
-    }
+    r->status->times[index % STAGE_ENTRIES] =
+        (struct stage_times){.index = index, .received_ns = received_ns};
+    replica_stage_ended(r, STAGE_RECEIVE, index);
 }
 
 static void end_stage(struct replica *r, struct stage_times *times, enum replica_stage stage)
@@ -34,16 +41,24 @@ static void end_stage(struct replica *r, struct stage_times *times, enum replica
         [STAGE_REPLY] = STAGE_QUORUM,
     };
     uint64_t begin_ns = stage == STAGE_RECEIVE ? times->received_ns : times->end_ns[before[stage]];
-    if (times->end_ns[stage] == 0 && begin_ns != 0) {
-        times->end_ns[stage] = r->context.now_ns;
-        histogram_record(&r->status->stages[stage], r->context.now_ns - begin_ns);
+    uint64_t now_ns = r->context.now_ns;
+    if (times->end_ns[stage] != 0 || begin_ns == 0) {
+        return;
+    }
+    times->end_ns[stage] = now_ns;
+    latency_record(&r->status->stage_latencies[stage], now_ns - begin_ns);
+    if (stage == STAGE_REPLY) {
+        latency_record(&r->status->commit_latency, now_ns - times->received_ns);
+    }
+    if (r->status->tracing) {
+        histogram_record(&r->status->stages[stage], now_ns - begin_ns);
     }
 }
 
 void replica_stage_ended(struct replica *r, enum replica_stage stage, uint64_t index)
 {
     uint64_t next = r->status->stage_next[stage];
-    if (!r->status->tracing || next > index || !raft_is_leader(r->raft)) {
+    if (next > index || !raft_is_leader(r->raft)) {
         return;
     }
     if (index >= STAGE_ENTRIES && next < index - STAGE_ENTRIES + 1) {
@@ -60,7 +75,7 @@ void replica_stage_ended(struct replica *r, enum replica_stage stage, uint64_t i
 
 void replica_stages_poll(struct replica *r, uint64_t queued_index)
 {
-    if (!r->status->tracing || !r->was_leader) {
+    if (!r->was_leader) {
         return;
     }
     replica_stage_ended(r, STAGE_SUBMIT, queued_index);

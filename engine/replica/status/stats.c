@@ -1,4 +1,5 @@
-/* stats.c: see stats.h. The items are numbered: first the facts, then the counters by section. */
+/* stats.c: see stats.h. The items are numbered: first the facts, then the counters by section,
+ * then the further items. */
 #include "engine/replica/status/stats.h"
 
 #include "net/capture.h"
@@ -9,7 +10,7 @@
 #define COUNTERS_OF(module) (sizeof(struct module##_counters) / sizeof(uint64_t))
 
 _Static_assert(COUNTERS_OF(nic) + COUNTERS_OF(wire) + COUNTERS_OF(replica) + COUNTERS_OF(capture) +
-                       41u <=
+                       41u + REPLICA_MORE_ITEMS_MAX <=
                    STATS_ITEMS_MAX,
                "the items of every counter and fact have numbers");
 
@@ -141,12 +142,17 @@ uint32_t stats_write(const struct stats_sources *sources,
     for (uint32_t i = 0; i < sizeof sections / sizeof sections[0]; i++) {
         total += sections[i].count;
     }
+    uint32_t first_more = total;
+    total += sources->more.count;
+    ASSERT(sources->more.count <= REPLICA_MORE_ITEMS_MAX);
     ASSERT(total <= STATS_ITEMS_MAX);
     uint32_t at = 0;
     uint32_t number = first;
     for (; number < total; number++) {
         char name[STATS_NAME_MAX + 1];
-        struct wire_item item = item_at(sources, sections, number, name);
+        struct wire_item item =
+            number < first_more ? item_at(sources, sections, number, name)
+                                : sources->more.item(sources->more.context, number - first_more);
         uint32_t bytes = wire_item_write(&item, out + at, room - at);
         if (bytes == 0) {
             break;

@@ -8,6 +8,7 @@
 #define ENGINE_REPLICA_STATUS_STATS_H
 
 #include "engine/context/replica_counters.h"
+#include "engine/replica/replica.h"
 #include "engine/wire/wire.h"
 #include "net/nic.h"
 
@@ -17,6 +18,7 @@ struct stats_sources {
     const struct nic *nic;
     const struct wire_counters *wire;
     const struct replica_counters *replica;
+    struct replica_more_items more; /* They come last. May be none. */
 };
 
 /* Write the items from number `first` on to `out`, as many as fit into `room` bytes, and describe

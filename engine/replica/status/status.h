@@ -33,7 +33,7 @@ void replica_answer_sessions(struct replica *r,
                              const struct wire_frame *frame,
                              struct nic_address from);
 
-/* stages.c: they do nothing unless replica_trace_stages() is on. */
+/* stages.c */
 
 /* A term of leadership begins or ends: forget the entries that are being timed. */
 void replica_stages_reset(struct replica *r);

@@ -4,6 +4,7 @@
 
 #include "engine/replica/status/disk_stall.h"
 #include "engine/replica/status/stats.h"
+#include "engine/replica/status/stats_latency.h"
 #include "engine/replica/status/status.h"
 
 /* Entries whose stages are timed: more than can be uncommitted. */
@@ -30,7 +31,9 @@ struct status_state {
     /* Stages. */
     uint64_t stage_next[STAGE_COUNT]; /* Entries below it have ended the stage. */
     struct stage_times times[STAGE_ENTRIES];
-    struct histogram stages[STAGE_COUNT];
+    struct latency stage_latencies[STAGE_COUNT];
+    struct latency commit_latency;
+    struct histogram stages[STAGE_COUNT]; /* Only while `tracing`. */
 
     uint8_t stats[STATS_BYTES_MAX]; /* Items of a STATS_REPLY, until the outbox is flushed. */
     struct wire_session sessions_page[WIRE_SESSIONS_MAX]; /* The same for a SESSIONS_REPLY. */

@@ -378,12 +378,16 @@ uint64_t query_item_value(const struct query_stats *stats, const char *name, uin
 }
 
 static void query_stats_page(struct query *query,
+                             uint8_t histogram,
                              raft_set nodes,
                              uint64_t timeout_ns,
                              struct query_stats *answers)
 {
-    struct query_round round = {
-        {.header.kind = WIRE_STATS}, nodes, append_items, answers, sizeof *answers};
+    struct query_round round = {{.header.kind = WIRE_STATS, .stats.histogram = histogram},
+                                nodes,
+                                append_items,
+                                answers,
+                                sizeof *answers};
     (void)query_round(query, timeout_ns, &round);
 }
 
@@ -393,13 +397,14 @@ void query_stats_first(struct query *query,
                        struct query_stats answers[NODES_MAX])
 {
     memset(answers, 0, NODES_MAX * sizeof answers[0]);
-    query_stats_page(query, nodes, timeout_ns, answers);
+    query_stats_page(query, 0, nodes, timeout_ns, answers);
 }
 
-void query_stats(struct query *query,
-                 raft_set nodes,
-                 uint64_t timeout_ns,
-                 struct query_stats answers[NODES_MAX])
+static void query_stats_pages(struct query *query,
+                              uint8_t histogram,
+                              raft_set nodes,
+                              uint64_t timeout_ns,
+                              struct query_stats answers[NODES_MAX])
 {
     memset(answers, 0, NODES_MAX * sizeof answers[0]);
     /* Every page brings at least one item. */
@@ -408,10 +413,26 @@ void query_stats(struct query *query,
         for (uint32_t k = 0; k < query->config->node_count; k++) {
             before[k] = answers[k].count;
         }
-        query_stats_page(query, nodes, timeout_ns, answers);
+        query_stats_page(query, histogram, nodes, timeout_ns, answers);
         for (uint32_t k = 0; k < query->config->node_count; k++) {
             bool continues = answers[k].count > before[k] && !answers[k].reachable;
             nodes &= continues ? ~0ull : ~(set_of(query->config->nodes[k].id));
         }
     }
+}
+
+void query_stats(struct query *query,
+                 raft_set nodes,
+                 uint64_t timeout_ns,
+                 struct query_stats answers[NODES_MAX])
+{
+    query_stats_pages(query, 0, nodes, timeout_ns, answers);
+}
+
+void query_histogram(struct query *query,
+                     raft_set nodes,
+                     uint8_t histogram,
+                     struct query_stats answers[NODES_MAX])
+{
+    query_stats_pages(query, histogram, nodes, QUERY_TIMEOUT_NS, answers);
 }

@@ -301,6 +301,12 @@ void query_stats(struct query *query,
                  uint64_t timeout_ns,
                  struct query_stats answers[NODES_MAX]);
 
+/* The same for the items of one histogram, of nodes whose fact `histograms` is at least that. */
+void query_histogram(struct query *query,
+                     raft_set nodes,
+                     uint8_t histogram,
+                     struct query_stats answers[NODES_MAX]);
+
 /* Ask `nodes` for their first reply only, which has the items for struct query_facts. */
 void query_stats_first(struct query *query,
                        raft_set nodes,

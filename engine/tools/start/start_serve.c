@@ -253,6 +253,8 @@ int start_serve(const char *config_path,
 {
     static struct node_groups groups; /* Large. */
     for (uint32_t i = 0; i < count; i++) {
+        configs[i].version = build_version;
+        configs[i].commit = build_commit;
         configs[i].look = wake_main;
         configs[i].stuck = end_stuck;
     }

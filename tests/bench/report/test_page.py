@@ -216,6 +216,19 @@ class OtherRuns(PageCase):
         self.assertEqual(self.rows("side-by-side")[0][4], "2.00 %")
         self.assertEqual([row[-4] for row in self.rows("runs")], ["2.00 %", "0.00500 %", "–"])
 
+    def test_the_nodes_are_shown_apart_from_the_client_with_what_the_result_lacks(self):
+        found = result()
+        found["nodes"] = [{"id": 1, "address": "10.0.0.1:7001", "version": "0.3.0", "port": "udp",
+                           "cpu": "Server CPU", "kernel": "6.9", "pauses": 2},
+                          {"id": 2, "address": "10.0.0.2:7001", "version": None}]
+        found["lacks"] = ["the machine of node 2: it is too old"]
+        save(self.path("run"), found)
+        self.open("run")
+        self.assertEqual(self.rows("setup")[0][:4],
+                         ["1 at 10.0.0.1:7001", "0.3.0", "Server CPU · Linux 6.9", "udp"])
+        self.assertIn("client: Example CPU", self.text("#setup"))
+        self.assertIn(found["lacks"][0], self.text(".alert"))
+
     def test_dates_and_clusters_are_shown_and_separate_no_runs(self):
         for number, changes in enumerate([fixtures.origin(0), fixtures.origin(1, "<b>.ini"), {}]):
             save(self.path("runs", str(number)), result(p50_ns=200000 + number, changes=changes))

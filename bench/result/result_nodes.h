@@ -1,0 +1,73 @@
+/* result_nodes.h: the nodes of a running cluster in a result: their machines, and what they have
+ * counted during the load. Nothing is measured here.
+ */
+#ifndef BENCH_RESULT_RESULT_NODES_H
+#define BENCH_RESULT_RESULT_NODES_H
+
+#include "bench/run/cost.h"
+#include "net/nic.h"
+
+#include <jansson.h>
+#include <stdio.h>
+
+enum node_fact {
+    NODE_VERSION,
+    NODE_COMMIT,
+    NODE_CPU,
+    NODE_KERNEL,
+    NODE_FILESYSTEM,
+    NODE_DEVICE,
+    NODE_WRITE_CACHE,
+    NODE_DURABLE_BY,
+    NODE_PORT,
+    NODE_DRIVER,
+    NODE_IDLE,
+    NODE_FACT_COUNT
+};
+
+enum node_count {
+    NODE_CPU_NS,
+    NODE_BUSY_NS,
+    NODE_RX_BYTES,
+    NODE_DISK_BYTES,
+    NODE_FLUSHES,
+    NODE_PAUSES,
+    NODE_PAUSE_NS,
+    NODE_COUNT_COUNT
+};
+
+struct node_item_name {
+    const char *key;  /* In the JSON object. */
+    const char *item; /* In STATS. */
+};
+extern const struct node_item_name node_fact_names[NODE_FACT_COUNT];
+extern const struct node_item_name node_count_names[NODE_COUNT_COUNT];
+
+struct result_node {
+    uint8_t id;
+    struct nic_address address;
+    char facts[NODE_FACT_COUNT][STATS_TEXT_MAX + 1]; /* Printable ASCII; "": unknown. */
+    uint32_t cpu_count;                              /* 0: unknown, as for the next. */
+    uint32_t mtu;
+    const char *floor_port; /* The kind of port of the floor beside it; NULL: there is none. */
+    struct cost_count counts[NODE_COUNT_COUNT];
+    int64_t clock_offset_ns; /* Its wall clock minus the client's, ... */
+    uint64_t clock_error_ns; /* ... give or take this; 0: unknown. */
+};
+
+struct result_nodes {
+    uint32_t count; /* 0: the run measured no running nodes of thole. */
+    struct result_node list[VOTERS_MAX];
+};
+
+/* Add what the same nodes have counted for another group during the same time. */
+void result_nodes_add(struct result_nodes *sum, const struct result_nodes *group);
+
+/* Return an array, or null without nodes. The caller owns it. */
+json_t *result_nodes_json(const struct result_nodes *nodes);
+
+/* Print a line for the machine of each node, and a table of what they have counted. */
+void result_nodes_print_machines(const struct result_nodes *nodes, FILE *out);
+void result_nodes_print_counts(const struct result_nodes *nodes, FILE *out);
+
+#endif

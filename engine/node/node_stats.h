@@ -1,0 +1,41 @@
+/* node_stats.h: what a node reports in STATS about its program and its machine, and what its work
+ * has cost there.
+ *
+ * The facts are read once. A clock or a count of the kernel is read only for a reply that has it,
+ * so a commit pays nothing for them. docs/reference/counters.md explains each item.
+ */
+#ifndef ENGINE_NODE_NODE_STATS_H
+#define ENGINE_NODE_NODE_STATS_H
+
+#include "engine/node/poll_loop.h"
+#include "engine/replica/replica.h"
+
+#define NODE_STATS_TEXTS      9u
+#define NODE_STATS_PATH_BYTES 96u
+#define NODE_STATS_NONE       "none" /* A text that does not apply, or is unknown. */
+
+/* All pointers are borrowed. What they point to is read on the loop's thread, from its first poll
+ * on. */
+struct node_stats_config {
+    const char *version;
+    const char *commit;
+    const char *log_path; /* NULL: the log is in memory. */
+    enum idle_mode idle;
+    const struct poll_loop *loop;
+    const struct disk *disk;
+    struct replica *const *replica;
+};
+
+struct node_stats {
+    struct node_stats_config config;
+    char texts[NODE_STATS_TEXTS][STATS_TEXT_MAX + 1];
+    uint32_t cpu_count;
+    uint64_t host_id;
+    char device_path[NODE_STATS_PATH_BYTES]; /* Of the statistics of the log's device. */
+};
+
+/* Read the facts. Returns the items, which point to `stats`. */
+struct replica_more_items node_stats_init(struct node_stats *stats,
+                                          const struct node_stats_config *config);
+
+#endif

@@ -1,0 +1,25 @@
+/* stats_latency.h: a histogram as the items of a STATS_REPLY.
+ *
+ * Its buckets do not fit among the counters, so each histogram is a list of items of its own, which
+ * a STATS names by its number. Pure: counts come in, bytes go out.
+ */
+#ifndef ENGINE_REPLICA_STATUS_STATS_LATENCY_H
+#define ENGINE_REPLICA_STATUS_STATS_LATENCY_H
+
+#include "engine/base/latency.h"
+#include "engine/wire/wire.h"
+
+/* The items: the fact `name`, the counter `sum_ns`, then the counter `below.NS` of each bucket. */
+#define STATS_LATENCY_FIRST_BUCKET 2u
+#define STATS_LATENCY_ITEMS        (STATS_LATENCY_FIRST_BUCKET + LATENCY_BUCKETS)
+
+_Static_assert(STATS_LATENCY_ITEMS <= STATS_ITEMS_MAX, "a histogram is one list");
+
+/* As stats_write(), with STATS_BYTES_MAX bytes of room. */
+uint32_t stats_write_latency(const char *name,
+                             const struct latency *latency,
+                             uint32_t first,
+                             uint8_t out[STATS_BYTES_MAX],
+                             struct wire_stats_reply *reply);
+
+#endif
