@@ -7,11 +7,11 @@ example_kv = executable(
 )
 cluster_tests = [
   'addresses', 'backup', 'behind', 'bench', 'change_refusals', 'changes', 'devices', 'disk',
-  'ethernet', 'faults', 'frame_sizes', 'full', 'hang', 'history', 'hosts', 'identity', 'interrupts',
-  'joining', 'kv', 'lab', 'leader', 'level', 'library', 'lock', 'log', 'machine_died', 'members',
-  'mend', 'messages', 'network', 'node_groups', 'partitions', 'ports', 'positions', 'processes',
-  'reads', 'records', 'recover', 'retention', 'routes', 'scrub', 'sessions', 'start', 'storm',
-  'strays', 'wire',
+  'ethernet', 'faults', 'frame_sizes', 'full', 'group_commands', 'hang', 'history', 'hosts',
+  'identity', 'interrupts', 'joining', 'kv', 'lab', 'leader', 'level', 'library', 'lock', 'log',
+  'machine_died', 'members', 'mend', 'messages', 'network', 'node_groups', 'partitions', 'ports',
+  'positions', 'processes', 'reads', 'records', 'recover', 'retention', 'routes', 'scrub',
+  'sessions', 'start', 'storm', 'strays', 'wire',
 ]
 # Between them, these start every thread that a node has.
 cluster_with_threads = [

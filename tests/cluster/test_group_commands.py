@@ -131,6 +131,7 @@ class BadInput(GroupCase):
         self.assertEqual((ours["cluster"], ours["nodes"]), (derived["cluster"], derived["nodes"]))
 
 
+@harness.part("commands")
 class Running(GroupCase):
     def test_commands_cover_all_groups(self):
         made = self.running(groups=3)
@@ -211,7 +212,7 @@ class Running(GroupCase):
         self.on(made, "member", "add", f"4={made.group(1).address(made[1].address)}", code=1,
                 says=["overlap"])
         self.on(made, "member", "add", "4=127.0.0.1:65500", code=2, says=["port"])
-        self.on(made, "member", "add", "4", code=2, says=["address", "4="])
+        self.on(made, "member", "add", "4", code=2, says=["host and port", "4="])
         self.on(made, "member", "remove", "3", path=self.variant(made, "one.ini", groups=None),
                 code=2, says=["groups = 2"])
         self.assertEqual(self.roles(made), before)
