@@ -105,6 +105,23 @@ class Library(Locks):
         self.assertEqual(contender.lock("y", lease=FOREVER_S).token, 3)
 
     @harness.part("commands")
+    def test_attempts_with_a_short_timeout_find_the_next_leader(self) -> None:
+        self.serve(3)
+        leader = self.made.wait_healthy()["leader"]
+        log = self.client(timeout=0.04)  # Less than the time after which a request is repeated.
+
+        def locks() -> bool:
+            try:
+                with log.lock("x", lease=SHORT_S):
+                    return True
+            except thole.Error:
+                return False
+
+        self.made.wait(locks, "the client gets the lock")
+        self.made[leader].kill()
+        self.made.wait(locks, "the client gets the lock from another leader")
+
+    @harness.part("commands")
     def test_a_holder_that_publishes_no_lease_has_that_of_the_contender(self) -> None:
         self.serve()
         self.client(session="lock:x").connect()  # As version 0.2.0 acquires the lock.

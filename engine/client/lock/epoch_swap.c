@@ -39,6 +39,13 @@ void epoch_swap_repeat(struct epoch_swap *swap, struct client *client, uint64_t 
     swap->due_ns = now_ns;
 }
 
+void epoch_swap_abandon(const struct epoch_swap *swap, struct client *client, uint64_t now_ns)
+{
+    if (swap->silences > 0) {
+        client_leader_timed_out(client, client_leader(client), now_ns);
+    }
+}
+
 void epoch_swap_receive(struct epoch_swap *swap,
                         struct client *client,
                         const struct wire_frame *frame,

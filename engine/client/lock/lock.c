@@ -319,6 +319,7 @@ uint32_t lock_poll(struct lock *lock, uint64_t now_ns)
     /* Only the lease limits how long a holder waits. */
     if (lock->state != LOCK_HELD &&
         (wait_limit_is_over(&lock->limit, 0) || client_has_conflict(lock->config.client))) {
+        epoch_swap_abandon(&lock->swap, lock->config.client, now_ns);
         finish(lock, LOCK_END_UNANSWERED);
         return 1;
     }
