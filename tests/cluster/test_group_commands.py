@@ -8,7 +8,7 @@ import subprocess
 import threading
 
 import harness
-from harness import cluster, free_ports, thole
+from harness import cluster, free_ports, library, thole
 
 
 def objects(done):
@@ -162,6 +162,21 @@ class Running(GroupCase):
         spread = objects(self.on(made, "leader", "spread", "--json", code=1, says=["group 2:"]))
         self.assertEqual([one["leader"] for one in spread[:2]], [1, 2])
 
+    def test_the_library_and_the_commands_choose_the_same_group(self):
+        made = self.running(groups=3, count=1)
+        keys = [f"clé {number}" for number in range(9)]
+        for key in keys:
+            with library.thole.Client(made.path, group=library.thole.group_of_key(key, 3)) as log:
+                log.append(key.encode())
+            self.assertIn(key, self.on(made, "read", "--group-by", key).stdout.splitlines())
+        by_address = library.thole.Client(addresses=made[1].address, group=2,
+                                          cluster=int(cluster.CLUSTER_ID, 16))
+        with by_address as log:
+            self.assertEqual([record.data.decode() for record in log.read()],
+                             [key for key in keys if library.thole.group_of_key(key, 3) == 2])
+        with self.assertRaisesRegex(library.thole.Error, "no group 3"):
+            library.thole.Client(made.path, group=3)
+
     def test_the_worst_exit_code_counts(self):
         made = self.cluster(1, groups=3)
         made.format()
@@ -196,7 +211,7 @@ class Running(GroupCase):
         next(line for line in process.stderr if line.startswith("group 1: added"))
         process.kill()
         process.wait()
-        self.assertIn("members differ", self.on(made, "check", code=1).stdout)
+        self.assertIn("members differ", self.on(made, "status", code=1).stdout)
         table = self.on(made, *command).stdout
         self.assertEqual(self.roles(made), [dict.fromkeys([1, 2, 4], "voter")] * 4)
         rows = re.findall(r"(?m)^group \d: +(\d) +voter +\S+ +(.*)", table)
@@ -219,7 +234,7 @@ class Running(GroupCase):
         for command in (["add", self.spare_node(made)], ["promote", "4", "--wait", "30s"],
                         ["remove", "4"]):
             self.on(made, "member", *command, "--group", "1")
-            self.assertIn("members differ", self.on(made, "check", code=1).stdout)
+            self.assertIn("members differ", self.on(made, "status", code=1).stdout)
             self.on(made, "member", *command)
             self.assertEqual(*self.roles(made))
             self.on(made, "member", *command, code=1)

@@ -22,6 +22,7 @@ struct member_command {
     struct member_steps steps;
     bool (*act)(struct member_steps *steps); /* False: the fault is set. */
     enum raft_change_kind kind;              /* Of all commands but the list. */
+    bool has_group_port; /* The address in `steps` is no longer the typed one. */
     bool *is_done; /* Shared, by group: an earlier run has made the change. NULL: one group. */
 };
 
@@ -308,7 +309,8 @@ static bool begin(struct cluster_query *cluster, struct member_command *command)
 {
     command->steps.cluster = cluster;
     cluster->status_timeout_ns = QUERY_RESEND_NS; /* The node to remove is often dead. */
-    return derive_address(&command->steps);
+    command->has_group_port = command->has_group_port || derive_address(&command->steps);
+    return command->has_group_port;
 }
 
 /* What is checked in every group before any changes. A replacement finds its own next step. */
