@@ -353,7 +353,8 @@ struct wire_status_reply {
  * last reply ended. Items have names, so that an older client can show those of a newer node. */
 struct wire_stats {
     uint16_t first;
-    /* 0: facts and counters. Otherwise the items of this histogram, if the node's fact `histograms` is at least that. Older nodes drop such a frame. */
+    /* 0: facts and counters. Otherwise the items of this histogram, if the node's fact `histograms`
+     * is at least that. Older nodes drop such a frame. */
     uint8_t histogram;
 };
 

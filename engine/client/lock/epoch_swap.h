@@ -36,8 +36,8 @@ uint32_t epoch_swap_poll(struct epoch_swap *swap, struct client *client, uint64_
 /* Send the request again, and ignore the replies to its earlier copies. */
 void epoch_swap_repeat(struct epoch_swap *swap, struct client *client, uint64_t now_ns);
 
-/* The caller waits no longer. If the presumed leader was silent, the client tries another node next,
- * so that callers with a short timeout also find a new leader. */
+/* The caller waits no longer. If the presumed leader was silent, the client tries another node
+ * next, so that callers with a short timeout also find a new leader. */
 void epoch_swap_abandon(const struct epoch_swap *swap, struct client *client, uint64_t now_ns);
 
 /* Process an OPEN_REPLY. Replies to other requests are ignored. */
