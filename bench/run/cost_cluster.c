@@ -3,7 +3,7 @@
 
 #include "engine/base/text/units.h"
 #include "engine/node/node_stats.h"
-#include "engine/replica/status/stats_latency.h"
+#include "engine/wire/stats_latency.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* test_stats.c: a node reports every counter once, by its name. */
 #include "engine/replica/status/stats.h"
 
-#include "engine/replica/status/status_internal.h"
+#include "engine/wire/stats_latency.h"
 #include "net/capture.h"
 #include "tests/support/cmocka.h"
 

@@ -12,6 +12,8 @@
 #include "engine/wire/wire.h"
 #include "net/nic.h"
 
+#define REPLICA_FACTS_MAX (15u + NODES_MAX) /* Without those of the port. */
+
 struct stats_sources {
     const struct wire_item *facts; /* May be none. */
     uint32_t fact_count;

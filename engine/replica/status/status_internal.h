@@ -4,8 +4,8 @@
 
 #include "engine/replica/status/disk_stall.h"
 #include "engine/replica/status/stats.h"
-#include "engine/replica/status/stats_latency.h"
 #include "engine/replica/status/status.h"
+#include "engine/wire/stats_latency.h"
 
 /* Entries whose stages are timed: more than can be uncommitted. */
 #define STAGE_ENTRIES 64u
@@ -42,7 +42,6 @@ struct status_state {
 
 /* Facts that a replica reports in STATS before its counters, so that the first reply has all of
  * them. The last ones are the addresses of the nodes. */
-#define REPLICA_FACTS_MAX (15u + NODES_MAX)
 
 struct replica_facts {
     uint32_t count;

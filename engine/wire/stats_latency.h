@@ -3,8 +3,8 @@
  * Its buckets do not fit among the counters, so each histogram is a list of items of its own, which
  * a STATS names by its number. Pure: counts come in, bytes go out.
  */
-#ifndef ENGINE_REPLICA_STATUS_STATS_LATENCY_H
-#define ENGINE_REPLICA_STATUS_STATS_LATENCY_H
+#ifndef ENGINE_WIRE_STATS_LATENCY_H
+#define ENGINE_WIRE_STATS_LATENCY_H
 
 #include "engine/base/latency.h"
 #include "engine/wire/wire.h"
@@ -15,7 +15,8 @@
 
 _Static_assert(STATS_LATENCY_ITEMS <= STATS_ITEMS_MAX, "a histogram is one list");
 
-/* As stats_write(), with STATS_BYTES_MAX bytes of room. */
+/* Write the items from number `first` on, as many as fit, and describe them in `reply`. Returns the
+ * number of bytes written. */
 uint32_t stats_write_latency(const char *name,
                              const struct latency *latency,
                              uint32_t first,

@@ -1,5 +1,5 @@
 /* stats_latency.c: see stats_latency.h. */
-#include "engine/replica/status/stats_latency.h"
+#include "engine/wire/stats_latency.h"
 
 #include <inttypes.h>
 #include <stdio.h>
