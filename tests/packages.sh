@@ -7,7 +7,7 @@
 packages_build=(
     gcc libc6-dev meson ninja-build pkg-config
     libdpdk-dev liburing-dev libisal-dev libjansson-dev libmnl-dev libsodium-dev libssl-dev
-    libhiredis-dev libnghttp2-dev zlib1g-dev libjs-dygraphs
+    libhiredis-dev libmicrohttpd-dev libnghttp2-dev zlib1g-dev libjs-dygraphs
 )
 # To configure any test, beside those.
 packages_test=(libcmocka-dev python3)

@@ -29,6 +29,13 @@ thole_service = configure_file(
   configuration: {'bindir': get_option('prefix') / get_option('bindir')},
   install_dir: get_option('prefix') / 'lib' / 'systemd' / 'system', install_tag: 'systemd',
 )
+configure_file(
+  input: 'metrics.service.in', output: 'thole-metrics.service',
+  configuration: {'bindir': get_option('prefix') / get_option('bindir')},
+  install_dir: get_option('prefix') / 'lib' / 'systemd' / 'system', install_tag: 'systemd',
+)
+# Alert rules for Prometheus, and a dashboard for Grafana.
+install_subdir('monitoring', install_dir: datadir / 'thole', install_tag: 'monitoring')
 # The user of the nodes, and the folder of their logs.
 foreach kind : ['sysusers', 'tmpfiles']
   install_data(

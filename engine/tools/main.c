@@ -27,6 +27,7 @@ static const struct {
     {&command_start},
     {&command_status},
     {&command_check},
+    {&command_metrics},
     {&command_append, "Append and read"},
     {&command_read},
     {&command_tail},

@@ -13,6 +13,8 @@ build_source = vcs_tag(
   output: 'build.c',
   fallback: 'unknown',
 )
+# metrics/http.c loads that library at run time, so nothing links it.
+cc.has_header('microhttpd.h', required: true)
 tool_sources = files(
   'cmd_completion.c', 'cmd_version.c', 'main.c',
   'admin/cmd_check.c', 'admin/cmd_leader.c', 'admin/cmd_member.c', 'admin/cmd_net_stat.c',
@@ -34,6 +36,8 @@ tool_sources = files(
   'lab/cmd_lab_net.c', 'lab/cmd_lab_node.c', 'lab/cmd_lab_shell.c', 'lab/cmd_lab_status.c',
   'lab/cmd_lab_up.c', 'lab/end.c', 'lab/host.c', 'lab/keeper.c', 'lab/lab.c', 'lab/lab_arguments.c',
   'lab/nodes.c', 'lab/switch.c',
+  'metrics/cmd_metrics.c', 'metrics/collectors.c', 'metrics/exposition.c', 'metrics/group_metrics.c',
+  'metrics/http.c', 'metrics/stats_metrics.c',
   'records/append_fault.c', 'records/append_outcomes.c', 'records/cmd_append.c', 'records/cmd_lock.c',
   'records/cmd_position.c', 'records/cmd_read.c', 'records/cmd_sessions.c',
   'records/connect.c', 'records/job.c', 'records/job_lines.c', 'records/lines.c',

@@ -9,6 +9,10 @@
 #include "engine/base/latency.h"
 #include "engine/wire/wire.h"
 
+/* The numbers of the histograms that monitoring reads. */
+#define STATS_LATENCY_COMMIT     7u
+#define STATS_LATENCY_DISK_WRITE 8u
+
 /* The items: the fact `name`, the counter `sum_ns`, then the counter `below.NS` of each bucket. */
 #define STATS_LATENCY_FIRST_BUCKET 2u
 #define STATS_LATENCY_ITEMS        (STATS_LATENCY_FIRST_BUCKET + LATENCY_BUCKETS)

@@ -19,7 +19,7 @@ COMMANDS = [["demo"], ["bench", "run"], ["bench", "sweep"], ["bench", "failover"
             ["log", "diff"], ["log", "backup"], ["format"], ["version"], ["start"], ["status"],
             ["check"], ["append"], ["backup"], ["restore"], ["recover"], ["lock"],
             ["read"], ["tail"], ["leader", "show"], ["leader", "transfer"], ["leader", "spread"],
-            ["upgrade"], ["trim"], ["sessions"], ["position"],
+            ["upgrade"], ["trim"], ["sessions"], ["position"], ["metrics"],
             ["member", "list"], ["member", "add"], ["member", "promote"], ["member", "remove"],
             ["member", "replace"], ["member", "move"],
             ["completion"], ["config"], ["doctor"], ["net", "ls"], ["net", "show"],

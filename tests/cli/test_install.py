@@ -133,20 +133,24 @@ class Installation(CommandCase):
                           if option["name"] == "prefix")
         cls.prefix = cls.root + prefix
 
-    def service(self):
-        return os.path.join(self.prefix, "lib", "systemd", "system", "thole@.service")
+    def service(self, name="thole@.service"):
+        return os.path.join(self.prefix, "lib", "systemd", "system", name)
 
 
 @harness.part("tools")
 class Service(Installation):
     @unittest.skipUnless(shutil.which("systemd-analyze"), "systemd-analyze is not installed")
-    def test_systemd_finds_no_fault_in_the_service(self):
+    def test_systemd_finds_no_fault_in_the_services(self):
+        self.verify("thole@.service")
+        self.verify("thole-metrics.service")
+
+    def verify(self, name):
         # The program stands in the scratch folder and not where the service will look for it.
-        with open(self.service(), encoding="utf-8") as file:
+        with open(self.service(name), encoding="utf-8") as file:
             text = file.read()
         begin = f"ExecStart={self.prefix[len(self.root):]}/bin/thole "
         self.assertIn(begin, text)
-        path = self.path("thole@.service")
+        path = self.path(name)
         with open(path, "w", encoding="utf-8") as out:
             out.write(text.replace(begin, f"ExecStart={self.prefix}/bin/thole "))
         done = subprocess.run(["systemd-analyze", "verify", "--man=no", path], text=True,
@@ -185,6 +189,10 @@ class Installed(Installation):
         folder = os.path.join(self.prefix, "share", "thole", "workloads")
         self.assertEqual(sorted(os.listdir(folder)),
                          ["latency.ini", "steady.ini", "throughput.ini"])
+
+    def test_the_alert_rules_and_the_dashboard_are_installed(self):
+        folder = os.path.join(self.prefix, "share", "thole", "monitoring")
+        self.assertEqual(sorted(os.listdir(folder)), ["alerts.yml", "dashboard.json"])
 
     def test_the_systems_python_looks_where_its_module_lies(self):
         found = [folder[len(self.root):] for folder, _, names in os.walk(self.root)

@@ -9,8 +9,8 @@ cluster_tests = [
   'addresses', 'backup', 'behind', 'bench', 'change_refusals', 'changes', 'devices', 'disk',
   'ethernet', 'faults', 'frame_sizes', 'full', 'group_commands', 'hang', 'history', 'hosts',
   'identity', 'interrupts', 'joining', 'kv', 'lab', 'leader', 'level', 'library', 'lock', 'log',
-  'machine_died', 'members', 'mend', 'messages', 'network', 'node_groups', 'partitions', 'ports',
-  'positions', 'processes', 'reads', 'records', 'recover', 'retention', 'routes', 'scrub',
+  'machine_died', 'members', 'mend', 'messages', 'metrics', 'network', 'node_groups', 'partitions',
+  'ports', 'positions', 'processes', 'reads', 'records', 'recover', 'retention', 'routes', 'scrub',
   'sessions', 'start', 'storm', 'strays', 'wire',
 ]
 # Between them, these start every thread that a node has.

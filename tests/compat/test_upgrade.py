@@ -17,6 +17,7 @@ import harness
 import released
 from harness import HERE, cluster, faults, history, load
 from harness.logfile import LogFile, dump
+from harness.metrics import Samples
 
 thole = harness.thole
 LIBRARY_CLIENT = os.path.join(released.HERE, "library_client.py")
@@ -239,6 +240,19 @@ class Together(Versions):
         nodes = json.loads(done.stdout)["nodes"]
         self.assertIn("loop.busy_ns", nodes[0]["counters"])
         self.assertEqual(nodes[2]["drops"]["frames.bad_field"], 0, "it gets no new request")
+
+    def test_the_metrics_have_what_an_older_node_reports(self):
+        made = self.make([self.new, self.new, self.old], **RING)
+        made.start()
+        made.wait_healthy()
+        for _ in range(2):
+            done = thole("metrics", "-c", made.path)
+            self.assert_exit(done, 0)
+        found = Samples(done.stdout)
+        self.assertEqual(found.by("node", "node_up"), dict.fromkeys("123", 1))
+        self.assertEqual(set(found.by("node", "commit_duration_seconds_count")), {"1", "2"})
+        for reason in "bad_field", "unknown_kind":
+            self.assertEqual(found.one("drops_total", node=3, reason=reason), 0)
 
     def start_slowly(self, made, first):
         """Only node `first` stands for election at once, and it starts before the others."""

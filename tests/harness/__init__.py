@@ -7,6 +7,7 @@ This file has the names that most tests use. The other modules are imported by n
     help_texts               the commands and flags that `--help` shows
     cluster, changing        nodes as processes; with members that change
     records, library         records through the commands; the Python binding
+    metrics                  the output and the server of `thole metrics`; Prometheus
     faults, load, history    a cluster under load, and the check of what its clients were told
     network, ethernet        hosts in namespaces; nodes on Ethernet ports of their own
     logfile, sick, blocks    damaged logs; slow and failing disks; loop devices

@@ -1,6 +1,9 @@
 /* answers.c: replies to operators and monitoring. Each request gets one frame. */
 #include "engine/replica/status/status_internal.h"
 
+_Static_assert(REPLICA_HISTOGRAM_COMMIT == STATS_LATENCY_COMMIT, "clients know this number");
+_Static_assert(REPLICA_HISTOGRAM_DISK_WRITE == STATS_LATENCY_DISK_WRITE, "the same");
+
 /* Nodes that need entries which this leader has trimmed. */
 static raft_set left_behind(const struct replica *r)
 {

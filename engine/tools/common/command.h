@@ -91,6 +91,7 @@ extern const struct command command_member_move;
 extern const struct command command_member_promote;
 extern const struct command command_member_remove;
 extern const struct command command_member_replace;
+extern const struct command command_metrics;
 extern const struct command command_net_ls;
 extern const struct command command_net_show;
 extern const struct command command_net_stat;

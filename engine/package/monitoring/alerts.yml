@@ -1,0 +1,123 @@
+# Alert rules for the metrics of `thole metrics`. List this file under rule_files in prometheus.yml,
+# and name the job that scrapes them "thole". Each rule gives one alert, also with several exporters.
+groups:
+  - name: thole
+    rules:
+      - alert: TholeMetricsMissing
+        expr: up{job="thole"} == 0 or absent(up{job="thole"})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Prometheus gets no metrics of thole, so no other rule can fire.
+          description: See `systemctl status thole-metrics` and the job "thole" in prometheus.yml.
+
+      - alert: TholeUnavailable
+        expr: max by (cluster_id, group) (thole_cluster_available) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "No leader of group {{ $labels.group }} accepts appends."
+          description: Start a majority of the voters. `thole status` says which are missing.
+
+      - alert: TholeNodeDown
+        expr: max by (cluster_id, group, node) (thole_node_up) == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node }} of group {{ $labels.group }} does not answer."
+          description: Start it, or use `thole member replace` if its machine is lost.
+
+      - alert: TholeNodeFault
+        expr: max by (cluster_id, group, node, fault) (thole_node_fault) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Node {{ $labels.node }} of group {{ $labels.group }}: {{ $labels.fault }}."
+          description: "`thole status` explains the fault."
+
+      - alert: TholeUnhealthy
+        expr: max by (cluster_id, group) (thole_cluster_healthy) == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} stays unhealthy."
+          description: "`thole status` lists the reasons."
+
+      - alert: TholeLogFull
+        expr: max by (cluster_id, group) (thole_cluster_log_full) == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "The log of group {{ $labels.group }} is full, and the leader refuses appends."
+          description: Use `thole trim`, or set a retention.
+
+      # A retention in bytes keeps a log from filling, however much of it is used.
+      - alert: TholeLogFilling
+        expr: |
+          max by (cluster_id, group) (thole_log_fill_ratio) > 0.8
+          unless max by (cluster_id, group) (thole_log_retention_bytes) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A log of group {{ $labels.group }} is {{ $value | humanizePercentage }} full."
+          description: Use `thole trim`, or set a retention.
+
+      # Under load every follower lacks the last few entries.
+      - alert: TholeFollowerLags
+        expr: min by (cluster_id, group, node) (thole_node_lag_entries) > 1000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node }} of group {{ $labels.group }} lacks {{ $value }} entries."
+          description: Check its disk and its network, and `catchup` in [raft].
+
+      - alert: TholeLeaderChangesOften
+        expr: max by (cluster_id, group) (changes(thole_cluster_term[15m])) > 4
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} had {{ $value }} elections in 15 minutes."
+          description: Look for pauses of the machines and for lost frames, or raise `election`.
+
+      - alert: TholeReaderThreatened
+        expr: |
+          max by (cluster_id, group, reader) (thole_reader_threatened_records) > 0
+          unless max by (cluster_id, group, reader) (thole_reader_trimmed_records) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The retention will soon trim records that reader {{ $labels.reader }} needs."
+          description: Start the reader, or raise the retention.
+
+      - alert: TholeReaderLostRecords
+        expr: max by (cluster_id, group, reader) (thole_reader_trimmed_records) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} records that reader {{ $labels.reader }} needs are trimmed."
+          description: Get them from a backup, or use `thole position NAME --forget`.
+
+      - alert: TholeCommitsSlow
+        expr: |
+          histogram_quantile(0.99,
+            sum by (cluster_id, group, le) (rate(thole_commit_duration_seconds_bucket[5m]))) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 of commits in group {{ $labels.group }} is {{ $value | humanizeDuration }}."
+          description: Compare it with thole_disk_write_duration_seconds of the nodes.
+
+      - alert: TholeLoopSaturated
+        expr: max by (cluster_id, group, node) (rate(thole_loop_busy_seconds_total[5m])) > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The poll loop of node {{ $labels.node }}, group {{ $labels.group }}, is always busy."
+          description: Spread the load over more groups.
+
+      - alert: TholeFramesDamaged
+        expr: |
+          max by (cluster_id, group, node)
+            (increase(thole_drops_total{reason=~"wrong_crc|rx_checksum|pages_bad"}[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node }} of group {{ $labels.group }} receives damaged frames."
+          description: Check cables, cards and memory.

@@ -1,0 +1,93 @@
+/* cmd_metrics.c: `thole metrics`: the figures of a running cluster for Prometheus. */
+#include "engine/base/clock.h"
+#include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
+#include "engine/tools/metrics/collectors.h"
+#include "engine/tools/metrics/exposition.h"
+#include "engine/tools/metrics/http.h"
+
+#include <stdlib.h>
+
+/* Scrapes share figures of this age, so any number of scrapers puts a bounded load on the nodes. */
+#define FRESH_NS 100000000u
+
+struct metrics {
+    const char *path;
+    uint8_t node; /* 0: all members. */
+    bool listens;
+    struct http_address address;
+
+    struct collectors collectors;
+    struct http_text text; /* Of the last collection. */
+    uint64_t stale_ns;     /* When that is too old. */
+    bool was_unanswered;
+};
+
+static const struct option_row metrics_options[] = {
+    OPTION_CONFIG(struct metrics, path),
+    OPTION_GROUP,
+    {"node", "N", "Leave out the figures of the other nodes", OPTION_NODE(struct metrics, node)},
+    {"listen", "ADDRESS", "Serve /metrics over HTTP at HOST:PORT or :PORT, until interrupted",
+     OPTION_READ(struct metrics, address, http_read_address),
+     OPTION_GIVEN(struct metrics, listens)},
+    {0},
+};
+
+/* Nodes that do not answer are a result. The server reports only when that begins. */
+static struct http_text get_metrics(void *context, struct fault *fault)
+{
+    struct metrics *metrics = context;
+    if (clock_now_ns() < metrics->stale_ns) {
+        return metrics->text;
+    }
+    free(metrics->text.data);
+    FILE *out = open_memstream(&metrics->text.data, &metrics->text.bytes);
+    ASSERT(out != NULL);
+    bool is_unanswered = collectors_print(&metrics->collectors, out, fault) == FAULT_UNAVAILABLE;
+    (void)fclose(out);
+    if (is_unanswered && !metrics->was_unanswered) {
+        (void)command_fail(fault);
+    }
+    if (is_unanswered) {
+        *fault = (struct fault){0};
+    }
+    metrics->was_unanswered = is_unanswered;
+    metrics->stale_ns = clock_now_ns() + FRESH_NS;
+    return metrics->text;
+}
+
+static int serve(struct metrics *metrics, struct fault *fault)
+{
+    const struct http_page page = {"/metrics", EXPOSITION_CONTENT_TYPE, get_metrics, metrics};
+    (void)get_metrics(metrics, fault); /* A wrong --node ends the command now. */
+    return fault->code != 0 ? fault->code : http_serve(&metrics->address, &page, fault);
+}
+
+static int metrics_run(void *arguments)
+{
+    struct metrics *metrics = arguments;
+    struct fault fault = {0};
+    int code = collectors_start(&metrics->collectors, metrics->path, metrics->node, &fault);
+    if (code == 0) {
+        code = metrics->listens ? serve(metrics, &fault)
+                                : collectors_print(&metrics->collectors, stdout, &fault);
+    }
+    collectors_stop(&metrics->collectors);
+    return code != 0 ? command_fail(&fault) : 0;
+}
+
+const struct command command_metrics = {
+    .name = "metrics",
+    .summary = "Print or serve the figures of a cluster for Prometheus",
+    .usage = "[-c FILE] [--listen ADDRESS]",
+    .help = "Ask the nodes of all groups for their figures, and print them in the text format of "
+            "Prometheus. With --listen, ask again for each scrape. docs/operating/metrics.md lists "
+            "the metrics, and the alert rules and the dashboard that use them. A node that does "
+            "not answer has thole_node_up 0. Without --listen, the command exits with 4 if that "
+            "holds for every node of a group."
+            "\vExamples:\n  thole metrics -c cluster.ini\n"
+            "  thole metrics -c cluster.ini --listen 127.0.0.1:9701",
+    .options = metrics_options,
+    .arguments = &(struct metrics){.node = 0},
+    .run = metrics_run,
+};

@@ -1,0 +1,156 @@
+/* collectors.c: see collectors.h. */
+#include "engine/tools/metrics/collectors.h"
+
+#include "engine/tools/common/command.h"
+#include "engine/tools/common/groups.h"
+#include "engine/tools/metrics/group_metrics.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+/* ---- The child. ---- */
+
+struct assignment {
+    const char *path;
+    uint32_t group;
+    uint8_t node;
+};
+
+/* Returns the metrics, and the code and the text of the fault. */
+static json_t *collect(struct cluster_query *cluster, struct assignment assignment)
+{
+    char id[sizeof "0123456789abcdef"];
+    struct fault fault = {0};
+    (void)snprintf(id, sizeof id, "%016" PRIx64, groups_file()->cluster);
+    struct series all = {.exposition = json_object()};
+    struct series of_cluster = series_with(&all, "cluster_id", id);
+    struct series of_group = series_with_number(&of_cluster, "group", assignment.group);
+    group_metrics_collect(cluster, assignment.node, &of_group, &fault);
+    for (char *c = fault.text; *c != '\0'; c++) {
+        *c = (unsigned char)*c < 128 ? *c : '?'; /* It may quote a path that JSON cannot hold. */
+    }
+    return json_pack("[o, i, s]", all.exposition, fault.code, fault.text);
+}
+
+/* Answer requests until the parent closes the channel or ends. Returns the exit code. */
+static int serve(struct cluster_query *cluster, struct assignment assignment, int channel)
+{
+    char request = 0;
+    if (query_follow(&cluster->query, &cluster->config, &cluster->fault) != 0) {
+        return cluster_query_close(cluster, 0);
+    }
+    while (recv(channel, &request, 1, 0) == 1) {
+        json_t *answer = collect(cluster, assignment);
+        char *line = json_dumps(answer, JSON_COMPACT);
+        ASSERT(line != NULL);
+        (void)dprintf(channel, "%s\n", line);
+        free(line);
+        json_decref(answer);
+    }
+    return cluster_query_close(cluster, 0);
+}
+
+/* ---- The parent. ---- */
+
+/* The parent opens the query, so that it reports a fault once and not for each group. */
+static int
+start_one(struct collectors *collectors, struct assignment assignment, struct fault *fault)
+{
+    static struct cluster_query cluster; /* Large, like the next. */
+    static struct config config;
+    int ends[2] = {-1, -1};
+    config_group(groups_file(), assignment.group, &config);
+    cluster.path = assignment.path;
+    if (cluster_query_init(&cluster, &config, fault) != 0) {
+        return fault->code;
+    }
+    pid_t pid = socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0 ? fork() : -1;
+    if (pid == 0) {
+        (void)close(ends[0]);
+        _exit(serve(&cluster, assignment, ends[1]));
+    }
+    if (pid < 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot start a process for group %u: %s",
+                  assignment.group, strerror(errno));
+        (void)close(ends[0]);
+    } else {
+        FILE *channel = fdopen(ends[0], "r");
+        ASSERT(channel != NULL);
+        collectors->list[collectors->count++] = (struct collector){pid, channel};
+    }
+    (void)close(ends[1]);
+    query_close(&cluster.query);
+    return fault->code;
+}
+
+int collectors_start(struct collectors *collectors,
+                     const char *path,
+                     uint8_t node,
+                     struct fault *fault)
+{
+    collectors->count = 0;
+    if (groups_load(path, fault) != 0) {
+        return fault->code;
+    }
+    for (uint32_t i = 0; i < groups_covered(); i++) {
+        if (start_one(collectors, (struct assignment){path, groups_current() + i, node}, fault)) {
+            collectors_stop(collectors);
+            return fault->code;
+        }
+    }
+    return 0;
+}
+
+/* Add the collector's answer. Its fault replaces only FAULT_UNAVAILABLE, or none. */
+static void receive(const struct collector *collector, json_t *exposition, struct fault *fault)
+{
+    json_t *answer = json_loadf(collector->channel, JSON_DISABLE_EOF_CHECK, NULL);
+    json_t *metrics = NULL;
+    int code = 0;
+    const char *text = NULL;
+    if (json_unpack(answer, "[o, i, s]", &metrics, &code, &text) != 0) {
+        fault_set(fault, FAULT_INTERNAL,
+                  "process %ld, which collects the metrics of a group, has "
+                  "ended. Start the command again",
+                  (long)collector->pid);
+        return;
+    }
+    exposition_merge(exposition, metrics);
+    if (code != 0 &&
+        (fault->code == 0 || (fault->code == FAULT_UNAVAILABLE && code != fault->code))) {
+        fault_set(fault, code, "%s", text);
+    }
+    json_decref(answer);
+}
+
+int collectors_print(const struct collectors *collectors, FILE *out, struct fault *fault)
+{
+    json_t *exposition = json_object();
+    *fault = (struct fault){0};
+    for (uint32_t i = 0; i < collectors->count; i++) {
+        (void)send(fileno(collectors->list[i].channel), "", 1, MSG_NOSIGNAL);
+    }
+    for (uint32_t i = 0; i < collectors->count; i++) {
+        receive(&collectors->list[i], exposition, fault);
+    }
+    if (fault->code == 0 || fault->code == FAULT_UNAVAILABLE) {
+        exposition_print(exposition, out);
+    }
+    json_decref(exposition);
+    return fault->code;
+}
+
+/* A collector has inherited the channels of those before it, so these end after it. */
+void collectors_stop(struct collectors *collectors)
+{
+    while (collectors->count > 0) {
+        const struct collector *last = &collectors->list[--collectors->count];
+        (void)fclose(last->channel);
+        (void)waitpid(last->pid, NULL, 0);
+    }
+}

@@ -1,0 +1,111 @@
+/* exposition.c: see exposition.h. */
+#include "engine/tools/metrics/exposition.h"
+
+#include "engine/base/assert.h"
+
+#include <inttypes.h>
+#include <stdbool.h>
+#include <string.h>
+
+#define NUMBER_BYTES 32u
+#define HEAD_BYTES   512u
+#define ESCAPE_BYTES sizeof "\\\\xff"
+#define NS_PER_S     1000000000u
+
+static bool is_utf8(const char *text)
+{
+    json_t *string = json_string(text);
+    json_decref(string);
+    return string != NULL;
+}
+
+struct series series_with(const struct series *series, const char *label, const char *value)
+{
+    struct series with = *series;
+    char *at = with.labels + strlen(with.labels);
+    ASSERT(strlen(with.labels) + strlen(label) + (strlen(value) + 1) * ESCAPE_BYTES <
+           SERIES_LABELS_BYTES);
+    at += sprintf(at, "%s%s=\"", at == with.labels ? "" : ",", label);
+    bool is_text = is_utf8(value);
+    for (const unsigned char *c = (const unsigned char *)value; *c != '\0'; c++) {
+        if (*c == '\\' || *c == '"' || *c == '\n') {
+            at += sprintf(at, "\\%c", *c == '\n' ? 'n' : *c);
+        } else {
+            at += is_text || *c < 128 ? sprintf(at, "%c", *c) : sprintf(at, "\\\\x%02x", *c);
+        }
+    }
+    memcpy(at, "\"", sizeof "\"");
+    return with;
+}
+
+struct series series_with_number(const struct series *series, const char *label, uint64_t value)
+{
+    char text[NUMBER_BYTES];
+    (void)snprintf(text, sizeof text, "%" PRIu64, value);
+    return series_with(series, label, text);
+}
+
+static json_t *lines_of(json_t *exposition, const char *head)
+{
+    if (json_object_get(exposition, head) == NULL) {
+        (void)json_object_set_new(exposition, head, json_array());
+    }
+    return json_object_get(exposition, head);
+}
+
+static void add_line(const struct series *series, struct metric metric, const char *value)
+{
+    static const char *const types[] = {
+        [METRIC_GAUGE] = "gauge", [METRIC_COUNTER] = "counter", [METRIC_HISTOGRAM] = "histogram"};
+    char head[HEAD_BYTES];
+    int bytes = snprintf(head, sizeof head, "# HELP thole_%s %s\n# TYPE thole_%s %s\n", metric.name,
+                         metric.help, metric.name, types[metric.type]);
+    ASSERT(bytes < (int)sizeof head);
+    json_t *line = json_sprintf("thole_%s%s{%s} %s\n", metric.name,
+                                metric.suffix == NULL ? "" : metric.suffix, series->labels, value);
+    int result = json_array_append_new(lines_of(series->exposition, head), line);
+    ASSERT(result == 0);
+}
+
+void series_add(const struct series *series, struct metric metric, uint64_t value)
+{
+    char text[NUMBER_BYTES];
+    (void)snprintf(text, sizeof text, "%" PRIu64, value);
+    add_line(series, metric, text);
+}
+
+void series_add_ns(const struct series *series, struct metric metric, uint64_t time_ns)
+{
+    char text[NUMBER_BYTES];
+    (void)snprintf(text, sizeof text, "%" PRIu64 ".%09" PRIu64, time_ns / NS_PER_S,
+                   time_ns % NS_PER_S);
+    add_line(series, metric, text);
+}
+
+void series_add_ratio(const struct series *series, struct metric metric, double ratio)
+{
+    char text[NUMBER_BYTES];
+    (void)snprintf(text, sizeof text, "%g", ratio);
+    add_line(series, metric, text);
+}
+
+void exposition_merge(json_t *exposition, json_t *more)
+{
+    for (void *at = json_object_iter(more); at != NULL; at = json_object_iter_next(more, at)) {
+        int result = json_array_extend(lines_of(exposition, json_object_iter_key(at)),
+                                       json_object_iter_value(at));
+        ASSERT(result == 0);
+    }
+}
+
+void exposition_print(json_t *exposition, FILE *out)
+{
+    for (void *at = json_object_iter(exposition); at != NULL;
+         at = json_object_iter_next(exposition, at)) {
+        const json_t *lines = json_object_iter_value(at);
+        (void)fputs(json_object_iter_key(at), out);
+        for (size_t i = 0; i < json_array_size(lines); i++) {
+            (void)fputs(json_string_value(json_array_get(lines, i)), out);
+        }
+    }
+}
