@@ -33,7 +33,7 @@ packages_part_network=("${packages_processes[@]}" ethtool)
 packages_part_measure=("${packages_processes[@]}" dpdk-dev fio)
 packages_part_compat=("${packages_processes[@]}" git libinih-dev)
 packages_part_tools=(
-    "${packages_processes[@]}" btrfs-progs f2fs-tools fish g++ systemd tshark xfsprogs zsh
+    "${packages_processes[@]}" btrfs-progs f2fs-tools fish g++ mypy systemd tshark xfsprogs zsh
 )
 packages_part_peers=(chromium default-jre-headless libhdrhistogram-java "${packages_libraft[@]}")
 packages_part_sanitizers=("${packages_clang[@]}" "${packages_processes[@]}" llvm)

@@ -88,8 +88,8 @@ print(*[folder for folder in folders if folder.startswith(sys.argv[1])][:1])''',
     get_option('prefix') / 'lib/', check: true,
   ).stdout().strip()
 endif
-install_data(
-  'thole.py', install_tag: 'python',
+install_subdir(
+  'thole', exclude_directories: '__pycache__', install_tag: 'python',
   install_dir: python_folder == '' ? system_python.get_install_dir(pure: true) : python_folder,
 )
 install_data(

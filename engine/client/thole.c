@@ -7,6 +7,7 @@
 #include "engine/client/thole_internal.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/text/units.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -306,6 +307,13 @@ int thole_timeout_ms(const struct thole *client)
     return wait_ms(clock_now_ns(), thole_deadline_ns(client));
 }
 
+int thole_fetch_timeout_ms(const struct thole *client)
+{
+    uint64_t due_ns = thole_deadline_ns(client);
+    uint64_t fetch_ns = client->reader.paused_due_ns;
+    return wait_ms(clock_now_ns(), fetch_ns < due_ns ? fetch_ns : due_ns);
+}
+
 struct client *thole_core(const struct thole *client)
 {
     return client->core;
@@ -328,20 +336,26 @@ const struct config *thole_config(const struct thole *client)
 
 /* ---- Appends ---- */
 
-/* Fail because the session has stopped, and say why and how to continue. */
+/* Fail because the session has stopped, and say why and how to continue. The cluster may have
+ * returned since a timeout, so the text does not say what was wrong with it. */
 static int fail_stopped(struct thole *client)
 {
     struct thole_session session;
     thole_session(client, &session);
     if (session.stopped == THOLE_TIMED_OUT) {
-        fail_writer_unavailable(client, client->timeout_ns);
-        return -ESHUTDOWN;
+        char limit[UNITS_TEXT_BYTES];
+        units_format_duration(client->timeout_ns, limit);
+        return thole_fail(client, -ESHUTDOWN,
+                          "the session has stopped, because an earlier request got no answer "
+                          "within %s. Continue with thole_reopen() when every append has its "
+                          "outcome. `thole status` shows whether the cluster is available",
+                          limit);
     }
     if (writer_log_changed(client->writer)) {
         return thole_fail(client, -ESHUTDOWN,
                           "this is another log: the cluster was formatted anew since the session "
-                          "was opened, and does not know the session. Receive the remaining "
-                          "outcomes; thole_reopen() starts a session in the new log");
+                          "was opened, and does not know the session. When every append has its "
+                          "outcome, thole_reopen() starts a session in the new log");
     }
     if (writer_names_max(client->writer) != 0) {
         return thole_fail(
@@ -353,15 +367,25 @@ static int fail_stopped(struct thole *client)
             writer_names_max(client->writer));
     }
     return thole_fail(client, -ESHUTDOWN,
-                      "the session has stopped: %s. Receive the remaining outcomes, and continue "
-                      "with thole_reopen()",
+                      "the session has stopped: %s. Continue with thole_reopen() when every "
+                      "append has its outcome",
                       thole_reason_name(session.stopped));
+}
+
+/* The same if the session has stopped just now, so that the cause of a timeout still holds. */
+static int fail_just_stopped(struct thole *client)
+{
+    if (writer_state(client->writer) != WRITER_TIMED_OUT) {
+        return fail_stopped(client);
+    }
+    fail_writer_unavailable(client, client->timeout_ns);
+    return -ESHUTDOWN;
 }
 
 struct thole_completion thole_refusal(struct thole *client)
 {
     struct writer_outcome refusal = writer_refusal(client->writer);
-    (void)fail_stopped(client);
+    (void)fail_just_stopped(client);
     return (struct thole_completion){.detail = refusal.detail,
                                      .outcome = outcome_of(refusal.result),
                                      .reason = failure_reason(refusal.status)};
@@ -495,12 +519,15 @@ int thole_connect(struct thole *client, int timeout_ms)
     if (client->lock.state != LOCK_UNUSED) {
         return fail_uses_lock(client);
     }
+    if (writer_is_stopped(client->writer)) {
+        return fail_stopped(client);
+    }
     if (writer_state(client->writer) == WRITER_IDLE) {
         writer_open(client->writer, clock_now_ns());
     }
     int result = thole_run_waiting(client, connect_finished, timeout_ms);
     if (result == 0 && writer_is_stopped(client->writer)) {
-        return fail_stopped(client);
+        return fail_just_stopped(client);
     }
     if (result == -ETIMEDOUT) {
         fail_writer_unavailable(client, (uint64_t)timeout_ms * THOLE_NS_PER_MS);
@@ -531,7 +558,7 @@ int thole_reopen(struct thole *client)
     if (client->done_head != writer_accepted(client->writer)) {
         return thole_fail(client, -EBUSY,
                           "some records have no outcome, or one that was not received yet: call "
-                          "thole_flush() and thole_next() first");
+                          "thole_flush() and receive the outcomes first");
     }
     if (!client->in_callback) { /* It may run within thole_poll(client, 0). */
         client->lookup_ns = 0;

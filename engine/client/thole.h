@@ -198,6 +198,11 @@ uint32_t thole_pending(const struct thole *client); /* The number of appends wit
 int thole_fd(const struct thole *client);
 int thole_timeout_ms(const struct thole *client);
 
+/* thole_poll(client, 0) looks up no host names. If no node answers, a lookup becomes due, and an
+ * event loop calls thole_look_up_hosts() where it may block. That returns false if none was due. */
+bool thole_lookup_is_due(const struct thole *client);
+bool thole_look_up_hosts(struct thole *client);
+
 /* ---- Sessions ---- */
 
 struct thole_session {
@@ -398,6 +403,10 @@ struct thole_cursor {
  * an error the next call continues.
  */
 int thole_fetch(struct thole *client, struct thole_cursor *cursor, uint64_t taken, int timeout_ms);
+
+/* For an event loop, after thole_fetch() has returned -EAGAIN: call it again when thole_fd() is
+ * readable, or when this time has passed (-1: never). */
+int thole_fetch_timeout_ms(const struct thole *client);
 
 /* ---- Status ---- */
 

@@ -7,9 +7,21 @@
 #include "engine/base/clock.h"
 #include "engine/config/host_names.h"
 
-bool thole_look_up_hosts(struct thole *client)
+bool thole_lookup_is_due(const struct thole *client)
 {
     if (LIKELY(!client_is_unanswered(client->core)) || clock_now_ns() < client->lookup_ns) {
+        return false;
+    }
+    bool has_names = false;
+    for (uint32_t i = 0; i < client->config.node_count; i++) {
+        has_names = has_names || client->config.nodes[i].host[0] != '\0';
+    }
+    return has_names;
+}
+
+bool thole_look_up_hosts(struct thole *client)
+{
+    if (!thole_lookup_is_due(client)) {
         return false;
     }
     for (uint32_t i = 0; i < client->config.node_count; i++) {

@@ -44,6 +44,7 @@ struct thole_reader {
     uint64_t number;  /* Counts the reads. */
     bool uses_cursor; /* A read by thole_fetch(), which continues only during that call. */
     struct thole_cursor *cursor; /* During thole_fetch(): where to store records. */
+    uint64_t paused_due_ns;      /* Between such calls: when the next one is due. */
     struct fetch fetch;
     struct mem mem; /* Of `fetch`, in `pages`. */
     uint8_t *pages;
@@ -103,10 +104,6 @@ int thole_run(struct thole *client, thole_finished finished, int timeout_ms);
 
 /* The same, but only time spent waiting for replies counts towards the timeout (wait_limit.h). */
 int thole_run_waiting(struct thole *client, thole_finished finished, int timeout_ms);
-
-/* If no node answers, look up the host names again, which blocks. Returns false if that is not due.
- */
-bool thole_look_up_hosts(struct thole *client);
 
 /* Poll the lock, after everything that receives frames. */
 uint32_t thole_lock_step(struct thole *client);

@@ -352,6 +352,7 @@ void thole_reader_pause(struct thole *client)
 {
     struct thole_reader *reader = &client->reader;
     ASSERT(reader->cursor != NULL);
+    reader->paused_due_ns = thole_reader_deadline_ns(client);
     if (reader->state == READING_RANGE) {
         fetch_stop(&reader->fetch);
     }

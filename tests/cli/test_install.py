@@ -195,8 +195,8 @@ class Installed(Installation):
         self.assertEqual(sorted(os.listdir(folder)), ["alerts.yml", "dashboard.json"])
 
     def test_the_systems_python_looks_where_its_module_lies(self):
-        found = [folder[len(self.root):] for folder, _, names in os.walk(self.root)
-                 if "thole.py" in names]
+        found = [os.path.dirname(folder[len(self.root):])
+                 for folder, _, names in os.walk(self.root) if "py.typed" in names]
         looked = subprocess.run(["/usr/bin/python3", "-c", "import sys; print(*sys.path)"],
                                 text=True, capture_output=True, check=True, timeout=60).stdout
         self.assertEqual(len(found), 1)
@@ -229,7 +229,7 @@ class Installed(Installation):
         self.assertEqual(os.readlink(library), f"libthole.so.{VERSION}")
         self.assertIn(f"soname: [{SONAME}]", printed("readelf", "-d", library, LC_ALL="C"))
         self.assertEqual(printed(sys.executable, "-c", "import thole; print(thole.version())",
-                                 PYTHONPATH=os.path.dirname(installed("thole.py")[0]),
+                                 PYTHONPATH=installed("py.typed")[0].removesuffix("thole/py.typed"),
                                  THOLE_LIBRARY=library), VERSION + "\n")
         self.assertEqual(printed("pkg-config", "--modversion", installed("libthole.pc")[0]),
                          VERSION + "\n")
@@ -335,7 +335,7 @@ class Source(CommandCase):
         installed = {os.path.basename(path)
                      for path in self.introspect("build", "installed").values()}
         self.assertEqual(installed, {f"libthole.so.{VERSION}", SONAME, "libthole.so",
-                                     "libthole.a", "libthole.pc", "thole.h", "thole.py",
+                                     "libthole.a", "libthole.pc", "thole.h", "thole",
                                      "example.c", "example_kv.c", "example_kv.py"})
 
     def test_the_static_library_has_its_code_if_gcc_optimizes_at_link_time(self):

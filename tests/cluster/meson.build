@@ -10,8 +10,8 @@ cluster_tests = [
   'ethernet', 'faults', 'frame_sizes', 'full', 'group_commands', 'hang', 'history', 'hosts',
   'identity', 'interrupts', 'joining', 'kv', 'lab', 'leader', 'level', 'library', 'lock', 'log',
   'machine_died', 'members', 'mend', 'messages', 'metrics', 'network', 'node_groups', 'partitions',
-  'ports', 'positions', 'processes', 'reads', 'records', 'recover', 'retention', 'routes', 'scrub',
-  'sessions', 'start', 'storm', 'strays', 'wire',
+  'ports', 'positions', 'processes', 'python', 'reads', 'records', 'recover', 'retention', 'routes',
+  'scrub', 'sessions', 'start', 'storm', 'strays', 'wire',
 ]
 # Between them, these start every thread that a node has.
 cluster_with_threads = [

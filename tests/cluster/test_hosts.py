@@ -12,13 +12,18 @@ import sys
 import harness
 from harness import Place, cluster, library
 
-# Appends each line of its input through a client with a file, and through one with addresses.
+# Appends each line of its input through a client with a file, one with addresses, one that threads
+# share, and one on an event loop.
 APPENDER = """
-import sys, thole
+import asyncio, concurrent.futures, sys, thole
 clients = [thole.Client(sys.argv[1]),
-           thole.Client(addresses=sys.argv[2], cluster=int(sys.argv[3], 16))]
+           thole.Client(addresses=sys.argv[2], cluster=int(sys.argv[3], 16)),
+           thole.Client(sys.argv[1])]
+concurrent.futures.ThreadPoolExecutor().submit(clients[-1].flush).result()
+loop, on_loop = asyncio.new_event_loop(), thole.AsyncClient(sys.argv[1])
 for line in sys.stdin.buffer:
-    print(*[client.append(line) for client in clients], flush=True)
+    print(*[client.append(line) for client in clients],
+          loop.run_until_complete(on_loop.append(line)), flush=True)
 """
 
 
@@ -222,10 +227,10 @@ class Hosts(cluster.Light):
                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         with program:
             program.stdin.write(b"before\n")
-            self.assertEqual(program.stdout.readline(), b"0 1\n")
+            self.assertEqual(program.stdout.readline(), b"0 1 2 3\n")
             self.move_all()
             program.stdin.write(b"after\n")
-            self.assertEqual(program.stdout.readline(), b"2 3\n")
+            self.assertEqual(program.stdout.readline(), b"4 5 6 7\n")
 
     def test_a_node_whose_own_name_is_not_known_says_which_and_ends(self):
         self.tell_all()

@@ -366,7 +366,8 @@ class Library(Logs):
         client = self.client(made)
 
         def contend(wait_ms):
-            return client._call(library._library.thole_lock, b"job", 3600 * 10**9, wait_ms)
+            return client._connection.call(library._native.library.thole_lock, b"job",
+                                           3600 * 10**9, wait_ms)
 
         def step_until_the_lease_has_a_session():
             contend(0)  # It reads one reply and sends one request.

@@ -1,6 +1,6 @@
 """Exceptions that come at any time while a program uses the Python binding: of signal handlers, of
-other threads, and one at each bytecode of thole.py. Each reaches the caller, and no record, append
-or outcome is lost.
+other threads, and one at each bytecode of the package. Each reaches the caller, and no record,
+append or outcome is lost.
 """
 import contextlib
 import ctypes
@@ -34,13 +34,13 @@ def press_ctrl_c(expected, delay_s):
 
 
 class Bytecodes:
-    """Raises Interrupted before the bytecode `number` that runs in thole.py."""
+    """Raises Interrupted before the bytecode `number` that runs in the binding."""
 
     def __init__(self, number):
         self.left = number
 
     def trace(self, frame, event, _):
-        if frame.f_code.co_filename != thole.__file__:
+        if not frame.f_code.co_filename.startswith(thole.__path__[0]):
             return None
         frame.f_trace_opcodes = True
         if event == "opcode":
@@ -96,8 +96,8 @@ class Interrupts(Light):
         return caught
 
     def at_each_bytecode(self, prepare):
-        """Interrupt the work that `prepare` returns at its first bytecode in thole.py, new work at
-        the second one, and so on, until one ends before its bytecode. Each is called once more."""
+        """Interrupt the work that `prepare` returns at its first bytecode in the binding, new work
+        at the second one, and so on, until one ends before its bytecode. Each is called again."""
         for number in range(1, BYTECODES_MAX):
             work = prepare()
             try:

@@ -2,6 +2,7 @@
 
 THOLE_APPENDS in the environment is how many appends the test with the killed leaders makes.
 """
+import ctypes
 import json
 import os
 import select
@@ -126,7 +127,7 @@ class FromC(Light):
         for line in run(program).splitlines():
             name, *numbers = line.split()
             structure = wanted[name][0]
-            found = [thole.ctypes.sizeof(structure)]
+            found = [ctypes.sizeof(structure)]
             found += [getattr(structure, field).offset for field, _ in structure._fields_]
             self.assertEqual([int(number) for number in numbers], found, name)
 
@@ -274,7 +275,7 @@ class FromPython(Light):
         with self.assertRaises(thole.Refused) as refused:
             append.result()
         self.assertEqual(refused.exception.reason, "timed_out")
-        with self.assertRaisesRegex(thole.Error, "no answer from 127.0.0.1:"):
+        with self.assertRaisesRegex(thole.Error, r" reopen\(\)"):
             log.submit(b"y")
         with self.assertRaisesRegex(thole.Error, "no answer from 127.0.0.1:"):
             list(log.read())

@@ -12,9 +12,11 @@ SCRATCH = "thole-test-"  # The id of the process follows.
 
 
 def import_file(*names):
-    """Import a Python file of the product, by its path in the repository."""
+    """Import a Python file or package of the product, by its path in the repository."""
     name = os.path.splitext(names[-1])[0]
-    spec = importlib.util.spec_from_file_location(name, os.path.join(REPOSITORY, *names))
+    path = os.path.join(REPOSITORY, *names)
+    spec = importlib.util.spec_from_file_location(
+        name, os.path.join(path, "__init__.py") if os.path.isdir(path) else path)
     module = sys.modules[name] = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
     return module

@@ -6,4 +6,4 @@ from harness import BUILD, REPOSITORY, import_file
 CLIENT = os.path.join(REPOSITORY, "engine", "client")
 os.environ["THOLE_LIBRARY"] = os.path.join(os.environ.get("THOLE_PLAIN_BUILD", BUILD),
                                            "engine", "client", "libthole.so.0")
-thole = import_file("engine", "client", "thole.py")
+thole = import_file("engine", "client", "thole")

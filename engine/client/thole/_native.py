@@ -1,0 +1,141 @@
+"""The declarations of thole.h for ctypes, and the loaded library."""
+from __future__ import annotations
+
+import ctypes
+import os
+import struct
+from typing import Any, Dict
+
+
+class Completion(ctypes.Structure):
+    _fields_ = [("tag", ctypes.c_uint64), ("sequence", ctypes.c_uint64),
+                ("offset", ctypes.c_uint64), ("detail", ctypes.c_uint64),
+                ("outcome", ctypes.c_int), ("reason", ctypes.c_int)]
+
+
+COMPLETION = struct.Struct("@QQQQii")  # The layout of Completion, to unpack many at once.
+
+
+class Options(ctypes.Structure):
+    _fields_ = [("config_path", ctypes.c_char_p), ("addresses", ctypes.c_char_p),
+                ("cluster", ctypes.c_uint64), ("session", ctypes.c_char_p),
+                ("memory_bytes", ctypes.c_uint64), ("timeout_ns", ctypes.c_uint64),
+                ("records_max", ctypes.c_uint32), ("on_completion", ctypes.c_void_p),
+                ("context", ctypes.c_void_p)]
+
+
+class Error(ctypes.Structure):
+    _fields_ = [("code", ctypes.c_int), ("text", ctypes.c_char * 512)]
+
+
+class Session(ctypes.Structure):
+    _fields_ = [("id", ctypes.c_uint64), ("next", ctypes.c_uint64), ("epoch", ctypes.c_uint32),
+                ("stopped", ctypes.c_int)]
+
+
+class Record(ctypes.Structure):
+    _fields_ = [("offset", ctypes.c_uint64), ("term", ctypes.c_uint64),
+                ("session", ctypes.c_uint64), ("sequence", ctypes.c_uint64),
+                ("data", ctypes.c_void_p), ("bytes", ctypes.c_uint32)]
+
+
+RECORD = struct.Struct("@QQQQPI0Q")  # The layout of Record, to unpack many records at once.
+
+
+class Read(ctypes.Structure):
+    _fields_ = [("from_", ctypes.c_uint64), ("last", ctypes.c_uint64), ("count", ctypes.c_uint64),
+                ("follow", ctypes.c_bool), ("linearizable", ctypes.c_bool),
+                ("node", ctypes.c_uint8), ("on_record", ctypes.c_void_p),
+                ("context", ctypes.c_void_p)]
+
+
+class Cursor(ctypes.Structure):
+    _fields_ = [("read", Read), ("records", ctypes.c_void_p), ("data", ctypes.c_void_p),
+                ("records_max", ctypes.c_uint32), ("data_bytes", ctypes.c_uint32),
+                ("count", ctypes.c_uint32), ("begun", ctypes.c_bool), ("over", ctypes.c_bool),
+                ("next", ctypes.c_uint64), ("end", ctypes.c_uint64), ("number", ctypes.c_uint64),
+                ("log", ctypes.c_uint32)]
+
+
+class Node(ctypes.Structure):
+    _fields_ = [("address", ctypes.c_char * 24), ("term", ctypes.c_uint64),
+                ("commit_index", ctypes.c_uint64), ("durable_index", ctypes.c_uint64),
+                ("start_offset", ctypes.c_uint64), ("end_offset", ctypes.c_uint64),
+                ("role", ctypes.c_int), ("id", ctypes.c_uint8), ("reachable", ctypes.c_bool),
+                ("durable", ctypes.c_bool), ("degraded", ctypes.c_bool)]
+
+
+class Status(ctypes.Structure):
+    _fields_ = [("node_count", ctypes.c_uint32), ("leader", ctypes.c_uint8),
+                ("available", ctypes.c_bool), ("nodes", Node * 16)]
+
+
+STRUCTURES = {"thole_completion": Completion, "thole_options": Options, "thole_error": Error,
+              "thole_session": Session, "thole_record": Record, "thole_read": Read,
+              "thole_cursor": Cursor, "thole_node": Node, "thole_status": Status}
+
+
+class _Closed(ctypes.c_void_p):
+    """The class of a closed handle. It has no destructor, in which an exception would be lost."""
+
+
+class Handle(ctypes.c_void_p):
+    """A client of libthole. It is closed with its last reference at the latest."""
+
+    _close: Any
+
+    def close(self) -> None:
+        close, client = self._close, self.value
+        self.value = None  # Before the call, so that an exception cannot cause a second one.
+        self.__class__ = _Closed  # type: ignore[assignment]
+        if client is not None:
+            close(client)
+
+    __del__ = close
+
+
+_FUNCTIONS: Dict[str, Any] = {
+    "thole_open_group": (Handle, [ctypes.POINTER(Options), ctypes.c_uint32, ctypes.POINTER(Error)]),
+    "thole_group_of_key": (ctypes.c_uint32, [ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint32]),
+    "thole_close": (None, [ctypes.c_void_p]),
+    "thole_append": (ctypes.c_int, [Handle, ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint64]),
+    "thole_append_at": (ctypes.c_int, [Handle, ctypes.c_char_p, ctypes.c_size_t,
+                                       ctypes.c_uint64, ctypes.c_uint64]),
+    "thole_poll": (ctypes.c_int, [Handle, ctypes.c_int]),
+    "thole_peek": (ctypes.c_uint32, [Handle, ctypes.POINTER(Completion), ctypes.c_uint32,
+                                     ctypes.POINTER(ctypes.c_uint64)]),
+    "thole_release": (None, [Handle, ctypes.c_uint64]),
+    "thole_pending": (ctypes.c_uint32, [Handle]),
+    "thole_fd": (ctypes.c_int, [Handle]),
+    "thole_timeout_ms": (ctypes.c_int, [Handle]),
+    "thole_lookup_is_due": (ctypes.c_bool, [Handle]),
+    "thole_look_up_hosts": (ctypes.c_bool, [Handle]),
+    "thole_connect": (ctypes.c_int, [Handle, ctypes.c_int]),
+    "thole_session": (None, [Handle, ctypes.POINTER(Session)]),
+    "thole_set_first": (ctypes.c_int, [Handle, ctypes.c_uint64]),
+    "thole_reopen": (ctypes.c_int, [Handle]),
+    "thole_lock": (ctypes.c_int, [Handle, ctypes.c_char_p, ctypes.c_uint64, ctypes.c_int]),
+    "thole_lock_left_ms": (ctypes.c_int, [Handle]),
+    "thole_unlock": (ctypes.c_int, [Handle]),
+    "thole_fetch": (ctypes.c_int, [Handle, ctypes.POINTER(Cursor), ctypes.c_uint64, ctypes.c_int]),
+    "thole_fetch_timeout_ms": (ctypes.c_int, [Handle]),
+    "thole_set_position": (ctypes.c_int, [Handle, ctypes.c_char_p, ctypes.c_uint64]),
+    "thole_get_position": (ctypes.c_int, [Handle, ctypes.c_char_p,
+                                          ctypes.POINTER(ctypes.c_uint64)]),
+    "thole_status": (ctypes.c_int, [Handle, ctypes.POINTER(Status), ctypes.c_int]),
+    "thole_error_text": (ctypes.c_char_p, [Handle]),
+    "thole_version": (ctypes.c_char_p, []),
+}
+
+
+def _load() -> ctypes.CDLL:
+    library = ctypes.CDLL(os.environ.get("THOLE_LIBRARY", "libthole.so.0"))
+    for name, (result, arguments) in _FUNCTIONS.items():
+        function = getattr(library, name)
+        function.restype = result
+        function.argtypes = arguments
+    return library
+
+
+library = _load()
+Handle._close = library.thole_close  # This reference stays valid while the interpreter ends.

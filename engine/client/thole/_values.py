@@ -1,0 +1,95 @@
+"""The constants, results and exceptions of the interface. This file does not know libthole."""
+from __future__ import annotations
+
+from typing import Any, List, NamedTuple, Optional, SupportsBytes, Tuple, Union
+
+NO_OFFSET = 2**64 - 1
+START = 2**64 - 1
+END = 2**64 - 2
+OUTCOMES = ("committed", "refused", "unknown")
+REASONS = ("none", "timed_out", "condition", "fenced", "expired", "full", "gap")
+ROLES = ("follower", "candidate", "leader", "learner")
+GROUPS_MAX = 64
+
+Data = Union[bytes, bytearray, memoryview, SupportsBytes]
+
+
+def bytes_of(data: Data) -> bytes:
+    """The bytes of a record. Unlike bytes(), this refuses numbers and lists."""
+    if isinstance(data, bytes):
+        return data
+    try:
+        return bytes(data if hasattr(data, "__bytes__") else memoryview(data))
+    except TypeError:
+        remedy = "call its encode()" if isinstance(data, str) else "serialize it first"
+        raise TypeError(f"a record is bytes, not {type(data).__name__}: {remedy}") from None
+
+
+class Record(NamedTuple):
+    offset: int
+    term: int
+    session: int
+    sequence: int
+    data: bytes
+
+
+class Session(NamedTuple):
+    id: int
+    next: int
+    epoch: int
+    stopped: str
+
+
+class Node(NamedTuple):
+    id: int
+    address: str
+    reachable: bool
+    role: str
+    term: int
+    commit_index: int
+    durable_index: int
+    start_offset: int
+    end_offset: int
+    durable: bool
+    degraded: bool
+
+
+class Status(NamedTuple):
+    leader: Optional[int]
+    available: bool
+    nodes: List[Node]
+
+
+class Error(OSError):
+    """A call failed. It has an errno and a text that says what to do."""
+
+
+class NotCommitted(Exception):
+    """An append is not known to be committed. `reason` is one of REASONS. `sequence` is the
+    record's number in its session; 0: it got none."""
+
+    def __init__(self, outcome: str, reason: str, detail: int, sequence: int = 0,
+                 remedy: str = "") -> None:
+        super().__init__(f"{outcome}: {reason}" + (f", {detail}" if detail else "") +
+                         (f"; {remedy}" if remedy else ""))
+        self.reason = reason
+        self.detail = detail
+        self.sequence = sequence
+        self._arguments = (outcome, reason, detail, sequence, remedy)
+
+    def __reduce__(self) -> Tuple[Any, ...]:
+        return type(self), self._arguments  # A pool of processes pickles exceptions.
+
+
+class Refused(NotCommitted):
+    """The record is not in the log and never will be. With the reason `condition`, `detail` is the
+    offset at which the log ended."""
+
+
+class TooManyNames(Refused):
+    """The session's name is new, and the cluster remembers its maximum of names, `detail`. An
+    operator must end a session first, with `thole sessions --end NAME`."""
+
+
+class Unknown(NotCommitted):
+    """There was no answer in time. The record is in the log once or not at all."""
