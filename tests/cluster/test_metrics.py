@@ -1,12 +1,16 @@
 """`thole metrics`: its figures, its server, and the alert rules and the dashboard in Prometheus."""
+import contextlib
 import http.client
+import itertools
 import json
 import os
 import re
 import signal
 import socket
 import subprocess
+import time
 import urllib.parse
+from statistics import median
 
 import harness
 from harness import REPOSITORY, cluster, metrics, thole
@@ -138,17 +142,18 @@ class Figures(Metrics):
 
 
 class Server(Metrics):
-    def test_it_serves_before_during_and_after_the_life_of_a_node(self):
+    def test_it_serves_before_during_and_after_each_life_of_a_node(self):
         made = self.cluster(1, durability="memory", raft=cluster.HASTY, groups=1)
         _, url = metrics.serve(self, made.path)
         status, kind, text = metrics.get(url)
         self.assertEqual((status, kind), (200, "text/plain; version=0.0.4; charset=utf-8"))
         self.assertEqual(Samples(text).one("node_up"), 0)
-        made.start()
-        made.wait(lambda: Samples(metrics.get(url)[2]).one("cluster_available"), "it is available")
-        self.assertNotIn("microhttpd", read(f"/proc/{made[1].process.pid}/maps"))
-        made[1].kill()
-        made.wait(lambda: Samples(metrics.get(url)[2]).one("node_up") == 0, "it is down")
+        for _ in range(2):  # Each start begins another log, because it is in memory.
+            made.start()
+            made.wait(lambda: Samples(metrics.get(url)[2]).one("cluster_healthy"), "it is healthy")
+            self.assertNotIn("microhttpd", read(f"/proc/{made[1].process.pid}/maps"))
+            made[1].kill()
+            made.wait(lambda: Samples(metrics.get(url)[2]).one("node_up") == 0, "it is down")
 
     def test_other_requests_and_silent_clients_disturb_no_scrape(self):
         made = self.alone()
@@ -257,6 +262,40 @@ class WithPrometheus(Metrics):
             missing[:] = [query for query in missing if not prometheus.query(query)]
             return not missing
         harness.wait_for(all_have_data, "every query has data", lambda: "\n".join(missing))
+
+
+@harness.part("measure")
+class Cost(cluster.Case):
+    ROUNDS = 7
+
+    def load(self, made, url, *flags):
+        """The result of two seconds of load, with a scrape each second if there is a URL."""
+        bench = self.background("bench", "run", "-c", made.path, "--duration", "2s", "--warmup",
+                                "200ms", "--no-floor", "--json", *flags)
+        for due_s in itertools.count(time.monotonic() + 0.7):
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                return json.loads(bench.communicate(timeout=due_s - time.monotonic())[0])
+            if url is not None:
+                self.assertIn("thole_commit_duration_seconds_count", metrics.get(url)[2])
+
+    def test_a_scrape_each_second_changes_neither_p99_nor_throughput_beyond_their_spread(self):
+        made, _ = self.healthy(size="512MiB", segment="4MiB", storage="retention = 256MiB\n",
+                               groups=1)
+        _, url = metrics.serve(self, made.path)
+        p99_us, rate = {None: [], url: []}, {None: [], url: []}
+        for number in range(self.ROUNDS):
+            for scraped in [None, url] if number % 2 else [url, None]:
+                found = self.load(made, scraped, "--rate", "20k")
+                p99_us[scraped].append(found["latency_ns"]["response"]["p99"] / 1000)
+                found = self.load(made, scraped, "--rate", "max", "--outstanding", "256")
+                rate[scraped].append(found["achieved_per_s"])
+        for name, runs in {"p99, us": p99_us, "records/s": rate}.items():
+            for scraped, values in runs.items():
+                print(f"{name}, {'scraped' if scraped else 'alone'}: {median(values):.0f} "
+                      f"({min(values):.0f}..{max(values):.0f})")
+        for runs in p99_us, rate:
+            self.assertLessEqual(abs(median(runs[url]) - median(runs[None])),
+                                 max(runs[None]) - min(runs[None]))
 
 
 if __name__ == "__main__":
