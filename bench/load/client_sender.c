@@ -84,9 +84,10 @@ static enum wire_status refusal_of(enum thole_reason reason)
     case THOLE_TIMED_OUT:
     case THOLE_CONDITION:
     case THOLE_GAP:
+    case THOLE_UNSUPPORTED:
         break;
     }
-    ASSERT(false); /* The sender sets neither conditions nor sequence numbers. */
+    ASSERT(false); /* The sender uses no conditions, sequence numbers or batches. */
     return WIRE_OK;
 }
 

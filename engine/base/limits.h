@@ -296,9 +296,11 @@
 
 /* ---- Clients of one replica ---- */
 
-#define REQUEST_RECORDS_MAX 1024u  /* Records of one REQUEST. */
-#define CLIENT_RUNS_MAX     16384u /* Replies that wait for a commit. */
-#define CLIENT_STAGING_MAX  128u   /* Requests that were received in part, or are held. */
+#define REQUEST_RECORDS_MAX 1024u /* Records of one REQUEST. */
+/* Their bytes, with headers: the body of the largest entry. */
+#define REQUEST_BYTES_MAX  (ENTRY_PAGES_MAX * (PAGE_BYTES - PAGE_MARK_BYTES) - ENTRY_BODY_OFFSET)
+#define CLIENT_RUNS_MAX    16384u /* Replies that wait for a commit. */
+#define CLIENT_STAGING_MAX 128u   /* Requests that were received in part, or are held. */
 
 /* Staged requests that wait for earlier ones: their slots, and their longest silence. Any request
  * may lose its slot to another after STAGING_IDLE_NS of silence. */

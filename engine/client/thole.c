@@ -20,6 +20,9 @@
 
 _Static_assert(THOLE_RECORD_BYTES_MAX == RECORD_BYTES_MAX, "the header says what the log takes");
 _Static_assert(THOLE_SESSION_NAME_MAX == SESSION_NAME_MAX, "the header says what a session takes");
+_Static_assert(THOLE_BATCH_RECORDS_MAX == REQUEST_RECORDS_MAX, "a batch is one request");
+_Static_assert(THOLE_BATCH_BYTES_MAX == REQUEST_BYTES_MAX, "a batch is one request");
+_Static_assert(THOLE_BATCH_HEADER_BYTES == RECORD_HEADER_BYTES, "a record counts with its header");
 
 int thole_fail(struct thole *client, int code, const char *format, ...)
 {
@@ -56,10 +59,37 @@ static void fail_writer_unavailable(struct thole *client, uint64_t waited_ns)
 
 /* ---- Outcomes ---- */
 
-static enum thole_reason failure_reason(enum wire_status status)
+static enum thole_reason stop_reason(enum writer_state state)
+{
+    switch (state) {
+    case WRITER_IDLE:
+    case WRITER_OPENING:
+    case WRITER_OPEN:
+        return THOLE_NONE;
+    case WRITER_FENCED:
+        return THOLE_FENCED;
+    case WRITER_EXPIRED:
+        return THOLE_EXPIRED;
+    case WRITER_FULL:
+        return THOLE_FULL;
+    case WRITER_GAP:
+        return THOLE_GAP;
+    case WRITER_REFUSED:
+        return THOLE_CONDITION;
+    case WRITER_TIMED_OUT:
+        return THOLE_TIMED_OUT;
+    case WRITER_UNSUPPORTED:
+        return THOLE_UNSUPPORTED;
+    }
+    ASSERT(false);
+    return THOLE_NONE;
+}
+
+static enum thole_reason failure_reason(const struct thole *client, enum wire_status status)
 {
     switch (status) {
-    case WIRE_OK: /* A record that is not committed has this status after a timeout. */
+    case WIRE_OK: /* No node has refused the record: the writer has given up. */
+        return stop_reason(writer_state(client->writer));
     case WIRE_BUSY:
     case WIRE_NOT_LEADER:
     case WIRE_TRIMMED:
@@ -113,7 +143,8 @@ static void receive_outcome(void *context, const struct writer_outcome *outcome)
                                               : THOLE_NO_OFFSET,
             .detail = kind == THOLE_COMMITTED ? 0 : outcome->detail,
             .outcome = kind,
-            .reason = kind == THOLE_COMMITTED ? THOLE_NONE : failure_reason(outcome->status),
+            .reason =
+                kind == THOLE_COMMITTED ? THOLE_NONE : failure_reason(client, outcome->status),
         };
     }
     client->event_count += outcome->count;
@@ -351,6 +382,12 @@ static int fail_stopped(struct thole *client)
                           "outcome. `thole status` shows whether the cluster is available",
                           limit);
     }
+    if (session.stopped == THOLE_UNSUPPORTED) {
+        return thole_fail(client, -ESHUTDOWN,
+                          "node %u has a version before 0.3.0, and cannot append a batch. Install "
+                          "this version on all nodes. Then continue with thole_reopen()",
+                          client_leader(client->core));
+    }
     if (writer_log_changed(client->writer)) {
         return thole_fail(client, -ESHUTDOWN,
                           "this is another log: the cluster was formatted anew since the session "
@@ -388,7 +425,7 @@ struct thole_completion thole_refusal(struct thole *client)
     (void)fail_just_stopped(client);
     return (struct thole_completion){.detail = refusal.detail,
                                      .outcome = outcome_of(refusal.result),
-                                     .reason = failure_reason(refusal.status)};
+                                     .reason = failure_reason(client, refusal.status)};
 }
 
 /* A fast caller gets this error all the time, so the text is not formatted. */
@@ -399,9 +436,57 @@ static int fail_no_room(struct thole *client, const char *text)
     return -EAGAIN;
 }
 
+static int check_batch_count(struct thole *client, size_t count)
+{
+    if (count > REQUEST_RECORDS_MAX) {
+        return thole_fail(client, -EMSGSIZE, "a batch of %zu records: at most %u are allowed",
+                          count, REQUEST_RECORDS_MAX);
+    }
+    if (count > client->records_max) {
+        return thole_fail(client, -EMSGSIZE,
+                          "a batch of %zu records: options.records_max allows only %u", count,
+                          client->records_max);
+    }
+    return 0;
+}
+
+static int check_batch(struct thole *client, const struct thole_burst *batch)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < batch->count; i++) {
+        bytes += record_body_bytes(batch->records[i].bytes);
+    }
+    uint32_t bytes_max = writer_batch_bytes_max(client->writer);
+    int result = check_batch_count(client, batch->count);
+    if (result == 0 && bytes > bytes_max) {
+        return thole_fail(client, -EMSGSIZE,
+                          "a batch of %llu bytes: at most %u are allowed%s. Each record counts "
+                          "with %u bytes more, rounded up to a multiple of 8",
+                          (unsigned long long)bytes, bytes_max,
+                          bytes_max < REQUEST_BYTES_MAX ? " with this options.memory_bytes" : "",
+                          RECORD_HEADER_BYTES);
+    }
+    return result;
+}
+
+/* Pass the first `count` records to the writer. Returns how many it has accepted. */
+static uint32_t
+offer(struct writer *writer, uint64_t now_ns, const struct thole_burst *burst, uint32_t count)
+{
+    const uint64_t *offset = burst->expected_offset;
+    if (burst->is_batch) {
+        return writer_append_batch(writer, now_ns, burst->records, count, offset) ? count : 0;
+    }
+    return offset == NULL ? writer_append(writer, now_ns, burst->records, count)
+                          : writer_append_expecting(writer, now_ns, burst->records, count, *offset);
+}
+
 int thole_append_burst(struct thole *client, uint64_t now_ns, const struct thole_burst *burst)
 {
     ASSERT(burst->count > 0);
+    if (burst->is_batch && check_batch(client, burst) != 0) {
+        return -EMSGSIZE;
+    }
     if (client->lock.state != LOCK_UNUSED && thole_lock_left_ms(client) < 0) {
         return -ENOLCK;
     }
@@ -411,29 +496,23 @@ int thole_append_burst(struct thole *client, uint64_t now_ns, const struct thole
     uint64_t number = writer_accepted(client->writer);
     ASSERT(number >= client->done_tail);
     uint32_t room = client->records_max - (uint32_t)(number - client->done_head);
-    if (room == 0) {
-        return fail_no_room(client, "options.records_max records have no outcome, or one that was "
-                                    "not received yet");
+    if (room < (burst->is_batch ? burst->count : 1)) {
+        return fail_no_room(client, "options.records_max allows no further records without an "
+                                    "outcome, or with one that was not received yet");
     }
-    uint32_t count = burst->count < room ? burst->count : room;
-    uint32_t accepted = burst->expected_offset == NULL
-                            ? writer_append(client->writer, now_ns, burst->records, count)
-                            : writer_append_expecting(client->writer, now_ns, burst->records, count,
-                                                      *burst->expected_offset);
+    uint32_t accepted =
+        offer(client->writer, now_ns, burst, burst->count < room ? burst->count : room);
     if (accepted == 0) {
         return fail_no_room(client, "the memory for records without an outcome is full");
     }
     for (uint32_t i = 0; i < accepted; i++) {
-        client->tags[(number + i) & client->mask] = burst->tags == NULL ? 0 : burst->tags[i];
+        client->tags[(number + i) & client->mask] =
+            burst->tags == NULL ? burst->tag : burst->tags[i];
     }
     return (int)accepted;
 }
 
-static int append(struct thole *client,
-                  const void *data,
-                  size_t bytes,
-                  const uint64_t *expected_offset,
-                  uint64_t tag)
+static int check_record(struct thole *client, const void *data, size_t bytes)
 {
     if (bytes > RECORD_BYTES_MAX) {
         return thole_fail(client, -EMSGSIZE, "a record of %zu bytes: at most %u are allowed", bytes,
@@ -442,10 +521,28 @@ static int append(struct thole *client,
     if (data == NULL && bytes > 0) {
         return thole_fail(client, -EINVAL, "a record of %zu bytes, but `data` is NULL", bytes);
     }
+    return 0;
+}
+
+static int fail_offset(struct thole *client, uint64_t offset)
+{
+    return thole_fail(client, -EINVAL, "no record has the offset %llu", (unsigned long long)offset);
+}
+
+static int append(struct thole *client,
+                  const void *data,
+                  size_t bytes,
+                  const uint64_t *expected_offset,
+                  uint64_t tag)
+{
+    int result = check_record(client, data, bytes);
+    if (result != 0) {
+        return result;
+    }
     struct client_record record = {.payload = data, .bytes = (uint32_t)bytes};
     struct thole_burst burst = {
-        .records = &record, .tags = &tag, .count = 1, .expected_offset = expected_offset};
-    int result = thole_append_burst(client, clock_now_ns(), &burst);
+        .records = &record, .tag = tag, .count = 1, .expected_offset = expected_offset};
+    result = thole_append_burst(client, clock_now_ns(), &burst);
     return result < 0 ? result : 0;
 }
 
@@ -457,38 +554,41 @@ int thole_append(struct thole *client, const void *data, size_t bytes, uint64_t 
 int thole_append_at(
     struct thole *client, const void *data, size_t bytes, uint64_t offset, uint64_t tag)
 {
-    if (offset >= CLIENT_OFFSET_MAX) {
-        return thole_fail(client, -EINVAL, "no record has the offset %llu",
-                          (unsigned long long)offset);
+    return offset >= CLIENT_OFFSET_MAX ? fail_offset(client, offset)
+                                       : append(client, data, bytes, &offset, tag);
+}
+
+int thole_append_batch(struct thole *client,
+                       const struct thole_data *records,
+                       size_t count,
+                       uint64_t offset,
+                       uint64_t tag)
+{
+    if (records == NULL || count == 0) {
+        return thole_fail(client, -EINVAL, "a batch needs at least one record");
     }
-    return append(client, data, bytes, &offset, tag);
+    struct client_record checked[REQUEST_RECORDS_MAX];
+    int result = check_batch_count(client, count);
+    for (size_t i = 0; result == 0 && i < count; i++) {
+        result = check_record(client, records[i].data, records[i].bytes);
+        checked[i] = (struct client_record){records[i].data, (uint32_t)records[i].bytes};
+    }
+    if (result != 0) {
+        return result;
+    }
+    if (offset != THOLE_ANY_OFFSET && offset > CLIENT_OFFSET_MAX - count) {
+        return fail_offset(client, offset);
+    }
+    struct thole_burst burst = {.records = checked,
+                                .tag = tag,
+                                .count = (uint32_t)count,
+                                .expected_offset = offset == THOLE_ANY_OFFSET ? NULL : &offset,
+                                .is_batch = true};
+    result = thole_append_burst(client, clock_now_ns(), &burst);
+    return result < 0 ? result : 0;
 }
 
 /* ---- Sessions ---- */
-
-static enum thole_reason stop_reason(enum writer_state state)
-{
-    switch (state) {
-    case WRITER_IDLE:
-    case WRITER_OPENING:
-    case WRITER_OPEN:
-        return THOLE_NONE;
-    case WRITER_FENCED:
-        return THOLE_FENCED;
-    case WRITER_EXPIRED:
-        return THOLE_EXPIRED;
-    case WRITER_FULL:
-        return THOLE_FULL;
-    case WRITER_GAP:
-        return THOLE_GAP;
-    case WRITER_REFUSED:
-        return THOLE_CONDITION;
-    case WRITER_TIMED_OUT:
-        return THOLE_TIMED_OUT;
-    }
-    ASSERT(false);
-    return THOLE_NONE;
-}
 
 void thole_session(const struct thole *client, struct thole_session *session)
 {
@@ -596,7 +696,8 @@ const char *thole_reason_name(enum thole_reason reason)
         [THOLE_FENCED] = "another client has opened the session",
         [THOLE_EXPIRED] = "the session has expired",
         [THOLE_FULL] = "the log is full, or the cluster remembers no further session name",
-        [THOLE_GAP] = "the session lacks earlier records",
+        [THOLE_GAP] = "the session lacks earlier records, or has only a part of a batch",
+        [THOLE_UNSUPPORTED] = "a node is too old for batches",
     };
     return (uint32_t)reason < sizeof names / sizeof names[0] ? names[reason] : "?";
 }

@@ -50,9 +50,16 @@ extern "C" {
 #define THOLE_ERROR_BYTES      512u
 #define THOLE_ADDRESS_BYTES    24u
 
-#define THOLE_NO_OFFSET UINT64_MAX       /* The cluster no longer knows the offset. */
-#define THOLE_START     UINT64_MAX       /* Read from the start of the log. */
-#define THOLE_END       (UINT64_MAX - 1) /* Read from the committed end of the log. */
+/* The limits of a batch. Each record counts with THOLE_BATCH_HEADER_BYTES more, rounded up to a
+ * multiple of 8. */
+#define THOLE_BATCH_RECORDS_MAX  1024u
+#define THOLE_BATCH_BYTES_MAX    65120u
+#define THOLE_BATCH_HEADER_BYTES 24u
+
+#define THOLE_ANY_OFFSET UINT64_MAX       /* A batch has no condition. */
+#define THOLE_NO_OFFSET  UINT64_MAX       /* The cluster no longer knows the offset. */
+#define THOLE_START      UINT64_MAX       /* Read from the start of the log. */
+#define THOLE_END        (UINT64_MAX - 1) /* Read from the committed end of the log. */
 
 struct thole;
 
@@ -88,8 +95,12 @@ enum thole_reason {
      * remembers its maximum of names, `detail`: an operator must end a session first. */
     THOLE_FULL,
 
-    /* thole_set_first() skipped numbers. `detail` is the number that the session expects. */
+    /* thole_set_first() skipped numbers, or only some numbers of a batch were used before. `detail`
+     * is the number that the session expects. */
     THOLE_GAP,
+
+    /* The client had to send a batch to a node of a version before 0.3.0. */
+    THOLE_UNSUPPORTED,
 };
 
 struct thole_completion {
@@ -175,6 +186,25 @@ int thole_append(struct thole *client, const void *data, size_t bytes, uint64_t 
  * the log. The client sends no later records before this one is answered. */
 int thole_append_at(
     struct thole *client, const void *data, size_t bytes, uint64_t offset, uint64_t tag);
+
+struct thole_data {
+    const void *data;
+    size_t bytes;
+};
+
+/* Queue `count` records, at least 1, as a batch. They are committed together at adjacent offsets,
+ * or none of them is. Each record gets a sequence number and an outcome with this `tag`, and the
+ * outcomes differ only in their numbers and offsets. Unless `offset` is THOLE_ANY_OFFSET, the batch
+ * is refused if its first record would get another one, as in thole_append_at().
+ *
+ * Returns like thole_append(), and queues nothing if it fails. -EMSGSIZE also means that the batch
+ * exceeds THOLE_BATCH_RECORDS_MAX, THOLE_BATCH_BYTES_MAX or the client's own options.
+ */
+int thole_append_batch(struct thole *client,
+                       const struct thole_data *records,
+                       size_t count,
+                       uint64_t offset,
+                       uint64_t tag);
 
 /* Send queued records, process replies and call callbacks. Waits up to `timeout_ms` (-1: without
  * limit) for an event: an outcome, a record, the end of a read, or a lock that is acquired or lost.

@@ -61,13 +61,15 @@ int thole_wait(struct thole *client,
 
 struct thole_burst {
     const struct client_record *records; /* Payloads are copied. Only an empty one may be NULL. */
-    const uint64_t *tags;                /* One for each record; NULL: all are 0. */
-    uint32_t count;                      /* At least 1. */
-    const uint64_t *expected_offset;     /* As in writer_append_expecting(); NULL: no condition. */
+    const uint64_t *tags;                /* One for each record; NULL: all have `tag`. */
+    uint64_t tag;
+    uint32_t count;                  /* At least 1. */
+    const uint64_t *expected_offset; /* As in writer_append_expecting(); NULL: no condition. */
+    bool is_batch;                   /* Queue all records as one batch, or none. */
 };
 
 /* Queue records of at most RECORD_BYTES_MAX each. Returns how many, at least 1, or an error like
- * thole_append(). */
+ * thole_append() and thole_append_batch(). */
 int thole_append_burst(struct thole *client, uint64_t now_ns, const struct thole_burst *burst);
 
 /* The outcome that a further record would have, after the session has stopped. Sets the error like

@@ -8,9 +8,9 @@
 
 #include <string.h>
 
-_Static_assert(FRAGMENTS_MAX *FRAGMENT_BYTES_MIN >= RECORD_HEADER_BYTES + RECORD_BYTES_MAX + 8,
+_Static_assert(FRAGMENTS_MAX *FRAGMENT_BYTES_MIN >= REQUEST_BYTES_MAX,
                "a fragmented request fits its bitmap");
-_Static_assert(RECORD_HEADER_BYTES + RECORD_BYTES_MAX <= UINT16_MAX, "an offset has 16 bits");
+_Static_assert(REQUEST_BYTES_MAX <= UINT16_MAX, "an offset has 16 bits");
 _Static_assert((READ_PARTIAL | READ_STREAMED) == 3, "the flags of a read reply");
 _Static_assert((READ_LINEARIZABLE | READ_WAITS) == 3, "the flags of a read");
 
@@ -75,9 +75,11 @@ bool wire_records_check(const uint8_t *records,
  * most FRAGMENTS_MAX. */
 static bool request_fragment_fits(const struct wire_request *request, uint32_t payload_bytes)
 {
+    uint32_t bytes_max =
+        request->record_count == 1 ? record_body_bytes(RECORD_BYTES_MAX) : REQUEST_BYTES_MAX;
     if ((request->record_count != 1 && !request->pipelined) ||
         request->offset % RECORD_ALIGN != 0 || request->request_bytes % RECORD_ALIGN != 0 ||
-        request->request_bytes > record_body_bytes(RECORD_BYTES_MAX)) {
+        request->request_bytes > bytes_max) {
         return false;
     }
     if (payload_bytes == 0 || request->offset >= request->request_bytes ||

@@ -6,8 +6,8 @@ example_kv = executable(
   include_directories: include_directories('../../engine/client'), link_with: libthole,
 )
 cluster_tests = [
-  'addresses', 'backup', 'behind', 'bench', 'change_refusals', 'changes', 'devices', 'disk',
-  'ethernet', 'faults', 'frame_sizes', 'full', 'group_commands', 'hang', 'history', 'hosts',
+  'addresses', 'backup', 'batches', 'behind', 'bench', 'change_refusals', 'changes', 'devices',
+  'disk', 'ethernet', 'faults', 'frame_sizes', 'full', 'group_commands', 'hang', 'history', 'hosts',
   'identity', 'interrupts', 'joining', 'kv', 'lab', 'leader', 'level', 'library', 'lock', 'log',
   'machine_died', 'members', 'mend', 'messages', 'metrics', 'network', 'node_groups', 'partitions',
   'ports', 'positions', 'processes', 'python', 'reads', 'records', 'recover', 'retention', 'routes',

@@ -28,6 +28,7 @@ import tempfile
 
 BUGS = [
     "accused_is_not_bound",  # A node that is told that its disk went back takes no vote bound.
+    "batch_divided",  # A writer may end a request within a large batch.
     "cut_at_first_bad",  # The log is cut at the first bad record.
     "foreign_frame_believed",  # A frame with the id of a peer counts, wherever it comes from.
     "mended_in_new_epoch",  # An entry is put in its place under an epoch that is not durable.

@@ -2,7 +2,7 @@
  *
  * Each entry arrives once, in order, when the first node applies it. Everything that no correct
  * leader writes is a violation: a repeated number, a gap, a record of a fenced writer or of a
- * session that was never registered, and a record against its condition.
+ * session that was never registered, a record against its condition, and a part of a batch.
  */
 #include "tests/sim/sim.h"
 
@@ -28,6 +28,7 @@ void ledger_reset(struct sim *sim)
     ledger->chunk_count = 1;
     ledger->slot_count = 0;
     ledger->table_sum = 0;
+    ledger->batch_is_open = false;
 }
 
 bool ledger_is_nearly_full(const struct sim *sim)
@@ -105,6 +106,7 @@ void ledger_send(struct sim *sim, const struct sim_sending *sending)
             .payload = sending->payload,
             .expected_offset = sending->expected_offset,
             .epoch = sending->epoch,
+            .batch_rest = sending->batch_rest,
             .sent = true,
             .conditional = sending->conditional,
         };
@@ -439,6 +441,17 @@ static void condition_check(struct sim *sim, const struct sim_record *record, bo
     sim->totals->covers.conditions_held += holds && record->conditional;
 }
 
+static void batch_check(struct sim *sim, const struct sim_record *record)
+{
+    struct sim_ledger *ledger = &sim->ledger;
+    if (ledger->batch_is_open && record->payload != ledger->batch_payload) {
+        sim_violation(sim, "the record at offset %" PRIu64 " interrupts a batch", sim->offset_end);
+    }
+    sim->totals->covers.batches += ledger->batch_is_open && record->batch_rest == 0;
+    ledger->batch_is_open = record->batch_rest > 0;
+    ledger->batch_payload = record->payload + 1;
+}
+
 static void append_apply(struct sim *sim,
                          const uint8_t *entry,
                          const struct record_header *header,
@@ -448,6 +461,7 @@ static void append_apply(struct sim *sim,
     struct sim_stream *stream = stream_of_record(sim, header->session, header->sequence, "appends");
     struct sim_record *record = record_of(sim, stream, header->sequence, "appends");
     condition_check(sim, record, true);
+    batch_check(sim, record);
     entry_body_read(entry, payload_offset, payload, header->bytes);
     if (header->bytes != record_bytes(sim, record->payload) ||
         !record_is(sim, record->payload, payload, header->bytes)) {
@@ -484,6 +498,9 @@ static void refused_apply(struct sim *sim,
         struct sim_record *record = record_of(sim, stream, header->sequence + i, "refuses");
         if (i == 0) {
             condition_check(sim, record, false);
+        }
+        if (i + record->batch_rest >= body.count) {
+            sim_violation(sim, "the log refuses a part of a batch");
         }
         record->outcome = SIM_REFUSED_RECORD;
         record->offset = body.tail_offset;
@@ -575,6 +592,9 @@ void ledger_apply(struct sim *sim, const uint8_t *entry)
     if (sim->offset_end != header->first_offset + header->record_count) {
         sim_violation(sim, "entry %" PRIu64 " has another number of records than its header says",
                       header->index);
+    }
+    if (sim->ledger.batch_is_open) {
+        sim_violation(sim, "entry %" PRIu64 " ends within a batch", header->index);
     }
     /* No further request of a burst would have fitted. */
     sim->totals->covers.crowded_entries +=

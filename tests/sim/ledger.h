@@ -33,7 +33,8 @@ struct sim_record {
     uint64_t offset;  /* Appended: its offset. Refused: the tail at that time. */
     uint64_t payload; /* See record.c. */
     uint64_t expected_offset;
-    uint32_t epoch; /* Of the writer that sent this payload. */
+    uint32_t epoch;      /* Of the writer that sent this payload. */
+    uint16_t batch_rest; /* So many records of its batch follow it. */
     uint8_t outcome;
     uint8_t reply;
     bool sent;
@@ -90,6 +91,9 @@ struct sim_offset {
 
 struct sim_ledger {
     uint64_t offset_end; /* One above the last committed record. */
+    /* The record that must get the next offset, in the same entry: it continues a batch. */
+    uint64_t batch_payload;
+    bool batch_is_open;
     uint32_t stream_count;
     uint32_t register_count;
     uint32_t incarnation_count;

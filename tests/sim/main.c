@@ -45,7 +45,7 @@ static const char *const wanted_states[] = {
     "fetched_in_pieces", "fetched_at_tail", "fetched_from_chosen", "fetches_paused",
     "fetches_completed", "fetches_trimmed", "requests_spanning", "request_pieces", "receipts",
     "frames_too_new", "read_streams", "read_repairs", "read_frames", "read_proofs",
-    "read_blocks", "locks_acquired", "locks_broken", NULL,
+    "read_blocks", "locks_acquired", "locks_broken", "batches", "batches_unsupported", NULL,
 };
 static const char *const wanted_rare_states[] = {
     "mend_denials", NULL,

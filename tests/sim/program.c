@@ -45,7 +45,8 @@ uint64_t program_new_id(struct sim *sim, struct sim_program *program)
 }
 
 /* Its configuration file lists the present members. */
-static void client_configure(struct sim *sim, struct client_config *config)
+static void
+client_configure(struct sim *sim, struct sim_program *program, struct client_config *config)
 {
     struct prng *prng = &sim->random_client;
     *config = (struct client_config){
@@ -56,7 +57,8 @@ static void client_configure(struct sim *sim, struct client_config *config)
         .follows_members = true,
     };
     config->seed = prng_next(prng);
-    config->negotiates = prng_below(prng, 8) > 0;
+    program->is_older = prng_below(prng, 8) == 0;
+    config->negotiates = !program->is_older;
     for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
         if (members_include(sim, i)) {
             config->nodes[config->node_count++] =
@@ -82,7 +84,7 @@ static void program_start(struct sim *sim, struct sim_program *program)
     locking_start(sim, program);
     writing_choose_name(sim, program);
     struct client_config config;
-    client_configure(sim, &config);
+    client_configure(sim, program, &config);
     identity_start(sim, program, &config);
     config.id = program_new_id(sim, program);
     program->client = client_init(&program->mem, &config, &program->nic.nic);

@@ -18,6 +18,7 @@ struct sim_accepted {
     uint64_t session; /* As in its request; 0: it was not sent. */
     uint64_t sequence;
     uint32_t epoch;
+    uint16_t batch_rest; /* So many records of its batch follow it. */
     bool conditional;
     bool starts_call;
     bool has_admission; /* Its first request had an admission number. */
@@ -35,6 +36,7 @@ struct sim_writing {
     uint64_t offset_end;   /* One above the last offset that an outcome named. */
     uint64_t reopen_ns;    /* The writer has stopped, and stays so until then; 0: it has not. */
     uint64_t goal;         /* Liveness: a record from this one on must commit; SIM_NEVER: none. */
+    bool has_batched;      /* The writer has accepted a batch. */
     bool call_is_refused;  /* A record of the last reported call failed its condition. */
     uint32_t name_bytes;
     char name[SESSION_NAME_MAX + 1];
@@ -98,6 +100,7 @@ struct sim_history {
 struct sim_program {
     uint32_t number;
     uint32_t incarnation;
+    bool is_older;         /* Its client acts like one of an older version. */
     struct client *client; /* NULL: the program has not started. */
     struct mem mem;
     uint8_t *memory;

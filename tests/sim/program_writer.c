@@ -82,6 +82,7 @@ void writing_start(struct sim *sim, struct sim_program *program)
     writing->offset_end = 0;
     writing->goal = SIM_NEVER;
     writing->call_is_refused = false;
+    writing->has_batched = false;
     incarnation_begin(sim, program);
 }
 
@@ -107,6 +108,33 @@ static bool reopen_if_due(struct sim *sim, struct sim_program *program)
 
 /* ---- Appending. ---- */
 
+/* Offer as many of the records as one batch can have. Returns how many were accepted. */
+static uint32_t append_batch(struct sim *sim,
+                             struct sim_writing *writing,
+                             const struct client_record *records,
+                             uint32_t count,
+                             uint64_t expected_offset)
+{
+    uint32_t taken = 0;
+    for (uint32_t bytes = 0; taken < count && taken < REQUEST_RECORDS_MAX; taken++) {
+        bytes += record_body_bytes(records[taken].bytes);
+        if (bytes > writer_batch_bytes_max(writing->writer)) {
+            break;
+        }
+    }
+    bool is_accepted = writer_append_batch(writing->writer, sim->now_ns, records, taken,
+                                           expected_offset == SIM_NEVER ? NULL : &expected_offset);
+    writing->has_batched |= is_accepted;
+    return is_accepted ? taken : 0;
+}
+
+/* Batches stop a writer that meets an older node, so they are rare while there may be one. */
+static bool draws_batch(struct sim *sim)
+{
+    uint32_t ppm = sim->swarm.batch_ppm / (upgrade_is_done(sim) ? 1 : 20);
+    return !sim->calm && ppm > 0 && sim_happens(&sim->random_client, ppm);
+}
+
 /* One call of the writer, with at most `count` records. `expected_offset`: SIM_NEVER for none. */
 static void
 append(struct sim *sim, struct sim_program *program, uint32_t count, uint64_t expected_offset)
@@ -125,15 +153,19 @@ append(struct sim *sim, struct sim_program *program, uint32_t count, uint64_t ex
         record_fill(sim, payload, bytes + at, records[filled].bytes);
         at += records[filled].bytes;
     }
-    uint32_t accepted = conditional ? writer_append_expecting(writing->writer, sim->now_ns, records,
-                                                              filled, expected_offset)
-                                    : writer_append(writing->writer, sim->now_ns, records, filled);
+    bool is_batch = !program->is_older && draws_batch(sim);
+    uint32_t accepted = is_batch ? append_batch(sim, writing, records, filled, expected_offset)
+                        : conditional
+                            ? writer_append_expecting(writing->writer, sim->now_ns, records, filled,
+                                                      expected_offset)
+                            : writer_append(writing->writer, sim->now_ns, records, filled);
     sim->totals->covers.writers_filled += accepted < filled;
     for (uint32_t i = 0; i < accepted; i++) {
         *accepted_at(writing, writing->accepted++) = (struct sim_accepted){
             .payload = program->next_payload++,
             .expected_offset = conditional ? expected_offset + i : 0,
             .accepted_ns = sim->now_ns,
+            .batch_rest = (uint16_t)(is_batch ? accepted - i - 1 : 0),
             .conditional = conditional,
             .starts_call = i == 0,
         };
@@ -208,6 +240,7 @@ void writing_sent(struct sim *sim, struct sim_program *program, const struct wir
                              .payload = record->payload,
                              .expected_offset = record->expected_offset,
                              .epoch = record->epoch,
+                             .batch_rest = record->batch_rest,
                              .conditional = record->conditional,
                          });
     }
@@ -366,6 +399,10 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
     case WRITER_FULL: /* Only an operator can make room for a name. */
         writing->goal = writer_names_max(writer) != 0 ? SIM_NEVER : writing->goal;
         covers->writers_full++;
+        break;
+    case WRITER_UNSUPPORTED:
+        has_reason = writing->has_batched && sim->upgrade_ns != 0;
+        covers->batches_unsupported++;
         break;
     case WRITER_REFUSED:
     case WRITER_GAP:

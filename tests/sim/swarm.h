@@ -90,6 +90,7 @@ struct sim_swarm {
     bool herd_named;
     uint32_t burst_ppm; /* A program appends up to burst_max records at once. */
     uint32_t burst_max;
+    uint32_t batch_ppm; /* The records that a program appends at once are a batch. */
     uint32_t fetch_ppm; /* A program begins, pauses or resumes a fetch. */
     uint32_t lock_ppm;  /* A program appends only while it holds the lock. */
     bool has_keys;      /* keys.c seals all frames. */

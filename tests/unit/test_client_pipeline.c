@@ -262,6 +262,57 @@ static void older_leader_gets_large_requests_in_pieces(void **state)
     client_world_close(c);
 }
 
+/* Offer a batch of `count` records of `bytes` each to the first writer. */
+static bool offer_batch(struct client_world *c, uint32_t count, uint32_t bytes)
+{
+    static const uint8_t payload[RECORD_BYTES_MAX];
+    struct client_record records[REQUEST_RECORDS_MAX];
+    for (uint32_t i = 0; i < count; i++) {
+        records[i] = (struct client_record){payload, bytes};
+    }
+    return writer_append_batch(c->clients[0].writer, c->w->now_ns, records, count, NULL);
+}
+
+static void finish(struct client_world *c)
+{
+    while (writer_pending(c->clients[0].writer) > 0) {
+        run(c, 1);
+    }
+}
+
+static void batch_beyond_the_window_is_one_request_and_small_ones_share_requests(void **state)
+{
+    (void)state;
+    struct client_world *c = open_writers(1);
+    assert_true(offer_batch(c, REQUEST_RECORDS_MAX, 32));
+    finish(c);
+    assert_int_equal(sum_of(c).requests_sent, 1);
+    for (uint32_t i = 0; i < 100; i++) {
+        assert_true(offer_batch(c, 3, 8));
+    }
+    finish(c);
+    assert_int_equal(sum_of(c).requests_sent, 2);
+    assert_log_has(c, REQUEST_RECORDS_MAX + 300);
+    client_world_close(c);
+}
+
+static void older_leader_gets_the_records_before_a_batch_and_no_part_of_it(void **state)
+{
+    (void)state;
+    static const uint32_t levels[WORLD_NODES] = {0, LEVEL_MEMBERS, 0};
+    struct client_world *c = client_world_open(world_open_levels(levels), 1, 1);
+    transfer(c, 1);
+    c->clients[0].may_fail = true;
+    client_world_offer(c, 5, 100);
+    assert_true(offer_batch(c, 40, 100));
+    finish(c);
+    assert_int_equal(writer_state(c->clients[0].writer), WRITER_UNSUPPORTED);
+    assert_int_equal(c->clients[0].failure.result, WRITER_UNSENT);
+    assert_int_equal(c->clients[0].failure.count, 40);
+    assert_log_has(c, 5);
+    client_world_close(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -277,6 +328,8 @@ int main(void)
         cmocka_unit_test(admission_number_of_a_new_leader_does_not_shrink_the_window),
         cmocka_unit_test(writer_that_knows_the_versions_learns_the_admission_number_in_time),
         cmocka_unit_test(older_leader_gets_large_requests_in_pieces),
+        cmocka_unit_test(batch_beyond_the_window_is_one_request_and_small_ones_share_requests),
+        cmocka_unit_test(older_leader_gets_the_records_before_a_batch_and_no_part_of_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

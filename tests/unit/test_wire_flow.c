@@ -199,7 +199,7 @@ static void only_a_pipelined_request_has_several_records_in_fragments(void **sta
     assert_int_equal(decode(frame), OK);
     assert_int_equal(decode_with(frame, 126, 0, 1), BAD);
     frame.request.record_count = REQUEST_RECORDS_MAX;
-    frame.request.request_bytes = record_body_bytes(RECORD_BYTES_MAX);
+    frame.request.request_bytes = REQUEST_BYTES_MAX;
     assert_int_equal(decode(frame), OK);
     assert_int_equal(decode_with(frame, 116, REQUEST_RECORDS_MAX + 1, 4), BAD);
     assert_int_equal(decode_with(frame, 120, frame.request.request_bytes + 8, 4), BAD);

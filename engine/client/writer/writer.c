@@ -76,6 +76,11 @@ void writer_reopen(struct writer *writer, uint64_t id)
 
 #define NO_CONDITION UINT64_MAX
 
+static bool accepts_records(const struct writer *writer)
+{
+    return !writer_is_stopped(writer) && writer->stop_state == WRITER_IDLE;
+}
+
 static uint32_t accept_records(struct writer *writer,
                                uint64_t now_ns,
                                const struct client_record *records,
@@ -83,7 +88,7 @@ static uint32_t accept_records(struct writer *writer,
                                uint64_t expected_offset)
 {
     ASSERT(now_ns > 0);
-    if (writer_is_stopped(writer) || writer->stop_state != WRITER_IDLE) {
+    if (!accepts_records(writer)) {
         return 0;
     }
     uint64_t mark = wait_limit_mark(&writer->limit, now_ns);
@@ -123,6 +128,36 @@ uint32_t writer_append_expecting(struct writer *writer,
     return accept_records(writer, now_ns, records, count, expected_offset);
 }
 
+uint32_t writer_batch_bytes_max(const struct writer *writer)
+{
+    uint32_t bytes = writer->queue.bytes_max;
+    return bytes < REQUEST_BYTES_MAX ? bytes : REQUEST_BYTES_MAX;
+}
+
+bool writer_append_batch(struct writer *writer,
+                         uint64_t now_ns,
+                         const struct client_record *records,
+                         uint32_t count,
+                         const uint64_t *expected_offset)
+{
+    ASSERT(count >= 1);
+    ASSERT(count <= REQUEST_RECORDS_MAX);
+    uint32_t bytes = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        bytes += record_body_bytes(records[i].bytes);
+    }
+    ASSERT(bytes <= writer_batch_bytes_max(writer));
+    if (!accepts_records(writer) || !writer_queue_reserve(&writer->queue, count, bytes)) {
+        return false;
+    }
+    uint32_t accepted = expected_offset == NULL ? writer_append(writer, now_ns, records, count)
+                                                : writer_append_expecting(writer, now_ns, records,
+                                                                          count, *expected_offset);
+    ASSERT(accepted == count);
+    writer_slot_of(writer, writer->queue.tail - count)->batch_bytes = (uint16_t)bytes;
+    return true;
+}
+
 /* ---- Outcomes. ---- */
 
 /* Set the result of a record that is not settled when the writer stops. */
@@ -151,6 +186,20 @@ static void settle_unanswered(struct writer_slot *slot, enum wire_status status,
     slot->state = SLOT_SETTLED;
 }
 
+/* If the newest request was always withheld, its records count as never sent. */
+static void withdraw_unsent(struct writer *writer)
+{
+    if (writer->request_head == writer->request_tail) {
+        return;
+    }
+    const struct writer_request *request = writer_request_at(writer, writer->request_tail - 1);
+    for (uint32_t i = 0; request->sends == 0 && i < request->pending; i++) {
+        struct writer_slot *slot = writer_slot_of(writer, request->first_number + i);
+        slot->state = SLOT_WAITING;
+        slot->sequence = 0;
+    }
+}
+
 void writer_stop(struct writer *writer,
                  enum writer_state state,
                  enum wire_status status,
@@ -158,6 +207,7 @@ void writer_stop(struct writer *writer,
 {
     ASSERT(!writer_is_stopped(writer));
     struct writer_queue *queue = &writer->queue;
+    withdraw_unsent(writer);
     for (uint64_t number = queue->head; number < queue->tail; number++) {
         settle_unanswered(writer_slot_of(writer, number), status, detail);
     }
@@ -167,6 +217,18 @@ void writer_stop(struct writer *writer,
     writer->stop_status = status;
     writer->stop_detail = detail;
     ASSERT(writer_is_stopped(writer));
+}
+
+void writer_stop_when_answered(struct writer *writer,
+                               enum writer_state state,
+                               enum wire_status status,
+                               uint64_t detail)
+{
+    if (writer->stop_state == WRITER_IDLE) {
+        writer->stop_state = state;
+        writer->stop_status = status;
+        writer->stop_detail = detail;
+    }
 }
 
 struct writer_outcome writer_refusal(const struct writer *writer)
@@ -248,8 +310,12 @@ static uint32_t report_settled(struct writer *writer, writer_done done, void *co
     return outcomes;
 }
 
-static bool is_all_answered(struct writer *writer)
+/* Whether the wait of writer_stop_when_answered() is over. */
+static bool is_due_to_stop(struct writer *writer)
 {
+    if (writer->stop_state == WRITER_IDLE || writer_is_stopped(writer)) {
+        return false;
+    }
     for (uint64_t at = writer->request_head; at < writer->request_tail; at++) {
         if (writer_request_at(writer, at)->pending > 0) {
             return false;
@@ -294,12 +360,13 @@ uint32_t writer_poll(struct writer *writer, uint64_t now_ns, writer_done done, v
     if (outcomes > 0) {
         wait_limit_allow_absence(&writer->limit);
     }
-    if (writer->stop_state != WRITER_IDLE && is_all_answered(writer)) {
-        writer_stop(writer, writer->stop_state, writer->stop_status, writer->stop_detail);
-    } else if (has_timed_out(writer)) {
+    if (!is_due_to_stop(writer) && has_timed_out(writer)) {
         time_out(writer);
-    } else {
+    } else if (!is_due_to_stop(writer)) {
         work += writer_send(writer);
+    }
+    if (is_due_to_stop(writer)) {
+        writer_stop(writer, writer->stop_state, writer->stop_status, writer->stop_detail);
     }
     return work + report_settled(writer, done, context);
 }

@@ -7,6 +7,9 @@
  * the log once or not at all, and never before an earlier one, even if frames are lost, repeated or
  * late.
  *
+ * The leader puts all records of a request into one entry. So a *batch* is atomic because the
+ * writer never divides it among requests.
+ *
  * Every accepted record has exactly one outcome. Outcomes are reported in the order in which the
  * records were accepted. The writer never gives a number that it has sent to another record in the
  * same epoch of the session. If it cannot continue, it stops. writer_reopen() then starts a new
@@ -26,19 +29,23 @@ enum writer_state {
     WRITER_OPENING, /* It waits for the cluster to open the session. */
     WRITER_OPEN,
     /* The writer has stopped. It accepts and sends no records until writer_reopen(). */
-    WRITER_FENCED,    /* Another writer has opened the session. */
-    WRITER_EXPIRED,   /* The session does not exist any more, or the nodes serve another log. */
-    WRITER_FULL,      /* The log is full, or the cluster remembers no further session name. */
-    WRITER_GAP,       /* writer_set_first() skipped numbers. `detail` is the expected number. */
-    WRITER_REFUSED,   /* A condition did not hold, and stops_at_refused is set. */
-    WRITER_TIMED_OUT, /* The time limit of a record has passed. */
+    WRITER_FENCED,  /* Another writer has opened the session. */
+    WRITER_EXPIRED, /* The session does not exist any more, or the nodes serve another log. */
+    WRITER_FULL,    /* The log is full, or the cluster remembers no further session name. */
+    /* writer_set_first() skipped numbers, or a batch would have both used and new ones. `detail` is
+     * the expected number. */
+    WRITER_GAP,
+    WRITER_REFUSED,     /* A condition did not hold, and stops_at_refused is set. */
+    WRITER_TIMED_OUT,   /* The time limit of a record has passed. */
+    WRITER_UNSUPPORTED, /* A batch is next, and the presumed leader has an older version. */
 };
 
 enum writer_result {
     WRITER_COMMITTED, /* On stable storage at a quorum, at its offset. */
     /* The record is not in the log and never will be. `status` is the reason. */
     WRITER_REJECTED,
-    WRITER_UNSENT,  /* Never sent, so not in the log. `status` is the reason; WIRE_OK: a timeout. */
+    /* Never sent, so not in the log. `status` is the reason; WIRE_OK: the writer's state is. */
+    WRITER_UNSENT,
     WRITER_UNKNOWN, /* Sent, but it is not known whether it is in the log. `status` as above. */
 };
 
@@ -111,6 +118,18 @@ MUST_USE uint32_t writer_append_expecting(struct writer *writer,
                                           const struct client_record *records,
                                           uint32_t count,
                                           uint64_t expected_offset);
+
+/* Accept all of the records as one batch, or none if there is no room. A batch is committed at
+ * adjacent offsets or not at all. It has 1 to REQUEST_RECORDS_MAX records, and up to
+ * writer_batch_bytes_max() by record_body_bytes(). `expected_offset` may be NULL. */
+MUST_USE bool writer_append_batch(struct writer *writer,
+                                  uint64_t now_ns,
+                                  const struct client_record *records,
+                                  uint32_t count,
+                                  const uint64_t *expected_offset);
+
+/* REQUEST_BYTES_MAX, unless the writer has less memory than that. */
+uint32_t writer_batch_bytes_max(const struct writer *writer);
 
 /* Process replies, send requests, and call `done` for records with an outcome. `done` may append
  * records, but call no other function of the writer. Returns the amount of work done. */

@@ -207,18 +207,6 @@ static void refuse_rest(struct writer *writer, uint64_t detail)
     }
 }
 
-static void stop_when_answered(struct writer *writer,
-                               enum writer_state state,
-                               enum wire_status status,
-                               uint64_t detail)
-{
-    if (writer->stop_state == WRITER_IDLE) {
-        writer->stop_state = state;
-        writer->stop_status = status;
-        writer->stop_detail = detail;
-    }
-}
-
 /* Records of the request at `queue_index` were settled. */
 static void note_answer(struct writer *writer, uint64_t queue_index)
 {
@@ -270,7 +258,7 @@ static void settle(struct writer *writer, const struct span *span, const struct 
             refuse_rest(writer, reply->detail);
         }
         if (writer->config.stops_at_refused) {
-            stop_when_answered(writer, WRITER_REFUSED, WIRE_CONDITION, reply->detail);
+            writer_stop_when_answered(writer, WRITER_REFUSED, WIRE_CONDITION, reply->detail);
         }
     }
 }
@@ -294,7 +282,7 @@ static void mark_full(struct writer *writer, uint64_t queue_index, bool is_certa
             request->full++;
         }
     }
-    stop_when_answered(writer, WRITER_FULL, WIRE_FULL, 0);
+    writer_stop_when_answered(writer, WRITER_FULL, WIRE_FULL, 0);
 }
 
 /* Whether this WIRE_FULL excludes every copy of the request. An older leader promises nothing about

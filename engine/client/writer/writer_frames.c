@@ -6,6 +6,7 @@
  *
  * An older leader drops a request with several records and several frames. It gets such a request
  * in pieces, one at a time, so that the session's runs still cover all records without an outcome.
+ * Pieces would break a batch, so the writer withholds batches from such a leader.
  */
 #include "engine/client/writer/writer_internal.h"
 
@@ -17,8 +18,13 @@ static uint32_t frame_count(const struct writer *writer, uint32_t bytes)
 
 static uint64_t all_frames(const struct writer *writer, uint32_t bytes)
 {
-    _Static_assert(WRITER_BYTES_MIN / FRAGMENT_BYTES_MIN + 1 < 64, "a set of frames is one word");
-    return (1ull << frame_count(writer, bytes)) - 1;
+    _Static_assert(REQUEST_BYTES_MAX <= 64 * FRAGMENT_BYTES_MIN, "a set of frames is one word");
+    return UINT64_MAX >> (64 - frame_count(writer, bytes));
+}
+
+static bool must_withhold(const struct writer *writer, const struct writer_request *request)
+{
+    return !writer->pipelines && request->pending > 0 && request->has_batches;
 }
 
 static bool needs_pieces(const struct writer *writer, const struct writer_request *request)
@@ -36,7 +42,7 @@ uint64_t writer_sendable_end(const struct writer *writer)
         if (writer->silent_leader != 0 && request->pending > 0) {
             return at + 1;
         }
-        if (needs_pieces(writer, request)) {
+        if (must_withhold(writer, request) || needs_pieces(writer, request)) {
             return is_first ? at + 1 : at;
         }
         is_first = is_first && request->pending == 0;
@@ -106,6 +112,12 @@ send_frames(struct writer *writer, const struct writer_request *request, uint64_
 
 void writer_send_request(struct writer *writer, struct writer_request *request)
 {
+    request->due = false;
+    request->sent_ns = writer->now_ns; /* Also a withheld request times out at a silent node. */
+    request->is_withheld = must_withhold(writer, request);
+    if (UNLIKELY(request->is_withheld)) {
+        return;
+    }
     uint64_t all = all_frames(writer, request->bytes);
     if (UNLIKELY(needs_pieces(writer, request))) {
         struct writer_request piece = next_piece(writer, request);
@@ -122,9 +134,7 @@ void writer_send_request(struct writer *writer, struct writer_request *request)
     uint64_t admission = client_admission(writer->client);
     request->admission = admission > request->admission ? admission : request->admission;
     request->has_plain_copy = request->has_plain_copy || !writer->pipelines;
-    request->due = false;
     request->timed_out = false;
-    request->sent_ns = writer->now_ns;
     writer->used_ns = writer->now_ns;
     request->send_number = ++writer->send_number;
     writer->counters.requests_repeated += request->sends > 0;

@@ -41,6 +41,8 @@ struct writer_request {
     bool has_loss;       /* It is repeated, or was last, because a frame was lost. */
     bool timed_out;      /* Since it was last sent. */
     bool is_held;        /* The leader has all of its frames, and waits for an earlier request. */
+    bool has_batches;    /* It consists of whole batches, so it is never sent in pieces. */
+    bool is_withheld;    /* It has batches, and the presumed leader is not known to accept them. */
     bool conditional;
     uint64_t expected_offset;
 };
@@ -127,6 +129,12 @@ void writer_stop(struct writer *writer,
                  enum writer_state state,
                  enum wire_status status,
                  uint64_t detail);
+
+/* The same, as soon as all requests in flight are answered. No new request is sent. */
+void writer_stop_when_answered(struct writer *writer,
+                               enum writer_state state,
+                               enum wire_status status,
+                               uint64_t detail);
 
 /* ---- writer_send.c ---- */
 

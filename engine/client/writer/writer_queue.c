@@ -57,6 +57,16 @@ static bool find_room(const struct writer_queue *queue, uint32_t bytes, uint32_t
     return bytes <= begin;
 }
 
+bool writer_queue_reserve(struct writer_queue *queue, uint32_t count, uint32_t bytes)
+{
+    uint32_t at;
+    if (queue->tail - queue->head + count > queue->records_max || !find_room(queue, bytes, &at)) {
+        return false;
+    }
+    queue->end_at = at;
+    return true;
+}
+
 struct writer_slot *writer_queue_push(struct writer_queue *queue,
                                       const struct client_record *record)
 {
@@ -76,7 +86,7 @@ struct writer_slot *writer_queue_push(struct writer_queue *queue,
     }
     queue->end_at = at + bytes;
     struct writer_slot *slot = &queue->slots[queue->tail++ & queue->mask];
-    *slot = (struct writer_slot){.at = at, .bytes = bytes, .state = SLOT_WAITING};
+    *slot = (struct writer_slot){.at = at, .bytes = (uint16_t)bytes, .state = SLOT_WAITING};
     return slot;
 }
 

@@ -23,7 +23,8 @@ struct writer_slot {
     uint64_t sequence; /* 0: none yet. */
     uint64_t value; /* The expected offset; in SLOT_SETTLED the offset or the outcome's detail. */
     uint32_t at;    /* The offset in the queue's bytes. */
-    uint32_t bytes; /* record_body_bytes() */
+    uint16_t bytes; /* record_body_bytes() */
+    uint16_t batch_bytes; /* Of all records of the batch that begins here; 0: none begins. */
     enum slot_state state;
     enum writer_result result;
     enum wire_status status;
@@ -54,6 +55,10 @@ void writer_queue_init(struct writer_queue *queue,
 struct writer_slot *writer_queue_push(struct writer_queue *queue,
                                       const struct client_record *record);
 
+/* Whether there is room for `count` adjacent records with `bytes` in all. If so, the caller must
+ * push them next. */
+MUST_USE bool writer_queue_reserve(struct writer_queue *queue, uint32_t count, uint32_t bytes);
+
 /* Remove the oldest record, which must be settled. */
 void writer_queue_pop(struct writer_queue *queue);
 
@@ -63,6 +68,12 @@ static inline struct writer_slot *writer_queue_slot(const struct writer_queue *q
     ASSERT(number >= queue->head);
     ASSERT(number < queue->tail);
     return &queue->slots[number & queue->mask];
+}
+
+/* The bytes of the batch that begins with this record, or else of the record alone. */
+static inline uint32_t writer_slot_unit_bytes(const struct writer_slot *slot)
+{
+    return slot->batch_bytes != 0 ? slot->batch_bytes : slot->bytes;
 }
 
 /* Write the session's id and the sequence number into the header of a record. */

@@ -8,7 +8,8 @@
 
 #include <string.h>
 
-/* Of one request. Its entry then has room for the records that open a session. */
+/* Of one request, unless a batch alone has more. Its entry then has room for the records that open
+ * a session. */
 #define JOINED_RECORDS_MAX (REQUEST_RECORDS_MAX - 2u * SESSIONS_REPLACED_MAX)
 
 /* A window holds at least so many requests, so that one can travel while others commit. */
@@ -226,7 +227,8 @@ static bool has_next(const struct writer *writer)
 static bool window_is_full(const struct writer *writer)
 {
     uint32_t bytes = bytes_in_flight(writer);
-    uint32_t next_bytes = writer_queue_slot(&writer->queue, writer->queue.sent)->bytes;
+    uint32_t next_bytes =
+        writer_slot_unit_bytes(writer_queue_slot(&writer->queue, writer->queue.sent));
     return bytes > 0 && bytes + next_bytes > writer->window.bytes;
 }
 
@@ -279,20 +281,58 @@ static bool can_send_next(const struct writer *writer)
     return next_ns(writer) <= writer->now_ns;
 }
 
-/* Whether the next record can be added to a request of up to `room` bytes. */
-static bool may_join(const struct writer *writer,
-                     const struct writer_request *request,
-                     const struct writer_slot *slot,
-                     uint32_t room)
+/* The records of the next batch; 1 if the next record is in none. A request takes them together. */
+static uint32_t next_unit_count(const struct writer_queue *queue)
 {
-    if (request->count == JOINED_RECORDS_MAX || request->bytes + slot->bytes > room ||
-        slot->at != request->at + request->bytes) {
-        return false;
+    const struct writer_slot *first = writer_queue_slot(queue, queue->sent);
+    uint32_t count = 1;
+    for (uint32_t bytes = first->bytes; bytes < first->batch_bytes; count++) {
+        bytes += writer_queue_slot(queue, queue->sent + count)->bytes;
+    }
+    return count;
+}
+
+/* Whether the next `count` numbers are partly those of an earlier writer, and partly new. */
+static bool straddles_repeats(const struct writer *writer, uint32_t count)
+{
+    return writer->next_sequence < writer->repeats_end &&
+           writer->next_sequence + count > writer->repeats_end;
+}
+
+/* How many records to add next to a request of up to `room` bytes. 0: the request is complete. */
+static uint32_t
+joining_count(const struct writer *writer, const struct writer_request *request, uint32_t room)
+{
+    const struct writer_queue *queue = &writer->queue;
+    if (queue->sent == queue->tail || writer->next_sequence == writer->repeats_end) {
+        return 0;
+    }
+    const struct writer_slot *slot = writer_queue_slot(queue, queue->sent);
+    if (request->bytes + writer_slot_unit_bytes(slot) > room ||
+        slot->at != request->at + request->bytes ||
+        (slot->batch_bytes != 0) != request->has_batches) {
+        return 0;
     }
     if (slot->conditional != request->conditional || (slot->conditional && slot->starts_call)) {
-        return false;
+        return 0;
     }
-    return writer->next_sequence != writer->repeats_end;
+    uint32_t count = next_unit_count(queue);
+    bool fits = request->count + count <= JOINED_RECORDS_MAX && !straddles_repeats(writer, count);
+    return fits ? count : 0;
+}
+
+static void add_records(struct writer *writer, struct writer_request *request, uint32_t count)
+{
+    struct writer_queue *queue = &writer->queue;
+    for (uint32_t i = 0; i < count; i++) {
+        struct writer_slot *slot = writer_queue_slot(queue, queue->sent++);
+        ASSERT(slot->state == SLOT_WAITING);
+        slot->state = SLOT_SENT;
+        slot->sequence = writer->next_sequence++;
+        writer_queue_stamp(queue, slot, writer->session);
+        request->bytes += slot->bytes;
+    }
+    request->count += count;
 }
 
 /* Create a request with as many waiting records as fit. */
@@ -306,6 +346,7 @@ static struct writer_request *next_request(struct writer *writer)
         .first_sequence = writer->next_sequence,
         .at = first->at,
         .token = client_new_token(writer->client),
+        .has_batches = first->batch_bytes != 0,
         .conditional = first->conditional,
         .expected_offset = first->value,
         .begun_ns = writer->now_ns,
@@ -313,16 +354,10 @@ static struct writer_request *next_request(struct writer *writer)
         .due = true,
     };
     uint32_t room = request_room(writer, request->conditional);
-    do {
-        struct writer_slot *slot = writer_queue_slot(queue, queue->sent++);
-        ASSERT(slot->state == SLOT_WAITING);
-        slot->state = SLOT_SENT;
-        slot->sequence = writer->next_sequence++;
-        writer_queue_stamp(queue, slot, writer->session);
-        request->bytes += slot->bytes;
-        request->count++;
-    } while (queue->sent < queue->tail &&
-             may_join(writer, request, writer_queue_slot(queue, queue->sent), room));
+    for (uint32_t count = next_unit_count(queue); count > 0;
+         count = joining_count(writer, request, room)) {
+        add_records(writer, request, count);
+    }
     writer->begun_ns = writer->now_ns;
     request->pending = request->count;
     return request;
@@ -340,12 +375,42 @@ static uint32_t send_due(struct writer *writer)
     uint32_t work = 0;
     for (uint64_t at = writer->request_head, end = sendable_tail(writer); at < end; at++) {
         struct writer_request *request = writer_request_at(writer, at);
-        if (request->due && request->pending > 0) {
+        bool is_released = request->is_withheld && writer->pipelines;
+        if ((request->due || is_released) && request->pending > 0) {
             writer_send_request(writer, request);
             work++;
         }
     }
     return work;
+}
+
+static uint32_t send_new(struct writer *writer)
+{
+    uint32_t work = 0;
+    for (; can_send_next(writer); work++) {
+        if (UNLIKELY(straddles_repeats(writer, next_unit_count(&writer->queue)))) {
+            /* Other records may follow the used part of this batch already. */
+            writer_stop_when_answered(writer, WRITER_GAP, WIRE_GAP, writer->repeats_end);
+            break;
+        }
+        writer_send_request(writer, next_request(writer));
+    }
+    return work;
+}
+
+/* Whether the oldest unanswered request has batches, and the presumed leader is an older node. */
+static bool is_unsupported(struct writer *writer)
+{
+    if (LIKELY(writer->pipelines) || client_version_is_open(writer->client)) {
+        return false;
+    }
+    for (uint64_t at = writer->request_head; at < writer->request_tail; at++) {
+        const struct writer_request *request = writer_request_at(writer, at);
+        if (request->pending > 0) {
+            return request->has_batches;
+        }
+    }
+    return false;
 }
 
 static void check_timeouts(struct writer *writer)
@@ -440,14 +505,14 @@ uint32_t writer_send(struct writer *writer)
         return 0;
     }
     uint32_t work = send_due(writer);
-    while (can_send_next(writer)) {
-        writer_send_request(writer, next_request(writer));
-        work++;
-    }
+    work += send_new(writer);
     if (has_next(writer) && window_is_full(writer)) {
         writer->window.was_full = true;
     }
     client_flush(writer->client);
+    if (is_unsupported(writer)) {
+        writer_stop(writer, WRITER_UNSUPPORTED, WIRE_OK, 0);
+    }
     return work;
 }
 

@@ -15,6 +15,7 @@ struct append {
     uint64_t first;    /* The number of line 1 in the session; 0: not known yet. */
     uint64_t expected; /* With `expects`: the offset of line 1. */
     bool expects;
+    bool atomic; /* All lines are one batch. */
     bool json;
     struct thole *client;
 

@@ -31,6 +31,8 @@ static const char *append_where(const struct append *append, char *text)
     if (append->last_unknown < line) {
         (void)snprintf(text, APPEND_WHERE_BYTES, "%sline %" PRIu64 " and those after it are not%s",
                        before, line, log);
+    } else if (append->atomic) {
+        (void)snprintf(text, APPEND_WHERE_BYTES, "%sall lines may be%s, or none", before, log);
     } else if (append->last_unknown == line) {
         (void)snprintf(text, APPEND_WHERE_BYTES,
                        "%sline %" PRIu64 " may be%s, those after it are not", before, line, log);
@@ -140,6 +142,22 @@ static void full_fault(const struct append *append, const char *where, struct fa
               append->acked + 1, is_refused ? "refused" : "not acknowledged", where);
 }
 
+static void gap_fault(const struct append *append, const char *where, struct fault *fault)
+{
+    uint64_t next = append->failure.detail;
+    if (append->first > next) {
+        fault_set(fault, FAULT_FAILED,
+                  "--first skips numbers: session %s expects %" PRIu64 " next; %s",
+                  session_name(append), next, where);
+        return;
+    }
+    fault_set(fault, FAULT_FAILED,
+              "--atomic was refused: session %s has used the numbers of lines up to %" PRIu64
+              ", but not those of the others. No line is appended. Repeat the lines in their "
+              "earlier batches, or append new ones with --first %" PRIu64,
+              session_name(append), next - append->first, next);
+}
+
 void append_fault(const struct append *append, struct fault *fault)
 {
     char where[APPEND_WHERE_BYTES];
@@ -171,9 +189,13 @@ void append_fault(const struct append *append, struct fault *fault)
         condition_fault(append, where, fault);
         return;
     case THOLE_GAP:
-        fault_set(fault, FAULT_FAILED,
-                  "--first skips numbers: session %s expects %" PRIu64 " next; %s", session,
-                  outcome->detail, where);
+        gap_fault(append, where, fault);
+        return;
+    case THOLE_UNSUPPORTED:
+        fault_set(fault, outcome->outcome == THOLE_REFUSED ? FAULT_FAILED : FAULT_UNAVAILABLE,
+                  "node %u has a version before 0.3.0, and lacks --atomic; %s. Install this "
+                  "version on all nodes",
+                  client_leader(thole_core(append->client)), where);
         return;
     case THOLE_FENCED:
         fault_set(fault, FAULT_FAILED,

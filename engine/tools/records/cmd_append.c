@@ -35,6 +35,10 @@ static const struct option_row append_options[] = {
      "Append only if the first line gets this offset, and each further line the next one",
      OPTION_NUMBER(struct append, expected, 0, APPEND_NUMBER_MAX),
      OPTION_GIVEN(struct append, expects)},
+    {"atomic", NULL,
+     "Append all lines at adjacent offsets, or none: up to 1024 lines and 65120 bytes, with 24 to "
+     "31 bytes more for each line",
+     OPTION_SWITCH(struct append, atomic)},
     {"timeout", "DURATION", "Give up when a line is not acknowledged within this time (30s)",
      OPTION_DURATION(struct append, options.timeout_ns, 1, UINT64_MAX)},
     {"json", NULL, "Print {\"offset\":N} for each line", OPTION_SWITCH(struct append, json),
@@ -80,6 +84,37 @@ static int refill(struct append *append, struct fault *fault)
     return fault->code;
 }
 
+/* Read all of stdin as one batch, and refuse one that is too large. Returns the fault's code. */
+static int read_batch(struct append *append, struct fault *fault)
+{
+    _Static_assert(LINES_BYTES > REQUEST_BYTES_MAX, "an input that fills the buffer is too large");
+    int result = lines_read_all(&append->lines);
+    if (result != 0) {
+        return fault_set(fault, FAULT_ENVIRONMENT, "cannot read stdin: %s; no line is appended",
+                         strerror(-result));
+    }
+    uint32_t count = lines_next(&append->lines, append->records, REQUEST_RECORDS_MAX + 1);
+    uint32_t bytes = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        bytes += record_body_bytes(append->records[i].bytes);
+        if (i == REQUEST_RECORDS_MAX || bytes > REQUEST_BYTES_MAX) {
+            return fault_set(fault, FAULT_FAILED,
+                             "line %u exceeds the limit of --atomic: %u lines and %u bytes, with "
+                             "24 to 31 bytes more for each line. No line is appended. Divide the "
+                             "input, or leave out --atomic",
+                             i + 1, REQUEST_RECORDS_MAX, REQUEST_BYTES_MAX);
+        }
+    }
+    if (append->lines.too_long) {
+        return fault_set(fault, FAULT_FAILED,
+                         "line %u is longer than %u bytes, the limit of a record. No line is "
+                         "appended",
+                         count + 1, RECORD_BYTES_MAX);
+    }
+    append->record_count = count;
+    return 0;
+}
+
 /* Pass lines to the library until it is full or stdin has none. Returns how many. */
 static uint32_t pass_lines(struct append *append, struct fault *fault)
 {
@@ -90,6 +125,7 @@ static uint32_t pass_lines(struct append *append, struct fault *fault)
             .records = append->records + append->record_next,
             .count = append->record_count - append->record_next,
             .expected_offset = append->expects ? &expected : NULL,
+            .is_batch = append->atomic,
         };
         int result = thole_append_burst(append->client, clock_now_ns(), &burst);
         if (result == -ESHUTDOWN && append->settled == append->accepted) {
@@ -150,7 +186,9 @@ static int append_run(void *arguments)
         append->options.timeout_ns = APPEND_TIMEOUT_NS;
     }
     append->search_offset = THOLE_START;
+    append->lines.fd = STDIN_FILENO;
     if (groups_config(append->options.config_path, &config, &fault) != 0 ||
+        (append->atomic && read_batch(append, &fault) != 0) ||
         connect_open(&append->options, &setup, &append->client, &fault) != 0) {
         return command_fail(&fault);
     }
@@ -158,7 +196,6 @@ static int append_run(void *arguments)
         int result = thole_set_first(append->client, append->first);
         ASSERT(result == 0);
     }
-    append->lines.fd = STDIN_FILENO;
     /* Each write then ends with a whole offset, also if the command is killed. */
     (void)setvbuf(stdout, NULL, _IONBF, 0);
     append_lines(append, &fault);
@@ -186,8 +223,9 @@ const struct command command_append = {
         "the --timeout of a line has passed. Stops at the first line that is refused, and names it."
         "\vExit codes: 0 every line is appended; 1 a line was refused (--expect did not hold, "
         "another writer has opened the session, the log is full, the cluster remembers no further "
-        "session name, or the line is longer than 60000 bytes); 4 a line was not acknowledged in "
-        "time. A message on stderr says which lines are in the log, which are not, and which may "
+        "session name, the line is longer than 60000 bytes, or the input is too large for "
+        "--atomic); 4 a line was not acknowledged in time. A message on stderr says which lines "
+        "are in the log, which are not, and which may "
         "be. With --session the same lines can be repeated with the same numbers: for those in the "
         "log it prints their old offsets.\n\n"
         "Example:\n  thole append -c cluster.ini --session orders --first 1 < orders.txt",

@@ -38,14 +38,8 @@ bool lines_ready(const struct lines *lines)
     return poll(&wanted, 1, 0) != 0; /* lines_read() reports an error. */
 }
 
-int lines_read(struct lines *lines)
+static int read_more(struct lines *lines)
 {
-    ASSERT(!lines->ended);
-    ASSERT(!lines->too_long);
-    memmove(lines->bytes, lines->bytes + lines->begin, lines->end - lines->begin);
-    lines->end -= lines->begin;
-    lines->begin = 0;
-    ASSERT(lines->end <= RECORD_BYTES_MAX);
     for (;;) {
         ssize_t got = read(lines->fd, lines->bytes + lines->end, LINES_BYTES - lines->end);
         if (got >= 0) {
@@ -60,4 +54,25 @@ int lines_read(struct lines *lines)
             return -errno;
         }
     }
+}
+
+int lines_read(struct lines *lines)
+{
+    ASSERT(!lines->ended);
+    ASSERT(!lines->too_long);
+    memmove(lines->bytes, lines->bytes + lines->begin, lines->end - lines->begin);
+    lines->end -= lines->begin;
+    lines->begin = 0;
+    ASSERT(lines->end <= RECORD_BYTES_MAX);
+    return read_more(lines);
+}
+
+int lines_read_all(struct lines *lines)
+{
+    ASSERT(lines->end == 0);
+    int result = 0;
+    while (result == 0 && !lines->ended && lines->end < LINES_BYTES) {
+        result = read_more(lines);
+    }
+    return result;
 }

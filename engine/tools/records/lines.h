@@ -30,4 +30,8 @@ bool lines_ready(const struct lines *lines);
  * after a line that is too long, or before lines_next() has returned 0. Returns 0 or -errno. */
 MUST_USE int lines_read(struct lines *lines);
 
+/* Read until the end, or until the buffer is full. Only in place of the first lines_read(). Returns
+ * 0 or -errno. */
+MUST_USE int lines_read_all(struct lines *lines);
+
 #endif

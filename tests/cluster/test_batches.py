@@ -1,0 +1,83 @@
+"""Atomic batches through `thole append --atomic`."""
+import threading
+
+import harness
+from harness.records import Records, Stream, run
+
+LINES_MAX = 1024
+BYTES_MAX = 65120
+HEADER_BYTES = 24
+
+
+def lines_of(name, count, width=0):
+    return [(b"%s %d" % (name, i)).ljust(width) for i in range(count)]
+
+
+def offsets(out):
+    return [int(line) for line in out.split()]
+
+
+class Batches(Records):
+    def atomic(self, made, lines, *more):
+        return run("append", "-c", made.path, "--atomic", *more, stdin=b"\n".join(lines))
+
+    def test_the_largest_batches_are_appended_and_larger_ones_are_refused(self):
+        made, _ = self.healthy(count=1)
+        most = lines_of(b"line", LINES_MAX)
+        widest = [b"x" * 60000, b"y" * (BYTES_MAX - 60000 - 2 * HEADER_BYTES)]
+        for lines, words in [(most + [b"more"], ["line 1025", "1024"]),
+                             ([widest[0], widest[1] + b"y"], ["line 2", "65120"]),
+                             ([b"z" * 1000] * 1000, ["line 64", "65120"]),
+                             ([b"short", b"x" * 60001], ["line 2", "60000"])]:
+            self.assert_ran(self.atomic(made, lines), 1, *words)
+        self.assert_ran(self.atomic(made, []), 0)
+        self.assertEqual(self.read(made), [])
+        self.assertEqual(offsets(self.atomic(made, most).stdout), list(range(LINES_MAX)))
+        self.assert_ran(self.atomic(made, widest), 0)
+        self.assertEqual(self.read(made), list(enumerate(most + widest)))
+
+    def test_a_batch_is_appended_once_and_only_at_its_expected_offset(self):
+        made, _ = self.healthy(count=1)
+        order = lines_of(b"order", 40, 500)
+        self.assert_ran(self.atomic(made, order, "--expect", "1"), 1, "ended at 0")
+        session = ("--session", "orders", "--first", "1", "--expect", "0")
+        for _ in range(2):
+            self.assertEqual(offsets(self.atomic(made, order, *session).stdout), list(range(40)))
+        self.assert_ran(self.atomic(made, order + [b"more"], *session), 1, "--first 41")
+        self.assertEqual(self.read(made), list(enumerate(order)))
+
+    def test_a_command_that_ends_within_its_input_appends_nothing(self):
+        made, _ = self.healthy(count=1)
+        stream = Stream(self, "append", "-c", made.path, "--atomic")
+        stream.feed(lines_of(b"order", 16)).join()
+        self.append(made, b"other")
+        stream.close()
+        self.assertEqual(self.read(made, "--linearizable"), [(0, b"other")])
+
+    @harness.part("faults")
+    def test_batches_of_several_writers_stay_whole_while_the_leader_is_killed(self):
+        made, status = self.healthy()
+        done = {}
+
+        def write(writer):
+            for number in range(30):
+                name = b"%d.%d" % (writer, number)
+                done[name] = self.atomic(made, lines_of(name, 40, 1000))
+                if (writer, number) == (0, 10):
+                    made[status["leader"]].kill()
+
+        threads = [threading.Thread(target=write, args=(writer,)) for writer in range(4)]
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join()
+        log = [data for _, data in self.read(made, "--linearizable")]
+        self.assertEqual(len(log), 4 * 30 * 40)
+        for name, result in done.items():
+            self.assert_ran(result, 0)
+            first = offsets(result.stdout)[0]
+            self.assertEqual(log[first:first + 40], lines_of(name, 40, 1000))
+
+
+if __name__ == "__main__":
+    harness.main()
