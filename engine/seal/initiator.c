@@ -86,8 +86,7 @@ static void begin_handshake(struct seal *seal, struct destination *destination, 
     hello->suite = (uint8_t)suite;
     hello->encrypts = seal->keys.encrypts;
     struct noise *noise = &destination->noise;
-    noise_init(&seal->sodium, noise, suite, seal->keys.keys[link->key].secret, hello,
-               offsetof(struct hello_layout, message));
+    noise_init(&seal->sodium, noise, suite, seal->keys.keys[link->key].secret, hello);
     seal_random(seal, noise->secret, sizeof noise->secret);
     noise_write_first(&seal->sodium, noise, hello->message);
     seal->sodium.wipe_stack(HANDSHAKE_STACK_BYTES);

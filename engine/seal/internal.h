@@ -16,6 +16,9 @@
 
 #define LINK_SLOTS_MAX 65536u /* The lower half of a session's number is its slot. */
 
+_Static_assert(offsetof(struct hello_layout, message) == NOISE_PROLOGUE_BYTES,
+               "all of a HELLO is authenticated");
+
 enum link_state {
     LINK_FREE,
     LINK_PLAIN,    /* No session: the address has sent a plain request, and gets plain replies. */

@@ -107,8 +107,7 @@ void noise_init(const struct sodium *sodium,
                 struct noise *noise,
                 enum suite suite,
                 const uint8_t psk[CRYPTO_KEY_BYTES],
-                const void *prologue,
-                uint32_t prologue_bytes)
+                const void *prologue)
 {
     static const uint8_t aes[] = "Noise_NNpsk0_25519_AESGCM_SHA256";
     static const uint8_t chacha[] = "Noise_NNpsk0_25519_ChaChaPoly_SHA256";
@@ -120,7 +119,7 @@ void noise_init(const struct sodium *sodium,
         (void)sodium->sha256(noise->hash, chacha, sizeof chacha - 1);
     }
     memcpy(noise->chaining_key, noise->hash, CRYPTO_KEY_BYTES);
-    mix_hash(sodium, noise, prologue, prologue_bytes);
+    mix_hash(sodium, noise, prologue, NOISE_PROLOGUE_BYTES);
     uint8_t hashed[CRYPTO_KEY_BYTES];
     hkdf(sodium, noise->chaining_key, psk,
          (uint8_t *const[]){noise->chaining_key, hashed, noise->key});

@@ -11,8 +11,8 @@
 
 #include "engine/seal/crypto.h"
 
+#define NOISE_PROLOGUE_BYTES   56u
 #define NOISE_HASHED_BYTES_MAX 64u /* Of a prologue, and of a payload with its tag. */
-#define NOISE_OVERHEAD_BYTES   (CRYPTO_KEY_BYTES + CRYPTO_TAG_BYTES) /* Of each message. */
 
 struct noise {
     enum suite suite;
@@ -28,8 +28,7 @@ void noise_init(const struct sodium *sodium,
                 struct noise *noise,
                 enum suite suite,
                 const uint8_t psk[CRYPTO_KEY_BYTES],
-                const void *prologue,
-                uint32_t prologue_bytes);
+                const void *prologue);
 
 /* The first message has no payload. */
 void noise_write_first(const struct sodium *sodium, struct noise *noise, uint8_t *message);

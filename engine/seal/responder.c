@@ -158,8 +158,7 @@ static bool answer(struct seal *seal, const struct waiting_hello *waiting)
         return false;
     }
     struct noise noise;
-    noise_init(&seal->sodium, &noise, (enum suite)hello->suite, seal->keys.keys[key].secret, hello,
-               offsetof(struct hello_layout, message));
+    noise_init(&seal->sodium, &noise, (enum suite)hello->suite, seal->keys.keys[key].secret, hello);
     bool is_authentic = noise_read_first(&seal->sodium, &noise, hello->message);
     if (is_authentic) {
         welcome(seal, waiting, key, &noise);

@@ -84,6 +84,7 @@ static void nonce_use(const void *key, const uint8_t *nonce)
     }
 }
 
+/* NOLINTBEGIN(readability-function-size): libsodium chose the parameters. */
 /* clang-format off */
 static int aes_seal(uint8_t *out, uint8_t *tag, unsigned long long *tag_bytes, const uint8_t *in,
                     unsigned long long in_bytes, const uint8_t *data, unsigned long long data_bytes,
@@ -106,6 +107,7 @@ static int chacha_seal(uint8_t *out, uint8_t *tag, unsigned long long *tag_bytes
                                     nonce, key);
 }
 /* clang-format on */
+/* NOLINTEND(readability-function-size) */
 
 static bool frame_has(enum digest_kind kind, const struct sim_frame *frame, bool adds)
 {
