@@ -10,7 +10,9 @@
 local MAGIC = 0x464f4854 -- "THOF"
 local VERSION = 1
 local HEADER_BYTES = 88
+local FORM_AT = 7
 local CRC_AT = 16
+local PLAIN, AUTHENTICATED = 0, 1
 local SNAPSHOT_KIND = 13
 local FIRST_CLIENT_KIND = 32
 local NODE_HEADER_BYTES = 64
@@ -85,11 +87,35 @@ local MEMBER = {
 }
 local READER = {{"offset", 8}, {"name", 40, {text = true}}}
 local HEADER = {
-    {"magic", 4, {hex = true}}, {"version", 2}, {"kind", 1}, zero(1), {"from", 1}, {"to", 1},
+    {"magic", 4, {hex = true}}, {"version", 2}, {"kind", 1},
+    {"form", 1, {names = {[0] = "plain", "authenticated", "encrypted"}}}, {"from", 1}, {"to", 1},
     {"group", 2}, {"frame_bytes", 4}, {"crc", 4, {hex = true}}, {"counter", 4, {zero = true}},
     {"cluster", 8, {hex = true}}, {"from_store", 8, {hex = true}}, {"from_incarnation", 8, {hex = true}},
     {"to_incarnation", 8, {hex = true}}, {"term", 8}, {"token", 8, {hex = true}},
     {"tag", 16, {zero = true}},
+}
+-- Under a key (engine/wire/seal_frames.h) a header has other fields, and three kinds have only
+-- its start.
+local SEALED_MEMBERS = {
+    crc = {"sealed.session", 4, {hex = true}}, counter = {"counter", 4}, tag = {"tag", 16},
+}
+local SEALED_HEADER, PREFIX = {}, {}
+for number, member in ipairs(HEADER) do
+    SEALED_HEADER[number] = SEALED_MEMBERS[member[1]] or member
+    PREFIX[number] = number <= 11 and SEALED_HEADER[number] or nil -- Up to `cluster`.
+end
+PREFIX[3] = {"kind", 1} -- These kinds have no name in the table of the others.
+local CAUSES = {"unknown session", "unknown key", "key required", "busy", "unknown suite"}
+local HANDSHAKE_KINDS = {
+    [16] = {"HELLO", "hello", {
+        {"key_id", 16}, {"suite", 1, {names = {"AESGCM", "ChaChaPoly"}}}, {"encrypts", 1}, zero(6),
+        {"message", 48},
+    }},
+    [17] = {"WELCOME", "welcome", {{"message", 64}}},
+    [18] = {"REFUSED", "refused", {
+        {"cause", 1, {names = CAUSES}},
+        {"role", 1, {names = {[0] = "none", "reader", "writer", "admin", "node"}}}, zero(62),
+    }},
 }
 local VOTE = {{"last_term", 8}, {"last_index", 8}, {"transfer", 1}, zero(7)}
 local VOTE_REPLY = {{"granted", 1}, zero(7), {"rolled_back", 8, {set = true}},
@@ -319,6 +345,10 @@ for number, kind in pairs(KINDS) do
 end
 HEADER[3][3] = {names = kind_names}
 declare_struct("thole", HEADER)
+declare_struct("thole", SEALED_HEADER)
+for _, kind in pairs(HANDSHAKE_KINDS) do
+    declare_struct("thole." .. kind[2], kind[3])
+end
 declare_struct("thole.entry_header", ENTRY_HEADER)
 declare_struct("thole.mark", MARK)
 declare_struct("thole.record", RECORD)
@@ -331,6 +361,7 @@ declare("thole.record.payload", function(full) return ProtoField.bytes(full, "pa
 declare("thole.item.name", function(full) return ProtoField.string(full, "name") end)
 declare("thole.item.text", function(full) return ProtoField.string(full, "text") end)
 declare("thole.payload", function(full) return ProtoField.bytes(full, "payload") end)
+declare("thole.sealed.ciphertext", function(full) return ProtoField.bytes(full, "ciphertext") end)
 declare("thole.crc.status", function(full) return ProtoField.string(full, "checksum") end)
 thole.fields = list
 
@@ -683,7 +714,16 @@ local function add_kind(tree, tvb, pinfo, number, kind)
         report_error(tree, "the frame is shorter than a " .. kind[1])
         return
     end
-    check_crc(tree, tvb, number, head_bytes, frame_bytes)
+    local form = tvb(FORM_AT, 1):uint()
+    if form == PLAIN then
+        check_crc(tree, tvb, number, head_bytes, frame_bytes)
+    elseif form ~= AUTHENTICATED then
+        pinfo.cols.info = summary_text(tvb, {kind[1], kind[2], {}}) .. ", encrypted"
+        if tvb:captured_len() > HEADER_BYTES then
+            tree:add(fields["thole.sealed.ciphertext"], tvb(HEADER_BYTES))
+        end
+        return
+    end
     local fixed = tree:add(tvb(HEADER_BYTES), kind[1])
     if add_struct(fixed, "thole." .. kind[2], kind[3], tvb, HEADER_BYTES) == nil then
         return -- The rest was not captured.
@@ -701,6 +741,17 @@ local function add_kind(tree, tvb, pinfo, number, kind)
     end
 end
 
+local function add_handshake(tree, tvb, pinfo, kind)
+    pinfo.cols.info = kind[1]
+    local at = add_struct(tree, "thole", PREFIX, tvb, 0)
+    if at ~= nil and at < tvb:captured_len() then
+        add_struct(tree:add(tvb(at), kind[1]), "thole." .. kind[2], kind[3], tvb, at)
+        if kind[1] == "REFUSED" then
+            pinfo.cols.info = "REFUSED, " .. (CAUSES[tvb(at, 1):uint()] or "unknown cause")
+        end
+    end
+end
+
 function thole.dissector(tvb, pinfo, root)
     pinfo.cols.protocol = "THOLE"
     local tree = root:add(thole, tvb())
@@ -712,7 +763,13 @@ function thole.dissector(tvb, pinfo, root)
         pinfo.cols.info = text
         return tvb:captured_len()
     end
-    local behind = add_struct(tree, "thole", HEADER, tvb, 0)
+    local number = tvb(6, 1):uint()
+    if HANDSHAKE_KINDS[number] ~= nil then
+        add_handshake(tree, tvb, pinfo, HANDSHAKE_KINDS[number])
+        return tvb:captured_len()
+    end
+    local header = tvb(FORM_AT, 1):uint() == PLAIN and HEADER or SEALED_HEADER
+    local behind = add_struct(tree, "thole", header, tvb, 0)
     if tvb:reported_len() < HEADER_BYTES then
         report_error(tree, "the frame is shorter than a header")
     end
@@ -723,7 +780,6 @@ function thole.dissector(tvb, pinfo, root)
     if tvb(12, 4):le_uint() ~= tvb:reported_len() then
         report_error(tree, "the frame has another length than frame_bytes")
     end
-    local number = tvb(6, 1):uint()
     if KINDS[number] == nil then
         pinfo.cols.info = "unknown kind " .. number
         return tvb:captured_len()
@@ -732,10 +788,26 @@ function thole.dissector(tvb, pinfo, root)
     return tvb:captured_len()
 end
 
-thole:register_heuristic("udp", function(tvb, pinfo, root)
+local function dissect_if_thole(tvb, pinfo, root)
     if tvb:captured_len() < 8 or tvb(0, 4):le_uint() ~= MAGIC then
         return false
     end
     thole.dissector(tvb, pinfo, root)
     return true
-end)
+end
+
+thole:register_heuristic("udp", dissect_if_thole)
+
+-- Wireshark gives the ports 7000 to 7009 to RX first, which takes a sealed frame's counter for its
+-- own type of packet. RX still gets every datagram without the magic.
+local before_rx = Proto("thole_or_rx", "thole or RX")
+local rx = DissectorTable.get("udp.port"):get_dissector(7000)
+function before_rx.dissector(tvb, pinfo, root)
+    if dissect_if_thole(tvb, pinfo, root) then
+        return tvb:captured_len()
+    end
+    return rx ~= nil and rx:call(tvb, pinfo, root) or 0
+end
+for port = 7000, 7009 do
+    DissectorTable.get("udp.port"):add(port, before_rx)
+end
