@@ -23,7 +23,7 @@ packages_package_test=(debootstrap lintian)
 # What each part of tests/run.sh needs beside the first two groups.
 packages_clang=(clang libclang-rt-dev lld)
 packages_processes=(dpdk e2fsprogs iproute2 iputils-ping mount nftables procps strace util-linux)
-packages_part_default=("${packages_clang[@]}" "${packages_processes[@]}" patch)
+packages_part_default=("${packages_clang[@]}" "${packages_processes[@]}" patch python3-dissononce)
 packages_part_lint=(
     "${packages_clang[@]}" clang-format clang-tidy eslint flake8 mypy node-typescript shellcheck
 )
@@ -33,7 +33,8 @@ packages_part_network=("${packages_processes[@]}" ethtool)
 packages_part_measure=("${packages_processes[@]}" dpdk-dev fio)
 packages_part_compat=("${packages_processes[@]}" git libinih-dev)
 packages_part_tools=(
-    "${packages_processes[@]}" btrfs-progs f2fs-tools fish g++ mypy systemd tshark xfsprogs zsh
+    "${packages_processes[@]}" btrfs-progs f2fs-tools fish g++ mypy python3-dissononce systemd
+    tshark xfsprogs zsh
 )
 packages_part_peers=(chromium default-jre-headless libhdrhistogram-java "${packages_libraft[@]}")
 packages_part_sanitizers=("${packages_clang[@]}" "${packages_processes[@]}" llvm)

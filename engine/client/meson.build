@@ -1,14 +1,16 @@
 # The client, its configuration and the frame codec, for the engine and for the public library. They
 # need neither DPDK nor liburing.
-client_core_sources = files(
+seal_sources = files(
+  '../seal/crypto.c', '../seal/initiator.c', '../seal/links.c', '../seal/noise.c', '../seal/receive.c',
+  '../seal/responder.c', '../seal/seal.c', '../seal/send.c',
+  has_libsodium ? '../seal/libsodium.c' : '../seal/no_libsodium.c',
+)
+client_core_sources = seal_sources + files(
   '../config/config.c', '../config/group.c', '../config/host_names.c', '../config/keys.c',
   '../config/log_size.c', '../config/text.c',
   '../identity/log_identity.c',
   '../wire/admin_frames.c', '../wire/client_frames.c', '../wire/fixed_parts.c', '../wire/flow_frames.c',
   '../wire/items.c', '../wire/member_frames.c', '../wire/roles.c', '../wire/sessions.c', '../wire/wire.c',
-  '../seal/crypto.c', '../seal/initiator.c', '../seal/links.c', '../seal/noise.c', '../seal/receive.c',
-  '../seal/responder.c', '../seal/seal.c', '../seal/send.c',
-  has_libsodium ? '../seal/libsodium.c' : '../seal/no_libsodium.c',
   'lock/epoch_swap.c', 'lock/lease_owner.c', 'lock/lock.c',
   'protocol/client.c', 'protocol/client_leader.c', 'protocol/client_log.c', 'protocol/client_members.c',
   'protocol/client_versions.c', 'protocol/round_trip.c', 'protocol/survey.c', 'protocol/unavailable.c',

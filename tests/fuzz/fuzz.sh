@@ -5,7 +5,7 @@
 #     tests/fuzz/fuzz.sh merge NAME                  what adds coverage goes to the corpus
 #     tests/fuzz/fuzz.sh check                       build every target, and run its corpus once
 #
-# NAME is config, wire, recover, client or replica; RUNS is ten million. Needs clang. It builds in
+# NAME is that of a fuzz_NAME.c beside this script; RUNS is ten million. Needs clang. It builds in
 # build-clang, and keeps inputs found and the log below build-clang/fuzz. An input that fails is
 # left there as NAME-crash-...: mend the code, then keep it in the corpus under a telling name.
 set -u -o pipefail

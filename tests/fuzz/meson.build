@@ -34,6 +34,14 @@ fuzz_targets = {
   ],
 }
 
+foreach name : ['keyholder', 'seal']
+  fuzz_targets += {name: [
+    fuzz_targets['wire'][0] + seal_sources
+      + files('../../engine/base/fault.c', '../../engine/base/mem.c', '../support/seal_world.c'),
+    [isal],
+  ]}
+endforeach
+
 sanitize = ['-fsanitize=address,undefined', '-fno-sanitize-recover=undefined']
 libfuzzer = ['-fsanitize=fuzzer'] + sanitize
 fuzz_common = files('../../engine/base/assert.c', '../../engine/base/prng.c')
@@ -51,6 +59,8 @@ foreach name, parts : {
   'backup': [files('../../engine/tools/backup/backup_file.c'), []],
   'config': [[], []],
   'wire': [[], []],
+  'keyholder': [[], ['--rounds', '200']],
+  'seal': [[], ['--rounds', '2']],
   'replica': ['fuzz_world.c', ['--rounds', '1']],
   'client': [[], ['--rounds', '10']],
   'recover': [[], ['--rounds', '30']],

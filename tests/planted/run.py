@@ -85,7 +85,11 @@ MISTAKE_BUGS = [
     "quorum_not_caught_up",  # A change counts on voters that are far behind.
     "repair_from_another_log",  # A repair accepts the entries of any node.
 ]
-BUGS += MEMBER_BUGS + FULL_BUGS + MISTAKE_BUGS
+KEY_BUGS = [
+    "held_frame_repeats_nonce",  # The frame after the held ones has the nonce of the last of them.
+    "replay_not_recorded",  # The window forgets a counter that arrives out of order.
+]
+BUGS += MEMBER_BUGS + FULL_BUGS + MISTAKE_BUGS + KEY_BUGS
 RIG_BUGS = [
     "durable_with_gaps",  # A write counts as durable because a later one is.
     "vouched_before_durable",  # An entry vouches for what is under way before it.
@@ -107,6 +111,7 @@ GAMES = {
     **dict.fromkeys(MEMBER_BUGS, "--members"),
     **dict.fromkeys(FULL_BUGS, "--full"),
     **dict.fromkeys(MISTAKE_BUGS, "--mistakes"),
+    **dict.fromkeys(KEY_BUGS, "--keys"),
 }
 CHUNK = 25  # Seeds of one call of the simulator: none begins after one that found the bug.
 WORKERS = os.cpu_count() or 1

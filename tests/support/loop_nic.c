@@ -36,8 +36,8 @@ static uint32_t rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t fra
             shuffle(port);
         }
         struct loop_frame *frame = &port->frames[port->tail++ % LOOP_FRAMES_MAX];
-        frames[count++] =
-            (struct nic_frame){.data = frame->data, .bytes = frame->bytes, .from = frame->from};
+        frames[count++] = (struct nic_frame){
+            .data = frame->data, .bytes = frame->bytes, .from = frame->from, .role = port->role};
     }
     return count;
 }

@@ -26,6 +26,7 @@ struct loop_port {
     struct loop_frame *frames; /* LOOP_FRAMES_MAX, a ring. */
     uint32_t head;
     uint32_t tail;
+    uint8_t role; /* Of all frames that it receives, as if it had keys. */
 };
 
 struct loop_net {

@@ -157,9 +157,29 @@ static void repair_gives_up_an_entry_that_was_never_committed(void **state)
     world_close(w);
 }
 
+/* A repairing node has a receive loop of its own. */
+static void a_damaged_node_accepts_repairs_only_with_the_role_node(void **state)
+{
+    (void)state;
+    static _Alignas(PAGE_BYTES) uint8_t page[PAGE_BYTES];
+    struct world *w = world_open(8192, 0);
+    append(w, 10, 100);
+    memset(page, 0x5a, PAGE_BYTES);
+    page_move(w, 1, status_of(w, 1).log_durable_position - 5 * PAGE_BYTES, page, DISK_WRITE);
+    w->net.ports[1].role = NIC_ROLE_ADMIN;
+    world_restart(w, 0);
+    world_run_by(w, 1000, WORLD_MS);
+    assert_true(world_ask_status(w, 1).faulty);
+    w->net.ports[1].role = NIC_ROLE_NODE;
+    world_run_by(w, 1000, WORLD_MS);
+    assert_false(world_ask_status(w, 1).faulty);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_damaged_node_accepts_repairs_only_with_the_role_node),
         cmocka_unit_test(two_whole_logs_elect_a_leader_though_free_space_is_damaged),
         cmocka_unit_test(a_large_entry_torn_on_two_disks_does_not_exclude_the_third),
         cmocka_unit_test(repair_gives_up_an_entry_that_was_never_committed),

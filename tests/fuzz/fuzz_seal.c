@@ -1,0 +1,136 @@
+/* fuzz_seal.c: a sender without a key controls the network between four layers of engine/seal/.
+ *
+ * The input is a list of steps of four bytes. No layer may accept as sealed a frame that is
+ * changed, invented or repeated, or answer it with more bytes. At the end frames must arrive again.
+ */
+#include "engine/wire/seal_frames.h"
+#include "tests/support/frames.h"
+#include "tests/support/seal_world.h"
+
+#define STEP_BYTES   4u
+#define STEPS_MAX    256u
+#define RECORDED_MAX 8u
+
+enum step { SEND, DELIVER, SETTLE, LOSE, CHANGE, REPEAT, INVENT, WAIT, RESTART, SET_KEYS, STEPS };
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static struct seal_world world;
+static struct datagram datagram;
+static struct datagram recorded[RECORDED_MAX]; /* Handshakes, and frames that were accepted. */
+static uint32_t recorded_count;
+
+static struct seal_host *host_at(struct nic_address address)
+{
+    return &world.hosts[(address.ipv4 - world.hosts[0].port.self.ipv4) % SEAL_WORLD_HOSTS];
+}
+
+static void deliver_forged(struct seal_host *host)
+{
+    uint32_t before = world.head;
+    uint32_t count = seal_host_receive(host, &datagram);
+    ASSERT(count == 0 || !host->accepted.was_sealed);
+    ASSERT(count == 0 || host->accepted.role == host->keys.plain_role);
+    for (uint32_t i = before; i != world.head; i++) {
+        const struct datagram *sent = &world.sent[i % SEAL_WORLD_FRAMES];
+        bool is_refusal = sent->data[offsetof(struct prefix_layout, kind)] == WIRE_REFUSED;
+        ASSERT(!is_refusal || sent->bytes <= datagram.bytes);
+    }
+}
+
+static void take_next(enum step step, const uint8_t *bytes)
+{
+    datagram = *seal_world_take(&world);
+    struct seal_host *host = host_at(datagram.to);
+    if (step == CHANGE) {
+        datagram.data[(uint32_t)(bytes[1] | bytes[2] << 8) % datagram.bytes] ^= bytes[3] | 1;
+        deliver_forged(host);
+    } else if (step == DELIVER) {
+        bool is_sealed = datagram.data[offsetof(struct prefix_layout, form)] != WIRE_PLAIN;
+        if (seal_host_receive(host, &datagram) > 0 || !is_sealed) {
+            recorded[recorded_count++ % RECORDED_MAX] = datagram;
+        }
+    }
+}
+
+/* A frame with a valid start, whose other bytes are the rest of the input. */
+static void invent(struct seal_host *host, const uint8_t *bytes, size_t left)
+{
+    datagram.bytes = bytes[2];
+    datagram.from = world.hosts[bytes[3] % SEAL_WORLD_HOSTS].port.self;
+    memset(datagram.data, 0, UINT8_MAX);
+    memcpy(datagram.data, bytes, left < datagram.bytes ? left : datagram.bytes);
+    struct prefix_layout prefix;
+    memcpy(&prefix, datagram.data, sizeof prefix);
+    prefix.magic = WIRE_MAGIC;
+    prefix.version = WIRE_VERSION;
+    prefix.form %= 4;
+    prefix.frame_bytes = datagram.bytes;
+    prefix.cluster = SEAL_WORLD_CLUSTER;
+    memcpy(datagram.data, &prefix, sizeof prefix);
+    deliver_forged(host);
+}
+
+static void set_keys(struct seal_host *host, const uint8_t *bytes)
+{
+    host->keys.encrypts = (bytes[2] & 1) != 0;
+    if (host->config.node != 0) {
+        host->keys.sends_plain = (bytes[2] & 2) != 0;
+        host->keys.plain_role = (enum nic_role)(bytes[3] % (NIC_ROLE_NODE + 1));
+        host->keys.count = NIC_ROLE_NODE - (bytes[2] >> 2) % NIC_ROLE_NODE;
+    }
+    seal_set_keys(host->layer, &host->keys);
+}
+
+static void run_step(const uint8_t *bytes, size_t left)
+{
+    struct seal_host *host = &world.hosts[bytes[1] % SEAL_WORLD_HOSTS];
+    enum step step = (enum step)(bytes[0] % STEPS);
+    if (step == SEND) {
+        seal_world_frame(host, &world.hosts[bytes[2] % SEAL_WORLD_HOSTS],
+                         frame_kinds[bytes[3] % frame_kind_count], &datagram);
+        seal_host_send(host, &datagram);
+    } else if (step == SETTLE) {
+        seal_world_settle(&world);
+    } else if (step <= CHANGE && world.head != world.tail) {
+        take_next(step, bytes);
+    } else if (step == REPEAT && recorded_count > 0) {
+        datagram = recorded[bytes[2] % recorded_count % RECORDED_MAX];
+        datagram.from.port = (uint16_t)(datagram.from.port + bytes[3] / 16);
+        deliver_forged(host);
+    } else if (step == INVENT) {
+        invent(host, bytes, left);
+    } else if (step == WAIT) {
+        world.now_ns += 1ull << bytes[2] % 41;
+        ASSERT(seal_host_receive(host, NULL) == 0);
+    } else if (step == RESTART) {
+        host->sodium.has_aes &= (bytes[2] & 1) == 0;
+        host->config.renew_frames = SEAL_HELD_FRAMES << bytes[3] % 4;
+        seal_host_restart(host);
+    } else if (step == SET_KEYS) {
+        set_keys(host, bytes);
+    }
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    seal_world_open(&world, 1);
+    recorded_count = 0;
+    for (size_t at = 0; at + STEP_BYTES <= size && at < STEPS_MAX * STEP_BYTES; at += STEP_BYTES) {
+        run_step(data + at, size - at);
+    }
+    struct seal_host *node = &world.hosts[0];
+    struct seal_host *client = &world.hosts[SEAL_WORLD_NODES];
+    set_keys(node, (const uint8_t[STEP_BYTES]){0});
+    world.tail = world.head;
+    uint32_t before = node->accepted_count;
+    for (uint32_t i = 0; i < 2 * SEAL_HELLOS_WAITING && node->accepted_count == before; i++) {
+        world.now_ns += SEAL_IDLE_NS;
+        seal_world_frame(client, node, WIRE_STATUS, &datagram);
+        seal_host_send(client, &datagram);
+        seal_world_settle(&world);
+    }
+    ASSERT(node->accepted_count > before);
+    seal_world_close(&world);
+    return 0;
+}
