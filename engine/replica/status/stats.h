@@ -12,7 +12,9 @@
 #include "engine/wire/wire.h"
 #include "net/nic.h"
 
-#define REPLICA_FACTS_MAX (15u + NODES_MAX) /* Without those of the port. */
+/* Facts that a replica reports in STATS before its counters, so that the first reply has all of
+ * them. The last ones are the addresses of the nodes. */
+#define REPLICA_FACTS_MAX (15u + NODES_MAX)
 
 struct stats_sources {
     const struct wire_item *facts; /* May be none. */

@@ -40,9 +40,6 @@ struct status_state {
     uint64_t sessions_answered_ns;                        /* When that was sent. */
 };
 
-/* Facts that a replica reports in STATS before its counters, so that the first reply has all of
- * them. The last ones are the addresses of the nodes. */
-
 struct replica_facts {
     uint32_t count;
     struct wire_item items[REPLICA_FACTS_MAX + REPLICA_PORT_FACTS_MAX]; /* The port's come last. */
