@@ -87,7 +87,7 @@ int generator_check(const struct options *options, struct fault *fault)
     uint64_t start_ns = generator->start_date_ns;
     if (generator->number > 0 && (start_ns == 0 || options->config_path == NULL)) {
         return flags_refuse(flags, "generator", NULL, fault,
-                            "--generator needs -c FILE and --start-at TIME, both the same for all "
+                            "--generator needs -c FILE and --start-at WHEN, both the same for all "
                             "generators");
     }
     if (start_ns != 0 && options->target != NULL) {

@@ -151,7 +151,7 @@ const struct option_row options_run_table[] = {
      "With -c: this is generator I of N, which get different seeds. `thole report` adds their "
      "results",
      OPTION_READ(struct options, generator, generator_read_number)},
-    {"start-at", "TIME",
+    {"start-at", "WHEN",
      "Begin the measured load at this time, such as 14:05:00 or 2026-12-28T14:05:00Z. Warm-up and "
      "floor come before it",
      OPTION_READ(struct options, generator.start_date_ns, generator_read_start)},
