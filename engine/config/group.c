@@ -28,9 +28,14 @@ static void move_port(uint16_t *port, uint32_t group)
     }
 }
 
+/* Logs and backups store only this id. A hash has a direction: the id of group 1 follows from that
+ * of group 0, but not the reverse, so two files that were swapped are recognized. */
 uint64_t config_group_id(uint64_t cluster, uint32_t group)
 {
-    return cluster ^ group * ID_STEP;
+    uint64_t mixed = cluster + group * ID_STEP;
+    mixed = (mixed ^ (mixed >> 30)) * 0xbf58476d1ce4e5b9ull;
+    mixed = (mixed ^ (mixed >> 27)) * 0x94d049bb133111ebull;
+    return group == 0 ? cluster : mixed ^ (mixed >> 31);
 }
 
 bool config_group_data(const char *data,
@@ -123,9 +128,10 @@ bool config_groups_fit(const struct config *all, char why[FAULT_TEXT_BYTES / 2])
 {
     ASSERT(all->group_count >= 1 && all->group_count <= GROUPS_MAX);
     for (uint32_t group = 1; group < all->group_count; group++) {
-        if (all->cluster == group * ID_STEP) {
-            (void)snprintf(why, WHY_BYTES, "group %u would have the id 0: choose another `id`",
-                           group);
+        uint64_t id = config_group_id(all->cluster, group);
+        if (id == 0 || id == all->cluster) {
+            (void)snprintf(why, WHY_BYTES,
+                           "group %u would have no id of its own: choose another `id`", group);
             return false;
         }
     }

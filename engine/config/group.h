@@ -14,7 +14,7 @@
 /* Derive the configuration of one group, which is below all->group_count. It has no `groups` key,
  * and its group_count is 1. `one` may be `all`.
  *
- *     cluster id   that of the file XOR (group x 0x9e3779b97f4a7c15)
+ *     cluster id   output number `group` of splitmix64, with the file's id as its seed
  *     UDP port     that of the node + GROUP_PORT_STEP x group
  *     log          in the folder DATA/groupG; if DATA is a block device, on the device DATA.G
  */

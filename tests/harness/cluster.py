@@ -128,10 +128,14 @@ class Group:
     def data(self, data):
         return os.path.join(data, f"group{self.number}") if self.number > 0 else data
 
+    def cluster_id(self, text):
+        mixed = (int(text, 16) + self.number * 0x9e3779b97f4a7c15) % 2**64
+        mixed = (mixed ^ mixed >> 30) * 0xbf58476d1ce4e5b9 % 2**64
+        mixed = (mixed ^ mixed >> 27) * 0x94d049bb133111eb % 2**64
+        return f"{mixed ^ mixed >> 31:016x}" if self.number > 0 else text
+
     def write_file(self, path):
-        mask = self.number * 0x9e3779b97f4a7c15 % 2**64
-        derive = {"id": lambda text: f"{int(text, 16) ^ mask:016x}", "address": self.address,
-                  "data": self.data}
+        derive = {"id": self.cluster_id, "address": self.address, "data": self.data}
         with open(path, encoding="ascii") as file:
             text = re.sub(r"(?m)^groups = .*\n", "", file.read())
         with open(self.path_for(path) + ".new", "w", encoding="ascii") as out:

@@ -40,7 +40,7 @@ static void a_group_has_its_own_id_ports_and_logs(void **state)
     struct fault fault = {0};
     assert_int_equal(parse(&all, "groups = 3", NODES, &fault), 0);
     config_group(&all, 2, &one);
-    assert_int_equal(one.cluster, 0x3c6ef372fe94f835ull);
+    assert_int_equal(one.cluster, 0xbcd4dd2543bf3fd8ull);
     assert_int_equal(one.group_count, 1);
     assert_int_equal(one.nodes[0].address.port, 7201);
     assert_int_equal(one.nodes[1].port, 7202);
@@ -52,6 +52,17 @@ static void a_group_has_its_own_id_ports_and_logs(void **state)
     assert_string_equal(one.nodes[0].data, "n1.1");
     assert_int_equal(config_check_group(&all, "c.ini", 2, &fault), 0);
     assert_int_equal(config_check_group(&all, "c.ini", 3, &fault), -EINVAL);
+}
+
+static void the_ids_of_groups_show_which_is_the_first(void **state)
+{
+    (void)state;
+    for (uint32_t group = 1; group < GROUPS_MAX; group++) {
+        uint64_t mistaken = config_group_id(0x1f, group);
+        for (uint32_t other = 0; other < GROUPS_MAX; other++) {
+            assert_int_not_equal(config_group_id(mistaken, 1), config_group_id(0x1f, other));
+        }
+    }
 }
 
 static void groups_that_do_not_fit_are_refused_with_the_line(void **state)
@@ -123,6 +134,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(group_0_is_the_cluster_without_groups),
         cmocka_unit_test(a_group_has_its_own_id_ports_and_logs),
+        cmocka_unit_test(the_ids_of_groups_show_which_is_the_first),
         cmocka_unit_test(groups_that_do_not_fit_are_refused_with_the_line),
         cmocka_unit_test(the_group_of_a_key_is_frozen),
         cmocka_unit_test(keys_spread_evenly_and_move_only_to_a_new_group),
