@@ -102,6 +102,22 @@ class BadInput(GroupCase):
             os.rename(os.path.join(made[1].data, old), os.path.join(made[1].data, new))
         refused(made.path, 3, "group 1", "group 2")
 
+    def test_two_swapped_backups_or_logs_are_refused(self):
+        made = self.cluster(1, groups=2, size="4MiB", segment="256KiB")
+        made.format()
+        self.assert_exit(thole("log", "backup", "n1", "-o", "b", cwd=made.folder), 0)
+        new = self.variant(made, "new.ini", id="1234", data="new")
+        one = self.variant(made, "one.ini", id="1234", data="new", groups=None)
+        for first, second in (("b.0", "b.1"), ("n1/log", "n1/group1/log")):
+            for old, other in ((first, "spare"), (second, first), ("spare", second)):
+                os.rename(os.path.join(made.folder, old), os.path.join(made.folder, other))
+        before = fingerprint(made.folder)
+        self.on(made, "restore", "b", path=new, code=2, says=["b.0", "b.1"])
+        self.on(made, "recover", "n1", path=new, code=3, says=["n1/log", "n1/group1/log"])
+        self.on(made, "restore", "b.0", path=new, code=2, says=["FILE.0", "--group"])
+        self.on(made, "restore", "b", path=one, code=2, says=["b.0", "`groups`"])
+        self.assertEqual(fingerprint(made.folder), before)
+
     def test_overlapping_ports_are_refused(self):
         made = self.cluster(2, groups=2)
         path = self.variant(made, "overlap.ini", address=r"127.0.0.1:7001")
@@ -185,6 +201,34 @@ class Running(GroupCase):
             self.wait_check(made, "--group", group)
         found = objects(self.on(made, "leader", "show", "--json", code=4))
         self.assertEqual([one["leader"] for one in found], [1, None, 1])
+
+    def test_a_file_with_fewer_groups_does_not_pass_for_the_whole(self):
+        made = self.running(groups=3, count=1)
+        two = self.variant(made, "two.ini", groups=2)
+        one = self.variant(made, "one.ini", groups=None)
+        for command in (["backup", "--output", "b"], ["upgrade", "--yes"]):
+            self.on(made, *command, path=two, code=2, says=["groups = 3"])
+            self.assertEqual(glob.glob(os.path.join(made.folder, "b.*")), [])
+            self.on(made, *command, path=one, says=["3 groups"])
+        self.on(made, "backup", "--output", "c", "--group", "1", path=two)
+
+    def test_a_group_at_a_lower_level_is_named_and_stops_a_change_in_all(self):
+        made = self.running(count=1)
+        self.on(made, "backup", "--output", "b")
+        made.stop()
+        new = self.variant(made, "new.ini", id="1234", data="new")
+        self.on(made, "restore", "b", path=new)  # Its groups begin at level 1.
+        self.start(made, new, 1)
+        self.wait_check(made, path=new)
+        self.on(made, "upgrade", "--yes", "--group", "0", path=new)
+        self.assertIn("thole upgrade", self.on(made, "check", "--wait", "30s", path=new).stdout)
+        add = ["member", "add", f"2=127.0.0.1:{free_ports(1, 2)[0]}"]
+        self.on(made, *add, path=new, code=1, says=["group 1:", "thole upgrade"])
+        listed = self.on(made, "member", "list", "--json", "--group", "0", path=new)
+        self.assertEqual(len(objects(listed)[0]["members"]), 1)
+        self.on(made, "upgrade", "--yes", path=new)
+        self.assertNotIn("upgrade", self.on(made, "check", "--wait", "30s", path=new).stdout)
+        self.on(made, *add, path=new)
 
     def spare_node(self, made):
         """Start node 4 with a file of its own. Returns ID=ADDRESS."""
@@ -313,6 +357,8 @@ class Running(GroupCase):
                                   self.on(made, "status", path=path, code=1).stdout)
             wait_progress()
         self.on(made, "check", "--wait", "30s")
+        levels = [one["level"] for one in objects(self.on(made, "upgrade", "--yes", "--json"))]
+        self.assertEqual(levels, levels[:1] * 3)
         self.on(made, "leader", "spread")
         wait_progress()
         ends.set()

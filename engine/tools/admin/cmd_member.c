@@ -1,5 +1,6 @@
 /* cmd_member.c: `thole member ...`: the arguments and the output of the commands that list and
  * change the members. member_steps.h has their steps. */
+#include "engine/base/level.h"
 #include "engine/base/text/ascii.h"
 #include "engine/base/text/units.h"
 #include "engine/config/host_names.h"
@@ -289,21 +290,6 @@ static bool check_ports(struct member_steps *steps)
     return true;
 }
 
-/* A file with too few groups would leave the others with the old members. */
-static bool check_group_count(struct cluster_query *cluster)
-{
-    cluster_query_status(cluster, cluster->status_timeout_ns);
-    cluster_query_facts(cluster);
-    uint32_t most = group_agreement_most(cluster);
-    if (most > groups_file()->group_count) {
-        fault_set(&cluster->fault, FAULT_USAGE,
-                  "nothing was changed: a node runs %u groups, and %.200s has fewer: set `groups = "
-                  "%u` in its [cluster]",
-                  most, cluster->path, most);
-    }
-    return cluster->fault.code == 0;
-}
-
 /* False: the fault is set. */
 static bool begin(struct cluster_query *cluster, struct member_command *command)
 {
@@ -320,7 +306,11 @@ static bool survey(struct cluster_query *cluster, void *context)
     struct member_steps *steps = &command->steps;
     const struct raft_change change = {command->kind, steps->node};
     if (!begin(cluster, command) || !member_find_leader(steps) || !check_ports(steps) ||
-        !check_group_count(cluster) || !member_find_leader(steps)) {
+        !group_agreement_covers(cluster) || !member_find_leader(steps)) {
+        return false;
+    }
+    if (cluster->members.reply.level < LEVEL_MEMBERS) {
+        member_fault_old_level(steps);
         return false;
     }
     command->is_done[groups_current()] =
@@ -335,7 +325,7 @@ static bool act_on_members(struct cluster_query *cluster, void *context)
     struct member_steps *steps = &command->steps;
     bool is_done = command->is_done != NULL && command->is_done[groups_current()];
     bool is_unchecked = command->act != list && command->is_done == NULL;
-    if (!begin(cluster, command) || (is_unchecked && !check_group_count(cluster))) {
+    if (!begin(cluster, command) || (is_unchecked && !group_agreement_covers(cluster))) {
         return false;
     }
     if (is_done) {

@@ -9,6 +9,7 @@
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
 #include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/group_agreement.h"
 #include "engine/tools/cluster/health_retention.h"
 #include "engine/tools/cluster/status_print.h"
 #include "engine/tools/common/command.h"
@@ -265,7 +266,7 @@ static int upgrade_run(void *arguments)
 {
     struct upgrade *upgrade = arguments;
     struct fault fault = {0};
-    if (groups_load(upgrade->flags.path, &fault) != 0) {
+    if (group_agreement_load(upgrade->flags.path, &fault) != 0) {
         return command_fail(&fault);
     }
     upgrade->was_asked = groups_share(sizeof *upgrade->was_asked);

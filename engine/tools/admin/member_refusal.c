@@ -24,7 +24,7 @@ static void refuse(struct member_steps *steps, int code, const char *format, ...
               steps->has_changed ? "" : "nothing was changed: ", why);
 }
 
-static void refuse_old_level(struct member_steps *steps)
+void member_fault_old_level(struct member_steps *steps)
 {
     refuse(steps, FAULT_FAILED,
            "this needs feature level %u. Raise it with `thole upgrade -c %.100s`; if a member is "
@@ -38,7 +38,7 @@ void member_fault_no_leader(struct member_steps *steps)
     const struct health *health = &cluster->health;
     char line[HEALTH_LINE_BYTES];
     if (cluster_is_below_level(cluster, LEVEL_MEMBERS) && health->leader != 0) {
-        refuse_old_level(steps); /* Older versions do not answer. */
+        member_fault_old_level(steps); /* Older versions do not answer. */
     } else if (health->reachable_count == 0 || health->leader != 0 || health->unknown_leader != 0 ||
                2 * health->reachable_count > health->node_count) {
         refuse(steps, FAULT_UNAVAILABLE, "the cluster is %.400s", health_line(health, line));
@@ -220,7 +220,7 @@ void member_fault_refused(struct member_steps *steps,
                steps->text, health_name_nodes(reply->nodes, names));
         return;
     case WIRE_CHANGE_OLD_LEVEL:
-        refuse_old_level(steps);
+        member_fault_old_level(steps);
         return;
     case WIRE_CHANGE_FULL:
         refuse(steps, FAULT_FAILED, "the log is full. Make room with `thole trim`");

@@ -9,6 +9,7 @@
  */
 #include "engine/tools/backup/backup_output.h"
 #include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/group_agreement.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
@@ -275,7 +276,7 @@ static int backup_run(void *arguments)
 {
     struct backup *backup = arguments;
     struct fault fault = {0};
-    if (groups_load(backup->reader.path, &fault) != 0) {
+    if (group_agreement_load(backup->reader.path, &fault) != 0) {
         return command_fail(&fault);
     }
     return backup_each_group(&backup->flags, groups_covered(), back_up_group);

@@ -203,7 +203,8 @@ static int recover_run(void *arguments)
     struct recover_command *command = arguments;
     struct fault fault = {0};
     uint32_t stored = group_logs_count(command->data);
-    if (groups_load(command->arguments.path, &fault) != 0) {
+    if (groups_load(command->arguments.path, &fault) != 0 ||
+        (groups_covered() > 1 && group_logs_check_order(command->data, &fault) != 0)) {
         return command_fail(&fault);
     }
     if (!groups_has_choice() && stored > groups_covered()) {

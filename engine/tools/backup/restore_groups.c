@@ -6,6 +6,8 @@
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/groups.h"
 
+#include <unistd.h>
+
 /* What the check of one group has found. */
 struct checked_group {
     uint64_t source_cluster;
@@ -65,6 +67,32 @@ static uint64_t source_of(const char *name, uint32_t group)
     return reader.header.cluster;
 }
 
+/* Explain the names of the files, if BACKUP and the configuration differ in the number of groups.
+ * Returns the code of the fault. */
+static int check_name(const struct restore_arguments *arguments, struct fault *fault)
+{
+    const char *name = arguments->backup_path;
+    char first[PATH_MAX];
+    (void)snprintf(first, sizeof first, "%s.0", name);
+    bool is_file = access(name, F_OK) == 0;
+    bool is_set = access(first, F_OK) == 0;
+    if (groups_covered() > 1 && is_file && !is_set) {
+        return option_refuse(fault,
+                             "%.150s is the backup of one group, and %.150s has %u: name FILE for "
+                             "the backups FILE.0 to FILE.%u, or restore one group with --group G",
+                             name, arguments->path, groups_covered(), groups_covered() - 1);
+    }
+    if (groups_covered() == 1 && !is_file && is_set) {
+        return option_refuse(fault,
+                             "there is no file %.120s, but %.120s of a backup of several groups: "
+                             "%s",
+                             name, first,
+                             groups_has_choice() ? "name that of the chosen group"
+                                                 : "set `groups` in [cluster] to their number");
+    }
+    return 0;
+}
+
 /* Check that the backups are all groups of one cluster, in their order, and compute the restore id
  * of the whole. Returns the code of the fault. */
 static int join_groups(const struct restore_set *set, uint32_t count, struct fault *fault)
@@ -106,7 +134,8 @@ int restore_groups(const struct restore_job *job)
 {
     const struct restore_arguments *arguments = job->arguments;
     struct fault fault = {0};
-    if (groups_load(arguments->path, &fault) != 0) {
+    if (groups_load(arguments->path, &fault) != 0 ||
+        (job->prepare == NULL && check_name(arguments, &fault) != 0)) {
         return command_fail(&fault);
     }
     if (groups_covered() == 1) {

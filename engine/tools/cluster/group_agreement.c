@@ -4,6 +4,12 @@
 #include "engine/tools/cluster/health_rules.h"
 #include "engine/tools/common/groups.h"
 
+#include <stdio.h>
+
+#define COVERS_ONE                                                                                 \
+    "the nodes run %u groups, and this file covers one: use the nodes' file to see, upgrade and "  \
+    "back up all"
+
 struct group_members {
     bool is_known;
     uint32_t group;
@@ -12,15 +18,23 @@ struct group_members {
     struct nic_address addresses[NODE_ID_MAX + 1]; /* As in group 0; port 0: not known. */
 };
 
-static struct group_members *first; /* Of the lowest group that has reported them. Shared. */
+/* Both are those of the lowest group that has reported them. */
+struct first_reports {
+    struct group_members members;
+    uint32_t level; /* 0: not known. */
+    uint32_t level_group;
+};
+
+static struct first_reports *reports; /* Shared. */
 
 void group_agreement_init(void)
 {
-    first = first != NULL ? first : groups_share(sizeof *first);
-    first->is_known = false;
+    reports = reports != NULL ? reports : groups_share(sizeof *reports);
+    *reports = (struct first_reports){0};
 }
 
-uint32_t group_agreement_most(const struct cluster_query *cluster)
+/* The most groups that a node runs; 0: none has reported any. */
+static uint32_t most_groups(const struct cluster_query *cluster)
 {
     uint32_t most = 0;
     for (uint32_t i = 0; i < cluster->config.node_count; i++) {
@@ -36,7 +50,7 @@ uint32_t group_agreement_most(const struct cluster_query *cluster)
 static void judge_count(struct cluster_query *cluster)
 {
     uint32_t own = groups_file()->group_count;
-    uint32_t expected = own > 1 ? own : group_agreement_most(cluster);
+    uint32_t expected = own > 1 ? own : most_groups(cluster);
     raft_set differing = 0;
     char names[HEALTH_NAMES_BYTES];
     for (uint32_t i = 0; i < cluster->config.node_count; i++) {
@@ -54,10 +68,7 @@ static void judge_count(struct cluster_query *cluster)
                     own > 1 ? "this one" : "another node's", expected,
                     health_name_nodes(differing, names));
     } else if (expected > own && cluster->health.warning_count < HEALTH_WARNINGS_MAX) {
-        health_warn(&cluster->health,
-                    "the nodes run %u groups, and this file covers one: use the nodes' file to "
-                    "see and to back up all",
-                    expected);
+        health_warn(&cluster->health, COVERS_ONE, expected);
     }
 }
 
@@ -74,7 +85,7 @@ static void judge_members(struct cluster_query *cluster)
             (uint16_t)(address.port != 0 ? address.port - own.group * GROUP_PORT_STEP : 0);
         own.addresses[cluster->config.nodes[i].id] = address;
     }
-    groups_wait_turn();
+    struct group_members *first = &reports->members;
     *first = first->is_known ? *first : own;
     raft_set differing = (own.voters ^ first->voters) | (own.learners ^ first->learners);
     for (uint8_t id = 1; id <= NODE_ID_MAX; id++) {
@@ -92,6 +103,22 @@ static void judge_members(struct cluster_query *cluster)
     }
 }
 
+/* A new group begins at level 1 if a node did not run at its first start. */
+static void judge_level(struct health *health)
+{
+    if (reports->level == 0) {
+        reports->level = health->level;
+        reports->level_group = groups_current();
+    }
+    if (health->level != 0 && health->level != reports->level &&
+        health->warning_count < HEALTH_WARNINGS_MAX) {
+        health_warn(health,
+                    "this group is at feature level %u, and group %u at level %u: run `thole "
+                    "upgrade`",
+                    health->level, reports->level_group, reports->level);
+    }
+}
+
 void group_agreement_judge(struct cluster_query *cluster)
 {
     if (groups_has_choice() || cluster->health.note_count + 2 > HEALTH_NOTES_MAX) {
@@ -99,7 +126,44 @@ void group_agreement_judge(struct cluster_query *cluster)
     }
     judge_count(cluster);
     if (groups_is_child()) {
+        groups_wait_turn();
         judge_members(cluster);
+        judge_level(&cluster->health);
     }
     cluster->health.healthy = cluster->health.healthy && cluster->health.note_count == 0;
+}
+
+bool group_agreement_covers(struct cluster_query *cluster)
+{
+    cluster_query_status(cluster, QUERY_RESEND_NS); /* A dead node must not delay the command. */
+    cluster_query_facts(cluster);
+    uint32_t most = most_groups(cluster);
+    if (most > groups_file()->group_count) {
+        fault_set(&cluster->fault, FAULT_USAGE,
+                  "nothing was done: a node runs %u groups, and %.200s has fewer: set `groups = "
+                  "%u` in its [cluster]",
+                  most, cluster->path, most);
+    }
+    return cluster->fault.code == 0;
+}
+
+int group_agreement_load(const char *path, struct fault *fault)
+{
+    static struct cluster_query cluster; /* Large. */
+    if (groups_load(path, fault) != 0 || groups_has_choice()) {
+        return fault->code;
+    }
+    cluster.path = path;
+    config_group(groups_file(), 0, &cluster.config);
+    if (cluster_query_init(&cluster, &cluster.config, fault) != 0) {
+        return fault->code;
+    }
+    bool covers = group_agreement_covers(&cluster);
+    query_close(&cluster.query);
+    if (!covers && groups_file()->group_count == 1) {
+        fprintf(stderr, "thole: " COVERS_ONE "\n", most_groups(&cluster));
+    } else {
+        *fault = cluster.fault;
+    }
+    return fault->code;
 }

@@ -1,5 +1,5 @@
-/* group_agreement.h: what the groups of one cluster must agree on: their members, and the number
- * of groups in every node's file. */
+/* group_agreement.h: what the groups of one cluster must agree on: their members, their feature
+ * level, and the number of groups in every file. */
 #ifndef ENGINE_TOOLS_CLUSTER_GROUP_AGREEMENT_H
 #define ENGINE_TOOLS_CLUSTER_GROUP_AGREEMENT_H
 
@@ -12,7 +12,12 @@ void group_agreement_init(void);
  * or with a lower group. A group that was chosen is judged alone. */
 void group_agreement_judge(struct cluster_query *cluster);
 
-/* The most groups that a node runs, by the facts in cluster->answers; 0: none has reported any. */
-uint32_t group_agreement_most(const struct cluster_query *cluster);
+/* Ask the nodes whether the file has all their groups. False: it has fewer, and the fault is set.
+ */
+MUST_USE bool group_agreement_covers(struct cluster_query *cluster);
+
+/* The same before a command for all groups, which loads the file. A file with one group may be that
+ * of `thole config --group`, so it only gets a warning. Returns the code of the fault. */
+MUST_USE int group_agreement_load(const char *path, struct fault *fault);
 
 #endif

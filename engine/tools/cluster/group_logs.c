@@ -10,18 +10,24 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* Read the superblock of the log at the place of a group. False: there is none. */
+static bool
+read_place(const char *data, uint32_t group, char path[PATH_MAX], struct superblock *superblock)
+{
+    char folder[CONFIG_PATH_BYTES];
+    return group_logs_data(data, group, folder) && data_log_path(folder, path, PATH_MAX) &&
+           access(path, F_OK) == 0 && local_log_superblock(path, superblock);
+}
+
 /* The cluster id in the node's log at the place of a group; 0: there is no such log. */
 static uint64_t
 stored_cluster(const struct config *config, uint8_t node, uint32_t group, char path[PATH_MAX])
 {
-    char data[CONFIG_PATH_BYTES];
     struct superblock superblock;
     struct fault ignored = {0};
     const struct config_node *self = config_node_of(config, node, &ignored);
     bool is_there = self != NULL && config->durability == CONFIG_DSYNC &&
-                    group_logs_data(self->data, group, data) &&
-                    data_log_path(data, path, PATH_MAX) && access(path, F_OK) == 0 &&
-                    local_log_superblock(path, &superblock) && superblock.node == node;
+                    read_place(self->data, group, path, &superblock) && superblock.node == node;
     return is_there ? superblock.cluster : 0;
 }
 
@@ -61,6 +67,28 @@ int group_logs_check(const struct config *file, uint8_t node, struct fault *faul
                              "%.200s is the log of group %u, but the last group of the "
                              "configuration is %u: set `groups = %u` in [cluster]",
                              path, place, file->group_count - 1, place + 1);
+        }
+    }
+    return 0;
+}
+
+int group_logs_check_order(const char *data, struct fault *fault)
+{
+    char first_path[PATH_MAX];
+    char path[PATH_MAX];
+    struct superblock first;
+    struct superblock other;
+    uint32_t count = group_logs_count(data);
+    if (count == 1 || !read_place(data, 0, first_path, &first)) {
+        return 0;
+    }
+    for (uint32_t group = 1; group < count; group++) {
+        if (read_place(data, group, path, &other) &&
+            other.cluster != config_group_id(first.cluster, group)) {
+            return fault_set(fault, FAULT_ENVIRONMENT,
+                             "%.200s and %.200s are not the logs of groups 0 and %u of one "
+                             "cluster: move each log back, or correct the mounts and links",
+                             first_path, path, group);
         }
     }
     return 0;

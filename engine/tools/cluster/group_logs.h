@@ -14,6 +14,10 @@ bool group_logs_has(const struct config *group, uint8_t node);
  * `file` has all groups. Returns the code of the fault. */
 MUST_USE int group_logs_check(const struct config *file, uint8_t node, struct fault *fault);
 
+/* The same without a file: refuse logs in DATA that are not the groups of one cluster, in their
+ * order. Returns the code of the fault. */
+MUST_USE int group_logs_check_order(const char *data, struct fault *fault);
+
 /* How many groups DATA holds logs for: one more than the last of them, and at least 1. */
 uint32_t group_logs_count(const char *data);
 
