@@ -74,6 +74,11 @@ static int read_part(const struct saved_file *file, struct result_sum *part, str
         const char *reason = json_string_value(json_array_get(reasons, i));
         result_invalid(&part->result, "%s", reason != NULL ? reason : "?");
     }
+    const json_t *lacks = input_at(file->object, "lacks");
+    for (size_t i = 0; i < json_array_size(lacks); i++) {
+        const char *lack = json_string_value(json_array_get(lacks, i));
+        result_lacks(&part->result, "%s", lack != NULL ? lack : "?");
+    }
     const char *why = json_string_value(input_at(file->object, "floors_why"));
     (void)snprintf(part->result.floors_why, RESULT_TEXT_BYTES, "%s", why != NULL ? why : "");
     part->result.config.closed = input_at(file->object, "offered_per_s") == NULL;
@@ -151,6 +156,7 @@ static json_t *run_json(const struct generators *set, struct result_sum *sum)
         "latency_ns",     "refused_share",   "backlog_grows",   "latency_trusted",
         "latency_why",    "pauses",          "floors_ns",       "floors_why",
         "ratio_to_floor", "counts",          "cost_per_record", "ratio_to_floor_outside_pauses",
+        "lacks",
     };
     static const char *const verify_keys[] = {"acked",        "lost",    "duplicated",
                                               "out_of_order", "damaged", "unread"};

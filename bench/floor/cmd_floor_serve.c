@@ -44,7 +44,7 @@ static int serve_check(void *context, struct fault *fault)
 {
     const struct serve_arguments *arguments = context;
     if (arguments->node == 0 || !floor_addresses_are_given(&arguments->servers)) {
-        return option_refuse(fault, "give --node and --servers, such as --node 1 --servers 7100");
+        return option_refuse(fault, "give --node and --servers, such as --node 1 --servers 7150");
     }
     if (arguments->net.kind != NIC_UDP && arguments->servers.port != 0) {
         return option_refuse(fault, "--net: a DPDK port needs an IP address of its own: give "
@@ -149,7 +149,7 @@ const struct command command_floor_serve = {
             "the floor across their machines.\n\n"
             "The server writes only its own file of 16 MiB, which has no name. It answers every "
             "sender that knows the cluster's id, with no more bytes than it got."
-            "\vExample:\n  thole floor serve -c cluster.ini --node 1 --servers 7100",
+            "\vExample:\n  thole floor serve -c cluster.ini --node 1 --servers 7150",
     .options = serve_options,
     .arguments = &(struct serve_arguments){.net.kind = NIC_UDP, .idle = IDLE_AUTO, .cpu = -1},
     .check = serve_check,

@@ -1,6 +1,8 @@
 /* floor_addresses.c: see floor_addresses.h. */
 #include "bench/floor/floor_addresses.h"
 
+#include "engine/config/group.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -31,7 +33,7 @@ int floor_addresses_read(const struct option_row *row,
         }
         if (!config_resolve_address(address, &given->list[given->count++])) {
             return option_refuse(
-                fault, "has no HOST:PORT such as 10.0.0.1:7100 in place %u, or an unknown host",
+                fault, "has no HOST:PORT such as 10.0.0.1:7150 in place %u, or an unknown host",
                 given->count);
         }
     }
@@ -45,8 +47,12 @@ static bool is_taken(struct nic_address address,
 {
     bool taken = false;
     for (uint32_t i = 0; i < cluster->node_count; i++) {
-        taken = taken || nic_address_equal(address, cluster->nodes[i].address) ||
-                (i < earlier_count && nic_address_equal(address, earlier[i]));
+        struct nic_address node = cluster->nodes[i].address;
+        for (uint32_t group = 0; group < cluster->group_count; group++) {
+            taken = taken || nic_address_equal(address, node);
+            node.port += GROUP_PORT_STEP;
+        }
+        taken = taken || (i < earlier_count && nic_address_equal(address, earlier[i]));
     }
     return taken;
 }
@@ -79,8 +85,8 @@ int floor_addresses_expand(const struct floor_addresses *given,
         }
         if (is_taken(addresses[i], cluster, addresses, i)) {
             return fault_set(fault, FAULT_USAGE,
-                             "--%s: a node or another floor server has the address %s too: give "
-                             "another HOST:PORT for each node",
+                             "--%s: a node, one of its groups or another floor server has the "
+                             "address %s too: give another HOST:PORT for each node",
                              flag, nic_address_text(addresses[i], text));
         }
     }

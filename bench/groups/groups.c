@@ -88,6 +88,23 @@ static void share_with_generators(const struct options *options, struct result_c
     }
 }
 
+/* The groups of running nodes may be on one disk or on several. */
+static void add_flushes(struct result *sum)
+{
+    const struct result_nodes *groups[GROUPS_MAX];
+    if (sum->nodes.count == 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < sum->group_count; i++) {
+        groups[i] = &sum->groups[i]->nodes;
+    }
+    sum->cost.flushes = result_nodes_flushes(groups, sum->group_count, 0);
+    for (uint32_t i = 0; i < sum->nodes.count; i++) {
+        struct result_node *node = &sum->nodes.list[i];
+        node->counts[NODE_FLUSHES] = result_nodes_flushes(groups, sum->group_count, node->id);
+    }
+}
+
 int groups_print(struct groups *groups, const char *command)
 {
     static struct result_sum sum; /* Too large for the stack. */
@@ -106,6 +123,7 @@ int groups_print(struct groups *groups, const char *command)
     sum.result.groups = results;
     sum.result.group_count = groups->count;
     result_sum_finish(&sum);
+    add_flushes(&sum.result);
     share_with_generators(groups->options, &sum.result.cost);
     int code = options_deliver(groups->options, &sum.result);
     result_sum_fini(&sum);

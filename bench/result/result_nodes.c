@@ -2,9 +2,11 @@
 #include "bench/result/result_nodes.h"
 
 #include "engine/base/text/units.h"
+#include "engine/config/config.h"
 #include "engine/tools/common/payload.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 const struct node_item_name node_fact_names[NODE_FACT_COUNT] = {
     [NODE_VERSION] = {"version", "program.version"},
@@ -30,8 +32,7 @@ const struct node_item_name node_count_names[NODE_COUNT_COUNT] = {
     [NODE_PAUSE_NS] = {"pause_ns", "loop.pause_ns"},
 };
 
-/* Each group sees the CPU time of the whole process, the flushes of the whole device, and the same
- * pauses of the machine. */
+/* Each group sees the CPU time of the whole process, and the same pauses of the machine. */
 static void add_node(struct result_node *sum, const struct result_node *group)
 {
     for (uint32_t i = 0; i < NODE_COUNT_COUNT; i++) {
@@ -55,6 +56,36 @@ void result_nodes_add(struct result_nodes *sum, const struct result_nodes *group
             }
         }
     }
+}
+
+static bool have_one_device(const struct result_node *a, const struct result_node *b)
+{
+    return (a->id == b->id || (a->host_id != 0 && a->host_id == b->host_id)) &&
+           strcmp(a->facts[NODE_DEVICE], b->facts[NODE_DEVICE]) == 0;
+}
+
+struct cost_count
+result_nodes_flushes(const struct result_nodes *const *groups, uint32_t group_count, uint8_t node)
+{
+    const struct cost_count zero = {.known = true};
+    struct cost_count sum = zero;
+    const struct result_node *counted[GROUPS_MAX * VOTERS_MAX];
+    uint32_t count = 0;
+    ASSERT(group_count <= GROUPS_MAX);
+    for (uint32_t group = 0; group < group_count; group++) {
+        for (uint32_t i = 0; i < groups[group]->count; i++) {
+            const struct result_node *log = &groups[group]->list[i];
+            bool counts = node == 0 ? log->has_answered : log->id == node;
+            for (uint32_t k = 0; k < count && counts; k++) {
+                counts = !have_one_device(log, counted[k]);
+            }
+            if (counts) {
+                counted[count++] = log;
+                cost_add_growth(&sum, zero, log->counts[NODE_FLUSHES]);
+            }
+        }
+    }
+    return sum;
 }
 
 static void set_number(json_t *object, const char *key, bool is_known, int64_t value)

@@ -46,6 +46,8 @@ extern const struct node_item_name node_count_names[NODE_COUNT_COUNT];
 struct result_node {
     uint8_t id;
     struct nic_address address;
+    bool has_answered;
+    uint64_t host_id;                                /* Of its machine; 0: unknown. */
     char facts[NODE_FACT_COUNT][STATS_TEXT_MAX + 1]; /* Printable ASCII; "": unknown. */
     uint32_t cpu_count;                              /* 0: unknown, as for the next. */
     uint32_t mtu;
@@ -60,8 +62,14 @@ struct result_nodes {
     struct result_node list[VOTERS_MAX];
 };
 
-/* Add what the same nodes have counted for another group during the same time. */
+/* Add what the same nodes have counted for another group during the same time. The flushes
+ * remain to be set with result_nodes_flushes(). */
 void result_nodes_add(struct result_nodes *sum, const struct result_nodes *group);
+
+/* The flushes of the devices on which `node` has its logs, or all nodes if that is 0. `groups` has
+ * the nodes as each group has seen them. A device with several logs counts once. */
+struct cost_count
+result_nodes_flushes(const struct result_nodes *const *groups, uint32_t group_count, uint8_t node);
 
 /* Return an array, or null without nodes. The caller owns it. */
 json_t *result_nodes_json(const struct result_nodes *nodes);

@@ -172,6 +172,8 @@ static struct result_node describe_node(const struct cost_cluster *cost, uint32_
     struct result_node node = {
         .id = cost->cluster->nodes[place].id,
         .address = cost->cluster->nodes[place].address,
+        .has_answered = first->reachable,
+        .host_id = query_item_value(first, "host.id", 0),
         .cpu_count = (uint32_t)query_item_value(first, "host.cpus", 0),
         .mtu = (uint32_t)query_item_value(first, "port.mtu", 0),
     };
@@ -215,29 +217,14 @@ static void say_what_lacks(const struct cost_cluster *cost, uint32_t place, stru
     }
 }
 
-/* Whether an earlier node has counted the flushes of this node's device. */
-static bool
-shares_device(const struct cost_cluster *cost, const struct result *result, uint32_t place)
-{
-    const struct query_stats *stats = cost->samples->first.stats;
-    const struct result_node *nodes = result->nodes.list;
-    for (uint32_t i = 0; i < place; i++) {
-        if (query_item_value(&stats[i], "host.id", 0) ==
-                query_item_value(&stats[place], "host.id", 1) &&
-            strcmp(nodes[i].facts[NODE_DEVICE], nodes[place].facts[NODE_DEVICE]) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void
 add_costs(const struct cost_cluster *cost, struct cost_leader leader, struct result *result)
 {
     const struct cost_samples *samples = cost->samples;
     struct result_cost *sum = &result->cost;
     uint32_t follower_count = 0;
-    sum->servers_cpu_ns = sum->follower_cpu_ns = sum->disk_bytes = sum->flushes = zero;
+    sum->servers_cpu_ns = sum->follower_cpu_ns = sum->disk_bytes = zero;
+    sum->flushes = result_nodes_flushes(&(const struct result_nodes *){&result->nodes}, 1, 0);
     sum->wire_bytes = zero;
     sum->wire_bytes.value = samples->after.client_rx_bytes - samples->before.client_rx_bytes;
     for (uint32_t i = 0; i < result->nodes.count; i++) {
@@ -248,9 +235,6 @@ add_costs(const struct cost_cluster *cost, struct cost_leader leader, struct res
         cost_add_growth(&sum->servers_cpu_ns, zero, node->counts[NODE_CPU_NS]);
         cost_add_growth(&sum->disk_bytes, zero, node->counts[NODE_DISK_BYTES]);
         cost_add_growth(&sum->wire_bytes, zero, node->counts[NODE_RX_BYTES]);
-        if (!shares_device(cost, result, i)) {
-            cost_add_growth(&sum->flushes, zero, node->counts[NODE_FLUSHES]);
-        }
         if (node->id != leader.id) {
             cost_add_growth(&sum->follower_cpu_ns, zero, node->counts[NODE_CPU_NS]);
             follower_count++;

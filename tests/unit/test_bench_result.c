@@ -508,6 +508,30 @@ static void each_error_of_a_reader_makes_a_run_invalid(void **state)
                   "INVALID");
 }
 
+static void flushes_are_added_once_for_each_device(void **state)
+{
+    (void)state;
+    static struct result_nodes nodes[3];
+    const struct result_nodes *groups[] = {&nodes[0], &nodes[1], &nodes[2]};
+    for (uint32_t group = 0; group < 3; group++) {
+        nodes[group].count = 4;
+        /* Nodes 1 and 2 are on one machine, and node 4 is silent. Group 1 has its own disk. */
+        for (uint8_t id = 1; id <= 3; id++) {
+            struct result_node *node = &nodes[group].list[id - 1];
+            *node = (struct result_node){.id = id, .has_answered = true, .host_id = 1 + id / 3};
+            (void)snprintf(node->facts[NODE_DEVICE], STATS_TEXT_MAX, "nvme%un1", group % 2);
+            node->counts[NODE_FLUSHES] =
+                (struct cost_count){.known = true, .value = 10 + group % 2};
+        }
+        nodes[group].list[3].id = 4;
+    }
+    assert_int_equal(result_nodes_flushes(groups, 1, 0).value, 2 * 10);
+    assert_int_equal(result_nodes_flushes(groups, 3, 0).value, 2 * (10 + 11));
+    assert_int_equal(result_nodes_flushes(groups, 3, 2).value, 10 + 11);
+    assert_true(result_nodes_flushes(groups, 3, 0).known);
+    assert_false(result_nodes_flushes(groups, 3, 4).known);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -542,6 +566,7 @@ int main(void)
         cmocka_unit_test_setup(count_outside_of_acknowledged_and_sent_makes_a_run_invalid,
                                reset_result),
         cmocka_unit_test_setup(each_error_of_a_reader_makes_a_run_invalid, reset_result),
+        cmocka_unit_test(flushes_are_added_once_for_each_device),
         cmocka_unit_test(cpu_is_exclusive_only_if_its_other_users_are_known),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

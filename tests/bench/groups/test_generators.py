@@ -57,6 +57,10 @@ class Generators(cluster.Light):
         self.assertGreater(run["cost_per_record"]["wire_bytes"], 3 * 256)
         self.assertNotIn("clocks", " ".join(run["invalid_reasons"]))
 
+        lack = "the floor: a server does not answer"
+        self.rewrite("runs/2/result.json", lambda result: result["lacks"].append(lack))
+        self.assertEqual(self.reported("runs")[0]["lacks"], [lack])
+
         alone, _ = self.reported("runs/1")
         self.assertIn("the result of generator 2 is missing", alone["invalid_reasons"])
         self.rewrite("runs/2/generator.json", lambda saved: saved.update(response=[[5, 99999, 1]]))

@@ -106,6 +106,12 @@ class Servers(Light):
             self.assert_exit(thole(*serve, "--servers", servers), 2, "--servers")
         self.assert_exit(thole("bench", "run", "--floor-servers", "7150"), 2, "-c")
 
+    def test_a_server_refuses_the_port_of_a_group(self):
+        made = self.cluster(1, groups=2)
+        address = made.group(1).address(made[1].address)
+        self.assert_exit(thole("floor", "serve", "-c", made.path, "--node", "1", "--dir",
+                               made.folder, "--servers", address), 2, address)
+
 
 if __name__ == "__main__":
     harness.main()
