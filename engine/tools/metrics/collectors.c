@@ -21,8 +21,7 @@ struct assignment {
     uint8_t node;
 };
 
-/* Returns the metrics, and the code and the text of the fault. */
-static json_t *collect(struct cluster_query *cluster, struct assignment assignment)
+static void answer(struct cluster_query *cluster, struct assignment assignment, FILE *channel)
 {
     char id[sizeof "0123456789abcdef"];
     struct fault fault = {0};
@@ -31,27 +30,25 @@ static json_t *collect(struct cluster_query *cluster, struct assignment assignme
     struct series of_cluster = series_with(&all, "cluster_id", id);
     struct series of_group = series_with_number(&of_cluster, "group", assignment.group);
     group_metrics_collect(cluster, assignment.node, &of_group, &fault);
-    for (char *c = fault.text; *c != '\0'; c++) {
-        *c = (unsigned char)*c < 128 ? *c : '?'; /* It may quote a path that JSON cannot hold. */
-    }
-    return json_pack("[o, i, s]", all.exposition, fault.code, fault.text);
+    (void)fwrite(&fault, sizeof fault, 1, channel);
+    exposition_print(all.exposition, channel);
+    (void)fputc('\0', channel);
+    (void)fflush(channel);
+    json_decref(all.exposition);
 }
 
 /* Answer requests until the parent closes the channel or ends. Returns the exit code. */
-static int serve(struct cluster_query *cluster, struct assignment assignment, int channel)
+static int serve(struct cluster_query *cluster, struct assignment assignment, int fd)
 {
     char request = 0;
-    if (query_follow(&cluster->query, &cluster->config, &cluster->fault) != 0) {
-        return cluster_query_close(cluster, 0);
+    FILE *channel = fdopen(fd, "w");
+    ASSERT(channel != NULL);
+    if (query_follow(&cluster->query, &cluster->config, &cluster->fault) == 0) {
+        while (recv(fd, &request, 1, 0) == 1) {
+            answer(cluster, assignment, channel);
+        }
     }
-    while (recv(channel, &request, 1, 0) == 1) {
-        json_t *answer = collect(cluster, assignment);
-        char *line = json_dumps(answer, JSON_COMPACT);
-        ASSERT(line != NULL);
-        (void)dprintf(channel, "%s\n", line);
-        free(line);
-        json_decref(answer);
-    }
+    (void)fclose(channel);
     return cluster_query_close(cluster, 0);
 }
 
@@ -109,23 +106,24 @@ int collectors_start(struct collectors *collectors,
 /* Add the collector's answer. Its fault replaces only FAULT_UNAVAILABLE, or none. */
 static void receive(const struct collector *collector, json_t *exposition, struct fault *fault)
 {
-    json_t *answer = json_loadf(collector->channel, JSON_DISABLE_EOF_CHECK, NULL);
-    json_t *metrics = NULL;
-    int code = 0;
-    const char *text = NULL;
-    if (json_unpack(answer, "[o, i, s]", &metrics, &code, &text) != 0) {
-        fault_set(fault, FAULT_INTERNAL,
-                  "process %ld, which collects the metrics of a group, has "
-                  "ended. Start the command again",
+    struct fault own = {0};
+    char *text = NULL;
+    size_t room = 0;
+    bool has_fault = fread(&own, sizeof own, 1, collector->channel) == 1;
+    ssize_t bytes = has_fault ? getdelim(&text, &room, '\0', collector->channel) : -1;
+    if (bytes > 0 && text[bytes - 1] == '\0') {
+        exposition_merge(exposition, text);
+    } else {
+        fault_set(&own, FAULT_INTERNAL,
+                  "process %ld, which collects the metrics of a group, has ended. Start the "
+                  "command again",
                   (long)collector->pid);
-        return;
     }
-    exposition_merge(exposition, metrics);
-    if (code != 0 &&
-        (fault->code == 0 || (fault->code == FAULT_UNAVAILABLE && code != fault->code))) {
-        fault_set(fault, code, "%s", text);
+    bool is_worse = fault->code == FAULT_UNAVAILABLE && own.code != 0 && own.code != fault->code;
+    if (fault->code == 0 || is_worse) {
+        *fault = own;
     }
-    json_decref(answer);
+    free(text);
 }
 
 int collectors_print(const struct collectors *collectors, FILE *out, struct fault *fault)

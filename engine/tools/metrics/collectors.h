@@ -18,7 +18,7 @@ struct collectors {
     uint32_t count;
     struct collector {
         pid_t pid;
-        FILE *channel; /* A socket: a byte requests a line of JSON. */
+        FILE *channel; /* A socket: a byte requests a struct fault, the metrics and a zero. */
     } list[GROUPS_MAX];
 };
 

@@ -45,12 +45,15 @@ struct series series_with_number(const struct series *series, const char *label,
     return series_with(series, label, text);
 }
 
-static json_t *lines_of(json_t *exposition, const char *head)
+static void add_lines(json_t *exposition, const char *head, const char *lines, size_t bytes)
 {
-    if (json_object_get(exposition, head) == NULL) {
-        (void)json_object_set_new(exposition, head, json_array());
+    json_t *all = json_object_get(exposition, head);
+    if (all == NULL) {
+        all = json_array();
+        (void)json_object_set_new_nocheck(exposition, head, all);
     }
-    return json_object_get(exposition, head);
+    int result = json_array_append_new(all, json_stringn_nocheck(lines, bytes));
+    ASSERT(result == 0);
 }
 
 static void add_line(const struct series *series, struct metric metric, const char *value)
@@ -61,10 +64,11 @@ static void add_line(const struct series *series, struct metric metric, const ch
     int bytes = snprintf(head, sizeof head, "# HELP thole_%s %s\n# TYPE thole_%s %s\n", metric.name,
                          metric.help, metric.name, types[metric.type]);
     ASSERT(bytes < (int)sizeof head);
-    json_t *line = json_sprintf("thole_%s%s{%s} %s\n", metric.name,
-                                metric.suffix == NULL ? "" : metric.suffix, series->labels, value);
-    int result = json_array_append_new(lines_of(series->exposition, head), line);
-    ASSERT(result == 0);
+    char line[METRIC_NAME_BYTES + SERIES_LABELS_BYTES + NUMBER_BYTES];
+    bytes = snprintf(line, sizeof line, "thole_%s%s{%s} %s\n", metric.name,
+                     metric.suffix == NULL ? "" : metric.suffix, series->labels, value);
+    ASSERT(bytes < (int)sizeof line);
+    add_lines(series->exposition, head, line, (size_t)bytes);
 }
 
 void series_add(const struct series *series, struct metric metric, uint64_t value)
@@ -89,12 +93,16 @@ void series_add_ratio(const struct series *series, struct metric metric, double 
     add_line(series, metric, text);
 }
 
-void exposition_merge(json_t *exposition, json_t *more)
+void exposition_merge(json_t *exposition, const char *text)
 {
-    for (void *at = json_object_iter(more); at != NULL; at = json_object_iter_next(more, at)) {
-        int result = json_array_extend(lines_of(exposition, json_object_iter_key(at)),
-                                       json_object_iter_value(at));
-        ASSERT(result == 0);
+    while (*text != '\0') {
+        char head[HEAD_BYTES];
+        const char *lines = strstr(text, "\nthole_") + 1;
+        const char *next = strstr(lines, "\n#");
+        const char *end = next == NULL ? lines + strlen(lines) : next + 1;
+        (void)snprintf(head, sizeof head, "%.*s", (int)(lines - text), text);
+        add_lines(exposition, head, lines, (size_t)(end - lines));
+        text = end;
     }
 }
 

@@ -1,8 +1,8 @@
 /* exposition.h: samples in the text format of Prometheus, version 0.0.4.
  *
  * The format requires the samples of a metric to stand together, so they are collected first. An
- * exposition is a JSON object, which one process can send to another. Each key is the HELP and TYPE
- * lines of a metric, and its value is the array of its other lines.
+ * exposition is a JSON object, because that keeps the order of its keys. Each key is the HELP and
+ * TYPE lines of a metric, and its value is the array of its other lines.
  *
  * Must not know what a metric means.
  */
@@ -41,8 +41,8 @@ void series_add(const struct series *series, struct metric metric, uint64_t valu
 void series_add_ns(const struct series *series, struct metric metric, uint64_t time_ns);
 void series_add_ratio(const struct series *series, struct metric metric, double ratio);
 
-/* Add the samples of `more`, which stays valid. */
-void exposition_merge(json_t *exposition, json_t *more);
+/* Add the samples of a text that exposition_print() has written. */
+void exposition_merge(json_t *exposition, const char *text);
 
 void exposition_print(json_t *exposition, FILE *out);
 
