@@ -104,7 +104,7 @@ class Client:
     def submit(self, data: Data, expect: Optional[int] = None) -> Append:
         """Queue a record and return its Append. Waits only if too many appends have no outcome.
         With `expect`, the record is refused unless it gets that offset."""
-        record = bytes_of(data)
+        record = data if isinstance(data, bytes) else bytes_of(data)
         while True:
             append = self._connection.offer(record, expect)
             if append is not None:

@@ -204,10 +204,11 @@ class Connection:
         with self.exclusive():
             self.appends[tag] = append  # Before the call: a signal handler may poll after it.
             try:
-                if expect is None:
-                    result = self.call_held(library.thole_append, data, len(data), tag)
-                else:
-                    result = self.call_held(library.thole_append_at, data, len(data), expect, tag)
+                size = len(data)  # As in call_held(), no call may follow the check of the handle.
+                if expect is None and self._handle:  # The common case saves a function call.
+                    result = library.thole_append(self._handle, data, size, tag)
+                else:  # This also refuses a closed client.
+                    result = self.call_held(library.thole_append_at, data, size, expect, tag)
                 if result == 0:
                     return append
                 if result != -errno.EAGAIN:
