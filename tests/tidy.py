@@ -43,14 +43,15 @@ INCLUDE_GATES = [
 # uses only layers that stand above it here, so there are no cycles, and the engine uses no tool.
 REPLICA_PARTS_USE = ['engine/raft', 'engine/log', 'engine/wire', 'engine/context']
 REPLICA_USES = [*REPLICA_PARTS_USE, 'engine/identity', 'engine/replication', 'engine/requests',
-                'engine/repair', 'engine/config/config.h', 'net', 'storage']
+                'engine/repair', 'engine/config/config.h', 'engine/seal/seal.h', 'engine/keys',
+                'net', 'storage']
 # The folders of a replica. Each uses those before it, and the loop in engine/replica uses all.
 REPLICA_FOLDERS = ['engine/replica/shared', 'engine/replica/members', 'engine/replica/space',
                    'engine/replica/status', 'engine/replica/proposals', 'engine/replica/store',
                    'engine/replica']
 REPLICA_HEADER = 'engine/replica/replica.h'  # All of these define some of its functions.
 TOOLS_USE = ['engine/os', 'net', 'storage', 'engine/raft', 'engine/config', 'engine/log',
-             'engine/wire', 'engine/identity', 'engine/client', 'engine/node']
+             'engine/wire', 'engine/identity', 'engine/keys', 'engine/client', 'engine/node']
 COMMANDS_USE = [*TOOLS_USE, 'engine/tools/common', 'engine/tools/cluster']
 FOLDER_USES = {
     'engine/base': [],
@@ -62,15 +63,16 @@ FOLDER_USES = {
     'engine/log': ['engine/raft', 'storage'],
     'engine/wire': ['engine/raft', 'engine/log', 'net'],
     'engine/seal': ['engine/wire', 'net/nic.h'],
+    'engine/keys': ['engine/config', 'engine/wire', 'engine/seal'],
     'engine/identity': ['engine/config', 'engine/raft/quorum.h', 'engine/wire'],
     'engine/client': ['engine/config', 'engine/raft/quorum.h', 'engine/wire', 'engine/identity',
-                      'engine/seal', 'net/nic.h', 'net/udp/nic_socket.h'],
+                      'engine/seal', 'engine/keys', 'net/nic.h', 'net/udp/nic_socket.h'],
     'engine/context': ['engine/raft', 'engine/log', 'engine/wire'],
     'engine/replication': REPLICA_PARTS_USE,
     'engine/requests': REPLICA_PARTS_USE,
     'engine/repair': [*REPLICA_PARTS_USE, 'storage'],
     **{folder: REPLICA_USES + REPLICA_FOLDERS[:at] for at, folder in enumerate(REPLICA_FOLDERS)},
-    'engine/node': ['engine/os', 'engine/config', 'engine/wire', 'engine/replica',
+    'engine/node': ['engine/os', 'engine/config', 'engine/wire', 'engine/keys', 'engine/replica',
                     'engine/replica/members/peer_address.h', 'net', 'storage'],
     'engine/tools/common': TOOLS_USE,
     'engine/tools/cluster': [*TOOLS_USE, 'engine/tools/common'],
@@ -110,7 +112,7 @@ MACROS_ALLOWED = ['SIM_TRACE', 'FORMAT_PATH']
 MACROS_OF_TABLES = 'engine/tools/common/option.h'  # A function cannot initialize a static table.
 
 # What `thole net stat` shows, and where its reader looks it up.
-COUNTERS_TOLD = ['net/nic.h', 'net/capture.h', 'engine/wire/wire.h',
+COUNTERS_TOLD = ['net/nic.h', 'net/capture.h', 'engine/wire/wire.h', 'engine/seal/seal.h',
                  'engine/context/replica_counters.h']
 MANUAL_INDEX = 'docs/README.md'
 COUNTERS_MANUAL = 'docs/reference/counters.md'

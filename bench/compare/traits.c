@@ -17,6 +17,7 @@ static const struct {
     [TRAIT_TARGET] = {"the system", "config.target"},
     [TRAIT_NET] = {"the network", "config.net"},
     [TRAIT_MTU] = {"the MTU"},
+    [TRAIT_FRAMES] = {"the protection of frames"},
     [TRAIT_CLIENT] = {"the client", "config.client"},
     [TRAIT_DURABILITY] = {"the durability"},
     [TRAIT_SLOW_DISKS] = {"the set of slowed disks"},
@@ -170,6 +171,8 @@ static void compose(json_t **texts, const json_t *result)
     }
     double mtu = number_at(result, "config.mtu");
     texts[TRAIT_MTU] = mtu > 0 ? json_sprintf("MTU %.0f", mtu) : json_string("");
+    const char *frames = text_at(result, "config.frames", "plain");
+    texts[TRAIT_FRAMES] = json_string(strcmp(frames, "plain") == 0 ? "" : frames);
     texts[TRAIT_DURABILITY] = json_string(durable ? "durable" : "NOT durable");
     texts[TRAIT_SLOW_DISKS] = slow_disks_text(result);
     texts[TRAIT_POSIX_DISKS] = disks_text(input_at(result, "config.posix_disks"), "posix disk");

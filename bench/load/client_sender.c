@@ -82,6 +82,7 @@ static enum wire_status refusal_of(enum thole_reason reason)
         return WIRE_NO_SESSION;
     case THOLE_NONE:
     case THOLE_TIMED_OUT:
+    case THOLE_DENIED:
     case THOLE_CONDITION:
     case THOLE_GAP:
     case THOLE_UNSUPPORTED:
@@ -136,6 +137,11 @@ static int report(struct client_sender *sender,
 {
     if (first->outcome == THOLE_COMMITTED) {
         return report_committed(sender, first, count, now_ns, fault);
+    }
+    if (first->reason == THOLE_DENIED) {
+        (void)thole_refusal(sender->client);
+        *fault = *thole_fault(sender->client);
+        return fault->code;
     }
     if (first->outcome == THOLE_REFUSED && first->reason != THOLE_TIMED_OUT) {
         load_answered(sender->load, first->tag, count, refusal_of(first->reason), now_ns);

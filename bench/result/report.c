@@ -129,6 +129,9 @@ static void print_load(const struct result *result, FILE *out)
     } else if (config->net != NULL) {
         fputs(" (no MTU)", out);
     }
+    if (config->frames != NULL && strcmp(config->frames, "plain") != 0) {
+        fprintf(out, ", %s", config->frames);
+    }
     fprintf(out, ", %u bytes a record, ", config->size_bytes);
     if (config->closed) {
         fprintf(out, "closed loop, %u under way", config->outstanding);

@@ -55,6 +55,7 @@ struct result_config {
     bool durable;
     const char *net;
     uint32_t mtu;           /* Between client and servers; 0: there is none, or it is unknown. */
+    const char *frames;     /* port_keys_mode() of the client; NULL: another system. */
     const char *idle;       /* The mode, and what it chose: "auto (yield)". */
     const char *idle_words; /* The same for people, with what else `auto` may do. */
     bool closed;

@@ -74,6 +74,7 @@ static void take_slow_turn(struct cluster_node *node, uint64_t now_ns)
 static uint32_t node_poll(void *context, uint64_t now_ns)
 {
     struct cluster_node *node = context;
+    node->polled_ns = now_ns;
     uint32_t work = replica_poll(node->replica, now_ns);
     struct cluster_progress *progress = &node->progress;
     if (now_ns - node->published_ns >= PUBLISH_NS) {
@@ -115,7 +116,7 @@ static bool node_leads(const void *context)
 static uint64_t node_deadline_ns(const void *context)
 {
     const struct cluster_node *node = context;
-    return replica_deadline_ns(node->replica);
+    return port_keys_deadline_ns(node->nic, node->polled_ns, replica_deadline_ns(node->replica));
 }
 
 static void node_stop(void *context)
@@ -199,6 +200,10 @@ static int open_ports(struct cluster_local *cluster, struct fault *fault)
     for (uint32_t i = 0; i <= config->node_count; i++) {
         cluster->addresses[i].id = (uint8_t)(i < config->node_count ? i + 1 : 0);
         cluster->addresses[i].address = cluster->ports.addresses[i];
+        const struct port_owner owner = {cluster->cluster, cluster->addresses[i].id};
+        if (result == 0) {
+            result = ports_give_keys(&cluster->ports, i, key_file_path(NULL), owner, fault);
+        }
     }
     return result;
 }
@@ -295,7 +300,8 @@ static int open_node(struct cluster_local *cluster, uint32_t number, struct faul
     if (result != 0) {
         return result;
     }
-    node->replica = replica_create(&node->mem, &replica, cluster->ports.nics[number], node->disk);
+    node->nic = cluster->ports.keyed[number];
+    node->replica = replica_create(&node->mem, &replica, node->nic, node->disk);
     return 0;
 }
 

@@ -74,7 +74,9 @@ struct cluster_node {
     struct mem mem;
     struct disk *disk;
     struct disk_slow_settings slow;
+    struct nic *nic; /* With its keys. */
     struct replica *replica;
+    uint64_t polled_ns;
     struct cluster_progress progress;
     uint64_t published_ns; /* When that was written. */
     pid_t thread;          /* Of the poll loop. */

@@ -36,12 +36,12 @@ struct cost_samples {
 
 static void read_counters(struct cost_cluster *cost, struct cost_sample_of_nodes *sample)
 {
-    uint64_t sent_bytes = cost->query.nic->counters.tx_bytes;
+    uint64_t sent_bytes = nic_device(cost->query.nic)->counters.tx_bytes;
     sample->client_rx_bytes = cost->client->counters.rx_bytes;
     sample->asked_ns = cost_clock_ns(CLOCK_REALTIME).value;
     query_stats(&cost->query, cost->running, QUERY_TIMEOUT_NS, sample->stats);
     sample->answered_ns = cost_clock_ns(CLOCK_REALTIME).value;
-    sample->query_bytes = cost->query.nic->counters.tx_bytes - sent_bytes;
+    sample->query_bytes = nic_device(cost->query.nic)->counters.tx_bytes - sent_bytes;
 }
 
 /* Read the stages of the nodes that offer them in `offers`. Older nodes would drop the request. */

@@ -387,10 +387,27 @@ int ports_open(struct ports *ports, const struct ports_config *config, struct fa
     return result == 0 ? open_each(ports, config, fault) : result;
 }
 
+int ports_give_keys(struct ports *ports,
+                    uint32_t number,
+                    const char *path,
+                    struct port_owner owner,
+                    struct fault *fault)
+{
+    ASSERT(number < ports->open_count);
+    ASSERT(ports->keyed[number] == NULL);
+    ports->keyed[number] = ports->nics[number];
+    int result = port_keys_load(&ports->keyed[number], path, owner, fault);
+    if (seal_is_layer(ports->keyed[number])) {
+        ports->bytes += seal_facts(ports->keyed[number]).memory_bytes;
+    }
+    return result;
+}
+
 void ports_close(struct ports *ports)
 {
     for (uint32_t i = 0; i < ports->open_count; i++) {
-        nic_close(ports->nics[i]);
+        nic_close(ports->keyed[i] != NULL ? ports->keyed[i] : ports->nics[i]);
+        ports->keyed[i] = NULL;
     }
     if (ports->open_count > 0 && ports->spec.kind != NIC_UDP) {
         dpdk_port_count -= ports->open_count;

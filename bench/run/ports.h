@@ -11,6 +11,7 @@
 
 #include "engine/base/fault.h"
 #include "engine/base/mem.h"
+#include "engine/keys/port_keys.h"
 #include "engine/node/poll_loop.h"
 #include "net/nic.h"
 #include "net/spec.h"
@@ -46,7 +47,8 @@ struct ports {
     struct nic_spec spec;
     uint32_t count;
     uint32_t open_count;
-    struct nic *nics[VOTERS_MAX + 1]; /* The last one is the client's. */
+    struct nic *nics[VOTERS_MAX + 1];  /* The last one is the client's. */
+    struct nic *keyed[VOTERS_MAX + 1]; /* The same after ports_give_keys(). A floor has no keys. */
     struct nic_address addresses[VOTERS_MAX + 1];
     struct mem mem; /* Of sockets. */
     uint64_t bytes; /* Memory of all ports. */
@@ -77,6 +79,14 @@ MUST_USE int ports_open_queues(struct ports *const *queues,
                                uint32_t count,
                                const struct ports_one *config,
                                struct fault *fault);
+
+/* Set keyed[number] to that port with the keys of the file, or to the port itself if `path` is
+ * NULL. Returns as above. */
+MUST_USE int ports_give_keys(struct ports *ports,
+                             uint32_t number,
+                             const char *path,
+                             struct port_owner owner,
+                             struct fault *fault);
 
 void ports_close(struct ports *ports);
 

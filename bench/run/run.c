@@ -206,7 +206,7 @@ static int open_client(void *context, struct fault *fault)
     const struct run_config *config = &run->config;
     uint32_t node_count = config->cluster.node_count;
     struct client_sender_config client = {
-        .port = {.nic = run->cluster.ports.nics[node_count],
+        .port = {.nic = run->cluster.ports.keyed[node_count],
                  .cluster = run->cluster.cluster,
                  .group = CLUSTER_GROUP,
                  .node_count = node_count},
@@ -231,7 +231,7 @@ static int open_client(void *context, struct fault *fault)
         .load = config->load,
         .warmup_ns = config->warmup_ns,
         .record_bytes = config->record_bytes,
-        .nic = client.port.nic,
+        .nic = run->cluster.ports.nics[node_count],
         .more_bytes = STAGE_COUNT * sizeof(struct histogram),
         .team = run->group->options.team,
         .group = run->group->options.group,
@@ -294,6 +294,7 @@ static void fill_result(struct run *run, struct result *result)
     phases_result(&run->phases, result);
     result->cluster = (struct result_cluster){.id = cluster->cluster, .node_count = node_count};
     result->config.mtu = ports_mtu(&cluster->ports);
+    result->config.frames = port_keys_mode(cluster->ports.keyed[node_count]);
     result->config.durable = run->config.cluster.durable;
     for (uint32_t i = 0; i < node_count; i++) {
         struct replica *replica = cluster->nodes[i].replica;

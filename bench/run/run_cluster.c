@@ -81,6 +81,10 @@ static int find_leader(struct run_cluster *run, struct fault *fault)
     cluster_wait_healthy(
         &run->nodes,
         &(struct health_wait){.timeout_ns = SENDER_PATIENCE_NS, .ends = may_begin, .context = run});
+    if (run->nodes.query.denied.code != 0) {
+        *fault = run->nodes.query.denied;
+        return fault->code;
+    }
     if (!health->available && *run->interrupted == 0) {
         char line[HEALTH_LINE_BYTES];
         return fault_set(fault, FAULT_UNAVAILABLE, "no node takes appends: %s",
@@ -337,6 +341,7 @@ static void fill_result(struct run_cluster *run, struct result *result)
     result->config.log_bytes = cluster->size_bytes;
     result->config.retention_bytes = cluster->retention_bytes;
     result->config.mtu = ports_mtu(&run->ports);
+    result->config.frames = port_keys_mode(run->ports.keyed[0]);
     result->config.leader = run->leader;
     result->config.slowed = run->slowed;
     result->config.posix = run->posix;

@@ -27,7 +27,11 @@ int log_client_open_port(struct ports *ports,
     if (ports->open_count == 0 && ports_open_one(ports, &port, fault) != 0) {
         return fault->code;
     }
-    out->nic = ports->nics[0];
+    const struct port_owner owner = {.cluster = cluster->cluster};
+    if (ports_give_keys(ports, 0, key_file_path(cluster), owner, fault) != 0) {
+        return fault->code;
+    }
+    out->nic = ports->keyed[0];
     return 0;
 }
 
@@ -51,7 +55,7 @@ int log_client_open(struct log_client *log,
                                 2ull * PAGE_BYTES) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for a client that reads the log");
     }
-    struct client *client = client_init(&log->mem, &reads, log->ports.nics[0]);
+    struct client *client = client_init(&log->mem, &reads, port.nic);
     client_set_leader(client, config->leader);
     fetch_init(&log->fetch, &log->mem, client, &config->fetch, clock_now_ns());
     return 0;
@@ -63,7 +67,8 @@ void log_client_poll(struct log_client *log)
     if (fetch_poll(&log->fetch, now_ns) > 0 || fetch_is_done(&log->fetch)) {
         return;
     }
-    uint64_t deadline_ns = fetch_deadline_ns(&log->fetch);
+    uint64_t deadline_ns =
+        port_keys_deadline_ns(log->ports.keyed[0], now_ns, fetch_deadline_ns(&log->fetch));
     if (deadline_ns > now_ns) {
         struct pollfd wanted = {.fd = nic_wait_fd(log->ports.nics[0]), .events = POLLIN};
         uint64_t wait_ns = deadline_ns - now_ns < WAIT_MAX_NS ? deadline_ns - now_ns : WAIT_MAX_NS;

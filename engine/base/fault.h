@@ -17,6 +17,7 @@ enum fault_code {
     FAULT_ENVIRONMENT = 3, /* The machine or a data folder is not as needed. */
     FAULT_UNAVAILABLE = 4, /* No leader, no quorum, or a timeout. */
     FAULT_INTERNAL = 5,    /* A fatal disk error while serving, or a broken program. */
+    FAULT_DENIED = 6,      /* The key is missing or unknown, or its role is too low. */
 };
 
 struct fault {

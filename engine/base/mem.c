@@ -48,6 +48,47 @@ int mem_open_huge(struct mem *mem, uint64_t bytes)
     return map_and_touch(mem, bytes, true);
 }
 
+int mem_open_secret(struct mem *mem, uint64_t bytes)
+{
+    int result = mem_open(mem, bytes);
+    if (result == 0 && madvise(mem->base, mem->bytes, MADV_DONTDUMP) != 0) {
+        mem_close(mem);
+        return -ENOMEM;
+    }
+    return result;
+}
+
+#if defined(__x86_64__)
+/* A caller expects every call to change all vector registers. */
+__attribute__((noinline)) void mem_wipe_registers(void)
+{
+    if (__builtin_cpu_supports("avx512f")) {
+        __asm__ volatile(".irp n, 16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31\n"
+                         "vpxord %zmm\\n, %zmm\\n, %zmm\\n\n.endr");
+    }
+    if (__builtin_cpu_supports("avx")) {
+        __asm__ volatile("vzeroupper");
+    }
+    __asm__ volatile(".irp n, 0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15\n"
+                     "pxor %%xmm\\n, %%xmm\\n\n.endr" ::
+                         : "xmm0", "xmm1", "xmm2", "xmm3", "xmm4", "xmm5", "xmm6", "xmm7", "xmm8",
+                           "xmm9", "xmm10", "xmm11", "xmm12", "xmm13", "xmm14", "xmm15");
+}
+#elif defined(__aarch64__)
+void mem_wipe_registers(void)
+{
+    __asm__ volatile(".irp n, 0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,"
+                     "26,27,28,29,30,31\nmovi v\\n\\().16b, #0\n.endr" ::
+                         : "v0", "v1", "v2", "v3", "v4", "v5", "v6", "v7", "v8", "v9", "v10", "v11",
+                           "v12", "v13", "v14", "v15", "v16", "v17", "v18", "v19", "v20", "v21",
+                           "v22", "v23", "v24", "v25", "v26", "v27", "v28", "v29", "v30", "v31");
+}
+#else
+void mem_wipe_registers(void)
+{
+}
+#endif
+
 void mem_close(struct mem *mem)
 {
     if (mem->owned) {

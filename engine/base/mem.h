@@ -39,6 +39,14 @@ MUST_USE int mem_open(struct mem *mem, uint64_t bytes);
  * a new page for each entry, which would miss the TLB. The call may wait until the kernel has
  * compacted memory. */
 MUST_USE int mem_open_huge(struct mem *mem, uint64_t bytes);
+
+/* Like mem_open(), but no core dump contains the memory. */
+MUST_USE int mem_open_secret(struct mem *mem, uint64_t bytes);
+
+/* Zero the vector registers, through which memcpy() and ciphers pass secrets. A core dump contains
+ * them, and signals and the dynamic linker save them on the stack. Only on x86-64 and aarch64. */
+void mem_wipe_registers(void);
+
 void mem_close(struct mem *mem);
 
 /* Use zeroed memory of the caller, aligned to PAGE_BYTES, instead of mapping some. */

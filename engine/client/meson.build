@@ -9,6 +9,7 @@ client_core_sources = seal_sources + files(
   '../config/config.c', '../config/group.c', '../config/host_names.c', '../config/keys.c',
   '../config/log_size.c', '../config/text.c',
   '../identity/log_identity.c',
+  '../keys/denial.c', '../keys/key_file.c', '../keys/key_text.c', '../keys/port_keys.c',
   '../wire/admin_frames.c', '../wire/client_frames.c', '../wire/fixed_parts.c', '../wire/flow_frames.c',
   '../wire/items.c', '../wire/member_frames.c', '../wire/roles.c', '../wire/sessions.c', '../wire/wire.c',
   'lock/epoch_swap.c', 'lock/lease_owner.c', 'lock/lock.c',
@@ -33,8 +34,8 @@ client_core = declare_dependency(
 thole_soversion = '0'
 thole_objects = static_library(
   'thole_objects',
-  'thole.c', 'thole_fetch.c', 'thole_hosts.c', 'thole_lock.c', 'thole_open.c', 'thole_position.c',
-  'thole_read.c', 'thole_version.c',
+  'thole.c', 'thole_fetch.c', 'thole_hosts.c', 'thole_keys.c', 'thole_lock.c', 'thole_open.c',
+  'thole_position.c', 'thole_read.c', 'thole_version.c',
   c_args: '-DTHOLE_VERSION="@0@"'.format(meson.project_version()),
   include_directories: root, dependencies: [client_core, net_socket],
 )

@@ -39,6 +39,7 @@ void thole_fail_unavailable(struct thole *client, const struct unavailable *unav
 {
     struct unavailable all = *unavailable;
     all.log = client_log(client->core);
+    all.has_key = seal_is_layer(client->nic);
     all.any_reply |=
         all.node == 0 && client_ready_ns(client->core) != 0 && log_identity_answering(all.log) != 0;
     unavailable_explain(&client->config, client->path[0] == '\0' ? NULL : client->path, &all,
@@ -80,6 +81,8 @@ static enum thole_reason stop_reason(enum writer_state state)
         return THOLE_TIMED_OUT;
     case WRITER_UNSUPPORTED:
         return THOLE_UNSUPPORTED;
+    case WRITER_DENIED:
+        return THOLE_DENIED;
     }
     ASSERT(false);
     return THOLE_NONE;
@@ -93,7 +96,7 @@ static enum thole_reason failure_reason(const struct thole *client, enum wire_st
     case WIRE_BUSY:
     case WIRE_NOT_LEADER:
     case WIRE_TRIMMED:
-        return THOLE_TIMED_OUT;
+        return writer_state(client->writer) == WRITER_DENIED ? THOLE_DENIED : THOLE_TIMED_OUT;
     case WIRE_FULL:
         return THOLE_FULL;
     case WIRE_GAP:
@@ -171,6 +174,7 @@ uint32_t thole_step(struct thole *client, uint64_t now_ns)
     work += thole_reader_step(client, now_ns);
     work += survey_poll(&client->survey, now_ns);
     work += thole_lock_step(client);
+    work += thole_keys_step(client, now_ns);
     run_callbacks(client);
     return work;
 }
@@ -182,6 +186,8 @@ uint64_t thole_deadline_ns(const struct thole *client)
     uint64_t survey_ns = survey_deadline_ns(&client->survey);
     uint64_t lock_ns = lock_deadline_ns(&client->lock);
     uint64_t earlier_ns = writer_ns < reader_ns ? writer_ns : reader_ns;
+    uint64_t seal_ns = seal_deadline_ns(client->nic);
+    earlier_ns = earlier_ns < seal_ns ? earlier_ns : seal_ns;
     earlier_ns = earlier_ns < lock_ns ? earlier_ns : lock_ns;
     return earlier_ns < survey_ns ? earlier_ns : survey_ns;
 }
@@ -373,6 +379,10 @@ static int fail_stopped(struct thole *client)
 {
     struct thole_session session;
     thole_session(client, &session);
+    if (session.stopped == THOLE_DENIED) {
+        (void)thole_fail_denied(client);
+        return -ESHUTDOWN;
+    }
     if (session.stopped == THOLE_TIMED_OUT) {
         char limit[UNITS_TEXT_BYTES];
         units_format_duration(client->timeout_ns, limit);
@@ -627,7 +637,8 @@ int thole_connect(struct thole *client, int timeout_ms)
     }
     int result = thole_run_waiting(client, connect_finished, timeout_ms);
     if (result == 0 && writer_is_stopped(client->writer)) {
-        return fail_just_stopped(client);
+        return writer_state(client->writer) == WRITER_DENIED ? thole_fail_denied(client)
+                                                             : fail_just_stopped(client);
     }
     if (result == -ETIMEDOUT) {
         fail_writer_unavailable(client, (uint64_t)timeout_ms * THOLE_NS_PER_MS);
@@ -698,6 +709,7 @@ const char *thole_reason_name(enum thole_reason reason)
         [THOLE_FULL] = "the log is full, or the cluster remembers no further session name",
         [THOLE_GAP] = "the session lacks earlier records, or has only a part of a batch",
         [THOLE_UNSUPPORTED] = "a node is too old for batches",
+        [THOLE_DENIED] = "the key is missing or unknown, or its role is too low",
     };
     return (uint32_t)reason < sizeof names / sizeof names[0] ? names[reason] : "?";
 }

@@ -25,7 +25,8 @@
  * thole_reopen() looks up no names in a callback.
  *
  * Only one thread at a time may use a client. The library starts no threads, does not change how
- * signals are handled, has no state besides its clients, and allocates all memory in thole_open().
+ * signals are handled, has no state besides its clients, and allocates all memory in thole_open(),
+ * or when it gets a key.
  * A child of fork() must not use its parent's client. A failed assertion is a bug of the library
  * and aborts the process. Functions return 0 or more, or a negative errno; thole_error_text() then
  * explains the error.
@@ -101,6 +102,9 @@ enum thole_reason {
 
     /* The client had to send a batch to a node of a version before 0.3.0. */
     THOLE_UNSUPPORTED,
+
+    /* Like THOLE_TIMED_OUT, after the nodes have only refused the client's key for a second. */
+    THOLE_DENIED,
 };
 
 struct thole_completion {
@@ -166,6 +170,26 @@ thole_open_group(const struct thole_options *options, uint32_t group, struct tho
  * `thole append --group-by` give the same result. If `group_count` rises, some keys move to the new
  * groups, and the order of a key's records across that move is not kept. */
 uint32_t thole_group_of_key(const void *key, size_t key_bytes, uint32_t group_count);
+
+/* A client uses the first key of the file that the variable THOLE_KEYS names, else of the one that
+ * its configuration names. It reads that file again when the nodes refuse it. Keys take memory
+ * beside options.memory_bytes.
+ *
+ * If for a second the nodes only refuse a key that is missing, unknown or of too low a role,
+ * appends end with THOLE_DENIED. Reads, thole_connect(), thole_lock() and the calls for positions
+ * then fail with -EACCES, and thole_error_text() names the cause.
+ *
+ * This function opens a group with `key` instead of any file. `key` is the text of a key file, such
+ * as one line of `thole key new`; the caller should wipe it afterwards. NULL: use the file. Without
+ * libsodium a key is refused with ENOTSUP. */
+struct thole *thole_open_with_key(const struct thole_options *options,
+                                  uint32_t group,
+                                  const char *key,
+                                  struct thole_error *error);
+
+/* Replace the key of an open client, or give it its first one. Its requests continue. Returns 0;
+ * -EINVAL, -ENOTSUP or -ENOMEM, and nothing has changed; or -EBUSY in a callback. */
+int thole_set_key(struct thole *client, const char *key);
 
 /* Close the client at once. Appends without an outcome stay unknown, so call thole_flush() first.
  * NULL is ignored. */

@@ -32,7 +32,8 @@ struct thole_setup {
     uint64_t seed;
     /* Optional: the configuration of one group, in place of the file that the options name. */
     const struct config *config;
-    uint32_t group;        /* Of the cluster that the options name. */
+    const char *key; /* As in thole_open_with_key(). A port of the caller has its keys already. */
+    uint32_t group;  /* Of the cluster that the options name. */
     bool stops_at_refused; /* Stop the session when a condition does not hold. */
     bool only_reads;       /* The writer gets the least memory that is possible. */
 };

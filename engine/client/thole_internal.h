@@ -16,6 +16,7 @@
 #include "engine/client/thole_embed.h"
 #include "engine/client/writer/writer.h"
 #include "engine/config/config.h"
+#include "engine/keys/denial.h"
 
 #include <sys/types.h>
 
@@ -58,6 +59,17 @@ struct thole_position {
     struct reader_position first; /* Of the reply, if it has any. */
 };
 
+struct thole_keys {
+    char path[CONFIG_PATH_BYTES]; /* Of the key file; "": there is none. */
+    uint64_t stamp;               /* Of that file when it was read. */
+    struct denial any;            /* Refusals since the last reply, ... */
+    struct denial writes;         /* ... and since the last one to the writer. */
+    uint64_t reply_count;         /* At the last step, like the next. */
+    uint64_t write_reply_count;
+    struct denial final;   /* The last series that has ended a request. */
+    uint64_t denial_count; /* How often `any` has ended all requests. */
+};
+
 struct thole {
     struct mem mem;
     struct config config;         /* Only ids and addresses are used. */
@@ -75,6 +87,7 @@ struct thole {
     struct survey survey;
     struct lock lock;
     struct thole_position position;
+    struct thole_keys keys;
     bool has_session_name; /* From options.session. */
     struct thole_reader reader;
     uint64_t *tags;                /* Of the appends; by append number & mask. */
@@ -104,6 +117,19 @@ int thole_run(struct thole *client, thole_finished finished, int timeout_ms);
 
 /* The same, but only time spent waiting for replies counts towards the timeout (wait_limit.h). */
 int thole_run_waiting(struct thole *client, thole_finished finished, int timeout_ms);
+
+/* Give the client's own port this key, or with NULL that of its key file, if it has one. Returns 0,
+ * or -errno with the fault set. */
+MUST_USE int thole_keys_open(struct thole *client, const char *key, struct fault *fault);
+
+/* End the requests that the nodes have only refused for a second. Returns the amount of work. */
+uint32_t thole_keys_step(struct thole *client, uint64_t now_ns);
+
+/* Set the text of thole_error_text() to the cause of the last denial. Returns -EACCES. */
+int thole_fail_denied(struct thole *client);
+
+/* End the read, if there is one, with that error. */
+void thole_reader_deny(struct thole *client);
 
 /* Poll the lock, after everything that receives frames. */
 uint32_t thole_lock_step(struct thole *client);

@@ -42,6 +42,8 @@ static int fail_not_held(struct thole *client)
         thole_fail_unavailable(client, &(struct unavailable){.waited_ns = client->timeout_ns,
                                                              .any_reply = lock->swap.any_reply});
         return -ETIMEDOUT;
+    case LOCK_END_DENIED:
+        return thole_fail_denied(client);
     case LOCK_END_TOO_SLOW:
         return thole_fail(client, -ETIMEDOUT,
                           "lock `%s`: each attempt to acquire it took more than half of the lease. "

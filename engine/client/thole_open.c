@@ -275,7 +275,7 @@ static int plan_make(struct plan *plan, const struct thole_options *options, str
 
 /* ---- Opening ---- */
 
-static int open_socket(struct thole *client, struct mem *mem, struct fault *fault)
+static int open_socket(struct thole *client, struct mem *mem, const char *key, struct fault *fault)
 {
     struct nic_address peers[NODES_MAX];
     for (uint32_t i = 0; i < client->config.node_count; i++) {
@@ -287,7 +287,15 @@ static int open_socket(struct thole *client, struct mem *mem, struct fault *faul
         .frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN,
         .run_buffers = NIC_RUN_BUFFERS_LIBRARY,
     };
-    return nic_socket_open(&client->nic, mem, &config, fault);
+    int result = nic_socket_open(&client->nic, mem, &config, fault);
+    if (result != 0) {
+        return result;
+    }
+    result = thole_keys_open(client, key, fault);
+    if (result != 0) {
+        nic_close(client->nic);
+    }
+    return result;
 }
 
 static void allocate_parts(struct thole *client, struct mem *mem, struct plan *plan)
@@ -330,7 +338,7 @@ static int open_plan(struct thole **out,
     client->process = getpid();
     client->owns_nic = plan->setup->port == NULL;
     if (client->owns_nic) {
-        result = open_socket(client, &mem, fault);
+        result = open_socket(client, &mem, plan->setup->key, fault);
     } else {
         client->nic = plan->setup->port->nic;
     }
@@ -363,7 +371,15 @@ struct thole *thole_open(const struct thole_options *options, struct thole_error
 struct thole *
 thole_open_group(const struct thole_options *options, uint32_t group, struct thole_error *error)
 {
-    struct thole_setup setup = {.group = group};
+    return thole_open_with_key(options, group, NULL, error);
+}
+
+struct thole *thole_open_with_key(const struct thole_options *options,
+                                  uint32_t group,
+                                  const char *key,
+                                  struct thole_error *error)
+{
+    struct thole_setup setup = {.key = key, .group = group};
     struct fault fault = {0};
     struct thole *client = NULL;
     int result = options == NULL ? refuse(&fault, -EINVAL, "`options` is NULL")

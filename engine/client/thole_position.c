@@ -101,11 +101,15 @@ static int carry_out(struct thole *client, const char *name, struct wire_positio
     struct wait_limit limit;
     struct unavailable unavailable = {.waited_ns = client->timeout_ns};
     wait_limit_begin(&limit, client->timeout_ns, clock_now_ns());
+    uint64_t denial_count = client->keys.denial_count;
     int result = -ETIMEDOUT;
     while (result == -ETIMEDOUT && !wait_limit_is_over(&limit, 0)) {
         result = ask(client, request);
         unavailable.any_reply |= client->position.replied;
         wait_limit_poll(&limit, clock_now_ns());
+        if (result == -ETIMEDOUT && client->keys.denial_count != denial_count) {
+            return thole_fail_denied(client);
+        }
         if (client_has_conflict(client->core)) {
             break;
         }

@@ -192,6 +192,13 @@ static void fail_overdue(struct thole *client)
     }
 }
 
+void thole_reader_deny(struct thole *client)
+{
+    if (thole_reader_is_active(client)) {
+        finish(client, thole_fail_denied(client));
+    }
+}
+
 bool thole_reader_is_active(const struct thole *client)
 {
     const struct thole_reader *reader = &client->reader;

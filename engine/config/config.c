@@ -249,6 +249,27 @@ static void set_data(struct parse *parse, const struct config_line *line)
     defer_data_fault(parse);
 }
 
+static void set_key_file(struct parse *parse, const struct config_line *line)
+{
+    char value[CONFIG_VALUE_BYTES];
+    char path[PATH_MAX];
+    copy_span(line->value, value);
+    if (config_text_has_secret(value)) {
+        refuse(
+            parse, parse->line,
+            "`keys` looks like a key: write the key into a file of mode 0600, and name that file");
+    } else if (line->error != NULL) {
+        refuse(parse, parse->line, "`keys = %.60s`: %s", value, line->error);
+    } else if (needs_shell(value)) {
+        refuse(parse, parse->line, "`keys = %.60s`: %c is not expanded: write the whole path",
+               value, value[0]);
+    } else if (value[0] == '\0' || !join_path(parse, value, path) ||
+               !config_key_set(parse->config, NULL, CONFIG_KEY_KEYS, path)) {
+        refuse(parse, parse->line, "`keys = %.60s`: must be %s, including the folder of this file",
+               value, config_key_form(CONFIG_KEY_KEYS));
+    }
+}
+
 static void set_value(struct parse *parse, enum config_key key, const struct config_line *line)
 {
     char value[CONFIG_VALUE_BYTES];
@@ -286,6 +307,8 @@ static void read_key(struct parse *parse, const struct config_line *line)
     }
     if (key == CONFIG_KEY_DATA) {
         set_data(parse, line);
+    } else if (key == CONFIG_KEY_KEYS) {
+        set_key_file(parse, line);
     } else {
         set_value(parse, key, line);
     }
@@ -450,11 +473,7 @@ static int parse_text(struct parse *parse, struct config_span all)
     struct config_text text = {.rest = all};
     struct config_line line;
     set_defaults(config);
-    const char *encoding = config_text_encoding(all.text, all.bytes);
-    if (encoding != NULL) {
-        fault_set(parse->fault, FAULT_USAGE,
-                  "%.200s: this is %.6s text: save it as UTF-8, e.g. with `iconv -f %s -t UTF-8`",
-                  parse->path, encoding, encoding);
+    if (config_text_check_encoding(all, parse->path, parse->fault) != 0) {
         *config = (struct config){0};
         return -EINVAL;
     }

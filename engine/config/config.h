@@ -2,6 +2,7 @@
  *
  *     [cluster]   id = 9f3c0a4e5b6d7788             hexadecimal, not 0
  *                 groups = 4                        optional: Raft groups in each node; see group.h
+ *                 keys = cluster.keys               optional: the key file; relative to this one
  *     [node N]    address = 127.0.0.1:7001          or HOST:PORT; N from 1 to NODE_ID_MAX
  *                 data = n1                         folder or device; relative to the file
  *                 spec = af_xdp:veth1               optional: instead of [net] spec
@@ -42,6 +43,7 @@ enum config_durability { CONFIG_DSYNC, CONFIG_MEMORY };
 enum config_key {
     CONFIG_KEY_ID,
     CONFIG_KEY_GROUPS,
+    CONFIG_KEY_KEYS,
     CONFIG_KEY_ADDRESS,
     CONFIG_KEY_DATA,
     CONFIG_KEY_NODE_SPEC,
@@ -78,7 +80,8 @@ struct config_node {
 
 struct config {
     uint64_t cluster;
-    uint32_t group_count; /* 1 to GROUPS_MAX. */
+    uint32_t group_count;         /* 1 to GROUPS_MAX. */
+    char keys[CONFIG_PATH_BYTES]; /* The path of the key file, like that of `data`; "": none. */
     uint32_t node_count;
     struct config_node nodes[NODES_MAX]; /* Ascending by id. */
     char spec[CONFIG_SPEC_BYTES];

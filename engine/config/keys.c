@@ -13,6 +13,7 @@
 enum value_kind {
     VALUE_ID,
     VALUE_GROUPS,
+    VALUE_KEYS,
     VALUE_ADDRESS,
     VALUE_DATA,
     VALUE_SPEC,
@@ -37,6 +38,8 @@ static const struct {
 } keys[CONFIG_KEY_COUNT] = {
     [CONFIG_KEY_ID] = {"id", CONFIG_SECTION_CLUSTER, VALUE_ID, "1 to 16 hexadecimal digits, not 0"},
     [CONFIG_KEY_GROUPS] = {"groups", CONFIG_SECTION_CLUSTER, VALUE_GROUPS, "a number from 1 to 64"},
+    [CONFIG_KEY_KEYS] = {"keys", CONFIG_SECTION_CLUSTER, VALUE_KEYS,
+                         "a path shorter than 512 bytes"},
     [CONFIG_KEY_ADDRESS] = {"address", CONFIG_SECTION_NODE, VALUE_ADDRESS,
                             "IPV4:PORT or HOST:PORT, e.g. 127.0.0.1:7001"},
     [CONFIG_KEY_DATA] = {"data", CONFIG_SECTION_NODE, VALUE_DATA, "a path shorter than 512 bytes"},
@@ -264,14 +267,13 @@ static bool read_number(const char *value, enum config_key key, struct config *c
     return true;
 }
 
-static bool read_data(const char *path, struct config_node *node)
+static bool read_path(const char *path, char out[CONFIG_PATH_BYTES])
 {
-    ASSERT(node != NULL);
     size_t bytes = strlen(path);
     if (bytes == 0 || bytes >= CONFIG_PATH_BYTES) {
         return false;
     }
-    memcpy(node->data, path, bytes + 1);
+    memcpy(out, path, bytes + 1);
     return true;
 }
 
@@ -301,7 +303,10 @@ bool config_key_set(struct config *config,
     case VALUE_DURATION:
         return read_number(value, key, config);
     case VALUE_DATA:
-        return read_data(value, node);
+        ASSERT(node != NULL);
+        return read_path(value, node->data);
+    case VALUE_KEYS:
+        return read_path(value, config->keys);
     }
     return false;
 }
@@ -333,6 +338,9 @@ const char *config_key_value(const struct config *config,
         break;
     case VALUE_GROUPS:
         (void)snprintf(text, CONFIG_VALUE_BYTES, "%u", config->group_count);
+        break;
+    case VALUE_KEYS:
+        (void)snprintf(text, CONFIG_VALUE_BYTES, "%s", config->keys);
         break;
     case VALUE_ADDRESS:
         write_address(node, text);

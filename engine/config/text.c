@@ -3,7 +3,10 @@
 
 #include "engine/base/text/ascii.h"
 
+#include <errno.h>
 #include <string.h>
+
+#define SECRET_DIGITS_MIN 32u /* Half of a secret. */
 
 /* ---- Encodings. ---- */
 
@@ -32,6 +35,29 @@ const char *config_text_encoding(const char *text, uint32_t text_bytes)
         return NULL;
     }
     return zeros[1] > 0 ? "UTF-16LE" : "UTF-16BE";
+}
+
+int config_text_check_encoding(struct config_span text, const char *path, struct fault *fault)
+{
+    const char *encoding = config_text_encoding(text.text, text.bytes);
+    if (encoding == NULL) {
+        return 0;
+    }
+    fault_set(fault, FAULT_USAGE,
+              "%.200s: this is %.6s text: save it as UTF-8, e.g. with `iconv -f %s -t UTF-8`", path,
+              encoding, encoding);
+    return -EINVAL;
+}
+
+bool config_text_has_secret(const char *value)
+{
+    for (const char *word = value; *word != '\0'; word += strspn(word, " \t")) {
+        if (strspn(word, "0123456789abcdefABCDEF") >= SECRET_DIGITS_MIN) {
+            return true;
+        }
+        word += strcspn(word, " \t");
+    }
+    return false;
 }
 
 /* ---- Parts of a line. ---- */

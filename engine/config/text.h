@@ -9,6 +9,7 @@
 #define ENGINE_CONFIG_TEXT_H
 
 #include "engine/base/assert.h"
+#include "engine/base/fault.h"
 
 #include <stdint.h>
 
@@ -37,6 +38,13 @@ struct config_line {
 /* If the text is UTF-16 or UTF-32, which are not supported, returns iconv's name for the encoding.
  * It is recognised by its byte order mark or by its zero bytes. Otherwise returns NULL. */
 const char *config_text_encoding(const char *text, uint32_t text_bytes);
+
+/* Refuse such a text, which `path` names. Returns 0, or -EINVAL with the fault set. */
+MUST_USE int
+config_text_check_encoding(struct config_span text, const char *path, struct fault *fault);
+
+/* Whether a value has a word that may be the secret of a key, so that no message must quote it. */
+bool config_text_has_secret(const char *value);
 
 /* Get the next line that is neither empty nor a comment. Returns false if there is none. */
 MUST_USE bool config_text_next(struct config_text *text, struct config_line *line);

@@ -20,8 +20,8 @@ void node_close(struct node *node);
 
 /* node_port.c */
 
-/* Open the ports of all groups of the process, and their captures. After a failure `failed` is the
- * group that it concerns; NULL: the device of all. */
+/* Open the ports of all groups of the process, with their captures and keys. After a failure
+ * `failed` is the group that it concerns; NULL: the device of all. */
 MUST_USE int node_ports_open(struct node *nodes,
                              uint32_t count,
                              const struct node **failed,

@@ -36,6 +36,7 @@ static int task_open(void *context, uint64_t now_ns, struct fault *fault)
 static uint32_t task_poll(void *context, uint64_t now_ns)
 {
     struct node *node = context;
+    key_watch_poll(&node->keyed, now_ns, node->out);
     uint32_t work = replica_poll(node->replica, now_ns);
     peer_hosts_poll(&node->peer_hosts, node->replica, now_ns);
     node_report_poll(node, now_ns, work);
@@ -55,7 +56,8 @@ static uint64_t task_deadline_ns(const void *context)
     bool failed = atomic_load_explicit(&node->failure, memory_order_relaxed) != 0;
     bool repairing = atomic_load_explicit(&node->repairing, memory_order_relaxed);
     uint64_t deadline_ns =
-        failed ? clock_now_ns() + FAILED_WAKE_NS : replica_deadline_ns(node->replica);
+        failed ? clock_now_ns() + FAILED_WAKE_NS
+               : key_watch_deadline_ns(&node->keyed, replica_deadline_ns(node->replica));
     return repairing && node->report_ns < deadline_ns ? node->report_ns : deadline_ns;
 }
 
@@ -253,7 +255,7 @@ void node_run(struct node *node)
     replica.facts = node->facts;
     replica.fact_count = node->fact_count;
     replica.more_items = open_stats(node);
-    node->replica = replica_create(&node->mem, &replica, node->nic, node->disk);
+    node->replica = replica_create(&node->mem, &replica, node->keyed.nic, node->disk);
     if (node->config.verbose) {
         mem_print(&node->mem, node->out);
     }
@@ -279,6 +281,7 @@ void node_close(struct node *node)
     node_capture_close(node, node->out);
     bool closed = node->disk == NULL || disk_close_unless_busy(node->disk);
     node->disk = closed ? NULL : node->disk;
+    key_watch_unwrap(&node->keyed);
     if (node->nic != NULL) {
         nic_close(node->nic);
         node->nic = NULL;

@@ -8,6 +8,7 @@
 #include "engine/base/fault.h"
 #include "engine/base/mem.h"
 #include "engine/config/config.h"
+#include "engine/node/key_watch.h"
 #include "engine/node/node_stats.h"
 #include "engine/node/peer_hosts.h"
 #include "engine/node/poll_loop.h"
@@ -65,9 +66,10 @@ struct node {
     char fact_texts[NODE_FACTS_MAX][STATS_TEXT_MAX + 1];
     struct mem mem;
     struct nic *nic;
-    struct capture *capture;  /* Of the port; NULL: none. */
-    struct disk *disk;        /* NULL after the loop's thread has closed it. */
-    struct disk *opened_disk; /* The same for other threads; valid until the memory is closed. */
+    struct watched_port keyed; /* The same with its keys, as the replica uses it. */
+    struct capture *capture;   /* Of the port; NULL: none. */
+    struct disk *disk;         /* NULL after the loop's thread has closed it. */
+    struct disk *opened_disk;  /* The same for other threads; valid until the memory is closed. */
     struct disk_watch disk_watch;
     struct peer_hosts peer_hosts;
     char address_texts[NODES_MAX][MEMBER_ADDRESS_BYTES]; /* For struct replica_node. */
@@ -112,7 +114,7 @@ uint64_t node_read_bytes(const struct node *node);
 void node_name_group(const struct node_config *config, struct fault *fault);
 
 /* The memory that one group allocates, which does not grow later. A disk without io_uring needs a
- * few pages more. */
+ * few pages more, and keys have memory of their own. */
 uint64_t node_memory_bytes(const struct config *cluster, const struct config_node *self);
 
 /* The smallest frame with which a node works. A port's MTU must allow it. */

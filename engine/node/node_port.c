@@ -120,6 +120,10 @@ int node_ports_open(struct node *nodes,
         if (result == 0 && node->config.pcap != NULL) {
             result = nic_dpdk_capture_open(&node->capture, node->nic, node->config.pcap, fault);
         }
+        if (result == 0) {
+            const struct port_owner owner = {node->config.cluster->cluster, node->config.self->id};
+            result = key_watch_wrap(&node->keyed, node->nic, owner, fault);
+        }
     }
     return result;
 }

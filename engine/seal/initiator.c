@@ -89,7 +89,7 @@ static void begin_handshake(struct seal *seal, struct destination *destination, 
     noise_init(&seal->sodium, noise, suite, seal->keys.keys[link->key].secret, hello);
     seal_random(seal, noise->secret, sizeof noise->secret);
     noise_write_first(&seal->sodium, noise, hello->message);
-    seal->sodium.wipe_stack(HANDSHAKE_STACK_BYTES);
+    seal_wipe_traces(seal);
     destination->opening = link->number;
     send_hello(seal, destination, link);
 }
@@ -176,7 +176,7 @@ static bool read_welcome(struct seal *seal,
         link->encrypts = grant.encrypts != 0;
     }
     seal->sodium.wipe(&noise, sizeof noise);
-    seal->sodium.wipe_stack(HANDSHAKE_STACK_BYTES);
+    seal_wipe_traces(seal);
     return is_valid;
 }
 

@@ -171,6 +171,13 @@ static inline bool rate_allows(struct rate *rate, uint64_t cost_ns, uint64_t now
 /* More than libsodium's deepest call, whose locals hold secrets. */
 #define HANDSHAKE_STACK_BYTES 8192u
 
+/* Call this after each use of a key's secret. */
+static inline void seal_wipe_traces(const struct seal *seal)
+{
+    mem_wipe_registers();
+    seal->sodium.wipe_stack(HANDSHAKE_STACK_BYTES);
+}
+
 /* ---- seal.c ---- */
 
 /* Read the clock, before a burst uses any session. */

@@ -166,7 +166,7 @@ static bool answer(struct seal *seal, const struct waiting_hello *waiting)
         seal->counters.handshakes_invalid++;
     }
     seal->sodium.wipe(&noise, sizeof noise);
-    seal->sodium.wipe_stack(HANDSHAKE_STACK_BYTES);
+    seal_wipe_traces(seal);
     return is_authentic;
 }
 

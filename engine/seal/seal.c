@@ -90,7 +90,7 @@ void seal_set_keys(struct nic *nic, const struct seal_keys *keys)
         (void)seal->sodium.hmac(hash, label, sizeof label - 1, keys->keys[i].secret);
         memcpy(seal->key_ids[i], hash, WIRE_KEY_ID_BYTES);
     }
-    seal->sodium.wipe_stack(HANDSHAKE_STACK_BYTES);
+    seal_wipe_traces(seal);
     seal->refusal = (struct seal_refusal){0};
 }
 
@@ -223,16 +223,6 @@ static struct seal_config with_defaults(struct seal_config config)
     return config;
 }
 
-static int open_secret_mem(struct mem *mem, uint64_t bytes)
-{
-    int result = mem_open(mem, bytes + ALIGNMENT_BYTES);
-    if (result == 0 && madvise(mem->base, mem->bytes, MADV_DONTDUMP) != 0) {
-        mem_close(mem);
-        return -ENOMEM;
-    }
-    return result;
-}
-
 /* Returns NULL without memory. */
 static struct seal *allocate(const struct seal_config *config)
 {
@@ -244,7 +234,7 @@ static struct seal *allocate(const struct seal_config *config)
                            slots * (sizeof(struct link) + sizeof(uint32_t)) +
                            config->destinations_max * sizeof(struct destination);
     struct mem mem;
-    if (open_secret_mem(&mem, sizeof(struct seal) + buffers_bytes) != 0) {
+    if (mem_open_secret(&mem, sizeof(struct seal) + buffers_bytes + ALIGNMENT_BYTES) != 0) {
         return NULL;
     }
     struct seal *seal = mem_alloc(&mem, "layer", 1, sizeof *seal, LINE_BYTES);
@@ -252,7 +242,7 @@ static struct seal *allocate(const struct seal_config *config)
     seal->tx_buffers = mem_alloc(&mem, "sealed", TX_BURST_MAX, FRAME_BYTES_MAX, LINE_BYTES);
     seal->mem = mem;
     struct mem *state = &seal->state_mem;
-    if (open_secret_mem(state, state_bytes) != 0) {
+    if (mem_open_secret(state, state_bytes + ALIGNMENT_BYTES) != 0) {
         mem_close(&mem);
         return NULL;
     }

@@ -25,6 +25,7 @@ tool_sources = files(
   'backup/restore_groups.c', 'backup/restore_id.c', 'backup/restore_log.c', 'backup/restore_nodes.c',
   'cluster/cluster_query.c', 'cluster/examine.c', 'cluster/examine_paths.c', 'cluster/health.c',
   'cluster/group_agreement.c', 'cluster/group_logs.c',
+  'cluster/health_keys.c',
   'cluster/health_address.c', 'cluster/health_members.c', 'cluster/health_retention.c', 'cluster/local_log.c',
   'cluster/member_view.c', 'cluster/query.c', 'cluster/query_log.c', 'cluster/status_print.c',
   'common/command.c', 'common/command_line.c', 'common/groups.c', 'common/option.c',
@@ -42,6 +43,7 @@ tool_sources = files(
   'records/cmd_position.c', 'records/cmd_read.c', 'records/cmd_sessions.c',
   'records/connect.c', 'records/job.c', 'records/job_lines.c', 'records/lines.c',
   'records/record_reader.c',
+  'start/cmd_key.c',
   'start/cmd_config.c', 'start/cmd_format.c', 'start/cmd_start.c', 'start/messages.c', 'start/notify.c',
   'start/start_log.c', 'start/start_serve.c',
 )

@@ -5,6 +5,7 @@ foreach name, suite : {
   'contract': ['default', 'asan', 'tsan'],
   'doctor': ['default', 'asan'],
   'install': ['default'],
+  'key': ['default', 'asan'],
   'memory': ['commands'],
   'package': ['packages'],
   'quickstart': ['commands'],

@@ -1,5 +1,6 @@
 """What `meson install` lays down: completion that knows every option, and a service that starts."""
 import configparser
+import errno
 import glob
 import json
 import os
@@ -337,6 +338,20 @@ class Source(CommandCase):
         self.assertEqual(installed, {f"libthole.so.{VERSION}", SONAME, "libthole.so",
                                      "libthole.a", "libthole.pc", "thole.h", "thole",
                                      "example.c", "example_kv.c", "example_kv.py"})
+
+    def test_a_client_without_libsodium_refuses_keys(self):
+        self.meson("build", harness.REPOSITORY, "-Dclient_only=true", "-Dlibsodium=disabled",
+                   "--buildtype=plain")
+        subprocess.run(["ninja", "-C", self.path("build")], check=True, capture_output=True,
+                       timeout=200)
+        program = ("import thole\n"
+                   "log = thole.Client(addresses='127.0.0.1:1', cluster=1)\n"
+                   f"log.set_key('a writer {'5a' * 32}')\n")
+        done = subprocess.run(
+            [sys.executable, "-B", "-c", program], text=True, capture_output=True, check=False,
+            timeout=60, env={"PYTHONPATH": os.path.join(harness.REPOSITORY, "engine", "client"),
+                             "THOLE_LIBRARY": self.path("build", "engine", "client", SONAME)})
+        self.assertRegex(done.stderr, f"Errno {errno.ENOTSUP}.*without libsodium")
 
     def test_the_static_library_has_its_code_if_gcc_optimizes_at_link_time(self):
         with open(self.path("gcc.ini"), "w", encoding="ascii") as out:

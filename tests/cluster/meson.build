@@ -8,14 +8,14 @@ example_kv = executable(
 cluster_tests = [
   'addresses', 'backup', 'batches', 'behind', 'bench', 'change_refusals', 'changes', 'devices',
   'disk', 'ethernet', 'faults', 'frame_sizes', 'full', 'group_commands', 'hang', 'history', 'hosts',
-  'identity', 'interrupts', 'joining', 'kv', 'lab', 'leader', 'level', 'library', 'lock', 'log',
-  'machine_died', 'members', 'mend', 'messages', 'metrics', 'network', 'node_groups', 'partitions',
-  'ports', 'positions', 'processes', 'python', 'reads', 'records', 'recover', 'retention', 'routes',
-  'scrub', 'sessions', 'start', 'storm', 'strays', 'wire',
+  'identity', 'interrupts', 'joining', 'keys', 'kv', 'lab', 'leader', 'level', 'library', 'lock',
+  'log', 'machine_died', 'members', 'mend', 'messages', 'metrics', 'network', 'node_groups',
+  'partitions', 'ports', 'positions', 'processes', 'python', 'reads', 'records', 'recover',
+  'retention', 'routes', 'scrub', 'sessions', 'start', 'storm', 'strays', 'wire',
 ]
 # Between them, these start every thread that a node has.
 cluster_with_threads = [
-  'bench', 'disk', 'hosts', 'messages', 'node_groups', 'ports', 'processes', 'start', 'wire',
+  'bench', 'disk', 'hosts', 'keys', 'messages', 'node_groups', 'ports', 'processes', 'start', 'wire',
 ]
 # Their cases take longest, so they start first.
 cluster_slowest = ['changes', 'faults', 'hang', 'partitions']
@@ -30,6 +30,7 @@ foreach name : cluster_tests
   }
 endforeach
 python_tests += {'cluster_catch_up': {'file': files('test_catch_up.py'), 'suite': ['measure']}}
+python_tests += {'cluster_key_cost': {'file': files('test_key_cost.py'), 'suite': ['measure']}}
 
 # Some of them once more, with more rounds and records.
 foreach name, part : {

@@ -7,5 +7,6 @@ python_tests += {
   'compat_stored': {'file': files('test_stored.py'), 'suite': ['default']},
   'compat_upgrade': {'file': files('test_upgrade.py'), 'suite': ['compat'], 'timeout': 1200},
   'compat_groups': {'file': files('test_groups.py'), 'suite': ['compat'], 'timeout': 1200},
+  'compat_keys': {'file': files('test_keys.py'), 'suite': ['compat'], 'timeout': 1200},
   'compat_level': {'file': files('test_level.py'), 'suite': ['compat'], 'timeout': 1200},
 }

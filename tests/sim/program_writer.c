@@ -404,6 +404,7 @@ static void stop_check(struct sim *sim, struct sim_program *program, bool may_ti
         has_reason = writing->has_batched && sim->upgrade_ns != 0;
         covers->batches_unsupported++;
         break;
+    case WRITER_DENIED:
     case WRITER_REFUSED:
     case WRITER_GAP:
     case WRITER_IDLE:

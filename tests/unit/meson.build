@@ -10,6 +10,7 @@ doctor_sources = files(
   '../../engine/tools/doctor/doctor_net.c',
 )
 health_sources = files(
+  '../../engine/tools/cluster/health_keys.c',
   '../../engine/tools/cluster/health.c', '../../engine/tools/cluster/health_address.c',
   '../../engine/tools/cluster/health_members.c', '../../engine/tools/cluster/health_retention.c',
 )
@@ -54,6 +55,7 @@ unit_tests = {
   'config_group': [engine],
   'host_watch': [engine, declare_dependency(sources: files('../../engine/config/host_watch.c'))],
   'configuration': [engine],
+  'key_text': [engine],
   'option': [base, declare_dependency(sources: files('../../engine/tools/common/option.c'))],
   'positions': [engine],
   'doctor': [engine, declare_dependency(sources: doctor_sources)],

@@ -67,7 +67,7 @@ static void invalid_fault_code_asserts(void **state)
     (void)state;
     struct fault fault = {0};
     expect_assert_failure(fault_set(&fault, 0, "nothing"));
-    expect_assert_failure(fault_set(&fault, FAULT_INTERNAL + 1, "nothing"));
+    expect_assert_failure(fault_set(&fault, FAULT_DENIED + 1, "nothing"));
 }
 
 static void counter_list_defines_fields_and_names_in_the_same_order(void **state)

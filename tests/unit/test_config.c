@@ -368,7 +368,7 @@ static void written_configuration_is_parsed_back_to_the_same_values(void **state
               "write_cache=protected\n"
               "[net]\nspec=af_packet:veth0\n"
               "[node 63]\naddress=10.1.2.3:65535\nspec=af_xdp:veth1,q=2\ndata=/srv/n 1\n"
-              "[cluster]\nid=ABCdef\n");
+              "[cluster]\nid=ABCdef\nkeys=/etc/my keys\n");
     char text[4096] = "";
     char value[CONFIG_VALUE_BYTES];
     const char *section = "";

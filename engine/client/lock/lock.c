@@ -337,3 +337,10 @@ uint64_t lock_deadline_ns(const struct lock *lock)
     uint64_t due_ns = lock->swap.due_ns > ready_ns ? lock->swap.due_ns : ready_ns;
     return due_ns < end_ns ? due_ns : end_ns;
 }
+
+void lock_deny(struct lock *lock)
+{
+    if (lock_is_active(lock) && lock->state != LOCK_HELD) {
+        finish(lock, LOCK_END_DENIED);
+    }
+}

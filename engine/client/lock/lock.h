@@ -47,6 +47,7 @@ enum lock_end {
     LOCK_END_APPEND,  /* The writer has stopped for another reason. */
     LOCK_END_FULL,
     LOCK_END_UNANSWERED,
+    LOCK_END_DENIED,
     LOCK_END_TOO_SLOW, /* Each acquisition used up more than half of the lease. */
     LOCK_END_NO_EPOCHS,
 };
@@ -124,5 +125,9 @@ static inline bool lock_is_active(const struct lock *lock)
 {
     return lock->state != LOCK_UNUSED && lock->state != LOCK_IDLE;
 }
+
+/* Stop to acquire or release the lock, because the nodes refuse the client's key. A holder keeps it
+ * until its lease ends. */
+void lock_deny(struct lock *lock);
 
 #endif

@@ -134,6 +134,12 @@ const struct nic *client_nic(const struct client *client)
     return client->nic;
 }
 
+void client_set_nic(struct client *client, struct nic *nic)
+{
+    ASSERT(nic_device(nic) == nic_device(client->nic));
+    client->nic = nic;
+}
+
 uint64_t client_id(const struct client *client)
 {
     return client->config.id;

@@ -166,6 +166,9 @@ void client_recheck_version(struct client *client, uint8_t node);
 
 const struct nic *client_nic(const struct client *client);
 
+/* Use a layer that has been put around the client's port. */
+void client_set_nic(struct client *client, struct nic *nic);
+
 /* Queue a frame for a node, or for the presumed leader if `node` is 0. The caller sets header.kind,
  * header.token and the fields of the kind. The payload must stay valid until client_flush().
  * An OPEN may name another owner than this client in header.from_store. Returns the node. */

@@ -109,8 +109,8 @@ void unavailable_explain(const struct config *config,
                   waited, file);
     } else {
         fault_set(fault, FAULT_UNAVAILABLE,
-                  "no answer from %s for %s: nothing runs there, or not with this [cluster] id. "
+                  "no answer from %s for %s: nothing runs there, or not with this [cluster] id%s. "
                   "Start a node with `thole start -c %.100s --node N`",
-                  addresses, waited, file);
+                  addresses, waited, unavailable->has_key ? ", or without keys" : "", file);
     }
 }

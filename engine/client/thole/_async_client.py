@@ -11,7 +11,7 @@ from typing import AsyncIterator, Callable, Deque, NamedTuple, Optional, Tuple, 
 
 from . import _native, _requests
 from ._async_reads import AsyncRecords
-from ._connection import Append, ConfigPath, Connection, Settings
+from ._connection import Append, ConfigPath, Connection, Key, Settings
 from ._driver import Driver, Spares
 from ._native import library
 from ._requests import SESSION_WAIT_S, Limit
@@ -38,11 +38,12 @@ class AsyncClient:
 
     def __init__(self, config: Optional[ConfigPath] = None, *, addresses: Optional[str] = None,
                  cluster: int = 0, session: Optional[str] = None, memory_bytes: int = 0,
-                 timeout: float = 0.0, records_max: int = 0, group: int = 0) -> None:
+                 timeout: float = 0.0, records_max: int = 0, group: int = 0,
+                 key: Optional[Key] = None) -> None:
         if config is not None:  # Reads open it later, perhaps in another working folder.
             config = os.path.join(os.getcwd(), os.fsdecode(config))
         self._settings = Settings(
-            config, addresses, cluster, session, memory_bytes, timeout, records_max, group)
+            config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key)
         self._loop: Optional[asyncio.AbstractEventLoop] = None
         self._driver: Optional[Driver] = None
         self._for_reads = Spares(self._settings)
@@ -182,6 +183,12 @@ class AsyncClient:
 
     async def session(self) -> Session:
         return (await (await self._opened()).idle()).session()
+
+    async def set_key(self, key: Key) -> None:
+        """Use this line of `thole key new` from now on."""
+        (await (await self._opened()).idle()).set_key(key)
+        await self._for_reads.set_key(key)
+        await self._for_requests.set_key(key)
 
     async def set_first(self, sequence: int) -> None:
         """Give the next append this number, to repeat records whose outcome is unknown."""

@@ -8,7 +8,7 @@ from types import TracebackType
 from typing import Optional, Type, Union
 
 from . import _native, _requests
-from ._connection import SHARED_WAIT_MS, WAIT_MS, Append, ConfigPath, Connection, Settings
+from ._connection import SHARED_WAIT_MS, WAIT_MS, Append, ConfigPath, Connection, Key, Settings
 from ._native import library
 from ._reads import Batches, Reader, Records
 from ._requests import SESSION_WAIT_S, Limit
@@ -49,13 +49,15 @@ class Lock:
 
 class Client:
     """A client of a cluster. Give either the path of its configuration, or its id as `cluster` and
-    its `addresses`, "IP:PORT,IP:PORT,...". `group` chooses one of several Raft groups."""
+    its `addresses`, "IP:PORT,IP:PORT,...". `group` chooses one of several Raft groups. `key` is a
+    line of `thole key new`, and replaces the key file of THOLE_KEYS or of the configuration."""
 
     def __init__(self, config: Optional[ConfigPath] = None, *, addresses: Optional[str] = None,
                  cluster: int = 0, session: Optional[str] = None, memory_bytes: int = 0,
-                 timeout: float = 0.0, records_max: int = 0, group: int = 0) -> None:
+                 timeout: float = 0.0, records_max: int = 0, group: int = 0,
+                 key: Optional[Key] = None) -> None:
         self._connection = Connection(Settings(
-            config, addresses, cluster, session, memory_bytes, timeout, records_max, group))
+            config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key))
         self._reader = Reader(self._connection)
         self._locker: Optional[threading.Thread] = None  # From lock() to unlock().
 
@@ -139,6 +141,10 @@ class Client:
     @property
     def session(self) -> Session:
         return self._connection.session()
+
+    def set_key(self, key: Key) -> None:
+        """Use this line of `thole key new` from now on."""
+        self._connection.set_key(key)
 
     def set_first(self, sequence: int) -> None:
         """Give the next append this number, to repeat records whose outcome is unknown."""

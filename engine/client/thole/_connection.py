@@ -32,6 +32,7 @@ WAIT_MS = 100
 SHARED_WAIT_MS = 1
 
 ConfigPath = Union[str, bytes, "os.PathLike[str]"]
+Key = Union[str, bytes]  # A line of `thole key new`.
 
 _forks = 0  # How many fork() calls are between the first process and this one.
 
@@ -55,6 +56,7 @@ class Settings(NamedTuple):
     timeout: float
     records_max: int
     group: int
+    key: Optional[Key]
 
     def open(self) -> _native.Handle:
         if not 0 <= self.group < GROUPS_MAX:
@@ -67,8 +69,9 @@ class Settings(NamedTuple):
             memory_bytes=self.memory_bytes, timeout_ns=int(self.timeout * 1e9),
             records_max=self.records_max)
         error = _native.Error()
-        handle: _native.Handle = library.thole_open_group(ctypes.byref(options), self.group,
-                                                          ctypes.byref(error))
+        key = None if self.key is None else os.fsencode(self.key)
+        handle: _native.Handle = library.thole_open_with_key(ctypes.byref(options), self.group, key,
+                                                             ctypes.byref(error))
         if not handle:
             raise Error(error.code, error.text.decode(errors="replace"))
         return handle
@@ -152,6 +155,9 @@ class Connection:
         if result < 0:
             text = self.call_held(library.thole_error_text).decode(errors="replace")
             raise Error(-result, re.sub(r"\bthole_(?=\w+\(\))", "", text))  # The names in Python.
+
+    def set_key(self, key: Key) -> None:
+        self.call_checked(library.thole_set_key, os.fsencode(key))
 
     def is_open(self) -> bool:
         return bool(self._handle)

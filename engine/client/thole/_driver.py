@@ -7,10 +7,11 @@ because the job holds its mutex.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import concurrent.futures
 from typing import Any, Callable, List, Optional, Set, TypeVar
 
-from ._connection import Connection, Settings
+from ._connection import Connection, Key, Settings
 from ._native import library
 
 SPARES_IDLE_MAX = 4
@@ -141,11 +142,25 @@ class Spares:
         if usable:
             self._idle.remove(usable[-1])
             return usable[-1]
-        driver = await Driver.open(self._settings)
+        settings = self._settings
+        driver = await Driver.open(settings)
         self._all.add(driver)
         if self._is_closed:
             self.close()
+        elif self._settings is not settings:
+            await self._renew_key(driver)
         return driver
+
+    async def set_key(self, key: Key) -> None:
+        self._settings = self._settings._replace(key=key)
+        for driver in list(self._all):
+            await self._renew_key(driver)
+
+    async def _renew_key(self, driver: Driver) -> None:
+        with contextlib.suppress(ValueError):  # The connection has been closed meanwhile.
+            connection = await driver.idle()
+            if self._settings.key is not None:
+                connection.set_key(self._settings.key)
 
     def give_back(self, driver: Driver) -> None:
         if driver.is_closed:

@@ -95,7 +95,9 @@ class Handle(ctypes.c_void_p):
 
 
 _FUNCTIONS: Dict[str, Any] = {
-    "thole_open_group": (Handle, [ctypes.POINTER(Options), ctypes.c_uint32, ctypes.POINTER(Error)]),
+    "thole_open_with_key": (Handle, [ctypes.POINTER(Options), ctypes.c_uint32, ctypes.c_char_p,
+                                     ctypes.POINTER(Error)]),
+    "thole_set_key": (ctypes.c_int, [Handle, ctypes.c_char_p]),
     "thole_group_of_key": (ctypes.c_uint32, [ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint32]),
     "thole_close": (None, [ctypes.c_void_p]),
     "thole_append": (ctypes.c_int, [Handle, ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint64]),

@@ -7,7 +7,8 @@ NO_OFFSET = 2**64 - 1
 START = 2**64 - 1
 END = 2**64 - 2
 OUTCOMES = ("committed", "refused", "unknown")
-REASONS = ("none", "timed_out", "condition", "fenced", "expired", "full", "gap")
+REASONS = ("none", "timed_out", "condition", "fenced", "expired", "full", "gap", "unsupported",
+           "denied")
 ROLES = ("follower", "candidate", "leader", "learner")
 GROUPS_MAX = 64
 

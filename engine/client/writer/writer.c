@@ -344,6 +344,11 @@ static void time_out(struct writer *writer)
     }
 }
 
+void writer_deny(struct writer *writer)
+{
+    writer_stop(writer, WRITER_DENIED, WIRE_OK, 0);
+}
+
 uint32_t writer_poll(struct writer *writer, uint64_t now_ns, writer_done done, void *context)
 {
     ASSERT(now_ns > 0);
@@ -444,6 +449,11 @@ bool writer_open_is_busy(const struct writer *writer)
 bool writer_got_reply(const struct writer *writer)
 {
     return writer->any_reply;
+}
+
+uint64_t writer_reply_count(const struct writer *writer)
+{
+    return writer->reply_count;
 }
 
 bool writer_log_changed(const struct writer *writer)

@@ -38,6 +38,7 @@ enum writer_state {
     WRITER_REFUSED,     /* A condition did not hold, and stops_at_refused is set. */
     WRITER_TIMED_OUT,   /* The time limit of a record has passed. */
     WRITER_UNSUPPORTED, /* A batch is next, and the presumed leader has an older version. */
+    WRITER_DENIED,      /* writer_deny() */
 };
 
 enum writer_result {
@@ -176,6 +177,10 @@ uint32_t writer_epoch(const struct writer *writer);
 /* For messages: whether some node has replied since the last progress, and which leader the last
  * reply named, if the client does not know that node, or 0. */
 bool writer_got_reply(const struct writer *writer);
+uint64_t writer_reply_count(const struct writer *writer); /* Since writer_init(). */
+
+/* Stop, because the nodes refuse the client's key. */
+void writer_deny(struct writer *writer);
 
 /* Whether the latest reply to the attempt to open the session was WIRE_BUSY. */
 bool writer_open_is_busy(const struct writer *writer);

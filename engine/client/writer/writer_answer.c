@@ -109,6 +109,7 @@ void writer_receive_open_reply(void *context, const struct wire_frame *frame, ui
     }
     writer->counters.replies++;
     writer->any_reply = true;
+    writer->reply_count++;
     writer->leader_replied_ns = from_leader ? now_ns : writer->leader_replied_ns;
     writer->opening.is_busy = reply->status == WIRE_BUSY;
     switch ((enum wire_status)reply->status) {
@@ -424,6 +425,7 @@ void writer_receive_reply(void *context, const struct wire_frame *frame, uint64_
     }
     writer->counters.replies++;
     writer->any_reply = true;
+    writer->reply_count++;
     if (frame->reply.status != WIRE_NOT_LEADER) {
         writer_note_leader(writer, frame->header.from);
     }
@@ -462,6 +464,7 @@ void writer_receive_receipt(void *context, const struct wire_frame *frame, uint6
     }
     writer->counters.replies++;
     writer->any_reply = true;
+    writer->reply_count++;
     writer->leader_replied_ns = now_ns;
     if (is_behind_full(writer, queue_index)) {
         mark_full(writer, queue_index, false);

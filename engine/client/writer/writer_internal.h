@@ -105,6 +105,7 @@ struct writer {
     uint8_t ignored_leader; /* It did not answer, so hints to it do not count until ... */
     uint64_t ignored_until_ns;
     uint8_t unknown_leader;
+    uint64_t reply_count;
     bool any_reply;
     uint32_t names_max; /* See writer_names_max(). */
     struct writer_counters counters;

@@ -2,6 +2,7 @@
  * then the further items. */
 #include "engine/replica/status/stats.h"
 
+#include "engine/seal/seal.h"
 #include "net/capture.h"
 
 #include <stdio.h>
@@ -10,7 +11,7 @@
 #define COUNTERS_OF(module) (sizeof(struct module##_counters) / sizeof(uint64_t))
 
 _Static_assert(COUNTERS_OF(nic) + COUNTERS_OF(wire) + COUNTERS_OF(replica) + COUNTERS_OF(capture) +
-                       41u + REPLICA_MORE_ITEMS_MAX <=
+                       COUNTERS_OF(seal) + 45u + REPLICA_MORE_ITEMS_MAX <=
                    STATS_ITEMS_MAX,
                "the items of every counter and fact have numbers");
 
@@ -33,6 +34,10 @@ static const char *const port_traffic[] = {
     "tx_join_pauses", "rx_handed_over",   NULL,
 };
 static const char *const frames_traffic[] = {"ok", NULL};
+static const char *const seal_traffic[] = {
+    "rx_sealed",   "rx_plain",    "rx_refusals",     "tx_sealed",     "tx_plain",         "tx_held",
+    "tx_refusals", "hellos_sent", "hellos_answered", "sessions_made", "sessions_evicted", NULL,
+};
 static const char *const capture_traffic[] = {"packets", NULL};
 static const char *const replica_drops[] = {
     "busy",
@@ -127,16 +132,19 @@ uint32_t stats_write(const struct stats_sources *sources,
                      uint32_t room,
                      struct wire_stats_reply *reply)
 {
-    const struct capture *capture = sources->nic->capture;
-    uint32_t port_count =
-        COUNTERS_OF(nic) - (sources->nic->shares_device ? 0 : NIC_HAND_OVER_COUNTERS);
+    bool has_keys = seal_is_layer(sources->nic);
+    const struct nic *port = has_keys ? sources->nic->inner : sources->nic;
+    const struct capture *capture = port->capture;
+    uint32_t port_count = COUNTERS_OF(nic) - (port->shares_device ? 0 : NIC_HAND_OVER_COUNTERS);
     const struct section sections[] = {
-        {"port.", nic_counter_names, &sources->nic->counters, port_count, port_traffic, false},
+        {"port.", nic_counter_names, &port->counters, port_count, port_traffic, false},
         {"frames.", wire_counter_names, sources->wire, COUNTERS_OF(wire), frames_traffic, false},
         {"replica.", replica_counter_names, sources->replica, COUNTERS_OF(replica), replica_drops,
          true},
         {"capture.", capture_counter_names, capture == NULL ? NULL : &capture->counters,
          COUNTERS_OF(capture), capture_traffic, false},
+        {"seal.", seal_counter_names, has_keys ? seal_counters(sources->nic) : NULL,
+         has_keys ? COUNTERS_OF(seal) : 0, seal_traffic, false},
     };
     uint32_t total = sources->fact_count + PORT_FACTS;
     for (uint32_t i = 0; i < sizeof sections / sizeof sections[0]; i++) {

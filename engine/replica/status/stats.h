@@ -1,8 +1,9 @@
 /* stats.h: the items of a STATS_REPLY: facts about a node, and all counters of its port, codec,
- * replica and capture.
+ * replica, capture and keys.
  *
- * An item of a counter is named after it, with the prefix `port.`, `frames.`, `replica.` or
- * `capture.`; docs/reference/counters.md explains each. Pure: counters come in, bytes go out.
+ * An item of a counter is named after it, with the prefix `port.`, `frames.`, `replica.`,
+ * `capture.` or `seal.`; docs/reference/counters.md explains each. Pure: counters come in, bytes go
+ * out.
  */
 #ifndef ENGINE_REPLICA_STATUS_STATS_H
 #define ENGINE_REPLICA_STATUS_STATS_H
@@ -14,7 +15,7 @@
 
 /* Facts that a replica reports in STATS before its counters, so that the first reply has all of
  * them. The last ones are the addresses of the nodes. */
-#define REPLICA_FACTS_MAX (15u + NODES_MAX)
+#define REPLICA_FACTS_MAX (19u + NODES_MAX)
 
 struct stats_sources {
     const struct wire_item *facts; /* May be none. */

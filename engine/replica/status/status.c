@@ -3,6 +3,9 @@
 
 #include "storage/layout/segment.h"
 
+#include "engine/keys/key_text.h"
+#include "engine/keys/port_keys.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -130,6 +133,28 @@ static void add_departures(const struct replica *r, struct replica_facts *facts)
     (void)add_fact(facts, CONFIGURATION_LEFT_LEARNERS_FACT, learners);
 }
 
+/* `thole check` compares these between the nodes. */
+static void add_key_facts(const struct nic *nic, struct replica_facts *facts)
+{
+    const struct seal_facts keys = seal_facts(nic);
+    (void)add_fact(facts, KEYS_FINGERPRINT_FACT, keys.fingerprint);
+    (void)snprintf(add_fact(facts, KEYS_SEND_FACT, 0), STATS_TEXT_MAX + 1, "%s",
+                   port_keys_mode(nic));
+    (void)snprintf(add_fact(facts, KEYS_ACCEPT_FACT, 0), STATS_TEXT_MAX + 1, "%s",
+                   key_role_names[keys.plain_role]);
+}
+
+static void add_plain_sender(const struct nic *nic, struct replica_facts *facts)
+{
+    const struct nic_address sender = seal_facts(nic).plain_sender;
+    char *text = add_fact(facts, KEYS_SENDER_FACT, 0);
+    if (sender.port != 0) {
+        (void)write_address(text, sender);
+    } else {
+        (void)snprintf(text, STATS_TEXT_MAX + 1, "none");
+    }
+}
+
 void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
 {
     uint64_t used = r->found.end_position - r->found.start.position;
@@ -158,6 +183,9 @@ void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
     (void)add_fact(facts, "level", is_known ? level : 0);
     (void)add_fact(facts, LEVEL_KNOWN_FACT, replica_level_newest(r));
     (void)add_fact(facts, FITNESS_FACT, r->fitness);
+    if (seal_is_layer(r->nic)) {
+        add_key_facts(r->nic, facts);
+    }
     for (uint32_t i = 0; i < r->config.node_count; i++) {
         const struct replica_node *node = &r->config.nodes[i];
         char name[STATS_NAME_MAX + 1];
@@ -165,6 +193,9 @@ void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
         (void)write_address(add_fact(facts, name, 0), replica_address_of(r, node->id));
     }
     add_departures(r, facts);
+    if (seal_is_layer(r->nic)) {
+        add_plain_sender(r->nic, facts);
+    }
     for (uint32_t i = 0; i < facts->count; i++) {
         facts->items[i].text_bytes = (uint32_t)strlen(facts->items[i].text);
     }

@@ -55,6 +55,7 @@ bool member_examine_node(struct member_steps *steps)
     struct query_members view = {0};
     struct query query;
     config.cluster = steps->cluster->config.cluster;
+    memcpy(config.keys, steps->cluster->config.keys, sizeof config.keys);
     config.node_count = 1;
     config.nodes[0] = (struct config_node){.id = steps->node, .address = steps->address};
     if (query_open(&query, &config, fault) != 0) {
@@ -68,6 +69,11 @@ bool member_examine_node(struct member_steps *steps)
     uint64_t known = replied ? level_known(&query) : 0;
     uint32_t level = steps->cluster->members.reply.level;
     query_close(&query);
+    if (query.denied.code != 0) {
+        fault_set(fault, FAULT_DENIED, "nothing was changed: node %u refuses this command: %s",
+                  steps->node, query.denied.text);
+        return false;
+    }
     steps->store = replied ? answers[0].store : 0;
     if (is_old || (known != 0 && known < level)) {
         fault_set(fault, FAULT_FAILED,

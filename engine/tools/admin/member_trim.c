@@ -29,6 +29,7 @@ static bool survey_members(struct member_steps *steps, struct retention_survey *
     struct fault fault = {0};
     struct query query;
     config.cluster = steps->cluster->config.cluster;
+    memcpy(config.keys, steps->cluster->config.keys, sizeof config.keys);
     config.node_count = 0;
     if (steps->store != 0) {
         config.nodes[config.node_count++] =

@@ -132,6 +132,7 @@ static void count_left_out(struct backup *backup)
     struct fault none = {0};
     uint8_t node = backup->fetch->view.node;
     config.cluster = backup->config->cluster;
+    memcpy(config.keys, backup->config->keys, sizeof config.keys);
     config.node_count = 1;
     config.nodes[0].id = node;
     config.nodes[0].address = client_address(thole_core(backup->reader.client), node);

@@ -45,6 +45,9 @@ int cluster_query_open(struct cluster_query *cluster, const char *path, bool fol
 int cluster_query_close(struct cluster_query *cluster, int code)
 {
     query_close(&cluster->query);
+    if (cluster->query.denied.code != 0) {
+        cluster->fault = cluster->query.denied;
+    }
     return cluster->fault.code != 0 ? command_fail(&cluster->fault) : code;
 }
 
@@ -62,6 +65,9 @@ static int work_and_print(void *context)
 {
     const struct cluster_job *job = context;
     bool has_result = job->work(job->cluster, job->context);
+    if (job->cluster->query.denied.code != 0) {
+        return FAULT_DENIED;
+    }
     ASSERT(has_result || job->cluster->fault.code != 0);
     return has_result ? job->print(job->cluster, job->context) : FAULT_INTERNAL;
 }
@@ -187,6 +193,7 @@ bool cluster_wait_healthy(struct cluster_query *cluster, const struct health_wai
             health_judge(&cluster->health, &cluster->config, cluster->answers);
         }
         if ((wait->ends != NULL && wait->ends(cluster, wait->context)) || cluster->health.healthy ||
+            cluster->query.denied.code != 0 ||
             query_waited_ns(&cluster->query) - begin_ns >= wait->timeout_ns) {
             return cluster->health.healthy;
         }
@@ -213,7 +220,8 @@ bool cluster_ask_leader(struct cluster_query *cluster,
             return true;
         }
         cluster->leader = outcome == ATTEMPT_PENDING ? cluster->leader : 0;
-        if (query_waited_ns(&cluster->query) - begin_ns >= timeout_ns) {
+        if (cluster->query.denied.code != 0 ||
+            query_waited_ns(&cluster->query) - begin_ns >= timeout_ns) {
             return false;
         }
         clock_sleep_ns(outcome == ATTEMPT_PENDING ? PENDING_PAUSE_NS : STATUS_PAUSE_NS);

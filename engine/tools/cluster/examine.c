@@ -6,6 +6,7 @@
 #include "engine/base/fitness.h"
 #include "engine/base/level.h"
 #include "engine/base/text/units.h"
+#include "engine/keys/port_keys.h"
 #include "engine/tools/cluster/local_log.h"
 
 #include <arpa/inet.h>
@@ -121,6 +122,17 @@ static void parse_moved(const char *text, struct query_facts *facts)
     }
 }
 
+static void read_keys(const struct query_stats *stats, struct query_keys *keys)
+{
+    const struct query_item *sends = query_find_item(stats, KEYS_SEND_FACT);
+    const struct query_item *plain_role = query_find_item(stats, KEYS_ACCEPT_FACT);
+    if (sends != NULL && plain_role != NULL) {
+        keys->fingerprint = query_item_value(stats, KEYS_FINGERPRINT_FACT, 0);
+        memcpy(keys->sends, sends->text, sizeof keys->sends);
+        memcpy(keys->plain_role, plain_role->text, sizeof keys->plain_role);
+    }
+}
+
 static void
 read_facts(const struct config *config, const struct query_stats *stats, struct query_facts *facts)
 {
@@ -145,6 +157,7 @@ read_facts(const struct config *config, const struct query_stats *stats, struct 
         .fitness = query_item_value(stats, FITNESS_FACT, FITNESS_FIT),
     };
     parse_moved(moved->text, facts);
+    read_keys(stats, &facts->keys);
     for (uint32_t i = 0; i < config->node_count; i++) {
         char name[STATS_NAME_MAX + 1];
         (void)snprintf(name, sizeof name, "address.%u", config->nodes[i].id);

@@ -170,7 +170,12 @@ static raft_set find_diverged(const struct health *health, const struct health_n
 
 static void note_unreachable(struct health *health, uint32_t id, const struct query_answer *answer)
 {
-    if (answer->pid != 0 && answer->stopped) {
+    if (answer->refuses_key) {
+        health_note(health,
+                    "node %u refuses this command, so its keys or modes differ from those of the "
+                    "others: give all nodes the same key file",
+                    id);
+    } else if (answer->pid != 0 && answer->stopped) {
         health_note(health,
                     "node %u does not answer: its process %ld is stopped; resume it with `kill "
                     "-CONT %ld`",
@@ -184,14 +189,17 @@ static void note_unreachable(struct health *health, uint32_t id, const struct qu
         }
         health_note(health,
                     "node %u does not answer, but its process %ld runs and has its log open: "
-                    "%scheck its disk and its address in the file, or end it with `kill %ld` and "
+                    "%scheck %sits disk and its address in the file, or end it with `kill %ld` and "
                     "start it again",
-                    id, answer->pid, young, answer->pid);
+                    id, answer->pid, young, answer->was_asked_with_key ? "that it has keys, " : "",
+                    answer->pid);
     } else if (answer->probe == QUERY_PROBE_NO_REPLY) {
-        health_note(health,
-                    "node %u does not answer: its machine is not reachable, it hangs, or a node of "
-                    "another cluster uses its address%s",
-                    id, health->has_members ? ". If it is lost: `thole member replace`" : "");
+        health_note(
+            health,
+            "node %u does not answer: its machine is not reachable, it hangs, %sor a node of "
+            "another cluster uses its address%s",
+            id, answer->was_asked_with_key ? "it has no keys, " : "",
+            health->has_members ? ". If it is lost: `thole member replace`" : "");
     } else {
         health_note(health,
                     "node %u does not answer: start it with `thole start -c FILE --node %u`%s", id,
@@ -207,9 +215,9 @@ static void note_all_unreachable(struct health *health, const struct health_node
     unavailable_addresses(nodes->config, 0, addresses);
     if (!runs) {
         health_note(health,
-                    "no node answers at %s: no node runs there, or it has another [cluster] id. "
+                    "no node answers at %s: no node runs there, or it has another [cluster] id%s. "
                     "Start each with `thole start -c FILE --node N`",
-                    addresses);
+                    addresses, nodes->answers[0].was_asked_with_key ? " or no keys" : "");
     }
     for (uint32_t i = 0; i < nodes->count; i++) {
         note_unreachable(health, nodes->ids[i], &nodes->answers[i]);
@@ -612,6 +620,7 @@ void health_judge(struct health *health,
         health_warn_retention(health, &survey);
     }
     health_note_others(health, &nodes);
+    health_warn_keys(health, &nodes);
     health->healthy = health->available && health->note_count == 0;
 }
 

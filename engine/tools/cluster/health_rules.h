@@ -63,4 +63,9 @@ health_rule health_note_addresses;
  * they come from an unknown address. */
 health_rule health_note_moved_member;
 
+/* ---- health_keys.c ---- */
+
+/* Warn if the nodes differ in keys or modes, or accept plain frames. */
+health_rule health_warn_keys;
+
 #endif

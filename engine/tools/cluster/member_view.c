@@ -3,6 +3,7 @@
 
 #include "engine/base/level.h"
 
+#include <errno.h>
 #include <string.h>
 
 #define VIEW_TIMEOUT_NS 200000000u /* For a node that has just answered. */
@@ -172,6 +173,10 @@ int member_view_keep_voters(struct config *config, struct fault *fault)
     query_status(&query, VIEW_TIMEOUT_NS, answers);
     member_view_learn(&query, config, VIEW_TIMEOUT_NS, answers, &view);
     query_close(&query);
+    if (query.denied.code != 0) {
+        *fault = query.denied;
+        return -EACCES;
+    }
     uint32_t count = 0;
     for (uint32_t i = 0; i < config->node_count; i++) {
         if (query_counts_as_voter(&answers[i])) {

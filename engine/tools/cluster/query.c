@@ -3,6 +3,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/config/host_watch.h"
+#include "engine/keys/port_keys.h"
 #include "engine/tools/common/create_log.h"
 #include "net/udp/nic_socket.h"
 
@@ -11,6 +12,7 @@
 #include <string.h>
 
 #define QUERY_NS_PER_MS 1000000u
+#define DENIED_STEP_NS  (86400ull * CLOCK_NS_PER_S) /* How fast time passes after a denial. */
 
 /* reply_kind() relies on this. */
 _Static_assert(WIRE_STATUS_REPLY == WIRE_STATUS + 1, "a reply is the kind after its request");
@@ -46,6 +48,13 @@ int query_open(struct query *query, const struct config *config, struct fault *f
     int result = nic_socket_open(&query->nic, &query->mem, &socket, fault);
     if (result != 0) {
         mem_close(&query->mem);
+        return result;
+    }
+    const struct port_owner owner = {.cluster = config->cluster};
+    query->key_stamp = key_file_stamp(key_file_path(config));
+    result = port_keys_load(&query->nic, key_file_path(config), owner, fault);
+    if (result != 0) {
+        query_close(query);
     }
     return result;
 }
@@ -210,6 +219,14 @@ static void send_requests(struct query *query, const struct query_round *round)
     (void)nic_tx_burst(query->nic, sends, count);
 }
 
+static void note_refusing(struct query *query, struct nic_address address)
+{
+    for (uint32_t i = 0; i < query->config->node_count; i++) {
+        const struct config_node *node = &query->config->nodes[i];
+        query->refusing |= nic_address_equal(node->address, address) ? set_of(node->id) : 0;
+    }
+}
+
 /* Receive one burst. Accept one reply of this round from each node, and drop all other frames. */
 static void receive_replies(struct query *query, struct query_round *round)
 {
@@ -218,9 +235,12 @@ static void receive_replies(struct query *query, struct query_round *round)
     uint32_t count = nic_rx_burst(query->nic, frames, RX_BURST_MAX);
     for (uint32_t i = 0; i < count; i++) {
         struct wire_frame frame;
-        if (wire_decode(&self, frames[i].data, frames[i].bytes, &frame, &query->counters) !=
-                WIRE_DROP_ok ||
-            frame.header.kind != reply_kind(round) || frame.header.token != query->token) {
+        enum wire_reason reason = wire_receive(&self, &frames[i], &frame, &query->counters);
+        if (reason == WIRE_DROP_key_required) {
+            note_refusing(query, frames[i].from);
+        }
+        if (reason != WIRE_DROP_ok || frame.header.kind != reply_kind(round) ||
+            frame.header.token != query->token) {
             continue;
         }
         uint32_t sender = query_index_of(query->config, frame.header.from);
@@ -238,14 +258,58 @@ uint64_t query_waited_ns(struct query *query)
     uint64_t gap_ns = now_ns - query->clock_ns;
     query->clock_ns = now_ns;
     query->waited_ns += gap_ns > QUERY_ABSENCE_NS ? QUERY_RESEND_NS : gap_ns;
+    query->waited_ns += query->denied.code != 0 ? DENIED_STEP_NS : 0;
     return query->waited_ns;
+}
+
+/* Whether the cluster as a whole refuses the round, if its nodes do. A single node may only be late
+ * in reading its key file, but a request that changes something goes to the leader alone. */
+static bool may_be_denied(const struct query *query, const struct query_round *round)
+{
+    uint8_t head[WIRE_HEAD_BYTES_MAX];
+    struct wire_frame request = round->request;
+    return round->pending == query_all_nodes(query->config) ||
+           wire_role_of(head, wire_encode(&request, head)) > NIC_ROLE_READER;
+}
+
+/* Returns whether a node has refused a frame since the last call. */
+static bool receive_refusal(struct query *query, uint64_t now_ns)
+{
+    if (!denial_poll(&query->denial, query->nic, &query->counters, now_ns)) {
+        return false;
+    }
+    if (query->denial.refusal.cause == SEAL_UNKNOWN_KEY) {
+        note_refusing(query, query->denial.refusal.node);
+    }
+    const struct port_owner owner = {.cluster = query->config->cluster};
+    if (port_keys_reload(&query->nic, key_file_path(query->config), owner, &query->key_stamp)) {
+        denial_clear(&query->denial);
+    }
+    return true;
+}
+
+/* After a refusal of a round without any reply. Returns until when the round goes on, so that the
+ * refusals can last for a second; 0 if they have. */
+static uint64_t follow_refusal(struct query *query, uint64_t now_ns, uint64_t end_ns)
+{
+    if (denial_is_final(&query->denial)) {
+        denial_explain(&query->denial, key_file_path(query->config), &query->denied);
+        return 0;
+    }
+    return end_ns > now_ns + QUERY_TIMEOUT_NS ? end_ns : now_ns + QUERY_TIMEOUT_NS;
 }
 
 /* Run until all nodes have replied or `timeout_ns` has passed. Returns whether all have replied. */
 static bool query_round(struct query *query, uint64_t timeout_ns, struct query_round *round)
 {
+    if (query->denied.code != 0) {
+        return false;
+    }
     query->token++;
     update_addresses(query);
+    denial_clear(&query->denial);
+    query->refusing = 0;
+    raft_set deniable = may_be_denied(query, round) ? round->pending : 0;
     uint64_t begin_ns = query_waited_ns(query);
     uint64_t end_ns = begin_ns + timeout_ns;
     uint64_t resend_ns = begin_ns;
@@ -256,10 +320,14 @@ static bool query_round(struct query *query, uint64_t timeout_ns, struct query_r
             resend_ns = now_ns + QUERY_RESEND_NS;
         }
         uint64_t until_ns = resend_ns < end_ns ? resend_ns : end_ns;
+        until_ns = port_keys_deadline_ns(query->nic, now_ns, until_ns);
         struct pollfd readable = {.fd = nic_wait_fd(query->nic), .events = POLLIN};
         (void)poll(&readable, 1, (int)((until_ns - now_ns) / QUERY_NS_PER_MS) + 1);
         receive_replies(query, round);
         now_ns = query_waited_ns(query);
+        if (receive_refusal(query, now_ns) && deniable != 0 && round->pending == deniable) {
+            end_ns = follow_refusal(query, now_ns, end_ns);
+        }
     }
     return round->pending == 0;
 }
@@ -272,6 +340,13 @@ raft_set query_status_again(struct query *query,
     struct query_round round = {
         {.header.kind = WIRE_STATUS}, nodes, copy_status, answers, sizeof *answers};
     (void)query_round(query, timeout_ns, &round);
+    for (uint32_t i = 0; i < query->config->node_count; i++) {
+        uint8_t id = query->config->nodes[i].id;
+        if (set_has(nodes, id)) {
+            answers[i].was_asked_with_key = seal_is_layer(query->nic);
+            answers[i].refuses_key = set_has(round.pending & query->refusing, id);
+        }
+    }
     return nodes & ~round.pending;
 }
 

@@ -11,6 +11,7 @@
 #include "engine/base/mem.h"
 #include "engine/config/config.h"
 #include "engine/identity/log_identity.h"
+#include "engine/keys/denial.h"
 #include "engine/raft/quorum.h"
 #include "engine/wire/wire.h"
 #include "net/nic.h"
@@ -33,12 +34,24 @@ struct query {
     uint64_t clock_ns; /* The real time of the last query_waited_ns(), and its result. */
     uint64_t waited_ns;
     struct log_identity log; /* Kept by member_view_learn(). */
+    uint64_t key_stamp;      /* Of the key file. */
+    raft_set refusing;       /* The nodes that have refused the current round for its key. */
+    struct denial denial;
+    /* Set when the nodes have only refused the key for a second. From then on no request is sent,
+     * and every time limit passes at once. */
+    struct fault denied;
 };
 
 /* The clock for time limits: the time since query_open(), without that in which the process was
  * stopped. A gap above QUERY_ABSENCE_NS between two calls counts as QUERY_RESEND_NS, so that a
  * limit also passes in a process that gets little CPU time. Queries call this while they wait. */
 uint64_t query_waited_ns(struct query *query);
+
+struct query_keys {
+    uint64_t fingerprint;
+    char sends[STATS_TEXT_MAX + 1]; /* As port_keys_mode(); "": the node has no keys. */
+    char plain_role[STATS_TEXT_MAX + 1];
+};
 
 /* What a node reports about its log and its peers. Older versions report nothing. */
 struct query_facts {
@@ -52,6 +65,7 @@ struct query_facts {
     uint64_t fitness;              /* An enum fitness, or a value of a newer version. */
     raft_set unheard;              /* Of a leader: the members whose replies do not reach it. */
     uint32_t group_count;          /* In the node's configuration file; 0: not reported. */
+    struct query_keys keys;
     uint8_t moved; /* A peer that sends from another address than configured; 0: none. */
     char moved_to[STATS_TEXT_MAX + 1]; /* The address it sends from. */
     /* The node's address for config->nodes[i], itself included; port 0: not reported. */
@@ -124,6 +138,8 @@ struct query_answer {
     bool advances; /* It has got entries during that while. */
 
     enum query_probe probe;
+    bool was_asked_with_key; /* A node without keys does not answer then. */
+    bool refuses_key;
     long pid;       /* The process on this machine that has the node's log open; 0: none found. */
     bool stopped;   /* That process is stopped by a signal. */
     uint64_t age_s; /* Seconds since that process started. */

@@ -11,6 +11,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/text/units.h"
 #include "engine/config/host_names.h"
+#include "engine/node/key_watch.h"
 #include "engine/node/node.h"
 
 #include <limits.h>
@@ -110,6 +111,8 @@ static int plan_node(struct doctor_plan *plan, struct fault *fault)
     plan->memory_bytes = plan->group_count * node_memory_bytes(&cluster, self);
     plan->spec_text = plan->spec_text != NULL ? plan->spec_text : self->spec;
     plan->self = self->address;
+    plan->keys = key_file_path(&cluster);
+    plan->is_exposed = key_watch_is_exposed(&cluster, self);
     plan->host = self->host[0] != '\0' ? self->host : NULL;
     int refused = config_host_check_self(&cluster, self, &plan->host_fault);
     ASSERT(refused == 0 || plan->host_fault.code != 0);

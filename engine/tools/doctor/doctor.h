@@ -69,6 +69,8 @@ struct doctor_plan {
     const char *host;        /* The node's host name; NULL: the file has an address, or the demo. */
     struct fault host_fault; /* Why a start refuses that name. */
     uint32_t frame_bytes_min;
+    const char *keys; /* The node's key file; NULL: it has none. */
+    bool is_exposed;  /* It has none, and listens beyond loopback. */
 };
 
 /* Whether the node's address is known or not needed. */
@@ -103,6 +105,9 @@ struct doctor_facts {
     uint32_t rx_buffer_bytes;   /* ... the receive buffer that the kernel allows. */
     struct fault device;        /* For tap, pci and vdev. */
     struct fault address;       /* Likewise: the kernel uses the node's address itself. */
+
+    struct fault keys; /* Why a start refuses the key file. */
+    bool accepts_plain;
 };
 
 /* Collect the facts. */

@@ -3,6 +3,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/mem.h"
+#include "engine/keys/port_keys.h"
 #include "engine/tools/inspect/offline.h"
 #include "net/dpdk/nic_dpdk_drivers.h"
 #include "net/dpdk/nic_dpdk_port.h"
@@ -144,6 +145,19 @@ static void collect_log(struct doctor_facts *facts)
     (void)!offline_close(&offline, 0, &facts->log);
 }
 
+/* A port that is never used shows whether the layer finds libsodium. */
+static void collect_keys(struct doctor_facts *facts)
+{
+    struct nic unused = {.frame_bytes_max = FRAME_BYTES_MAX};
+    struct nic *nic = &unused;
+    const struct port_owner owner = {facts->plan.cluster, (uint8_t)facts->plan.node};
+    if (facts->plan.keys != NULL &&
+        port_keys_load(&nic, facts->plan.keys, owner, &facts->keys) == 0) {
+        facts->accepts_plain = seal_facts(nic).plain_role != NIC_ROLE_NONE;
+        (void)seal_unwrap(nic);
+    }
+}
+
 void doctor_collect(const struct doctor_plan *plan, struct doctor_facts *facts)
 {
     *facts = (struct doctor_facts){.plan = *plan};
@@ -159,4 +173,5 @@ void doctor_collect(const struct doctor_plan *plan, struct doctor_facts *facts)
     facts->cpu = choose_cpu(facts);
     host_cpu_read(&facts->host_cpu, facts->cpu);
     collect_net(facts);
+    collect_keys(facts);
 }

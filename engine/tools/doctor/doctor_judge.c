@@ -314,6 +314,23 @@ static void judge_kernel(const struct doctor_facts *facts, struct doctor_rows *r
     }
 }
 
+static void judge_keys(const struct doctor_facts *facts, struct doctor_rows *rows)
+{
+    const struct doctor_plan *plan = &facts->plan;
+    const char *required = "`keys` in [cluster] and no plain frames, or an address of loopback";
+    if (plan->is_exposed) {
+        struct doctor_row *row = doctor_add(
+            rows, "keys", DOCTOR_WARNING, required,
+            "none: any sender that reaches the node can append, trim and change members");
+        doctor_remedy(row, "thole key new nodes node --output cluster.keys");
+    } else if (facts->accepts_plain) {
+        doctor_add(rows, "keys", DOCTOR_WARNING, required, "%.200s has `accept plain`", plan->keys);
+    } else if (plan->config != NULL) {
+        doctor_add_fault(rows, "keys", required, &facts->keys,
+                         plan->keys != NULL ? plan->keys : "none");
+    }
+}
+
 void doctor_judge(const struct doctor_facts *facts, struct doctor_rows *rows)
 {
     *rows = (struct doctor_rows){0};
@@ -331,6 +348,7 @@ void doctor_judge(const struct doctor_facts *facts, struct doctor_rows *rows)
                    "memory: the log is lost when the process ends");
     }
     doctor_judge_net(facts, rows);
+    judge_keys(facts, rows);
     for (uint32_t i = 0; i < rows->count; i++) {
         rows->counts[rows->rows[i].severity]++;
     }

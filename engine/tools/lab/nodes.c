@@ -3,6 +3,7 @@
 #include "engine/tools/lab/nodes.h"
 
 #include "engine/base/clock.h"
+#include "engine/keys/key_file.h"
 #include "engine/os/file.h"
 #include "engine/tools/cluster/cluster_query.h"
 #include "engine/tools/common/create_log.h"
@@ -24,10 +25,31 @@
 #define POLL_INTERVAL_NS 10000000
 #define TAIL_BYTES       4096u
 
+/* The lab's file names the key file of the variable, so that later commands need no variable.
+ * Returns the code of the fault. */
+static int find_keys(char path[PATH_MAX], struct fault *fault)
+{
+    const char *given = key_file_path(NULL);
+    struct key_file file;
+    if (given == NULL || key_file_open(&file, given, KEY_HOLDER_NODE, fault) != 0) {
+        return fault->code;
+    }
+    key_file_close(&file);
+    if (realpath(given, path) == NULL || setenv(KEYS_VARIABLE, path, 1) != 0) {
+        return fault_set(fault, FAULT_ENVIRONMENT, "cannot resolve %.300s: %s", given,
+                         strerror(errno));
+    }
+    return 0;
+}
+
 int nodes_write_config(const struct lab *lab,
                        const struct lab_cluster *cluster,
                        struct fault *fault)
 {
+    char keys[PATH_MAX] = "";
+    if (find_keys(keys, fault) != 0) {
+        return -EINVAL;
+    }
     char path[PATH_MAX];
     lab_path(lab, LAB_CONFIG, 0, path);
     FILE *file = fopen(path, "wxe");
@@ -37,6 +59,9 @@ int nodes_write_config(const struct lab *lab,
         return -error;
     }
     fprintf(file, "[cluster]\nid = %016" PRIx64 "\n", random_id());
+    if (keys[0] != '\0') {
+        fprintf(file, "keys = \"%s\"\n", keys);
+    }
     if (cluster->group_count > 1) {
         fprintf(file, "groups = %u\n", cluster->group_count);
     }

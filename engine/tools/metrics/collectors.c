@@ -30,6 +30,9 @@ static void answer(struct cluster_query *cluster, struct assignment assignment, 
     struct series of_cluster = series_with(&all, "cluster_id", id);
     struct series of_group = series_with_number(&of_cluster, "group", assignment.group);
     group_metrics_collect(cluster, assignment.node, &of_group, &fault);
+    if (cluster->query.denied.code != 0) {
+        fault = cluster->query.denied;
+    }
     (void)fwrite(&fault, sizeof fault, 1, channel);
     exposition_print(all.exposition, channel);
     (void)fputc('\0', channel);

@@ -118,6 +118,14 @@ session_fault(const struct append *append, uint64_t line, const char *where, str
               line, session, why, where, append->options.config_path);
 }
 
+/* The library explains why the session has stopped. */
+static void refusal_fault(const struct append *append, const char *where, struct fault *fault)
+{
+    (void)thole_refusal(append->client);
+    const struct fault *why = thole_fault(append->client);
+    fault_set(fault, why->code, "%s: %s", where, why->text);
+}
+
 static void timeout_fault(const struct append *append, const char *where, struct fault *fault)
 {
     char waited[UNITS_TEXT_BYTES];
@@ -128,9 +136,7 @@ static void timeout_fault(const struct append *append, const char *where, struct
                   append_advice(append, advice));
         return;
     }
-    (void)thole_refusal(append->client);
-    const struct fault *why = thole_fault(append->client);
-    fault_set(fault, why->code, "%s: %s", where, why->text);
+    refusal_fault(append, where, fault);
 }
 
 static void full_fault(const struct append *append, const char *where, struct fault *fault)
@@ -177,6 +183,9 @@ void append_fault(const struct append *append, struct fault *fault)
         return;
     case THOLE_TIMED_OUT:
         timeout_fault(append, where, fault);
+        return;
+    case THOLE_DENIED:
+        refusal_fault(append, where, fault);
         return;
     case THOLE_FULL:
         if (outcome->detail != 0) {

@@ -69,7 +69,9 @@ static int acquire(struct lock_command *command, struct fault *fault)
         result = thole_lock(command->client, command->name, command->lease_ns, WAIT_SLICE_MS);
     } while (result == -EINPROGRESS || result == -EINTR ||
              (result == -EAGAIN && clock_now_ns() - begin_ns < command->wait_ns));
-    if (result != 0) {
+    if (result == -EACCES) {
+        *fault = *thole_fault(command->client);
+    } else if (result != 0) {
         fault_set(fault, result == -ENOSPC ? FAULT_FAILED : FAULT_UNAVAILABLE, "%s",
                   thole_error_text(command->client));
     }

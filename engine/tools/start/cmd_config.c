@@ -41,26 +41,26 @@ static int config_check(void *arguments, struct fault *fault)
     return 0;
 }
 
-/* Make the path of a node's data absolute, because the output may be saved in another folder.
+/* Make a path absolute, because the output may be saved in another folder.
  * Returns the code of the fault. */
-static int absolute_data(const struct config_node *node, char path[PATH_MAX], struct fault *fault)
+static int absolute_path(const char *given, char path[PATH_MAX], struct fault *fault)
 {
     char folder[PATH_MAX] = "";
-    bool relative = node->data[0] != '/' && node->data[0] != '\0';
+    bool relative = given[0] != '/' && given[0] != '\0';
     if (relative && getcwd(folder, sizeof folder) == NULL) {
         return fault_set(fault, FAULT_ENVIRONMENT, "cannot get the name of the current folder: %s",
                          strerror(errno));
     }
-    int bytes = snprintf(path, PATH_MAX, "%s%s%s", folder, relative ? "/" : "", node->data);
+    int bytes = snprintf(path, PATH_MAX, "%s%s%s", folder, relative ? "/" : "", given);
     if (bytes < 0 || bytes >= PATH_MAX) {
-        return fault_set(fault, FAULT_ENVIRONMENT, "the path of %.200s is too long", node->data);
+        return fault_set(fault, FAULT_ENVIRONMENT, "the path of %.200s is too long", given);
     }
     return 0;
 }
 
 /* Write `path` into `text` as the value of a configuration key, in quotes if it needs them. False:
  * no quotes make the configuration parser return the same path. */
-static bool quote_data(const char *path, char *text, uint32_t text_bytes)
+static bool quote_path(const char *path, char *text, uint32_t text_bytes)
 {
     static const char *const quotes[] = {"", "\"", "'"};
     for (uint32_t i = 0; i < sizeof quotes / sizeof quotes[0]; i++) {
@@ -90,7 +90,7 @@ static const char *ipv4_text(const struct config_node *node, char text[NIC_ADDRE
  * them, and these programs can read the output for a file that they can read. */
 static bool is_shown(const struct config *config, enum config_key key)
 {
-    return key != CONFIG_KEY_GROUPS || (config->given >> key & 1) != 0;
+    return (key != CONFIG_KEY_GROUPS && key != CONFIG_KEY_KEYS) || (config->given >> key & 1) != 0;
 }
 
 /* ---- Text. ---- */
@@ -139,11 +139,11 @@ static int print_keys(const struct config *config,
             printf("; %s is not set\n", config_key_name(key));
             continue;
         }
-        if (key == CONFIG_KEY_DATA) {
-            if (absolute_data(node, path, fault) != 0) {
+        if (key == CONFIG_KEY_DATA || key == CONFIG_KEY_KEYS) {
+            if (absolute_path(value, path, fault) != 0) {
                 return fault->code;
             }
-            if (!quote_data(path, value, sizeof value)) {
+            if (!quote_path(path, value, sizeof value)) {
                 return fault_set(
                     fault, FAULT_USAGE,
                     "the path %.300s cannot be written in a configuration file, not even in "
@@ -184,7 +184,7 @@ node_json(const struct config *config, const struct config_node *node, struct fa
     char path[PATH_MAX];
     char address[CONFIG_VALUE_BYTES];
     char ipv4[NIC_ADDRESS_BYTES];
-    if (absolute_data(node, path, fault) != 0) {
+    if (absolute_path(node->data, path, fault) != 0) {
         return NULL;
     }
     config_key_value(config, node, CONFIG_KEY_ADDRESS, address);
@@ -221,6 +221,10 @@ static void list_defaults(const struct config *config, const struct config_node 
 static int print_json(const struct config *config, const char *path, struct fault *fault)
 {
     char id[CONFIG_VALUE_BYTES];
+    char keys[PATH_MAX];
+    if (absolute_path(config->keys, keys, fault) != 0) {
+        return fault->code;
+    }
     json_t *nodes = json_array();
     json_t *defaults = json_array();
     list_defaults(config, NULL, defaults);
@@ -257,6 +261,9 @@ static int print_json(const struct config *config, const char *path, struct faul
     json_t *cluster = json_pack("{s:s}", "id", config_key_value(config, NULL, CONFIG_KEY_ID, id));
     if (is_shown(config, CONFIG_KEY_GROUPS)) {
         json_object_set_new(cluster, "groups", payload_number(config->group_count));
+    }
+    if (is_shown(config, CONFIG_KEY_KEYS)) {
+        json_object_set_new(cluster, "keys", payload_path(keys));
     }
     json_t *all = payload_object((struct payload_member[]){
         {"path", payload_path(path)},

@@ -259,7 +259,8 @@ int start_serve(const char *config_path,
         configs[i].stuck = end_stuck;
     }
     const sigset_t signals = block_signals();
-    if (open_groups(&groups, configs, count, fault) != 0) {
+    if (key_watch_start(configs->file, configs->self, stderr, fault) != 0 ||
+        open_groups(&groups, configs, count, fault) != 0) {
         return fault->code;
     }
     if (!wait_for_end(&groups, &signals, fault) && node_port_is_blocked(&groups.nodes[0])) {

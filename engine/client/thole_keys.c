@@ -1,0 +1,131 @@
+/* thole_keys.c: the key of a client of the public library, and what follows when nodes refuse it.
+ */
+#include "engine/client/thole_internal.h"
+
+#include "engine/keys/port_keys.h"
+
+#include <errno.h>
+
+static struct port_owner owner_of(const struct thole *client)
+{
+    return (struct port_owner){.cluster = client->config.cluster};
+}
+
+static const char *path_of(const struct thole *client)
+{
+    return client->keys.path[0] != '\0' ? client->keys.path : NULL;
+}
+
+static int load_text(struct thole *client, const char *text, struct fault *fault)
+{
+    struct key_file file;
+    int result = key_file_open_text(&file, text, fault);
+    if (result == 0) {
+        result = port_keys_set(&client->nic, file.keys, owner_of(client), fault);
+        key_file_close(&file);
+    }
+    return result;
+}
+
+int thole_keys_open(struct thole *client, const char *key, struct fault *fault)
+{
+    const char *path = key_file_path(&client->config);
+    if (key != NULL || path == NULL) {
+        return key == NULL ? 0 : load_text(client, key, fault);
+    }
+    if (strlen(path) >= sizeof client->keys.path) {
+        fault_set(fault, FAULT_USAGE, "the path of the key file has more than %zu bytes",
+                  sizeof client->keys.path - 1);
+        return -ENAMETOOLONG;
+    }
+    memcpy(client->keys.path, path, strlen(path) + 1);
+    client->keys.stamp = key_file_stamp(path);
+    return port_keys_load(&client->nic, path, owner_of(client), fault);
+}
+
+int thole_set_key(struct thole *client, const char *key)
+{
+    if (client->in_callback) {
+        return thole_fail(client, -EBUSY, "a callback must not call thole_set_key()");
+    }
+    if (key == NULL) {
+        return thole_fail(client, -EINVAL, "`key` is NULL");
+    }
+    int result = load_text(client, key, &client->fault);
+    if (result == 0) {
+        client->keys.path[0] = '\0';
+        client_set_nic(client->core, client->nic);
+    }
+    return result;
+}
+
+/* The operator may have given this client a new key. */
+static void reload_file(struct thole *client)
+{
+    if (port_keys_reload(&client->nic, path_of(client), owner_of(client), &client->keys.stamp)) {
+        client_set_nic(client->core, client->nic);
+        denial_clear(&client->keys.any);
+        denial_clear(&client->keys.writes);
+    }
+}
+
+/* Whether requests wait that need the role writer. */
+static bool is_writing(const struct thole *client)
+{
+    const struct writer *writer = client->writer;
+    return !writer_is_stopped(writer) &&
+           (writer_pending(writer) > 0 || writer_state(writer) == WRITER_OPENING);
+}
+
+/* A node may answer a client as a reader and refuse it as a writer. So replies end the series
+ * `writes` only if they are for the writer. No node answers an unknown key at all. */
+static void follow_refusals(struct thole *client, uint64_t now_ns)
+{
+    struct thole_keys *keys = &client->keys;
+    const struct wire_counters *counters = client_wire_counters(client->core);
+    uint64_t write_reply_count = writer_reply_count(client->writer);
+    if (denial_poll(&keys->any, client->nic, counters, now_ns)) {
+        (void)denial_poll(&keys->writes, client->nic, counters, now_ns);
+        reload_file(client);
+    }
+    if (counters->ok != keys->reply_count || keys->any.refusal.needed > NIC_ROLE_READER) {
+        denial_clear(&keys->any);
+    }
+    if (write_reply_count != keys->write_reply_count ||
+        keys->writes.refusal.cause == SEAL_UNKNOWN_KEY ||
+        !(is_writing(client) || lock_is_active(&client->lock))) {
+        denial_clear(&keys->writes);
+    }
+    keys->reply_count = counters->ok;
+    keys->write_reply_count = write_reply_count;
+}
+
+uint32_t thole_keys_step(struct thole *client, uint64_t now_ns)
+{
+    struct thole_keys *keys = &client->keys;
+    follow_refusals(client, now_ns);
+    bool denies_all = denial_is_final(&keys->any);
+    if (LIKELY(!denies_all && !denial_is_final(&keys->writes))) {
+        return 0;
+    }
+    keys->final = denies_all ? keys->any : keys->writes;
+    denial_clear(&keys->writes);
+    if (is_writing(client)) {
+        writer_deny(client->writer);
+    }
+    enum lock_state before = client->lock.state;
+    lock_deny(&client->lock);
+    client->event_count += client->lock.state != before;
+    if (denies_all) {
+        denial_clear(&keys->any);
+        keys->denial_count++;
+        thole_reader_deny(client);
+    }
+    return 1;
+}
+
+int thole_fail_denied(struct thole *client)
+{
+    denial_explain(&client->keys.final, path_of(client), &client->fault);
+    return -EACCES;
+}

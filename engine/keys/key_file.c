@@ -1,0 +1,183 @@
+/* key_file.c: see key_file.h. */
+#define _GNU_SOURCE /* explicit_bzero(), secure_getenv() */
+#include "engine/keys/key_file.h"
+
+#include "engine/base/siphash.h"
+#include "engine/keys/key_text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+const char *key_file_path(const struct config *config)
+{
+    const char *variable = secure_getenv(KEYS_VARIABLE);
+    if (variable != NULL && variable[0] != '\0') {
+        return variable;
+    }
+    return config != NULL && config->keys[0] != '\0' ? config->keys : NULL;
+}
+
+static uint64_t stamp_of(const struct stat *status)
+{
+    const uint64_t facts[] = {status->st_dev, status->st_ino, (uint64_t)status->st_size,
+                              (uint64_t)status->st_ctim.tv_sec, (uint64_t)status->st_ctim.tv_nsec};
+    return siphash((struct siphash_key){0}, facts, sizeof facts);
+}
+
+uint64_t key_file_stamp(const char *path)
+{
+    struct stat status;
+    return path != NULL && stat(path, &status) == 0 ? stamp_of(&status) : 0;
+}
+
+static int open_memory(struct key_file *file, struct fault *fault)
+{
+    *file = (struct key_file){0};
+    if (mem_open_secret(&file->mem, sizeof *file->keys + KEY_FILE_BYTES_MAX + 1) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "no memory to read the keys");
+        return -ENOMEM;
+    }
+    file->keys = mem_alloc(&file->mem, "keys", 1, sizeof *file->keys, 64);
+    file->text = mem_alloc(&file->mem, "key file", KEY_FILE_BYTES_MAX + 1, 1, 1);
+    return 0;
+}
+
+void key_file_close(struct key_file *file)
+{
+    if (file->keys != NULL) {
+        explicit_bzero(file->mem.base, file->mem.used_bytes);
+        mem_close(&file->mem);
+    }
+    *file = (struct key_file){0};
+}
+
+/* ---- Reading. ---- */
+
+static int refuse_unreadable(const char *path, int error, struct fault *fault)
+{
+    if (config_text_has_secret(path)) {
+        fault_set(fault, FAULT_USAGE,
+                  "the name of the key file looks like a key: write the key into a file of mode "
+                  "0600, and name that file");
+        return -error;
+    }
+    const char *remedy = "";
+    if (error == ENOENT) {
+        remedy = ". Create it with `thole key new NAME ROLE --output FILE`, or set " KEYS_VARIABLE
+                 " to another one";
+    } else if (error == EACCES) {
+        remedy = ". Give it to this user with `chown`, or set " KEYS_VARIABLE
+                 " to a file with this user's own key";
+    }
+    fault_set(fault, FAULT_USAGE, "cannot read the key file %.200s: %s%s", path, strerror(error),
+              remedy);
+    return -error;
+}
+
+static int check_status(const struct stat *status, const char *path, struct fault *fault)
+{
+    if (!S_ISREG(status->st_mode)) {
+        fault_set(fault, FAULT_USAGE, "the key file %.200s is %s", path,
+                  S_ISDIR(status->st_mode) ? "a folder: name the file in it"
+                                           : "not a regular file, which thole can read again");
+        return -EINVAL;
+    }
+    if ((status->st_mode & (S_IROTH | S_IWOTH)) != 0) {
+        fault_set(fault, FAULT_USAGE,
+                  "the key file %.150s is refused, because all users can %s it (mode %04o). Keep "
+                  "it private with",
+                  path, (status->st_mode & S_IROTH) != 0 ? "read" : "write",
+                  status->st_mode & 07777u);
+        fault_remedy(fault, "chmod 600 %.200s", path);
+        return -EACCES;
+    }
+    return 0;
+}
+
+static int read_text(struct key_file *file, int fd, const char *path, struct fault *fault)
+{
+    struct stat status;
+    if (fstat(fd, &status) != 0) {
+        return refuse_unreadable(path, errno, fault);
+    }
+    file->stamp = stamp_of(&status);
+    int result = check_status(&status, path, fault);
+    for (ssize_t got = -1; result == 0 && got != 0 && file->text_bytes <= KEY_FILE_BYTES_MAX;) {
+        got = read(fd, file->text + file->text_bytes, KEY_FILE_BYTES_MAX + 1 - file->text_bytes);
+        file->text_bytes += got > 0 ? (uint32_t)got : 0;
+        result = got < 0 && errno != EINTR ? refuse_unreadable(path, errno, fault) : 0;
+    }
+    return result;
+}
+
+static int parse(struct key_file *file,
+                 struct config_span text,
+                 const char *source,
+                 enum key_holder holder,
+                 struct fault *fault)
+{
+    struct seal_keys *keys = file->keys;
+    if (text.bytes > KEY_FILE_BYTES_MAX) {
+        fault_set(fault, FAULT_USAGE, "%.200s: longer than %u bytes, so this is no key file",
+                  source, KEY_FILE_BYTES_MAX);
+        return -EINVAL;
+    }
+    int result = key_text_parse(text, source, keys, fault);
+    if (result != 0 || holder == KEY_HOLDER_NONE) {
+        return result;
+    }
+    while (holder == KEY_HOLDER_NODE && keys->own < keys->count &&
+           keys->keys[keys->own].role != NIC_ROLE_NODE) {
+        keys->own++;
+    }
+    if (keys->own == keys->count) {
+        fault_set(fault, FAULT_USAGE, "%.200s has no key%s: it needs a line of `thole key new`%s",
+                  source, holder == KEY_HOLDER_NODE ? " with the role node" : "",
+                  holder == KEY_HOLDER_NODE ? " with that role, the same one on all nodes" : "");
+        return -EINVAL;
+    }
+    return 0;
+}
+
+int key_file_open(struct key_file *file,
+                  const char *path,
+                  enum key_holder holder,
+                  struct fault *fault)
+{
+    int result = open_memory(file, fault);
+    if (result != 0) {
+        return result;
+    }
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+    if (fd < 0) {
+        result = refuse_unreadable(path, errno, fault);
+    } else {
+        result = read_text(file, fd, path, fault);
+        (void)close(fd);
+    }
+    if (result == 0) {
+        result =
+            parse(file, (struct config_span){file->text, file->text_bytes}, path, holder, fault);
+    }
+    if (result != 0) {
+        key_file_close(file);
+    }
+    return result;
+}
+
+int key_file_open_text(struct key_file *file, const char *text, struct fault *fault)
+{
+    struct config_span span = {text, (uint32_t)strnlen(text, KEY_FILE_BYTES_MAX + 1)};
+    int result = open_memory(file, fault);
+    if (result == 0) {
+        result = parse(file, span, "`key`", KEY_HOLDER_CLIENT, fault);
+    }
+    if (result != 0) {
+        key_file_close(file);
+    }
+    return result;
+}

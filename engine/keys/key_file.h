@@ -1,0 +1,51 @@
+/* key_file.h: finds and reads a key file, for a node or a client.
+ *
+ * Invariant: the text and the secrets are only in memory that no core dump contains, and no message
+ * shows one. Must not know ports or commands.
+ */
+#ifndef ENGINE_KEYS_KEY_FILE_H
+#define ENGINE_KEYS_KEY_FILE_H
+
+#include "engine/base/fault.h"
+#include "engine/base/mem.h"
+#include "engine/config/config.h"
+#include "engine/seal/keys.h"
+
+#define KEYS_VARIABLE      "THOLE_KEYS"
+#define KEY_FILE_BYTES_MAX 65536u
+
+/* Whose keys these are. That decides which key must exist, and begins handshakes. */
+enum key_holder {
+    KEY_HOLDER_NONE,   /* The file may have no key at all. */
+    KEY_HOLDER_CLIENT, /* The first key. */
+    KEY_HOLDER_NODE,   /* The first key with the role node. */
+};
+
+struct key_file {
+    struct mem mem;
+    struct seal_keys *keys; /* NULL: the file is not open. */
+    char *text;
+    uint32_t text_bytes;
+    uint64_t stamp; /* key_file_stamp() of what was read. */
+};
+
+/* The key file that THOLE_KEYS names, else that of `[cluster] keys` if `config` is not NULL.
+ * NULL: there is none. */
+const char *key_file_path(const struct config *config);
+
+/* Read and check a file. One that all users can read or write is refused. Returns 0, or -errno with
+ * the fault set and nothing open. */
+MUST_USE int
+key_file_open(struct key_file *file, const char *path, enum key_holder holder, struct fault *fault);
+
+/* The same for a text that a program passes to the library. */
+MUST_USE int key_file_open_text(struct key_file *file, const char *text, struct fault *fault);
+
+/* Wipe the secrets. A file that is not open is ignored. */
+void key_file_close(struct key_file *file);
+
+/* A number that changes when the file is written, replaced, removed or gets other rights. It is 0
+ * for a `path` of NULL. */
+uint64_t key_file_stamp(const char *path);
+
+#endif
