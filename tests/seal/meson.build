@@ -6,5 +6,5 @@ test(
 
 # Debian's Python has dissononce.
 seal_pipe = executable('seal_pipe', 'seal_pipe.c', dependencies: [engine, models])
-test('seal_noise', system_python, args: [files('test_noise.py'), seal_pipe, 'Noise'], suite: ['default', 'computes'])
-test('seal_dissector', system_python, args: [files('test_noise.py'), seal_pipe, 'Dissector'], suite: 'tools')
+test('seal_noise', system_python, args: [files('noise_peer.py'), seal_pipe, 'Noise'], suite: ['default', 'computes'])
+test('seal_dissector', system_python, args: [files('noise_peer.py'), seal_pipe, 'Dissector'], suite: 'tools')

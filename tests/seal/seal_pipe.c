@@ -1,4 +1,4 @@
-/* seal_pipe.c: one layer of engine/seal/ behind standard input and output, for test_noise.py.
+/* seal_pipe.c: one layer of engine/seal/ behind standard input and output, for noise_peer.py.
  *
  *     seal_pipe node|client aes|chacha authenticated|encrypted
  *

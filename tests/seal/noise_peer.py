@@ -1,6 +1,6 @@
 """The layer against dissononce, an independent implementation of Noise, and against the dissector.
 
-    test_noise.py SEAL_PIPE [CLASS]
+    noise_peer.py SEAL_PIPE [CLASS]
 
 This program plays the other side by docs/reference/wire.md alone. It needs Debian's Python.
 """
