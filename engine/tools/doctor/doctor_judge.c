@@ -347,8 +347,8 @@ void doctor_judge(const struct doctor_facts *facts, struct doctor_rows *rows)
         doctor_add(rows, "durability", DOCTOR_WARNING, "dsync, for a durable log",
                    "memory: the log is lost when the process ends");
     }
-    doctor_judge_net(facts, rows);
     judge_keys(facts, rows);
+    doctor_judge_net(facts, rows);
     for (uint32_t i = 0; i < rows->count; i++) {
         rows->counts[rows->rows[i].severity]++;
     }
