@@ -52,7 +52,7 @@ class Versions(faults.FaultCase):
         self.leader = made.wait_healthy()["leader"]
         self.clients = self.client_programs()
         self.load = load.Load(made, self.rng, dict.fromkeys(CLIENTS, HERE),
-                              dict(zip(CLIENTS, self.clients)))
+                              dict(zip(CLIENTS, self.clients)), made.groups)
         self.addCleanup(self.load.stop)
         self.load.wait_progress()
         return made
