@@ -32,15 +32,22 @@ class Cost(cluster.Case):
             made.wait_healthy()
         return clusters
 
+    def run_load(self, made, load, duration):
+        """A run is repeated if a pause of the machine has left it too few commits for a p50."""
+        def attempt():
+            done = thole("bench", "run", "-c", made.path, "--closed", *load, "--json",
+                         "--no-floor", "--warmup", "50ms", "--duration", duration)
+            self.assertIn(done.returncode, [0, 1], done.stderr)
+            found = json.loads(done.stdout)
+            return found if found["latency_ns"]["response"]["p50"] is not None else None
+        return made.wait(attempt, "a run has a p50")
+
     def measure(self, clusters, name, load, figure, rounds, duration):
         """Returns for each mode the median of its ratios to the plain cluster."""
         values = {mode: [] for mode in MODES}
         for number in range(rounds):
             for mode in (2 * list(MODES))[number % len(MODES):][:len(MODES)]:
-                done = thole("bench", "run", "-c", clusters[mode].path, "--closed", *load, "--json",
-                             "--no-floor", "--warmup", "50ms", "--duration", duration)
-                self.assertIn(done.returncode, [0, 1], done.stderr)
-                values[mode].append(figure(json.loads(done.stdout)))
+                values[mode].append(figure(self.run_load(clusters[mode], load, duration)))
         medians = {}
         for mode, own in values.items():
             ratios = [value / plain for value, plain in zip(own, values["plain"])]
