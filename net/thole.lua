@@ -208,7 +208,7 @@ local KINDS = {
     [41] = {"TRANSFER_REPLY", "transfer_reply", {
         {"outcome", 1, {names = OUTCOMES}}, {"leader", 1}, {"to", 1}, zero(5),
     }, summary = {"outcome"}},
-    [42] = {"STATS", "stats", {{"first", 2}, zero(6)}, summary = {"first"}},
+    [42] = {"STATS", "stats", {{"first", 2}, {"histogram", 1}, zero(5)}, summary = {"first"}},
     [43] = {"STATS_REPLY", "stats_reply", {
         {"total", 2}, {"first", 2}, {"count", 2}, zero(2),
     }, payload = "items", summary = {"first", "count", "total"}},

@@ -338,6 +338,7 @@ static void put_stats(const struct wire_frame *frame)
 {
     if (frame->header.kind == WIRE_STATS) {
         put("stats.first", frame->stats.first);
+        put("stats.histogram", frame->stats.histogram);
         return;
     }
     put("stats_reply.total", frame->stats_reply.total);

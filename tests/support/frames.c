@@ -501,6 +501,7 @@ stats_random(struct prng *prng, enum wire_kind kind, struct wire_frame *frame, u
 {
     if (kind == WIRE_STATS) {
         frame->stats.first = (uint16_t)prng_below(prng, STATS_ITEMS_MAX);
+        frame->stats.histogram = (uint8_t)prng_next(prng);
         return;
     }
     struct wire_stats_reply *reply = &frame->stats_reply;
