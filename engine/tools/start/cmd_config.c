@@ -95,6 +95,13 @@ static bool is_shown(const struct config *config, enum config_key key)
 
 /* ---- Text. ---- */
 
+/* The file of a group is for clients. They do not use these settings, and 0.1.0 refuses them. */
+static bool is_comment(const struct config *config, enum config_key key)
+{
+    return groups_has_choice() && (key == CONFIG_KEY_WRITE_CACHE ||
+                                   (key == CONFIG_KEY_RETENTION && config->retention_bytes == 0));
+}
+
 /* Print a comment after a value: that it is the default, or the address of a host. */
 static void
 print_remark(const struct config *config, const struct config_node *node, enum config_key key)
@@ -151,9 +158,7 @@ static int print_keys(const struct config *config,
                     path);
             }
         }
-        /* The file of a group is for clients. They do not use this key, and 0.1.0 refuses it. */
-        bool is_comment = key == CONFIG_KEY_WRITE_CACHE && groups_has_choice();
-        printf("%s%s = ", is_comment ? "; " : "", config_key_name(key));
+        printf("%s%s = ", is_comment(config, key) ? "; " : "", config_key_name(key));
         payload_print((const uint8_t *)value, (uint32_t)strlen(value));
         print_remark(config, node, key);
         putchar('\n');
