@@ -86,7 +86,7 @@ static void fill_replica_config(const struct node_config *config, struct replica
     const struct config *cluster = config->cluster;
     *replica = (struct replica_config){
         .cluster = cluster->cluster,
-        .group = 0, /* The cluster's id tells the groups apart. */
+        .group = 0, /* Each group has a cluster id of its own. */
         .self = config->self->id,
         .node_count = cluster->node_count,
         .election_min_ns = cluster->election_min_ns,

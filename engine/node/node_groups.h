@@ -15,7 +15,7 @@ struct node_groups {
 };
 
 /* Open the memory, the disk and the port of `count` groups, and let them read their logs;
- * node_state() tells how far each has come. `groups` must be zeroed.
+ * node_state() reports the progress of each. `groups` must be zeroed.
  *
  * Returns 0, or a negative errno with `fault` set. Then nothing is open, and no log has changed. */
 MUST_USE int node_groups_start(struct node_groups *groups,

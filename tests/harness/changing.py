@@ -266,7 +266,7 @@ class Traffic:
         print(f"    {self.load.summary()}; {len(records)} records", flush=True)
 
     def check_group(self, group):
-        """Every member has the records of which the clients were told. Returns them."""
+        """Every member has the records that were acknowledged. Returns them."""
         case = self.case
         whole = self.load.history(group)
         if group is self.made.watched:

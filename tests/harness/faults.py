@@ -79,7 +79,7 @@ class FaultCase(cluster.Case):
         self.say(f"{self.load.summary()}; {count} records")
 
     def check_group(self, group, numbers):
-        """These nodes have the same records, as the clients were told. Returns how many."""
+        """These nodes have the same records, with all acknowledged ones. Returns their number."""
         whole = self.load.history(group)
         if group is self.made.watched:
             whole.merge(self.besides)

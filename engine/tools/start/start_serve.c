@@ -109,7 +109,7 @@ static int open_groups(struct node_groups *groups,
     return result;
 }
 
-/* What the user and the service manager have been told. */
+/* What was reported to the user and the service manager. */
 struct progress {
     bool opened[GROUPS_MAX];
     bool serving[GROUPS_MAX];
