@@ -12,7 +12,8 @@ SECRET = keys.LINES["node"].split()[2]
 
 class KeyNew(CommandCase):
     def test_each_key_is_another_line(self):
-        lines = {thole("key", "new", "app", role).stdout for role in ["writer", "WRITER"]}
+        lines = {thole("key", "new", "app", *words, cwd=self.folder).stdout
+                 for words in [["writer"], ["WRITER", "--output", "-"]]}
         self.assertEqual(len(lines), 2)
         for line in lines:
             self.assertRegex(line, r"\Aapp writer [0-9a-f]{64}\n\Z")

@@ -123,8 +123,8 @@ static int make_key(const struct key_new *command, struct new_key *new, struct f
                          strerror(errno));
     }
     uint32_t bytes = key_text_write(&new->key, new->text + 1);
-    return command->output == NULL ? print_line(new, bytes, fault)
-                                   : add_to_file(command->output, new, bytes, fault);
+    bool prints = command->output == NULL || strcmp(command->output, "-") == 0;
+    return prints ? print_line(new, bytes, fault) : add_to_file(command->output, new, bytes, fault);
 }
 
 static int key_new_run(void *arguments)
