@@ -181,6 +181,7 @@ static void fail_overdue(struct thole *client)
         .node = fetch_reads_leader(fetch) ? 0 : fetch->config.node,
         .unknown_leader = fetch->unknown_leader,
         .any_reply = fetch->any_reply,
+        .busy_node = fetch->busy_node,
     };
     if (unavailable.node != 0) {
         unavailable.address = client_address(client->core, unavailable.node);

@@ -89,6 +89,11 @@ void unavailable_explain(const struct config *config,
                   "room for %u of them instead of %u",
                   waited, SESSION_IDLE_NS / 1000000000, file, SESSIONS_UNNAMED_MAX,
                   SESSIONS_UNNAMED_MIN);
+    } else if (unavailable->busy_node != 0) {
+        fault_set(fault, FAULT_UNAVAILABLE,
+                  "node %u has not sent the next record for %s: the record is damaged on its disk, "
+                  "or the node is overloaded. See `thole check -c %.100s`",
+                  unavailable->busy_node, waited, file);
     } else if (unavailable->any_reply && unavailable->node != 0) {
         fault_set(
             fault, FAULT_UNAVAILABLE,

@@ -164,6 +164,7 @@ static void note_progress(struct fetch *fetch)
 {
     fetch->progress_mark = fetch->limit.waited_ns;
     fetch->any_reply = false;
+    fetch->busy_node = 0;
 }
 
 static void set_view(struct fetch *fetch, const struct client_read_result *result)
@@ -264,8 +265,11 @@ static bool is_usable(struct fetch *fetch, const struct client_read_result *resu
     uint8_t leader = result->reply.leader;
     fetch->unknown_leader = client_has_node(fetch->client, leader) ? 0 : leader;
     enum wire_status status = (enum wire_status)result->reply.status;
-    if ((fetch_reads_leader(fetch) && leader != result->node) ||
-        (status != WIRE_OK && status != WIRE_TRIMMED)) {
+    bool is_wrong_node = fetch_reads_leader(fetch) && leader != result->node;
+    /* A leader without a quorum answers a request for its proof with WIRE_BUSY too. */
+    fetch->busy_node =
+        status == WIRE_BUSY && !is_wrong_node && !requires_proof(fetch) ? result->node : 0;
+    if (is_wrong_node || (status != WIRE_OK && status != WIRE_TRIMMED)) {
         retry_later(fetch);
         return false;
     }
