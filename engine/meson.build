@@ -22,9 +22,9 @@ engine_sources = files(
   'replica/status/status.c',
   'replica/proposals/feature_level.c', 'replica/proposals/leadership.c', 'replica/proposals/member_change.c',
   'replica/proposals/proposals.c', 'replica/proposals/reader_positions.c',
-  'replica/store/background_scrub.c', 'replica/store/disk_poll.c', 'replica/store/disk_reads.c',
-  'replica/store/disk_writes.c', 'replica/store/open_log.c', 'replica/store/snapshot_in.c',
-  'replica/store/snapshot_out.c',
+  'replica/store/background_scrub.c', 'replica/store/checkpoint.c', 'replica/store/disk_poll.c',
+  'replica/store/disk_reads.c', 'replica/store/disk_writes.c', 'replica/store/open_log.c',
+  'replica/store/snapshot_in.c', 'replica/store/snapshot_out.c',
   'replica/drain.c', 'replica/loop.c', 'replica/receive.c', 'replica/repair.c', 'replica/replica.c',
   'node/cpu_budget.c', 'node/cpu_sharing.c', 'node/idle.c', 'node/poll_loop.c', 'node/polling_thread.c',
 )

@@ -3,10 +3,11 @@
 storage_sources = files(
   'disk.c',
   'disks/disk_memory.c', 'disks/disk_slow.c', 'disks/disk_slow_settings.c',
-  'layout/format.c', 'layout/segment.c', 'layout/snapshot.c', 'layout/superblock.c',
+  'layout/checkpoint.c', 'layout/format.c', 'layout/segment.c', 'layout/snapshot.c', 'layout/superblock.c',
   'recovery/log_repair.c', 'recovery/recover.c', 'recovery/recover_tail.c', 'recovery/recover_verdict.c',
   'recovery/former_log.c', 'recovery/scan.c',
-  'wal/wal.c', 'wal/wal_read.c', 'wal/wal_repair.c', 'wal/wal_snapshot.c', 'wal/wal_update.c', 'wal/walk.c',
+  'wal/wal.c', 'wal/wal_checkpoint.c', 'wal/wal_read.c', 'wal/wal_repair.c', 'wal/wal_snapshot.c',
+  'wal/wal_update.c', 'wal/walk.c',
 )
 storage_lib = static_library(
   'storage', storage_sources, include_directories: root, dependencies: base, c_args: commit_path_args,

@@ -38,7 +38,7 @@ endforeach
 # assert_fail() by a function that ends a seed and not the program, and needs no DPDK.
 sim = executable(
   'sim',
-  'sim/answer.c', 'sim/behind.c',
+  'sim/answer.c', 'sim/behind.c', 'sim/checkpoint.c',
   'sim/chaos.c', 'sim/check.c', 'sim/corruption.c', 'sim/disk.c', 'sim/full.c', 'sim/keys.c', 'sim/ledger.c',
   'sim/link.c', 'sim/main.c', 'sim/members.c', 'sim/members_check.c', 'sim/minority.c',
   'sim/mistakes.c', 'sim/node.c', 'sim/program.c', 'sim/program_fetch.c', 'sim/program_identity.c',

@@ -21,9 +21,10 @@
 #define LEVEL_MEMBERS 3u
 /* More than SESSIONS_UNNAMED_MIN unnamed sessions. A node that knows this level also knows the
  * client frames that came with it, at any level in force. */
-#define LEVEL_CLIENTS   4u
-#define LEVEL_RETENTION 4u /* Configurations that contain the retention. */
-#define LEVEL_NEWEST    4u
+#define LEVEL_CLIENTS     4u
+#define LEVEL_RETENTION   4u /* Configurations that contain the retention. */
+#define LEVEL_CHECKPOINTS 4u /* Checkpoints on disk, which no older program can outdate. */
+#define LEVEL_NEWEST      4u
 
 /* The fact in STATS with the newest level that a node knows. Nodes without it know LEVEL_FIRST. */
 #define LEVEL_KNOWN_FACT "level.known"

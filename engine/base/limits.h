@@ -136,11 +136,13 @@
 
 /* Catch-up: bytes a second that a leader reads from its disk for one follower. CATCHUP_BURST_NS is
  * the time whose unused rate a read may still use. The rate does not apply when no entry was
- * committed for CATCHUP_COMMIT_WAIT_NS: then the commit may need the follower that catches up. */
+ * committed for CATCHUP_COMMIT_WAIT_NS: then the commit may need the follower that catches up.
+ * Nor does the default rate apply when nothing was to commit for CATCHUP_IDLE_NS. */
 #define CATCHUP_BYTES_PER_S     (64ull << 20)
 #define CATCHUP_BYTES_PER_S_MIN (1ull << 20)
 #define CATCHUP_BYTES_PER_S_MAX (1ull << 40)
 #define CATCHUP_BURST_NS        10000000u
+#define CATCHUP_IDLE_NS         2000000u
 #define CATCHUP_COMMIT_WAIT_NS  10000000u
 
 /* ---- Repair and scrubbing ---- */
@@ -168,6 +170,12 @@
 #define LOG_MEMORY_MIN (2u * 1024u * 1024u)
 #define LOG_MEMORY_MAX (1024u * 1024u * 1024u)
 
+/* Rows of the index of the log on disk. The room of a checkpoint grows with the number of segments,
+ * so that number limits them too. */
+#define LOG_STRIDES_MAX         65536u
+#define LOG_STRIDES_BASE        4096u
+#define LOG_STRIDES_PER_SEGMENT 256u
+
 /* Clients leave this much of a log free, for no-ops, configurations and trims. Only a leader that
  * trims uses the last part, so elections cannot fill it. */
 #define LOG_RESERVE_BYTES      (4u * ENTRY_BYTES_MAX)
@@ -183,6 +191,7 @@
 #define SNAPSHOT_SLOT_BYTES   65536u /* One copy of the snapshot of one segment boundary. */
 #define SNAPSHOT_COPIES       2u
 #define SNAPSHOT_BYTES_MAX    (SNAPSHOT_SLOT_BYTES - PAGE_BYTES) /* Behind the header page. */
+#define SNAPSHOT_SHORT_BYTES  (2u * PAGE_BYTES)                  /* The most without sessions. */
 #define WRITES_MAX            32u /* Log writes in flight on one disk. */
 #define WRITE_BYTES_MAX       (1024u * 1024u)
 
@@ -191,6 +200,14 @@
 #define WRITE_WINDOW_BYTES (4u * 1024u * 1024u)
 
 #define WATERMARK_IDLE_NS 1000000u /* Idle time before a watermark page is written. */
+
+/* A node writes a checkpoint when its log has grown by CHECKPOINT_EVERY_BYTES, and by
+ * CHECKPOINT_LOG_RATIO times the size of its state. A start reads one window above the log's end in
+ * any case, so a shorter interval would save little. */
+#define CHECKPOINT_EVERY_BYTES WRITE_WINDOW_BYTES
+#define CHECKPOINT_LOG_RATIO   64u
+#define CHECKPOINT_BYTES_MAX   (2080u * PAGE_BYTES)
+#define CHECKPOINT_WRITES_MAX  4u /* In flight. A usual checkpoint needs no more. */
 
 /* ---- Disks ---- */
 

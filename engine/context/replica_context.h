@@ -24,6 +24,7 @@ struct replica_peer {
 
 struct replica_context {
     struct raft *raft;
+    const struct terms *terms; /* The core's. */
     struct log *log;
     struct sessions *sessions;
     struct outbox *outbox;
@@ -40,6 +41,7 @@ struct replica_context {
     bool stopping;          /* The replica accepts nothing new. */
     bool refuses_appends;   /* It is the only voter, and other nodes or its disk dispute that. */
     bool commits_wait;      /* A leader has had no commit for CATCHUP_COMMIT_WAIT_NS. */
+    bool has_spare_disk;    /* Catch-up has no limit, because commits leave the disk idle. */
     struct log_start start; /* Of the log on disk. */
     uint64_t durable_position;
     uint64_t reusable_position; /* The memory of entries below this position may be reused. */

@@ -23,7 +23,8 @@
     X(mend_questions) X(mend_refusals) X(mend_answers) X(mend_answers_faulty) X(mend_denials) \
     X(mend_dropped) X(entries_mended) X(mends_given_up) \
     X(scrub_passes) X(scrub_bytes) X(scrub_bad) X(scrub_pages) X(scrub_waiting) \
-    X(states_bad) X(states_mended) X(snapshot_pieces_sent) X(snapshots_installed)
+    X(states_bad) X(states_mended) X(snapshot_pieces_sent) X(snapshots_installed) \
+    X(checkpoints) X(checkpoints_too_large)
 /* clang-format on */
 COUNTERS_DECLARE(replica, REPLICA_COUNTERS);
 

@@ -7,13 +7,12 @@
  * short they are. */
 #define ENTRIES_MIN 4096u
 
-/* Limits the memory of the index for a large disk. */
-#define STRIDES_MAX 65536u
-
-static uint64_t stride_bytes_for(uint64_t disk_ring_bytes)
+static uint64_t stride_bytes_for(const struct log_disk *disk)
 {
+    uint64_t count = LOG_STRIDES_BASE + disk->segment_count * LOG_STRIDES_PER_SEGMENT;
+    count = count < LOG_STRIDES_MAX ? count : LOG_STRIDES_MAX;
     uint64_t stride = ENTRY_BYTES_MAX;
-    while (disk_ring_bytes / stride > STRIDES_MAX - 2) {
+    while (disk->ring_bytes / stride > count - 2) {
         stride *= 2;
     }
     return stride;
@@ -30,7 +29,7 @@ uint64_t log_memory_bytes(uint64_t ring_bytes)
     ASSERT(ring_bytes >= LOG_MEMORY_MIN);
     ASSERT((ring_bytes & (ring_bytes - 1)) == 0);
     return ring_bytes + ENTRY_BYTES_MAX + entry_count_for(ring_bytes) * sizeof(struct log_entry) +
-           STRIDES_MAX * sizeof(struct log_cursor) + 3ull * PAGE_BYTES;
+           LOG_STRIDES_MAX * sizeof(struct log_cursor) + 3ull * PAGE_BYTES;
 }
 
 void log_init(struct log *log, struct mem *mem, uint64_t ring_bytes)
@@ -40,15 +39,15 @@ void log_init(struct log *log, struct mem *mem, uint64_t ring_bytes)
     *log = (struct log){.ring_bytes = ring_bytes, .entry_mask = entry_count_for(ring_bytes) - 1};
     log->ring = mem_alloc(mem, "log slots", 1, ring_bytes + ENTRY_BYTES_MAX, PAGE_BYTES);
     log->entries = mem_alloc(mem, "log entries", log->entry_mask + 1, sizeof(struct log_entry), 64);
-    log->strides = mem_alloc(mem, "log index", STRIDES_MAX, sizeof(struct log_cursor), 64);
+    log->strides = mem_alloc(mem, "log index", LOG_STRIDES_MAX, sizeof(struct log_cursor), 64);
 }
 
-void log_begin(struct log *log, const struct log_start *start, uint64_t disk_ring_bytes)
+void log_begin(struct log *log, const struct log_start *start, struct log_disk disk)
 {
     ASSERT(start->position % PAGE_BYTES == 0);
-    log->stride_bytes = stride_bytes_for(disk_ring_bytes);
-    log->stride_count = disk_ring_bytes / log->stride_bytes + 2;
-    ASSERT(log->stride_count <= STRIDES_MAX);
+    log->stride_bytes = stride_bytes_for(&disk);
+    log->stride_count = disk.ring_bytes / log->stride_bytes + 2;
+    ASSERT(log->stride_count <= LOG_STRIDES_MAX);
     memset(log->strides, 0, log->stride_count * sizeof *log->strides);
     log->start = *start;
     log->last = start->last;
@@ -121,6 +120,16 @@ void log_append(struct log *log, const struct entry_header *header, bool residen
     if (header->index - log->known_index > log->entry_mask) {
         log->known_index = header->index - log->entry_mask;
     }
+}
+
+void log_skip_to(struct log *log, const struct entry_header *header)
+{
+    ASSERT(log->end_position == log->start.position);
+    log->last = (struct entry_id){.term = header->previous_term, .index = header->index - 1};
+    log->end_position = header->position;
+    log->next_offset = header->first_offset;
+    log->known_index = header->index;
+    log_append(log, header, false);
 }
 
 void log_truncate(struct log *log, const struct log_end *end)

@@ -60,8 +60,14 @@ struct log {
 uint64_t log_memory_bytes(uint64_t ring_bytes);
 void log_init(struct log *log, struct mem *mem, uint64_t ring_bytes);
 
-/* Begin with an empty log at `start`. The log on disk is a ring of `disk_ring_bytes`. */
-void log_begin(struct log *log, const struct log_start *start, uint64_t disk_ring_bytes);
+/* The size of the log on disk, which decides the size of the index. */
+struct log_disk {
+    uint64_t ring_bytes;
+    uint64_t segment_count;
+};
+
+/* Begin with an empty log at `start`. */
+void log_begin(struct log *log, const struct log_start *start, struct log_disk disk);
 
 /* Get the memory of [position, position + bytes), to write an entry there. `position` must not be
  * below end_position. Returns NULL if the entries that the memory holds are not all below
@@ -70,6 +76,9 @@ uint8_t *log_reserve(struct log *log, uint64_t position, uint32_t bytes, uint64_
 
 /* Append an entry. Its bytes are in the ring (`resident`), or only on disk. */
 void log_append(struct log *log, const struct entry_header *header, bool resident);
+
+/* Let an empty log end with this entry of the disk. The caller fills `strides` up to it. */
+void log_skip_to(struct log *log, const struct entry_header *header);
 
 /* Truncate the log, so that it ends at `end`. */
 struct log_end {

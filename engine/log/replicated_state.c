@@ -108,6 +108,15 @@ bool replicated_begin_snapshot(struct replicated_state *replicated,
     return is_valid;
 }
 
+void replicated_skip_to(struct replicated_state *replicated, const struct entry_header *last)
+{
+    ASSERT(replicated->applied_index == replicated->wanted_start.last.index);
+    uint64_t end_position = last->position + (uint64_t)last->pages * PAGE_BYTES;
+    replicated->applied_index = last->index;
+    replicated->saved_segment = end_position / replicated->segment_bytes;
+    replicated->written_segment = replicated->saved_segment;
+}
+
 void replicated_opened(struct replicated_state *replicated, uint64_t end_position)
 {
     replicated->recovering = false;

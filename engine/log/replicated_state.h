@@ -101,6 +101,10 @@ MUST_USE bool replicated_begin_snapshot(struct replicated_state *replicated,
                                         const uint8_t *state,
                                         uint32_t state_bytes);
 
+/* Just after the beginning: the entries up to this one count as applied, and their snapshots as
+ * written. The caller restores what they have produced. */
+void replicated_skip_to(struct replicated_state *replicated, const struct entry_header *last);
+
 /* Whether the entries up to header->commit_index must be applied before this one is appended. There
  * is room for the uncommitted changes of a leader's log, and no more. */
 static inline bool replicated_needs_apply(const struct entry_header *header)

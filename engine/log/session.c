@@ -521,10 +521,7 @@ bool sessions_begin(struct sessions *sessions, const uint8_t *bytes, uint32_t co
     for (uint32_t used = sizeof(uint64_t); used < count;) { /* Behind the number of sessions. */
         struct session session;
         used += session_decode(&session, bytes + used, count - used);
-        struct session *added =
-            session_table_add(sessions->committed, session.id, session.name, session.name_bytes);
-        session_table_set_owner(sessions->committed, added, session.owner);
-        *added = session;
+        session_table_insert(sessions->committed, &session, 0);
     }
     session_table_copy(sessions->tail, sessions->committed);
     return true;

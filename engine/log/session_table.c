@@ -124,6 +124,17 @@ struct session *session_table_add(struct session_table *table,
     return session;
 }
 
+void session_table_insert(struct session_table *table,
+                          const struct session *session,
+                          uint64_t restore_index)
+{
+    struct session *added =
+        session_table_add(table, session->id, session->name, session->name_bytes);
+    session_table_set_owner(table, added, session->owner);
+    *added = *session;
+    session_table_restore_from(table, added, restore_index);
+}
+
 void session_table_set_owner(struct session_table *table, struct session *session, uint64_t owner)
 {
     uint32_t slot = (uint32_t)(session - table->slots);

@@ -88,6 +88,11 @@ struct session *session_table_add(struct session_table *table,
                                   const uint8_t name[SESSION_NAME_MAX],
                                   uint32_t name_bytes);
 
+/* Add a copy of a session, with its restore_index. There must be room. */
+void session_table_insert(struct session_table *table,
+                          const struct session *session,
+                          uint64_t restore_index);
+
 /* Nothing else may change the owner, by which the table finds an unnamed session. */
 void session_table_set_owner(struct session_table *table, struct session *session, uint64_t owner);
 

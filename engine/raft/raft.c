@@ -556,6 +556,11 @@ bool raft_accepts_configurations(const struct raft *r)
     return raft_accepts_proposals(r) && leader_may_change_members(r);
 }
 
+const struct terms *raft_terms(const struct raft *r)
+{
+    return &r->terms;
+}
+
 uint64_t raft_entry_term(const struct raft *r, uint64_t index)
 {
     return raft_term_of(r, index);

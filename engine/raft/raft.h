@@ -387,6 +387,8 @@ uint64_t raft_epoch(const struct raft *r);
 bool raft_truncate_pending(const struct raft *r);
 /* The term of an entry; 0: the log does not have it, or its term is no longer kept. */
 uint64_t raft_entry_term(const struct raft *r, uint64_t index);
+/* The terms of all entries (terms.h). The address does not change. */
+const struct terms *raft_terms(const struct raft *r);
 
 /* Whether the first entry of the cluster is known to be committed. */
 bool raft_bootstrapped(const struct raft *r);

@@ -17,12 +17,12 @@ void scrub_init(struct scrub *scrub, struct mem *mem)
     scrub->copy = mem_alloc(mem, "scrub entry", 1, ENTRY_BYTES_MAX, PAGE_BYTES);
 }
 
-void scrub_begin(struct scrub *scrub, uint64_t now_ns, uint64_t every_ns, uint64_t bytes_per_s)
+void scrub_begin(struct scrub *scrub, uint64_t first_ns, uint64_t every_ns, uint64_t bytes_per_s)
 {
     ASSERT(scrub->state == SCRUB_IDLE);
     scrub->every_ns = every_ns;
-    scrub->bytes_per_s = bytes_per_s;
-    scrub->next_pass_ns = now_ns + every_ns;
+    scrub->bytes_per_s = bytes_per_s == 0 ? SCRUB_BYTES_PER_S : bytes_per_s;
+    scrub->next_pass_ns = bytes_per_s == 0 ? UINT64_MAX : first_ns;
 }
 
 /* ---- Reads ---- */
@@ -290,9 +290,6 @@ bool scrub_is_due(const struct scrub *scrub, uint64_t now_ns)
 uint32_t scrub_step(struct scrub *scrub, const struct replica_context *context)
 {
     scrub->blocked = false;
-    if (scrub->bytes_per_s == 0) {
-        return 0;
-    }
     if (is_trimmed(scrub, context)) {
         restart(scrub, context);
     }
@@ -326,7 +323,7 @@ uint32_t scrub_step(struct scrub *scrub, const struct replica_context *context)
 
 uint64_t scrub_deadline_ns(const struct scrub *scrub)
 {
-    if (scrub->next_pass_ns == UINT64_MAX || scrub->blocked) {
+    if (scrub->blocked) {
         return UINT64_MAX; /* A completion of the disk will unblock it. */
     }
     switch (scrub->state) {

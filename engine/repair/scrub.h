@@ -61,7 +61,7 @@ struct scrub {
     struct scrub_cursor pass_cursor;
     bool snapshot_due; /* The snapshot at the start of the log is not checked yet in this pass. */
     uint64_t pass_begun_ns;
-    uint64_t next_pass_ns; /* When the next pass begins. */
+    uint64_t next_pass_ns; /* When the next pass begins; UINT64_MAX: never. */
     struct damaged_ranges damaged_ranges;
     bool rechecking; /* Checks the damaged range at recheck_position, since recheck_ns. */
     uint64_t recheck_position;
@@ -77,8 +77,8 @@ struct scrub {
     uint8_t *entry;
     uint32_t page; /* The next page of it to compare with the disk. */
     uint32_t pages_written;
-    uint64_t bytes_per_s; /* 0: no scrubbing. */
-    uint64_t every_ns;    /* The interval between the starts of two passes. */
+    uint64_t bytes_per_s;
+    uint64_t every_ns; /* The interval between the starts of two passes. */
     /* What the superblock says about the log. The replica sets it before each step. */
     struct scan_log disk;
 };
@@ -86,8 +86,9 @@ struct scrub {
 uint64_t scrub_memory_bytes(void);
 void scrub_init(struct scrub *scrub, struct mem *mem);
 
-/* Begin to scrub. Recovery has just read the log, so the first pass begins after `every_ns`. */
-void scrub_begin(struct scrub *scrub, uint64_t now_ns, uint64_t every_ns, uint64_t bytes_per_s);
+/* Begin to scrub, with the first pass at `first_ns`. With a rate of 0 there are no passes, and the
+ * scrubber repairs only the damage that other reads meet. */
+void scrub_begin(struct scrub *scrub, uint64_t first_ns, uint64_t every_ns, uint64_t bytes_per_s);
 
 /* Whether scrub_step() has anything to do. */
 bool scrub_is_due(const struct scrub *scrub, uint64_t now_ns);

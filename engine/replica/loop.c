@@ -232,13 +232,14 @@ static uint32_t full_iteration(struct replica *r, uint32_t work)
     work += replica_discovery_poll(r);
     work += replica_query_peers(r, wanted_reports(r));
 
-    /* Drain. Readers and the scrubber come last, because no commit waits for them. */
+    /* Drain. Readers, the scrubber and checkpoints come last, because no commit waits for them. */
     work += replica_drain(r);
     work += reader_serve(&r->reader, &r->context);
     (void)outbox_flush(&r->outbox);
     stop_disk(r);
     replica_start_reads(r);
     work += replica_scrub(r);
+    replica_write_checkpoint(r);
     work += replica_submit(r); /* A loop must not sleep while a read waits to be submitted. */
     allow_short_iterations(r, work);
     return work;

@@ -48,6 +48,7 @@ struct replica *replica_create(struct mem *mem,
     };
     r->raft = mem_alloc(mem, "raft core", 1, raft_size_bytes(), 64);
     r->context.raft = r->raft;
+    r->context.terms = raft_terms(r->raft);
     struct wal_config wal = {.cluster = config->cluster, .node = config->self, .disk = disk};
     r->wal = wal_create(mem, &wal);
     log_init(&r->log, mem, config->log_memory_bytes);

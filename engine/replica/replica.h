@@ -55,12 +55,14 @@ struct replica_config {
     uint64_t election_max_ns;
     uint64_t heartbeat_ns;
     uint64_t catchup_bytes_per_s; /* Limit for reading entries from disk for one peer. */
+    bool catches_up_when_idle;    /* That limit does not apply while commits leave the disk idle. */
     uint64_t scrub_bytes_per_s;   /* Rate of the background check of the own log; 0: no check. */
     uint64_t scrub_every_ns;      /* From the start of one such check to the next. */
     uint64_t disk_stall_ns;       /* A leader steps down if a disk request takes longer. */
     uint64_t log_memory_bytes;    /* A power of two from LOG_MEMORY_MIN to LOG_MEMORY_MAX. */
     uint64_t retention_bytes;     /* Of the node's file; see retention_setting.c. */
     uint64_t session_idle_ns;     /* 0: SESSION_IDLE_NS. Tests shorten it. */
+    uint64_t checkpoint_every_bytes; /* 0: as limits.h says. Tests shorten it. */
     uint64_t seed;
     const struct wire_item *facts; /* About the port, for STATS; borrowed. */
     uint32_t fact_count;           /* Up to REPLICA_PORT_FACTS_MAX. */
@@ -229,6 +231,7 @@ struct replica_sessions {
     uint64_t applied_index;
     uint64_t invalid_notes; /* See struct sessions: 0, unless a leader was faulty. */
     uint64_t tails_rebuilt; /* How often uncommitted changes were undone. */
+    uint64_t reserve_bytes; /* Of the log, to restate them before a trim. */
     uint32_t count;
 };
 void replica_sessions(const struct replica *replica, struct replica_sessions *sessions);

@@ -8,7 +8,7 @@
 
 static bool is_unlimited(const struct stream_out *out, const struct replica_context *context)
 {
-    return context->commits_wait && !out->is_learner;
+    return context->has_spare_disk || (context->commits_wait && !out->is_learner);
 }
 
 bool stream_out_may_fetch(const struct stream_out *out, const struct replica_context *context)

@@ -2,6 +2,8 @@
  * the network. */
 #include "engine/requests/read_cache.h"
 
+#include "engine/raft/terms.h"
+
 #include <string.h>
 
 uint64_t read_cache_memory_bytes(void)
@@ -95,6 +97,12 @@ static uint64_t page_bit(const struct read_block *block, uint64_t position)
     return 1ull << ((position - block->begin.position) >> PAGE_SHIFT);
 }
 
+/* A disk that lost a write has an intact entry of another term in its place. */
+static bool is_replaced(const struct entry_header *header, const struct terms *terms)
+{
+    return header->index >= terms->floor.index && terms_at(terms, header->index) != header->term;
+}
+
 /* Follow the headers of a block that has arrived, up to one that is damaged. */
 static void find_entries(struct read_block *block, const struct replica_context *context)
 {
@@ -105,6 +113,7 @@ static void find_entries(struct read_block *block, const struct replica_context 
         uint32_t entry_bytes = (uint32_t)header->pages * PAGE_BYTES;
         if (entry_header_check(header, context->header.cluster) != NULL ||
             header->position != end->position || header->first_offset != end->offset ||
+            is_replaced(header, context->terms) ||
             end->position + entry_bytes > replica_context_settled_position(context)) {
             block->bytes = at;
             return;

@@ -3,6 +3,7 @@
  *     0        superblock slot 0, copy 0      64 KiB   slot 1, copy 0
  *     128 KiB  superblock slot 0, copy 1      192 KiB  slot 1, copy 1
  *     256 KiB  watermark page 0               320 KiB  watermark page 1
+ *     384 KiB  checkpoint area 0              704 KiB  checkpoint area 1
  *     1 MiB    snapshots, copy 0: (segment_count + 2) * SNAPSHOT_SLOT_BYTES
  *     then     snapshots, copy 1: the same again
  *     then     the ring, at a whole MiB: segment_count * segment_bytes
@@ -26,7 +27,11 @@
 #define WATERMARK_MAGIC  0x4d574854u /* "THWM" */
 #define SNAPSHOT_MAGIC   0x53534854u /* "THSS" */
 #define UNFINISHED_MAGIC 0x46554854u /* "THUF" */
+#define CHECKPOINT_MAGIC 0x50434854u /* "THCP" */
 #define LAYOUT_VERSION   2u
+
+/* A node ignores a checkpoint of another version. */
+#define CHECKPOINT_VERSION 1u
 
 /* The superblock's version rises with the feature level, before the first entry of that level is
  * written. So a program that does not know the level reports a newer version and not damage.
@@ -34,10 +39,12 @@
 #define LAYOUT_VERSION_NEWEST (LAYOUT_VERSION + LEVEL_NEWEST - LEVEL_FIRST)
 
 /* Between copies, so that no two of them share a flash page. */
-#define LAYOUT_STEP_BYTES    65536u
-#define LAYOUT_WATERMARKS_AT (4u * LAYOUT_STEP_BYTES)
-#define LAYOUT_SNAPSHOTS_AT  (1024u * 1024u)
-#define LAYOUT_RING_ALIGN    (1024u * 1024u)
+#define LAYOUT_STEP_BYTES       65536u
+#define LAYOUT_WATERMARKS_AT    (4u * LAYOUT_STEP_BYTES)
+#define LAYOUT_CHECKPOINTS_AT   (6u * LAYOUT_STEP_BYTES)
+#define LAYOUT_CHECKPOINT_BYTES (5u * LAYOUT_STEP_BYTES) /* Of one area there. */
+#define LAYOUT_SNAPSHOTS_AT     (1024u * 1024u)
+#define LAYOUT_RING_ALIGN       (1024u * 1024u)
 /* Besides one for each segment: for the start's and the newest one. */
 #define LAYOUT_SNAPSHOTS_EXTRA 2u
 #define LAYOUT_POSITION_LIMIT  (1ull << 62) /* The sum of two positions cannot overflow. */
@@ -45,6 +52,7 @@
 #define SUPERBLOCK_SLOTS  2u
 #define SUPERBLOCK_COPIES 2u
 #define WATERMARK_PAGES   2u
+#define CHECKPOINT_AREAS  2u
 
 /* The first bytes of a superblock page. The rest is zero up to the CRC. */
 struct superblock {
@@ -117,10 +125,30 @@ struct snapshot_header {
 };
 _Static_assert(sizeof(struct snapshot_header) == 72, "no padding in a snapshot header");
 
+/* The first page of a checkpoint's area. */
+struct checkpoint_header {
+    uint32_t magic;
+    uint16_t version;
+    uint16_t area;
+    uint64_t cluster;
+    uint64_t store;
+    uint64_t epoch;    /* Of the superblock when this was written. */
+    uint64_t position; /* Where the last entry begins that the checkpoint covers. */
+    uint64_t term;     /* Of that entry. */
+    uint64_t index;
+    uint64_t first_segment; /* The area continues in the snapshot slot of this segment. */
+    uint32_t byte_count;
+    uint32_t pages_crc; /* Of the CRCs of all pages that hold these bytes. */
+};
+_Static_assert(sizeof(struct checkpoint_header) == 72, "no padding in a checkpoint header");
+
 #define LAYOUT_CRC_AT (PAGE_BYTES - 4u)
 
-_Static_assert(LAYOUT_WATERMARKS_AT + WATERMARK_PAGES * LAYOUT_STEP_BYTES <= LAYOUT_SNAPSHOTS_AT,
-               "superblock and watermarks end before the snapshots");
+_Static_assert(LAYOUT_WATERMARKS_AT + WATERMARK_PAGES * LAYOUT_STEP_BYTES <= LAYOUT_CHECKPOINTS_AT,
+               "superblock and watermarks end before the checkpoints");
+_Static_assert(LAYOUT_CHECKPOINTS_AT + CHECKPOINT_AREAS * LAYOUT_CHECKPOINT_BYTES <=
+                   LAYOUT_SNAPSHOTS_AT,
+               "these end before the snapshots");
 _Static_assert(sizeof(struct superblock) <= LAYOUT_CRC_AT, "the superblock fits its page");
 _Static_assert(SEGMENTS_MAX <= LAYOUT_POSITION_LIMIT / SEGMENT_BYTES_MAX / 2,
                "the largest ring is below the limit of positions");
@@ -147,6 +175,11 @@ static inline uint64_t layout_superblock_at(uint32_t slot, uint32_t copy)
 static inline uint64_t layout_watermark_at(uint32_t number)
 {
     return LAYOUT_WATERMARKS_AT + (uint64_t)number * LAYOUT_STEP_BYTES;
+}
+
+static inline uint64_t layout_checkpoint_at(uint32_t area)
+{
+    return LAYOUT_CHECKPOINTS_AT + (uint64_t)area * LAYOUT_CHECKPOINT_BYTES;
 }
 
 #endif

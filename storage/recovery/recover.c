@@ -1,7 +1,7 @@
 /* recover.c: recovery of a log on disk. docs/internals/storage.md, section 3, has the rules.
  *
  * It reads the superblock, the watermark pages and the snapshot at the log's start, and then the
- * entries in order. From these it determines two positions:
+ * entries in order, from the start or from a checkpoint. From these it determines two positions:
  *
  *     T  end_position: the end of the last entry that can be read in order from the start.
  *     D  durable_position: everything below it was durable. If T < D, durable entries are lost.
@@ -18,6 +18,7 @@
  */
 #include "storage/recovery/recover_internal.h"
 
+#include "storage/layout/checkpoint.h"
 #include "storage/layout/snapshot.h"
 #include "storage/layout/superblock.h"
 #include "storage/recovery/former_log.h"
@@ -61,6 +62,9 @@ static void recovery_init(struct recovery *found, const struct superblock *super
     found->start.last.term = superblock->start_term;
     found->start.last.index = superblock->start_index;
     found->start.offset = superblock->start_offset;
+    found->end_position = found->start.position;
+    found->last = found->start.last;
+    found->next_offset = found->start.offset;
     found->members = superblock->members;
     found->version = superblock->version;
     found->start_incomplete = superblock->start_incomplete != 0;
@@ -166,17 +170,71 @@ static void evidence_match(struct evidence *evidence, const struct scan *scan)
     }
 }
 
-/* Find T: read entries from the log's start until one is missing, bad, or no successor of the one
- * before. Each entry also says what was durable when it was written, which may raise D. */
+/* Add the entry just scanned to the prefix. It says what was durable when it was written, which may
+ * raise D. */
+static void prefix_extend(struct recover_run *run, const uint8_t *entry)
+{
+    struct recovery *found = run->found;
+    const struct scan *scan = &run->scan;
+    struct node_header node;
+    memcpy(&node, entry, sizeof node);
+    found->durable_position = max_u64(found->durable_position, node.durable_position);
+    found->next_offset += entry_header_of(entry)->record_count;
+    found->entry_count = scan->last.index - found->start.last.index;
+    found->end_position = scan->position;
+    found->last = scan->last;
+    run->prefix_epoch = node.epoch;
+    evidence_match(&run->truncation, scan);
+    evidence_match(&run->watermark, scan);
+}
+
+/* Scan the last entry of a checkpoint. NULL: the checkpoint does not prove that this log has that
+ * entry and all below it. After a loss the log may have been truncated below a checkpoint, so one
+ * of an earlier epoch counts only below the truncation position. */
+static const uint8_t *checkpoint_entry(struct recover_run *run,
+                                       const struct checkpoint_header *header)
+{
+    struct scan *scan = &run->scan;
+    if (header->position < run->found->start.position || header->position >= scan->log.limit ||
+        !scan_epoch_counts(&scan->log, header->epoch, header->position)) {
+        return NULL;
+    }
+    const uint8_t *entry = scan_pages(scan, header->position, PAGE_BYTES);
+    scan->position = header->position;
+    scan->last = (struct entry_id){.term = entry_header_of(entry)->previous_term,
+                                   .index = header->index - 1};
+    return scan_next(scan, &entry) == SCAN_ENTRY && scan->last.term == header->term ? entry : NULL;
+}
+
+/* Extend the prefix to the newest checkpoint that is intact and belongs to the log, if any is. */
+static void checkpoint_begin(struct recover_run *run, uint8_t *bytes)
+{
+    struct recovery *found = run->found;
+    struct checkpoint_header headers[CHECKPOINT_AREAS];
+    uint32_t count = checkpoint_read_headers(&run->scan.log, bytes, headers);
+    for (const struct checkpoint_header *header = headers; header < headers + count; header++) {
+        const uint8_t *entry =
+            checkpoint_read(&run->scan.log, header, bytes) ? checkpoint_entry(run, header) : NULL;
+        if (entry != NULL) {
+            found->checkpoint_index = header->index;
+            found->checkpoint_area = header->area;
+            found->next_offset = entry_header_of(entry)->first_offset;
+            prefix_extend(run, entry);
+            run->visitor->checkpoint(run->visitor->context, entry_header_of(entry), bytes,
+                                     header->byte_count);
+            return;
+        }
+    }
+    run->scan.position = found->start.position;
+    run->scan.last = found->start.last;
+}
+
+/* Find T: read entries until one is missing, bad, or no successor of the one before. */
 static void prefix_read(struct recover_run *run)
 {
     struct recovery *found = run->found;
     const struct recover_visitor *visitor = run->visitor;
-    const struct scan *scan = &run->scan;
     const uint8_t *entry = NULL;
-    found->next_offset = found->start.offset;
-    found->end_position = scan->position;
-    found->last = scan->last;
     while (scan_next(&run->scan, &entry) == SCAN_ENTRY) {
         const struct entry_header *header = entry_header_of(entry);
         /* The superblock names the last entry below the truncation position. One below it with a
@@ -186,16 +244,7 @@ static void prefix_read(struct recover_run *run)
             header->index > found->truncate_last.index) {
             break;
         }
-        struct node_header node;
-        memcpy(&node, entry, sizeof node);
-        found->durable_position = max_u64(found->durable_position, node.durable_position);
-        found->next_offset += header->record_count;
-        found->entry_count++;
-        found->end_position = scan->position;
-        found->last = scan->last;
-        run->prefix_epoch = node.epoch;
-        evidence_match(&run->truncation, scan);
-        evidence_match(&run->watermark, scan);
+        prefix_extend(run, entry);
         if (visitor != NULL && visitor->entry != NULL) {
             visitor->entry(visitor->context, entry);
         }
@@ -249,6 +298,9 @@ int recover(struct disk *disk,
     scan_init(&run.scan, &log, config->buffer, recovery->start.position, recovery->start.last);
     evidence_read(&run);
     start_snapshot_read(&run);
+    if (run.visitor != NULL && run.visitor->checkpoint != NULL && !run.snapshot_bad) {
+        checkpoint_begin(&run, config->checkpoint_buffer);
+    }
     prefix_read(&run);
     recover_compare(&run);
     recover_tail(&run);

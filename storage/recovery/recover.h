@@ -62,6 +62,10 @@ struct recovery {
     struct entry_id last;      /* The last entry of the prefix that ends at T. */
     uint64_t next_offset;
     uint64_t entry_count;
+    /* Recovery began with the checkpoint of this entry, and read no entry below it; 0: it read all.
+     */
+    uint64_t checkpoint_index;
+    uint16_t checkpoint_area;
     /* Of a damaged or suspect log: what it may have lost. */
     struct entry_id true_last; /* The highest entry that the log is known to have held. */
     /* Entries above true_last may be lost: bad pages may hide them, or nothing names what was
@@ -101,6 +105,12 @@ struct recover_visitor {
      * `position`, or the entry there names it as its predecessor. If several calls have the same
      * index, the last one is right. */
     void (*known)(void *context, struct entry_id id, uint64_t position);
+    /* If this is set, recovery may begin at a checkpoint. The call then follows `snapshot`, and
+     * replaces those of `entry` up to and with `last`. */
+    void (*checkpoint)(void *context,
+                       const struct entry_header *last,
+                       const uint8_t *bytes,
+                       uint32_t count);
 };
 
 #define RECOVER_BUFFER_BYTES (2u * 1024u * 1024u)
@@ -110,6 +120,7 @@ struct recover_config {
     uint8_t node;
     uint8_t *buffer;                       /* RECOVER_BUFFER_BYTES, page aligned; borrowed. */
     const struct recover_visitor *visitor; /* Or NULL. */
+    uint8_t *checkpoint_buffer; /* For visitor.checkpoint: CHECKPOINT_BYTES_MAX, page aligned. */
     /* For offline tools: continue although a superblock slot has no valid copy or the file is
      * truncated. The log is then RECOVER_DAMAGED, and recovery.refused has the fault's code. */
     bool inspect;

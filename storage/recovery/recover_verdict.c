@@ -9,8 +9,9 @@
  * If the prefix has another entry at that index, the disk lost a write: set mismatch_index. */
 static void evidence_compare(struct recovery *found, const struct evidence *evidence, bool *known)
 {
-    if (evidence->last.index <= found->start.last.index) {
-        return;
+    if (evidence->last.index <= found->start.last.index ||
+        evidence->last.index < found->checkpoint_index) {
+        return; /* Recovery has not read that entry. */
     }
     if (!evidence->held) {
         *known = true;

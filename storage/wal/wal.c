@@ -24,8 +24,8 @@ COUNTERS_DEFINE(wal, WAL_COUNTERS);
 
 uint64_t wal_memory_bytes(void)
 {
-    return sizeof(struct wal) + 2 * PAGE_BYTES /* alignment */ + 2 * PAGE_BYTES +
-           SNAPSHOT_SLOT_BYTES + RECOVER_BUFFER_BYTES;
+    return sizeof(struct wal) + 2 * PAGE_BYTES /* alignment */ + 3 * PAGE_BYTES +
+           SNAPSHOT_SLOT_BYTES + RECOVER_BUFFER_BYTES + CHECKPOINT_BYTES_MAX;
 }
 
 struct wal *wal_create(struct mem *mem, const struct wal_config *config)
@@ -41,6 +41,9 @@ struct wal *wal_create(struct mem *mem, const struct wal_config *config)
     wal->snapshot_pages = mem_alloc(mem, "wal snapshot", 1, SNAPSHOT_SLOT_BYTES, PAGE_BYTES);
     wal->recover_buffer =
         mem_alloc(mem, "wal recovery buffer", 1, RECOVER_BUFFER_BYTES, PAGE_BYTES);
+    wal->checkpoint.header_page =
+        mem_alloc(mem, "wal checkpoint", 1, PAGE_BYTES + CHECKPOINT_BYTES_MAX, PAGE_BYTES);
+    wal->checkpoint.bytes = wal->checkpoint.header_page + PAGE_BYTES;
     return wal;
 }
 
@@ -199,6 +202,7 @@ int wal_open(struct wal *wal,
         .node = wal->config.node,
         .buffer = wal->recover_buffer,
         .visitor = visit,
+        .checkpoint_buffer = wal->checkpoint.bytes,
     };
     int result = recover(wal->config.disk, &expected, found, fault);
     if (result != 0) {
@@ -221,6 +225,7 @@ int wal_open(struct wal *wal,
     wal->recorded_position = found->end_position;
     wal->want_version = wal->current.version;
     wal->members = wal->current.members;
+    wal->checkpoint.next_area = checkpoint_other_area(found->checkpoint_area);
     wal->open = true;
     return 0;
 }
@@ -445,6 +450,9 @@ static void io_done(struct wal *wal, const struct disk_done *done, uint64_t now_
     case IO_SNAPSHOT_WRITE:
         wal_snapshot_write_done(wal);
         break;
+    case IO_CHECKPOINT:
+        wal_checkpoint_write_done(wal);
+        break;
     case IO_REPAIR:
         ASSERT(wal->repairing);
         wal->repairing = false;
@@ -517,6 +525,10 @@ uint32_t wal_poll(struct wal *wal, uint64_t now_ns)
     durable_advance(wal, now_ns);
     wal_update_begin(wal);
     wal_watermark_begin(wal, now_ns);
+    if (UNLIKELY(wal->checkpoint.work != CHECKPOINT_NONE)) {
+        wal_checkpoint_continue(wal);
+        since_track(checkpoint_is_writing(wal), &wal->checkpoint_since_ns, now_ns);
+    }
     since_track(wal->updating, &wal->update_since_ns, now_ns);
     since_track(wal->watermark_in_flight, &wal->watermark_since_ns, now_ns);
     since_track(wal->snapshot.work != SNAPSHOT_NONE, &wal->snapshot_since_ns, now_ns);
@@ -585,7 +597,8 @@ bool wal_is_idle(const struct wal *wal)
         return wal->config.disk->in_flight == 0;
     }
     return log_is_quiet(wal) && !wal->watermark_in_flight && wal->snapshot.work == SNAPSHOT_NONE &&
-           !wal->repairing && !(wal->stopping && watermark_unrecorded(wal));
+           !wal->repairing && !checkpoint_is_writing(wal) &&
+           !(wal->stopping && watermark_unrecorded(wal));
 }
 
 uint64_t wal_oldest_write_ns(const struct wal *wal)
@@ -593,6 +606,7 @@ uint64_t wal_oldest_write_ns(const struct wal *wal)
     uint64_t oldest_ns = wal_earlier_ns(UINT64_MAX, wal->update_since_ns);
     oldest_ns = wal_earlier_ns(oldest_ns, wal->watermark_since_ns);
     oldest_ns = wal_earlier_ns(oldest_ns, wal->snapshot_since_ns);
+    oldest_ns = wal_earlier_ns(oldest_ns, wal->checkpoint_since_ns);
     oldest_ns = wal_earlier_ns(oldest_ns, wal->repair_since_ns);
     if (!flights_none(wal)) {
         oldest_ns =
@@ -610,7 +624,7 @@ bool wal_only_appends(const struct wal *wal)
 {
     return !wal->updating && !update_is_wanted(wal) && wal->snapshot.work == SNAPSHOT_NONE &&
            !wal->repairing && wal->read_ios == 0 && wal->read_done_count == 0 &&
-           wal->queue_count == 0 && wal->failed == 0;
+           wal->checkpoint.work == CHECKPOINT_NONE && wal->queue_count == 0 && wal->failed == 0;
 }
 
 uint64_t wal_deadline_ns(const struct wal *wal)

@@ -19,6 +19,7 @@
  *     new start is requested or under way, and neither of these begins while a repair is in
  *     flight. So the page still belongs to this log when the write ends. A page is never read and
  *     repaired at the same time.
+ *   - A checkpoint is written only when its entries and their snapshots are durable.
  *   - After a failed or short write nothing more is submitted: wal_failed().
  */
 #ifndef STORAGE_WAL_WAL_H
@@ -82,13 +83,23 @@ struct wal_snapshot {
     uint8_t bytes[SNAPSHOT_BYTES_MAX];
 };
 
+/* What the entries up to a committed one have produced (storage/layout/checkpoint.h). */
+struct wal_checkpoint {
+    struct entry_id last;
+    uint64_t position; /* Where that entry begins. */
+    /* The snapshots of this segment and of all later ones have at most SNAPSHOT_SHORT_BYTES. A
+     * change of it makes the wal write all pages again. */
+    uint64_t first_segment;
+    uint32_t byte_count;
+};
+
 /* What wal_create() allocates from `mem`. */
 uint64_t wal_memory_bytes(void);
 struct wal *wal_create(struct mem *mem, const struct wal_config *config);
 
 /* Recover the log and open it for writing: make the copies of the superblock and of the start's
  * snapshot equal, then durably raise epoch and incarnation, with the truncation position at the
- * log's end. `accept` says which logs are opened; `visit` gets every entry of the whole prefix.
+ * log's end. `accept` says which logs are opened; `visit` gets what recovery reads.
  * Blocks: only at start-up.
  *
  * Returns 0, or a negative errno with `fault` set. A log that is refused for its content is not
@@ -165,6 +176,16 @@ MUST_USE bool wal_read_snapshot(struct wal *wal, struct wal_snapshot *snapshot);
  * caller must not write entries, truncate or trim. After a power cut the disk has the old log or
  * the new one. */
 void wal_install(struct wal *wal, const struct wal_snapshot *snapshot);
+
+/* Whether a checkpoint waits or is being written. Meanwhile the next two calls are not allowed. */
+bool wal_checkpoint_is_busy(const struct wal *wal);
+
+/* Change some bytes of the next checkpoint. The others stay as they were put last. */
+void wal_checkpoint_put(struct wal *wal, uint32_t at, const void *bytes, uint32_t byte_count);
+
+/* Request a checkpoint with those bytes. The snapshots of all boundaries up to its entry were given
+ * to wal_put_snapshot() before. False: the log has no room for so many bytes. */
+MUST_USE bool wal_checkpoint_write(struct wal *wal, const struct wal_checkpoint *checkpoint);
 
 /* Write page `number` of a durable, committed entry in its place, because the page there is not
  * intact. `entry` has passed entry_check(), and must not change until wal_repairing() is false. It

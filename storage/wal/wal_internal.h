@@ -2,15 +2,16 @@
 #ifndef STORAGE_WAL_WAL_INTERNAL_H
 #define STORAGE_WAL_WAL_INTERNAL_H
 
+#include "storage/layout/checkpoint.h"
 #include "storage/layout/segment.h"
 #include "storage/layout/snapshot.h"
 #include "storage/layout/superblock.h"
 #include "storage/wal/wal.h"
 
 /* The most requests in the queue besides those of wal_read(): one for each log write and one more
- * for the write that crosses the ring's end, and one each for superblock, watermark page, snapshot
- * and repair. wal_read() uses the rest of the queue. */
-#define WRITE_IOS_MAX (WRITES_MAX + 5u)
+ * for the write that crosses the ring's end, one each for superblock, watermark page, snapshot
+ * and repair, and those of a checkpoint. wal_read() uses the rest of the queue. */
+#define WRITE_IOS_MAX (WRITES_MAX + 5u + CHECKPOINT_WRITES_MAX)
 #define READ_IOS_MAX  (DISK_QUEUE_MAX - WRITE_IOS_MAX)
 #define READ_SLOTS    READ_IOS_MAX
 _Static_assert(DISK_QUEUE_MAX > WRITE_IOS_MAX, "reads have a place in the queue");
@@ -21,6 +22,7 @@ enum io_kind {
     IO_WATERMARK,
     IO_SNAPSHOT_WRITE,
     IO_SNAPSHOT_READ,
+    IO_CHECKPOINT,
     IO_REPAIR,
     IO_READ
 };
@@ -43,6 +45,27 @@ struct snapshot_job {
     struct snapshot_id id;
     struct log_start boundary;
     struct wal_snapshot *result; /* While checking: gets a valid copy; NULL: none is wanted. */
+};
+
+enum checkpoint_work {
+    CHECKPOINT_NONE,
+    CHECKPOINT_WAITS,  /* Until what it covers is durable. */
+    CHECKPOINT_QUEUES, /* Its pages, a few at a time. */
+    CHECKPOINT_ENDS    /* Its last writes are in flight. */
+};
+
+/* The checkpoint that is being written, or was written last. */
+struct checkpoint_job {
+    enum checkpoint_work work;
+    uint32_t write_count; /* Queued or in flight. */
+    uint32_t next_page;
+    uint16_t next_area; /* The one without the newest checkpoint. */
+    struct checkpoint_header header;
+    uint8_t *header_page;
+    uint8_t *bytes; /* CHECKPOINT_BYTES_MAX */
+    bool is_written[CHECKPOINT_PAGES_MAX]
+                   [CHECKPOINT_AREAS];        /* The area has the page as it is now. */
+    uint32_t page_crcs[CHECKPOINT_PAGES_MAX]; /* Of the pages that an area has. */
 };
 
 /* A log write that is queued or in flight. */
@@ -111,6 +134,7 @@ struct wal {
     uint64_t update_since_ns;
     uint64_t watermark_since_ns;
     uint64_t snapshot_since_ns;
+    uint64_t checkpoint_since_ns;
     uint64_t repair_since_ns;
     bool watermark_in_flight;
     struct snapshot_job snapshot;
@@ -129,6 +153,7 @@ struct wal {
     uint8_t *watermark_page;
     uint8_t *snapshot_pages;
     uint8_t *recover_buffer;
+    struct checkpoint_job checkpoint;
 };
 
 _Static_assert(WRITES_MAX <= 256, "a slot number fits its place in a cookie");
@@ -195,6 +220,11 @@ static inline bool log_is_quiet(const struct wal *wal)
            !wal->want_start && !wal->want_members && !version_is_pending(wal);
 }
 
+static inline bool checkpoint_is_writing(const struct wal *wal)
+{
+    return wal->checkpoint.write_count > 0;
+}
+
 /* Queue one request. `buffer` must not change until it has ended. */
 void wal_queue_add(struct wal *wal, uint64_t cookie, const struct ring_part *part, void *buffer);
 
@@ -232,6 +262,13 @@ void wal_snapshot_installed(struct wal *wal);
 
 /* A read of the snapshot check has ended: read on, or judge the copy. */
 void wal_snapshot_read_done(struct wal *wal, int32_t result);
+
+/* Queue the next writes of the checkpoint, if it may be written. */
+void wal_checkpoint_continue(struct wal *wal);
+void wal_checkpoint_write_done(struct wal *wal);
+
+/* Drop a checkpoint that waits, and assume that the areas have none of its pages. */
+void wal_checkpoint_reset(struct wal *wal);
 
 /* Begin a superblock update, if none is under way and a request can proceed. */
 void wal_update_begin(struct wal *wal);

@@ -64,6 +64,7 @@ void wal_install(struct wal *wal, const struct wal_snapshot *snapshot)
     ASSERT(wal_is_idle(wal));
     ASSERT(start->position > wal->current.start_position);
     ASSERT(start->last.term <= wal->current.entry_term);
+    wal_checkpoint_reset(wal);
     wal->start = *start;
     wal->start_incomplete = snapshot->incomplete;
     wal->truncate_position = start->position;

@@ -6,7 +6,7 @@ example_kv = executable(
   include_directories: include_directories('../../engine/client'), link_with: libthole,
 )
 cluster_tests = [
-  'addresses', 'backup', 'batches', 'behind', 'bench', 'change_refusals', 'changes', 'devices',
+  'addresses', 'backup', 'batches', 'behind', 'bench', 'change_refusals', 'changes', 'checkpoints', 'devices',
   'disk', 'ethernet', 'faults', 'frame_sizes', 'full', 'group_commands', 'hang', 'history', 'hosts',
   'identity', 'interrupts', 'joining', 'keys', 'kv', 'lab', 'leader', 'level', 'library', 'lock',
   'log', 'machine_died', 'members', 'mend', 'messages', 'metrics', 'network', 'node_groups',

@@ -1,4 +1,5 @@
-"""An empty learner catches up at the configured rate, and a client does not notice it.
+"""An empty learner catches up at the configured rate, and a client does not notice it. Without
+a configured rate it catches up faster than the default while nothing is committed.
 
 Five runs of a client with a learner alternate with five runs without one. The learner keeps its log
 in memory: it has a disk of its own in a real cluster, but here it would share that of the voters.
@@ -13,6 +14,7 @@ from harness.library import thole as binding
 
 MIB = 1 << 20
 RATE_MIB = 8
+DEFAULT_MIB = 64
 RECORD = b"x" * 60000  # An entry of 15 pages.
 RECORD_COUNT = 800  # The learner needs more than 5 s for them.
 RUNS = 5
@@ -66,6 +68,29 @@ class CatchUp(Case):
         self.assertGreaterEqual(rate, RATE_MIB * 0.75)
         self.assertGreaterEqual(throughput, min(one[0] for one in alone) * (1 - MARGIN))
         self.assertLessEqual(latency, max(one[1] for one in alone) * (1 + MARGIN))
+
+    def idle_rate(self, made, number, offsets):
+        """The MiB a second at which a new durable learner receives the records at `offsets`."""
+        node = made.launch(number)
+        with binding.Client(node.path) as client:
+            begin = time.monotonic()
+            self.assert_exit(made.member("add", node.argument), 0)
+            made.wait(lambda: any(one.id == number and (one.end_offset or 0) > offsets[-1]
+                                  for one in client.status().nodes), "the learner has all records")
+            seconds = time.monotonic() - begin
+        self.assert_exit(made.member("remove", number), 0)
+        node.kill()
+        return len(offsets) * len(RECORD) / MIB / seconds
+
+    def test_a_learner_of_an_idle_cluster_is_not_held_to_the_default_rate(self):
+        made = self.serving(1, storage={"size": "256MiB", "segment": "4MiB"})
+        offsets = self.append(made, [RECORD] * 4 * RECORD_COUNT)
+        made.stop()  # So that the leader has no entry in memory.
+        made.start()
+        made.wait_healthy()
+        rates = sorted(self.idle_rate(made, 2 + run, offsets) for run in range(RUNS))
+        print("    catch-up in MiB/s:", *(f"{rate:.0f}" for rate in rates), flush=True)
+        self.assertGreater(rates[-1], DEFAULT_MIB * (1 + MARGIN))
 
 
 if __name__ == "__main__":

@@ -29,6 +29,8 @@ import tempfile
 BUGS = [
     "accused_is_not_bound",  # A node that is told that its disk went back takes no vote bound.
     "batch_divided",  # A writer may end a request within a large batch.
+    "checkpoint_before_durable",  # A checkpoint covers entries that are only queued for the disk.
+    "checkpoint_with_uncommitted_sessions",  # It has the sessions of later entries.
     "cut_at_first_bad",  # The log is cut at the first bad record.
     "foreign_frame_believed",  # A frame with the id of a peer counts, wherever it comes from.
     "mended_in_new_epoch",  # An entry is put in its place under an epoch that is not durable.
@@ -48,6 +50,7 @@ BUGS = [
     "snapshot_without_sessions",  # A follower installs a snapshot, but not its sessions.
     "stale_completion",  # A completion from before a cut is accepted.
     "start_before_snapshot",  # The superblock names a snapshot before any copy is durable.
+    "unread_damage_served",  # A read trusts the body of an entry that no start has checked.
     "vote_before_durable",  # A vote is answered before it is durable.
 ]
 # Bugs of membership and snapshots, each modelled on the report that is named.
@@ -108,6 +111,7 @@ GAMES = {
     "scrub_before_durable": "--rot",
     "snapshot_without_sessions": "--behind",
     "start_before_snapshot": "--behind",
+    "unread_damage_served": "--rot",
     **dict.fromkeys(MEMBER_BUGS, "--members"),
     **dict.fromkeys(FULL_BUGS, "--full"),
     **dict.fromkeys(MISTAKE_BUGS, "--mistakes"),

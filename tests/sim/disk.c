@@ -516,7 +516,9 @@ void sim_disk_complete(struct sim *sim, struct sim_node *node, uint32_t slot)
                           disk->node + 1);
         }
         overtake_count(disk, io);
-        bool is_snapshot = !is_log(disk, io->io.offset) && io->io.offset >= LAYOUT_SNAPSHOTS_AT;
+        checkpoint_check_write(sim, node, &io->io);
+        bool is_snapshot = !is_log(disk, io->io.offset) && io->io.offset >= LAYOUT_SNAPSHOTS_AT &&
+                           io->io.offset % SNAPSHOT_SLOT_BYTES == 0;
         if (is_snapshot) {
             check_snapshot(sim, node, io->io.buffer);
         }

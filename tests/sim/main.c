@@ -38,7 +38,7 @@ static const char *const wanted_states[] = {
     "tails_rebuilt", "crowded_entries", "frames_grown", "frames_shrunk",
     "stranger_answers", "frames_foreign", "mendings", "mended", "entries_mended",
     "crash_in_mending", "opened_bounded", "bounds_met", "levels_begun", "levels_raised",
-    "levels_refused", "restated", "tables_partial", "snapshots_installed",
+    "levels_refused", "restated", "tables_partial", "snapshots_installed", "quick_starts",
     "outcomes_committed", "outcomes_rejected", "outcomes_unsent", "outcomes_unknown",
     "outcomes_repeated", "requests_repeated", "writers_filled", "writers_fenced",
     "writers_expired", "writers_timed_out", "writers_full", "writers_reopened", "fetched",
@@ -52,7 +52,7 @@ static const char *const wanted_rare_states[] = {
 };
 static const char *const wanted_rot_states[] = {
     "rot_serving", "scrub_passes", "scrub_bad", "scrub_waited", "repairs", "crash_in_repair",
-    "mend_denials", "mended", "trims", "entries_mended", NULL,
+    "mend_denials", "mended", "trims", "entries_mended", "unread_damage", NULL,
 };
 static const char *const wanted_rollback_states[] = {
     "lacking", "regressions", "regressed_ignored", "regained", "bounds_met", "trims", NULL,

@@ -239,6 +239,7 @@ static void roll_back(struct sim *sim, uint32_t number)
 
 static void play(struct sim *sim)
 {
+    upgrade_for_checkpoints(sim);
     uint32_t number = (uint32_t)prng_below(&sim->random_chaos, sim->swarm.node_count);
     uint64_t gap_ns = COPY_GAP_ELECTIONS * sim->swarm.election_max_ns;
     uint64_t next_ns = sim->now_ns;

@@ -5,7 +5,7 @@
  * corrupt or unreadable on running nodes: single pages, whole entries, ranges of entries, and node
  * headers. Another running node always keeps each such entry. A later entry shows that it was
  * durable, so that recovery after a crash finds corruption and not a torn end. Power also fails
- * during repairs.
+ * during repairs, and just after a corruption, which a start from a checkpoint then does not read.
  *
  * After all faults the scrubber of every running node goes on until no damaged range is left. Then
  * check_end() must find every log complete and equal.
@@ -18,6 +18,7 @@
 
 #define ROT_GAP_NS     20000000u /* Mean time between corruptions. */
 #define ROT_RANGE_MAX  6u        /* Entries in a range. */
+#define ROT_CRASH_PPM  100000u   /* Of the corruptions. */
 #define ROT_PASSES     2u        /* Complete passes of each scrubber after the last corruption. */
 #define ROT_TIMEOUT_NS 30000000000ull
 
@@ -243,12 +244,16 @@ static void scrub_await(struct sim *sim)
 
 static void play(struct sim *sim)
 {
+    upgrade_for_checkpoints(sim);
     uint64_t fault_ns = sim->now_ns;
     while (sim_faults_go_on(sim)) {
         sim_step(sim);
         if (sim->now_ns >= fault_ns) {
             uint32_t number = (uint32_t)prng_below(&sim->random_chaos, sim->swarm.node_count);
-            (void)rot_entry(sim, number, prng_next(&sim->random_chaos));
+            if (rot_entry(sim, number, prng_next(&sim->random_chaos)) &&
+                sim_happens(&sim->random_mode, ROT_CRASH_PPM)) {
+                node_crash(sim, number, sim->swarm.heartbeat_ns);
+            }
             fault_ns = sim->now_ns + prng_between(&sim->random_chaos, 1, 2 * ROT_GAP_NS);
         }
     }

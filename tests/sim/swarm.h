@@ -32,6 +32,7 @@ struct sim_swarm {
     bool large_segments[SIM_NODES_MAX];          /* The node's have twice SIM_SEGMENT_BYTES. */
     struct sim_quota quotas[SIM_NODES_MAX];
     uint64_t scrub_bytes_per_s;
+    uint64_t checkpoint_every_bytes; /* 0: as shipped, which is more than these logs hold. */
     uint64_t scrub_every_ns;
     uint64_t window_bytes;
     uint64_t chaos_events; /* Faults occur until so many events have happened. */

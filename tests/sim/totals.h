@@ -35,6 +35,7 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(mendings) X(mended) X(entries_mended) X(crash_in_mending) X(mended_by_faulty)                \
     X(mend_denials) X(opened_bounded) X(bounds_met) X(mends_given_up) X(refused_for_state)     \
     X(rot_serving) X(scrub_passes) X(scrub_bad) X(scrub_waited) X(repairs) X(crash_in_repair)      \
+    X(checkpoints) X(quick_starts) X(unread_damage)                                                \
     X(went_back) X(lacking) X(regressions) X(regressed_ignored) X(regained)                      \
     X(kept_down) X(needs_snapshot) X(quota_pauses) X(snapshots_installed) X(crash_in_install)      \
     X(levels_begun) X(levels_raised) X(levels_refused) X(restated) X(tables_partial)               \

@@ -24,6 +24,13 @@ void upgrade_from(struct sim *sim, uint64_t at_ns)
     plan(sim, at_ns);
 }
 
+void upgrade_for_checkpoints(struct sim *sim)
+{
+    if (sim->swarm.checkpoint_every_bytes != 0) {
+        sim->upgrade_ns = 0;
+    }
+}
+
 bool upgrade_is_done(const struct sim *sim)
 {
     return sim->committed[sim->applied_index].level == LEVEL_NEWEST;

@@ -83,7 +83,7 @@ int batcher_setup(void **state)
     f->raft = mem_alloc(&f->mem, "raft", 1, raft_size_bytes(), 64);
     log_init(&f->log, &f->mem, LOG_MEMORY_MIN);
     struct log_start start = {0};
-    log_begin(&f->log, &start, 64u << 20);
+    log_begin(&f->log, &start, (struct log_disk){.ring_bytes = 64u << 20});
     batcher_init(&f->batcher, &f->mem);
     sessions_init(&f->sessions, &f->mem);
     assert_true(sessions_begin(&f->sessions, NULL, 0));

@@ -19,10 +19,12 @@ int setup(void **state)
     f->outbox.nic = &f->net.ports[0].nic;
     log_init(&f->log, &f->mem, LOG_MEMORY_MIN);
     struct log_start start = {.last = {.term = 1, .index = 5}, .offset = 100};
-    log_begin(&f->log, &start, IMAGE);
+    log_begin(&f->log, &start, (struct log_disk){.ring_bytes = IMAGE});
+    terms_init(&f->terms, start.last);
     reader_init(&f->reader, &f->mem, 1);
     f->incarnation = 3;
     f->context = (struct replica_context){
+        .terms = &f->terms,
         .log = &f->log,
         .outbox = &f->outbox,
         .counters = &f->counters,
@@ -84,6 +86,7 @@ void append_entry(struct fixture *f, uint32_t count, uint32_t record_bytes)
     assert_true(header.position + bytes <= IMAGE);
     memcpy(f->image + header.position, slot, bytes);
     log_append(log, entry_header_of(slot), true);
+    terms_append(&f->terms, log->last);
     f->context.committed_offset = log->next_offset;
     f->context.commit_position = log->end_position;
     f->context.durable_position = log->end_position;

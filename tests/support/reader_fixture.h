@@ -3,6 +3,7 @@
 #ifndef TESTS_SUPPORT_READER_FIXTURE_H
 #define TESTS_SUPPORT_READER_FIXTURE_H
 
+#include "engine/raft/terms.h"
 #include "engine/requests/reader.h"
 #include "tests/support/loop_nic.h"
 
@@ -18,6 +19,7 @@ struct fixture {
     struct mem mem;
     struct loop_net net;
     struct log log;
+    struct terms terms;
     struct reader reader;
     struct outbox outbox;
     struct replica_counters counters;

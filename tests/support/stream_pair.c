@@ -195,7 +195,7 @@ static void side_open(struct pair *pair, struct pair_side *side, uint8_t id)
     raft_init(side->raft, &config, &recovered, pair->now_ns);
     log_init(&side->log, &side->mem, LOG_MEMORY_MIN);
     struct log_start start = {.last = {.term = 1, .index = PAIR_START_INDEX}};
-    log_begin(&side->log, &start, PAIR_DISK_BYTES);
+    log_begin(&side->log, &start, (struct log_disk){.ring_bytes = PAIR_DISK_BYTES});
     side->outbox.nic = &pair->net.ports[id - 1].nic;
     side->context = (struct replica_context){
         .raft = side->raft,

@@ -125,6 +125,7 @@ unit_tests = {
   'raft_log': [raft],
   'raft_transfer': [raft],
   'raft_read': [raft],
+  'storage_checkpoint': [storage, log_fixture],
   'storage_layout': [storage, log_fixture],
   'storage_former_log': [storage, log_fixture],
   'storage_recover': [storage, log_fixture],

@@ -26,7 +26,7 @@ static int setup(void **state)
     assert_int_equal(result, 0);
     log_init(&f->log, &f->mem, RING_BYTES);
     struct log_start start = {0};
-    log_begin(&f->log, &start, DISK_RING_BYTES);
+    log_begin(&f->log, &start, (struct log_disk){.ring_bytes = DISK_RING_BYTES});
     prng_init(&f->prng, 1);
     *state = f;
     return 0;

@@ -37,7 +37,7 @@ static int setup_nodes(void **state, uint8_t node_count)
     f->outbox.nic = &f->net.ports[0].nic;
     log_init(&f->log, &f->mem, LOG_MEMORY_MIN);
     struct log_start start = {.last = {.term = 2, .index = 3}, .offset = 100};
-    log_begin(&f->log, &start, 16u << 20);
+    log_begin(&f->log, &start, (struct log_disk){.ring_bytes = 16u << 20});
     reader_init(&f->reader, &f->mem, 1);
     core_prepare(node_count);
     core_start();

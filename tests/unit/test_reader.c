@@ -303,6 +303,20 @@ static void damaged_entry_on_disk_is_not_returned(void **state)
     check_records(f, 100 + 2 * PER_ENTRY, PER_FRAME, 100);
 }
 
+static void intact_entry_that_a_lost_write_should_have_replaced_is_not_returned(void **state)
+{
+    struct fixture *f = *state;
+    add_beyond_memory(f);
+    uint8_t *entry = f->image + log_entry(&f->log, 8)->position;
+    struct entry_header header = *entry_header_of(entry);
+    header.term = header.previous_term = FIRST_TERM - 1;
+    entry_seal(entry, &header);
+    assert_null(entry_check(entry, CLUSTER));
+    request_record(f, header.first_offset);
+    assert_int_equal(f->reply.status, WIRE_BUSY);
+    assert_int_equal(f->damaged_ranges.list[0].position, header.position);
+}
+
 static void reply_ends_before_a_damaged_entry(void **state)
 {
     struct fixture *f = *state;
@@ -417,6 +431,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(repair_removes_the_damaged_copy_from_the_cache, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(
+            intact_entry_that_a_lost_write_should_have_replaced_is_not_returned, setup, teardown),
         cmocka_unit_test_setup_teardown(damaged_entry_on_disk_is_not_returned, setup, teardown),
         cmocka_unit_test_setup_teardown(reply_ends_before_a_damaged_entry, setup, teardown),
         cmocka_unit_test_setup_teardown(reply_has_records_of_one_term_only, setup, teardown),

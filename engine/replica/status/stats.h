@@ -15,7 +15,7 @@
 
 /* Facts that a replica reports in STATS before its counters, so that the first reply has all of
  * them. The last ones are the addresses of the nodes. */
-#define REPLICA_FACTS_MAX (19u + NODES_MAX)
+#define REPLICA_FACTS_MAX (20u + NODES_MAX)
 
 struct stats_sources {
     const struct wire_item *facts; /* May be none. */

@@ -183,6 +183,9 @@ void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
     (void)add_fact(facts, "level", is_known ? level : 0);
     (void)add_fact(facts, LEVEL_KNOWN_FACT, replica_level_newest(r));
     (void)add_fact(facts, FITNESS_FACT, r->fitness);
+    if (r->config.scrub_bytes_per_s == 0 && r->disk->durable) {
+        (void)add_fact(facts, "scrub.off", 1);
+    }
     if (seal_is_layer(r->nic)) {
         add_key_facts(r->nic, facts);
     }
@@ -244,6 +247,7 @@ void replica_sessions(const struct replica *r, struct replica_sessions *sessions
         .applied_index = r->replicated.applied_index,
         .invalid_notes = r->replicated.sessions.invalid_notes,
         .tails_rebuilt = r->replicated.sessions.tails_rebuilt,
+        .reserve_bytes = sessions_reserve_bytes(&r->replicated.sessions),
         .count = session_table_count(r->replicated.sessions.committed),
     };
 }

@@ -3,8 +3,7 @@
 
 uint64_t replica_store_memory_bytes(void)
 {
-    return sizeof(struct store_state) + 2 * sizeof(struct wal_snapshot) +
-           TERM_RUNS_MAX * sizeof(struct raft_term_run);
+    return sizeof(struct store_state) + 2 * sizeof(struct wal_snapshot) + sizeof(struct terms);
 }
 
 void replica_store_init(struct replica *r, struct mem *mem)
@@ -14,8 +13,7 @@ void replica_store_init(struct replica *r, struct mem *mem)
         mem_alloc(mem, "sent snapshot", 1, sizeof(struct wal_snapshot), 64);
     store->snapshot_in.snapshot =
         mem_alloc(mem, "received snapshot", 1, sizeof(struct wal_snapshot), 64);
-    store->recovered_runs =
-        mem_alloc(mem, "recovered runs", TERM_RUNS_MAX, sizeof(struct raft_term_run), 64);
+    store->recovered_terms = mem_alloc(mem, "recovered terms", 1, sizeof(struct terms), 64);
     for (uint32_t i = 0; i < PEERS_MAX; i++) {
         ASSERT(r->outs[i].fetch.buffer != NULL);
         store->fetch_buffers[i] = r->outs[i].fetch.buffer;

@@ -59,11 +59,16 @@ static uint32_t read_bytes(const struct replica *r, uint64_t position, uint32_t 
     return bytes < buffer_bytes ? (uint32_t)bytes : buffer_bytes;
 }
 
-/* The rate limit of catch-up does not apply while commits wait. */
+/* The rate limit of catch-up does not apply while commits wait, or while there are none. */
 static void watch_commits(struct replica *r)
 {
     uint64_t commit_index = raft_commit_index(r->raft);
     bool has_uncommitted = raft_is_leader(r->raft) && raft_last(r->raft).index > commit_index;
+    if (has_uncommitted || commit_index != r->store->last_commit_index) {
+        r->store->commit_busy_ns = r->context.now_ns;
+    }
+    r->context.has_spare_disk = r->config.catches_up_when_idle &&
+                                r->context.now_ns - r->store->commit_busy_ns >= CATCHUP_IDLE_NS;
     if (!has_uncommitted || commit_index != r->store->last_commit_index) {
         r->store->last_commit_index = commit_index;
         r->store->commit_progress_ns = r->context.now_ns;

@@ -2,7 +2,6 @@
 #include "engine/replica/store/store_internal.h"
 
 #include <errno.h>
-#include <string.h>
 
 /* The nodes of the configuration file are the voters. Only the own store id is known. A node whose
  * file lists too many can only join a cluster, so it has no configuration. */
@@ -22,11 +21,15 @@ static struct raft_configuration file_configuration(const struct replica *r)
 static struct replicated_origin
 begin_log(struct replica *r, const struct log_start *start, bool incomplete)
 {
-    log_begin(&r->log, start, r->found.ring_bytes);
+    const struct log_disk disk = {.ring_bytes = r->found.ring_bytes,
+                                  .segment_count = r->found.ring_bytes / r->found.segment_bytes};
+    log_begin(&r->log, start, disk);
+    terms_init(r->store->recovered_terms, start->last);
     r->context.commit_position = start->position;
     r->context.committed_offset = start->offset;
     r->context.applied_index = start->last.index;
     r->begun = true;
+    replica_checkpoints_begin(r);
     return (struct replicated_origin){
         .start = *start,
         .configuration = file_configuration(r),
@@ -53,6 +56,18 @@ visit_snapshot(void *context, const struct log_start *start, const void *bytes, 
     ASSERT(good); /* Its checksum is right, so a replica encoded it. */
 }
 
+static void visit_checkpoint(void *context,
+                             const struct entry_header *last,
+                             const uint8_t *bytes,
+                             uint32_t count)
+{
+    struct replica *r = context;
+    if (!r->begun) {
+        begin_untrimmed(r);
+    }
+    replica_restore_checkpoint(r, last, bytes, count);
+}
+
 static void visit_entry(void *context, const uint8_t *entry)
 {
     struct replica *r = context;
@@ -68,21 +83,7 @@ static void visit_entry(void *context, const uint8_t *entry)
     if (header->commit_index > r->replicated.applied_index) {
         replica_apply(r, header->commit_index);
     }
-    uint32_t count = r->store->recovered_run_count;
-    if (count > 0 && r->store->recovered_runs[count - 1].term == header->term) {
-        return;
-    }
-    if (count == TERM_RUNS_MAX) {
-        r->store->recovered_floor =
-            (struct entry_id){.term = r->store->recovered_runs[0].term,
-                              .index = r->store->recovered_runs[1].first_index - 1};
-        memmove(r->store->recovered_runs, r->store->recovered_runs + 1,
-                (count - 1) * sizeof(struct raft_term_run));
-        count--;
-    }
-    r->store->recovered_runs[count] =
-        (struct raft_term_run){.term = header->term, .first_index = header->index};
-    r->store->recovered_run_count = count + 1;
+    terms_append(r->store->recovered_terms, r->log.last);
 }
 
 /* The core, the log in memory and the disk have the same entries. */
@@ -113,9 +114,9 @@ static void start_core(struct replica *r, uint64_t now_ns)
         .start = r->log.start.last,
         .last = r->log.last,
         .commit_index = r->replicated.applied_index,
-        .runs = r->store->recovered_runs,
-        .run_count = r->store->recovered_run_count,
-        .floor = r->store->recovered_floor,
+        .runs = r->store->recovered_terms->runs,
+        .run_count = r->store->recovered_terms->run_count,
+        .floor = r->store->recovered_terms->floor,
         .configuration = replicated_configuration(&r->replicated)->core,
     };
     const struct configuration *before = replicated_configuration_before(&r->replicated);
@@ -160,8 +161,6 @@ static bool members_have_addresses(const struct replica *r, struct fault *fault)
 static struct recover_visitor begin_visit(struct replica *r)
 {
     r->begun = false;
-    r->store->recovered_run_count = 0;
-    r->store->recovered_floor = (struct entry_id){0};
     return (struct recover_visitor){.entry = visit_entry, .snapshot = visit_snapshot, .context = r};
 }
 
@@ -180,11 +179,33 @@ int replica_log_check_discard(struct replica *r, struct fault *fault)
     return result != 0 ? result : replica_check_discard(r, fault);
 }
 
+/* Only a whole log is opened from its checkpoint. What another log has lost depends on its first
+ * damaged entry, which may lie below the checkpoint. */
+static int open_wal(struct replica *r, enum wal_accept accept, struct fault *fault)
+{
+    struct recover_visitor visitor = begin_visit(r);
+    visitor.checkpoint = accept == WAL_WHOLE ? visit_checkpoint : NULL;
+    int result = wal_open(r->wal, accept, &visitor, &r->found, fault);
+    if (result != -EBADMSG || r->found.checkpoint_index == 0) {
+        return result;
+    }
+    *fault = (struct fault){0};
+    visitor = begin_visit(r);
+    return wal_open(r->wal, accept, &visitor, &r->found, fault);
+}
+
+/* If recovery has just read the whole log, the first pass can wait. */
+static void begin_scrub(struct replica *r)
+{
+    uint64_t wait_ns = r->found.checkpoint_index == 0 ? r->config.scrub_every_ns : 0;
+    scrub_begin(&r->scrub, r->context.now_ns + wait_ns, r->config.scrub_every_ns,
+                r->config.scrub_bytes_per_s);
+}
+
 int replica_log_open(struct replica *r, enum wal_accept accept, struct fault *fault)
 {
     ASSERT(!r->opened);
-    const struct recover_visitor visitor = begin_visit(r);
-    int result = wal_open(r->wal, accept, &visitor, &r->found, fault);
+    int result = open_wal(r, accept, fault);
     replica_members_recovered(r);
     if (result != 0) {
         return result;
@@ -206,10 +227,7 @@ int replica_log_open(struct replica *r, enum wal_accept accept, struct fault *fa
     replica_identify(r, wal_store_id(r->wal), wal_incarnation(r->wal));
     replica_health_begin(r);
     replica_count_snapshots(r);
-    if (r->config.scrub_bytes_per_s > 0) {
-        scrub_begin(&r->scrub, r->context.now_ns, r->config.scrub_every_ns,
-                    r->config.scrub_bytes_per_s);
-    }
+    begin_scrub(r);
     replica_members_begin(r);
     r->opened = true;
     replica_peers_update(r);

@@ -1,4 +1,4 @@
-/* store.h: a replica's log on disk: its recovery, its writes and reads, and its snapshots.
+/* store.h: a replica's log on disk: its recovery, its writes and reads, snapshots and checkpoints.
  *
  * Invariant: only this part tells the core what is durable and where the log starts.
  */
@@ -37,6 +37,9 @@ uint32_t replica_write_log(struct replica *r);
 uint64_t replica_queued_index(const struct replica *r);
 /* Queue the snapshot of a segment boundary, from which the log can start later, if one is due. */
 void replica_write_snapshot(struct replica *r);
+
+/* checkpoint.c: hand a checkpoint to the wal, if one is due. */
+void replica_write_checkpoint(struct replica *r);
 
 /* open_log.c */
 

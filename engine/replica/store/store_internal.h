@@ -2,6 +2,7 @@
 #ifndef ENGINE_REPLICA_STORE_STORE_INTERNAL_H
 #define ENGINE_REPLICA_STORE_STORE_INTERNAL_H
 
+#include "engine/raft/terms.h"
 #include "engine/replica/store/store.h"
 
 /* The wal returns this number when the scrubber's read ends. */
@@ -25,6 +26,13 @@ struct snapshot_in {
     struct raft_snapshot decoded; /* From COMPLETE on. */
 };
 
+/* See checkpoint.c. */
+struct checkpoints {
+    uint64_t due_position;  /* The next one is due when the log is committed up to here. */
+    uint64_t rows_position; /* The wal has the rows of the entries below. */
+    uint64_t first_segment; /* See struct wal_checkpoint; UINT64_MAX: not chosen yet. */
+};
+
 struct store_state {
     /* Entries that the core released for writing and the wal has not accepted yet. All are in the
      * log in memory. None: write_first is write_last + 1. */
@@ -42,22 +50,28 @@ struct store_state {
 
     struct snapshot_out snapshot_out;
     struct snapshot_in snapshot_in;
+    struct checkpoints checkpoints;
 
     /* Reads. */
     const uint8_t *fetch_buffers[PEERS_MAX]; /* Of the streams, in an order that never changes. */
     uint64_t last_commit_index;              /* At the last poll. */
     uint64_t commit_progress_ns;             /* When that rose, or nothing was uncommitted. */
+    uint64_t commit_busy_ns;                 /* When it rose, or something was uncommitted. */
 
-    /* Used only while the log is opened. */
-    struct raft_term_run *recovered_runs; /* TERM_RUNS_MAX */
-    uint32_t recovered_run_count;
-    struct entry_id recovered_floor; /* The entry before the first of these runs. */
+    struct terms *recovered_terms; /* Used only while the log is opened. */
 };
 
 /* Update what the context knows of the disk, whose state changes only in wal_poll(). */
 void replica_follow_disk(struct replica *r);
 /* The disk has replaced the log with this snapshot: do the same in memory. */
 void replica_log_replace(struct replica *r, const struct wal_snapshot *snapshot);
+/* The log in memory has begun anew, and has no checkpoint. */
+void replica_checkpoints_begin(struct replica *r);
+/* Just after that: continue behind entry `last`, with the bytes of its checkpoint. */
+void replica_restore_checkpoint(struct replica *r,
+                                const struct entry_header *last,
+                                const uint8_t *bytes,
+                                uint32_t byte_count);
 /* Collect the reads that have ended. Returns their number. */
 uint32_t replica_collect_reads(struct replica *r);
 /* Copy the wal's counters of bad snapshots. */

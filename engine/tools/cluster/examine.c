@@ -153,6 +153,7 @@ read_facts(const struct config *config, const struct query_stats *stats, struct 
         .retention_bytes = query_item_value(stats, "log.retention_in_force", retention->value),
         .file_retention_bytes = retention->value,
         .group_count = (uint32_t)query_item_value(stats, "groups", 1),
+        .is_scrub_off = query_item_value(stats, "scrub.off", 0) != 0,
         .unheard = parse_set(unheard->text),
         .fitness = query_item_value(stats, FITNESS_FACT, FITNESS_FIT),
     };

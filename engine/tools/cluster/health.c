@@ -282,6 +282,23 @@ static void note_nodes(struct health *health, const struct health_nodes *nodes)
     }
 }
 
+static bool has_scrub_off(const struct query_answer *answer)
+{
+    return answer->reachable && answer->facts.is_scrub_off;
+}
+
+static void warn_scrub_off(struct health *health, const struct health_nodes *nodes)
+{
+    raft_set off = query_select(nodes->config, nodes->answers, has_scrub_off);
+    if (off != 0) {
+        char names[HEALTH_NAMES_BYTES];
+        health_warn(health,
+                    "`scrub = 0` is set on %s: a start does not check old records, so their damage "
+                    "stays unnoticed until they are read. Remove that line from [raft]",
+                    health_name_nodes(off, names));
+    }
+}
+
 /* The leader's report is the newest; without a leader any node's counts. */
 static void note_rolled_back(struct health *health, const struct health_nodes *nodes)
 {
@@ -619,6 +636,7 @@ void health_judge(struct health *health,
     if (retention_survey_collect(&survey, config, answers, health->leader)) {
         health_warn_retention(health, &survey);
     }
+    warn_scrub_off(health, &nodes);
     health_note_others(health, &nodes);
     health_warn_keys(health, &nodes);
     health->healthy = health->available && health->note_count == 0;

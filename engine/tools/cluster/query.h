@@ -65,6 +65,7 @@ struct query_facts {
     uint64_t fitness;              /* An enum fitness, or a value of a newer version. */
     raft_set unheard;              /* Of a leader: the members whose replies do not reach it. */
     uint32_t group_count;          /* In the node's configuration file; 0: not reported. */
+    bool is_scrub_off;
     struct query_keys keys;
     uint8_t moved; /* A peer that sends from another address than configured; 0: none. */
     char moved_to[STATS_TEXT_MAX + 1]; /* The address it sends from. */

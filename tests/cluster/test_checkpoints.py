@@ -1,0 +1,141 @@
+"""A node starts from its checkpoint: what it reads, what it restores, and what becomes of damage in
+the segments that it has not read."""
+import json
+import pathlib
+import re
+
+import harness
+from harness import changing, thole
+from harness.library import thole as binding
+from harness.logfile import PAGE, PAYLOAD, LogFile, dump
+
+CHECKPOINTS = [384 << 10, 704 << 10]  # Where the headers are in the file.
+LINE_BYTES = 60000
+ENOUGH = 90  # Lines for a checkpoint.
+NO_SCRUB = {"scrub": "0"}
+
+
+def lines(first, count):
+    return [(b"%d " % number).ljust(LINE_BYTES, b"x") for number in range(first, first + count)]
+
+
+class Checkpoints(changing.Light):
+    def filled(self, node_count, raft, line_count=ENOUGH, size="16MiB"):
+        made = self.serving(node_count, storage={"size": size, "segment": "1MiB"}, raft=raft)
+        self.append(made, lines(0, line_count))
+        return made
+
+    def counted(self, made, node, name):
+        found = json.loads(made.command("net", "stat", "--json").stdout)["nodes"]
+        return next(one for one in found if one["id"] == node.number)["counters"][f"replica.{name}"]
+
+    def restart(self, made):
+        """Kill the only node and start it. Returns how many bytes it has read of its disk."""
+        made[1].kill()
+        made[1].start()
+        made.wait_healthy()
+        counts = pathlib.Path(f"/proc/{made[1].process.pid}/io").read_text(encoding="ascii")
+        return int(re.search(r"^read_bytes: (\d+)", counts, re.MULTILINE)[1])
+
+    def damage(self, node, offset):
+        """Change a byte of this record in the log of a stopped node."""
+        entries, _ = dump(node.data, "--headers")
+        entry = [entry for entry in entries if entry["record_count"] > 0][offset]
+        LogFile(node.data).flip(entry["position"] + PAGE + PAYLOAD)
+
+    @harness.part("faults")
+    def test_a_start_after_sigkill_reads_at_most_twice_as_much_with_ten_times_the_records(self):
+        made = self.filled(1, NO_SCRUB, 200, "160MiB")
+        few_bytes = self.restart(made)
+        if few_bytes == 0:
+            self.skipTest("the kernel counts no reads of this filesystem")
+        self.append(made, lines(200, 1800))
+        many_bytes = self.restart(made)
+        print(f"    a start reads {few_bytes / 1e6:.1f} MB, and then {many_bytes / 1e6:.1f} MB")
+        self.assertLessEqual(many_bytes, 2 * few_bytes)
+        self.assertTrue(self.read(made) == lines(0, 2000))
+
+    def test_a_start_restores_the_state_from_the_checkpoint_or_without_it(self):
+        made = self.serving(1, storage={"size": "16MiB", "segment": "1MiB"})
+        named = (made, lines(0, 2), "--session", "orders", "--first", "1")
+        self.append(*named)
+        self.assert_exit(made.command("position", "audit", 1), 0)
+        self.append(made, lines(2, ENOUGH))
+        for is_damaged in (False, True):
+            self.assertEqual(made[1].stop(), 0)
+            if is_damaged:
+                LogFile(made[1].data).flip_at(*(at + PAGE for at in CHECKPOINTS))
+            made[1].start()
+            made.wait_healthy()
+            self.assertEqual(self.counted(made, made[1], "records_applied") > ENOUGH, is_damaged)
+            self.assertEqual(self.append(*named), [0, 1])
+            self.assertEqual(made.command("position", "audit").stdout, "1\n")
+            self.assertTrue(self.read(made, "--from", 30, "--count", 1) == lines(30, 1))
+
+    @harness.part("faults")
+    def test_segments_that_a_start_has_not_read_can_be_trimmed_and_sent(self):
+        made = self.serving(1, storage={"size": "16MiB", "segment": "1MiB"})
+        named = (made, lines(0, 2), "--session", "orders", "--first", "1")
+        self.append(*named)
+        self.append(made, lines(2, ENOUGH))
+        self.restart(made)
+        self.assert_exit(made.command("trim", "--before", 40), 0)
+        self.restart(made)
+        self.join(made, made.launch(2))
+        made.lead(made[2])
+        self.assertEqual(self.append(*named), [0, 1])
+        kept = self.read(made)
+        self.assertLess(len(kept), ENOUGH - 20)
+        self.assertTrue(kept == lines(0, ENOUGH + 2)[-len(kept):])
+
+    @harness.part("faults")
+    def test_a_cluster_of_one_fails_the_reads_of_damaged_records_and_its_check(self):
+        made = self.filled(1, NO_SCRUB)
+        made.stop()
+        self.damage(made[1], 5)
+        made.start()
+        made.wait_healthy()
+        checked = made.command("check")
+        self.assert_exit(checked, 0)
+        self.assertIn("scrub = 0", checked.stdout + checked.stderr)
+        done = made.command("read")
+        self.assert_exit(done, 4, "damaged")
+        self.assertTrue(done.stdout.encode().splitlines() == lines(0, 5))
+        self.assertTrue(made.status()["nodes"][0]["unrepaired"])
+        self.assertNotEqual(made.command("check").returncode, 0)
+        self.assertTrue(self.read(made, "--from", 6) == lines(6, ENOUGH - 6))
+
+    @harness.part("faults")
+    def test_the_scrubber_or_a_read_has_unread_damage_repaired(self):
+        for raft in ({}, NO_SCRUB):
+            with self.subTest(raft=raft):
+                made = self.filled(3, raft)
+                made.stop()
+                self.damage(made[2], 5)
+                made.start()
+                made.wait_healthy()
+                if raft:
+                    self.assertEqual(self.counted(made, made[2], "scrub_bytes"), 0)
+                    self.assertTrue(self.read(made, "--node", 2) == lines(0, ENOUGH))
+                made.wait(lambda made=made: self.counted(made, made[2], "scrub_pages") == 1,
+                          "the scrubber has written the page")
+                made.stop()
+                self.assert_exit(thole("log", "verify", made[2].data), 0)
+
+    @harness.part("faults")
+    def test_thousands_of_sessions_outlive_a_start_from_the_checkpoint(self):
+        made = self.serving(1, storage={"size": "128MiB", "segment": "4MiB"})
+        for number in range(2500):
+            with binding.Client(made.path, session=f"writer-{number}") as client:
+                client.append(b"first")
+        self.append(made, lines(0, 600))
+        before = made.command("sessions").stdout
+        self.assertEqual(self.counted(made, made[1], "checkpoints_too_large"), 0)
+        self.restart(made)
+        self.assertLess(self.counted(made, made[1], "records_applied"), 600)
+        self.assertIn("writer-2499", before)
+        self.assertTrue(made.command("sessions").stdout == before)
+
+
+if __name__ == "__main__":
+    harness.main()
