@@ -18,7 +18,7 @@ local FIRST_CLIENT_KIND = 32
 local NODE_HEADER_BYTES = 64
 local PAGE_BYTES = 4096
 local MARK_BYTES = 16
-local STREAM_PADDING_BYTES = 32
+local STREAM_PADDING_BYTES = 40
 
 local thole = Proto("thole", "thole replication")
 
@@ -67,12 +67,15 @@ local ENTRY_HEADER = {
     {"magic", 4, {hex = true}}, {"version", 2}, {"kind", 1, {names = ENTRY_KINDS}}, {"pages", 1},
     {"cluster", 8, {hex = true}}, {"term", 8}, {"index", 8}, {"previous_term", 8},
     {"position", 8}, {"first_offset", 8}, {"leader_time_ns", 8}, {"body_bytes", 4},
-    {"record_count", 4}, {"commit_index", 8}, {"session_record_count", 4}, zero(8),
+    {"record_count", 4}, {"commit_index", 8}, {"session_record_count", 4}, {"time_ns", 8},
     {"crc", 4, {hex = true}},
 }
 local RECORD = {
     {"bytes", 4}, {"kind", 1, {names = RECORD_KINDS}}, zero(3), {"session", 8, {hex = true}},
     {"sequence", 8},
+}
+local TIMED_RECORD = {
+    RECORD[1], RECORD[2], {"has_time", 1}, zero(2), RECORD[4], RECORD[5], {"time_ns", 8},
 }
 local ITEM = {
     {"value", 8}, {"kind", 1, {names = ITEM_KINDS}}, {"name_bytes", 1}, {"text_bytes", 1}, zero(5),
@@ -118,7 +121,7 @@ local HANDSHAKE_KINDS = {
     }},
 }
 local VOTE = {{"last_term", 8}, {"last_index", 8}, {"transfer", 1}, zero(7)}
-local VOTE_REPLY = {{"granted", 1}, zero(7), {"rolled_back", 8, {set = true}},
+local VOTE_REPLY = {{"granted", 1}, {"clock_us", 7}, {"rolled_back", 8, {set = true}},
     {"rolled_back_term", 8}, {"rolled_back_token", 8, {hex = true}}}
 local ENTRY = {
     {"session", 4}, {"fragment_bytes", 2}, {"pages", 1}, zero(1), {"used_bytes", 4},
@@ -126,6 +129,7 @@ local ENTRY = {
     {"commit_index", 8}, {"last_mark.position", 8}, {"last_mark.term_low", 4},
     {"last_mark.crc", 4, {hex = true}},
 }
+local ACK_CLOCK = {"clock_ns", 8} -- With the flag `clock` it replaces `missing_bitmap`.
 local END = {{"session", 8, {hex = true}}}
 
 -- Each kind has a name, the name of its struct, the members of its fixed part, and the type of its
@@ -143,7 +147,7 @@ local KINDS = {
         summary = {"index", "offset", "commit_index"}},
     [7] = {"ACK", "ack", {
         {"session", 4},
-        {"flags", 1, {flags = {{"matched", 1}, {"bootstrapped", 2}, {"missing", 4}}}},
+        {"flags", 1, {flags = {{"matched", 1}, {"bootstrapped", 2}, {"missing", 4}, {"clock", 8}}}},
         {"probe", 1},
         {"frame_bytes", 2},
         {"hint_term", 8}, {"hint_index", 8}, {"verified_index", 8}, {"durable_index", 8},
@@ -175,7 +179,8 @@ local KINDS = {
         {"record_count", 4}, {"status", 1, {names = STATUSES}}, {"leader", 1}, zero(2),
     }, summary = {"status", "first_sequence", "first_offset", "record_count"}},
     [34] = {"READ", "read", {
-        {"offset", 8}, {"skip", 4}, {"flags", 1, {flags = {{"linearizable", 1}, {"waits", 2}}}},
+        {"offset", 8}, {"skip", 4},
+        {"flags", 1, {flags = {{"linearizable", 1}, {"waits", 2}, {"by_time", 4}}}},
         zero(1), {"frame_bytes", 2},
     }, summary = {"offset"}},
     [35] = {"READ_REPLY", "read_reply", {
@@ -311,11 +316,11 @@ local function make_field(name, member)
     if more.ipv4 then
         return ProtoField.ipv4(name, title)
     end
-    if more.text or bytes > 8 or bytes == 3 or bytes == 5 or bytes == 6 or bytes == 7 then
+    if more.text or bytes > 8 or bytes == 3 or bytes == 5 or bytes == 6 then
         return ProtoField.bytes(name, title)
     end
     local make = ({[1] = ProtoField.uint8, [2] = ProtoField.uint16, [4] = ProtoField.uint32,
-                   [8] = ProtoField.uint64})[bytes]
+                   [7] = ProtoField.uint64, [8] = ProtoField.uint64})[bytes]
     local as_hex = more.hex or more.set or more.flags
     return make(name, title, as_hex and base.HEX or base.DEC, more.names)
 end
@@ -351,7 +356,8 @@ for _, kind in pairs(HANDSHAKE_KINDS) do
 end
 declare_struct("thole.entry_header", ENTRY_HEADER)
 declare_struct("thole.mark", MARK)
-declare_struct("thole.record", RECORD)
+declare_struct("thole.record", TIMED_RECORD)
+declare_struct("thole.ack", {ACK_CLOCK})
 declare_struct("thole.item", ITEM)
 declare_struct("thole.session", SESSION)
 declare_struct("thole.member", MEMBER)
@@ -460,6 +466,9 @@ local function add_struct(tree, prefix, members, tvb, at)
         if at + member[2] > tvb:captured_len() then
             return nil
         end
+        if member[1] == "missing_bitmap" and bits.band(tvb(HEADER_BYTES + 4, 1):uint(), 8) ~= 0 then
+            member = ACK_CLOCK
+        end
         add_member(tree, prefix, member, tvb(at, member[2]))
         at = at + member[2]
     end
@@ -472,18 +481,20 @@ end
 
 -- Add up to `count_max` records that lie completely within [at, last). Returns their number and the
 -- offset of their end.
-local function add_records(tree, tvb, at, last, count_max)
+local function add_records(tree, tvb, at, last, count_max, is_streamed)
     local count = 0
     while count < count_max and at + 24 <= last do
         local bytes = tvb(at, 4):le_uint()
-        local whole = 24 + padded(bytes)
+        local has_time = is_streamed and tvb(at + 5, 1):uint() == 1
+        local head = has_time and 32 or 24
+        local whole = head + padded(bytes)
         if bytes > 60000 or at + whole > last then
             break
         end
         local record = tree:add(tvb(at, whole), "record " .. count)
-        add_struct(record, "thole.record", RECORD, tvb, at)
+        add_struct(record, "thole.record", has_time and TIMED_RECORD or RECORD, tvb, at)
         if bytes > 0 then
-            record:add(fields["thole.record.payload"], tvb(at + 24, bytes))
+            record:add(fields["thole.record.payload"], tvb(at + head, bytes))
         end
         at = at + whole
         count = count + 1
@@ -507,7 +518,7 @@ function payloads.records(tree, tvb, at, last, kind)
         tree:add(fields["thole.payload"], tvb(at, last - at)):append_text(" (a fragment)")
         return
     end
-    local found, behind = add_records(tree, tvb, at, last, count)
+    local found, behind = add_records(tree, tvb, at, last, count, padding_max > 0)
     if found ~= count or last - behind > padding_max then
         report_error(tree, "the records do not fill the payload")
     elseif behind < last then

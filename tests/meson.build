@@ -5,7 +5,7 @@ python = find_program('python3')
 
 # The Python programs, by name. Each gets the path of `thole`, then its `args`.
 python_tests = {'runner': {'file': files('test_runner.py'), 'suite': ['default']}}
-foreach folder : ['support', 'trace', 'unit', 'seal', 'fuzz', 'device', 'crash', 'cli', 'cluster', 'compat', 'bench', 'vm', 'platforms']
+foreach folder : ['support', 'trace', 'unit', 'seal', 'time', 'fuzz', 'device', 'crash', 'cli', 'cluster', 'compat', 'bench', 'vm', 'platforms']
   subdir(folder)
 endforeach
 foreach name, one : python_tests
@@ -45,6 +45,7 @@ sim = executable(
   'sim/program_lock.c', 'sim/program_writer.c', 'sim/queue.c', 'sim/record.c',
   'sim/rollback.c', 'sim/rot.c', 'sim/run.c', 'sim/scripted.c', 'sim/stray.c', 'sim/stray_node.c',
   'sim/swarm.c', 'sim/unknown_sender.c', 'sim/upgrade.c',
+  'sim/time/age.c', 'sim/time/clocks.c', 'sim/time/time_check.c',
   include_directories: root,
   link_with: [engine_lib, client_core_lib, raft_lib, storage_lib, net_pure_lib, base_lib],
   dependencies: [isal, models],
@@ -60,6 +61,7 @@ sim_runs = {
   'sim_members': '1:120 --members --covered --json',
   'sim_mistakes': '1:100 --mistakes --covered --json',
   'sim_keys': '1:12 --keys --json',
+  'sim_age': '1:30 --age --covered --json',
   'sim_harm': '1:1 --harm 13 --json',
   # A leader read an unreadable page for a peer again and again, and never repaired it.
   'sim_rot_900321': '900321:1 --rot',
@@ -92,6 +94,7 @@ foreach name, run : {
   'sim_members_long': ['modes', '121:2000 --members --covered --json'],
   'sim_mistakes_long': ['modes', '101:2000 --mistakes --covered --json'],
   'sim_keys_long': ['modes', '13:1000 --keys --covered --json'],
+  'sim_age_long': ['modes', '31:1000 --age --covered --json'],
   'sim_back_long': ['modes', '151:2000 --back --covered --json'],
   'sim_full_long': ['modes', '21:1000 --full --covered --json'],
   'sim_behind_long': ['modes', '61:1000 --behind --covered --json'],

@@ -194,8 +194,8 @@ static const char *entry_fields_check(const struct entry_header *header)
         header->session_record_count > ENTRY_SESSION_RECORDS_MAX) {
         return "too many records";
     }
-    if (!all_zero(header->reserved, sizeof header->reserved)) {
-        return "entry reserved bytes not zero";
+    if (header->time_ns > TIME_NS_MAX) {
+        return "entry time too large";
     }
     return NULL;
 }
@@ -208,7 +208,6 @@ void entry_seal(uint8_t *entry, const struct entry_header *header)
     sealed.magic = ENTRY_MAGIC;
     sealed.version = ENTRY_VERSION;
     sealed.pages = (uint8_t)entry_pages(header->body_bytes);
-    memset(sealed.reserved, 0, sizeof sealed.reserved);
     sealed.crc = entry_header_crc(&sealed);
     ASSERT(entry_fields_check(&sealed) == NULL);
 

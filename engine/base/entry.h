@@ -45,14 +45,16 @@ struct entry_header {
     uint64_t index;         /* From 1. */
     uint64_t previous_term; /* The term of entry index - 1; 0 for index 1. */
     uint64_t position;
-    uint64_t first_offset;   /* The offset of its first appended record, or of the next one. */
-    uint64_t leader_time_ns; /* The leader's monotonic clock; never decreases along the log. */
+    uint64_t first_offset; /* The offset of its first appended record, or of the next one. */
+    /* The leader's monotonic clock, or with `time_ns` the retention clock (log_time.h). */
+    uint64_t leader_time_ns;
     uint32_t body_bytes;
     uint32_t record_count;         /* Appended records. Each one has an offset. */
     uint64_t commit_index;         /* The leader's commit index when it created this entry. */
     uint32_t session_record_count; /* Records that belong to a session, of every kind. */
-    uint8_t reserved[8];           /* Zero. */
-    uint32_t crc;                  /* CRC-32C of the 92 bytes before it. */
+    /* When the leader accepted it, since 1970 UTC. It never decreases along the log; 0: none. */
+    uint64_t time_ns __attribute__((packed, aligned(4)));
+    uint32_t crc; /* CRC-32C of the 92 bytes before it. */
 };
 _Static_assert(sizeof(struct entry_header) == ENTRY_HEADER_BYTES, "96 bytes on disk and wire");
 

@@ -110,6 +110,16 @@
 #define SHORT_POLLS_NS       100000u
 #define SHORT_POLLS_SLEEP_NS 1000000u
 
+/* Times of records count from 1970 UTC, and end in April 2262. */
+#define TIME_NS_MAX 0x7fffffffffffffffull
+/* A new leader waits for further clocks if they could change its time by more than this, for at
+ * most so many heartbeats. */
+#define CLOCKS_CLOSE_NS        100000000u
+#define CLOCKS_WAIT_HEARTBEATS 2u
+#define CLOCK_WRONG_NS         1000000000u /* `thole check` warns about larger differences. */
+#define RETENTION_AGE_NS_MIN   1000000000ull
+#define RETENTION_AGE_NS_MAX   (36500ull * 86400u * 1000000000u)
+
 /* A follower reports a gap after STREAM_GAP_NS, because a burst may arrive reordered, and repeats
  * the report after STREAM_GAP_REPEAT_NS. The leader ignores reports of a gap for
  * STREAM_RETRANSMIT_REPEAT_NS after it has sent the missing fragments. */

@@ -35,7 +35,7 @@ thole_soversion = '0'
 thole_objects = static_library(
   'thole_objects',
   'thole.c', 'thole_fetch.c', 'thole_hosts.c', 'thole_keys.c', 'thole_lock.c', 'thole_open.c',
-  'thole_position.c', 'thole_read.c', 'thole_version.c',
+  'thole_position.c', 'thole_read.c', 'thole_status.c', 'thole_version.c',
   c_args: '-DTHOLE_VERSION="@0@"'.format(meson.project_version()),
   include_directories: root, dependencies: [client_core, net_socket],
 )

@@ -392,6 +392,35 @@ void thole_read_stop(struct thole *client);
  * outcomes are reported as usual. */
 int thole_read(struct thole *client, const struct thole_read *read);
 
+/* ---- Time ---- */
+
+/* From feature level 4 on, a record has the time at which the leader accepted it, in nanoseconds
+ * since 1970 UTC. Times never decrease along the log, and several records may have the same. Older
+ * records have THOLE_NO_TIME, which counts as earlier than any time. */
+#define THOLE_NO_TIME 0u
+
+/* In on_record: the time of that record. */
+uint64_t thole_record_time_ns(const struct thole *client);
+
+/* Find the first record that has at least this time, or else the end of the log. The search
+ * includes all records that were committed before the call, and are not trimmed. It counts as a
+ * read, and returns like thole_read(). */
+int thole_offset_at(struct thole *client, uint64_t time_ns, uint64_t *offset);
+
+struct thole_period {
+    uint64_t since_ns; /* Only records with at least this time; 0: no limit. */
+    uint64_t until_ns; /* Only records with an earlier time; 0: no limit. */
+};
+
+/* Like thole_read_begin() and thole_read(), as if the log had only the records of `period`. With
+ * `follow` the read ends when a record behind the period is committed. */
+int thole_read_period_begin(struct thole *client,
+                            const struct thole_read *read,
+                            const struct thole_period *period);
+int thole_read_period(struct thole *client,
+                      const struct thole_read *read,
+                      const struct thole_period *period);
+
 /* ---- Positions of readers ---- */
 
 #define THOLE_READER_NAME_MAX 40u
@@ -457,6 +486,15 @@ struct thole_cursor {
  * an error the next call continues.
  */
 int thole_fetch(struct thole *client, struct thole_cursor *cursor, uint64_t taken, int timeout_ms);
+
+/* The same for the records of `period`. Unless `times_ns` is NULL, it has records_max elements, and
+ * gets the time of each record. All calls for one cursor must have the same period and array. */
+int thole_fetch_period(struct thole *client,
+                       struct thole_cursor *cursor,
+                       const struct thole_period *period,
+                       uint64_t *times_ns,
+                       uint64_t taken,
+                       int timeout_ms);
 
 /* For an event loop, after thole_fetch() has returned -EAGAIN: call it again when thole_fd() is
  * readable, or when this time has passed (-1: never). */

@@ -78,13 +78,25 @@ int thole_append_burst(struct thole *client, uint64_t now_ns, const struct thole
 struct thole_completion thole_refusal(struct thole *client);
 
 /* Like thole_read_begin(), but the read ends as soon as the `view` of thole_reader_fetch() is
- * known. */
-int thole_view_begin(struct thole *client, const struct thole_read *read);
+ * known, and the offsets of `period` in it. */
+int thole_view_begin(struct thole *client,
+                     const struct thole_read *read,
+                     const struct thole_period *period);
+
+/* Those offsets. `end` is behind the last record. */
+struct thole_offsets {
+    uint64_t begin;
+    uint64_t end;
+};
+struct thole_offsets thole_view_offsets(const struct thole *client);
 
 /* After such a read has ended with 0, continue it with the range that `read` has in that view. It
  * may differ in `from`, `last`, `count` and `follow`. With `follow` it outlasts the time limit:
- * thole_read_is_overdue() is then true until the next progress, and the error says why. */
-void thole_view_continue(struct thole *client, const struct thole_read *read);
+ * thole_read_is_overdue() is then true until the next progress, and the error says why. `period`
+ * may have lost its since_ns. */
+void thole_view_continue(struct thole *client,
+                         const struct thole_read *read,
+                         const struct thole_period *period);
 bool thole_read_is_overdue(const struct thole *client);
 
 /* The error of thole_error_text(), with an exit code. */

@@ -35,7 +35,7 @@ bool thole_cursor_add(struct thole_cursor *cursor, const struct thole_record *re
            cursor->data_bytes - used_bytes >= THOLE_RECORD_BYTES_MAX;
 }
 
-static void drop_records(struct thole_cursor *cursor, uint64_t taken)
+static void drop_records(struct thole_cursor *cursor, uint64_t *times_ns, uint64_t taken)
 {
     uint32_t dropped = 0;
     while (dropped < cursor->count && cursor->records[dropped].offset < taken) {
@@ -43,6 +43,9 @@ static void drop_records(struct thole_cursor *cursor, uint64_t taken)
     }
     cursor->count -= dropped;
     memmove(cursor->records, cursor->records + dropped, cursor->count * sizeof *cursor->records);
+    if (times_ns != NULL) {
+        memmove(times_ns, times_ns + dropped, cursor->count * sizeof *times_ns);
+    }
 }
 
 static bool fetch_finished(const struct thole *client, uint64_t events_before)
@@ -54,6 +57,16 @@ static bool fetch_finished(const struct thole *client, uint64_t events_before)
 
 int thole_fetch(struct thole *client, struct thole_cursor *cursor, uint64_t taken, int timeout_ms)
 {
+    return thole_fetch_period(client, cursor, &(struct thole_period){0}, NULL, taken, timeout_ms);
+}
+
+int thole_fetch_period(struct thole *client,
+                       struct thole_cursor *cursor,
+                       const struct thole_period *period,
+                       uint64_t *times_ns,
+                       uint64_t taken,
+                       int timeout_ms)
+{
     if (client->in_callback) {
         return thole_fail(client, -EBUSY, "a callback must not call thole_fetch()");
     }
@@ -62,7 +75,7 @@ int thole_fetch(struct thole *client, struct thole_cursor *cursor, uint64_t take
         return thole_fail(client, -EINVAL, "a cursor needs room for a record of %u bytes",
                           THOLE_RECORD_BYTES_MAX);
     }
-    drop_records(cursor, taken);
+    drop_records(cursor, times_ns, taken);
     if (cursor->count > 0 || cursor->over) {
         return (int)cursor->count;
     }
@@ -70,6 +83,8 @@ int thole_fetch(struct thole *client, struct thole_cursor *cursor, uint64_t take
     if (result != 0) {
         return result;
     }
+    client->reader.period = *period;
+    client->reader.times_ns = times_ns;
     result = thole_run(client, fetch_finished, timeout_ms);
     thole_reader_pause(client);
     if (cursor->count > 0 || cursor->over) {

@@ -29,6 +29,8 @@ enum thole_reading_state {
     READING_NONE,
     READING_WAITING, /* An earlier read still waits for a reply. */
     READING_VIEW,    /* It determines where the log starts and ends. */
+    READING_SINCE,   /* It looks for the start of its period, ... */
+    READING_UNTIL,   /* ... and for the end. */
     READING_RANGE,   /* It delivers records. */
 };
 
@@ -42,9 +44,12 @@ struct thole_reader {
     uint64_t delivered_count;
     uint64_t end; /* Of the range. While the read pauses, fetch.end is lower. */
     struct thole_read what;
-    uint64_t number;  /* Counts the reads. */
+    struct thole_period period;
+    struct thole_offsets offsets; /* Of the period in the view. */
+    uint64_t number;              /* Counts the reads. */
     bool uses_cursor; /* A read by thole_fetch(), which continues only during that call. */
     struct thole_cursor *cursor; /* During thole_fetch(): where to store records. */
+    uint64_t *times_ns;          /* Likewise for their times; may be NULL. */
     uint64_t paused_due_ns;      /* Between such calls: when the next one is due. */
     struct fetch fetch;
     struct mem mem; /* Of `fetch`, in `pages`. */

@@ -1,7 +1,8 @@
-/* thole_read.c: the reads of the public library, by fetch.h, and its status, by survey.h.
+/* thole_read.c: the reads of the public library, by fetch.h.
  *
- * A read first determines where the log starts and ends, and then delivers its range. If an earlier
- * read was stopped while it waited for a reply, the next one waits for that reply first.
+ * A read first determines where the log and its period start and end, and then delivers its range.
+ * If an earlier read was stopped while it waited for a reply, the next one waits for that reply
+ * first.
  *
  * An offset that the caller gives is valid in the log that this client has read last, if there is
  * one.
@@ -13,20 +14,17 @@
 #include <errno.h>
 #include <stdio.h>
 
-_Static_assert(THOLE_NODES_MAX >= NODES_MAX, "a status holds every node");
-_Static_assert((int)THOLE_LEADER == (int)WIRE_LEADER, "roles are those of the wire");
-_Static_assert((int)THOLE_LEARNER == (int)WIRE_LEARNER, "roles are those of the wire");
-
 /* After this time in callbacks a step leaves further records to the next one, so that appends and
  * the lease of a lock do not wait for a slow reader. */
 #define TURN_NS 1000000u
-
-/* ---- Reading ---- */
 
 /* Store a record in the cursor. The read pauses if there is no room for another one. */
 static void store_record(struct thole_reader *reader, const struct thole_record *record)
 {
     struct thole_cursor *cursor = reader->cursor;
+    if (reader->times_ns != NULL) {
+        reader->times_ns[cursor->count] = reader->fetch.time_ns;
+    }
     if (!thole_cursor_add(cursor, record)) {
         fetch_stop(&reader->fetch);
     }
@@ -36,12 +34,34 @@ static void store_record(struct thole_reader *reader, const struct thole_record 
     cursor->log = reader->fetch.log;
 }
 
+/* A read that follows the log may meet either end of its period only later. */
+static bool passes_period(struct thole_reader *reader, const struct fetch_record *record)
+{
+    if (reader->period.until_ns != 0 && record->time_ns >= reader->period.until_ns) {
+        fetch_stop(&reader->fetch);
+        reader->end = reader->fetch.end;
+        return false;
+    }
+    if (record->time_ns < reader->period.since_ns) {
+        return false;
+    }
+    if (reader->end == FETCH_NO_END && reader->what.count > 0 &&
+        reader->what.count < FETCH_NO_END - record->offset) {
+        reader->end = record->offset + reader->what.count;
+        reader->fetch.end = reader->end;
+    }
+    return true;
+}
+
 static void receive_record(void *context, const struct fetch_record *record)
 {
     struct thole *client = context;
     struct thole_reader *reader = &client->reader;
     if (reader->state != READING_RANGE) {
         return; /* The reply was for a read that has stopped. */
+    }
+    if (!passes_period(reader, record)) {
+        return;
     }
     struct thole_record copy = {
         .offset = record->offset,
@@ -140,17 +160,51 @@ static void begin_range(struct thole *client)
         return;
     }
     uint64_t from = what->from == THOLE_START ? view.start_offset
-                    : what->from == THOLE_END ? view.committed_offset
+                    : what->from == THOLE_END ? reader->offsets.end
                                               : what->from;
     if (what->last > 0) {
         uint64_t before = from > view.start_offset ? from - view.start_offset : 0;
         from -= what->last < before ? what->last : before;
     }
-    uint64_t end = what->follow ? FETCH_NO_END : view.committed_offset;
-    if (what->count > 0 && from < end && what->count < end - from) {
+    bool has_since = reader->period.since_ns != 0;
+    if (has_since && reader->offsets.begin > view.start_offset && from < reader->offsets.begin) {
+        from = reader->offsets.begin;
+    }
+    bool is_open = what->follow && reader->offsets.end == view.committed_offset;
+    uint64_t end = is_open ? FETCH_NO_END : reader->offsets.end;
+    if (what->count > 0 && from < end && what->count < end - from && !(is_open && has_since)) {
         end = from + what->count;
     }
     set_range(reader, from, end);
+}
+
+static void seek(struct thole_reader *reader, enum thole_reading_state state, uint64_t time_ns)
+{
+    reader->state = state;
+    fetch_seek(&reader->fetch, time_ns < TIME_NS_MAX ? time_ns : TIME_NS_MAX);
+}
+
+/* The fetch has found the view, or an end of the period. */
+static void continue_view(struct thole *client)
+{
+    struct thole_reader *reader = &client->reader;
+    const struct fetch *fetch = &reader->fetch;
+    if (reader->state == READING_VIEW) {
+        reader->offsets =
+            (struct thole_offsets){fetch->view.start_offset, fetch->view.committed_offset};
+    } else if (reader->state == READING_SINCE) {
+        reader->offsets.begin = fetch->found_offset;
+    } else {
+        reader->offsets.end = fetch->found_offset;
+    }
+    bool is_active = fetch->ended == FETCH_ACTIVE;
+    if (is_active && reader->state < READING_SINCE && reader->period.since_ns != 0) {
+        seek(reader, READING_SINCE, reader->period.since_ns);
+    } else if (is_active && reader->state < READING_UNTIL && reader->period.until_ns != 0) {
+        seek(reader, READING_UNTIL, reader->period.until_ns);
+    } else {
+        begin_range(client);
+    }
 }
 
 static uint32_t end_range(struct thole *client)
@@ -225,8 +279,8 @@ uint32_t thole_reader_step(struct thole *client, uint64_t now_ns)
         }
     }
     uint32_t work = fetch_poll(fetch, now_ns);
-    if (reader->state == READING_VIEW && fetch_is_done(fetch)) {
-        begin_range(client);
+    if (reader->state != READING_NONE && reader->state != READING_RANGE && fetch_is_done(fetch)) {
+        continue_view(client);
         work++;
         if (reader->state == READING_NONE) {
             return work;
@@ -257,6 +311,8 @@ uint64_t thole_reader_deadline_ns(const struct thole *client)
     case READING_WAITING:
         return fetch->read_pending ? client_deadline_ns(client->core) : 0;
     case READING_VIEW:
+    case READING_SINCE:
+    case READING_UNTIL:
     case READING_RANGE:
         break;
     }
@@ -289,6 +345,7 @@ static int begin(struct thole *client, const struct thole_read *read)
                           client->path[0] == '\0' ? "options.addresses" : client->path);
     }
     set_read(reader, read);
+    reader->period = (struct thole_period){0};
     reader->delivered_count = 0;
     reader->result = -EINPROGRESS;
     reader->state = READING_WAITING;
@@ -305,21 +362,48 @@ int thole_read_begin(struct thole *client, const struct thole_read *read)
     return begin(client, read);
 }
 
-int thole_view_begin(struct thole *client, const struct thole_read *read)
+int thole_read_period_begin(struct thole *client,
+                            const struct thole_read *read,
+                            const struct thole_period *period)
 {
     int result = thole_read_begin(client, read);
     if (result == 0) {
+        client->reader.period = *period;
+    }
+    return result;
+}
+
+uint64_t thole_record_time_ns(const struct thole *client)
+{
+    return client->reader.fetch.time_ns;
+}
+
+int thole_view_begin(struct thole *client,
+                     const struct thole_read *read,
+                     const struct thole_period *period)
+{
+    int result = begin(client, read);
+    if (result == 0) {
+        client->reader.period = *period;
         client->reader.ends_at_view = true;
     }
     return result;
 }
 
-void thole_view_continue(struct thole *client, const struct thole_read *read)
+struct thole_offsets thole_view_offsets(const struct thole *client)
+{
+    return client->reader.offsets;
+}
+
+void thole_view_continue(struct thole *client,
+                         const struct thole_read *read,
+                         const struct thole_period *period)
 {
     struct thole_reader *reader = &client->reader;
     ASSERT(reader->ends_at_view);
     ASSERT(thole_reading(client) == 0);
     set_read(reader, read);
+    reader->period = *period;
     reader->persists = read->follow;
     reader->fetch.config.follows = read->follow;
     begin_range(client);
@@ -386,16 +470,9 @@ static bool read_finished(const struct thole *client, uint64_t events_before)
     return client->reader.state == READING_NONE;
 }
 
-int thole_read(struct thole *client, const struct thole_read *read)
+static int await_read(struct thole *client)
 {
-    if (client->in_callback) {
-        return thole_fail(client, -EBUSY, "a callback must not call thole_read()");
-    }
-    int result = thole_read_begin(client, read);
-    if (result != 0) {
-        return result;
-    }
-    result = thole_run(client, read_finished, -1);
+    int result = thole_run(client, read_finished, -1);
     if (result != 0) {
         thole_read_stop(client);
         return result;
@@ -403,57 +480,32 @@ int thole_read(struct thole *client, const struct thole_read *read)
     return client->reader.result;
 }
 
-/* ---- Status ---- */
-
-static bool status_finished(const struct thole *client, uint64_t events_before)
-{
-    (void)events_before;
-    return client->survey.missing == 0;
-}
-
-static struct thole_node make_node(const struct client_node *node,
-                                   const struct survey_answer *answer)
-{
-    const struct wire_status_reply *status = &answer->status;
-    struct thole_node found = {
-        .id = node->id,
-        .reachable = answer->reachable,
-        .role = (enum thole_role)status->role,
-        .durable = status->durable,
-        .degraded = status->degraded,
-        .term = status->term,
-        .commit_index = status->commit_index,
-        .durable_index = status->durable_index,
-        .start_offset = status->start_offset,
-        .end_offset = status->end_offset,
-    };
-    nic_address_text(node->address, found.address);
-    return found;
-}
-
-int thole_status(struct thole *client, struct thole_status *status, int timeout_ms)
+int thole_read_period(struct thole *client,
+                      const struct thole_read *read,
+                      const struct thole_period *period)
 {
     if (client->in_callback) {
-        return thole_fail(client, -EBUSY, "a callback must not call thole_status()");
+        return thole_fail(client, -EBUSY, "a callback must not call thole_read()");
     }
-    struct survey *survey = &client->survey;
-    survey_begin(survey, clock_now_ns());
-    int result = thole_run_waiting(client, status_finished, timeout_ms);
-    survey_end(survey);
-    *status = (struct thole_status){.node_count = survey->node_count};
-    uint64_t leader_term = 0;
-    raft_set strays = log_identity_strays(client_log(client->core));
-    for (uint32_t i = 0; i < survey->node_count; i++) {
-        const struct survey_answer *answer = &survey->answers[survey->nodes[i].id];
-        status->nodes[i] = make_node(&survey->nodes[i], answer);
-        /* A replaced leader may not know that yet, so the highest term counts. */
-        bool leads = answer->reachable && answer->status.role == WIRE_LEADER &&
-                     (strays >> survey->nodes[i].id & 1) == 0;
-        if (leads && answer->status.term > leader_term) {
-            leader_term = answer->status.term;
-            status->leader = survey->nodes[i].id;
-            status->available = answer->status.accepts_proposals;
-        }
+    int result = thole_read_period_begin(client, read, period);
+    return result != 0 ? result : await_read(client);
+}
+
+int thole_read(struct thole *client, const struct thole_read *read)
+{
+    return thole_read_period(client, read, &(struct thole_period){0});
+}
+
+int thole_offset_at(struct thole *client, uint64_t time_ns, uint64_t *offset)
+{
+    if (client->in_callback) {
+        return thole_fail(client, -EBUSY, "a callback must not call thole_offset_at()");
     }
-    return result == -EINTR ? -EINTR : 0;
+    const struct thole_read read = {.from = THOLE_START, .linearizable = true};
+    int result = thole_view_begin(client, &read, &(struct thole_period){.since_ns = time_ns});
+    result = result != 0 ? result : await_read(client);
+    if (result == 0) {
+        *offset = client->reader.offsets.begin;
+    }
+    return result;
 }

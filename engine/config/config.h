@@ -51,6 +51,7 @@ enum config_key {
     CONFIG_KEY_SIZE,
     CONFIG_KEY_SEGMENT,
     CONFIG_KEY_RETENTION,
+    CONFIG_KEY_RETENTION_AGE,
     CONFIG_KEY_DURABILITY,
     CONFIG_KEY_WRITE_CACHE,
     CONFIG_KEY_ELECTION,
@@ -89,7 +90,8 @@ struct config {
     bool cache_protected; /* The disks' volatile caches survive a power cut. */
     uint64_t size_bytes;  /* Of one node's log file. */
     uint64_t segment_bytes;
-    uint64_t retention_bytes; /* 0: nothing is trimmed. */
+    uint64_t retention_bytes;  /* 0: no limit. */
+    uint64_t retention_age_ns; /* Likewise. */
     uint64_t election_min_ns;
     uint64_t election_max_ns;
     uint64_t heartbeat_ns;

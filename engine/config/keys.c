@@ -52,8 +52,13 @@ static const struct {
                             offsetof(struct config, segment_bytes), SEGMENT_BYTES_MIN,
                             SEGMENT_BYTES_MAX},
     [CONFIG_KEY_RETENTION] = {"retention", CONFIG_SECTION_STORAGE, VALUE_SIZE,
-                              UNITS_SIZE_FORM ", or 0 to trim nothing",
+                              UNITS_SIZE_FORM
+                              ", or 0 to trim nothing; `retention_age` takes an age",
                               offsetof(struct config, retention_bytes), 1, UINT64_MAX, true},
+    [CONFIG_KEY_RETENTION_AGE] = {"retention_age", CONFIG_SECTION_STORAGE, VALUE_DURATION,
+                                  "0, or a duration from 1s to 36500d, e.g. 7d",
+                                  offsetof(struct config, retention_age_ns), RETENTION_AGE_NS_MIN,
+                                  RETENTION_AGE_NS_MAX, true},
     [CONFIG_KEY_DURABILITY] = {"durability", CONFIG_SECTION_STORAGE, VALUE_DURABILITY,
                                "dsync or memory"},
     [CONFIG_KEY_WRITE_CACHE] = {"write_cache", CONFIG_SECTION_STORAGE, VALUE_PROTECTED,
@@ -87,6 +92,8 @@ _Static_assert(SCRUB_BYTES_PER_S_MIN == 64u << 10, "the form of `scrub` names it
 _Static_assert(SCRUB_BYTES_PER_S_MAX == 1ull << 40, "the form of `scrub` names it");
 _Static_assert(SCRUB_EVERY_NS_MIN == 10000000, "the form of `scrub_every` names it");
 _Static_assert(SCRUB_EVERY_NS_MAX / 3600000000000ull == 8760, "the form of `scrub_every` names it");
+_Static_assert(RETENTION_AGE_NS_MIN == 1000000000, "the form of `retention_age` names it");
+_Static_assert(RETENTION_AGE_NS_MAX / 86400000000000ull == 36500, "the same");
 _Static_assert(CONFIG_KEY_COUNT <= 32, "a set of keys is one 32-bit word");
 
 const char *config_section_name(enum config_section section)

@@ -8,7 +8,7 @@
 
 #include "engine/context/replica_counters.h"
 #include "engine/log/damaged_ranges.h"
-#include "engine/log/log.h"
+#include "engine/log/log_time.h"
 #include "engine/log/session.h"
 #include "engine/raft/raft.h"
 #include "engine/wire/outbox.h"
@@ -35,6 +35,7 @@ struct replica_context {
     uint32_t peer_count;
     uint64_t catchup_bytes_per_s; /* The limit for reading entries that other nodes need. */
     uint64_t now_ns;
+    struct log_time time;
     uint8_t leader;         /* RAFT_NO_NODE: unknown. */
     bool repairing;         /* The log is being repaired, so the core does not run yet. */
     uint64_t repair_term;   /* The term of this node meanwhile. */
@@ -59,6 +60,12 @@ static inline uint64_t replica_context_settled_position(const struct replica_con
 {
     return context->commit_position < context->durable_position ? context->commit_position
                                                                 : context->durable_position;
+}
+
+/* Whether this node, if it leads, knows the time for new entries. */
+static inline bool replica_context_has_time(const struct replica_context *context)
+{
+    return context->time.term == raft_term(context->raft);
 }
 
 /* The term that this node names to other nodes. */

@@ -30,6 +30,11 @@ struct extension_layout {
     uint64_t log_id;
 };
 
+struct retention_layout {
+    uint64_t bytes;
+    uint64_t age_ns;
+};
+
 uint32_t configuration_level(const struct raft_configuration *configuration)
 {
     return configuration->level == 0 ? LEVEL_FIRST : configuration->level;
@@ -57,7 +62,8 @@ void configuration_derive(const struct configuration *last,
     *next =
         (struct configuration){.core = *core,
                                .log_id = last->log_id != 0 ? last->log_id : core->members[0].store,
-                               .retention_bytes = last->retention_bytes};
+                               .retention_bytes = last->retention_bytes,
+                               .retention_age_ns = last->retention_age_ns};
     for (uint32_t i = 0; i < core->member_count; i++) {
         uint8_t id = core->members[i].id;
         configuration_set_address(next, id, configuration_address(last, id));
@@ -95,8 +101,10 @@ uint32_t configuration_encode(const struct configuration *configuration,
         at += (uint32_t)sizeof text_bytes + text_bytes;
     }
     if (level >= LEVEL_RETENTION) {
-        memcpy(bytes + at, &configuration->retention_bytes, sizeof configuration->retention_bytes);
-        at += sizeof configuration->retention_bytes;
+        const struct retention_layout retention = {configuration->retention_bytes,
+                                                   configuration->retention_age_ns};
+        memcpy(bytes + at, &retention, sizeof retention);
+        at += sizeof retention;
     }
     ASSERT(at <= CONFIGURATION_BYTES_MAX);
     return at;
@@ -164,12 +172,16 @@ configuration_decode(const uint8_t *bytes, uint32_t count, struct configuration 
     if (configuration_level(&configuration->core) < LEVEL_RETENTION) {
         return at;
     }
-    if (count - at < sizeof configuration->retention_bytes) {
+    struct retention_layout retention;
+    if (count - at < sizeof retention) {
         return 0;
     }
-    memcpy(&configuration->retention_bytes, bytes + at, sizeof configuration->retention_bytes);
-    at += sizeof configuration->retention_bytes;
-    return configuration->retention_bytes <= INT64_MAX ? at : 0; /* Frames hold no larger one. */
+    memcpy(&retention, bytes + at, sizeof retention);
+    at += sizeof retention;
+    configuration->retention_bytes = retention.bytes;
+    configuration->retention_age_ns = retention.age_ns;
+    return (retention.bytes | retention.age_ns) <= INT64_MAX ? at
+                                                             : 0; /* Frames hold no larger one. */
 }
 
 bool configuration_read(const uint8_t *entry, struct configuration *configuration)

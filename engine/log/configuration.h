@@ -17,14 +17,15 @@
 /* Below LEVEL_MEMBERS there is only the fixed part. */
 #define CONFIGURATION_FIXED_BYTES (32u + NODES_MAX * 16u)
 #define CONFIGURATION_BYTES_MAX                                                                    \
-    (CONFIGURATION_FIXED_BYTES + 24u + NODES_MAX * (2u + MEMBER_ADDRESS_BYTES))
+    (CONFIGURATION_FIXED_BYTES + 32u + NODES_MAX * (2u + MEMBER_ADDRESS_BYTES))
 
 struct configuration {
     struct raft_configuration core;
     /* Distinguishes the logs that had one cluster id: the store id of the first member in the log's
      * first entry. It stays when that member is removed. */
     uint64_t log_id;
-    uint64_t retention_bytes; /* From LEVEL_RETENTION on; 0: nothing is trimmed. */
+    uint64_t retention_bytes;  /* From LEVEL_RETENTION on; 0: no limit. */
+    uint64_t retention_age_ns; /* Likewise. */
     /* HOST:PORT as typed, by slot in core.members; "": none, as below LEVEL_MEMBERS. */
     char addresses[NODES_MAX][MEMBER_ADDRESS_BYTES];
 };

@@ -54,6 +54,7 @@ void log_begin(struct log *log, const struct log_start *start, struct log_disk d
     log->end_position = start->position;
     log->next_offset = start->offset;
     log->last_time_ns = 0;
+    log->last_wall_ns = 0;
     log->known_index = start->last.index + 1;
     log->resident_position = start->position;
 }
@@ -86,8 +87,10 @@ static void index_entry(struct log *log, const struct entry_header *header)
         cursor->position <= header->position) {
         return;
     }
-    *cursor = (struct log_cursor){
-        .position = header->position, .index = header->index, .first_offset = header->first_offset};
+    *cursor = (struct log_cursor){.position = header->position,
+                                  .index = header->index,
+                                  .first_offset = header->first_offset,
+                                  .time_ns = header->time_ns};
 }
 
 void log_append(struct log *log, const struct entry_header *header, bool resident)
@@ -111,6 +114,7 @@ void log_append(struct log *log, const struct entry_header *header, bool residen
     log->end_position += (uint64_t)header->pages * PAGE_BYTES;
     log->next_offset += header->record_count;
     log->last_time_ns = header->leader_time_ns;
+    log->last_wall_ns = header->time_ns;
     if (resident) {
         /* The next slot was last used a whole ring ago, and has left the CPU's caches. */
         mem_prefetch_page(log_slot(log, log->end_position));
@@ -223,10 +227,12 @@ static const struct log_cursor *stride_cursor(const struct log *log, uint64_t st
     return is_valid ? cursor : NULL;
 }
 
+enum cursor_key { BY_INDEX, BY_OFFSET, BY_TIME };
+
 /* The last indexed entry whose key is at or below `key`. An entry begins in every stride between
  * start and end, because no entry is longer than a stride. Only the first stride may have none,
  * because its entries may be trimmed. */
-static struct log_cursor find_cursor(const struct log *log, uint64_t key, bool by_offset)
+static struct log_cursor find_cursor(const struct log *log, uint64_t key, enum cursor_key by)
 {
     struct log_cursor found = start_cursor(log);
     uint64_t low = log->start.position / log->stride_bytes;
@@ -234,9 +240,10 @@ static struct log_cursor find_cursor(const struct log *log, uint64_t key, bool b
     while (low <= high) {
         uint64_t middle = low + (high - low) / 2;
         const struct log_cursor *cursor = stride_cursor(log, middle);
-        uint64_t found_key = cursor == NULL ? UINT64_MAX
-                             : by_offset    ? cursor->first_offset
-                                            : cursor->index;
+        uint64_t found_key = cursor == NULL    ? UINT64_MAX
+                             : by == BY_TIME   ? cursor->time_ns
+                             : by == BY_OFFSET ? cursor->first_offset
+                                               : cursor->index;
         if (cursor == NULL && middle == log->start.position / log->stride_bytes) {
             found_key = 0;
         }
@@ -254,12 +261,18 @@ static struct log_cursor find_cursor(const struct log *log, uint64_t key, bool b
 
 struct log_cursor log_find_index(const struct log *log, uint64_t index)
 {
-    return find_cursor(log, index, false);
+    return find_cursor(log, index, BY_INDEX);
 }
 
 struct log_cursor log_find_offset(const struct log *log, uint64_t offset)
 {
-    return find_cursor(log, offset, true);
+    return find_cursor(log, offset, BY_OFFSET);
+}
+
+struct log_cursor log_find_time(const struct log *log, uint64_t time_ns)
+{
+    ASSERT(time_ns <= TIME_NS_MAX);
+    return find_cursor(log, time_ns, BY_TIME);
 }
 
 struct log_cursor log_find_position(const struct log *log, uint64_t position)

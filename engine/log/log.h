@@ -37,6 +37,7 @@ struct log_cursor {
     uint64_t position;
     uint64_t index;
     uint64_t first_offset;
+    uint64_t time_ns; /* 0: it has none, or the cursor is the log's start. */
 };
 
 struct log {
@@ -51,7 +52,8 @@ struct log {
     struct entry_id last;       /* The last entry. */
     uint64_t end_position;      /* Where it ends. */
     uint64_t next_offset;       /* Of the next client record. */
-    uint64_t last_time_ns;      /* Leader time of the last entry, which never decreases. */
+    uint64_t last_time_ns;      /* leader_time_ns of the entry that was appended last, ... */
+    uint64_t last_wall_ns;      /* ... and its time_ns. A truncation keeps both. */
     uint64_t known_index;       /* `entries` has all entries from this one on. */
     uint64_t resident_position; /* The ring has all bytes from this position on. */
 };
@@ -105,6 +107,9 @@ MUST_USE bool log_end_at(const struct log *log, uint64_t index, struct log_end *
 /* The last indexed entry at or before an index or an offset, or else the log's start. */
 struct log_cursor log_find_index(const struct log *log, uint64_t index);
 struct log_cursor log_find_offset(const struct log *log, uint64_t offset);
+
+/* The last indexed entry that has no time or one up to `time_ns`, or else the log's start. */
+struct log_cursor log_find_time(const struct log *log, uint64_t time_ns);
 
 /* The last indexed entry that begins at or before a position, or else the log's start. */
 struct log_cursor log_find_position(const struct log *log, uint64_t position);

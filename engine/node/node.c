@@ -43,6 +43,13 @@ static uint32_t task_poll(void *context, uint64_t now_ns)
     return work;
 }
 
+/* The loop's time stood still while the log was opened. */
+static int64_t wall_offset_ns(void *context)
+{
+    const struct node *node = context;
+    return clock_wall_offset_ns() + (int64_t)node->loop.clocks[0].stopped_ns;
+}
+
 static bool task_is_working(const void *context)
 {
     const struct node *node = context;
@@ -99,6 +106,7 @@ static void fill_replica_config(const struct node_config *config, struct replica
         .disk_stall_ns = cluster->disk_stall_ns,
         .log_memory_bytes = NODE_LOG_MEMORY_BYTES,
         .retention_bytes = cluster->retention_bytes,
+        .retention_age_ns = cluster->retention_age_ns,
         .seed = config->seed,
         .accept = config->accept,
     };
@@ -256,6 +264,7 @@ void node_run(struct node *node)
     replica.facts = node->facts;
     replica.fact_count = node->fact_count;
     replica.more_items = open_stats(node);
+    replica.wall_clock = (struct replica_wall_clock){wall_offset_ns, node};
     node->replica = replica_create(&node->mem, &replica, node->keyed.nic, node->disk);
     if (node->config.verbose) {
         mem_print(&node->mem, node->out);

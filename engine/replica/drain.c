@@ -33,6 +33,7 @@ static void send_ack(struct replica *r, const struct raft_message *message)
     /* A deposed leader learns the term from this ACK. The stream's part is for the leader alone. */
     if (message->to == raft_leader(r->raft)) {
         stream_in_fill_ack(&r->in, &r->context, &frame.ack);
+        frame.clock_ns = replica_clock_to_send(r);
     }
     send_frame(r, &frame);
     r->counters.acks_sent++;
@@ -59,6 +60,9 @@ static void send_message(struct replica *r, const struct raft_message *message)
     frame.message = *message;
     bool reply = message->kind == RAFT_PRE_VOTE_REPLY || message->kind == RAFT_VOTE_REPLY;
     frame.header.to_incarnation = reply ? replica_peer_incarnation(r, message->to) : 0;
+    if (message->kind == RAFT_VOTE_REPLY && message->vote_reply.granted) {
+        frame.clock_ns = replica_clock_to_send(r);
+    }
     send_frame(r, &frame);
 }
 

@@ -46,6 +46,7 @@ uint32_t replica_poll(struct replica *r, uint64_t now_ns)
         return replica_repair_poll(r); /* With a damaged log there is no core to step. */
     }
     r->working = false;
+    replica_clocks_poll(r);
     replica_stages_poll(r, replica_queued_index(r));
     const struct received received = replica_receive(r);
     if (UNLIKELY(received.has_other)) {
@@ -213,6 +214,7 @@ static uint32_t full_iteration(struct replica *r, uint32_t work)
 {
     require_full_iteration(r);
     replica_follow_retention(r);
+    replica_expire(r);
 
     /* Step: what the disk has completed, health, a leader's snapshot, new entries, the time. */
     work += replica_collect(r);

@@ -25,6 +25,7 @@ static void receive_ack(struct replica *r, const struct wire_frame *frame)
     if (UNLIKELY(replication.behind)) {
         replica_snapshot_request(r, from);
     }
+    replica_clock_receive(r, frame);
     stream_out_ack(&r->outs[slot], &r->context, &frame->ack);
     replica_stage_ended(r, STAGE_FOLLOWER_DURABLE, frame->ack.durable_index);
 }
@@ -120,6 +121,7 @@ static void receive_from_node(struct replica *r,
         break;
     default:
         ASSERT(frame->header.kind <= WIRE_TIMEOUT_NOW);
+        replica_clock_receive(r, frame);
         step_message(r, &frame->message);
     }
 }

@@ -4,7 +4,8 @@
  * replica_poll() does all work: it receives frames, collects completions of the disk, proposes
  * entries, runs the timers and executes what is due. It is a plain step function, so one thread can
  * run one replica in production, three in `thole demo`, and a simulated cluster in a test. A
- * replica must not know which port or disk it has; it knows the time only from its argument.
+ * replica must not know which port or disk it has; it knows the time only from its argument, and
+ * from its `wall_clock`.
  */
 #ifndef ENGINE_REPLICA_REPLICA_H
 #define ENGINE_REPLICA_REPLICA_H
@@ -43,6 +44,14 @@ struct replica_more_items {
     void *context;
 };
 
+/* `offset_ns` returns the wall clock minus the clock of replica_poll(). A replica calls it once in
+ * a heartbeat interval. NULL: it reads the machine's wall clock, and a pause since the start of the
+ * iteration makes that seem ahead. */
+struct replica_wall_clock {
+    int64_t (*offset_ns)(void *context);
+    void *context;
+};
+
 struct replica_config {
     uint64_t cluster;
     uint16_t group;
@@ -61,12 +70,14 @@ struct replica_config {
     uint64_t disk_stall_ns;       /* A leader steps down if a disk request takes longer. */
     uint64_t log_memory_bytes;    /* A power of two from LOG_MEMORY_MIN to LOG_MEMORY_MAX. */
     uint64_t retention_bytes;     /* Of the node's file; see retention_setting.c. */
+    uint64_t retention_age_ns;    /* Likewise. */
     uint64_t session_idle_ns;     /* 0: SESSION_IDLE_NS. Tests shorten it. */
     uint64_t checkpoint_every_bytes; /* 0: as limits.h says. Tests shorten it. */
     uint64_t seed;
     const struct wire_item *facts; /* About the port, for STATS; borrowed. */
     uint32_t fact_count;           /* Up to REPLICA_PORT_FACTS_MAX. */
     struct replica_more_items more_items;
+    struct replica_wall_clock wall_clock;
     enum wal_accept accept; /* Which damaged logs to open, and with what loss. */
     uint32_t level_newest;  /* 0: LEVEL_NEWEST. Tests simulate an older version with less. */
 };

@@ -96,16 +96,15 @@ bool batcher_is_ripe(const struct batcher *batcher, const struct replica_context
            uncommitted_count(context) < (is_half_full ? UNCOMMITTED_MAX : UNCOMMITTED_MIN);
 }
 
-/* Whether the smallest log among the voters has no room for a client entry beside the reserve. */
-static bool is_out_of_space(const struct batcher *batcher, const struct replica_context *context)
+bool batcher_has_space(const struct batcher *batcher, const struct replica_context *context)
 {
     uint64_t end = context->log->end_position + ENTRY_BYTES_MAX;
-    return end + batcher->limits.reserve_bytes > batcher->limits.space_position;
+    return end + batcher->limits.reserve_bytes <= batcher->limits.space_position;
 }
 
 bool batcher_is_full(const struct batcher *batcher, const struct replica_context *context)
 {
-    return is_out_of_space(batcher, context) && !batcher->limits.trims;
+    return !batcher_has_space(batcher, context) && !batcher->limits.trims;
 }
 
 enum wire_status batcher_check_space(const struct batcher *batcher,
@@ -115,7 +114,7 @@ enum wire_status batcher_check_space(const struct batcher *batcher,
         return WIRE_FULL;
     }
     /* Busy: a trim will make room. */
-    return is_out_of_space(batcher, context) ? WIRE_BUSY : WIRE_OK;
+    return batcher_has_space(batcher, context) ? WIRE_OK : WIRE_BUSY;
 }
 
 enum wire_status batcher_open_entry(struct batcher *batcher, const struct replica_context *context)
@@ -125,6 +124,9 @@ enum wire_status batcher_open_entry(struct batcher *batcher, const struct replic
     enum wire_status room = batcher_check_space(batcher, context);
     if (room != WIRE_OK) {
         return room;
+    }
+    if (UNLIKELY(batcher->limits.needs_time && !replica_context_has_time(context))) {
+        return WIRE_BUSY;
     }
     if (end + LOG_RESERVE_BYTES > context->reusable_position + log->ring_bytes) {
         return WIRE_BUSY;
@@ -498,16 +500,24 @@ static struct entry_header next_header(const struct replica_context *context)
     const struct log *log = context->log;
     struct entry_id last = raft_last(context->raft);
     ASSERT(last.index == log->last.index);
-    return (struct entry_header){
+    struct entry_header header = {
         .cluster = context->header.cluster,
         .term = raft_term(context->raft),
         .index = last.index + 1,
         .previous_term = last.term,
         .position = log->end_position,
         .first_offset = log->next_offset,
-        .leader_time_ns = context->now_ns > log->last_time_ns ? context->now_ns : log->last_time_ns,
+        .leader_time_ns = log->last_time_ns,
         .commit_index = raft_commit_index(context->raft),
+        .time_ns = log->last_wall_ns,
     };
+    if (replica_context_has_time(context)) {
+        header.time_ns = log_time_next(&context->time, log, context->now_ns);
+        header.leader_time_ns = context->time.retention_ns;
+    } else if (header.time_ns == 0 && context->now_ns > log->last_time_ns) {
+        header.leader_time_ns = context->now_ns;
+    }
+    return header;
 }
 
 const uint8_t *batcher_seal(struct batcher *batcher, const struct replica_context *context)

@@ -54,8 +54,9 @@ struct batcher_limits {
     uint64_t member_ring_bytes;
     /* Where entries that batcher_create() makes must end, at the latest, in this node's log. */
     uint64_t create_position;
-    uint32_t level; /* The feature level in force. */
-    bool trims;     /* The leader has a retention, so a trim makes room in a full log. */
+    uint32_t level;  /* The feature level in force. */
+    bool trims;      /* The leader has a retention, so a trim makes room in a full log. */
+    bool needs_time; /* The feature level gives each record a time. */
 };
 
 struct batcher {
@@ -117,6 +118,9 @@ static inline bool batcher_is_open(const struct batcher *batcher)
 /* Whether a leader must refuse client entries as WIRE_FULL: the log has no room, and no trim will
  * make any. */
 bool batcher_is_full(const struct batcher *batcher, const struct replica_context *context);
+
+/* Whether the smallest log among the voters has room for a client entry beside the reserve. */
+bool batcher_has_space(const struct batcher *batcher, const struct replica_context *context);
 
 /* Seal the open entry. Returns its bytes, which the caller must propose to the core. */
 const uint8_t *batcher_seal(struct batcher *batcher, const struct replica_context *context);

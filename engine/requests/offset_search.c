@@ -3,6 +3,8 @@
 
 #include <stddef.h>
 
+__extension__ typedef unsigned __int128 uint128;
+
 static uint64_t page_below(uint64_t position)
 {
     return position & ~(uint64_t)(PAGE_BYTES - 1);
@@ -46,16 +48,32 @@ static uint64_t behind_gap(const struct offset_search *search)
 /* How far behind `low` the record begins if all records between the bounds have one size. */
 static uint64_t estimate_bytes(const struct offset_search *search)
 {
-    __extension__ typedef unsigned __int128 uint128;
     uint128 product = (uint128)(search->high.position - search->low.position) *
                       (search->offset - search->low.offset);
     return (uint64_t)(product / (search->high.offset - search->low.offset));
 }
 
+/* The same for a time, if the log has grown evenly. A header never shows that its entry is the
+ * first with a time, so the estimate keeps a distance from both bounds, which then enclose that
+ * entry. */
+static uint64_t estimate_time_bytes(const struct offset_search *search)
+{
+    _Static_assert(READ_FIRST_BYTES >= 2 * ENTRY_BYTES_MAX, "the bounds leave room for that");
+    uint64_t all_bytes = search->high.position - search->low.position;
+    if (search->low_time_ns == 0 || search->high_time_ns < search->time_ns) {
+        return all_bytes / 2;
+    }
+    uint64_t bytes = (uint64_t)((uint128)all_bytes * (search->time_ns - search->low_time_ns) /
+                                (search->high_time_ns - search->low_time_ns));
+    bytes = bytes > ENTRY_BYTES_MAX ? bytes : ENTRY_BYTES_MAX;
+    return bytes < all_bytes - ENTRY_BYTES_MAX ? bytes : all_bytes - ENTRY_BYTES_MAX;
+}
+
 bool offset_search_next(struct offset_search *search)
 {
-    ASSERT(search->low.offset <= search->offset);
-    ASSERT(search->offset < search->high.offset);
+    bool by_time = search->time_ns != 0;
+    ASSERT(by_time ? search->low_time_ns < search->time_ns : search->low.offset <= search->offset);
+    ASSERT(by_time || search->offset < search->high.offset);
     if (search->probe_position < search->mark_position) {
         return true; /* The header of the entry that the last page belongs to. */
     }
@@ -67,7 +85,7 @@ bool offset_search_next(struct offset_search *search)
         if (search->high.position <= search->low.position + READ_FIRST_BYTES) {
             return false;
         }
-        uint64_t bytes = estimate_bytes(search);
+        uint64_t bytes = by_time ? estimate_time_bytes(search) : estimate_bytes(search);
         if (search->may_estimate && bytes < ENTRY_BYTES_MAX) {
             return false;
         }
@@ -98,10 +116,13 @@ static void narrow(struct offset_search *search, const struct entry_header *head
     const struct log_point begin = {header->position, header->first_offset};
     const struct log_point end = {begin.position + (uint64_t)header->pages * PAGE_BYTES,
                                   begin.offset + header->record_count};
-    if (search->offset < begin.offset) {
+    bool by_time = search->time_ns != 0;
+    if (by_time ? header->time_ns >= search->time_ns : search->offset < begin.offset) {
         search->high = begin;
-    } else if (search->offset >= end.offset) {
+        search->high_time_ns = header->time_ns;
+    } else if (by_time || search->offset >= end.offset) {
         search->low = end;
+        search->low_time_ns = header->time_ns;
     } else {
         search->low = begin;
         search->high = end;

@@ -3,7 +3,7 @@
  * The mark of any page says where its entry begins, and the header there has the entry's offsets.
  * The search interpolates between two bounds, which takes a few steps if the records have similar
  * sizes. After that every other step bisects, so no log takes more than logarithmic time. It needs
- * no index, and it steps over damaged pages.
+ * no index, and it steps over damaged pages. It finds the first entry with a time in the same way.
  *
  * Invariant: `low` is the beginning of an entry at or before the one with the record.
  *
@@ -29,6 +29,11 @@ struct offset_search {
     struct log_point low;
     struct log_point high; /* The entry with the record begins below it. */
     bool may_estimate;     /* End as soon as the record is probably near `low`. */
+    /* If not 0, this replaces `offset`: the entries below `low` have earlier times, and those from
+     * `high` on do not. The times at the bounds only guide the search; 0: unknown. */
+    uint64_t time_ns;
+    uint64_t low_time_ns;
+    uint64_t high_time_ns;
 
     uint64_t probe_position; /* The page to read next. */
     uint64_t mark_position;  /* The page whose mark led to that one, or else the same. */

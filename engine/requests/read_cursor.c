@@ -3,8 +3,9 @@
 
 #include <string.h>
 
-/* A header and the shortest piece of a record. */
-#define PIECE_BYTES_MIN (RECORD_HEADER_BYTES + 8u)
+/* A header, a time and the shortest piece of a record. */
+#define PIECE_BYTES_MIN (RECORD_HEADER_BYTES + 16u)
+_Static_assert(PIECE_BYTES_MIN == WIRE_STREAM_PADDING_BYTES, "less than that is padding");
 
 /* One call of read_cursor_pack(). */
 struct walk {
@@ -81,11 +82,49 @@ static struct offset_search bounded_search(const struct read_cursor *cursor,
     return search;
 }
 
+/* The same for a time. Entries in memory need no search. */
+static struct offset_search time_search(const struct read_cursor *cursor,
+                                        const struct replica_context *context)
+{
+    const struct log *log = context->log;
+    struct log_cursor indexed = log_find_time(log, cursor->time_ns - 1);
+    uint64_t settled = replica_context_settled_position(context);
+    struct offset_search search = {
+        .time_ns = cursor->time_ns,
+        .low = {indexed.position, indexed.first_offset},
+        .low_time_ns = indexed.time_ns,
+        .high.position = settled < log->resident_position ? settled : log->resident_position,
+    };
+    if (log_next_cursor(log, indexed.position, &indexed) &&
+        indexed.position < search.high.position) {
+        search.high.position = indexed.position;
+        search.high_time_ns = indexed.time_ns;
+    }
+    search.low = cursor->entry.position > search.low.position ? cursor->entry : search.low;
+    return search;
+}
+
+static bool run_search(struct walk *walk, struct offset_search *search)
+{
+    if (search->low.position == walk->cursor->damaged_position) {
+        offset_search_skip_low(search);
+    }
+    if (!offset_search_next(search)) {
+        return seek_to(walk->cursor, search->low);
+    }
+    struct read_search *started = walk->may_load ? read_cache_search(walk->cache, search) : NULL;
+    return started == NULL ? stop(walk, READ_STOP_CACHE) : await(walk, &started->io);
+}
+
 /* Move the cursor near its record. */
 static bool seek(struct walk *walk)
 {
     struct read_cursor *cursor = walk->cursor;
     const struct log *log = walk->context->log;
+    if (UNLIKELY(cursor->time_ns != 0)) {
+        struct offset_search search = time_search(cursor, walk->context);
+        return run_search(walk, &search);
+    }
     uint64_t index = log_index_of_offset(log, cursor->offset);
     if (index != 0) {
         const struct log_entry *entry = log_entry(log, index);
@@ -95,14 +134,7 @@ static bool seek(struct walk *walk)
     if (read_cache_narrow(walk->cache, log, &search)) {
         return seek_to(cursor, search.low);
     }
-    if (search.low.position == cursor->damaged_position) {
-        offset_search_skip_low(&search);
-    }
-    if (!offset_search_next(&search)) {
-        return seek_to(cursor, search.low);
-    }
-    struct read_search *started = walk->may_load ? read_cache_search(walk->cache, &search) : NULL;
-    return started == NULL ? stop(walk, READ_STOP_CACHE) : await(walk, &started->io);
+    return run_search(walk, &search);
 }
 
 /* Get the bytes of the cursor's entry. */
@@ -182,6 +214,10 @@ static bool find_entry(struct walk *walk)
 {
     struct read_cursor *cursor = walk->cursor;
     while ((cursor->is_near || seek(walk)) && fetch(walk)) {
+        bool by_time = cursor->time_ns != 0;
+        if (by_time && cursor->entry.position >= walk->context->commit_position) {
+            return true;
+        }
         if (!is_expected(cursor, walk->entry)) {
             note_damage(walk);
             if (cursor->damaged_position == cursor->entry.position) {
@@ -192,7 +228,8 @@ static bool find_entry(struct walk *walk)
             continue;
         }
         const struct entry_header *header = entry_header_of(walk->entry);
-        if (cursor->offset >= header->first_offset + header->record_count) {
+        if (by_time ? header->time_ns < cursor->time_ns
+                    : cursor->offset >= header->first_offset + header->record_count) {
             cursor->walked_bytes += (uint32_t)header->pages * PAGE_BYTES;
             cursor->is_near = cursor->walked_bytes <= READ_BLOCK_BYTES;
             pass_entry(walk);
@@ -223,6 +260,26 @@ resume(struct read_cursor *cursor, const struct read_cache *cache, const struct 
     }
 }
 
+enum read_stop read_cursor_find_time(struct read_cursor *cursor,
+                                     struct read_cache *cache,
+                                     const struct replica_context *context,
+                                     bool may_load)
+{
+    ASSERT(cursor->time_ns != 0);
+    resume(cursor, cache, context->log);
+    struct walk walk = {.cursor = cursor, .cache = cache, .context = context, .may_load = may_load};
+    uint64_t end_offset = context->committed_offset;
+    if (cursor->time_ns > context->log->last_wall_ns) {
+        cursor->offset = end_offset;
+    } else if (find_entry(&walk)) {
+        cursor->offset = cursor->entry.offset < end_offset ? cursor->entry.offset : end_offset;
+    } else {
+        return walk.stop;
+    }
+    cursor->time_ns = 0;
+    return READ_STOP_FRAME;
+}
+
 /* ---- Packing ---- */
 
 /* Pass the records of a new entry that come before the cursor's. */
@@ -250,18 +307,26 @@ pack_record(struct read_cursor *cursor, const uint8_t *entry, struct read_packin
     uint32_t skip = cursor->skip < record.bytes ? cursor->skip : record.bytes;
     uint32_t room = packing->bytes_max - packing->bytes;
     record.bytes -= skip;
-    if (record_body_bytes(record.bytes) > room) {
-        if (packing->is_streamed ? room < PIECE_BYTES_MIN : packing->record_count > 0) {
+    uint64_t time_ns = packing->is_streamed ? entry_header_of(entry)->time_ns : 0;
+    record.reserved[0] = time_ns != packing->time_ns;
+    uint32_t time_bytes = wire_time_bytes(&record);
+    if (time_bytes + record_body_bytes(record.bytes) > room) {
+        if (packing->is_streamed ? room <= RECORD_HEADER_BYTES + time_bytes
+                                 : packing->record_count > 0) {
             return false;
         }
-        record.bytes = room - RECORD_HEADER_BYTES;
+        record.bytes = room - RECORD_HEADER_BYTES - time_bytes;
         packing->partial = true;
     }
     uint8_t *to = packing->payload + packing->bytes;
-    uint32_t bytes = record_body_bytes(record.bytes);
+    uint32_t bytes = time_bytes + record_body_bytes(record.bytes);
     memset(to + bytes - sizeof(uint64_t), 0, sizeof(uint64_t)); /* The padding. */
     memcpy(to, &record, sizeof record);
-    entry_body_read(entry, payload_offset + skip, to + sizeof record, record.bytes);
+    if (time_bytes != 0) {
+        memcpy(to + sizeof record, &time_ns, sizeof time_ns);
+        packing->time_ns = time_ns;
+    }
+    entry_body_read(entry, payload_offset + skip, to + sizeof record + time_bytes, record.bytes);
     packing->bytes += bytes;
     packing->record_count++;
     if (packing->partial) {

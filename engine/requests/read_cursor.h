@@ -17,6 +17,7 @@ struct read_cursor {
     uint64_t offset;     /* Of the next record. */
     uint64_t end_offset; /* The range ends before this record. */
     uint32_t skip;       /* The bytes of the next record's payload that are done. */
+    uint64_t time_ns;    /* Not 0: read_cursor_find_time() has yet to find `offset`. */
 
     bool is_near;              /* `entry` is near the record; otherwise it is only a lower bound. */
     struct log_point entry;    /* An entry at or before the one with the record. */
@@ -47,10 +48,18 @@ struct read_packing {
     uint32_t bytes;
     uint32_t record_count;
     uint64_t term;
+    uint64_t time_ns; /* Of the last record of a stream. */
     bool partial;
 };
 
 struct read_cursor read_cursor_at(uint64_t offset, uint32_t skip, uint64_t end_offset);
+
+/* Move to the first committed record that has at least cursor->time_ns, or to the committed end.
+ * Returns READ_STOP_FRAME when the cursor is there. */
+enum read_stop read_cursor_find_time(struct read_cursor *cursor,
+                                     struct read_cache *cache,
+                                     const struct replica_context *context,
+                                     bool may_load);
 
 /* Pack records of one term and move behind them. The next record must be in the range, committed
  * and not trimmed. The packing may have records whatever the result is; with READ_STOP_FRAME it has

@@ -62,6 +62,15 @@ enum read_stop reader_send_records(struct reader *reader,
                                    struct active_read *read,
                                    bool may_load)
 {
+    if (UNLIKELY(read->cursor.time_ns != 0)) {
+        enum read_stop stop =
+            read_cursor_find_time(&read->cursor, &reader->cache, context, may_load);
+        if (stop == READ_STOP_FRAME) {
+            reader_send_status(context, read, WIRE_OK);
+            read->number++;
+        }
+        return stop;
+    }
     struct wire_frame frame = reply_of(context, read);
     struct read_packing packing = {
         /* The payload of a queued frame must not change: each place in the outbox has a buffer. */
@@ -108,13 +117,18 @@ static uint32_t frame_bytes_for(const struct replica_context *context, uint32_t 
 static struct active_read single_of(const struct replica_context *context,
                                     const struct read_request *request)
 {
-    return (struct active_read){
+    struct active_read read = {
         .kind = READ_SINGLE,
         .client = request->client,
         .cursor = read_cursor_at(request->read.offset, request->read.skip, UINT64_MAX),
         .frame_bytes = frame_bytes_for(context, request->read.frame_bytes),
         .credit_end = 1,
     };
+    if (request->read.by_time) {
+        read.cursor.time_ns = request->read.offset;
+        read.cursor.offset = context->log->start.offset;
+    }
+    return read;
 }
 
 void reader_refuse(const struct replica_context *context,

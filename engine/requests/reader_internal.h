@@ -10,7 +10,7 @@ void reader_send_status(const struct replica_context *context,
                         enum wire_status status);
 
 /* Send the next frame of a read whose next record is committed and not trimmed, if the cursor gets
- * a record. */
+ * a record. A read by time gets its offset instead. */
 enum read_stop reader_send_records(struct reader *reader,
                                    const struct replica_context *context,
                                    struct active_read *read,

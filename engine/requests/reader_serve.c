@@ -109,6 +109,9 @@ static uint32_t take_turn(struct reader *reader,
         end_with(reader, context, read, WIRE_BUSY);
         return READ_TURN_FRAMES_MIN;
     }
+    if (UNLIKELY(read->cursor.time_ns != 0)) {
+        read->cursor.offset = context->log->start.offset; /* A trim does not end its search. */
+    }
     if (read->cursor.offset < context->log->start.offset) {
         end_with(reader, context, read, WIRE_TRIMMED);
         return READ_TURN_FRAMES_MIN;

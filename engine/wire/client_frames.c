@@ -15,7 +15,7 @@ _Static_assert((READ_PARTIAL | READ_STREAMED) == 3, "the flags of a read reply")
 _Static_assert((READ_LINEARIZABLE | READ_WAITS) == 3, "the flags of a read");
 
 /* Read the record at `*at`, and advance `*at` behind it. Returns false if it does not fit or has an
- * invalid field. The caller checks sequence and session. */
+ * invalid field. The caller checks sequence, session, and whether it may have a time. */
 static bool record_next(const uint8_t *records,
                         uint32_t records_bytes,
                         uint32_t *at,
@@ -27,11 +27,11 @@ static bool record_next(const uint8_t *records,
     }
     memcpy(record, records + *at, sizeof *record);
     if (record->bytes > RECORD_BYTES_MAX || record->kind != RECORD_APPEND ||
-        (record->reserved[0] | record->reserved[1] | record->reserved[2]) != 0) {
+        record->reserved[0] > 1 || (record->reserved[1] | record->reserved[2]) != 0) {
         return false;
     }
-    uint32_t whole_bytes = record_body_bytes(record->bytes);
-    uint32_t used_bytes = RECORD_HEADER_BYTES + record->bytes;
+    uint32_t whole_bytes = wire_time_bytes(record) + record_body_bytes(record->bytes);
+    uint32_t used_bytes = RECORD_HEADER_BYTES + wire_time_bytes(record) + record->bytes;
     if (rest_bytes < whole_bytes ||
         !wire_all_zero(records + *at + used_bytes, whole_bytes - used_bytes)) {
         return false;
@@ -40,18 +40,20 @@ static bool record_next(const uint8_t *records,
     return true;
 }
 
-/* Whether `count` valid records fill the bytes, but for up to `padding_max` zeros. Those of a
+/* Whether `count` valid records fill the bytes. A stream may have times and padding. Those of a
  * request also have its session and consecutive sequence numbers. */
 static bool records_fill(const uint8_t *records,
                          uint32_t records_bytes,
                          uint32_t count,
                          const struct wire_request *request,
-                         uint32_t padding_max)
+                         bool is_streamed)
 {
+    uint32_t padding_max = is_streamed && count > 0 ? WIRE_STREAM_PADDING_BYTES - 1 : 0;
     uint32_t at = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct record_header record;
         if (!record_next(records, records_bytes, &at, &record) ||
+            (!is_streamed && wire_time_bytes(&record) != 0) ||
             (request != NULL && (record.session != request->session ||
                                  record.sequence != request->first_sequence + i))) {
             return false;
@@ -67,7 +69,7 @@ bool wire_records_check(const uint8_t *records,
 {
     ASSERT(request->record_count >= 1);
     ASSERT(request->record_count <= REQUEST_RECORDS_MAX);
-    return records_fill(records, records_bytes, request->record_count, request, 0);
+    return records_fill(records, records_bytes, request->record_count, request, false);
 }
 
 /* A fragmented request is one record, unless it is pipelined. All fragments but the last have the
@@ -161,8 +163,9 @@ static enum wire_reason reply_decode(const struct head_layout *head, struct wire
 static enum wire_reason read_decode(const struct head_layout *head, struct wire_frame *out)
 {
     const struct read_layout *fixed = &head->read;
-    if (fixed->flags > (READ_LINEARIZABLE | READ_WAITS) || fixed->reserved != 0 ||
-        fixed->offset >= NUMBER_LIMIT || fixed->skip > RECORD_BYTES_MAX) {
+    bool by_time = fixed->flags == READ_BY_TIME; /* It excludes the other flags. */
+    if (fixed->flags > READ_BY_TIME || (by_time && (fixed->offset == 0 || fixed->skip != 0)) ||
+        fixed->reserved != 0 || fixed->offset >= NUMBER_LIMIT || fixed->skip > RECORD_BYTES_MAX) {
         return WIRE_DROP_bad_field;
     }
     if (fixed->frame_bytes != 0 &&
@@ -175,6 +178,7 @@ static enum wire_reason read_decode(const struct head_layout *head, struct wire_
         .frame_bytes = fixed->frame_bytes,
         .linearizable = (fixed->flags & READ_LINEARIZABLE) != 0,
         .waits = (fixed->flags & READ_WAITS) != 0,
+        .by_time = by_time,
     };
     return WIRE_DROP_ok;
 }
@@ -218,8 +222,7 @@ static enum wire_reason read_reply_decode(const struct head_layout *head, struct
         .streamed = streamed,
         .number = fixed->number,
     };
-    uint32_t padding_max = streamed && fixed->record_count > 0 ? WIRE_STREAM_PADDING_BYTES - 1 : 0;
-    return records_fill(out->payload, out->payload_bytes, fixed->record_count, NULL, padding_max)
+    return records_fill(out->payload, out->payload_bytes, fixed->record_count, NULL, streamed)
                ? WIRE_DROP_ok
                : WIRE_DROP_bad_field;
 }
@@ -509,8 +512,8 @@ static void read_encode(const struct wire_read *read, struct read_layout *fixed)
     fixed->offset = read->offset;
     fixed->skip = read->skip;
     fixed->frame_bytes = read->frame_bytes;
-    fixed->flags =
-        (uint8_t)((read->linearizable ? READ_LINEARIZABLE : 0u) | (read->waits ? READ_WAITS : 0u));
+    fixed->flags = (uint8_t)((read->linearizable ? READ_LINEARIZABLE : 0u) |
+                             (read->waits ? READ_WAITS : 0u) | (read->by_time ? READ_BY_TIME : 0u));
 }
 
 static void read_reply_encode(const struct wire_read_reply *reply, struct read_reply_layout *fixed)

@@ -6,6 +6,10 @@
  */
 #include "engine/wire/layout.h"
 
+#include <string.h>
+
+#define NS_PER_US 1000u
+
 bool wire_all_zero(const uint8_t *bytes, uint32_t count)
 {
     uint8_t any = 0;
@@ -58,10 +62,13 @@ static enum wire_reason vote_reply_decode(const struct head_layout *head, struct
     if (fixed->rolled_back_term >= NUMBER_LIMIT) {
         return WIRE_DROP_absurd_term;
     }
-    if (fixed->granted > 1 || (fixed->rolled_back & 1u) != 0 ||
-        !wire_all_zero(fixed->reserved, sizeof fixed->reserved)) {
+    uint64_t clock_us = 0;
+    memcpy(&clock_us, fixed->clock_us, sizeof fixed->clock_us);
+    uint64_t clock_us_max = head->header.kind == WIRE_VOTE_REPLY ? TIME_NS_MAX / NS_PER_US : 0;
+    if (fixed->granted > 1 || (fixed->rolled_back & 1u) != 0 || clock_us > clock_us_max) {
         return WIRE_DROP_bad_field;
     }
+    out->clock_ns = clock_us * NS_PER_US;
     out->message.vote_reply.granted = fixed->granted == 1;
     out->message.vote_reply.rolled_back = fixed->rolled_back;
     out->message.vote_reply.rolled_back_term = fixed->rolled_back_term;
@@ -199,15 +206,18 @@ static enum wire_reason ack_decode(const struct head_layout *head, struct wire_f
     if (reason != WIRE_DROP_ok) {
         return reason;
     }
-    if (fixed->flags > (ACK_MATCHED | ACK_BOOTSTRAPPED | ACK_MISSING)) {
-        return WIRE_DROP_bad_field;
+    if (fixed->flags > (ACK_MATCHED | ACK_BOOTSTRAPPED | ACK_CLOCK)) {
+        return WIRE_DROP_bad_field; /* Also ACK_CLOCK with ACK_MISSING. */
     }
     if (fixed->frame_bytes != 0 &&
         (fixed->frame_bytes < ENTRY_FRAME_BYTES_MIN || fixed->frame_bytes > FRAME_BYTES_MAX)) {
         return WIRE_DROP_bad_field;
     }
     bool has_missing = (fixed->flags & ACK_MISSING) != 0;
-    if (has_missing != (fixed->missing_index != 0) || has_missing != (fixed->missing_bitmap != 0)) {
+    bool has_clock = (fixed->flags & ACK_CLOCK) != 0;
+    out->clock_ns = has_clock ? fixed->missing_bitmap : 0;
+    if (has_missing != (fixed->missing_index != 0) ||
+        (has_missing || has_clock) != (fixed->missing_bitmap != 0) || out->clock_ns > TIME_NS_MAX) {
         return WIRE_DROP_bad_field;
     }
     if (fixed->durable_index > fixed->verified_index || fixed->credit_position % PAGE_BYTES != 0 ||
@@ -233,7 +243,7 @@ static enum wire_reason ack_decode(const struct head_layout *head, struct wire_f
         .credit_position = fixed->credit_position,
         .space_position = fixed->space_position,
         .missing_index = fixed->missing_index,
-        .missing_bitmap = fixed->missing_bitmap,
+        .missing_bitmap = has_missing ? fixed->missing_bitmap : 0,
     };
     return WIRE_DROP_ok;
 }
@@ -324,14 +334,16 @@ static void entry_encode(const struct wire_entry *entry, struct entry_layout *fi
     fixed->last_mark = entry->last_mark;
 }
 
-static void ack_encode(const struct wire_ack *ack, struct ack_layout *fixed)
+static void ack_encode(const struct wire_ack *ack, uint64_t clock_ns, struct ack_layout *fixed)
 {
     ASSERT(ack->durable_index <= ack->verified_index);
     ASSERT(ack->credit_position % PAGE_BYTES == 0);
     fixed->session = ack->session;
     fixed->flags =
         (uint8_t)((ack->matched ? ACK_MATCHED : 0) | (ack->bootstrapped ? ACK_BOOTSTRAPPED : 0) |
-                  (ack->has_missing ? ACK_MISSING : 0));
+                  (ack->has_missing ? ACK_MISSING
+                   : clock_ns != 0  ? ACK_CLOCK
+                                    : 0));
     fixed->probe = ack->probe;
     fixed->frame_bytes = ack->frame_bytes;
     fixed->hint_term = ack->hint.term;
@@ -342,13 +354,16 @@ static void ack_encode(const struct wire_ack *ack, struct ack_layout *fixed)
     fixed->credit_position = ack->credit_position;
     fixed->space_position = ack->space_position;
     fixed->missing_index = ack->has_missing ? ack->missing_index : 0;
-    fixed->missing_bitmap = ack->has_missing ? ack->missing_bitmap : 0;
+    fixed->missing_bitmap = ack->has_missing ? ack->missing_bitmap : clock_ns;
     fixed->threshold_term = ack->threshold.term;
     fixed->threshold_index = ack->threshold.index;
 }
 
-static void vote_reply_encode(const struct raft_message *message, struct vote_reply_layout *fixed)
+static void vote_reply_encode(const struct wire_frame *frame, struct vote_reply_layout *fixed)
 {
+    const struct raft_message *message = &frame->message;
+    uint64_t clock_us = frame->clock_ns / NS_PER_US;
+    memcpy(fixed->clock_us, &clock_us, sizeof fixed->clock_us);
     fixed->granted = message->vote_reply.granted ? 1 : 0;
     fixed->rolled_back = message->vote_reply.rolled_back;
     fixed->rolled_back_term = message->vote_reply.rolled_back_term;
@@ -388,7 +403,7 @@ void wire_fixed_encode(const struct wire_frame *frame, struct head_layout *head)
         return;
     case WIRE_PRE_VOTE_REPLY:
     case WIRE_VOTE_REPLY:
-        vote_reply_encode(&frame->message, &head->vote_reply);
+        vote_reply_encode(frame, &head->vote_reply);
         return;
     case WIRE_APPEND:
         append_encode(&frame->message, &head->append);
@@ -397,7 +412,7 @@ void wire_fixed_encode(const struct wire_frame *frame, struct head_layout *head)
         entry_encode(&frame->entry, &head->entry);
         return;
     case WIRE_ACK:
-        ack_encode(&frame->ack, &head->ack);
+        ack_encode(&frame->ack, frame->clock_ns, &head->ack);
         return;
     case WIRE_TIMEOUT_NOW:
         head->timeout_now.last_term = frame->message.timeout_now.last.term;

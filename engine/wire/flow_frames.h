@@ -7,6 +7,8 @@
 #ifndef ENGINE_WIRE_FLOW_FRAMES_H
 #define ENGINE_WIRE_FLOW_FRAMES_H
 
+#include "engine/base/entry.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -35,7 +37,14 @@ struct wire_read_range {
 };
 
 /* A node pads a frame of a stream to its full size if fewer bytes than these remain. */
-#define WIRE_STREAM_PADDING_BYTES 32u
+#define WIRE_STREAM_PADDING_BYTES 40u
+
+/* In a stream, a record whose first reserved byte is 1 has a time between its header and its
+ * payload. The later records of the frame have the same time, until one has another. */
+static inline uint32_t wire_time_bytes(const struct record_header *record)
+{
+    return record->reserved[0] * (uint32_t)sizeof(uint64_t);
+}
 
 /* READ_PROOF: the reply to a READ_RANGE with a wrong proof. Only a client that receives frames at
  * its address learns the right one. */

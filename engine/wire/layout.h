@@ -16,8 +16,10 @@
 #define ACK_MATCHED          1u
 #define ACK_BOOTSTRAPPED     2u
 #define ACK_MISSING          4u
+#define ACK_CLOCK            8u
 #define READ_LINEARIZABLE    1u
 #define READ_WAITS           2u
+#define READ_BY_TIME         4u
 #define READ_PARTIAL         1u
 #define READ_STREAMED        2u
 #define REQUEST_PIPELINED    1u
@@ -70,7 +72,7 @@ struct vote_layout {
 
 struct vote_reply_layout {
     uint8_t granted;
-    uint8_t reserved[7];
+    uint8_t clock_us[7];
     uint64_t rolled_back;
     uint64_t rolled_back_term;
     uint64_t rolled_back_token;
@@ -113,7 +115,7 @@ struct ack_layout {
     uint64_t credit_position;
     uint64_t space_position;
     uint64_t missing_index;
-    uint64_t missing_bitmap;
+    uint64_t missing_bitmap; /* With ACK_CLOCK: the clock. */
     uint64_t threshold_term;
     uint64_t threshold_index;
 };

@@ -260,6 +260,9 @@ struct wire_read {
     bool linearizable;
     /* At or beyond the committed end, wait for a record at `offset`, for up to READ_HOLD_NS. */
     bool waits;
+    /* `offset` is a time. The reply has no records, and the offset of the first one with at least
+     * that time, or the committed end. Only for nodes that know LEVEL_TIME. */
+    bool by_time;
 };
 
 struct wire_read_reply {
@@ -468,6 +471,9 @@ struct wire_frame {
     };
     const uint8_t *payload;
     uint32_t payload_bytes;
+    /* ACK without has_missing, and VOTE_REPLY in whole microseconds: the sender's wall clock;
+     * 0: none. */
+    uint64_t clock_ns;
     /* For the sender's port, see struct nic_send. They are not encoded. */
     bool is_repeat;
     bool goes_alone;

@@ -75,11 +75,12 @@ static void put_entry(const struct wire_entry *entry)
     put("entry.last_mark.crc", entry->last_mark.crc);
 }
 
-static void put_ack(const struct wire_ack *ack)
+static void put_ack(const struct wire_ack *ack, uint64_t clock_ns)
 {
     put("ack.session", ack->session);
-    put("ack.flags",
-        (ack->matched ? 1u : 0) | (ack->bootstrapped ? 2u : 0) | (ack->has_missing ? 4u : 0));
+    put("ack.flags", (ack->matched ? 1u : 0) | (ack->bootstrapped ? 2u : 0) |
+                         (ack->has_missing ? 4u : 0) | (clock_ns != 0 ? 8u : 0));
+    put("ack.flags.clock", clock_ns != 0);
     put("ack.flags.matched", ack->matched);
     put("ack.flags.bootstrapped", ack->bootstrapped);
     put("ack.flags.missing", ack->has_missing);
@@ -93,7 +94,7 @@ static void put_ack(const struct wire_ack *ack)
     put("ack.credit_position", ack->credit_position);
     put("ack.space_position", ack->space_position);
     put("ack.missing_index", ack->missing_index);
-    put("ack.missing_bitmap", ack->missing_bitmap);
+    put(clock_ns != 0 ? "ack.clock_ns" : "ack.missing_bitmap", clock_ns | ack->missing_bitmap);
     put("ack.threshold_term", ack->threshold.term);
     put("ack.threshold_index", ack->threshold.index);
 }
@@ -111,6 +112,7 @@ static void put_message(const struct wire_frame *frame)
     case RAFT_PRE_VOTE_REPLY:
     case RAFT_VOTE_REPLY:
         put("vote_reply.granted", message->vote_reply.granted);
+        put("vote_reply.clock_us", frame->clock_ns / 1000);
         put("vote_reply.rolled_back", message->vote_reply.rolled_back);
         put("vote_reply.rolled_back_term", message->vote_reply.rolled_back_term);
         put("vote_reply.rolled_back_token", message->vote_reply.rolled_back_token);
@@ -144,6 +146,13 @@ static void put_records(const uint8_t *records, uint32_t bytes, uint32_t count)
         put("record.kind", record.kind);
         put("record.session", record.session);
         put("record.sequence", record.sequence);
+        if (wire_time_bytes(&record) != 0) {
+            uint64_t time_ns;
+            memcpy(&time_ns, records + at + sizeof record, sizeof time_ns);
+            put("record.has_time", 1);
+            put("record.time_ns", time_ns);
+            at += sizeof time_ns;
+        }
         if (record.bytes > 0) {
             put_bytes("record.payload", records + at + sizeof record, record.bytes);
         }
@@ -200,7 +209,9 @@ static void put_read(const struct wire_read *read)
 {
     put("read.offset", read->offset);
     put("read.skip", read->skip);
-    put("read.flags", (read->linearizable ? 1u : 0) | (read->waits ? 2u : 0));
+    put("read.flags",
+        (read->linearizable ? 1u : 0) | (read->waits ? 2u : 0) | (read->by_time ? 4u : 0));
+    put("read.flags.by_time", read->by_time);
     put("read.flags.linearizable", read->linearizable);
     put("read.flags.waits", read->waits);
     put("read.frame_bytes", read->frame_bytes);
@@ -496,7 +507,7 @@ static void put_fixed(const struct wire_frame *frame)
         put_snapshot(&frame->snapshot);
         return;
     case WIRE_ACK:
-        put_ack(&frame->ack);
+        put_ack(&frame->ack, frame->clock_ns);
         return;
     case WIRE_PROBE:
         put_probe(&frame->probe);
@@ -525,6 +536,7 @@ static void put_entry_header(const struct entry_header *header)
     put("entry_header.record_count", header->record_count);
     put("entry_header.commit_index", header->commit_index);
     put("entry_header.session_record_count", header->session_record_count);
+    put("entry_header.time_ns", header->time_ns);
     put("entry_header.crc", header->crc);
 }
 
@@ -548,6 +560,7 @@ static void entry_fill(struct prng *prng, struct wire_frame *frame, uint8_t *ent
         .position = fixed->position,
         .first_offset = prng_next(prng) >> 1,
         .leader_time_ns = prng_next(prng) >> 1,
+        .time_ns = fixed->position + 1,
         .commit_index = fixed->id.index - 1,
         .body_bytes = body_bytes,
     };

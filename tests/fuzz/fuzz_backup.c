@@ -62,7 +62,7 @@ static void read_whole(struct backup_writer *writer, FILE *again, uint32_t count
     backup_begin(writer, again, &reader.header);
     while (backup_next(&reader, &fault)) {
         ASSERT(reader.bytes <= RECORD_BYTES_MAX);
-        backup_put(writer, reader.payload, reader.bytes);
+        backup_put(writer, reader.time_ns, reader.payload, reader.bytes);
     }
     backup_close(&reader);
     if (fault.code != 0) {

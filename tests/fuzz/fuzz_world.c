@@ -216,6 +216,12 @@ static const struct nic_ops ops = {.rx_burst = rx_burst,
 
 /* ---- The cluster. ---- */
 
+static int64_t wall_offset_ns(void *context)
+{
+    (void)context;
+    return INT64_C(1800000000000000000);
+}
+
 static struct replica_config config_of(uint8_t node, uint32_t node_count)
 {
     struct replica_config config = {.cluster = FUZZ_CLUSTER,
@@ -230,6 +236,7 @@ static struct replica_config config_of(uint8_t node, uint32_t node_count)
                                     .disk_stall_ns = 1000 * FUZZ_MS,
                                     .log_memory_bytes = LOG_MEMORY_MIN,
                                     .retention_bytes = RETENTION_BYTES,
+                                    .wall_clock = {wall_offset_ns},
                                     .seed = 5};
     for (uint32_t i = 0; i < node_count; i++) {
         uint8_t id = node_count == 1 ? node : (uint8_t)(i + 1);

@@ -105,6 +105,7 @@ engine_fuzz_sources += files(
   '../../engine/client/thole_lock.c',
   '../../engine/client/thole_hosts.c',
   '../../engine/client/thole.c', '../../engine/client/thole_fetch.c', '../../engine/client/thole_read.c',
+  '../../engine/client/thole_status.c',
 )
 engine_fuzz_needs = [isal]
 if has_libfuzzer

@@ -28,6 +28,7 @@ import tempfile
 
 BUGS = [
     "accused_is_not_bound",  # A node that is told that its disk went back takes no vote bound.
+    "age_jumps_with_new_leader",  # A new leader sets the retention clock to the wall clocks.
     "batch_divided",  # A writer may end a request within a large batch.
     "checkpoint_before_durable",  # A checkpoint covers entries that are only queued for the disk.
     "checkpoint_with_uncommitted_sessions",  # It has the sessions of later entries.
@@ -50,6 +51,7 @@ BUGS = [
     "snapshot_without_sessions",  # A follower installs a snapshot, but not its sessions.
     "stale_completion",  # A completion from before a cut is accepted.
     "start_before_snapshot",  # The superblock names a snapshot before any copy is durable.
+    "time_of_own_clock",  # A leader stamps its own clock, whatever a quorum confirms.
     "unread_damage_served",  # A read trusts the body of an entry that no start has checked.
     "vote_before_durable",  # A vote is answered before it is durable.
 ]
@@ -107,6 +109,7 @@ SKIPPED = 77
 # Sought in another game: disks rot under nodes that serve, one goes back to what it was.
 GAMES = {
     "accused_is_not_bound": "--back",
+    "age_jumps_with_new_leader": "--age",
     "repair_of_what_stands": "--rot",
     "scrub_before_durable": "--rot",
     "snapshot_without_sessions": "--behind",

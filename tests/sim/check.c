@@ -417,6 +417,7 @@ void check_polled(struct sim *sim, uint32_t number)
     if (leads_cluster(sim, node)) {
         election_check(sim, node);
     }
+    time_check_polled(sim, number);
     install_check(sim, node);
     members_check_node(sim, node);
     commit_check(sim, node);
@@ -560,6 +561,7 @@ static void first_apply_check(struct sim *sim, const struct sim_node *node, cons
     sim->committed[index].start_position = start_with(sim, entry);
     sim->applied_index = index;
     members_check_entry(sim, entry);
+    time_check_entry(sim, entry);
     ledger_apply(sim, entry);
 }
 

@@ -469,8 +469,9 @@ static void append_apply(struct sim *sim,
                       sim->offset_end);
     }
     ASSERT(sim->offset_end < SIM_OFFSETS_MAX);
-    sim->offsets[sim->offset_end] = (struct sim_offset){
-        header->session, header->sequence, record->payload, entry_header_of(entry)->term};
+    sim->offsets[sim->offset_end] =
+        (struct sim_offset){header->session, header->sequence, record->payload,
+                            entry_header_of(entry)->term, entry_header_of(entry)->time_ns};
     record->outcome = SIM_APPENDED;
     record->offset = sim->offset_end;
     if (header->session != 0) {

@@ -87,6 +87,7 @@ struct sim_offset {
     uint64_t sequence;
     uint64_t payload;
     uint64_t term;
+    uint64_t time_ns;
 };
 
 struct sim_ledger {

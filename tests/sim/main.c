@@ -45,7 +45,8 @@ static const char *const wanted_states[] = {
     "fetched_in_pieces", "fetched_at_tail", "fetched_from_chosen", "fetches_paused",
     "fetches_completed", "fetches_trimmed", "requests_spanning", "request_pieces", "receipts",
     "frames_too_new", "read_streams", "read_repairs", "read_frames", "read_proofs",
-    "read_blocks", "locks_acquired", "locks_broken", "batches", "batches_unsupported", NULL,
+    "read_blocks", "locks_acquired", "locks_broken", "batches", "batches_unsupported",
+    "clocks_outvoted", "times_stood", NULL,
 };
 static const char *const wanted_rare_states[] = {
     "mend_denials", NULL,
@@ -84,6 +85,9 @@ static const char *const wanted_key_states[] = {
     "wrong_tags", "forged_refusals", "forged_changes", "forged_inventions", "forged_repeats",
     "restarts", "went_back", "old_machines", "commits", "fetched", NULL,
 };
+static const char *const wanted_age_states[] = {
+    "expiries", "expiries_hastened", "times_found", "clocks_outvoted", "restarts", NULL,
+};
 /* clang-format on */
 
 struct mode {
@@ -102,6 +106,7 @@ static const struct mode modes[] = {
     {"--full", &full_mode, wanted_full_states},
     {"--mistakes", &mistakes_mode, wanted_mistake_states, .wants_often = true},
     {"--keys", &keys_mode, wanted_key_states},
+    {"--age", &age_mode, wanted_age_states},
 };
 
 struct options {
@@ -125,7 +130,7 @@ static uint64_t seeds_with[COVER_COUNT]; /* How many seeds reached each state. *
 static const char usage[] =
     "usage: sim --seeds FIRST:COUNT | --seed N  [--json] [--hash] [--events-max N] [--covered]\n"
     "       [--harm STRIDE | --rot | --back | --minority | --behind | --members | --full |\n"
-    "        --mistakes | --keys]\n";
+    "        --mistakes | --keys | --age]\n";
 
 static bool number_parse(const char *text, char until, uint64_t *number, const char **rest)
 {

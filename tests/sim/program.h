@@ -53,8 +53,9 @@ struct sim_fetching {
     uint64_t floor; /* End of the committed records when the fetch began. */
     uint64_t next;  /* The offset that it must deliver next. */
     uint64_t end;
-    uint64_t pause_at; /* The callback pauses the fetch before this offset. */
-    uint64_t goal;     /* Liveness: it must get here; SIM_NEVER: not yet set. */
+    uint64_t sought_ns; /* The time whose offset it looks for; 0: none. */
+    uint64_t pause_at;  /* The callback pauses the fetch before this offset. */
+    uint64_t goal;      /* Liveness: it must get here; SIM_NEVER: not yet set. */
 };
 
 /* program_lock.c */

@@ -63,7 +63,9 @@ static void record_check(void *context, const struct fetch_record *record)
     }
     const struct sim_offset *known = &sim->offsets[record->offset];
     if (record->session != known->session || record->sequence != known->sequence ||
-        record->term != known->term || record->bytes != record_bytes(sim, known->payload) ||
+        record->term != known->term ||
+        record->time_ns != (program->is_older ? 0 : known->time_ns) ||
+        record->bytes != record_bytes(sim, known->payload) ||
         !record_is(sim, known->payload, record->payload, record->bytes)) {
         sim_violation(sim, "program %u gets a wrong record at offset %" PRIu64, program->number,
                       record->offset);
@@ -100,6 +102,7 @@ static void fetch_begin(struct sim *sim, struct sim_program *program)
     mem_init(&fetching->mem, fetching->mem.base, fetch_memory_bytes());
     fetch_init(&fetching->fetch, &fetching->mem, program->client, &config, sim->now_ns);
     fetching->phase = SIM_VIEWING;
+    fetching->sought_ns = 0;
     fetching->floor = sim->offset_end;
     fetching->goal = SIM_NEVER;
     SIM_TRACE(sim, "program %u begins to fetch from node %u", program->number, config.node);
@@ -119,6 +122,42 @@ static void view_check(struct sim *sim, const struct sim_program *program)
                       " and %" PRIu64,
                       program->number, view->end_offset, least, sim->offset_end);
     }
+}
+
+/* The record before the offset is earlier, unless a node has trimmed it. */
+static void seek_check(struct sim *sim, const struct sim_program *program)
+{
+    const struct sim_fetching *fetching = &program->fetching;
+    uint64_t offset = fetching->fetch.found_offset;
+    uint64_t end = fetching->fetch.view.committed_offset;
+    bool is_early = offset < end && sim->offsets[offset].time_ns < fetching->sought_ns;
+    bool is_late = offset > sim->clocks.trimmed_offset &&
+                   sim->offsets[offset - 1].time_ns >= fetching->sought_ns;
+    if (offset > end || is_early || is_late) {
+        sim_violation(sim, "program %u finds offset %" PRIu64 " for a time, which is too %s",
+                      program->number, offset, is_early ? "early" : "late");
+    }
+    sim->totals->covers.times_found += offset > sim->clocks.trimmed_offset && offset < end;
+}
+
+/* Check the last search, and perhaps begin one for about the time of a record. */
+static bool seeks(struct sim *sim, struct sim_program *program)
+{
+    struct sim_fetching *fetching = &program->fetching;
+    const struct fetch_view *view = &fetching->fetch.view;
+    struct prng *prng = &sim->clocks.random;
+    if (fetching->sought_ns != 0) {
+        seek_check(sim, program);
+    }
+    if (program->is_older || view->start_offset >= view->committed_offset ||
+        !sim_happens(prng, sim->swarm.seek_ppm)) {
+        return false;
+    }
+    uint64_t time_ns =
+        sim->offsets[prng_between(prng, view->start_offset, view->committed_offset - 1)].time_ns;
+    fetching->sought_ns = time_ns + (time_ns == 0 ? 1 : prng_below(prng, 2));
+    fetch_seek(&fetching->fetch, fetching->sought_ns);
+    return true;
 }
 
 static void range_begin(struct sim *sim, struct sim_program *program)
@@ -213,7 +252,9 @@ uint32_t fetching_poll(struct sim *sim, struct sim_program *program)
     }
     if (fetch_is_done(fetch) && fetching->phase == SIM_VIEWING && fetch->ended == FETCH_ACTIVE) {
         view_check(sim, program);
-        range_begin(sim, program);
+        if (!seeks(sim, program)) {
+            range_begin(sim, program);
+        }
         return work + 1;
     }
     if (fetch_is_done(fetch)) {

@@ -29,7 +29,8 @@ struct sim_swarm {
     uint32_t segments[SIM_NODES_MAX];    /* Segments of each node's log. */
     uint64_t retention_bytes;            /* Upper limit; a smaller log keeps less. */
     uint64_t own_retention_bytes[SIM_NODES_MAX]; /* In one node's file instead; 0: no other. */
-    bool large_segments[SIM_NODES_MAX];          /* The node's have twice SIM_SEGMENT_BYTES. */
+    uint64_t retention_age_ns;
+    bool large_segments[SIM_NODES_MAX]; /* The node's have twice SIM_SEGMENT_BYTES. */
     struct sim_quota quotas[SIM_NODES_MAX];
     uint64_t scrub_bytes_per_s;
     uint64_t checkpoint_every_bytes; /* 0: as shipped, which is more than these logs hold. */
@@ -93,6 +94,7 @@ struct sim_swarm {
     uint32_t burst_max;
     uint32_t batch_ppm; /* The records that a program appends at once are a batch. */
     uint32_t fetch_ppm; /* A program begins, pauses or resumes a fetch. */
+    uint32_t seek_ppm;  /* A fetch first looks for the offset of a time. */
     uint32_t lock_ppm;  /* A program appends only while it holds the lock. */
     bool has_keys;      /* keys.c seals all frames. */
     bool has_strays;    /* mistakes.c starts stray nodes. */

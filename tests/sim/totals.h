@@ -14,7 +14,7 @@
     X(write_whole) X(write_absent) X(write_torn) X(rot_up) X(rot_down) X(rot_superblock)           \
     X(clock_drift) X(freeze) X(echo) X(too_large) X(stranger_garbage)                 \
     X(stranger_cluster) X(stranger_replay) X(stranger_forgery) X(stranger_question)           \
-    X(program_cut) X(program_freeze)
+    X(program_cut) X(program_freeze) X(clock_step)
 COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
 
 /* States that the seeds reached; main.c lists those that --covered requires. The names are keys of
@@ -53,6 +53,7 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(new_logs) X(old_machines) X(old_founders) X(test_beds) X(test_bed_clients) X(strays_led)     \
     X(strays_superseded) X(stray_claims) X(programs_misled) X(discards_refused)                    \
     X(handshakes) X(sealed_by_chacha) X(held_frames) X(keys_rotated) X(replays_dropped)            \
+    X(clocks_outvoted) X(times_stood) X(expiries) X(expiries_hastened) X(times_found)              \
     X(wrong_tags) X(forged_refusals) X(forged_changes) X(forged_inventions) X(forged_repeats)
 COUNTERS_DECLARE(sim_cover, SIM_COVERS);
 

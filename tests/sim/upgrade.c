@@ -61,6 +61,7 @@ bool upgrade_refuses(const struct sim_node *node, const struct wire_frame *frame
 {
     uint8_t kind = frame->header.kind;
     return node->level < LEVEL_CLIENTS && (kind == WIRE_LEAVE || kind == WIRE_READ_RANGE ||
+                                           (kind == WIRE_READ && frame->read.by_time) ||
                                            (kind == WIRE_REQUEST && frame->request.pipelined));
 }
 

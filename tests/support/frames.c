@@ -5,6 +5,7 @@
 #include "engine/base/crc.h"
 #include "tests/support/member_frames.h"
 
+#include <stddef.h>
 #include <string.h>
 
 const enum wire_kind frame_kinds[] = {
@@ -166,6 +167,8 @@ static void ack_random(struct prng *prng, struct wire_frame *frame)
     if (ack->has_missing) {
         ack->missing_index = number(prng, 1, NUMBER_LIMIT - 1);
         ack->missing_bitmap = prng_next(prng) | 1;
+    } else if (ack->session % 2 == 1) {
+        frame->clock_ns = ack->received_index / 3;
     }
 }
 
@@ -188,6 +191,10 @@ static void read_request_random(struct prng *prng, struct wire_frame *frame)
             : (uint16_t)prng_between(prng, ENTRY_FRAME_BYTES_MIN, FRAME_BYTES_MAX);
     frame->read.linearizable = prng_chance(prng, 500000);
     frame->read.waits = prng_chance(prng, 500000);
+    if (!frame->read.linearizable && !frame->read.waits && frame->read.offset % 2 == 1) {
+        frame->read.by_time = true;
+        frame->read.skip = 0;
+    }
 }
 
 /* Write as many random records as fit. Returns their size in bytes. */
@@ -393,6 +400,13 @@ static void read_reply_random(struct prng *prng, struct wire_frame *frame, uint8
     reply->partial = reply->record_count == 1;
     reply->term = number(prng, 1, NUMBER_LIMIT - 1);
     reply->skip = (uint32_t)prng_below(prng, RECORD_BYTES_MAX + 1);
+    if (reply->streamed && reply->term % 2 == 1) { /* The first record gets a time. */
+        uint8_t *time = payload + RECORD_HEADER_BYTES;
+        memmove(time + sizeof(uint64_t), time, frame->payload_bytes - RECORD_HEADER_BYTES);
+        memcpy(time, &reply->committed_offset, sizeof(uint64_t));
+        payload[offsetof(struct record_header, reserved)] = 1;
+        frame->payload_bytes += sizeof(uint64_t);
+    }
     if (reply->streamed) {
         reply->partial = prng_chance(prng, 500000);
         uint32_t padding_bytes = (uint32_t)prng_below(prng, WIRE_STREAM_PADDING_BYTES);
@@ -647,6 +661,7 @@ void frame_random(struct prng *prng,
     case WIRE_PRE_VOTE_REPLY:
     case WIRE_VOTE_REPLY:
         vote_reply_random(prng, &frame->message);
+        frame->clock_ns = kind == WIRE_VOTE_REPLY ? frame->header.token / 2000 * 1000 : 0;
         return;
     case WIRE_APPEND:
         append_random(prng, &frame->message, frame->header.term);

@@ -66,6 +66,7 @@ void append_entry(struct fixture *f, uint32_t count, uint32_t record_bytes)
         .first_offset = log->next_offset,
         .body_bytes = count * record_body_bytes(record_bytes),
         .record_count = count,
+        .time_ns = f->time_ns,
     };
     memset(body, 0, header.body_bytes);
     for (uint32_t i = 0; i < count; i++) {

@@ -32,6 +32,7 @@ struct fixture {
     struct wire_frame frame; /* The last one received, without its payload. */
     uint64_t token;
     uint64_t incarnation; /* Of the client that sends and receives next. */
+    uint64_t time_ns;     /* Of the next entry. */
     uint32_t disk_reads;
     uint64_t disk_bytes;
     uint16_t frame_bytes; /* The limit that the client names. */

@@ -39,7 +39,12 @@ static struct disk *held_open(struct held_disk *held, struct disk *inner)
     return &held->disk;
 }
 
-static struct replica_config config_of(const struct world *w, uint32_t i, uint64_t retention_bytes)
+static int64_t wall_offset_ns(void *error_ns)
+{
+    return WORLD_DATE_NS + *(const int64_t *)error_ns;
+}
+
+static struct replica_config config_of(struct world *w, uint32_t i, uint64_t retention_bytes)
 {
     struct replica_config config = {.cluster = WORLD_CLUSTER,
                                     .self = (uint8_t)(i + 1),
@@ -52,6 +57,8 @@ static struct replica_config config_of(const struct world *w, uint32_t i, uint64
                                     .disk_stall_ns = 1000000000,
                                     .log_memory_bytes = LOG_MEMORY_MIN,
                                     .retention_bytes = retention_bytes,
+                                    .retention_age_ns = w->retention_age_ns[i],
+                                    .wall_clock = {wall_offset_ns, &w->clock_errors_ns[i]},
                                     .seed = 5,
                                     .level_newest = w->levels[i]};
     for (uint32_t k = 0; k < WORLD_NODES; k++) {

@@ -12,6 +12,7 @@
 #define WORLD_STEP_NS    10000u
 #define WORLD_MS         1000000u
 #define WORLD_DISK_BYTES (16ull << 20)
+#define WORLD_DATE_NS    INT64_C(1800000000000000000)
 #define WORLD_CLIENT_ID  77u
 
 /* A disk that returns no completions while it is held. */
@@ -43,6 +44,8 @@ struct world {
     uint64_t scrub_bytes_per_s;
     uint64_t scrub_every_ns;
     uint64_t now_ns;
+    uint64_t retention_age_ns[WORLD_NODES]; /* In each file, from the next restart on. */
+    int64_t clock_errors_ns[WORLD_NODES]; /* Each wall clock shows WORLD_DATE_NS + now_ns + this. */
     struct answer answers[4096];
     uint32_t answer_count;
     struct wire_read_reply read_reply;

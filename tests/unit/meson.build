@@ -10,7 +10,7 @@ doctor_sources = files(
   '../../engine/tools/doctor/doctor_net.c',
 )
 health_sources = files(
-  '../../engine/tools/cluster/health_keys.c',
+  '../../engine/tools/cluster/health_keys.c', '../../engine/tools/cluster/health_time.c',
   '../../engine/tools/cluster/health.c', '../../engine/tools/cluster/health_address.c',
   '../../engine/tools/cluster/health_members.c', '../../engine/tools/cluster/health_retention.c',
 )

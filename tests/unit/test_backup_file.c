@@ -49,7 +49,7 @@ static int set_up(void **state)
     struct backup_writer writer;
     backup_begin(&writer, file, &source);
     for (uint32_t i = 0; i < PAYLOADS; i++) {
-        backup_put(&writer, (const uint8_t *)payloads[i], (uint32_t)strlen(payloads[i]));
+        backup_put(&writer, 0, (const uint8_t *)payloads[i], (uint32_t)strlen(payloads[i]));
     }
     assert_int_equal(backup_end(&writer), 0);
     rewind(file);
@@ -182,13 +182,13 @@ static void other_version_is_no_damage(void **state)
     struct backup_header header;
     struct fault fault;
     memcpy(&header, fixture->bytes, sizeof header);
-    header.version = BACKUP_VERSION + 1;
+    header.version = BACKUP_VERSION_TIMES + 1;
     header.more[0] = 1; /* A later version may use these bytes. */
     header_seal(fixture, &header);
     (void)read_all(fixture->path, &fault);
     assert_int_equal(fault.code, FAULT_ENVIRONMENT);
+    assert_non_null(strstr(fault.text, "format 3"));
     assert_non_null(strstr(fault.text, "format 2"));
-    assert_non_null(strstr(fault.text, "format 1"));
 }
 
 static void impossible_header_is_refused_despite_a_good_checksum(void **state)
@@ -231,9 +231,9 @@ static void failed_write_is_reported_at_the_end(void **state)
     assert_non_null(full);
     struct backup_writer writer;
     backup_begin(&writer, full, &source);
-    backup_put(&writer, (const uint8_t *)"x", 1);
+    backup_put(&writer, 0, (const uint8_t *)"x", 1);
     for (uint64_t offset = FIRST_OFFSET + 1; offset < source.end_offset; offset++) {
-        backup_put(&writer, (const uint8_t *)"x", 1);
+        backup_put(&writer, 0, (const uint8_t *)"x", 1);
     }
     assert_int_equal(backup_end(&writer), -ENOSPC);
     (void)fclose(full);

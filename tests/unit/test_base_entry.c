@@ -108,7 +108,7 @@ static void entry_header_has_the_documented_layout(void **state)
     assert_int_equal(offsetof(struct entry_header, record_count), 68);
     assert_int_equal(offsetof(struct entry_header, commit_index), 72);
     assert_int_equal(offsetof(struct entry_header, session_record_count), 80);
-    assert_int_equal(offsetof(struct entry_header, reserved), 84);
+    assert_int_equal(offsetof(struct entry_header, time_ns), 84);
     assert_int_equal(offsetof(struct entry_header, crc), 92);
     assert_int_equal(sizeof(struct entry_header), 96);
 }
@@ -413,9 +413,9 @@ static void set_offset_huge(struct entry_header *header)
 {
     header->first_offset = UINT64_MAX;
 }
-static void set_reserved(struct entry_header *header)
+static void set_time(struct entry_header *header)
 {
-    header->reserved[7] = 1;
+    header->time_ns = TIME_NS_MAX + 1;
 }
 static void set_records_huge(struct entry_header *header)
 {
@@ -465,7 +465,7 @@ static void wrong_header_field_is_named_although_all_crcs_are_valid(void **state
     expect_wrong(set_offset_huge, "entry number too large");
     expect_wrong(set_commit_own, "entry commit index too high");
     expect_wrong(set_commit_huge, "entry commit index too high");
-    expect_wrong(set_reserved, "entry reserved bytes not zero");
+    expect_wrong(set_time, "entry time too large");
     expect_wrong(set_records_huge, "too many records");
     expect_wrong(set_records_more, WRONG_COUNT);
     expect_wrong(set_records_less, WRONG_COUNT);

@@ -138,7 +138,7 @@ static void unknown_keys_and_sections_are_refused_with_the_allowed_ones(void **s
 {
     (void)state;
     expect_refused(SHORTEST "[storage]\nsise = 1MiB\n", 6,
-                   "allowed are size, segment, retention, durability");
+                   "allowed are size, segment, retention, retention_age, durability");
     expect_refused(SHORTEST "data = n\nid = 2\n", 6, "allowed are address, data, spec");
     expect_refused(SHORTEST "[disk]\n", 5, "unknown section [disk]; allowed are [cluster]");
     expect_refused(SHORTEST "[node]\n", 5, "unknown section");

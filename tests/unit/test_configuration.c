@@ -195,14 +195,16 @@ static void retention_ends_the_configuration_from_its_level_on(void **state)
     (void)state;
     struct configuration configuration = example(LEVEL_MEMBERS);
     configuration.retention_bytes = 5ull << 32;
+    configuration.retention_age_ns = 7;
     uint32_t before = configuration_encode(&configuration, bytes);
     assert_int_equal(configuration_decode(bytes, sizeof bytes, &decoded), before);
     assert_int_equal(decoded.retention_bytes, 0);
     configuration.core.level = LEVEL_RETENTION;
-    assert_int_equal(configuration_encode(&configuration, bytes), before + 8);
-    assert_memory_equal(bytes + before, "\0\0\0\0\5\0\0\0", 8);
-    assert_int_equal(configuration_decode(bytes, sizeof bytes, &decoded), before + 8);
+    assert_int_equal(configuration_encode(&configuration, bytes), before + 16);
+    assert_memory_equal(bytes + before, "\0\0\0\0\5\0\0\0\7\0\0\0\0\0\0\0", 16);
+    assert_int_equal(configuration_decode(bytes, sizeof bytes, &decoded), before + 16);
     assert_int_equal(decoded.retention_bytes, 5ull << 32);
+    assert_int_equal(decoded.retention_age_ns, 7);
     configuration.retention_bytes = 1ull << 63;
     assert_false(is_accepted(&configuration));
 }

@@ -47,6 +47,7 @@ static void accept_reply(struct stream *stream, const struct wire_frame *frame)
         struct record_header record;
         memcpy(&record, at, sizeof record);
         assert_int_equal(record.sequence, range->offset);
+        at += wire_time_bytes(&record);
         assert_int_equal(at[sizeof record], (uint8_t)(range->offset + range->skip));
         at += record_body_bytes(record.bytes);
         bool is_piece = reply->partial && i + 1 == reply->record_count;

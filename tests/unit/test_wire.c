@@ -450,7 +450,8 @@ static void message_with_a_bad_field_is_dropped(void **state)
     assert_int_equal(decode_changed_frame(WIRE_VOTE, 96, 0, 8), WIRE_DROP_bad_field);
     assert_int_equal(decode_changed_frame(WIRE_VOTE, 96, 1ull << 63, 8), WIRE_DROP_bad_field);
     assert_int_equal(decode_changed_frame(WIRE_VOTE_REPLY, 88, 2, 1), WIRE_DROP_bad_field);
-    assert_int_equal(decode_changed_frame(WIRE_VOTE_REPLY, 95, 1, 1), WIRE_DROP_bad_field);
+    assert_int_equal(decode_changed_frame(WIRE_PRE_VOTE_REPLY, 95, 1, 1), WIRE_DROP_bad_field);
+    assert_int_equal(decode_changed_frame(WIRE_VOTE_REPLY, 95, 0x21, 1), WIRE_DROP_bad_field);
     assert_int_equal(decode_changed_frame(WIRE_APPEND, 112, (1ull << 62) - 1, 8), WIRE_DROP_ok);
     assert_int_equal(decode_changed_frame(WIRE_APPEND, 112, 1ull << 62, 8), WIRE_DROP_bad_field);
     assert_int_equal(decode_changed_frame(WIRE_ACK, 92, 16, 1), WIRE_DROP_bad_field);

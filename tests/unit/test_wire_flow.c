@@ -242,7 +242,7 @@ static void only_a_few_zeros_follow_the_records_of_a_streamed_reply(void **state
     for (uint32_t padding_bytes = 1; padding_bytes <= WIRE_STREAM_PADDING_BYTES; padding_bytes++) {
         struct wire_frame frame = streamed;
         frame.payload_bytes += padding_bytes;
-        assert_int_equal(decode(frame), padding_bytes < 32 ? OK : BAD);
+        assert_int_equal(decode(frame), padding_bytes < 40 ? OK : BAD);
         assert_int_equal(decode_with(frame, 122, 0, 1), BAD);
         for (uint32_t i = streamed.payload_bytes; i < frame.payload_bytes; i++) {
             assert_int_equal(decode_with(frame, 88 + 48 + i, 1, 1), BAD);

@@ -21,7 +21,7 @@ static const struct unit duration_units[] = {
     {"ns nsec nanosecond", 1},        {"us usec microsecond", 1000},
     {"ms msec millisecond", 1000000}, {"s sec second", 1000000000ull},
     {"min m minute", 60000000000ull}, {"h hr hour", 3600000000000ull},
-    {"d day", 86400000000000ull},
+    {"d day", 86400000000000ull},     {"w week", 604800000000000ull},
 };
 static const struct unit size_units[] = {
     {"B byte", 1},
@@ -390,7 +390,7 @@ format_exact(uint64_t value, const struct unit *units, uint32_t unit_count, char
 const char *units_exact_duration(uint64_t ns, char *text)
 {
     ASSERT(text != NULL);
-    return format_exact(ns, durations.list, durations.count - 1, text); /* Up to hours. */
+    return format_exact(ns, durations.list, durations.count - 2, text); /* Up to hours. */
 }
 
 const char *units_exact_size(uint64_t bytes, char *text)

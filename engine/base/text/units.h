@@ -1,6 +1,6 @@
 /* units.h: parses and formats durations, sizes and rates as people write them.
  *
- *     duration   20us  1.5 ms  10s  2min  1h 30min    ns, us, ms, s, min or m, h, d; a bare 0
+ *     duration   20us  1.5 ms  10s  2min  1h 30min    ns, us, ms, s, min or m, h, d, w; a bare 0
  *     range      150ms-300ms  150-300 ms              two durations, the first not above the second
  *     size       64KiB  256M  256 MB  1.5GiB  4096    K, M, G, T, also with B or iB: powers of 1024
  *     rate       50k  1.5M  20000  50k/s  max         k, M, G: powers of 1000

@@ -178,6 +178,9 @@ void client_flush(struct client *client);
 /* Whether the node is known to accept the frames of LEVEL_CLIENTS. */
 bool client_node_is_current(const struct client *client, uint8_t node);
 
+/* Whether it is known not to accept them, or the client does not negotiate. */
+bool client_node_is_older(const struct client *client, uint8_t node);
+
 /* The same for a node, or for the presumed leader if `node` is 0. If that is not known yet, ask the
  * node. */
 bool client_negotiate(struct client *client, uint8_t node, uint64_t now_ns);

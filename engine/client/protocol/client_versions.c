@@ -26,6 +26,14 @@ bool client_node_is_current(const struct client *client, uint8_t node)
     return slot < client->config.node_count && client->versions[slot].is_current;
 }
 
+bool client_node_is_older(const struct client *client, uint8_t node)
+{
+    uint32_t slot = client_slot(client, node);
+    return !client->config.negotiates ||
+           (slot < client->config.node_count && client->versions[slot].is_known &&
+            !client->versions[slot].is_current);
+}
+
 bool client_negotiate(struct client *client, uint8_t node, uint64_t now_ns)
 {
     uint32_t slot = node == 0 ? client->leader_slot : client_slot(client, node);

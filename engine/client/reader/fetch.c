@@ -39,6 +39,15 @@ void fetch_init(struct fetch *fetch,
     client_listen_to_streams(client, receive_streamed, fetch);
 }
 
+void fetch_seek(struct fetch *fetch, uint64_t time_ns)
+{
+    ASSERT(fetch->view_only && fetch->view.known);
+    ASSERT(time_ns >= 1 && time_ns <= TIME_NS_MAX);
+    fetch->sought_ns = time_ns;
+    fetch->next_read_ns = 0;
+    fetch->pause_ns = 0;
+}
+
 void fetch_range(struct fetch *fetch, uint64_t from, uint64_t end)
 {
     ASSERT(from <= CLIENT_OFFSET_MAX);
@@ -68,7 +77,8 @@ bool fetch_is_done(const struct fetch *fetch)
     if (fetch->ended != FETCH_ACTIVE) {
         return true;
     }
-    return fetch->view_only ? fetch->view.known : fetch->offset >= fetch->end;
+    return fetch->view_only ? fetch->view.known && fetch->sought_ns == 0
+                            : fetch->offset >= fetch->end;
 }
 
 /* Read again after a pause, which doubles each time. It is counted from the last read, because a
@@ -83,7 +93,8 @@ static void retry_later(struct fetch *fetch)
 /* Whether the next read must be linearizable. */
 static bool requires_proof(const struct fetch *fetch)
 {
-    return fetch->needs_proof || (fetch->view_only && fetch->config.linearizable);
+    return fetch->needs_proof ||
+           (fetch->view_only && fetch->sought_ns == 0 && fetch->config.linearizable);
 }
 
 bool fetch_reads_leader(const struct fetch *fetch)
@@ -105,6 +116,7 @@ static void deliver(struct fetch *fetch,
         .term = term,
         .session = header->session,
         .sequence = header->sequence,
+        .time_ns = fetch->time_ns,
         .payload = payload,
         .bytes = bytes,
     };
@@ -147,11 +159,16 @@ static bool deliver_frame(struct fetch *fetch, const struct read_frame *frame)
         return false;
     }
     uint32_t at = 0;
+    fetch->time_ns = 0;
     for (uint32_t i = 0; i < frame->record_count && fetch->offset < fetch->end; i++) {
         struct record_header record;
         memcpy(&record, frame->records + at, sizeof record);
         const uint8_t *payload = frame->records + at + sizeof record;
-        at += record_body_bytes(record.bytes);
+        if (wire_time_bytes(&record) != 0) {
+            memcpy(&fetch->time_ns, payload, sizeof fetch->time_ns);
+            payload += sizeof fetch->time_ns;
+        }
+        at += wire_time_bytes(&record) + record_body_bytes(record.bytes);
         ASSERT(at <= frame->records_bytes); /* The codec has validated them. */
         if (frame->begin.offset + i == fetch->offset) {
             deliver_piece(fetch, frame, &record, payload, i == 0 ? frame->begin.skip : 0);
@@ -302,6 +319,23 @@ static void note_records(struct fetch *fetch)
 
 /* ---- One frame for each READ. ---- */
 
+/* A node that has no such record must know all records of the view. The log of an older version has
+ * no times. */
+static void receive_offset(struct fetch *fetch, const struct client_read_result *result)
+{
+    const struct wire_read_reply *reply = &result->reply;
+    uint64_t end = fetch->view.committed_offset;
+    bool has_searched = reply->offset <= reply->committed_offset;
+    if ((!has_searched && !client_node_is_older(fetch->client, result->node)) ||
+        (reply->offset >= reply->committed_offset && reply->committed_offset < end)) {
+        retry_later(fetch);
+        return;
+    }
+    fetch->found_offset = reply->offset < end ? reply->offset : end;
+    fetch->sought_ns = 0;
+    note_progress(fetch);
+}
+
 static void receive_read(void *context, const struct client_read_result *result)
 {
     struct fetch *fetch = context;
@@ -309,17 +343,23 @@ static void receive_read(void *context, const struct client_read_result *result)
     fetch->read_pending = false;
     if (result->outcome == CLIENT_UNANSWERED) {
         fetch->next_read_ns = fetch->now_ns; /* The timeout was a pause already. */
+        if (fetch->sought_ns != 0 && client_has_node(fetch->client, result->node)) {
+            client_recheck_version(fetch->client, result->node);
+        }
         return;
     }
     if (!is_usable(fetch, result)) {
         return;
     }
-    if (fetch->view_only) {
+    if (fetch->sought_ns != 0) {
+        receive_offset(fetch, result);
+    } else if (fetch->view_only) {
         receive_view(fetch, result);
     } else if (follow_view(fetch, result)) {
         struct read_frame frame =
             read_frame_of(&result->reply, result->records, result->records_bytes);
-        if (deliver_frame(fetch, &frame)) {
+        /* Only a stream has the times of records. */
+        if (client_node_is_older(fetch->client, result->node) && deliver_frame(fetch, &frame)) {
             note_records(fetch);
         } else {
             retry_later(fetch);
@@ -327,7 +367,7 @@ static void receive_read(void *context, const struct client_read_result *result)
     }
 }
 
-static void send_read(struct fetch *fetch)
+static void send_read(struct fetch *fetch, bool is_current)
 {
     struct client_read read = {
         .node = requires_proof(fetch) ? 0 : fetch->config.node,
@@ -338,6 +378,9 @@ static void send_read(struct fetch *fetch)
         .done = receive_read,
         .context = fetch,
     };
+    if (fetch->sought_ns != 0 && is_current) {
+        read.what = (struct wire_read){.offset = fetch->sought_ns, .by_time = true};
+    }
     fetch->read_pending = client_read(fetch->client, fetch->now_ns, &read);
     ASSERT(fetch->read_pending);
 }
@@ -426,12 +469,13 @@ uint32_t fetch_poll(struct fetch *fetch, uint64_t now_ns)
     }
     uint8_t node = fetch->config.node != 0 ? fetch->config.node : client_leader(fetch->client);
     fetch->read_sent_ns = now_ns;
-    if (client_negotiate(fetch->client, node, now_ns) && !fetch->view_only &&
-        !requires_proof(fetch) && fetch->offset < CLIENT_OFFSET_MAX) {
+    bool is_current = client_negotiate(fetch->client, node, now_ns);
+    if (is_current && !fetch->view_only && !requires_proof(fetch) &&
+        fetch->offset < CLIENT_OFFSET_MAX) {
         fetch->stream_has_failed = false;
         read_stream_open(&fetch->stream, node, point_of(fetch), fetch->range_end, now_ns);
     } else {
-        send_read(fetch);
+        send_read(fetch, is_current);
     }
     return work + 1;
 }

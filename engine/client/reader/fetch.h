@@ -31,6 +31,7 @@ struct fetch_record {
     uint64_t term;    /* Of its entry. */
     uint64_t session; /* The session in which it was appended; 0: none. */
     uint64_t sequence;
+    uint64_t time_ns; /* 0: it has none, or the client does not negotiate. */
     const uint8_t *payload;
     uint32_t bytes;
 };
@@ -76,6 +77,9 @@ struct fetch {
     uint64_t end;       /* The end of the range. */
     uint64_t range_end; /* The same, but fetch_stop() does not lower it. */
     bool view_only;     /* fetch_range() was not called yet. */
+    uint64_t sought_ns; /* The time of fetch_seek(), until its offset is known. */
+    uint64_t found_offset;
+    uint64_t time_ns; /* Of the record that is being delivered. */
     enum fetch_end ended;
     bool needs_proof; /* The next read must be linearizable, to confirm the end of the log. */
     bool read_pending;
@@ -107,6 +111,10 @@ void fetch_init(struct fetch *fetch,
                 const struct fetch_config *config,
                 uint64_t now_ns);
 
+/* When the view is known: let fetch_poll() set `found_offset` to the first record that has at least
+ * this time, or else to view.committed_offset. `time_ns` is 1 to TIME_NS_MAX. */
+void fetch_seek(struct fetch *fetch, uint64_t time_ns);
+
 /* Let fetch_poll() deliver the records of [from, end). It waits for records that are not committed
  * yet. */
 void fetch_range(struct fetch *fetch, uint64_t from, uint64_t end);
@@ -124,7 +132,8 @@ uint64_t fetch_deadline_ns(const struct fetch *fetch);
  * it is polled again. */
 bool fetch_has_timed_out(const struct fetch *fetch);
 
-/* Whether the view is known, the whole range is delivered, or the fetch has `ended`. */
+/* Whether the view or the sought offset is known, the whole range is delivered, or the fetch has
+ * `ended`. */
 bool fetch_is_done(const struct fetch *fetch);
 
 /* Set a fault that explains FETCH_OTHER_LOG or FETCH_ROLLED_BACK. */

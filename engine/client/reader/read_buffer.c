@@ -18,7 +18,7 @@ read_frame_of(const struct wire_read_reply *reply, const uint8_t *records, uint3
         struct record_header last = {0};
         for (uint32_t i = 0, at = 0; i < reply->record_count; i++) {
             memcpy(&last, records + at, sizeof last);
-            at += record_body_bytes(last.bytes);
+            at += wire_time_bytes(&last) + record_body_bytes(last.bytes);
         }
         frame.end.offset--;
         frame.end.skip = last.bytes + (reply->record_count == 1 ? reply->skip : 0);

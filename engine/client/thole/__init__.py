@@ -29,6 +29,7 @@ from ._connection import COMPLETIONS_AT_ONCE, WAIT_MS, Append
 from ._native import STRUCTURES
 from ._reads import DATA_HELD_MAX, RECORDS_HELD_MAX, Records
 from ._requests import SESSION_WAIT_S
+from ._times import Time
 from ._values import (END, GROUPS_MAX, NO_OFFSET, OUTCOMES, REASONS, ROLES, START, Error, Node,
                       NotCommitted, Record, Refused, Session, Status, TooManyNames, Unknown)
 
@@ -46,8 +47,8 @@ else:
 __all__ = [
     "Append", "AsyncClient", "AsyncLock", "AsyncRecords", "Client", "END", "Error", "GROUPS_MAX",
     "Lock", "NO_OFFSET", "Node", "NotCommitted", "OUTCOMES", "REASONS", "ROLES", "Record",
-    "Records", "Refused", "START", "Session", "Status", "TooManyNames", "Unknown", "group_of_key",
-    "version",
+    "Records", "Refused", "START", "Session", "Status", "Time", "TooManyNames", "Unknown",
+    "group_of_key", "version",
     # Details of the implementation that programs of earlier versions could import.
     "COMPLETIONS_AT_ONCE", "DATA_HELD_MAX", "RECORDS_HELD_MAX", "SESSION_WAIT_S", "STRUCTURES",
     "WAIT_MS",

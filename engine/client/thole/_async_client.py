@@ -15,6 +15,7 @@ from ._connection import Append, ConfigPath, Connection, Key, Settings
 from ._driver import Driver, Spares
 from ._native import library
 from ._requests import SESSION_WAIT_S, Limit
+from ._times import Time, nanoseconds, period
 from ._values import END, START, Data, Error, NotCommitted, Session, Status, Unknown, bytes_of
 
 
@@ -247,16 +248,23 @@ class AsyncClient:
     # ---- Reads and requests ----
 
     def read(self, start: int = START, count: int = 0, *, last: int = 0, follow: bool = False,
-             linearizable: bool = False, node: int = 0) -> AsyncRecords:
+             linearizable: bool = False, node: int = 0, since: Optional[Time] = None,
+             until: Optional[Time] = None) -> AsyncRecords:
         """Returns an iterator of committed records for `async for`."""
         return AsyncRecords(self._read_spares, _native.Read(
             from_=start, last=last, count=count, follow=follow, linearizable=linearizable,
-            node=node))
+            node=node), period(since, until))
 
-    def tail(self, last: int = 10, *, count: int = 0, linearizable: bool = False,
-             node: int = 0) -> AsyncRecords:
+    def tail(self, last: int = 10, *, count: int = 0, linearizable: bool = False, node: int = 0,
+             since: Optional[Time] = None, until: Optional[Time] = None) -> AsyncRecords:
         """The last records, and then all new ones."""
-        return self.read(END, count, last=last, follow=True, linearizable=linearizable, node=node)
+        return self.read(END, count, last=last, follow=True, linearizable=linearizable, node=node,
+                         since=since, until=until)
+
+    async def offset_at(self, when: Time) -> int:
+        """The offset of the first record with at least this time, or else the end of the log."""
+        self._check_caller()
+        return await self._for_requests.run(_requests.offset_at, nanoseconds(when))
 
     async def set_position(self, name: str, offset: int) -> None:
         """Store in the cluster that the reader `name` needs the records from `offset` on."""

@@ -28,9 +28,11 @@ class AsyncRecords:
     """Committed records in order, each once, for `async for`. A cancelled wait loses no record.
     After an Error there are no more."""
 
-    def __init__(self, spares: Callable[[], Awaitable[Spares]], read: _native.Read) -> None:
+    def __init__(self, spares: Callable[[], Awaitable[Spares]], read: _native.Read,
+                 period: _native.Period) -> None:
         self._spares = spares
         self._read = read
+        self._period = period
         self._begun: Optional[_Begun] = None
         self._is_closed = False
         self._turn = asyncio.Lock()  # Tasks may share the iterator.
@@ -66,7 +68,8 @@ class AsyncRecords:
         spares = await self._spares()
         driver = await spares.borrow()
         give_back = weakref.finalize(self, _give_back, asyncio.get_running_loop(), spares, driver)
-        return _Begun(driver, Batches(Reader(driver.connection), self._read), give_back)
+        batches = Batches(Reader(driver.connection), self._read, self._period)
+        return _Begun(driver, batches, give_back)
 
     async def _fetch(self) -> None:
         """Wait until there are records, or the read has ended."""

@@ -12,6 +12,7 @@ from ._connection import SHARED_WAIT_MS, WAIT_MS, Append, ConfigPath, Connection
 from ._native import library
 from ._reads import Batches, Reader, Records
 from ._requests import SESSION_WAIT_S, Limit
+from ._times import Time, nanoseconds, period
 from ._values import END, GROUPS_MAX, START, Data, Error, Session, Status, bytes_of
 
 
@@ -193,22 +194,31 @@ class Client:
             self._connection.call_checked(library.thole_unlock)
 
     def read(self, start: int = START, count: int = 0, *, last: int = 0, follow: bool = False,
-             linearizable: bool = False, node: int = 0) -> Records:
+             linearizable: bool = False, node: int = 0, since: Optional[Time] = None,
+             until: Optional[Time] = None) -> Records:
         """Returns an iterator of committed records, in order, each once. It starts at `start`, or
         `last` records before that, and ends after `count` records or at the committed end. With
         `follow` it waits there for further records.
+
+        Only records from the time `since` on and before `until` count. A time is a datetime, a
+        timedelta before now, or nanoseconds as from time.time_ns().
 
         Raises Error with errno.ERANGE if the log does not have the offset, and with errno.ESTALE if
         the nodes serve another log than the one that this client has read before: read the new one
         from START."""
         return Records(collections.deque.popleft, Batches(self._reader, _native.Read(
             from_=start, last=last, count=count, follow=follow, linearizable=linearizable,
-            node=node)))
+            node=node), period(since, until)))
 
-    def tail(self, last: int = 10, *, count: int = 0, linearizable: bool = False,
-             node: int = 0) -> Records:
+    def tail(self, last: int = 10, *, count: int = 0, linearizable: bool = False, node: int = 0,
+             since: Optional[Time] = None, until: Optional[Time] = None) -> Records:
         """The last records, and then all new ones."""
-        return self.read(END, count, last=last, follow=True, linearizable=linearizable, node=node)
+        return self.read(END, count, last=last, follow=True, linearizable=linearizable, node=node,
+                         since=since, until=until)
+
+    def offset_at(self, when: Time) -> int:
+        """The offset of the first record with at least this time, or else the end of the log."""
+        return _requests.offset_at(self._connection, nanoseconds(when))
 
     def set_position(self, name: str, offset: int) -> None:
         """Store in the cluster that the reader `name` needs the records from `offset` on. A

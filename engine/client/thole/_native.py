@@ -39,14 +39,15 @@ class Record(ctypes.Structure):
                 ("data", ctypes.c_void_p), ("bytes", ctypes.c_uint32)]
 
 
-RECORD = struct.Struct("@QQQQPI0Q")  # The layout of Record, to unpack many records at once.
-
-
 class Read(ctypes.Structure):
     _fields_ = [("from_", ctypes.c_uint64), ("last", ctypes.c_uint64), ("count", ctypes.c_uint64),
                 ("follow", ctypes.c_bool), ("linearizable", ctypes.c_bool),
                 ("node", ctypes.c_uint8), ("on_record", ctypes.c_void_p),
                 ("context", ctypes.c_void_p)]
+
+
+class Period(ctypes.Structure):
+    _fields_ = [("since_ns", ctypes.c_uint64), ("until_ns", ctypes.c_uint64)]
 
 
 class Cursor(ctypes.Structure):
@@ -72,7 +73,8 @@ class Status(ctypes.Structure):
 
 STRUCTURES = {"thole_completion": Completion, "thole_options": Options, "thole_error": Error,
               "thole_session": Session, "thole_record": Record, "thole_read": Read,
-              "thole_cursor": Cursor, "thole_node": Node, "thole_status": Status}
+              "thole_cursor": Cursor, "thole_node": Node, "thole_status": Status,
+              "thole_period": Period}
 
 
 class _Closed(ctypes.c_void_p):
@@ -119,7 +121,9 @@ _FUNCTIONS: Dict[str, Any] = {
     "thole_lock": (ctypes.c_int, [Handle, ctypes.c_char_p, ctypes.c_uint64, ctypes.c_int]),
     "thole_lock_left_ms": (ctypes.c_int, [Handle]),
     "thole_unlock": (ctypes.c_int, [Handle]),
-    "thole_fetch": (ctypes.c_int, [Handle, ctypes.POINTER(Cursor), ctypes.c_uint64, ctypes.c_int]),
+    "thole_fetch_period": (ctypes.c_int, [Handle, ctypes.POINTER(Cursor), ctypes.POINTER(Period),
+                                          ctypes.c_void_p, ctypes.c_uint64, ctypes.c_int]),
+    "thole_offset_at": (ctypes.c_int, [Handle, ctypes.c_uint64, ctypes.POINTER(ctypes.c_uint64)]),
     "thole_fetch_timeout_ms": (ctypes.c_int, [Handle]),
     "thole_set_position": (ctypes.c_int, [Handle, ctypes.c_char_p, ctypes.c_uint64]),
     "thole_get_position": (ctypes.c_int, [Handle, ctypes.c_char_p,

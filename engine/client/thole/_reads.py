@@ -1,9 +1,12 @@
 """Reads: the records that thole_fetch() stores, as batches and as an iterator."""
 from __future__ import annotations
 
+import array
 import collections
 import ctypes
 import errno
+import io
+import itertools
 import time
 import weakref
 from typing import TYPE_CHECKING, Callable, Deque, NamedTuple, Optional
@@ -15,6 +18,9 @@ from ._values import Error, Record
 
 RECORDS_HELD_MAX = 512  # Records that a read fetches at once.
 DATA_HELD_MAX = 320 << 10  # Bytes of these records. The last 60,000 are room for a long one.
+
+_RECORD_BYTES = ctypes.sizeof(_native.Record)
+_set_attributes = vars(Record)["__dict__"].__set__
 
 
 class Reader:
@@ -49,12 +55,14 @@ class Batches:
     """The records of a read in batches. next() waits for records and returns them as a queue. It
     returns the same queue again until the caller has removed all of them."""
 
-    def __init__(self, reader: Reader, read: _native.Read) -> None:
+    def __init__(self, reader: Reader, read: _native.Read, period: _native.Period) -> None:
+        self._period = period
         self._reader = reader
         self._batch = _Batch(collections.deque(), 0)
         self._over = False
         self._reference = weakref.ref(self)
-        self._records = bytearray(RECORDS_HELD_MAX * _native.RECORD.size)
+        self._records = bytearray(RECORDS_HELD_MAX * _RECORD_BYTES)
+        self._times_ns = array.array("Q", [0]) * RECORDS_HELD_MAX
         self._data = bytearray(DATA_HELD_MAX)
         self._cursor = _native.Cursor(
             read=read, records=ctypes.addressof(ctypes.c_char.from_buffer(self._records)),
@@ -98,8 +106,9 @@ class Batches:
             return len(batch.records)
         if not self._reader.claim_turn(self):
             return -errno.EAGAIN
-        count: int = connection.call_held(library.thole_fetch, ctypes.byref(self._cursor),
-                                          batch.end, connection.held_wait_ms(wait_ms))
+        count: int = connection.call_held(
+            library.thole_fetch_period, ctypes.byref(self._cursor), ctypes.byref(self._period),
+            self._times_ns.buffer_info()[0], batch.end, connection.held_wait_ms(wait_ms))
         if count != -errno.EAGAIN:
             self._reader.end_turn()
         if count == 0:
@@ -113,14 +122,18 @@ class Batches:
         return count
 
     def _unpack(self, count: int) -> Deque[Record]:
-        layout = _native.RECORD
-        records = list(layout.iter_unpack(memoryview(self._records)[:count * layout.size]))
-        start: int = self._cursor.data
-        data = bytes(memoryview(self._data)[:records[-1][4] - start + records[-1][5]])
-        new = tuple.__new__  # Record() is a Python function around it.
-        return collections.deque([
-            new(Record, (offset, term, session, sequence, data[at - start:at - start + size]))
-            for offset, term, session, sequence, at, size in records])
+        """Works on whole columns, so that no Python code runs for a single record."""
+        rows = memoryview(self._records)[:count * _RECORD_BYTES]
+        words, step = rows.cast("Q"), _RECORD_BYTES // 8
+        sizes = rows.cast("I")[_native.Record.bytes.offset // 4::2 * step].tolist()
+        data = io.BytesIO(memoryview(self._data)[:sum(sizes)])
+        fields = zip(words[0::step], words[1::step], words[2::step], words[3::step],
+                     map(data.read, sizes))
+        new: Callable[..., Record] = tuple.__new__  # Record() is a Python function around it.
+        records = collections.deque(map(new, itertools.repeat(Record), fields))
+        shared = {"_first_offset": words[0], "_times_ns": self._times_ns[:count]}
+        collections.deque(map(_set_attributes, records, itertools.repeat(shared)), maxlen=0)
+        return records
 
     def take(self) -> Optional[Record]:
         """The next record, if it has arrived."""

@@ -37,6 +37,12 @@ def connect(connection: Connection, timeout: float) -> Session:
         return connection.session()
 
 
+def offset_at(connection: Connection, time_ns: int) -> int:
+    offset = ctypes.c_uint64()
+    connection.call_checked(library.thole_offset_at, time_ns, ctypes.byref(offset))
+    return offset.value
+
+
 def position(connection: Connection, name: str) -> Optional[int]:
     offset = ctypes.c_uint64()
     try:

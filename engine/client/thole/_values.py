@@ -1,7 +1,8 @@
 """The constants, results and exceptions of the interface. This file does not know libthole."""
 from __future__ import annotations
 
-from typing import Any, List, NamedTuple, Optional, SupportsBytes, Tuple, Union
+import datetime
+from typing import Any, List, NamedTuple, Optional, Sequence, SupportsBytes, Tuple, Union
 
 NO_OFFSET = 2**64 - 1
 START = 2**64 - 1
@@ -11,6 +12,7 @@ REASONS = ("none", "timed_out", "condition", "fenced", "expired", "full", "gap",
            "denied")
 ROLES = ("follower", "candidate", "leader", "learner")
 GROUPS_MAX = 64
+EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
 
 Data = Union[bytes, bytearray, memoryview, SupportsBytes]
 
@@ -26,12 +28,38 @@ def bytes_of(data: Data) -> bytes:
         raise TypeError(f"a record is bytes, not {type(data).__name__}: {remedy}") from None
 
 
-class Record(NamedTuple):
+class _RecordFields(NamedTuple):
     offset: int
     term: int
     session: int
     sequence: int
     data: bytes
+
+
+class Record(_RecordFields):
+    """Programs unpack a record into five values, so its time is no part of the tuple."""
+
+    # The records of one fetch share one __dict__ with these, which saves an allocation for each.
+    _first_offset = 0
+    _times_ns: Sequence[int] = ()
+
+    @property
+    def time_ns(self) -> Optional[int]:
+        """When the leader accepted it, in nanoseconds since 1970. None below feature level 4."""
+        return self._times_ns[self.offset - self._first_offset] or None if self._times_ns else None
+
+    @property
+    def time(self) -> Optional[datetime.datetime]:
+        """The same in UTC, rounded down to microseconds."""
+        time_ns = self.time_ns
+        return None if time_ns is None else EPOCH + datetime.timedelta(microseconds=time_ns // 1000)
+
+    def __setattr__(self, name: str, value: object) -> None:
+        raise AttributeError("a record cannot be changed")
+
+    def __reduce__(self) -> Tuple[Any, ...]:
+        return type(self), tuple(self), {"_first_offset": self.offset,
+                                         "_times_ns": (self.time_ns or 0,)}
 
 
 class Session(NamedTuple):

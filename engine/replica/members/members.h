@@ -64,6 +64,7 @@ uint8_t replica_peer_elsewhere(const struct replica *r, struct nic_address *addr
 /* The facts in STATS that nodes read from each other. Version 0.1.0 has only the first. */
 #define REPLICA_RETENTION_FACT "log.retention_bytes"
 #define REPLICA_IN_FORCE_FACT  "log.retention_in_force"
+#define REPLICA_AGE_FACT       "log.age_ns" /* Only if the file has an age. */
 #define REPLICA_START_FACT     "log.start_index"
 #define REPLICA_TRIM_FACT      "log.trim_index"
 #define REPLICA_RING_FACT      "log.ring_bytes"
@@ -82,6 +83,7 @@ struct peer_report {
     uint32_t level_newest;
     bool may_lead;
     uint64_t file_retention_bytes;
+    uint64_t file_age_ns;
     uint64_t retention_bytes; /* In force. */
     uint64_t start_index;     /* The last entry that it has trimmed. */
     uint64_t trim_index;      /* The last entry that an operator has asked it to trim. */
@@ -99,6 +101,21 @@ raft_set replica_levels_wanted(const struct replica *r);
 /* Query the `wanted` peers if the deadline below has come. Returns the number of frames. */
 uint32_t replica_query_peers(struct replica *r, raft_set wanted);
 uint64_t replica_query_deadline_ns(const struct replica *r, raft_set wanted);
+
+/* clocks.c */
+
+/* Call this at the start of each iteration. It keeps context.time of a leader up to date. */
+void replica_clocks_poll(struct replica *r);
+/* This node's wall clock, for its leader or the candidate that gets its vote; 0: send none. */
+uint64_t replica_clock_to_send(const struct replica *r);
+void replica_clock_receive(struct replica *r, const struct wire_frame *frame);
+
+/* All zero unless this node leads. */
+struct clock_report {
+    uint64_t ahead_ns;  /* The log's time is so far ahead of the clocks, and stands still. */
+    raft_set differing; /* Members whose clocks differ from the time of the quorum. */
+};
+struct clock_report replica_clock_report(const struct replica *r);
 
 /* discovery.c */
 

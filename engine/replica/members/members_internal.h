@@ -60,7 +60,25 @@ struct elsewhere {
     uint64_t heard_ns;
 };
 
+/* See clocks.c. An offset is a wall clock minus this node's monotonic clock. */
+struct clocks {
+    uint64_t read_due_ns; /* When this node next reads its own wall clock. */
+    int64_t own_offset_ns;
+    uint64_t term;    /* In which the peers have sent their clocks. */
+    raft_set sampled; /* Peers whose clocks have arrived since the last such read, ... */
+    raft_set arrived; /* ... and in the last iteration. */
+    uint64_t arrived_ns[NODE_ID_MAX + 1];
+    struct clock_period {
+        raft_set known;
+        int64_t offsets_ns[NODE_ID_MAX + 1];
+    } periods[2]; /* The present one, and the one before. */
+    uint64_t period_end_ns;
+    uint64_t wait_term;   /* The leader of this term waits for further clocks ... */
+    uint64_t wait_end_ns; /* ... until then. */
+};
+
 struct members_state {
+    struct clocks clocks;
     /* Each peer's stream has its `current` address. */
     struct node_addresses addresses[NODE_ID_MAX + 1];
     raft_set addressed;     /* The members whose replicated addresses are in `addresses`. */

@@ -149,6 +149,7 @@ static void read_stats(const struct wire_frame *stats, struct peer_report *repor
     report->may_lead = fact(stats, FITNESS_FACT, FITNESS_FIT) == FITNESS_FIT;
     report->file_retention_bytes = fact(stats, REPLICA_RETENTION_FACT, 0);
     report->retention_bytes = fact(stats, REPLICA_IN_FORCE_FACT, report->file_retention_bytes);
+    report->file_age_ns = fact(stats, REPLICA_AGE_FACT, 0);
     report->start_index = fact(stats, REPLICA_START_FACT, 0);
     report->trim_index = fact(stats, REPLICA_TRIM_FACT, 0);
     report->ring_bytes = fact(stats, REPLICA_RING_FACT, 0);

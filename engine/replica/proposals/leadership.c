@@ -27,7 +27,16 @@ static bool propose_retention(struct replica *r)
     }
     struct configuration next = *replicated_configuration(&r->replicated);
     next.retention_bytes = r->config.retention_bytes;
+    next.retention_age_ns = r->config.retention_age_ns;
     return next.core.outgoing == 0 && replica_propose_configuration(r, &next);
+}
+
+static bool propose_retention_clock(struct replica *r)
+{
+    const struct batcher_content content = {.kind = ENTRY_NOOP};
+    return UNLIKELY(replica_expiry_needs_entry(r)) && raft_accepts_proposals(r->raft) &&
+           !batcher_is_open(&r->batcher) && batcher_has_space(&r->batcher, &r->context) &&
+           replica_propose_entry(r, &content, NULL) != NULL;
 }
 
 /* Drop the records in the open entry: they belong to an earlier term of leadership. So does what
@@ -112,6 +121,7 @@ uint32_t replica_propose(struct replica *r)
     count += propose_level(r);
     count += replica_propose_addresses(r);
     count += propose_retention(r);
+    count += propose_retention_clock(r);
     return count + replica_propose_trim(r);
 }
 

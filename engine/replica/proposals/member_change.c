@@ -15,7 +15,7 @@ static void derive(const struct replica *r,
 {
     configuration_derive(replicated_configuration(&r->replicated), members, next);
     if (replicated_last_level(&r->replicated) < LEVEL_RETENTION) {
-        next->retention_bytes = replica_retention_first(r, members->voters);
+        replica_retention_first(r, next);
     }
     for (uint32_t i = 0; i < members->member_count; i++) {
         if (next->addresses[i][0] == '\0') {

@@ -114,6 +114,7 @@ void replica_update_limits(struct replica *r)
         .create_position = own_space - (trims ? 0 : LOG_TRIM_RESERVE_BYTES + sessions_bytes),
         .level = replicated_level(&r->replicated),
         .trims = trims,
+        .needs_time = replicated_last_level(&r->replicated) >= LEVEL_TIME,
     };
 }
 

@@ -3,20 +3,22 @@
  * Below LEVEL_RETENTION it is that of the leader's file. From that level on the configuration in
  * the log has it, so one node's file deletes nothing. The leader adopts the value of its file when
  * all voters run with that value. It acts on it at once, because a full log has room for the new
- * configuration only if its leader may trim.
+ * configuration only if its leader may trim. Bytes and age change together, and below that level
+ * there is no age.
  */
 #include "engine/replica/space/space_internal.h"
 
 bool replica_adopts_retention(const struct replica *r)
 {
     const struct configuration *last = replicated_configuration(&r->replicated);
-    if (LIKELY(last->retention_bytes == r->config.retention_bytes) ||
+    if (LIKELY(last->retention_bytes == r->config.retention_bytes &&
+               last->retention_age_ns == r->config.retention_age_ns) ||
         configuration_level(&last->core) < LEVEL_RETENTION || !raft_is_leader(r->raft)) {
         return false;
     }
     raft_set agreeing = set_of(r->config.self);
     for (uint32_t i = 0; i < r->context.peer_count; i++) {
-        bool agrees = replica_peer_has_retention(r, i, r->config.retention_bytes);
+        bool agrees = replica_peer_has_retention(r, i);
         agreeing |= agrees ? set_of(r->outs[i].peer) : 0;
     }
     return ((last->core.voters | last->core.outgoing) & ~agreeing) == 0;
@@ -31,6 +33,15 @@ uint64_t replica_retention_in_force(const struct replica *r)
     return replicated_configuration(&r->replicated)->retention_bytes;
 }
 
+uint64_t replica_age_in_force(const struct replica *r)
+{
+    if (!r->opened) {
+        return 0;
+    }
+    return replica_adopts_retention(r) ? r->config.retention_age_ns
+                                       : replicated_configuration(&r->replicated)->retention_age_ns;
+}
+
 void replica_follow_retention(struct replica *r)
 {
     r->space->retention_bytes = replica_retention_in_force(r);
@@ -42,18 +53,28 @@ static uint64_t reported_retention(const struct replica *r, uint8_t node)
                                   : replica_peer_report(r, node)->file_retention_bytes;
 }
 
-/* If the files of a new cluster differ, the one that keeps most counts. */
-uint64_t replica_retention_first(const struct replica *r, raft_set voters)
+static uint64_t reported_age(const struct replica *r, uint8_t node)
 {
-    uint64_t most_bytes = 0;
-    for (raft_set rest = voters; rest != 0; rest &= rest - 1) {
-        uint64_t bytes = reported_retention(r, set_first(rest));
-        if (bytes == 0) {
-            return 0;
-        }
-        most_bytes = bytes > most_bytes ? bytes : most_bytes;
+    return node == r->config.self ? r->config.retention_age_ns
+                                  : replica_peer_report(r, node)->file_age_ns;
+}
+
+/* A limit of 0 keeps everything. */
+static uint64_t wider_limit(uint64_t one, uint64_t other)
+{
+    return one == 0 || other == 0 ? 0 : one > other ? one : other;
+}
+
+/* If the files of a new cluster differ, the values that keep most count. */
+void replica_retention_first(const struct replica *r, struct configuration *first)
+{
+    first->retention_bytes = 1;
+    first->retention_age_ns = 1;
+    for (raft_set rest = first->core.voters; rest != 0; rest &= rest - 1) {
+        uint8_t node = set_first(rest);
+        first->retention_bytes = wider_limit(first->retention_bytes, reported_retention(r, node));
+        first->retention_age_ns = wider_limit(first->retention_age_ns, reported_age(r, node));
     }
-    return most_bytes;
 }
 
 bool replica_retentions_are_equal(const struct replica *r, raft_set voters)

@@ -37,8 +37,10 @@ raft_set replica_sizes_wanted(const struct replica *r);
 uint64_t replica_retention_in_force(const struct replica *r);
 /* Call this at the start of a full iteration: replica_trims() follows the retention in force. */
 void replica_follow_retention(struct replica *r);
-/* The retention for the first configuration that has one, which has these voters. */
-uint64_t replica_retention_first(const struct replica *r, raft_set voters);
+/* How long it keeps records if it leads; 0: for ever. */
+uint64_t replica_age_in_force(const struct replica *r);
+/* Set the retention of the first configuration that has one. */
+void replica_retention_first(const struct replica *r, struct configuration *first);
 /* Whether the files of these voters had one retention when they last reported their levels. */
 bool replica_retentions_are_equal(const struct replica *r, raft_set voters);
 /* Whether this node leads, all voters have the retention of its file, and the log has another. */
@@ -55,6 +57,13 @@ void replica_trim_proposed(struct replica *r);
 void replica_limit_trims(struct replica *r, uint64_t position);
 /* The retention will soon trim the records below this offset. */
 uint64_t replica_threatened_offset(const struct replica *r);
+
+/* expiry.c */
+
+/* Call this in every full iteration: a leader requests the trim of segments that are too old. */
+void replica_expire(struct replica *r);
+/* Leader: whether an idle log needs an entry that stores the retention clock. */
+bool replica_expiry_needs_entry(const struct replica *r);
 
 /* trim_request.c */
 

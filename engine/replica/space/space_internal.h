@@ -5,11 +5,20 @@
 #include "engine/log/retention.h"
 #include "engine/replica/space/space.h"
 
-/* The last trim that an operator has requested from this leader; see trim_request.c. */
+/* The last trim that an operator or the age has requested from this leader; see trim_request.c. */
 struct trim_request {
     uint64_t before;        /* The offset in the request. */
     struct log_start start; /* Where the log is to begin. */
     uint64_t until_ns;      /* The leader expects room until then; 0: there was no request. */
+};
+
+/* See expiry.c. */
+struct expiry {
+    uint64_t due_ns;        /* Of the next look at the log. */
+    uint64_t age_ns;        /* In force then. */
+    uint64_t mark_position; /* The entries below it were committed ... */
+    uint64_t mark_ns;       /* ... at this monotonic time. */
+    uint64_t old_position;  /* An earlier mark, which is older than the age. */
 };
 
 struct space_state {
@@ -19,6 +28,7 @@ struct space_state {
     struct log_start trim_goal;   /* Only committed entries lie below it. Position 0: none. */
     struct trim_request trim_request;
     struct retention retention;
+    struct expiry expiry;
 };
 
 /* Whether a requested trim is under way, or the followers may still be carrying it out. */
@@ -27,11 +37,14 @@ static inline bool replica_trim_is_requested(const struct replica *r)
     return UNLIKELY(r->context.now_ns < r->space->trim_request.until_ns);
 }
 
+/* expiry.c: the entries below the result are older than `age_ns`. */
+uint64_t replica_aged_position(const struct replica *r, uint64_t age_ns);
+
 /* log_sizes.c */
 
 /* The size of the log of the peer at `slot`; 0: unknown. */
 uint64_t replica_peer_ring_bytes(const struct replica *r, uint32_t slot);
-/* Whether the peer at `slot` runs, with this retention in its file. */
-bool replica_peer_has_retention(const struct replica *r, uint32_t slot, uint64_t retention_bytes);
+/* Whether the peer at `slot` runs, with the retention of this node's file. */
+bool replica_peer_has_retention(const struct replica *r, uint32_t slot);
 
 #endif

@@ -154,8 +154,12 @@ uint64_t replica_threatened_offset(const struct replica *r)
     uint64_t margin_bytes =
         kept_bytes / THREAT_SHARE > segment_bytes ? kept_bytes / THREAT_SHARE : segment_bytes;
     uint64_t end = r->log.end_position + margin_bytes;
+    uint64_t age_ns = r->space->expiry.age_ns;
+    uint64_t limit = replica_aged_position(r, age_ns - age_ns / THREAT_SHARE);
+    if (kept_bytes != 0 && end > kept_bytes && end - kept_bytes > limit) {
+        limit = end - kept_bytes;
+    }
     struct log_start start;
-    bool trims = kept_bytes != 0 && end > kept_bytes &&
-                 replicated_boundary_below(&r->replicated, end - kept_bytes, &start);
+    bool trims = replicated_boundary_below(&r->replicated, limit, &start);
     return trims ? start.offset : r->replicated.wanted_start.offset;
 }

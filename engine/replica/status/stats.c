@@ -11,7 +11,7 @@
 #define COUNTERS_OF(module) (sizeof(struct module##_counters) / sizeof(uint64_t))
 
 _Static_assert(COUNTERS_OF(nic) + COUNTERS_OF(wire) + COUNTERS_OF(replica) + COUNTERS_OF(capture) +
-                       COUNTERS_OF(seal) + 46u + REPLICA_MORE_ITEMS_MAX <=
+                       COUNTERS_OF(seal) + REPLICA_FACTS_MAX + 2u + REPLICA_MORE_ITEMS_MAX <=
                    STATS_ITEMS_MAX,
                "the items of every counter and fact have numbers");
 

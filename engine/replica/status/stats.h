@@ -13,9 +13,8 @@
 #include "engine/wire/wire.h"
 #include "net/nic.h"
 
-/* Facts that a replica reports in STATS before its counters, so that the first reply has all of
- * them. The last ones are the addresses of the nodes. */
-#define REPLICA_FACTS_MAX (20u + NODES_MAX)
+/* Facts that a replica reports in STATS before its counters. */
+#define REPLICA_FACTS_MAX (24u + NODES_MAX + REPLICA_PORT_FACTS_MAX)
 
 struct stats_sources {
     const struct wire_item *facts; /* May be none. */

@@ -155,6 +155,17 @@ static void add_plain_sender(const struct nic *nic, struct replica_facts *facts)
     }
 }
 
+/* They come last, because released commands look for the others in the first reply. */
+static void add_time_facts(const struct replica *r, struct replica_facts *facts)
+{
+    const struct clock_report report = replica_clock_report(r);
+    (void)add_fact(facts, "log.age_in_force", replica_age_in_force(r));
+    (void)add_fact(facts, "time.ahead_ns", report.ahead_ns);
+    char *text = add_fact(facts, "time.differing", 0);
+    write_set(text, report.differing);
+    facts->items[facts->count - 1].text_bytes = (uint32_t)strlen(text);
+}
+
 void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
 {
     uint64_t used = r->found.end_position - r->found.start.position;
@@ -169,6 +180,9 @@ void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
     (void)add_fact(facts, "log.used_bytes", used);
     (void)add_fact(facts, REPLICA_RETENTION_FACT, r->config.retention_bytes);
     (void)add_fact(facts, REPLICA_IN_FORCE_FACT, replica_retention_in_force(r));
+    if (r->config.retention_age_ns != 0) {
+        (void)add_fact(facts, REPLICA_AGE_FACT, r->config.retention_age_ns);
+    }
     (void)add_fact(facts, REPLICA_START_FACT,
                    r->opened ? r->log.start.last.index : r->found.start.last.index);
     (void)add_fact(facts, REPLICA_TRIM_FACT, replica_requested_trim_index(r));
@@ -205,6 +219,7 @@ void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
     for (uint32_t i = 0; i < r->config.fact_count; i++) {
         facts->items[facts->count++] = r->config.facts[i];
     }
+    add_time_facts(r, facts);
 }
 
 const struct recovery *replica_found(const struct replica *r)

@@ -33,10 +33,12 @@ void backup_begin(struct backup_writer *writer, FILE *file, const struct backup_
 {
     ASSERT(file != NULL);
     ASSERT(header->first_offset <= header->end_offset);
-    *writer = (struct backup_writer){
-        .file = file, .next_offset = header->first_offset, .end_offset = header->end_offset};
+    *writer = (struct backup_writer){.file = file,
+                                     .next_offset = header->first_offset,
+                                     .end_offset = header->end_offset,
+                                     .has_times = header->version == BACKUP_VERSION_TIMES};
     struct backup_header sealed = {
-        .version = BACKUP_VERSION,
+        .version = writer->has_times ? BACKUP_VERSION_TIMES : BACKUP_VERSION,
         .node = header->node,
         .cluster = header->cluster,
         .first_offset = header->first_offset,
@@ -47,18 +49,23 @@ void backup_begin(struct backup_writer *writer, FILE *file, const struct backup_
     put_bytes(writer, &sealed, sizeof sealed);
 }
 
-void backup_put(struct backup_writer *writer, const uint8_t *payload, uint32_t bytes)
+void backup_put(struct backup_writer *writer,
+                uint64_t time_ns,
+                const uint8_t *payload,
+                uint32_t bytes)
 {
     ASSERT(bytes <= RECORD_BYTES_MAX);
     ASSERT(writer->next_offset < writer->end_offset);
+    uint32_t time_bytes = writer->has_times ? sizeof time_ns : 0;
     struct backup_record record = {
         .magic = BACKUP_RECORD_MAGIC,
         .bytes = bytes,
         .offset = writer->next_offset,
-        .payload_crc = crc32c(0, payload, bytes),
+        .payload_crc = crc32c(crc32c(0, &time_ns, time_bytes), payload, bytes),
     };
     record.crc = crc32c(0, &record, RECORD_CRC_AT);
     put_bytes(writer, &record, sizeof record);
+    put_bytes(writer, &time_ns, time_bytes);
     put_bytes(writer, payload, bytes);
     writer->next_offset++;
     writer->record_count++;
@@ -122,6 +129,11 @@ static bool all_zero(const uint8_t *bytes, uint32_t count)
     return any == 0;
 }
 
+static bool is_known(const struct backup_header *header)
+{
+    return header->version == BACKUP_VERSION || header->version == BACKUP_VERSION_TIMES;
+}
+
 static const char *header_check(const struct backup_header *header)
 {
     if (memcmp(header->magic, BACKUP_HEADER_MAGIC, sizeof header->magic) != 0) {
@@ -130,7 +142,7 @@ static const char *header_check(const struct backup_header *header)
     if (header->crc != crc32c(0, header, HEADER_CRC_AT)) {
         return "the header's checksum is wrong";
     }
-    if (header->version != BACKUP_VERSION) {
+    if (!is_known(header)) {
         return NULL; /* Not damaged: header_read() reports the version. */
     }
     bool good = header->first_offset <= header->end_offset &&
@@ -149,11 +161,12 @@ static int header_read(struct backup_reader *reader, struct fault *fault)
     const char *wrong = header_check(&reader->header);
     if (wrong != NULL) {
         damage_fault(reader, 0, wrong, fault);
-    } else if (reader->header.version != BACKUP_VERSION) {
-        fault_set(fault, FAULT_ENVIRONMENT,
-                  "%.200s is a backup of format %u, and this program reads format %u: restore it "
-                  "with the program that made it",
-                  reader->path, reader->header.version, BACKUP_VERSION);
+    } else if (!is_known(&reader->header)) {
+        fault_set(
+            fault, FAULT_ENVIRONMENT,
+            "%.200s is a backup of format %u, and this program reads up to format %u: restore it "
+            "with the program that made it",
+            reader->path, reader->header.version, BACKUP_VERSION_TIMES);
     }
     reader->next_offset = reader->header.first_offset;
     return fault->code;
@@ -180,6 +193,7 @@ int backup_open(struct backup_reader *reader, const char *path, struct fault *fa
     reader->payload_bytes = 0;
     reader->file_crc = 0;
     reader->bytes = 0;
+    reader->time_ns = 0;
     reader->file = fopen(path, "rbe");
     if (reader->file == NULL) {
         return fault_set(fault, FAULT_ENVIRONMENT, "cannot open the backup %.200s: %s", path,
@@ -240,13 +254,22 @@ bool backup_next(struct backup_reader *reader, struct fault *fault)
         return false;
     }
     at = reader->at;
-    if (!get_bytes(reader, reader->payload, record.bytes, fault)) {
+    uint64_t time_ns = 0;
+    uint32_t time_bytes = reader->header.version == BACKUP_VERSION_TIMES ? sizeof time_ns : 0;
+    if (!get_bytes(reader, &time_ns, time_bytes, fault) ||
+        !get_bytes(reader, reader->payload, record.bytes, fault)) {
         return false;
     }
-    if (record.payload_crc != crc32c(0, reader->payload, record.bytes)) {
+    if (record.payload_crc !=
+        crc32c(crc32c(0, &time_ns, time_bytes), reader->payload, record.bytes)) {
         damage_fault(reader, at, "the checksum of the record is wrong", fault);
         return false;
     }
+    if (time_ns < reader->time_ns || time_ns > TIME_NS_MAX) {
+        damage_fault(reader, at, "the record has an impossible time", fault);
+        return false;
+    }
+    reader->time_ns = time_ns;
     reader->bytes = record.bytes;
     reader->payload_bytes += record.bytes;
     reader->next_offset++;

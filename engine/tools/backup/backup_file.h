@@ -1,7 +1,7 @@
 /* backup_file.h: writes and reads the file format of a backup.
  *
  *     header (64)   cluster, node, and the range of offsets
- *     record (24 + payload), one for each offset, in order
+ *     record (24 + payload), one for each offset, in order; in format 2 with a time (8) between
  *     trailer (48)  the number of records, and a checksum of everything before it
  *
  * All integers are little endian, all checksums CRC-32C; see docs/reference/disk-format.md.
@@ -24,6 +24,7 @@
 #define BACKUP_TRAILER_MAGIC "THBACKED"
 #define BACKUP_RECORD_MAGIC  0x43524854u /* "THRC" */
 #define BACKUP_VERSION       1u
+#define BACKUP_VERSION_TIMES 2u
 #define BACKUP_OFFSET_LIMIT  (1ull << 62) /* As of a log on disk. */
 
 struct backup_header {
@@ -43,8 +44,8 @@ struct backup_record {
     uint32_t magic;
     uint32_t bytes; /* Of the payload, which follows. */
     uint64_t offset;
-    uint32_t payload_crc;
-    uint32_t crc; /* Of the 20 bytes before. */
+    uint32_t payload_crc; /* In format 2 of the time and the payload. */
+    uint32_t crc;         /* Of the 20 bytes before. */
 };
 _Static_assert(sizeof(struct backup_record) == 24, "no padding in the header of a record");
 
@@ -63,6 +64,7 @@ _Static_assert(sizeof(struct backup_trailer) == 48, "no padding in the trailer o
 struct backup_writer {
     FILE *file;
     int error;
+    bool has_times;
     uint64_t next_offset;
     uint64_t end_offset;
     uint64_t record_count;
@@ -71,9 +73,13 @@ struct backup_writer {
     uint32_t file_crc;
 };
 
-/* Start a backup in the caller's `file`. Uses only node, cluster and the offsets of `header`. */
+/* Start a backup in the caller's `file`. Uses only version, node, cluster and the offsets of
+ * `header`. */
 void backup_begin(struct backup_writer *writer, FILE *file, const struct backup_header *header);
-void backup_put(struct backup_writer *writer, const uint8_t *payload, uint32_t bytes);
+void backup_put(struct backup_writer *writer,
+                uint64_t time_ns,
+                const uint8_t *payload,
+                uint32_t bytes);
 
 /* Write the trailer after the last record, and flush. Returns 0 or -errno. */
 MUST_USE int backup_end(struct backup_writer *writer);
@@ -90,6 +96,7 @@ struct backup_reader {
     uint32_t file_crc;
     uint8_t payload[RECORD_BYTES_MAX]; /* Of the last record. */
     uint32_t bytes;                    /* Its length. */
+    uint64_t time_ns;                  /* Its time; 0: none. */
 };
 
 /* Open the file and read its header. Returns 0; or the code of the fault that it set, with nothing

@@ -37,7 +37,7 @@ static void copy_entry(struct backup_log *backup, const struct walk_item *item)
     struct record_header record;
     while (entry_append_next(item->entry, &cursor, &record, &payload_offset)) {
         entry_body_read(item->entry, payload_offset, backup->payload, record.bytes);
-        backup_put(&backup->writer, backup->payload, record.bytes);
+        backup_put(&backup->writer, item->header.time_ns, backup->payload, record.bytes);
     }
     if (item->header.index > backup->offline.commit_index) {
         backup->uncommitted_count += item->header.record_count;
@@ -49,6 +49,7 @@ static int copy_records(struct backup_log *backup, struct fault *fault)
 {
     const struct recovery *found = &backup->offline.found;
     const struct backup_header header = {
+        .version = backup->offline.has_times ? BACKUP_VERSION_TIMES : BACKUP_VERSION,
         .node = found->node,
         .cluster = found->cluster,
         .first_offset = found->start.offset,

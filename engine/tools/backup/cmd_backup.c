@@ -101,7 +101,9 @@ static int check_source(struct backup *backup, struct fault *fault)
 static void begin(struct backup *backup, uint64_t first_offset)
 {
     uint64_t end_offset = backup->reader.view.committed_offset;
+    bool has_times = thole_view_offsets(backup->reader.client).begin < end_offset;
     struct backup_header header = {
+        .version = has_times ? BACKUP_VERSION_TIMES : BACKUP_VERSION,
         .node = backup->fetch->view.node,
         .cluster = backup->config->cluster,
         .first_offset = first_offset,
@@ -118,7 +120,8 @@ static bool write_record(void *context, const struct thole_record *record)
         begin(backup, record->offset);
     }
     ASSERT(record->offset == backup->writer.next_offset);
-    backup_put(&backup->writer, record->data, record->bytes);
+    backup_put(&backup->writer, thole_record_time_ns(backup->reader.client), record->data,
+               record->bytes);
     return backup->writer.error == 0;
 }
 
@@ -249,10 +252,12 @@ static int back_up_group(void *arguments)
     backup->reader.read.from = THOLE_START;
     backup->reader.read.on_record = write_record;
     backup->reader.read.context = backup;
+    backup->reader.period.since_ns = 1; /* Only to learn whether any record has a time. */
     if ((backup->reader.read.node != 0 && check_source(backup, &fault) != 0) ||
         record_reader_open(&backup->reader, &fault) != 0) {
         return command_fail(&fault);
     }
+    backup->reader.period.since_ns = 0;
     backup->config = thole_config(backup->reader.client);
     backup->fetch = thole_reader_fetch(backup->reader.client);
     const struct backup_extent extent = {.cluster = backup->config->cluster,

@@ -19,12 +19,15 @@ static uint32_t add(uint32_t crc, uint64_t word)
 }
 
 /* A checksum of what all machines must agree on. Folders, port specs and log sizes may differ. */
-static uint32_t configuration_crc(const struct config *config)
+static uint32_t configuration_crc(const struct config *config, const struct backup_header *header)
 {
     uint32_t crc = add(add(0, config->cluster), config->segment_bytes);
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct config_node *node = &config->nodes[i];
         crc = add(add(add(crc, node->id), node->address.ipv4), node->address.port);
+        if (header->version == BACKUP_VERSION_TIMES) { /* The log gets the addresses as typed. */
+            crc = add(crc32c(crc, node->host, (uint32_t)strlen(node->host)), node->port);
+        }
     }
     return crc;
 }
@@ -44,7 +47,7 @@ struct restore_id restore_id_of(uint64_t number,
     ASSERT(number != 0);
     return (struct restore_id){
         .number = number,
-        .configuration_crc = configuration_crc(config),
+        .configuration_crc = configuration_crc(config, header),
         .backup_crc = backup_crc(header, trailer),
     };
 }

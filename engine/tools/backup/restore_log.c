@@ -33,6 +33,9 @@ struct packer {
     uint64_t next_offset;
     uint32_t body_bytes; /* Of the open entry. */
     uint32_t record_count;
+    uint64_t time_ns;
+    /* The first time. The retention clock begins there, so no record expires at once. */
+    uint64_t retention_ns;
     int error; /* The first error of the writer, which gets no entry after it. */
 };
 
@@ -51,6 +54,8 @@ static void packer_seal(struct packer *packer, enum entry_kind kind)
         .body_bytes = packer->body_bytes,
         .record_count = packer->record_count,
         .commit_index = packer->index,
+        .time_ns = packer->time_ns,
+        .leader_time_ns = packer->retention_ns,
     };
     if (packer->entry != NULL && packer->error == 0) {
         entry_seal(packer->entry, &header);
@@ -64,14 +69,18 @@ static void packer_seal(struct packer *packer, enum entry_kind kind)
     packer->record_count = 0;
 }
 
-static void packer_add(struct packer *packer, const uint8_t *payload, uint32_t bytes)
+static void
+packer_add(struct packer *packer, uint64_t time_ns, const uint8_t *payload, uint32_t bytes)
 {
     static const uint8_t zeros[8];
     uint32_t whole_bytes = record_body_bytes(bytes);
     uint32_t used_bytes = RECORD_HEADER_BYTES + bytes;
-    if (packer->body_bytes + whole_bytes > entry_body_bytes_max(ENTRY_PAGES_MAX)) {
+    if (packer->body_bytes + whole_bytes > entry_body_bytes_max(ENTRY_PAGES_MAX) ||
+        (packer->record_count > 0 && time_ns != packer->time_ns)) {
         packer_seal(packer, ENTRY_CLIENT);
     }
+    packer->time_ns = time_ns;
+    packer->retention_ns = packer->retention_ns != 0 ? packer->retention_ns : time_ns;
     if (packer->entry != NULL) {
         const struct record_header record = {.bytes = bytes, .kind = RECORD_APPEND};
         uint32_t at = packer->body_bytes;
@@ -83,6 +92,22 @@ static void packer_add(struct packer *packer, const uint8_t *payload, uint32_t b
     packer->record_count++;
 }
 
+/* It has no retention: the cluster adopts that of the files when all voters run. */
+static uint32_t encode_configuration(const struct restore *restore,
+                                     uint8_t body[CONFIGURATION_BYTES_MAX])
+{
+    struct configuration first = {.core = restore->configuration,
+                                  .log_id = restore->configuration.members[0].store};
+    first.core.index = 1;
+    for (uint32_t i = 0; i < first.core.member_count; i++) {
+        const struct config_node *node = &restore->config->nodes[i];
+        char address[CONFIG_VALUE_BYTES];
+        configuration_set_address(
+            &first, node->id, config_key_value(restore->config, node, CONFIG_KEY_ADDRESS, address));
+    }
+    return configuration_encode(&first, body);
+}
+
 /* Pack the whole log: the configuration, the records, and a no-op whose commit index says that all
  * of them are committed. Reads the whole backup. */
 static int pack(struct restore *restore, struct packer *packer, struct fault *fault)
@@ -92,8 +117,7 @@ static int pack(struct restore *restore, struct packer *packer, struct fault *fa
         return fault->code;
     }
     uint8_t body[CONFIGURATION_BYTES_MAX];
-    packer->body_bytes =
-        configuration_encode(&(struct configuration){.core = restore->configuration}, body);
+    packer->body_bytes = encode_configuration(restore, body);
     packer->cluster = restore->config->cluster;
     packer->next_offset = reader->header.first_offset;
     if (packer->entry != NULL) {
@@ -101,7 +125,7 @@ static int pack(struct restore *restore, struct packer *packer, struct fault *fa
     }
     packer_seal(packer, ENTRY_CONFIGURATION);
     while (packer->error == 0 && backup_next(reader, fault)) {
-        packer_add(packer, reader->payload, reader->bytes);
+        packer_add(packer, reader->time_ns, reader->payload, reader->bytes);
     }
     if (packer->error == 0 && fault->code == 0) {
         if (packer->record_count > 0) {
@@ -216,6 +240,7 @@ int restore_join(struct restore *restore, const struct restore_id *given, struct
                   "%.200s is not the backup of --restore-id: use the same file on every machine",
                   restore->backup_path);
     }
+    restore->configuration.level = restore->source.version == BACKUP_VERSION_TIMES ? LEVEL_TIME : 0;
     for (uint32_t i = 0; i < config->node_count; i++) {
         uint8_t id = config->nodes[i].id;
         restore->configuration.voters |= 1ull << id;
@@ -340,6 +365,19 @@ static int write_fault(const struct format_config *format, int result, struct fa
                      strerror(-result));
 }
 
+/* A program that does not know the level must refuse the log, and not take it for damaged. */
+static int write_level(struct log_writer *writer, uint32_t level, struct fault *fault)
+{
+    struct superblock_set set;
+    int result = superblock_load(writer->disk, writer->pages, &set, fault);
+    for (uint32_t slot = 0; result == 0 && slot < SUPERBLOCK_SLOTS; slot++) {
+        set.newest.version = layout_version(level);
+        set.newest.sequence++;
+        result = superblock_store(writer->disk, writer->pages, &set.newest, fault);
+    }
+    return result;
+}
+
 /* Write the entries, snapshots and watermark, and last the superblocks. */
 static int write_log(struct restore *restore,
                      struct log_writer *writer,
@@ -365,8 +403,11 @@ static int write_log(struct restore *restore,
         return write_fault(format, result, fault);
     }
     struct geometry geometry;
-    return storage_format(writer->disk, format, writer->pages, &geometry, fault) == 0 ? 0
-                                                                                      : fault->code;
+    result = storage_format(writer->disk, format, writer->pages, &geometry, fault);
+    if (result == 0 && restore->configuration.level != 0) {
+        result = write_level(writer, restore->configuration.level, fault);
+    }
+    return result == 0 ? 0 : fault->code;
 }
 
 int restore_log_write(struct restore *restore,

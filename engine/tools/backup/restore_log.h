@@ -4,7 +4,8 @@
  * all nodes had stopped after the last commit: a configuration entry with the store ids of all
  * nodes, the records at their old offsets, and a no-op. Its bytes depend only on the backup, the
  * configuration file and the restore's id (restore_id.h), so the nodes can be restored on different
- * machines and at different times.
+ * machines and at different times. A backup with times gives a log of LEVEL_TIME, in which each
+ * time begins an entry.
  *
  * Does not know where the logs are created: restore_nodes.h does.
  */

@@ -133,6 +133,17 @@ static void read_keys(const struct query_stats *stats, struct query_keys *keys)
     }
 }
 
+static void read_times(const struct query_stats *stats, struct query_facts *facts)
+{
+    const struct query_item *differing = query_find_item(stats, "time.differing");
+    if (differing != NULL) {
+        facts->has_times = true;
+        facts->age_ns = query_item_value(stats, "log.age_in_force", 0);
+        facts->ahead_ns = query_item_value(stats, "time.ahead_ns", 0);
+        facts->other_clocks = parse_set(differing->text);
+    }
+}
+
 static void
 read_facts(const struct config *config, const struct query_stats *stats, struct query_facts *facts)
 {
@@ -152,6 +163,7 @@ read_facts(const struct config *config, const struct query_stats *stats, struct 
         .segment_bytes = query_item_value(stats, "log.segment_bytes", 0),
         .retention_bytes = query_item_value(stats, "log.retention_in_force", retention->value),
         .file_retention_bytes = retention->value,
+        .file_age_ns = query_item_value(stats, "log.age_ns", 0),
         .group_count = (uint32_t)query_item_value(stats, "groups", 1),
         .is_scrub_off = query_item_value(stats, "scrub.off", 0) != 0,
         .unheard = parse_set(unheard->text),
@@ -159,6 +171,7 @@ read_facts(const struct config *config, const struct query_stats *stats, struct 
     };
     parse_moved(moved->text, facts);
     read_keys(stats, &facts->keys);
+    read_times(stats, facts);
     for (uint32_t i = 0; i < config->node_count; i++) {
         char name[STATS_NAME_MAX + 1];
         (void)snprintf(name, sizeof name, "address.%u", config->nodes[i].id);
@@ -189,6 +202,15 @@ void examine_facts(struct query *query, raft_set nodes, struct query_answer *ans
             read_facts(query->config, &stats[i], &answers[i].facts);
             answers[i].level = read_level(&stats[i], "level");
             answers[i].level_known = read_level(&stats[i], LEVEL_KNOWN_FACT);
+        }
+    }
+    /* With many members the facts about time do not fit the first reply. */
+    for (uint32_t i = 0; i < query->config->node_count; i++) {
+        uint8_t id = query->config->nodes[i].id;
+        if (set_has(nodes, id) && query_leads(&answers[i]) && answers[i].level >= LEVEL_TIME &&
+            !answers[i].facts.has_times) {
+            query_stats(query, set_of(id), FACTS_TIMEOUT_NS, stats);
+            read_times(&stats[i], &answers[i].facts);
         }
     }
 }

@@ -639,6 +639,7 @@ void health_judge(struct health *health,
     warn_scrub_off(health, &nodes);
     health_note_others(health, &nodes);
     health_warn_keys(health, &nodes);
+    health_warn_time(health, &nodes);
     health->healthy = health->available && health->note_count == 0;
 }
 

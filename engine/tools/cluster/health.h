@@ -12,7 +12,7 @@
 
 #define HEALTH_NOTES_MAX    177u
 #define HEALTH_NOTE_BYTES   320u
-#define HEALTH_WARNINGS_MAX 16u
+#define HEALTH_WARNINGS_MAX 20u
 
 /* A process younger than this may still be reading its log; it answers after that. */
 #define HEALTH_START_S 60u

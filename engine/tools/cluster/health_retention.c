@@ -192,6 +192,32 @@ static struct limit retention_with(const struct retention_survey *survey, raft_s
     return has_left && all_agree ? shortest : in_force(survey);
 }
 
+/* The age of the remaining voters comes into force when the last one with another age leaves. */
+static bool
+forces_age(const struct retention_survey *survey, raft_set voters, char text[HEALTH_NOTE_BYTES])
+{
+    char age[UNITS_TEXT_BYTES];
+    const struct query_facts *leader = survey->facts[survey->leader];
+    raft_set known = voters & survey->known;
+    if (survey->level < LEVEL_TIME || (survey->voters & ~voters) == 0 || known == 0) {
+        return false;
+    }
+    uint64_t age_ns = survey->facts[set_first(known)]->file_age_ns;
+    for (raft_set rest = known; rest != 0; rest &= rest - 1) {
+        if (survey->facts[set_first(rest)]->file_age_ns != age_ns) {
+            return false;
+        }
+    }
+    if (kept_by(age_ns) >= kept_by(leader->age_ns)) {
+        return false;
+    }
+    (void)snprintf(text, HEALTH_NOTE_BYTES,
+                   "`retention_age = %s` would count because all voters have it, so all nodes "
+                   "would delete older records. Correct their files, and restart them",
+                   units_exact_duration(age_ns, age));
+    return true;
+}
+
 bool retention_forces_trim(const struct retention_survey *survey,
                            raft_set voters,
                            char text[HEALTH_NOTE_BYTES])
@@ -209,7 +235,7 @@ bool retention_forces_trim(const struct retention_survey *survey,
         after = limit_by_size(survey, voters, in_force(survey));
     }
     if (after.bytes >= before.bytes || deleted_bytes(survey, after) == 0) {
-        return false;
+        return forces_age(survey, voters, text);
     }
     const char *lost = name_loss(survey, after, loss);
     if (after.is_size) {

@@ -68,4 +68,9 @@ health_rule health_note_moved_member;
 /* Warn if the nodes differ in keys or modes, or accept plain frames. */
 health_rule health_warn_keys;
 
+/* ---- health_time.c ---- */
+
+/* Warn if times stand still, a clock is wrong, or a file's `retention_age` is not in force. */
+health_rule health_warn_time;
+
 #endif

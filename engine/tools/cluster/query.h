@@ -62,9 +62,14 @@ struct query_facts {
     uint64_t segment_bytes;
     uint64_t retention_bytes;      /* In force if the node leads; 0: it trims nothing. */
     uint64_t file_retention_bytes; /* In the node's configuration file. */
-    uint64_t fitness;              /* An enum fitness, or a value of a newer version. */
-    raft_set unheard;              /* Of a leader: the members whose replies do not reach it. */
-    uint32_t group_count;          /* In the node's configuration file; 0: not reported. */
+    uint64_t file_age_ns;          /* `retention_age` in that file. */
+    bool has_times;                /* The next three are reported. */
+    uint64_t age_ns;               /* In force if the node leads. */
+    uint64_t ahead_ns;             /* Of a leader: how far the log's time is ahead of the clocks. */
+    raft_set other_clocks; /* Of a leader: the members whose clocks differ from the quorum's. */
+    uint64_t fitness;      /* An enum fitness, or a value of a newer version. */
+    raft_set unheard;      /* Of a leader: the members whose replies do not reach it. */
+    uint32_t group_count;  /* In the node's configuration file; 0: not reported. */
     bool is_scrub_off;
     struct query_keys keys;
     uint8_t moved; /* A peer that sends from another address than configured; 0: none. */

@@ -55,7 +55,9 @@ static void busy_fault(const struct offline *offline, struct fault *fault)
 static void entry_visit(void *context, const uint8_t *entry)
 {
     struct offline *offline = context;
-    uint64_t commit_index = entry_header_of(entry)->commit_index;
+    const struct entry_header *header = entry_header_of(entry);
+    uint64_t commit_index = header->commit_index;
+    offline->has_times |= header->record_count > 0 && header->time_ns != 0;
     if (commit_index > offline->commit_index) {
         offline->commit_index = commit_index;
     }
@@ -89,6 +91,7 @@ int offline_open(struct offline *offline,
                  struct fault *fault)
 {
     offline->commit_index = 0;
+    offline->has_times = false;
     offline->visitor = visitor;
     if (!data_log_path(data, offline->path, sizeof offline->path)) {
         return fault_set(fault, FAULT_ENVIRONMENT, "the name %.64s... is too long", data);
@@ -244,6 +247,7 @@ json_t *offline_configuration_json(const struct configuration *whole)
     });
     if (configuration_level(configuration) >= LEVEL_RETENTION) {
         json_object_set_new(object, "retention_bytes", payload_number(whole->retention_bytes));
+        json_object_set_new(object, "retention_age_ns", payload_number(whole->retention_age_ns));
     }
     return object;
 }
@@ -282,6 +286,10 @@ void offline_print_configuration(const struct configuration *whole)
         char size[UNITS_TEXT_BYTES];
         printf("; retention %s", units_exact_size(whole->retention_bytes, size));
     }
+    if (whole->retention_age_ns != 0) {
+        char age[UNITS_TEXT_BYTES];
+        printf("; retention age %s", units_exact_duration(whole->retention_age_ns, age));
+    }
 }
 
 static json_t *entry_json(const struct walk_item *item)
@@ -298,6 +306,7 @@ static json_t *entry_json(const struct walk_item *item)
         {"session_record_count", payload_number(header->session_record_count)},
         {"commit_index", payload_number(header->commit_index)},
         {"leader_time_ns", payload_number(header->leader_time_ns)},
+        {"time_ns", payload_number_if(header->time_ns != 0, header->time_ns)},
         {"epoch", payload_number(item->node.epoch)},
         {"durable_position", payload_number(item->node.durable_position)},
         {0},

@@ -2,15 +2,25 @@
  * in how they choose the range. */
 #define _DEFAULT_SOURCE /* fwrite_unlocked() */
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/date.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 #include "engine/tools/records/record_reader.h"
+
+#include "engine/base/clock.h"
 
 #include <inttypes.h>
 #include <unistd.h>
 
 #define TAIL_RECORDS 10u
 #define OUTPUT_BYTES 65536u /* What a pipe holds. */
+
+#define RECORDS_HELP                                                                               \
+    "With --json each record is an object with offset, term, time (UTC), time_ns, and data, or "   \
+    "data_base64 if the bytes are not UTF-8.\n\n"                                                  \
+    "TIME is a duration before now (10min, '2 days ago'), or a date (yesterday, 14:30, "           \
+    "2026-12-28, 'Dec 28 2:30pm', 2026-12-28T14:30:00Z). Without a zone it is local time. "        \
+    "Records from before feature level 4 have no time, and count as older than any."
 
 struct read_command {
     struct record_reader reader; /* Its read begins at THOLE_START unless --from is given. */
@@ -20,6 +30,27 @@ struct read_command {
     bool is_terminal;
 };
 
+static int
+read_time(const struct option_row *row, const char *text, void *member, struct fault *fault)
+{
+    (void)row;
+    const char *wrong = date_parse(text, clock_wall_ns(), member);
+    return wrong != NULL ? option_refuse(fault, "%s", wrong) : 0;
+}
+
+static int check_period(void *arguments, struct fault *fault)
+{
+    const struct thole_period *period = &((struct read_command *)arguments)->reader.period;
+    char since[DATE_TEXT_BYTES];
+    char until[DATE_TEXT_BYTES];
+    if (period->until_ns != 0 && period->since_ns > period->until_ns) {
+        return option_refuse(fault, "--since (%s) is later than --until (%s)",
+                             date_format(period->since_ns, since),
+                             date_format(period->until_ns, until));
+    }
+    return 0;
+}
+
 static const struct option_row common_options[] = {
     OPTION_CONFIG(struct read_command, reader.path),
     OPTION_GROUP,
@@ -27,6 +58,10 @@ static const struct option_row common_options[] = {
      OPTION_NODE(struct read_command, reader.read.node)},
     {"from", "OFFSET", "Start here (read: the log start; tail: the last ten)",
      OPTION_NUMBER(struct read_command, reader.read.from, 0, CLIENT_OFFSET_MAX)},
+    {"since", "TIME", "Only records from this time on",
+     OPTION_READ(struct read_command, reader.period.since_ns, read_time)},
+    {"until", "TIME", "Only records before this time",
+     OPTION_READ(struct read_command, reader.period.until_ns, read_time)},
     {"linearizable", NULL,
      "Everything that was committed before the call: a leader confirms the end (what the node "
      "knows)",
@@ -39,10 +74,16 @@ static const struct option_row common_options[] = {
 static bool print_json(void *context, const struct thole_record *record)
 {
     static char base64[PAYLOAD_BASE64_BYTES];
-    (void)context;
+    const struct read_command *command = context;
+    uint64_t time_ns = thole_record_time_ns(command->reader.client);
+    char date[DATE_TEXT_BYTES];
     json_t *object = json_object();
     json_object_set_new(object, "offset", payload_number(record->offset));
     json_object_set_new(object, "term", payload_number(record->term));
+    if (time_ns != THOLE_NO_TIME) {
+        json_object_set_new(object, "time", json_string(date_format(time_ns, date)));
+        json_object_set_new(object, "time_ns", payload_number(time_ns));
+    }
     payload_json(object, record->data, record->bytes, base64);
     (void)payload_print_json(object, JSON_COMPACT);
     return true;
@@ -114,13 +155,14 @@ const struct command command_read = {
         "A follower may know of fewer committed records than the leader, and a leader of fewer "
         "than its successor. With --linearizable every record is printed that was committed before "
         "the call: the leader confirms its leadership and says where the log ends, and a node "
-        "given by --node is read up to there once it has these records. With --json each record is "
-        "an object with offset, term, and data, or data_base64 if the bytes are not UTF-8."
+        "given by --node is read up to there once it has these records. " RECORDS_HELP
         "\vExit codes: 0 printed; 1 --from is trimmed, or beyond the end of the log; 4 there is no "
         "leader, or no answer.\n\n"
-        "Example:\n  thole read -c cluster.ini --from 100 --count 10 --json",
+        "Examples:\n  thole read -c cluster.ini --from 100 --count 10 --json\n"
+        "  thole read -c cluster.ini --since yesterday --until 10min",
     .options = read_options,
     .arguments = &(struct read_command){.reader.read.from = THOLE_START},
+    .check = check_period,
     .run = read_run,
 };
 
@@ -145,16 +187,16 @@ static const struct option_row tail_options[] = {
     {0},
 };
 
-/* The records to print: from --from on, the last -n, or those that are both. */
+/* The records to print: from --from or --since on, the last -n, or those that are both. */
 static void choose_tail_range(struct read_command *command)
 {
     const struct fetch_view *view = &command->reader.view;
     struct thole_read *read = &command->reader.read;
-    uint64_t start = view->start_offset;
-    uint64_t kept = view->committed_offset > start ? view->committed_offset - start : 0;
-    uint64_t count = command->count < kept ? command->count : kept;
-    if (read->from == THOLE_START ||
-        (command->has_count && read->from <= view->committed_offset - count)) {
+    const struct thole_offsets offsets = thole_view_offsets(command->reader.client);
+    uint64_t kept = offsets.end > offsets.begin ? offsets.end - offsets.begin : 0;
+    bool is_counted = command->has_count || command->reader.period.since_ns == 0;
+    uint64_t count = is_counted && command->count < kept ? command->count : kept;
+    if (read->from == THOLE_START || (command->has_count && read->from <= offsets.end - count)) {
         read->from = THOLE_END;
         read->last = count;
     } else if (read->follow && read->from > view->end_offset) {
@@ -175,18 +217,19 @@ const struct command command_tail = {
     .summary = "Print the last records, and follow the log",
     .usage = "[-c FILE]",
     .help =
-        "Print the last ten committed records, the last N with -n, or all from --from on, each "
+        "Print the last ten committed records, the last N with -n, or all from --from or --since "
+        "on, each "
         "followed by a newline. With both -n and --from, print at most N records and none "
         "before --from. With -f continue with new records until interrupted, also when nodes "
         "restart or the leader changes; no record is missing or repeated. -n 0 -f prints only "
         "new records. With --linearizable the command counts from an end that includes every "
         "record committed before the call; -f then adds records when the node knows that they "
-        "are committed. With --json each record is an object with offset, term, and data, or "
-        "data_base64 if the bytes are not UTF-8."
+        "are committed. " RECORDS_HELP
         "\vExit codes: 0 printed; 1 --from is trimmed, or beyond the end of the log, or with -f "
         "the nodes serve another log now; 4 there is no leader, or no answer.\n\n"
         "Example:\n  thole tail -c cluster.ini -n 3 -f",
     .options = tail_options,
     .arguments = &(struct read_command){.reader.read.from = THOLE_START, .count = TAIL_RECORDS},
+    .check = check_period,
     .run = tail_run,
 };

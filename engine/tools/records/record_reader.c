@@ -33,6 +33,17 @@ static bool is_other_cluster(struct record_reader *reader, uint64_t now_ns)
     return config_load(&now, reader->path, &ignored) == 0 && now.cluster != groups_file()->cluster;
 }
 
+/* An idle log has no record that shows the end of the period. So the read also ends when it has all
+ * records of a node that it has heard since this machine's clock passed that end. */
+static bool has_outlasted_period(const struct record_reader *reader, uint64_t now_ns)
+{
+    const struct fetch *fetch = thole_reader_fetch(reader->client);
+    return reader->read.follow && reader->period.until_ns != 0 && fetch->stream.node != 0 &&
+           fetch->stream.is_at_log_end && fetch->offset >= fetch->view.committed_offset &&
+           clock_wall_ns() - (now_ns - fetch->stream.heard_ns) >
+               reader->period.until_ns + CLOCK_WRONG_NS;
+}
+
 /* Run the read until it ends. Returns the code of the fault. */
 static int run(struct record_reader *reader, struct fault *fault)
 {
@@ -54,6 +65,9 @@ static int run(struct record_reader *reader, struct fault *fault)
         }
         if ((work == 0 || ferror(stdout) != 0) && output_flush(fault) != 0) {
             return fault->code;
+        }
+        if (work == 0 && has_outlasted_period(reader, now_ns)) {
+            return 0;
         }
         if (work == 0) {
             connect_wait(client, -1);
@@ -92,7 +106,7 @@ int record_reader_open(struct record_reader *reader, struct fault *fault)
     if (reader->read.node != 0) {
         await_node(reader->client, reader->read.node);
     }
-    if (thole_view_begin(reader->client, &reader->read) != 0) {
+    if (thole_view_begin(reader->client, &reader->read, &reader->period) != 0) {
         fault_set(fault, FAULT_USAGE, "--node: there is no [node %u] in %.200s", reader->read.node,
                   reader->path);
     } else if (run(reader, fault) == 0) {
@@ -106,7 +120,7 @@ int record_reader_open(struct record_reader *reader, struct fault *fault)
 int record_reader_deliver(struct record_reader *reader, struct fault *fault)
 {
     const struct fetch *fetch = thole_reader_fetch(reader->client);
-    thole_view_continue(reader->client, &reader->read);
+    thole_view_continue(reader->client, &reader->read, &reader->period);
     if (run(reader, fault) == FAULT_FAILED && fetch->ended == FETCH_TRIMMED) {
         fault_set(fault, FAULT_FAILED,
                   "offset %" PRIu64 " is trimmed: the log of node %u starts at %" PRIu64

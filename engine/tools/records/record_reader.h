@@ -11,6 +11,7 @@
 struct record_reader {
     const char *path;
     struct thole_read read;
+    struct thole_period period;
 
     struct thole *client;
     struct fetch_view view;  /* Where the log started and ended in record_reader_open(). */
@@ -22,7 +23,7 @@ struct record_reader {
 MUST_USE int record_reader_open(struct record_reader *reader, struct fault *fault);
 
 /* Deliver the records. Returns 0, or the code of the fault that it set. When it follows the log,
- * only a fault or a signal ends it. */
+ * only a fault, a signal or the end of the period ends it. */
 MUST_USE int record_reader_deliver(struct record_reader *reader, struct fault *fault);
 
 #endif

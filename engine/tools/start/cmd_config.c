@@ -90,7 +90,9 @@ static const char *ipv4_text(const struct config_node *node, char text[NIC_ADDRE
  * them, and these programs can read the output for a file that they can read. */
 static bool is_shown(const struct config *config, enum config_key key)
 {
-    return (key != CONFIG_KEY_GROUPS && key != CONFIG_KEY_KEYS) || (config->given >> key & 1) != 0;
+    return (key != CONFIG_KEY_GROUPS && key != CONFIG_KEY_KEYS &&
+            key != CONFIG_KEY_RETENTION_AGE) ||
+           (config->given >> key & 1) != 0;
 }
 
 /* ---- Text. ---- */
@@ -103,8 +105,9 @@ static bool is_comment(const struct config *config, enum config_key key)
     }
     /* The file of a group is for clients. They do not use these settings, and 0.1.0 refuses them.
      */
-    return groups_has_choice() && (key == CONFIG_KEY_WRITE_CACHE ||
-                                   (key == CONFIG_KEY_RETENTION && config->retention_bytes == 0));
+    return groups_has_choice() &&
+           (key == CONFIG_KEY_WRITE_CACHE || key == CONFIG_KEY_RETENTION_AGE ||
+            (key == CONFIG_KEY_RETENTION && config->retention_bytes == 0));
 }
 
 /* Print a comment after a value: that it is the default, or the address of a host. */
@@ -255,6 +258,9 @@ static int print_json(const struct config *config, const char *path, struct faul
         {"durability", json_string(config->durability == CONFIG_MEMORY ? "memory" : "dsync")},
         {0},
     });
+    if (is_shown(config, CONFIG_KEY_RETENTION_AGE)) {
+        json_object_set_new(storage, "retention_age_ns", payload_number(config->retention_age_ns));
+    }
     if (config->cache_protected) {
         json_object_set_new(storage, "write_cache", json_string("protected"));
     }

@@ -1,0 +1,63 @@
+/* thole_status.c: the status of the public library, by survey.h. */
+#include "engine/client/thole_internal.h"
+
+#include "engine/base/clock.h"
+
+#include <errno.h>
+
+_Static_assert(THOLE_NODES_MAX >= NODES_MAX, "a status holds every node");
+_Static_assert((int)THOLE_LEADER == (int)WIRE_LEADER, "roles are those of the wire");
+_Static_assert((int)THOLE_LEARNER == (int)WIRE_LEARNER, "roles are those of the wire");
+
+static bool status_finished(const struct thole *client, uint64_t events_before)
+{
+    (void)events_before;
+    return client->survey.missing == 0;
+}
+
+static struct thole_node make_node(const struct client_node *node,
+                                   const struct survey_answer *answer)
+{
+    const struct wire_status_reply *status = &answer->status;
+    struct thole_node found = {
+        .id = node->id,
+        .reachable = answer->reachable,
+        .role = (enum thole_role)status->role,
+        .durable = status->durable,
+        .degraded = status->degraded,
+        .term = status->term,
+        .commit_index = status->commit_index,
+        .durable_index = status->durable_index,
+        .start_offset = status->start_offset,
+        .end_offset = status->end_offset,
+    };
+    nic_address_text(node->address, found.address);
+    return found;
+}
+
+int thole_status(struct thole *client, struct thole_status *status, int timeout_ms)
+{
+    if (client->in_callback) {
+        return thole_fail(client, -EBUSY, "a callback must not call thole_status()");
+    }
+    struct survey *survey = &client->survey;
+    survey_begin(survey, clock_now_ns());
+    int result = thole_run_waiting(client, status_finished, timeout_ms);
+    survey_end(survey);
+    *status = (struct thole_status){.node_count = survey->node_count};
+    uint64_t leader_term = 0;
+    raft_set strays = log_identity_strays(client_log(client->core));
+    for (uint32_t i = 0; i < survey->node_count; i++) {
+        const struct survey_answer *answer = &survey->answers[survey->nodes[i].id];
+        status->nodes[i] = make_node(&survey->nodes[i], answer);
+        /* A replaced leader may not know that yet, so the highest term counts. */
+        bool leads = answer->reachable && answer->status.role == WIRE_LEADER &&
+                     (strays >> survey->nodes[i].id & 1) == 0;
+        if (leads && answer->status.term > leader_term) {
+            leader_term = answer->status.term;
+            status->leader = survey->nodes[i].id;
+            status->available = answer->status.accepts_proposals;
+        }
+    }
+    return result == -EINTR ? -EINTR : 0;
+}

@@ -1,0 +1,18 @@
+/* log_time.c: see log_time.h. */
+#include "engine/log/log_time.h"
+
+void log_time_advance(struct log_time *time, const struct log *log, uint64_t term, uint64_t now_ns)
+{
+    uint64_t wall_ns = log_time_at(time->offset_ns, now_ns);
+    if (log->last_wall_ns == 0) {
+        time->retention_ns = wall_ns; /* No entry has a time, so a step ages none. */
+    } else if (time->term != term) {
+        time->retention_ns =
+            log->last_time_ns < log->last_wall_ns ? log->last_time_ns : log->last_wall_ns;
+    } else if (wall_ns > time->retention_ns) {
+        uint64_t most_ns = time->retention_ns + 2 * (now_ns - time->advanced_ns);
+        time->retention_ns = wall_ns < most_ns ? wall_ns : most_ns;
+    }
+    time->term = term;
+    time->advanced_ns = now_ns;
+}

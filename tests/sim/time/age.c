@@ -1,0 +1,44 @@
+/* age.c: the mode --age. The nodes have a retention by age, mostly without one by bytes, and the
+ * programs look for offsets by time. After the faults all complete segments must expire.
+ */
+#include "tests/sim/sim.h"
+
+#define EXPIRY_ELECTIONS 50u /* Beyond twice the age. */
+
+static void prepare(struct sim_swarm *swarm, struct prng *prng)
+{
+    swarm->retention_age_ns = prng_between(prng, 2, 12) * swarm->election_min_ns;
+    swarm->retention_bytes = prng_below(prng, 4) == 0 ? swarm->retention_bytes : 0;
+    swarm->fetch_ppm = 100000;
+    swarm->seek_ppm = 700000;
+}
+
+static bool all_keep_up(const struct sim *sim)
+{
+    bool all = true;
+    for (uint32_t i = 0; i < sim->swarm.node_count; i++) {
+        all = all && sim_node_keeps_up(sim, i);
+    }
+    return all;
+}
+
+static void play(struct sim *sim)
+{
+    chaos_mode.play(sim);
+    if (!upgrade_is_done(sim) || !all_keep_up(sim)) {
+        return;
+    }
+    struct replica_status status;
+    replica_status(sim->nodes[0].replica, &status);
+    uint64_t goal = status.commit_position / SIM_SEGMENT_BYTES * SIM_SEGMENT_BYTES;
+    uint64_t until_ns = sim->now_ns + 2 * sim->swarm.retention_age_ns +
+                        EXPIRY_ELECTIONS * sim->swarm.election_max_ns;
+    while (sim->committed[sim->applied_index].start_position < goal && all_keep_up(sim)) {
+        if (sim->now_ns >= until_ns) {
+            sim_violation(sim, "the entries below position %lu do not expire", goal);
+        }
+        sim_step(sim);
+    }
+}
+
+const struct sim_mode age_mode = {.prepare = prepare, .play = play};

@@ -1,0 +1,216 @@
+/* test_clocks.c: the times that three replicas stamp, and what an age trims, with wrong clocks. */
+#include "engine/base/level.h"
+#include "tests/support/log_space.h"
+
+#include <string.h>
+
+#define SECOND INT64_C(1000000000)
+#define YEAR   (SECOND * 86400 * 365)
+#define AGE_S  8u
+
+static void note_time(void *time_ns, uint8_t node, const uint8_t *entry)
+{
+    (void)node;
+    if (entry_header_of(entry)->record_count > 0) {
+        *(uint64_t *)time_ns = entry_header_of(entry)->time_ns;
+    }
+}
+
+/* Append a record as soon as a leader accepts it, and return its time. */
+static uint64_t stamp(struct world *w)
+{
+    uint64_t time_ns = UINT64_MAX;
+    struct replica *leader = w->replica[world_wait_leader(w)];
+    replica_on_apply(leader, note_time, &time_ns);
+    for (uint32_t i = 0; fill_until(w, 1, WIRE_BUSY) == 0; i++) {
+        assert_true(i < 200); /* Less than three heartbeats. */
+    }
+    replica_on_apply(leader, NULL, NULL);
+    return time_ns;
+}
+
+static void assert_stamps(struct world *w, int64_t error_ns)
+{
+    uint64_t date_ns = (uint64_t)(WORLD_DATE_NS + error_ns);
+    uint64_t before_ns = date_ns + w->now_ns;
+    uint64_t time_ns = stamp(w);
+    assert_in_range(time_ns, before_ns - 3 * WORLD_MS, date_ns + w->now_ns);
+}
+
+static void pass_seconds(struct world *w, uint32_t seconds)
+{
+    world_run_by(w, seconds * 1000, WORLD_MS);
+}
+
+static void set_clocks(struct world *w, int64_t error_ns)
+{
+    for (uint32_t i = 0; i < WORLD_NODES; i++) {
+        w->clock_errors_ns[i] = error_ns;
+    }
+}
+
+static void one_wrong_clock_changes_no_time_under_any_leader(void **state)
+{
+    (void)state;
+    struct world *w = world_open(8192, 0);
+    for (uint32_t turn = 0; turn < 2 * WORLD_NODES; turn++) {
+        set_clocks(w, 0);
+        pass_seconds(w, 1);
+        w->clock_errors_ns[turn / 2] = turn % 2 == 0 ? YEAR : -YEAR;
+        for (uint32_t i = 0; i < WORLD_NODES; i++) {
+            uint32_t leader = world_wait_leader(w);
+            pass_seconds(w, 1);
+            assert_stamps(w, 0);
+            world_run_by(w, 50, WORLD_MS);
+            assert_int_equal(
+                world_ask_transfer(w, leader, (uint8_t)((leader + 1) % WORLD_NODES + 1)),
+                RAFT_TRANSFER_OK);
+            (void)world_other_leader(w, leader);
+            assert_stamps(w, 0);
+        }
+    }
+    world_close(w);
+}
+
+static void new_leader_waits_briefly_for_a_third_clock_if_two_differ(void **state)
+{
+    (void)state;
+    struct world *w = world_open(8192, 0);
+    assert_stamps(w, 0);
+    w->clock_errors_ns[0] = -YEAR;
+    isolate(w, 2);
+    world_restart(w, 0);
+    uint32_t leader = world_wait_leader(w);
+    world_run(w, 10);
+    world_send_record(w, leader, 1, 8);
+    world_run(w, 10);
+    assert_int_equal(w->answers[w->answer_count - 1].status, WIRE_BUSY);
+    isolate(w, WORLD_NODES);
+    assert_stamps(w, 0);
+    w->clock_errors_ns[0] = YEAR;
+    isolate(w, 2);
+    world_restart(w, 0);
+    assert_stamps(w, 0);
+    world_close(w);
+}
+
+static void times_stand_still_until_the_clocks_catch_up(void **state)
+{
+    (void)state;
+    struct world *w = world_open(8192, 0);
+    set_clocks(w, 5 * SECOND);
+    assert_stamps(w, 5 * SECOND);
+    set_clocks(w, 0);
+    pass_seconds(w, 1);
+    uint64_t time_ns = stamp(w);
+    world_restart(w, 0);
+    pass_seconds(w, 1);
+    assert_int_equal(stamp(w), time_ns);
+    pass_seconds(w, 5);
+    assert_stamps(w, 0);
+    world_close(w);
+}
+
+static void set_age(struct world *w, uint32_t node_count)
+{
+    for (uint32_t i = 0; i < node_count; i++) {
+        w->retention_age_ns[i] = AGE_S * SECOND;
+    }
+    world_restart(w, 0);
+}
+
+static uint64_t start_offset(struct world *w)
+{
+    return status_of(w, world_wait_leader(w)).log_start_offset;
+}
+
+static void records_of_an_older_level_have_no_time_and_age_from_the_upgrade_on(void **state)
+{
+    (void)state;
+    static const uint32_t levels[WORLD_NODES] = {LEVEL_MEMBERS, LEVEL_MEMBERS, LEVEL_MEMBERS};
+    struct world *w = world_open_levels(levels);
+    assert_int_equal(fill(w, 10), 10);
+    memset(w->levels, 0, sizeof w->levels);
+    set_age(w, WORLD_NODES);
+    pass_seconds(w, AGE_S + 1);
+    assert_int_equal(stamp(w), 0);
+    while (world_ask_upgrade(w, world_wait_leader(w), LEVEL_TIME).outcome != WIRE_UPGRADE_DONE) {
+        world_run_by(w, 10, WORLD_MS);
+    }
+    assert_stamps(w, 0);
+    pass_seconds(w, AGE_S - 1);
+    assert_int_equal(start_offset(w), 0);
+    pass_seconds(w, 2);
+    assert_true(start_offset(w) > 0);
+    world_close(w);
+}
+
+static void age_counts_when_all_voters_have_it_and_frees_a_full_log(void **state)
+{
+    (void)state;
+    static const uint64_t disks[WORLD_NODES] = {SMALL_DISK_BYTES, SMALL_DISK_BYTES,
+                                                SMALL_DISK_BYTES};
+    struct world *w = world_open_sizes(8192, 0, disks);
+    set_age(w, WORLD_NODES - 1);
+    assert_true(fill(w, 150) < 150);
+    pass_seconds(w, AGE_S + 1);
+    assert_int_equal(start_offset(w), 0);
+    set_age(w, WORLD_NODES);
+    pass_seconds(w, AGE_S);
+    assert_int_equal(fill(w, 40), 40);
+    world_close(w);
+}
+
+/* The log is idle, and each leader has only two seconds. */
+static void step_of_all_clocks_at_most_halves_the_age_across_restarts(void **state)
+{
+    (void)state;
+    for (int64_t step_ns = 0; step_ns <= YEAR; step_ns += YEAR) {
+        struct world *w = world_open(8192, 0);
+        set_age(w, WORLD_NODES);
+        (void)world_wait_leader(w);
+        uint64_t before_ns = w->now_ns;
+        assert_int_equal(fill(w, 10), 10);
+        set_clocks(w, step_ns);
+        for (uint32_t i = 1; i < 20 * AGE_S && start_offset(w) == 0; i++) {
+            if (i % 20 == 0) {
+                world_restart(w, 0);
+            }
+            world_run_by(w, 100, WORLD_MS);
+        }
+        uint64_t least_ns = (uint64_t)SECOND * (step_ns == 0 ? AGE_S : AGE_S / 2);
+        assert_in_range(w->now_ns - before_ns, least_ns, least_ns + 2 * SECOND);
+        world_close(w);
+    }
+}
+
+static void records_behind_a_step_of_years_still_expire(void **state)
+{
+    (void)state;
+    struct world *w = world_open(8192, 0);
+    set_clocks(w, -50 * YEAR);
+    set_age(w, WORLD_NODES);
+    assert_stamps(w, -50 * YEAR);
+    set_clocks(w, 0);
+    pass_seconds(w, 1);
+    assert_int_equal(fill(w, 10), 10);
+    pass_seconds(w, AGE_S - 1);
+    assert_int_equal(start_offset(w), 0);
+    pass_seconds(w, AGE_S + 2);
+    assert_true(start_offset(w) > 1);
+    world_close(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(one_wrong_clock_changes_no_time_under_any_leader),
+        cmocka_unit_test(new_leader_waits_briefly_for_a_third_clock_if_two_differ),
+        cmocka_unit_test(times_stand_still_until_the_clocks_catch_up),
+        cmocka_unit_test(records_of_an_older_level_have_no_time_and_age_from_the_upgrade_on),
+        cmocka_unit_test(age_counts_when_all_voters_have_it_and_frees_a_full_log),
+        cmocka_unit_test(step_of_all_clocks_at_most_halves_the_age_across_restarts),
+        cmocka_unit_test(records_behind_a_step_of_years_still_expire),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,198 @@
+"""The times of records through the commands and the library, with real nodes."""
+import asyncio
+import ctypes
+import datetime
+import json
+import os
+import pathlib
+import pickle
+import subprocess
+import time
+
+import harness
+from harness.cluster import HASTY
+from harness.library import thole
+from harness.records import Records, Stream, renamed, run
+
+HOUR_NS = 3600 * 10**9
+CLOCK_AHEAD = b"""
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+int clock_gettime(clockid_t clock, struct timespec *time)
+{
+    int result = (int)syscall(SYS_clock_gettime, clock, time);
+    time->tv_sec += clock == CLOCK_REALTIME ? 3600 : 0;
+    return result;
+}
+"""
+
+
+def offsets(records):
+    return [record.offset for record in records]
+
+
+class Timed(Records):
+    def printed(self, made, *words):
+        done = run(*words, "-c", made.path, "--json", "--linearizable")
+        self.assert_ran(done, 0)
+        return [json.loads(line) for line in done.stdout.splitlines()]
+
+    def times(self, made):
+        return [record.get("time_ns") for record in self.printed(made, "read")]
+
+    def warns(self, made, words):
+        done = run("check", "-c", made.path)
+        return done.returncode == 0 and words in done.stdout + done.stderr
+
+
+class Periods(Timed):
+    def setUp(self):
+        super().setUp()
+        self.made, _ = self.healthy(count=1, raft=HASTY)
+        self.log = self.enterContext(thole.Client(self.made.path))
+        self.began_ns = time.time_ns()
+        for number in range(20):
+            self.log.append(b"x" * 300 * number)  # Most of them arrive in pieces.
+
+    def test_read_and_tail_print_the_records_of_a_period(self):
+        at = [record["time"] for record in self.printed(self.made, "read")]
+        for words, expected in [
+                (["read", "--since", at[3], "--until", at[7]], range(3, 7)),
+                (["read", "--since", at[3], "--count", "2"], [3, 4]),
+                (["read", "--since", at[3], "--from", "18"], [18, 19]),
+                (["read", "--since", at[3], "--count", "0"], []),
+                (["read", "--since", "1 hour ago"], range(20)),
+                (["read", "--until", "yesterday"], []),
+                (["read", "--since", "+1h"], []),
+                (["tail", "--since", at[3]], range(3, 20)),
+                (["tail", "--since", at[18], "-n", "5"], [18, 19]),
+                (["tail", "--until", at[15]], range(5, 15)),
+                (["tail", "-f", "-n", "2", "--until", at[15]], [13, 14]),
+                (["tail", "-f", "-n", "1", "--until", "now"], [19])]:
+            self.assertEqual([record["offset"] for record in self.printed(self.made, *words)],
+                             list(expected), words)
+        self.assert_ran(run("read", "-c", self.made.path, "--since", "1h", "--until", "2h"), 2,
+                        "--since", "--until")
+        stream = Stream(self, "tail", "-c", self.made.path, "-f", "--since", at[19])
+        stream.wait_lines(1)
+        self.log.append(b"new")
+        stream.wait_lines(2)
+        self.assertEqual(stream.lines[1], b"new")
+
+    def test_python_has_times_and_finds_offsets(self):
+        log = self.log
+        records = list(log.read())
+        at = [record.time_ns for record in records]
+        self.assertEqual(at, self.times(self.made))
+        self.assertEqual([self.began_ns, *at], sorted({self.began_ns, *at}))
+        self.assertLess(at[-1], time.time_ns())
+        self.assertEqual(len(records[0]), 5)
+        self.assertEqual(pickle.loads(pickle.dumps(records[4])).time_ns, at[4])
+        local = records[4].time.astimezone().replace(tzinfo=None)
+        for when, offset in [(at[4], 4), (at[4] + 1, 5), (records[4].time, 4), (local, 4), (0, 0),
+                             (datetime.timedelta(hours=1), 0), (datetime.date.max, 20)]:
+            self.assertEqual(log.offset_at(when), offset, when)
+        self.assertRaises(TypeError, log.offset_at, time.time())
+        self.assertRaises(ValueError, log.read, since=int(time.time()))
+        self.assertEqual(offsets(log.read(since=at[3], until=at[6])), [3, 4, 5])
+        self.assertEqual(offsets(log.tail(2, until=at[6])), [4, 5])
+
+    def test_a_read_that_follows_meets_its_period_later(self):
+        async def collect(records):
+            return [record.offset async for record in records]
+
+        async def main():
+            async with thole.AsyncClient(self.made.path) as log:
+                soon = time.time_ns() + 300_000_000
+                reads = asyncio.gather(collect(log.read(follow=True, until=soon)),
+                                       collect(log.read(count=2, follow=True, since=soon)))
+                while not reads.done():
+                    await log.append(b"more")
+                    await asyncio.wait([reads], timeout=0.02)
+                first = await log.offset_at(soon)
+                self.assertEqual(reads.result(), [list(range(first)), [first, first + 1]])
+
+        asyncio.run(main())
+
+    def test_a_callback_of_the_c_library_gets_the_times_of_a_period(self):
+        library, structures = ctypes.CDLL(os.environ["THOLE_LIBRARY"]), thole.STRUCTURES
+        library.thole_open.restype = ctypes.c_void_p
+        library.thole_record_time_ns.restype = ctypes.c_uint64
+        options = structures["thole_options"](config_path=self.made.path.encode())
+        client = ctypes.c_void_p(library.thole_open(ctypes.byref(options), None))
+        self.addCleanup(library.thole_close, client)
+        at, found = self.times(self.made), []
+
+        @ctypes.CFUNCTYPE(ctypes.c_bool, ctypes.c_void_p, ctypes.c_void_p)
+        def on_record(_context, _record):
+            found.append(library.thole_record_time_ns(client))
+            return True
+
+        read = structures["thole_read"](on_record=ctypes.cast(on_record, ctypes.c_void_p))
+        period = structures["thole_period"](at[2], at[9])
+        result = library.thole_read_period(client, ctypes.byref(read), ctypes.byref(period))
+        self.assertEqual((result, found), (0, at[2:9]))
+
+
+class Backups(Timed):
+    def copy(self, made, new_id):
+        """The format of its backup, the level of a cluster restored from that, and this one."""
+        online, offline = (pathlib.Path(made.folder, name) for name in ["online", "offline"])
+        self.assert_ran(run("backup", "-c", made.path, "--output", str(online)), 0)
+        made[1].stop()
+        self.assert_ran(run("log", "backup", made[1].data, "--output", str(offline)), 0)
+        self.assertEqual(online.read_bytes(), offline.read_bytes())
+        new = renamed(self.cluster(1, raft=HASTY, storage="retention_age = 1w\n"), new=new_id)
+        self.assert_ran(run("restore", "-c", new.path, str(online)), 0)
+        new.start()
+        return online.read_bytes()[8], new.wait_healthy()["level"], new
+
+    def test_only_a_backup_with_times_has_format_2_and_restores_to_level_4(self):
+        empty, _ = self.healthy(count=1, raft=HASTY)
+        version, level, made = self.copy(empty, "b1")
+        self.assertEqual((version, level), (1, 1))
+        self.assertTrue(self.warns(made, b"retention_age"))
+        self.append(made, b"old\nold\n")
+        self.assertEqual(self.read(made, "--since", "@0"), [])
+        self.assert_ran(run("upgrade", "--yes", "-c", made.path), 0)
+        for _ in range(2):
+            self.append(made, b"new\n")
+        times = self.times(made)
+        self.assertEqual([one is None for one in times], [True, True, False, False])
+        version, level, made = self.copy(made, "b2")
+        self.assertEqual((version, level, self.times(made)), (2, 4, times))
+        self.assertEqual(self.read(made, "--since", "1h"), [(2, b"new"), (3, b"new")])
+        self.assertEqual(self.read(made, "--until", "1h"), [(0, b"old"), (1, b"old")])
+        self.assertFalse(self.warns(made, b"retention_age"))
+
+
+class Clocks(Timed):
+    def test_an_age_trims_an_idle_log(self):
+        made, _ = self.healthy(count=1, raft=HASTY, storage="retention_age = 1 second\n")
+        self.append(made, (b"x" * 50000 + b"\n") * 30)
+        with thole.Client(made.path) as log:
+            made.wait(lambda: log.offset_at(0) > 0, "the first segment expires")
+
+    def test_check_warns_about_a_wrong_clock_and_about_times_that_stand_still(self):
+        made = self.cluster(raft=HASTY)
+        made.format()
+        shim = os.path.join(made.folder, "ahead.so")
+        subprocess.run(["gcc", "-shared", "-fPIC", "-o", shim, "-xc", "-"], input=CLOCK_AHEAD,
+                       check=True)
+        options = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
+        ahead = dict(os.environ, LD_PRELOAD=shim, ASAN_OPTIONS=options)
+        for wrong, warning in [([1], b"time on node 1"), ([1, 2], b"time on node 3"),
+                               ([], b"stand still")]:
+            for node in made.nodes:
+                node.start(env=ahead if node.number in wrong else None)
+            made.wait(lambda words=warning: self.warns(made, words), f"check says {warning}")
+            self.append(made, b"record\n")
+            is_ahead = self.times(made)[-1] > time.time_ns() + HOUR_NS // 2
+            self.assertEqual(is_ahead, wrong != [1])
+            for node in made.nodes:
+                node.kill()
+
+
+if __name__ == "__main__":
+    harness.main()
