@@ -14,7 +14,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#define PAGES_MAX     (CHECKPOINT_BYTES_MAX / PAGE_BYTES)
+#define PAGES_MAX     (SAVED_BYTES_MAX / PAGE_BYTES)
 #define COMPARE_EVERY 16384u
 
 static uint8_t *arena;
@@ -28,14 +28,14 @@ static uint64_t returns;
 void checkpoint_allocate(struct checkpoint *checkpoint, uint64_t bytes)
 {
     if (arena == NULL) {
-        void *map = mmap(NULL, 2ull * CHECKPOINT_BYTES_MAX, PROT_READ | PROT_WRITE,
+        void *map = mmap(NULL, 2ull * SAVED_BYTES_MAX, PROT_READ | PROT_WRITE,
                          MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
         ASSERT(map != MAP_FAILED);
         arena = map;
-        saved_arena = arena + CHECKPOINT_BYTES_MAX;
+        saved_arena = arena + SAVED_BYTES_MAX;
     }
     checkpoint->bytes = (bytes + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
-    ASSERT(checkpoint->bytes <= CHECKPOINT_BYTES_MAX - arena_used);
+    ASSERT(checkpoint->bytes <= SAVED_BYTES_MAX - arena_used);
     checkpoint->base = arena + arena_used;
     checkpoint->saved = saved_arena + arena_used;
     arena_used += checkpoint->bytes;
