@@ -37,16 +37,18 @@ static void file_reseal(uint32_t count)
     }
     seal(file_bytes, at);
     uint32_t end = count - (uint32_t)sizeof(struct backup_trailer);
+    bool has_times = file_bytes[offsetof(struct backup_header, version)] == BACKUP_VERSION_TIMES;
     struct backup_record record;
     while (end - at >= sizeof record) {
         memcpy(&record, file_bytes + at, sizeof record);
-        if (record.bytes > end - at - sizeof record) {
+        uint64_t bytes = record.bytes + (has_times ? sizeof(uint64_t) : 0);
+        if (bytes > end - at - sizeof record) {
             break;
         }
-        record.payload_crc = crc32c(0, file_bytes + at + sizeof record, record.bytes);
+        record.payload_crc = crc32c(0, file_bytes + at + sizeof record, (uint32_t)bytes);
         memcpy(file_bytes + at, &record, sizeof record);
         seal(file_bytes + at, sizeof record);
-        at += (uint32_t)sizeof record + record.bytes;
+        at += (uint32_t)(sizeof record + bytes);
     }
     struct backup_trailer trailer;
     memcpy(&trailer, file_bytes + end, sizeof trailer);

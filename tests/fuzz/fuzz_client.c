@@ -279,6 +279,13 @@ static void reply_deliver(struct wire_frame *frame, const struct wire_frame *req
         frame->sessions_reply.leader = frame->header.from; /* Otherwise the frame is invalid. */
     }
     uint8_t bytes[FRAME_BYTES_MAX];
+    if (frame->header.kind == WIRE_READ_REPLY) {
+        /* The client takes records from such a reply only if the node has an old version. */
+        struct wire_frame version = {.header = frame->header,
+                                     .stats_reply = {.total = 1, .first = 1}};
+        version.header.kind = WIRE_STATS_REPLY;
+        frame_deliver(bytes, frame_write(&version, bytes));
+    }
     frame_deliver(bytes, frame_write(frame, bytes));
 }
 

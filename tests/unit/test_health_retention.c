@@ -92,9 +92,22 @@ static void removal_of_the_last_voter_that_keeps_more_forces_a_trim(void **state
     assert_false(retention_forces_trim(&survey, VOTERS | set_of(4), text));
 }
 
+static void departure_of_the_last_voter_without_an_age_forces_a_trim(void **state)
+{
+    (void)state;
+    struct retention_survey survey = survey_of(LEVEL_TIME, 0);
+    facts[1].file_age_ns = RETENTION_AGE_NS_MIN;
+    assert_false(retention_forces_trim(&survey, 0x6, text));
+    facts[2].file_age_ns = RETENTION_AGE_NS_MIN;
+    assert_true(retention_forces_trim(&survey, 0x6, text));
+    facts[1].age_ns = RETENTION_AGE_NS_MIN;
+    assert_false(retention_forces_trim(&survey, 0x6, text));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(departure_of_the_last_voter_without_an_age_forces_a_trim),
         cmocka_unit_test(difference_is_named_with_what_the_shortest_retention_deletes),
         cmocka_unit_test(small_voter_forces_a_trim_only_with_a_retention_and_records_beyond_it),
         cmocka_unit_test(short_retention_of_a_new_voter_forces_a_trim_only_below_its_level),
