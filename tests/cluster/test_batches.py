@@ -1,7 +1,10 @@
-"""Atomic batches through `thole append --atomic`."""
+"""Atomic batches through `thole append --atomic`, and through the library."""
+import asyncio
+import errno
 import threading
 
 import harness
+from harness.library import thole
 from harness.records import Records, Stream, run
 
 LINES_MAX = 1024
@@ -53,6 +56,41 @@ class Batches(Records):
         self.append(made, b"other")
         stream.close()
         self.assertEqual(self.read(made, "--linearizable"), [(0, b"other")])
+
+    def test_python_appends_a_batch_once_and_only_at_its_expected_offset(self):
+        made, _ = self.healthy(count=1)
+        order = [b"a\0b", b"", *lines_of(b"order", LINES_MAX - 2)]
+        for _ in range(2):
+            with thole.Client(made.path, session="orders") as log:
+                log.set_first(1)
+                self.assertEqual(log.append_batch(iter(order), expect=0), 0)
+                self.assertEqual(log.pending, 0)
+
+        async def append_more():
+            async with thole.AsyncClient(made.path) as log:
+                with self.assertRaises(thole.Refused):
+                    await log.append_batch([b"too", b"late"], expect=0)
+                return await asyncio.gather(log.append_batch([b"x", bytearray(b"y")]),
+                                            log.append(b"z"))
+
+        self.assertEqual(asyncio.run(append_more()), [LINES_MAX, LINES_MAX + 2])
+        with thole.Client(made.path) as log:
+            self.assertEqual([record.data for record in log.read()], order + [b"x", b"y", b"z"])
+
+    def test_python_refuses_wrong_arguments_before_it_sends_anything(self):
+        with thole.Client(self.cluster(count=1).path) as log:
+            for records, expect, code, word in [
+                    ([b""] * (LINES_MAX + 1), None, errno.EMSGSIZE, str(LINES_MAX)),
+                    ([bytes(40000)] * 2, None, errno.EMSGSIZE, str(BYTES_MAX)),
+                    ([], None, errno.EINVAL, "one"), ([b"a"], -1, errno.EINVAL, "-1")]:
+                with self.assertRaisesRegex(thole.Error, word) as caught:
+                    log.append_batch(records, expect)
+                self.assertEqual(caught.exception.errno, code)
+            for records in (b"one record", [b"a", 5], ["text"]):
+                self.assertRaises(TypeError, log.append_batch, records)
+            self.assertRaises(ValueError, log.set_position, "a\0b", 1)
+            self.assertRaises(thole.Error, log.read, node=257)
+            self.assertEqual(log.pending, 0)
 
     @harness.part("faults")
     def test_batches_of_several_writers_stay_whole_while_the_leader_is_killed(self):

@@ -7,7 +7,7 @@ import contextlib
 import errno
 import os
 from types import TracebackType
-from typing import AsyncIterator, Callable, Deque, NamedTuple, Optional, Tuple, Type
+from typing import AsyncIterator, Callable, Deque, Iterable, NamedTuple, Optional, Tuple, Type
 
 from . import _native, _requests
 from ._async_reads import AsyncRecords
@@ -16,7 +16,8 @@ from ._driver import Driver, Spares
 from ._native import library
 from ._requests import SESSION_WAIT_S, Limit
 from ._times import Time, nanoseconds, period
-from ._values import END, START, Data, Error, NotCommitted, Session, Status, Unknown, bytes_of
+from ._values import (END, START, Data, Error, NotCommitted, Session, Status, Unknown, batch_of,
+                      bytes_of, name_of, node_of)
 
 
 class AsyncLock(NamedTuple):
@@ -162,6 +163,17 @@ class AsyncClient:
         """Append a record and return its offset. A cancelled append may still be committed."""
         return await (await self.submit(data, expect))
 
+    async def submit_batch(self, records: Iterable[Data],
+                           expect: Optional[int] = None) -> asyncio.Future[Optional[int]]:
+        """Like submit(), for records that are committed together, or not at all."""
+        batch = batch_of(records)
+        return await self._submit(lambda connection: connection.offer(batch, expect))
+
+    async def append_batch(self, records: Iterable[Data],
+                           expect: Optional[int] = None) -> Optional[int]:
+        """Append a batch and return the offset of its first record."""
+        return await (await self.submit_batch(records, expect))
+
     @property
     def pending(self) -> int:
         """The number of appends without an outcome."""
@@ -253,7 +265,7 @@ class AsyncClient:
         """Returns an iterator of committed records for `async for`."""
         return AsyncRecords(self._read_spares, _native.Read(
             from_=start, last=last, count=count, follow=follow, linearizable=linearizable,
-            node=node), period(since, until))
+            node=node_of(node)), period(since, until))
 
     def tail(self, last: int = 10, *, count: int = 0, linearizable: bool = False, node: int = 0,
              since: Optional[Time] = None, until: Optional[Time] = None) -> AsyncRecords:
@@ -270,7 +282,7 @@ class AsyncClient:
         """Store in the cluster that the reader `name` needs the records from `offset` on."""
         self._check_caller()
         await self._for_requests.run(Connection.call_checked, library.thole_set_position,
-                                     name.encode(), offset)
+                                     name_of(name), offset)
 
     async def position(self, name: str) -> Optional[int]:
         """The stored position of the reader `name`, or None."""

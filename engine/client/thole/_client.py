@@ -5,7 +5,7 @@ import collections
 import errno
 import threading
 from types import TracebackType
-from typing import Optional, Type, Union
+from typing import Iterable, Optional, Type, Union
 
 from . import _native, _requests
 from ._connection import SHARED_WAIT_MS, WAIT_MS, Append, ConfigPath, Connection, Key, Settings
@@ -13,7 +13,8 @@ from ._native import library
 from ._reads import Batches, Reader, Records
 from ._requests import SESSION_WAIT_S, Limit
 from ._times import Time, nanoseconds, period
-from ._values import END, GROUPS_MAX, START, Data, Error, Session, Status, bytes_of
+from ._values import (END, GROUPS_MAX, START, Data, Error, Session, Status, batch_of, bytes_of,
+                      name_of, node_of)
 
 
 def version() -> str:
@@ -118,6 +119,18 @@ class Client:
         """Append a record, wait until it is committed, and return its offset."""
         return self.submit(data, expect).result()
 
+    def submit_batch(self, records: Iterable[Data], expect: Optional[int] = None) -> Append:
+        """Like submit(), for records that are committed together at adjacent offsets, or not at
+        all. Raises Error with errno.EMSGSIZE if they exceed the limits of a batch."""
+        batch = batch_of(records)
+        while (append := self._connection.offer(batch, expect)) is None:
+            self._connection.wait()
+        return append
+
+    def append_batch(self, records: Iterable[Data], expect: Optional[int] = None) -> Optional[int]:
+        """Append a batch, wait until it is committed, and return the offset of its first record."""
+        return self.submit_batch(records, expect).result()
+
     @property
     def pending(self) -> int:
         """The number of appends without an outcome."""
@@ -208,7 +221,7 @@ class Client:
         from START."""
         return Records(collections.deque.popleft, Batches(self._reader, _native.Read(
             from_=start, last=last, count=count, follow=follow, linearizable=linearizable,
-            node=node), period(since, until)))
+            node=node_of(node)), period(since, until)))
 
     def tail(self, last: int = 10, *, count: int = 0, linearizable: bool = False, node: int = 0,
              since: Optional[Time] = None, until: Optional[Time] = None) -> Records:
@@ -223,7 +236,7 @@ class Client:
     def set_position(self, name: str, offset: int) -> None:
         """Store in the cluster that the reader `name` needs the records from `offset` on. A
         position only rises. thole.h has the details."""
-        self._connection.call_checked(library.thole_set_position, name.encode(), offset)
+        self._connection.call_checked(library.thole_set_position, name_of(name), offset)
 
     def position(self, name: str) -> Optional[int]:
         """The stored position of the reader `name`, or None."""

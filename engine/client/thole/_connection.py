@@ -17,12 +17,12 @@ import os
 import re
 import select
 import threading
-from typing import Any, Dict, NamedTuple, Optional, Set, Type, Union
+from typing import Any, Dict, List, NamedTuple, Optional, Set, Type, Union
 
 from . import _native
 from ._native import library
-from ._values import (GROUPS_MAX, NO_OFFSET, OUTCOMES, REASONS, Error, NotCommitted, Refused,
-                      Session, TooManyNames, Unknown)
+from ._values import (ANY_OFFSET, GROUPS_MAX, NO_OFFSET, OUTCOMES, REASONS, Error, NotCommitted,
+                      Refused, Session, TooManyNames, Unknown, name_of)
 
 COMPLETIONS_AT_ONCE = 256
 # The longest wait in a C function. A signal that arrives just before the function waits does not
@@ -65,7 +65,7 @@ class Settings(NamedTuple):
         options = _native.Options(
             config_path=None if self.config is None else os.fsencode(self.config),
             addresses=None if self.addresses is None else self.addresses.encode(),
-            cluster=self.cluster, session=None if self.session is None else self.session.encode(),
+            cluster=self.cluster, session=None if self.session is None else name_of(self.session),
             memory_bytes=self.memory_bytes, timeout_ns=int(self.timeout * 1e9),
             records_max=self.records_max)
         error = _native.Error()
@@ -78,7 +78,7 @@ class Settings(NamedTuple):
 
 
 class Append:
-    """An append whose outcome result() waits for."""
+    """An append whose outcome result() waits for. That of a batch describes its first record."""
 
     outcome: Optional[str] = None  # One of OUTCOMES; None: not known yet.
     reason = "none"
@@ -203,15 +203,17 @@ class Connection:
 
     # ---- Appends ----
 
-    def offer(self, data: bytes, expect: Optional[int]) -> Optional[Append]:
-        """Queue a record. Returns None if too many appends have no outcome."""
+    def offer(self, data: Union[bytes, List[bytes]], expect: Optional[int]) -> Optional[Append]:
+        """Queue a record or a batch. Returns None if too many appends have no outcome."""
         append = Append(self)
         tag = next(self._tags)
         with self.exclusive():
             self.appends[tag] = append  # Before the call: a signal handler may poll after it.
             try:
                 size = len(data)  # As in call_held(), no call may follow the check of the handle.
-                if expect is None and self._handle:  # The common case saves a function call.
+                if isinstance(data, list):
+                    result = self._append_batch(data, expect, tag)
+                elif expect is None and self._handle:  # The common case saves a function call.
                     result = library.thole_append(self._handle, data, size, tag)
                 else:  # This also refuses a closed client.
                     result = self.call_held(library.thole_append_at, data, size, expect, tag)
@@ -224,6 +226,13 @@ class Connection:
                 raise
             del self.appends[tag]
             return None
+
+    def _append_batch(self, records: List[bytes], expect: Optional[int], tag: int) -> int:
+        if expect is not None and not 0 <= expect < ANY_OFFSET:
+            raise Error(errno.EINVAL, f"no record can get the offset {expect}")
+        array = (_native.Data * len(records))(*((record, len(record)) for record in records))
+        return int(self.call_held(library.thole_append_batch, array, len(records),
+                                  ANY_OFFSET if expect is None else expect, tag))
 
     def settle(self) -> int:
         """Store the outcomes that have arrived in their appends, within exclusive(). Returns how
@@ -240,7 +249,7 @@ class Connection:
             for tag, sequence, offset, detail, outcome, reason in _native.COMPLETION.iter_unpack(
                     ctypes.string_at(self._completions, count * _native.COMPLETION.size)):
                 append = self.appends.get(tag)
-                if append is None:  # An exception has ended offer() or settle().
+                if append is None:  # A later record of a batch, or an interrupted call.
                     continue
                 append.sequence = sequence
                 if outcome != 0:
@@ -274,7 +283,7 @@ class Connection:
         """Wait for a lock. Returns 0 if the client holds it, -EAGAIN if another holder is alive,
         and otherwise -EINPROGRESS or -EINTR."""
         with self.exclusive():
-            result: int = self.call_held(library.thole_lock, name.encode(), int(lease * 1e9),
+            result: int = self.call_held(library.thole_lock, name_of(name), int(lease * 1e9),
                                          self.held_wait_ms(wait_ms))
             if result not in (-errno.EINPROGRESS, -errno.EINTR, -errno.EAGAIN):
                 self.check(result)

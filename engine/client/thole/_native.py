@@ -33,6 +33,10 @@ class Session(ctypes.Structure):
                 ("stopped", ctypes.c_int)]
 
 
+class Data(ctypes.Structure):
+    _fields_ = [("data", ctypes.c_char_p), ("bytes", ctypes.c_size_t)]
+
+
 class Record(ctypes.Structure):
     _fields_ = [("offset", ctypes.c_uint64), ("term", ctypes.c_uint64),
                 ("session", ctypes.c_uint64), ("sequence", ctypes.c_uint64),
@@ -74,7 +78,7 @@ class Status(ctypes.Structure):
 STRUCTURES = {"thole_completion": Completion, "thole_options": Options, "thole_error": Error,
               "thole_session": Session, "thole_record": Record, "thole_read": Read,
               "thole_cursor": Cursor, "thole_node": Node, "thole_status": Status,
-              "thole_period": Period}
+              "thole_period": Period, "thole_data": Data}
 
 
 class _Closed(ctypes.c_void_p):
@@ -105,6 +109,8 @@ _FUNCTIONS: Dict[str, Any] = {
     "thole_append": (ctypes.c_int, [Handle, ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint64]),
     "thole_append_at": (ctypes.c_int, [Handle, ctypes.c_char_p, ctypes.c_size_t,
                                        ctypes.c_uint64, ctypes.c_uint64]),
+    "thole_append_batch": (ctypes.c_int, [Handle, ctypes.POINTER(Data), ctypes.c_size_t,
+                                          ctypes.c_uint64, ctypes.c_uint64]),
     "thole_poll": (ctypes.c_int, [Handle, ctypes.c_int]),
     "thole_peek": (ctypes.c_uint32, [Handle, ctypes.POINTER(Completion), ctypes.c_uint32,
                                      ctypes.POINTER(ctypes.c_uint64)]),

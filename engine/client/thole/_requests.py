@@ -9,7 +9,7 @@ from typing import Optional
 from . import _native
 from ._connection import Connection
 from ._native import library
-from ._values import ROLES, Error, Node, Session, Status
+from ._values import ROLES, Error, Node, Session, Status, name_of
 
 SESSION_WAIT_S = 30
 
@@ -46,7 +46,7 @@ def offset_at(connection: Connection, time_ns: int) -> int:
 def position(connection: Connection, name: str) -> Optional[int]:
     offset = ctypes.c_uint64()
     try:
-        connection.call_checked(library.thole_get_position, name.encode(), ctypes.byref(offset))
+        connection.call_checked(library.thole_get_position, name_of(name), ctypes.byref(offset))
     except Error as error:
         if error.errno == errno.ENOENT:
             return None

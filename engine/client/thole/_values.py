@@ -2,11 +2,14 @@
 from __future__ import annotations
 
 import datetime
-from typing import Any, List, NamedTuple, Optional, Sequence, SupportsBytes, Tuple, Union
+import errno
+from typing import Any, Iterable, List, NamedTuple, Optional, Sequence, SupportsBytes, Tuple, Union
 
 NO_OFFSET = 2**64 - 1
 START = 2**64 - 1
 END = 2**64 - 2
+ANY_OFFSET = 2**64 - 1
+NODE_ID_MAX = 63
 OUTCOMES = ("committed", "refused", "unknown")
 REASONS = ("none", "timed_out", "condition", "fenced", "expired", "full", "gap", "unsupported",
            "denied")
@@ -26,6 +29,26 @@ def bytes_of(data: Data) -> bytes:
     except TypeError:
         remedy = "call its encode()" if isinstance(data, str) else "serialize it first"
         raise TypeError(f"a record is bytes, not {type(data).__name__}: {remedy}") from None
+
+
+def batch_of(records: Iterable[Data]) -> List[bytes]:
+    if isinstance(records, (str, bytes, bytearray, memoryview)):
+        raise TypeError(f"a batch is a list of records, not {type(records).__name__}")
+    return [bytes_of(record) for record in records]
+
+
+def name_of(name: str) -> bytes:
+    """A name for libthole, which would ignore everything behind a NUL character."""
+    if "\0" in name:
+        raise ValueError(f"the name {name!r} contains a NUL character")
+    return name.encode()
+
+
+def node_of(node: int) -> int:
+    """A node id for libthole, which gets only its lowest byte."""
+    if not 0 <= node <= NODE_ID_MAX:
+        raise Error(errno.EINVAL, f"there is no node {node}: ids are 1 to {NODE_ID_MAX}")
+    return node
 
 
 class _RecordFields(NamedTuple):
