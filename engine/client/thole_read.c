@@ -236,6 +236,7 @@ static void fail_overdue(struct thole *client)
         .unknown_leader = fetch->unknown_leader,
         .any_reply = fetch->any_reply,
         .busy_node = fetch->busy_node,
+        .busy_offset = fetch->offset,
     };
     if (unavailable.node != 0) {
         unavailable.address = client_address(client->core, unavailable.node);

@@ -99,11 +99,27 @@ class Checkpoints(changing.Light):
         self.assert_exit(checked, 0)
         self.assertIn("scrub = 0", checked.stdout + checked.stderr)
         done = made.command("read")
-        self.assert_exit(done, 4, "damaged")
+        self.assert_exit(done, 4, "damaged", "offset 5")
         self.assertTrue(done.stdout.encode().splitlines() == lines(0, 5))
         self.assertTrue(made.status()["nodes"][0]["unrepaired"])
         self.assertNotEqual(made.command("check").returncode, 0)
         self.assertTrue(self.read(made, "--from", 6) == lines(6, ENOUGH - 6))
+
+    @harness.part("faults")
+    def test_old_damage_and_a_torn_end_cost_a_cluster_of_one_no_intact_record(self):
+        made = self.filled(1, NO_SCRUB)
+        made.stop()
+        last = [entry for entry in dump(made[1].data, "--headers")[0] if "index" in entry][-1]
+        self.damage(made[1], 5)
+        advice = made.command("doctor", "--node", 1).stdout
+        self.assertIn("offset 5", advice)
+        self.assertNotIn("--discard", advice)
+        LogFile(made[1].data).write(last["position"] + last["pages"] * PAGE, b"U" * 512)
+        self.assert_exit(made.command("start", "--node", 1), 1, "--discard-suspect")
+        for flag in ("--discard-suspect", "--discard-damaged"):
+            made[1].start(flag)
+            self.assertTrue(self.read(made, "--from", 6) == lines(6, ENOUGH - 6))
+            self.assertEqual(made[1].stop(), 0)
 
     @harness.part("faults")
     def test_the_scrubber_or_a_read_has_unread_damage_repaired(self):

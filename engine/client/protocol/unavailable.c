@@ -91,9 +91,10 @@ void unavailable_explain(const struct config *config,
                   SESSIONS_UNNAMED_MIN);
     } else if (unavailable->busy_node != 0) {
         fault_set(fault, FAULT_UNAVAILABLE,
-                  "node %u has not sent the next record for %s: the record is damaged on its disk, "
-                  "or the node is overloaded. See `thole check -c %.100s`",
-                  unavailable->busy_node, waited, file);
+                  "node %u has not sent the record at offset %llu for %s: the record is damaged on "
+                  "its disk, or the node is overloaded. See `thole check -c %.100s`",
+                  unavailable->busy_node, (unsigned long long)unavailable->busy_offset, waited,
+                  file);
     } else if (unavailable->any_reply && unavailable->node != 0) {
         fault_set(
             fault, FAULT_UNAVAILABLE,

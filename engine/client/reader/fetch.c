@@ -284,8 +284,9 @@ static bool is_usable(struct fetch *fetch, const struct client_read_result *resu
     enum wire_status status = (enum wire_status)result->reply.status;
     bool is_wrong_node = fetch_reads_leader(fetch) && leader != result->node;
     /* A leader without a quorum answers a request for its proof with WIRE_BUSY too. */
-    fetch->busy_node =
-        status == WIRE_BUSY && !is_wrong_node && !requires_proof(fetch) ? result->node : 0;
+    if (status == WIRE_BUSY && !is_wrong_node && !requires_proof(fetch)) {
+        fetch->busy_node = result->node;
+    }
     if (is_wrong_node || (status != WIRE_OK && status != WIRE_TRIMMED)) {
         retry_later(fetch);
         return false;

@@ -88,7 +88,7 @@ struct fetch {
     uint8_t
         unknown_leader; /* The leader by the last reply, if the client does not know that node. */
     bool any_reply;     /* Some node has replied since the last progress. */
-    uint8_t busy_node;  /* It has sent the last reply since then, which was WIRE_BUSY; 0: none. */
+    uint8_t busy_node;  /* The last node that has answered WIRE_BUSY since then; 0: none. */
     struct wait_limit limit;
     uint64_t progress_mark; /* The time of the last progress, for `limit`. */
     uint64_t now_ns;        /* The time of the current poll. */

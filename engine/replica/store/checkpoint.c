@@ -27,7 +27,7 @@ struct summary {
 _Static_assert(sizeof(struct summary) == 96, "no padding in the summary");
 
 #define ROW_BYTES 32u
-_Static_assert(sizeof(struct log_cursor) <= ROW_BYTES, "a row of the index");
+_Static_assert(sizeof(struct log_cursor) == ROW_BYTES, "a row of the index");
 _Static_assert(sizeof(struct log_start) == ROW_BYTES, "a row of the boundaries");
 _Static_assert((LOG_STRIDES_MAX + SEGMENTS_MAX + 2u) * ROW_BYTES + sizeof(struct summary) +
                        sizeof(struct terms) +
@@ -83,8 +83,7 @@ static void save_rows(struct replica *r, const struct log_entry *last)
     uint64_t from = r->log.start.position;
     from = checkpoints->rows_position > from ? checkpoints->rows_position : from;
     for (uint64_t i = from / r->log.stride_bytes; i <= last->position / r->log.stride_bytes; i++) {
-        wal_checkpoint_put(r->wal, stride_row_at(r, i), stride_row(r, i),
-                           sizeof(struct log_cursor));
+        wal_checkpoint_put(r->wal, stride_row_at(r, i), stride_row(r, i), ROW_BYTES);
     }
     for (uint64_t i = from / r->replicated.segment_bytes; i <= r->replicated.saved_segment; i++) {
         wal_checkpoint_put(r->wal, boundary_row_at(r, i), boundary_row(r, i), ROW_BYTES);
@@ -240,7 +239,7 @@ static void restore_rows(struct replica *r, const struct entry_header *last, con
 {
     uint64_t from = r->log.start.position;
     for (uint64_t i = from / r->log.stride_bytes; i <= last->position / r->log.stride_bytes; i++) {
-        memcpy(stride_row(r, i), bytes + stride_row_at(r, i), sizeof(struct log_cursor));
+        memcpy(stride_row(r, i), bytes + stride_row_at(r, i), ROW_BYTES);
     }
     for (uint64_t i = from / r->replicated.segment_bytes; i <= r->replicated.saved_segment; i++) {
         memcpy(boundary_row(r, i), bytes + boundary_row_at(r, i), ROW_BYTES);

@@ -179,21 +179,6 @@ int replica_log_check_discard(struct replica *r, struct fault *fault)
     return result != 0 ? result : replica_check_discard(r, fault);
 }
 
-/* Only a whole log is opened from its checkpoint. What another log has lost depends on its first
- * damaged entry, which may lie below the checkpoint. */
-static int open_wal(struct replica *r, enum wal_accept accept, struct fault *fault)
-{
-    struct recover_visitor visitor = begin_visit(r);
-    visitor.checkpoint = accept == WAL_WHOLE ? visit_checkpoint : NULL;
-    int result = wal_open(r->wal, accept, &visitor, &r->found, fault);
-    if (result != -EBADMSG || r->found.checkpoint_index == 0) {
-        return result;
-    }
-    *fault = (struct fault){0};
-    visitor = begin_visit(r);
-    return wal_open(r->wal, accept, &visitor, &r->found, fault);
-}
-
 /* If recovery has just read the whole log, the first pass can wait. */
 static void begin_scrub(struct replica *r)
 {
@@ -205,7 +190,10 @@ static void begin_scrub(struct replica *r)
 int replica_log_open(struct replica *r, enum wal_accept accept, struct fault *fault)
 {
     ASSERT(!r->opened);
-    int result = open_wal(r, accept, fault);
+    struct recover_visitor visitor = begin_visit(r);
+    /* A repair may have given up an entry below the checkpoint. */
+    visitor.checkpoint = accept == WAL_WITH_THRESHOLD ? NULL : visit_checkpoint;
+    int result = wal_open(r->wal, accept, &visitor, &r->found, fault);
     replica_members_recovered(r);
     if (result != 0) {
         return result;

@@ -293,8 +293,8 @@ static void warn_scrub_off(struct health *health, const struct health_nodes *nod
     if (off != 0) {
         char names[HEALTH_NAMES_BYTES];
         health_warn(health,
-                    "`scrub = 0` is set on %s: a start does not check old records, so their damage "
-                    "stays unnoticed until they are read. Remove that line from [raft]",
+                    "`scrub = 0` is set on %s: damage to old records can stay unnoticed until they "
+                    "are read, also after a restart. Remove that line from [raft]",
                     health_name_nodes(off, names));
     }
 }

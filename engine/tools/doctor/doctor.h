@@ -94,6 +94,8 @@ struct doctor_facts {
     bool log_denied;            /* This user may not read it. */
     struct fault log;           /* Why a start refuses it; else ... */
     struct recovery found;      /* ... what recovery finds. */
+    bool has_old_damage;        /* Below the checkpoint, so `found` does not show it. */
+    uint64_t old_damage_offset; /* Of the first record from there. */
     uint64_t log_missing_bytes; /* How much shorter a truncated file is than it was; else 0. */
 
     bool has_interface; /* The interface of the port spec exists: */

@@ -122,6 +122,30 @@ static void check_found(struct doctor_facts *facts)
     }
 }
 
+static void ignore_checkpoint(void *context,
+                              const struct entry_header *last,
+                              const uint8_t *bytes,
+                              uint32_t count)
+{
+    (void)context, (void)last, (void)bytes, (void)count;
+}
+
+/* The log is not whole. A start does not see the damage if it lies below the checkpoint. */
+static void recover_from_checkpoint(struct doctor_facts *facts, struct offline *offline)
+{
+    const struct recover_visitor visitor = {.checkpoint = ignore_checkpoint};
+    const struct recover_config config = {
+        .buffer = offline->buffer,
+        .visitor = &visitor,
+        .checkpoint_buffer =
+            mem_alloc(&offline->tool.mem, "checkpoint", 1, CHECKPOINT_BYTES_MAX, PAGE_BYTES),
+    };
+    if (recover(offline->tool.disk, &config, &facts->found, &facts->log) == 0) {
+        facts->has_old_damage = offline->found.last.index < facts->found.checkpoint_index;
+        facts->old_damage_offset = offline->found.next_offset;
+    }
+}
+
 /* Read the log as `thole log verify` does. */
 static void collect_log(struct doctor_facts *facts)
 {
@@ -137,10 +161,13 @@ static void collect_log(struct doctor_facts *facts)
     facts->log_judged = true;
     offline.cluster = plan->cluster;
     offline.node = (uint8_t)plan->node;
-    if (offline_open(&offline, plan->data, NULL, 0, &facts->log) != 0) {
+    if (offline_open(&offline, plan->data, NULL, CHECKPOINT_BYTES_MAX, &facts->log) != 0) {
         return;
     }
     facts->found = offline.found;
+    if (!recover_is_whole(&facts->found) && facts->found.refused == 0) {
+        recover_from_checkpoint(facts, &offline);
+    }
     check_found(facts);
     (void)!offline_close(&offline, 0, &facts->log);
 }

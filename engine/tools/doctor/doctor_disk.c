@@ -193,6 +193,13 @@ static void judge_log(const struct doctor_facts *facts, struct doctor_rows *rows
             "%s: %s; the node gets the lost entries from the other nodes before it serves",
             recover_kind_name(found->kind), found->what);
         doctor_remedy(row, "thole start -c %s --node %u", plan->config, plan->node);
+    } else if (facts->has_old_damage) {
+        row = doctor_add(rows, name, DOCTOR_WARNING, required,
+                         "damaged at offset %" PRIu64 ", below the checkpoint: the node starts, %s",
+                         facts->old_damage_offset,
+                         plan->has_peers ? "and its scrubber restores the entries from other nodes"
+                                         : "but reads of the damaged records fail");
+        doctor_remedy(row, "thole log verify %s", plan->data);
     } else if (recover_snapshot_is_bad(found)) {
         uint32_t copy = found->snapshot_errors[0] != NULL ? 0 : 1;
         doctor_add(rows, name, DOCTOR_NOTE, required,
