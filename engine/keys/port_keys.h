@@ -13,6 +13,7 @@
 #define KEYS_SEND_FACT        "keys.send"
 #define KEYS_ACCEPT_FACT      "keys.accept_plain"
 #define KEYS_SENDER_FACT      "keys.plain_sender"
+#define KEYS_OUTDATED_FACT    "keys.outdated"
 
 struct port_owner {
     uint64_t cluster;

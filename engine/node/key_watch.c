@@ -36,6 +36,10 @@ static void reload(void)
     struct fault fault = {0};
     struct key_file file;
     if (key_file_open(&file, watch.path, KEY_HOLDER_NODE, &fault) != 0) {
+        pthread_mutex_lock(&watch.lock);
+        watch.file.keys->is_outdated = true;
+        atomic_fetch_add(&watch.version, 1);
+        pthread_mutex_unlock(&watch.lock);
         fprintf(watch.out, "the node keeps its keys: %s\n", fault.text);
         return;
     }

@@ -1,7 +1,7 @@
 /* key_watch.h: the keys of a node's process, which follow its key file.
  *
  * A thread reads the file again when it has changed, so no poll loop waits for a filesystem. A bad
- * file changes nothing. The watch lasts as long as the process. Must not know replicas.
+ * file changes no key. The watch lasts as long as the process. Must not know replicas.
  */
 #ifndef ENGINE_NODE_KEY_WATCH_H
 #define ENGINE_NODE_KEY_WATCH_H

@@ -26,6 +26,7 @@ struct seal_keys {
     bool encrypts;
     bool sends_plain;         /* To other nodes. */
     enum nic_role plain_role; /* Of plain frames; NIC_ROLE_NONE: the node refuses them. */
+    bool is_outdated;         /* The owner has refused newer keys. The layer only reports this. */
     struct seal_key keys[KEYS_MAX];
 };
 

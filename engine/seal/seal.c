@@ -79,6 +79,7 @@ void seal_set_keys(struct nic *nic, const struct seal_keys *keys)
     seal->keys.count = keys->count;
     seal->keys.own = keys->own;
     seal->keys.encrypts = keys->encrypts;
+    seal->keys.is_outdated = keys->is_outdated;
     if (seal->config.node != 0) {
         seal->keys.sends_plain = keys->sends_plain;
         seal->keys.plain_role = keys->plain_role;
@@ -134,6 +135,7 @@ struct seal_facts seal_facts(const struct nic *nic)
         .session_count = seal->state->proven_count,
         .encrypts = seal->keys.encrypts,
         .sends_plain = seal->keys.sends_plain,
+        .is_outdated = seal->keys.is_outdated,
         .plain_role = seal->keys.plain_role,
         .has_aes = seal->sodium.has_aes,
         .plain_sender = seal->plain_sender,

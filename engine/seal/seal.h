@@ -101,6 +101,7 @@ struct seal_facts {
     uint32_t session_count; /* Proven ones. */
     bool encrypts;
     bool sends_plain;
+    bool is_outdated;
     enum nic_role plain_role;
     bool has_aes;                    /* Otherwise it uses ChaChaPoly. */
     struct nic_address plain_sender; /* Of the latest plain frame that it accepted, or zeros. */

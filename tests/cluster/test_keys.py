@@ -150,7 +150,7 @@ class Changes(keys.Case):
         for lines, mode in [([UNKNOWN], 0o600), (ALL + ["encrypt", "x"], 0o600),
                             (ALL + [UNKNOWN], 0o644)]:
             self.reload(made, own, lines, [made[3]], "keeps its keys", mode=mode)
-            self.check(made)
+            self.check(made, "refused by node 3")
         self.reload(made, own, ALL + [UNKNOWN], [made[3]])
         self.check(made, "keys of node 3 differ")
         self.reload(made, own, ALL[::-1] + ["encrypt"], [made[3]])

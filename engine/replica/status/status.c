@@ -142,6 +142,9 @@ static void add_key_facts(const struct nic *nic, struct replica_facts *facts)
                    port_keys_mode(nic));
     (void)snprintf(add_fact(facts, KEYS_ACCEPT_FACT, 0), STATS_TEXT_MAX + 1, "%s",
                    key_role_names[keys.plain_role]);
+    if (keys.is_outdated) { /* Otherwise the room in the first reply goes to an address. */
+        (void)add_fact(facts, KEYS_OUTDATED_FACT, 1);
+    }
 }
 
 static void add_plain_sender(const struct nic *nic, struct replica_facts *facts)

@@ -128,6 +128,7 @@ static void read_keys(const struct query_stats *stats, struct query_keys *keys)
     const struct query_item *plain_role = query_find_item(stats, KEYS_ACCEPT_FACT);
     if (sends != NULL && plain_role != NULL) {
         keys->fingerprint = query_item_value(stats, KEYS_FINGERPRINT_FACT, 0);
+        keys->is_outdated = query_item_value(stats, KEYS_OUTDATED_FACT, 0) != 0;
         memcpy(keys->sends, sends->text, sizeof keys->sends);
         memcpy(keys->plain_role, plain_role->text, sizeof keys->plain_role);
     }

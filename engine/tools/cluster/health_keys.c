@@ -28,6 +28,11 @@ static bool accepts_plain(const struct query_answer *answer)
     return has_keys(answer) && strcmp(answer->facts.keys.plain_role, "none") != 0;
 }
 
+static bool has_outdated_keys(const struct query_answer *answer)
+{
+    return has_keys(answer) && answer->facts.keys.is_outdated;
+}
+
 /* Warn if some nodes with keys differ from the first one. */
 static void warn_different(struct health *health,
                            const struct health_nodes *nodes,
@@ -47,9 +52,8 @@ static void warn_different(struct health *health,
     if (others != 0) {
         char names[2][HEALTH_NAMES_BYTES];
         health_warn(health,
-                    "the %s of %s differ from those of %s: give all nodes the same key file. A "
-                    "node says on stderr why it refuses one",
-                    what, health_name_nodes(others, names[0]), health_name_nodes(same, names[1]));
+                    "the %s of %s differ from those of %s: give all nodes the same key file", what,
+                    health_name_nodes(others, names[0]), health_name_nodes(same, names[1]));
     }
 }
 
@@ -58,6 +62,13 @@ void health_warn_keys(struct health *health, const struct health_nodes *nodes)
     char names[HEALTH_NAMES_BYTES];
     raft_set without = query_select(nodes->config, nodes->answers, lacks_keys);
     raft_set accepting = query_select(nodes->config, nodes->answers, accepts_plain);
+    raft_set outdated = query_select(nodes->config, nodes->answers, has_outdated_keys);
+    if (outdated != 0) {
+        health_warn(health,
+                    "the changed key file is refused by %s, so the old keys stay valid and a "
+                    "restart would fail: correct the file. A node names the cause on stderr",
+                    health_name_nodes(outdated, names));
+    }
     if (without != 0 && query_select(nodes->config, nodes->answers, has_keys) != 0) {
         health_warn(health, "the keys differ: there are none on %s. Restart with the key file",
                     health_name_nodes(without, names));

@@ -65,7 +65,7 @@ health_rule health_note_moved_member;
 
 /* ---- health_keys.c ---- */
 
-/* Warn if the nodes differ in keys or modes, or accept plain frames. */
+/* Warn if the nodes differ in keys or modes, refuse their key file, or accept plain frames. */
 health_rule health_warn_keys;
 
 /* ---- health_time.c ---- */

@@ -51,6 +51,7 @@ struct query_keys {
     uint64_t fingerprint;
     char sends[STATS_TEXT_MAX + 1]; /* As port_keys_mode(); "": the node has no keys. */
     char plain_role[STATS_TEXT_MAX + 1];
+    bool is_outdated; /* The node has refused its changed key file. */
 };
 
 /* What a node reports about its log and its peers. Older versions report nothing. */
