@@ -27,6 +27,7 @@ class Roles(keys.Case):
                 cases):
             with self.subTest(command=command, cause=cause):
                 self.assert_exit(done, 6, cause)
+                self.assertEqual(done.stderr.count(cause), 1, done.stderr)
                 self.assert_no_secret(done.stderr.encode(), [*ALL, UNKNOWN])
 
     def test_a_key_allows_its_role_and_every_refusal_names_its_cause(self):

@@ -52,6 +52,7 @@ static int serve(struct cluster_query *cluster, struct assignment assignment, in
         }
     }
     (void)fclose(channel);
+    cluster->query.denied = (struct fault){0}; /* The parent has it, and reports it once. */
     return cluster_query_close(cluster, 0);
 }
 
