@@ -5,6 +5,8 @@
 #include "engine/keys/port_keys.h"
 
 #include <errno.h>
+#include <stdio.h>
+#include <unistd.h>
 
 static struct port_owner owner_of(const struct thole *client)
 {
@@ -27,6 +29,21 @@ static int load_text(struct thole *client, const char *text, struct fault *fault
     return result;
 }
 
+/* The client reads the file again later, when the program may have another working directory. The
+ * path keeps its symbolic links, because a rotation may replace them. */
+static void make_path_absolute(struct thole_keys *keys)
+{
+    char whole[sizeof keys->path];
+    if (keys->path[0] == '/' || getcwd(whole, sizeof whole) == NULL) {
+        return;
+    }
+    size_t folder_bytes = strlen(whole);
+    size_t room = sizeof whole - folder_bytes;
+    if ((size_t)snprintf(whole + folder_bytes, room, "/%s", keys->path) < room) {
+        memcpy(keys->path, whole, strlen(whole) + 1);
+    }
+}
+
 int thole_keys_open(struct thole *client, const char *key, struct fault *fault)
 {
     const char *path = key_file_path(&client->config);
@@ -39,6 +56,7 @@ int thole_keys_open(struct thole *client, const char *key, struct fault *fault)
         return -ENAMETOOLONG;
     }
     memcpy(client->keys.path, path, strlen(path) + 1);
+    make_path_absolute(&client->keys);
     client->keys.stamp = key_file_stamp(path);
     return port_keys_load(&client->nic, path, owner_of(client), fault);
 }

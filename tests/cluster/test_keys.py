@@ -1,5 +1,6 @@
 """Clusters with keys: roles, refusals, changes of the key file, and where secrets must not be."""
 import asyncio
+import contextlib
 import errno
 import json
 import pathlib
@@ -79,6 +80,17 @@ class Roles(keys.Case):
             self.assertEqual([record.data for record in log.read()], [b"a"])
         with self.assertRaisesRegex(binding.Error, "63 digits"):
             binding.Client(made.path, key=LINES["reader"][:-1])
+
+    @harness.part("commands")
+    def test_a_program_finds_its_rotated_key_from_another_working_directory(self):
+        made = self.keyed()
+        with contextlib.chdir(made.folder):
+            log = binding.Client("cluster.ini")
+        with log:
+            self.assertEqual(log.append(b"a"), 0)
+            self.reload(made, self.keys, [keys.line("new", "node")])
+            made.wait_healthy()
+            self.assertEqual(log.append(b"b"), 1)
 
     @harness.part("commands")
     def test_a_new_key_reaches_every_connection_of_an_asyncio_client(self):
