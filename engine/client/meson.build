@@ -4,6 +4,7 @@ seal_sources = files(
   '../seal/crypto.c', '../seal/initiator.c', '../seal/links.c', '../seal/noise.c', '../seal/receive.c',
   '../seal/responder.c', '../seal/seal.c', '../seal/send.c',
   has_libsodium ? '../seal/libsodium.c' : '../seal/no_libsodium.c',
+  has_ipsec_mb ? '../seal/bulk_aes.c' : '../seal/no_bulk_aes.c',
 )
 client_core_sources = seal_sources + files(
   '../config/config.c', '../config/group.c', '../config/host_names.c', '../config/keys.c',

@@ -19,6 +19,7 @@ void cipher_init(const struct sodium *sodium,
                  const uint8_t key[CRYPTO_KEY_BYTES])
 {
     cipher->suite = suite;
+    cipher->has_bulk_state = false;
     if (suite == SUITE_AESGCM) {
         ASSERT(sodium->has_aes);
         int result = sodium->aes_expand((void *)cipher->state, key);
@@ -28,11 +29,42 @@ void cipher_init(const struct sodium *sodium,
     }
 }
 
+void cipher_prepare_bulk(const struct sodium *sodium,
+                         struct cipher *cipher,
+                         const uint8_t key[CRYPTO_KEY_BYTES])
+{
+    if (!cipher->has_bulk_state && cipher->suite == SUITE_AESGCM && sodium->bulk.expand != NULL) {
+        sodium->bulk.expand(key, (void *)cipher->bulk_state);
+        cipher->has_bulk_state = true;
+    }
+}
+
+static bool is_bulk(const struct cipher *cipher, const struct cipher_message *message)
+{
+    return message->in_bytes >= BULK_AES_BYTES_MIN && cipher->has_bulk_state;
+}
+
+static void run_bulk(bulk_aes_function *function,
+                     const struct cipher *cipher,
+                     const struct cipher_message *message,
+                     uint8_t tag[CRYPTO_TAG_BYTES])
+{
+    struct bulk_aes_context context;
+    uint8_t nonce[NONCE_BYTES];
+    nonce_write(cipher->suite, message->nonce, nonce);
+    function((const void *)cipher->bulk_state, (void *)&context, message->out, message->in,
+             message->in_bytes, nonce, message->data, message->data_bytes, tag, CRYPTO_TAG_BYTES);
+}
+
 void cipher_seal(const struct sodium *sodium,
                  const struct cipher *cipher,
                  const struct cipher_message *message,
                  uint8_t tag[CRYPTO_TAG_BYTES])
 {
+    if (is_bulk(cipher, message)) {
+        run_bulk(sodium->bulk.encrypt, cipher, message, tag);
+        return;
+    }
     uint8_t nonce[NONCE_BYTES];
     nonce_write(cipher->suite, message->nonce, nonce);
     const void *key = cipher->state;
@@ -49,6 +81,11 @@ bool cipher_open(const struct sodium *sodium,
                  const struct cipher_message *message,
                  const uint8_t tag[CRYPTO_TAG_BYTES])
 {
+    if (is_bulk(cipher, message)) {
+        uint8_t computed[CRYPTO_TAG_BYTES] = {(uint8_t)~tag[0]}; /* Wrong, unless it is written. */
+        run_bulk(sodium->bulk.decrypt, cipher, message, computed);
+        return sodium->compare_tags(computed, tag) == 0;
+    }
     uint8_t nonce[NONCE_BYTES];
     nonce_write(cipher->suite, message->nonce, nonce);
     const void *key = cipher->state;

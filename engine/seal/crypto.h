@@ -8,6 +8,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"
+#include "engine/seal/bulk_aes.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -15,6 +16,9 @@
 
 #define CRYPTO_KEY_BYTES 32u /* Also of a hash, and of a point of X25519. */
 #define CRYPTO_TAG_BYTES 16u
+
+/* The compiler checks each pointer against the declaration in the library's header. */
+#define CRYPTO_FIND(library, name) (__extension__(__typeof__(&(name))) dlsym(library, #name))
 
 /* The numbers are those in a HELLO. */
 enum suite { SUITE_AESGCM = 1, SUITE_CHACHAPOLY };
@@ -44,8 +48,10 @@ struct sodium {
     int (*chacha_open)(uint8_t *out, uint8_t *unused, const uint8_t *in,
                        unsigned long long in_bytes, const uint8_t *tag, const uint8_t *data,
                        unsigned long long data_bytes, const uint8_t *nonce, const uint8_t *key);
+    int (*compare_tags)(const uint8_t *a, const uint8_t *b); /* In constant time; 0: equal. */
     void (*wipe)(void *memory, size_t bytes);
     void (*wipe_stack)(size_t bytes);
+    struct bulk_aes bulk;
 };
 /* clang-format on */
 
@@ -55,8 +61,10 @@ void crypto_unload(struct sodium *sodium);
 
 /* A key that is ready for use: expanded for AES, or as it is. */
 struct cipher {
+    _Alignas(64) uint8_t bulk_state[BULK_AES_STATE_BYTES];
     _Alignas(16) uint8_t state[512];
     enum suite suite;
+    bool has_bulk_state;
 };
 
 /* What one tag covers: `data` stays readable, and `in` is encrypted or decrypted to `out`, which
@@ -74,6 +82,12 @@ void cipher_init(const struct sodium *sodium,
                  struct cipher *cipher,
                  enum suite suite,
                  const uint8_t key[CRYPTO_KEY_BYTES]);
+
+/* Prepare a cipher for long encrypted texts, if that makes them faster and is not done yet. `key`
+ * is that of cipher_init(). */
+void cipher_prepare_bulk(const struct sodium *sodium,
+                         struct cipher *cipher,
+                         const uint8_t key[CRYPTO_KEY_BYTES]);
 
 void cipher_seal(const struct sodium *sodium,
                  const struct cipher *cipher,

@@ -169,7 +169,7 @@ static inline bool rate_allows(struct rate *rate, uint64_t cost_ns, uint64_t now
 #define HANDSHAKE_COST_NS (1000000000ull / SEAL_HANDSHAKES_PER_S)
 #define REFUSAL_COST_NS   (1000000000ull / SEAL_REFUSALS_PER_S)
 /* More than libsodium's deepest call, whose locals hold secrets. */
-#define HANDSHAKE_STACK_BYTES 8192u
+#define HANDSHAKE_STACK_BYTES 12288u
 
 /* Call this after each use of a key's secret. */
 static inline void seal_wipe_traces(const struct seal *seal)

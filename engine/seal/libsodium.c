@@ -8,34 +8,32 @@
 _Static_assert(sizeof(crypto_aead_aes256gcm_state) <= sizeof((struct cipher){0}.state),
                "a cipher holds an expanded key");
 
-/* The compiler checks each pointer against the declaration in sodium.h. */
-#define FIND(library, name) (__extension__(__typeof__(&(name))) dlsym(library, #name))
-
 static bool find_functions(struct sodium *sodium, void *library)
 {
-    int (*init)(void) = FIND(library, sodium_init);
-    int (*has_aes)(void) = FIND(library, crypto_aead_aes256gcm_is_available);
+    int (*init)(void) = CRYPTO_FIND(library, sodium_init);
+    int (*has_aes)(void) = CRYPTO_FIND(library, crypto_aead_aes256gcm_is_available);
     if (init == NULL || has_aes == NULL || init() < 0) {
         return false;
     }
     *sodium = (struct sodium){
         .library = library,
         .has_aes = has_aes() != 0,
-        .sha256 = FIND(library, crypto_hash_sha256),
-        .hmac = FIND(library, crypto_auth_hmacsha256),
-        .x25519_base = FIND(library, crypto_scalarmult_curve25519_base),
-        .x25519 = FIND(library, crypto_scalarmult_curve25519),
-        .aes_expand = FIND(library, crypto_aead_aes256gcm_beforenm),
-        .aes_seal = FIND(library, crypto_aead_aes256gcm_encrypt_detached_afternm),
-        .aes_open = FIND(library, crypto_aead_aes256gcm_decrypt_detached_afternm),
-        .chacha_seal = FIND(library, crypto_aead_chacha20poly1305_ietf_encrypt_detached),
-        .chacha_open = FIND(library, crypto_aead_chacha20poly1305_ietf_decrypt_detached),
-        .wipe = FIND(library, sodium_memzero),
-        .wipe_stack = FIND(library, sodium_stackzero),
+        .sha256 = CRYPTO_FIND(library, crypto_hash_sha256),
+        .hmac = CRYPTO_FIND(library, crypto_auth_hmacsha256),
+        .x25519_base = CRYPTO_FIND(library, crypto_scalarmult_curve25519_base),
+        .x25519 = CRYPTO_FIND(library, crypto_scalarmult_curve25519),
+        .aes_expand = CRYPTO_FIND(library, crypto_aead_aes256gcm_beforenm),
+        .aes_seal = CRYPTO_FIND(library, crypto_aead_aes256gcm_encrypt_detached_afternm),
+        .aes_open = CRYPTO_FIND(library, crypto_aead_aes256gcm_decrypt_detached_afternm),
+        .chacha_seal = CRYPTO_FIND(library, crypto_aead_chacha20poly1305_ietf_encrypt_detached),
+        .chacha_open = CRYPTO_FIND(library, crypto_aead_chacha20poly1305_ietf_decrypt_detached),
+        .compare_tags = CRYPTO_FIND(library, crypto_verify_16),
+        .wipe = CRYPTO_FIND(library, sodium_memzero),
+        .wipe_stack = CRYPTO_FIND(library, sodium_stackzero),
     };
     return sodium->sha256 && sodium->hmac && sodium->x25519_base && sodium->x25519 &&
            sodium->aes_expand && sodium->aes_seal && sodium->aes_open && sodium->chacha_seal &&
-           sodium->chacha_open && sodium->wipe && sodium->wipe_stack;
+           sodium->chacha_open && sodium->compare_tags && sodium->wipe && sodium->wipe_stack;
 }
 
 int crypto_load(struct sodium *sodium, struct fault *fault)
@@ -44,6 +42,7 @@ int crypto_load(struct sodium *sodium, struct fault *fault)
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         void *library = dlopen(names[i], RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
         if (library != NULL && find_functions(sodium, library)) {
+            sodium->bulk = sodium->has_aes ? bulk_aes_load() : (struct bulk_aes){0};
             return 0;
         }
         if (library != NULL) {

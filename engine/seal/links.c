@@ -182,6 +182,10 @@ const struct link_ciphers *link_ciphers(struct seal *seal, const struct link *li
         cipher_init(&seal->sodium, &ciphers->tx, link->suite, link->tx_key);
         cipher_init(&seal->sodium, &ciphers->rx, link->suite, link->rx_key);
     }
+    if (link->encrypts) {
+        cipher_prepare_bulk(&seal->sodium, &ciphers->tx, link->tx_key);
+        cipher_prepare_bulk(&seal->sodium, &ciphers->rx, link->rx_key);
+    }
     return ciphers;
 }
 

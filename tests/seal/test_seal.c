@@ -129,6 +129,38 @@ static void flip_each_bit(struct seal_host *host, struct datagram *datagram)
     }
 }
 
+static void long_frames_pass_between_both_libraries_of_aes_unless_a_bit_flips(void **state)
+{
+    (void)state;
+    choose_variant(1);
+    if (node->sodium.bulk.expand == NULL) {
+        print_message("intel-ipsec-mb is not installed\n");
+        skip();
+    }
+    peer->sodium.bulk = (struct bulk_aes){0};
+    seal_host_restart(peer);
+    assert_int_equal(exchange(peer, node, WIRE_STATUS), 1);
+    for (uint32_t i = 2 * BULK_AES_BYTES_MIN; i < 2 * 1500; i++) { /* Each length, both ways. */
+        struct seal_host *from = i % 2 == 0 ? peer : node;
+        struct seal_host *to = i % 2 == 0 ? node : peer;
+        seal_world_frame(from, to, WIRE_ENTRY, &plain);
+        plain.bytes = i / 2;
+        plain.body_bytes = plain.bytes - FRAME_BYTES_MIN;
+        memcpy(plain.data + offsetof(struct prefix_layout, frame_bytes), &plain.bytes,
+               sizeof plain.bytes);
+        seal_host_send(from, &plain);
+        struct datagram sealed = take(WIRE_ENTRY);
+        if (to == node && plain.bytes == 2 * BULK_AES_BYTES_MIN) {
+            flip_each_bit(to, &sealed);
+        }
+        assert_int_equal(seal_host_receive(to, &sealed), 1);
+        assert_memory_equal(to->accepted.data + WIRE_HEADER_BYTES, plain.data + WIRE_HEADER_BYTES,
+                            plain.bytes - WIRE_HEADER_BYTES);
+    }
+    const struct link_ciphers *ciphers = &to_seal(node->layer)->state->ciphers[0];
+    assert_true(ciphers->tx.has_bulk_state && ciphers->rx.has_bulk_state);
+}
+
 static uint64_t ticking_ns(void *context)
 {
     (void)context;
@@ -543,6 +575,8 @@ int main(void)
         cmocka_unit_test_setup(frames_of_every_kind_arrive_unchanged_and_keep_their_size,
                                reopen_world),
         cmocka_unit_test_setup(each_flipped_bit_is_dropped, reopen_world),
+        cmocka_unit_test_setup(long_frames_pass_between_both_libraries_of_aes_unless_a_bit_flips,
+                               reopen_world),
         cmocka_unit_test_setup(replays_are_dropped_also_after_a_restart, reopen_world),
         cmocka_unit_test_setup(the_window_accepts_each_counter_once_in_any_order, reopen_world),
         cmocka_unit_test_setup(every_kind_needs_its_role_and_no_client_speaks_raft, reopen_world),

@@ -268,6 +268,7 @@ void keys_open(struct sim *sim, uint32_t endpoint, bool is_stray)
     host->wake_ns = SIM_NEVER;
     host->sodium = world.sodium;
     host->sodium.has_aes &= draw(8) != 0;
+    host->sodium.bulk = (struct bulk_aes){0}; /* So the next two see every nonce. */
     host->sodium.aes_seal = aes_seal;
     host->sodium.chacha_seal = chacha_seal;
     host->keys.count = KEY_COUNT;
