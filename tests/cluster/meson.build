@@ -30,7 +30,9 @@ foreach name : cluster_tests
   }
 endforeach
 python_tests += {'cluster_catch_up': {'file': files('test_catch_up.py'), 'suite': ['measure']}}
-python_tests += {'cluster_key_cost': {'file': files('test_key_cost.py'), 'suite': ['measure']}}
+python_tests += {
+  'cluster_key_cost': {'file': files('test_key_cost.py'), 'depends': speed_programs, 'suite': ['measure']},
+}
 
 # Some of them once more, with more rounds and records.
 foreach name, part : {

@@ -1,80 +1,138 @@
 """What keys cost: clusters without keys, with keys and with `encrypt` take turns under one load.
 
-Each figure is divided by that of the plain cluster in the same round, because the host's speed
-changes from second to second. The nodes are processes on udp, with an MTU of 1500.
+Each figure is divided by that of the plain cluster in the same round. Two equal clusters differ by
+a tenth and more in one round, so the rounds are short and many. The clusters also exchange their
+modes, so each mode uses every log file. The nodes are processes on udp, with an MTU of 1500.
 """
+import contextlib
+import itertools
 import json
+import math
+import os
 import statistics
+import subprocess
+import time
 
 import harness
 from harness import cluster, keys, thole
+from harness.library import thole as binding
 
-MODES = {"plain": None, "authenticated": keys.ALL, "encrypted": keys.ALL + ["encrypt"]}
-LATENCY = ["--clients", "1"]
-THROUGHPUT = ["--clients", "8192", "--size", "1KiB"]
+MODES = {"plain": [], "authenticated": keys.ALL, "encrypted": keys.ALL + ["encrypt"]}
+ORDERS = list(itertools.permutations(MODES))
 NAMESPACE = harness.import_file("bench", "network_namespace.py")
+LOAD = os.path.join(harness.BUILD, "bench", "speed", "library-load")
+TURN_COMMITS = 3
+TURN_MS = 200
+
+
+def commit_us(log):
+    """The p50 of one turn, for records of 256 bytes, one at a time."""
+    def commit():
+        begin = time.perf_counter()
+        log.append(bytes(256))
+        return (time.perf_counter() - begin) * 1e6
+    commit()  # The last write of the previous turn may delay this one.
+    return statistics.median(commit() for _ in range(TURN_COMMITS))
+
+
+def writer_mb_per_s(made, environment):
+    """One turn of a writer that keeps its client full of records of 1 KiB."""
+    found = json.loads(subprocess.check_output(
+        [LOAD, made.path, str(TURN_MS), "write", "1", "1024", str(2**40)], env=environment))
+    return found["bytes"] / found["ns"] * 1000
+
+
+def alternate(count, turn):
+    return [{mode: turn(mode) for mode in ORDERS[number % len(ORDERS)]} for number in range(count)]
+
+
+def summarize(name, rounds):
+    """Returns for each mode the median of its ratios to the plain cluster."""
+    medians = {}
+    outside = max(0, int(len(rounds) / 2 - 0.98 * math.sqrt(len(rounds))) - 1)  # By the sign test.
+    for mode in MODES:
+        low, middle, high = statistics.quantiles([one[mode] for one in rounds], n=4)
+        assert low > 0, f"{name}, {mode}: a quarter of the turns has no commit"
+        ratios = sorted(one[mode] / one["plain"] if one["plain"] else math.inf for one in rounds)
+        medians[mode] = statistics.median(ratios)
+        print(f"    {name}, {mode}: {middle:.1f}, quartiles {low:.1f}..{high:.1f}; "
+              f"ratio {medians[mode]:.3f}, 95 % interval {ratios[outside]:.3f}.."
+              f"{ratios[-1 - outside]:.3f}; {len(rounds)} rounds", flush=True)
+    return medians
 
 
 @harness.part("measure")
 class Cost(cluster.Case):
-    def serve(self, durability):
-        clusters = {}
-        for mode, lines in MODES.items():
-            made = clusters[mode] = self.cluster(durability=durability, size="128MiB",
-                                                 segment="4MiB", storage="retention = 64MiB\n",
-                                                 extra="scrub = 0\n")
-            if lines:
-                keys.configure(made, lines)
-            if durability == "dsync":
-                made.format()
-            made.start()
-        for made in clusters.values():
-            made.wait_healthy()
-        return clusters
+    def setUp(self):
+        super().setUp()
+        self.key_files = {mode: keys.write(self.path(mode), lines)
+                          for mode, lines in MODES.items() if lines}
 
-    def run_load(self, made, load, duration):
-        """A run is repeated if a pause of the machine has left it too few commits for a p50."""
-        def attempt():
-            done = thole("bench", "run", "-c", made.path, "--closed", *load, "--json",
-                         "--no-floor", "--warmup", "50ms", "--duration", duration)
-            self.assertIn(done.returncode, [0, 1], done.stderr)
-            found = json.loads(done.stdout)
-            return found if found["latency_ns"]["response"]["p50"] is not None else None
-        return made.wait(attempt, "a run has a p50")
+    def environment(self, mode):
+        return keys.environment(self.key_files.get(mode))
 
-    def measure(self, clusters, name, load, figure, rounds, duration):
-        """Returns for each mode the median of its ratios to the plain cluster."""
-        values = {mode: [] for mode in MODES}
-        for number in range(rounds):
-            for mode in (2 * list(MODES))[number % len(MODES):][:len(MODES)]:
-                values[mode].append(figure(self.run_load(clusters[mode], load, duration)))
-        medians = {}
-        for mode, own in values.items():
-            ratios = [value / plain for value, plain in zip(own, values["plain"])]
-            low, medians[mode], high = statistics.quantiles(ratios, n=4)
-            print(f"    {name}, {mode}: {statistics.median(own):.1f}; ratio {medians[mode]:.3f}, "
-                  f"quartiles {low:.3f}..{high:.3f}, {rounds} rounds", flush=True)
-        return medians
+    @contextlib.contextmanager
+    def serving(self, clusters, *flags):
+        with contextlib.ExitStack() as stack:
+            for mode, made in clusters.items():
+                for node in made.nodes:
+                    node.start(*flags, env=self.environment(mode))
+                    stack.callback(node.kill)
+            for mode, made in clusters.items():
+                self.assert_exit(
+                    thole("check", "-c", made.path, "--wait", "30s", env=self.environment(mode)), 0)
+            yield stack
 
-    def measure_both(self, durability, latency_rounds, throughput_rounds):
-        clusters = self.serve(durability)
-        return (self.measure(clusters, f"{durability}, p50 in us", LATENCY,
-                             lambda found: found["latency_ns"]["response"]["p50"] / 1000,
-                             latency_rounds, "150ms"),
-                self.measure(clusters, f"{durability}, MB/s", THROUGHPUT,
-                             lambda found: found["achieved_per_s"] * 1024 / 1e6,
-                             throughput_rounds, "400ms"))
+    def latency_rounds(self, clusters, count):
+        """With `--idle auto` the nodes of one turn would poll during the next ones."""
+        with self.serving(clusters, "--idle", "block") as stack:
+            logs = {mode: stack.enter_context(
+                binding.Client(made.path, key="\n".join(MODES[mode]) or None))
+                for mode, made in clusters.items()}
+            return alternate(count, lambda mode: commit_us(logs[mode]))
+
+    def throughput_rounds(self, clusters, count):
+        environments = {mode: self.environment(mode) for mode in MODES}
+        with self.serving(clusters):
+            return alternate(count,
+                             lambda mode: writer_mb_per_s(clusters[mode], environments[mode]))
+
+    def measure(self, durability, latency_count, throughput_count):
+        clusters = [self.cluster(durability=durability, size="128MiB", segment="4MiB",
+                                 storage="retention = 64MiB\n", extra="scrub = 0\n") for _ in MODES]
+        for made in clusters if durability == "dsync" else []:
+            made.format()
+        shifts = [dict(zip(MODES, clusters[at:] + clusters[:at])) for at in range(len(MODES))]
+        latency = [one for shift in shifts for one in self.latency_rounds(shift, latency_count)]
+        throughput = [one for shift in shifts
+                      for one in self.throughput_rounds(shift, throughput_count)]
+        return (summarize(f"{durability}, p50 in us", latency),
+                summarize(f"{durability}, MB/s", throughput))
 
     def test_keys_cost_a_durable_cluster_little(self):
-        latency, throughput = self.measure_both("dsync", 45, 12)
+        latency, throughput = self.measure("dsync", 1200, 18)
         self.assertLessEqual(latency["authenticated"], 1.03)
         self.assertGreaterEqual(throughput["authenticated"], 0.8)
         self.assertGreaterEqual(throughput["encrypted"], 0.7)
 
     def test_keys_leave_a_cluster_in_memory_a_third_of_its_speed(self):
-        latency, throughput = self.measure_both("memory", 12, 6)
+        latency, throughput = self.measure("memory", 300, 4)
         self.assertLessEqual(latency["encrypted"], 3)
         self.assertGreaterEqual(throughput["encrypted"], 1 / 3)
+
+    def test_failover_takes_one_election_timeout(self):
+        """A failed pre-vote does not raise the term, so only the outage shows it."""
+        shortest_ms, heartbeat_ms = 400, 40
+        done = thole("bench", "failover", "--json", "--repeat", "7", "--at", "200ms",
+                     "--rate", "1k", "--log-size", "32MiB", "--election", f"{shortest_ms}ms-600ms",
+                     "--heartbeat", f"{heartbeat_ms}ms", env=self.environment("encrypted"),
+                     cwd=self.folder)
+        self.assert_exit(done, 0)
+        found = [(one["new_term"] - one["old_term"], one["outage_ns"] // 10**6)
+                 for one in json.loads(done.stdout)["repetitions"]]
+        print(f"    elections, and outage in ms: {found}", flush=True)
+        slow = [ms for terms, ms in found if terms > 1 or ms >= 2 * shortest_ms - heartbeat_ms]
+        self.assertLessEqual(len(slow), 1)  # Two followers may split the vote, also without keys.
 
 
 if __name__ == "__main__":
