@@ -487,12 +487,14 @@ struct thole_cursor {
  */
 int thole_fetch(struct thole *client, struct thole_cursor *cursor, uint64_t taken, int timeout_ms);
 
-/* The same for the records of `period`. Unless `times_ns` is NULL, it has records_max elements, and
- * gets the time of each record. All calls for one cursor must have the same period and array. */
+/* The same for the records of a period, and with their times. */
+struct thole_timed_cursor {
+    struct thole_cursor cursor;
+    struct thole_period period;
+    uint64_t *times_ns; /* NULL, or an array that gets the time of each of cursor.records. */
+};
 int thole_fetch_period(struct thole *client,
-                       struct thole_cursor *cursor,
-                       const struct thole_period *period,
-                       uint64_t *times_ns,
+                       struct thole_timed_cursor *timed,
                        uint64_t taken,
                        int timeout_ms);
 

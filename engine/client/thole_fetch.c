@@ -55,17 +55,12 @@ static bool fetch_finished(const struct thole *client, uint64_t events_before)
            client->done_head < client->done_tail;
 }
 
-int thole_fetch(struct thole *client, struct thole_cursor *cursor, uint64_t taken, int timeout_ms)
-{
-    return thole_fetch_period(client, cursor, &(struct thole_period){0}, NULL, taken, timeout_ms);
-}
-
-int thole_fetch_period(struct thole *client,
-                       struct thole_cursor *cursor,
-                       const struct thole_period *period,
-                       uint64_t *times_ns,
-                       uint64_t taken,
-                       int timeout_ms)
+/* `timed` has the period and the array for times. Its own cursor is not used. */
+static int fetch_into(struct thole *client,
+                      struct thole_cursor *cursor,
+                      const struct thole_timed_cursor *timed,
+                      uint64_t taken,
+                      int timeout_ms)
 {
     if (client->in_callback) {
         return thole_fail(client, -EBUSY, "a callback must not call thole_fetch()");
@@ -75,7 +70,7 @@ int thole_fetch_period(struct thole *client,
         return thole_fail(client, -EINVAL, "a cursor needs room for a record of %u bytes",
                           THOLE_RECORD_BYTES_MAX);
     }
-    drop_records(cursor, times_ns, taken);
+    drop_records(cursor, timed->times_ns, taken);
     if (cursor->count > 0 || cursor->over) {
         return (int)cursor->count;
     }
@@ -83,8 +78,8 @@ int thole_fetch_period(struct thole *client,
     if (result != 0) {
         return result;
     }
-    client->reader.period = *period;
-    client->reader.times_ns = times_ns;
+    client->reader.period = timed->period;
+    client->reader.times_ns = timed->times_ns;
     result = thole_run(client, fetch_finished, timeout_ms);
     thole_reader_pause(client);
     if (cursor->count > 0 || cursor->over) {
@@ -94,4 +89,18 @@ int thole_fetch_period(struct thole *client,
         return client->reader.result;
     }
     return result == -EINTR ? -EINTR : -EAGAIN;
+}
+
+int thole_fetch(struct thole *client, struct thole_cursor *cursor, uint64_t taken, int timeout_ms)
+{
+    static const struct thole_timed_cursor untimed;
+    return fetch_into(client, cursor, &untimed, taken, timeout_ms);
+}
+
+int thole_fetch_period(struct thole *client,
+                       struct thole_timed_cursor *timed,
+                       uint64_t taken,
+                       int timeout_ms)
+{
+    return fetch_into(client, &timed->cursor, timed, taken, timeout_ms);
 }

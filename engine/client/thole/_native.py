@@ -62,6 +62,10 @@ class Cursor(ctypes.Structure):
                 ("log", ctypes.c_uint32)]
 
 
+class TimedCursor(ctypes.Structure):
+    _fields_ = [("cursor", Cursor), ("period", Period), ("times_ns", ctypes.c_void_p)]
+
+
 class Node(ctypes.Structure):
     _fields_ = [("address", ctypes.c_char * 24), ("term", ctypes.c_uint64),
                 ("commit_index", ctypes.c_uint64), ("durable_index", ctypes.c_uint64),
@@ -78,7 +82,7 @@ class Status(ctypes.Structure):
 STRUCTURES = {"thole_completion": Completion, "thole_options": Options, "thole_error": Error,
               "thole_session": Session, "thole_record": Record, "thole_read": Read,
               "thole_cursor": Cursor, "thole_node": Node, "thole_status": Status,
-              "thole_period": Period, "thole_data": Data}
+              "thole_period": Period, "thole_data": Data, "thole_timed_cursor": TimedCursor}
 
 
 class _Closed(ctypes.c_void_p):
@@ -127,8 +131,8 @@ _FUNCTIONS: Dict[str, Any] = {
     "thole_lock": (ctypes.c_int, [Handle, ctypes.c_char_p, ctypes.c_uint64, ctypes.c_int]),
     "thole_lock_left_ms": (ctypes.c_int, [Handle]),
     "thole_unlock": (ctypes.c_int, [Handle]),
-    "thole_fetch_period": (ctypes.c_int, [Handle, ctypes.POINTER(Cursor), ctypes.POINTER(Period),
-                                          ctypes.c_void_p, ctypes.c_uint64, ctypes.c_int]),
+    "thole_fetch_period": (ctypes.c_int, [Handle, ctypes.POINTER(TimedCursor), ctypes.c_uint64,
+                                          ctypes.c_int]),
     "thole_offset_at": (ctypes.c_int, [Handle, ctypes.c_uint64, ctypes.POINTER(ctypes.c_uint64)]),
     "thole_fetch_timeout_ms": (ctypes.c_int, [Handle]),
     "thole_set_position": (ctypes.c_int, [Handle, ctypes.c_char_p, ctypes.c_uint64]),

@@ -56,7 +56,6 @@ class Batches:
     returns the same queue again until the caller has removed all of them."""
 
     def __init__(self, reader: Reader, read: _native.Read, period: _native.Period) -> None:
-        self._period = period
         self._reader = reader
         self._batch = _Batch(collections.deque(), 0)
         self._over = False
@@ -64,10 +63,11 @@ class Batches:
         self._records = bytearray(RECORDS_HELD_MAX * _RECORD_BYTES)
         self._times_ns = array.array("Q", [0]) * RECORDS_HELD_MAX
         self._data = bytearray(DATA_HELD_MAX)
-        self._cursor = _native.Cursor(
+        cursor = _native.Cursor(
             read=read, records=ctypes.addressof(ctypes.c_char.from_buffer(self._records)),
             records_max=RECORDS_HELD_MAX,
             data=ctypes.addressof(ctypes.c_char.from_buffer(self._data)), data_bytes=DATA_HELD_MAX)
+        self._cursor = _native.TimedCursor(cursor, period, self._times_ns.buffer_info()[0])
 
     def __iter__(self) -> Batches:
         return self
@@ -106,9 +106,8 @@ class Batches:
             return len(batch.records)
         if not self._reader.claim_turn(self):
             return -errno.EAGAIN
-        count: int = connection.call_held(
-            library.thole_fetch_period, ctypes.byref(self._cursor), ctypes.byref(self._period),
-            self._times_ns.buffer_info()[0], batch.end, connection.held_wait_ms(wait_ms))
+        count: int = connection.call_held(library.thole_fetch_period, ctypes.byref(self._cursor),
+                                          batch.end, connection.held_wait_ms(wait_ms))
         if count != -errno.EAGAIN:
             self._reader.end_turn()
         if count == 0:
