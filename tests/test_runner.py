@@ -44,9 +44,9 @@ def shell(name, script, **more):
 
 
 class RunnerCase(harness.Case):
-    def run_jobs(self, *jobs):
+    def run_jobs(self, *jobs, verbose=False):
         """The exit code of a run of these jobs, and the lines that it prints."""
-        report = Report()
+        report = Report(verbose)
         printed = io.TextIOWrapper(io.BytesIO(), write_through=True)
         for job in jobs:
             job.workdir = self.folder
@@ -76,6 +76,11 @@ class Verdicts(RunnerCase):
         self.assertEqual((code, lines[-1]), (1, "1 passed, 3 failed, 1 skipped"))
         self.assertIn("SKIP skips: no device", lines)
         self.assertEqual(lines.count("    why"), 2)
+
+    def test_only_a_verbose_run_prints_the_output_of_a_job_that_passes(self) -> None:
+        for verbose in (False, True):
+            _, lines = self.run_jobs(shell("passes", "echo 5 us"), verbose=verbose)
+            self.assertEqual("    5 us" in lines, verbose)
 
     def test_summary_names_five_tests(self):
         code, lines = self.run_jobs(*(shell(f"job{number}", "true") for number in range(7)))

@@ -41,6 +41,8 @@ def parse(words):
                         "WORD, from the named parts or else from any; may be repeated")
     parser.add_argument("--list", action="store_true",
                         help="print the chosen cases with their parts, and run none")
+    parser.add_argument("-v", "--verbose", action="store_true",
+                        help="also print the output of cases that pass, such as measured figures")
     arguments = parser.parse_intermixed_args(words)
     for name in arguments.parts:
         if name not in PARTS:
@@ -84,7 +86,7 @@ def choose(arguments, scratch):
 
 
 def run(arguments, scratch):
-    report = Report()
+    report = Report(arguments.verbose)
     chosen = choose(arguments, scratch)
     if arguments.list:
         for choice in chosen:

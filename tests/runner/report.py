@@ -38,7 +38,8 @@ def command_line(job):
 
 
 class Report:
-    def __init__(self):
+    def __init__(self, verbose: bool = False) -> None:
+        self.verbose = verbose
         self.begin = time.monotonic()
         self.cpu_before_s = sum(os.times()[:4])  # A shell that executes the runner leaves its own.
         self.counts = collections.Counter()
@@ -68,7 +69,8 @@ class Report:
         elif "THOLE_CASE" in job.env and "[ RUN " not in output:
             self.say("SKIP", f"{job.name}: the program does not run this case with these arguments")
         else:
-            self.say("PASS", f"{job.name} ({times(job)})")
+            lines = output.splitlines() if self.verbose else []
+            self.say("PASS", "\n    ".join([f"{job.name} ({times(job)})", *lines]))
             for case in skips_within(output):
                 self.say("SKIP", f"{job.name}: {case}")
 
