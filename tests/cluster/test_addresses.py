@@ -3,7 +3,6 @@ import copy
 import time
 
 import harness
-from harness import changing
 from harness.changing import WAIT, Light
 
 
@@ -38,7 +37,7 @@ class Move(Addresses):
         wanted = made.member_addresses()
         first, second = made.followers()
 
-        address = changing.free_address(made.addresses)
+        address = made.new_address()
         self.assert_exit(made.member("move", f"{first.number}={address}"), 0)
         self.assert_note(made, made.path, f"but the cluster has {address} for it")
         wanted[first.number] = address.replace("127.0.0.1", "localhost")
@@ -54,7 +53,7 @@ class Move(Addresses):
         self.assert_note(made, made.path, f"an outdated address for node {first.number}")
         self.assert_needed(made, first)
 
-        wanted[second.number] = changing.free_address(made.addresses)
+        wanted[second.number] = made.new_address()
         self.restart_at(made, second, wanted[second.number])
         self.assert_exit(made.member("move", second.argument), 0)
         made.write(made.path, made.nodes)
@@ -77,8 +76,8 @@ class Move(Addresses):
         made.stop()
         # Node 2 takes the address that node 1 had.
         made[2].address = made[1].address
-        made[1].address = changing.free_address(made.addresses)
-        made[3].address = changing.free_address(made.addresses)
+        made[1].address = made.new_address()
+        made[3].address = made.new_address()
         made.write_all()
         made.start()
         wanted = {node.number: node.address for node in made.nodes}
@@ -97,7 +96,7 @@ class IncompleteFiles(Addresses):
         leader = made.leader()
         follower, other = made.followers()
         outdated = copy.copy(leader)
-        outdated.address = changing.free_address(made.addresses)
+        outdated.address = made.new_address()
         one = made.write("one.ini", [follower])
         old = made.write("old.ini", [outdated, follower, other])
         for words, path in (("no address for node", one), ("an outdated address for node", old)):

@@ -49,7 +49,7 @@ class WrongChanges(Refusals):
 
     def test_changes_that_contradict_the_members_are_refused(self):
         made = self.serving()
-        free = changing.free_address(made.addresses)
+        free = made.new_address()
         by_name = made[2].address.replace("127.0.0.1", "localhost")
         for arguments, *words in [
             (["promote", 9], "node 9 is not a member", "`thole member add 9=ADDRESS`"),

@@ -33,8 +33,8 @@ class UnderLoad(Case):
         begin = time.monotonic()
         self.made.member("list")
         lookup_s = time.monotonic() - begin
-        one = subprocess.Popen([harness.THOLE, "member", *arguments, "-c", self.made.path],
-                               text=True, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+        one = self.made.place.popen(harness.THOLE, "member", *arguments, "-c", self.made.path,
+                                    text=True, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
         time.sleep(self.rng.uniform(lookup_s / 2, lookup_s + KILL_WITHIN_S))
         return one
 
@@ -187,10 +187,10 @@ class KillsLong(UnderLoad):
         made = self.begin(3, "96MiB")
         for turn in range(6):
             node = made.leader() if turn < 3 else made.followers()[0]
-            address = changing.free_address(made.addresses)
+            address = made.new_address()
             self.change(["move", f"{node.number}={address}"], {}, self.victim(turn % 3))
             node.kill()
-            node.address = address
+            node.address, node.place = address, made.places[address]
             made.write(node.path, made.nodes)
             made.write(made.path, made.nodes)
             node.start()

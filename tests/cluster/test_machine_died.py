@@ -31,7 +31,7 @@ class Page(changing.Light):
         self.variables = {}
         self.hosts = {f"10.0.0.{number}:7001": made[number].address for number in (1, 2, 3)}
         for number in (4, 5):
-            self.hosts[f"10.0.0.{number}:7001"] = changing.free_address(made.addresses)
+            self.hosts[f"10.0.0.{number}:7001"] = made.new_address()
         if first_level:
             self.restore_at_first_level()
         else:

@@ -6,7 +6,7 @@ import threading
 import types
 
 import harness
-from harness import cluster, history, load, thole
+from harness import cluster, history, load, network, thole
 from harness.records import Stream, run
 
 STEADY, HASTY = (dict(line.split(" = ") for line in text.splitlines())
@@ -14,15 +14,7 @@ STEADY, HASTY = (dict(line.split(" = ") for line in text.splitlines())
 SETTINGS = {"storage": {"size": "8MiB", "segment": "512KiB"}, "raft": STEADY}
 WAIT = f"{harness.PATIENCE_S}s"
 WRITER_PAUSE_S = 0.03
-
-
-def free_address(taken, groups=harness.GROUPS):
-    """An address of loopback that no socket has now, and that is not in `taken`."""
-    while True:
-        address = f"127.0.0.1:{harness.free_ports(1, groups)[0]}"
-        if address not in taken:
-            taken.add(address)
-            return address
+HOSTS_MAX = 12  # With --net, each address that a case uses takes one host.
 
 
 class Node(cluster.Node):
@@ -31,7 +23,7 @@ class Node(cluster.Node):
     def __init__(self, made, number, address):
         self.path = os.path.join(made.folder, f"n{number}.ini")
         own = types.SimpleNamespace(folder=made.folder, path=self.path, wait=made.wait)
-        super().__init__(own, number, address, harness.HERE)
+        super().__init__(own, number, address, made.places.get(address, harness.HERE))
 
     @property
     def argument(self):
@@ -42,14 +34,15 @@ class Node(cluster.Node):
 class Cluster(cluster.Cluster):
     """`nodes` are the nodes that the operator's file, `path`, lists. The first ones are 1 to
     `count`, not formatted yet. `storage` and `raft` are keys of these sections, and `flags` are for
-    every start of a node."""
+    every start of a node. With a network, each new address is that of its next host."""
 
-    def __init__(self, count=3, storage=None, raft=None, flags=(), groups=harness.GROUPS):
-        super().__init__(count=0, groups=groups)
+    def __init__(self, count=3, storage=None, raft=None, flags=(), groups=harness.GROUPS, net=None):
+        super().__init__(count=0, groups=groups, net=net)
+        self.net = net
         self.settings = {"storage": {**SETTINGS["storage"], **(storage or {})},
                          "raft": {**SETTINGS["raft"], **(raft or {})}}
         self.id = cluster.CLUSTER_ID
-        self.addresses = set()
+        self.places = {}  # By address.
         self.created = []
         self.flags = list(flags)
         self.nodes = [self.create(number) for number in range(1, count + 1)]
@@ -62,9 +55,21 @@ class Cluster(cluster.Cluster):
         self.nodes = self.created
         super().close()
 
+    def new_address(self) -> str:
+        """An address that no socket has now, and that this cluster has not used."""
+        groups = len(self.groups)
+        while True:
+            if self.net is None:
+                address, place = f"127.0.0.1:{harness.free_ports(1, groups)[0]}", harness.HERE
+            else:
+                address, place = cluster.prepare_host(self.net, f"n{len(self.places) + 1}", groups)
+            if address not in self.places:
+                self.places[address] = place
+                return address
+
     def create(self, number, address=None):
         """A node that no file lists yet."""
-        address = address or free_address(self.addresses, len(self.groups))
+        address = address or self.new_address()
         self.created.append(Node(self, number, address))
         self.created[-1].flags = self.flags
         return self.created[-1]
@@ -116,7 +121,7 @@ class Cluster(cluster.Cluster):
         return node
 
     def command(self, *arguments, path=None):
-        return thole(*map(str, arguments), "-c", path or self.path)
+        return thole(*map(str, arguments), "-c", path or self.path, place=self.place)
 
     def member(self, *arguments, path=None):
         return self.command("member", *arguments, path=path)
@@ -160,6 +165,10 @@ class Cluster(cluster.Cluster):
 
 class Case(cluster.Case):
     def cluster(self, *arguments, **more):
+        if harness.NET:
+            network.need()
+            more["net"] = network.Network(["home", *(f"n{k + 1}" for k in range(HOSTS_MAX))])
+            self.addCleanup(more["net"].close)
         made = Cluster(*arguments, **more)
         self.addCleanup(made.close)
         return made
@@ -174,12 +183,14 @@ class Case(cluster.Case):
 
     def append(self, made, lines, *more, path=None):
         """Append lines, and return their offsets."""
-        done = run("append", "-c", path or made.path, *more, stdin=b"\n".join(lines))
+        done = run("append", "-c", path or made.path, *more, stdin=b"\n".join(lines),
+                   place=made.place)
         self.assertEqual(done.returncode, 0, done.stderr)
         return [int(line) for line in done.stdout.splitlines()]
 
     def read(self, made, *more, path=None):
-        done = run("read", "-c", path or made.path, "--linearizable", *map(str, more))
+        done = run("read", "-c", path or made.path, "--linearizable", *map(str, more),
+                   place=made.place)
         self.assertEqual(done.returncode, 0, done.stderr)
         return done.stdout.splitlines()
 
@@ -212,12 +223,13 @@ class Traffic:
         self.made = made
         path = made.watched.path_for(made.write("first.ini", made.nodes))
         self.sent = history.History()
-        self.reader = Stream(case, "tail", "-c", path, "--follow", "--from", "0")
-        self.writer = Stream(case, "append", "-c", path, "--session", "steady", "--first", "1")
+        self.reader = Stream(case, "tail", "-c", path, "--follow", "--from", "0", place=made.place)
+        self.writer = Stream(case, "append", "-c", path, "--session", "steady", "--first", "1",
+                             place=made.place)
         self.stopped = threading.Event()
         self.thread = threading.Thread(target=self.write)
         self.thread.start()
-        self.load = load.Load(made, rng, {"c1": harness.HERE}, groups=made.groups)
+        self.load = load.Load(made, rng, {"c1": made.place}, groups=made.groups)
         case.addCleanup(self.stop)
 
     def write(self):

@@ -12,6 +12,7 @@ import subprocess
 
 import harness
 from harness import GROUPS, HERE, NET, PATIENCE_S, free_ports, thole, thread_states
+from harness.network import Network
 from harness.ports import GROUP_STEP
 from harness.processes import stat_fields
 
@@ -156,6 +157,13 @@ def cluster_section(cluster_id, groups):
     return f"[cluster]\nid = {cluster_id}\n" + (f"groups = {groups}\n" if groups > 1 else "")
 
 
+def prepare_host(net: Network, name: str, groups: int) -> tuple[str, harness.Place]:
+    """Give a host the queues that a node needs. Returns the address and the place of that node."""
+    if groups > 1 and NET and NET.startswith("af_xdp"):
+        net.set_queues(name, groups)
+    return f"{net.address(name)}:{PORT}", net[name]
+
+
 class Cluster:
     """Nodes 1 to `count` of one configuration, nothing formatted or started yet.
 
@@ -176,11 +184,8 @@ class Cluster:
                           for number, port in enumerate(free_ports(count, groups), 1)]
         else:
             self.place = net["home"]
-            self.nodes = [Node(self, number, f"{net.address(f'n{number}')}:{PORT}",
-                               net[f"n{number}"]) for number in range(1, count + 1)]
-            if groups > 1 and NET and NET.startswith("af_xdp"):
-                for node in self.nodes:
-                    net.set_queues(f"n{node.number}", groups)
+            self.nodes = [Node(self, number, *prepare_host(net, f"n{number}", groups))
+                          for number in range(1, count + 1)]
         for node in self.nodes:
             node.data = node.data if data is None else data[node.number - 1]
         with open(self.path, "w", encoding="ascii") as out:

@@ -22,17 +22,17 @@ def renamed(made, old=cluster.CLUSTER_ID, new=NEW_ID):
     return made
 
 
-def run(*arguments, stdin=b""):
+def run(*arguments, stdin=b"", place=harness.HERE):
     """Run a command on bytes; returns the finished process with bytes output."""
-    return thole(*arguments, input=stdin, text=False)
+    return thole(*arguments, input=stdin, text=False, place=place)
 
 
 class Stream:
     """A command that runs on: lines go in and come out while it does."""
 
-    def __init__(self, case, *arguments):
-        self.process = subprocess.Popen([harness.THOLE, *arguments], stdin=subprocess.PIPE,
-                                        stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    def __init__(self, case, *arguments, place=harness.HERE):
+        self.process = place.popen(harness.THOLE, *arguments, stdin=subprocess.PIPE,
+                                   stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         self.lines = []
         self.changed = threading.Condition()
         self.thread = threading.Thread(target=self.collect)
