@@ -18,7 +18,7 @@ packages_vm=(qemu-system-x86 iproute2 nftables python3 util-linux)
 packages_libraft=(libraft-dev libuv1-dev)
 # To build Debian packages, beside the first group; and to test them.
 packages_package=(build-essential debhelper dh-python git)
-packages_package_test=(debootstrap lintian)
+packages_package_test=(debootstrap lintian mypy)
 
 # What each part of tests/run.sh needs beside the first two groups.
 packages_clang=(clang libclang-rt-dev lld)

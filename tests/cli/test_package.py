@@ -1,13 +1,14 @@
 """The Debian packages: built from a clean clone, installed in a clean Debian, and used there.
 """
 import glob
+import json
 import os
 import re
 import shutil
 import unittest
 
 import harness
-from harness import REPOSITORY, debian_packages, debian_root
+from harness import REPOSITORY, debian_packages, debian_root, metrics
 from harness.commands import is_optimized_at_link_time
 from harness.debian_root import APART, run
 
@@ -27,6 +28,7 @@ exec unshare --cgroup sh -c '
     ip link set lo up
     pivot_root . mnt
     umount -l mnt
+    mount --make-rshared /  # As on a real machine. Otherwise no service gets its credentials.
     exec env --ignore-environment container=test PATH=/usr/sbin:/usr/bin:/sbin:/bin \\
         /lib/systemd/systemd --unit=test.service' "$0"
 """
@@ -57,6 +59,43 @@ with thole.Client("/etc/thole/cluster.ini", session="python") as log:
     print(sum(record.data == b"from Python" for record in log.read(linearizable=True)))
 """
 
+# mypy --strict reports the last line only if it finds the types of the package.
+TYPED_PYTHON = """
+import asyncio
+import thole
+
+async def append() -> int | None:
+    async with thole.AsyncClient("/etc/thole/cluster.ini") as log:
+        return await log.append(b"typed")
+
+print("offset", asyncio.run(append()))
+wrong: int = thole.version()
+"""
+
+# Follows the comment of the unit, and undoes that for the next case.
+KEYS = """
+cd /etc/thole
+cp cluster.ini /run/cluster.ini
+settings=/run/systemd/system/thole-metrics.service.d
+trap 'cp /run/cluster.ini /etc/thole; rm /etc/thole/*.keys' EXIT
+thole key new nodes node --output cluster.keys
+thole key new metrics reader --output metrics.keys
+cat metrics.keys >>cluster.keys
+chown thole cluster.keys
+sed -i '/^.cluster.$/a keys = cluster.keys' cluster.ini
+mkdir -p $settings
+sed -n '/has keys/,$s/^#     //p' /lib/systemd/system/thole-metrics.service >$settings/keys.conf
+systemctl daemon-reload
+"""
+
+SCRAPE = """
+systemctl start thole-metrics
+curl --silent --fail --retry 60 --retry-delay 1 --retry-connrefused --output /scrape \\
+    http://127.0.0.1:9701/metrics || { journalctl --unit thole-metrics; exit 1; }
+systemctl stop thole-metrics
+test "$(systemctl show --value --property Result thole-metrics)" = success
+"""
+
 
 def install_packages(group):
     """Install a group of tests/packages.sh on this machine."""
@@ -83,7 +122,7 @@ class Packages(unittest.TestCase):
         debian_root.make(cls.root, debian_packages.own_release())
         shutil.copytree(os.path.join(cls.folder, "packages"), os.path.join(cls.root, "packages"))
         cls.enter("apt-get update && apt-get install -y "
-                  "/packages/*.deb gcc libc6-dev pkg-config", network="machine")
+                  "/packages/*.deb curl gcc libc6-dev pkg-config", network="machine")
         cls.enter("useradd --create-home user")
 
     @classmethod
@@ -151,11 +190,63 @@ class Packages(unittest.TestCase):
         self.assertIn("100 committed now, 0 not; 100 found in the log", said)
         self.assertEqual(said.splitlines()[-1], "1")
 
-    def test_a_removed_package_leaves_its_logs_and_no_node(self):
+    def test_the_python_package_has_asyncio_and_types(self) -> None:
+        said = self.boot(CLUSTER + f"runuser -u user -- /usr/bin/python3 -c '{TYPED_PYTHON}'")
+        self.assertEqual(said.splitlines()[-1], "offset 0")
+        # As for any installed package, mypy requires py.typed of one that is in PYTHONPATH.
+        installed = os.path.join(self.root, "usr/lib/python3/dist-packages")
+        done = harness.HERE.run("mypy", "--strict", "-c", TYPED_PYTHON, cwd=self.folder, text=True,
+                                capture_output=True, env={**os.environ, "PYTHONPATH": installed})
+        self.assertEqual(re.findall(r": error: .*\[(.*)\]", done.stdout), ["assignment"],
+                         done.stdout + done.stderr)
+
+    def scrape(self, script: str) -> metrics.Samples:
+        """Run a script that starts the cluster. The metrics service must then see all nodes."""
+        self.boot(script + SCRAPE)
+        with open(os.path.join(self.root, "scrape"), encoding="utf-8") as file:
+            samples = metrics.Samples(file.read())
+        self.assertEqual(samples.by("node", "node_up"), {"1": 1, "2": 1, "3": 1})
+        return samples
+
+    def test_the_metrics_service_has_what_the_alert_rules_and_the_dashboard_use(self) -> None:
+        samples = self.scrape(CLUSTER + """
+            test "$(systemctl is-enabled thole-metrics)" = disabled
+            seq 10 | thole append
+            thole position billing 5""")
+        folder = os.path.join(self.root, "usr/share/thole/monitoring")
+        run(metrics.program("promtool"), "check", "rules", os.path.join(folder, "alerts.yml"))
+        with open(os.path.join(folder, "alerts.yml"), encoding="utf-8") as file:
+            rules = file.read()
+        with open(os.path.join(folder, "dashboard.json"), encoding="utf-8") as file:
+            panels = json.load(file)["panels"]
+        queries = " ".join(target["expr"] for panel in panels for target in panel["targets"])
+        names = {*samples.types, *(name for name, _ in samples.values)}
+        for text in (rules, queries):
+            used = set(re.findall(r"\bthole_\w+", text))
+            self.assertTrue(used)
+            self.assertEqual(used - names, set())
+
+    def test_the_metrics_service_reaches_a_cluster_with_keys(self) -> None:
+        self.assertIn("thole_seal_rx_plain_total", self.scrape(KEYS + CLUSTER).types)
+
+    def test_an_upgrade_restarts_a_running_metrics_service_and_no_node(self) -> None:
+        self.boot(CLUSTER + """
+            pid() { systemctl show --value --property MainPID $1; }
+            dpkg --install /packages/thole_*.deb
+            test $(pid thole-metrics) = 0
+            systemctl start thole-metrics
+            node=$(pid thole@1) metrics=$(pid thole-metrics)
+            dpkg --install /packages/thole_*.deb
+            systemctl is-active thole-metrics
+            test $(pid thole-metrics) != $metrics
+            test $(pid thole@1) = $node""")
+
+    def test_a_removed_package_leaves_its_logs_and_no_service(self):
         said = self.boot(CLUSTER + """
+            systemctl start thole-metrics
             apt-get purge -y thole
             test ! -e /etc/thole
-            test -z "$(systemctl list-units --plain --no-legend --state=active 'thole@*')"
+            test -z "$(systemctl list-units --plain --no-legend --state=active 'thole*')"
             dpkg --install /packages/thole_*.deb
             thole log verify /var/lib/thole/n1""")
         self.assertIn("n1/log: clean", said)
