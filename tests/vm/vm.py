@@ -10,6 +10,7 @@ the shell."""
 import argparse
 import os
 import pathlib
+import re
 import select
 import shutil
 import signal
@@ -64,7 +65,7 @@ def start(cluster):
 def show_nodes(cluster):
     """What each node prints about its driver and its disk."""
     for name, line in cluster.node_lines():
-        if line.startswith(("port ", "disk ")):
+        if re.match(r"(group \d+: )?(port|disk) ", line):
             say(f"{name}: {line}")
 
 
