@@ -83,9 +83,10 @@ class Machines(harness.Case):
         """Steps 3 and 4. Returns the run that the report shows. The rate is so low that most
         records need not wait in a batch for the commit of earlier ones."""
         load = load.replace("20k", "4").replace("10s", "4s")
-        self.enter("generator", load, codes=(0, 1), START=str(int(time.time()) + 12))
+        outputs = self.enter("generator", load, codes=(0, 1), START=str(int(time.time()) + 12))
         shutil.rmtree(self.path("runs"), ignore_errors=True)
-        for host in HOSTS["generator"]:
+        for host, output in zip(HOSTS["generator"], outputs):
+            self.assertIn("RESULT:", output, self.messages(host))  # A failure also exits with 1.
             shutil.copytree(self.path(host, "runs"), self.path("runs"), dirs_exist_ok=True)
         self.assert_exit(harness.thole(*report.split()[1:], cwd=self.folder), 0)
         with open(self.path("report.html"), encoding="utf-8") as file:
