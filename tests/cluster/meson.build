@@ -73,6 +73,8 @@ foreach one : [
   ['faults_groups_af_xdp', 'faults', ['Death', '--net', 'af_xdp:eth0'], ['network']],
   ['partitions_groups_af_packet', 'partitions', ['Cut', '--net', 'af_packet:eth0'], ['network']],
   ['partitions_groups_af_xdp', 'partitions', ['Cut', '--net', 'af_xdp:eth0'], ['network']],
+  ['changes_groups_af_packet', 'changes', ['LifeOfACluster', '--net', 'af_packet:eth0'], ['network']],
+  ['changes_groups_af_xdp', 'changes', ['LifeOfACluster', '--net', 'af_xdp:eth0'], ['network']],
 ]
   python_tests += {
     'cluster_' + one[0]: {
