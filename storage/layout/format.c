@@ -48,7 +48,7 @@ int storage_format(struct disk *disk,
     bool fits = geometry_fit(geometry, log_bytes, segment_bytes, window_bytes);
     ASSERT(fits);
     struct superblock superblock = {
-        .version = LAYOUT_VERSION,
+        .version = layout_version(config->level == 0 ? LEVEL_FIRST : config->level),
         .node = config->node,
         .cluster = config->cluster,
         .store = config->store,

@@ -365,19 +365,6 @@ static int write_fault(const struct format_config *format, int result, struct fa
                      strerror(-result));
 }
 
-/* A program that does not know the level must refuse the log, and not take it for damaged. */
-static int write_level(struct log_writer *writer, uint32_t level, struct fault *fault)
-{
-    struct superblock_set set;
-    int result = superblock_load(writer->disk, writer->pages, &set, fault);
-    for (uint32_t slot = 0; result == 0 && slot < SUPERBLOCK_SLOTS; slot++) {
-        set.newest.version = layout_version(level);
-        set.newest.sequence++;
-        result = superblock_store(writer->disk, writer->pages, &set.newest, fault);
-    }
-    return result;
-}
-
 /* Write the entries, snapshots and watermark, and last the superblocks. */
 static int write_log(struct restore *restore,
                      struct log_writer *writer,
@@ -403,10 +390,9 @@ static int write_log(struct restore *restore,
         return write_fault(format, result, fault);
     }
     struct geometry geometry;
-    result = storage_format(writer->disk, format, writer->pages, &geometry, fault);
-    if (result == 0 && restore->configuration.level != 0) {
-        result = write_level(writer, restore->configuration.level, fault);
-    }
+    struct format_config with_level = *format;
+    with_level.level = restore->configuration.level;
+    result = storage_format(writer->disk, &with_level, writer->pages, &geometry, fault);
     return result == 0 ? 0 : fault->code;
 }
 
