@@ -230,7 +230,7 @@ class Connection:
     def _append_batch(self, records: List[bytes], expect: Optional[int], tag: int) -> int:
         if expect is not None and not 0 <= expect < ANY_OFFSET:
             raise Error(errno.EINVAL, f"no record can get the offset {expect}")
-        array = (_native.Data * len(records))(*((record, len(record)) for record in records))
+        array = (_native.Data * len(records))(*(_native.Data(one, len(one)) for one in records))
         return int(self.call_held(library.thole_append_batch, array, len(records),
                                   ANY_OFFSET if expect is None else expect, tag))
 
