@@ -147,7 +147,7 @@
 /* Catch-up: bytes a second that a leader reads from its disk for one follower. CATCHUP_BURST_NS is
  * the time whose unused rate a read may still use. The rate does not apply when no entry was
  * committed for CATCHUP_COMMIT_WAIT_NS: then the commit may need the follower that catches up.
- * Nor does the default rate apply when nothing was to commit for CATCHUP_IDLE_NS. */
+ * After CATCHUP_IDLE_NS with nothing to commit, only a rate below the default applies. */
 #define CATCHUP_BYTES_PER_S     (64ull << 20)
 #define CATCHUP_BYTES_PER_S_MIN (1ull << 20)
 #define CATCHUP_BYTES_PER_S_MAX (1ull << 40)

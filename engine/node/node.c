@@ -100,7 +100,8 @@ static void fill_replica_config(const struct node_config *config, struct replica
         .election_max_ns = cluster->election_max_ns,
         .heartbeat_ns = cluster->heartbeat_ns,
         .catchup_bytes_per_s = cluster->catchup_bytes_per_s,
-        .catches_up_when_idle = (cluster->given >> CONFIG_KEY_CATCHUP & 1) == 0,
+        /* A lower rate may protect a disk or a link that other programs use too. */
+        .catches_up_when_idle = cluster->catchup_bytes_per_s >= CATCHUP_BYTES_PER_S,
         .scrub_bytes_per_s = cluster->scrub_bytes_per_s,
         .scrub_every_ns = cluster->scrub_every_ns,
         .disk_stall_ns = cluster->disk_stall_ns,

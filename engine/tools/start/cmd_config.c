@@ -97,14 +97,9 @@ static bool is_shown(const struct config *config, enum config_key key)
 
 /* ---- Text. ---- */
 
-/* Whether a key is printed as a comment. */
+/* The file of a group is for clients. They do not use these settings, and 0.1.0 refuses them. */
 static bool is_comment(const struct config *config, enum config_key key)
 {
-    if (key == CONFIG_KEY_CATCHUP) { /* Unlike the default, a value also limits an idle cluster. */
-        return (config->given >> key & 1) == 0;
-    }
-    /* The file of a group is for clients. They do not use these settings, and 0.1.0 refuses them.
-     */
     return groups_has_choice() &&
            (key == CONFIG_KEY_WRITE_CACHE || key == CONFIG_KEY_RETENTION_AGE ||
             (key == CONFIG_KEY_RETENTION && config->retention_bytes == 0));
