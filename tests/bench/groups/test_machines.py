@@ -80,9 +80,9 @@ class Machines(harness.Case):
         return COMMANDS[-2][1], COMMANDS[-1][1]
 
     def measure(self, load, report):
-        """Steps 3 and 4. Returns the run that the report shows. The rate is so low that most
-        records need not wait in a batch for the commit of earlier ones."""
-        load = load.replace("20k", "4").replace("10s", "4s")
+        """Steps 3 and 4. Returns the run that the report shows. The records of a generator are
+        so far apart that none waits for the commit of an earlier one."""
+        load = load.replace("20k", "4 --arrivals uniform").replace("10s", "4s")
         outputs = self.enter("generator", load, codes=(0, 1), START=str(int(time.time()) + 12))
         shutil.rmtree(self.path("runs"), ignore_errors=True)
         for host, output in zip(HOSTS["generator"], outputs):
