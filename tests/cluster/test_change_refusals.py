@@ -6,6 +6,7 @@ import subprocess
 import harness
 from harness import changing, thole
 from harness.changing import WAIT, Light
+from harness.logfile import CHECKPOINTS, LogFile
 from harness.records import Level
 
 UNCHANGED = "nothing was changed"
@@ -203,7 +204,8 @@ class RefusalsLong(Refusals):
         small = made.launch(2, storage={"size": "8MiB", "retention": "2MiB"})
         self.assert_exit(made.member("add", small.argument), 0)
         made.wait(lambda: made.members()["members"][1]["missing_entries"] == 0, "it catches up")
-        self.assertEqual(small.stop(), 0)  # It has discarded the session, and forgets it now.
+        self.assertEqual(small.stop(), 0)
+        LogFile(small.data).flip_at(*CHECKPOINTS)  # Only these have the session that it discarded.
         small.start()
         self.assert_exit(made.member("replace", 1, small.argument, "--accept-trim"), 1,
                          "could lead", "Node 2")

@@ -7,9 +7,8 @@ import re
 import harness
 from harness import changing, thole
 from harness.library import thole as binding
-from harness.logfile import PAGE, PAYLOAD, LogFile, dump
+from harness.logfile import CHECKPOINTS, PAGE, PAYLOAD, LogFile, dump
 
-CHECKPOINTS = [384 << 10, 704 << 10]  # Where the headers are in the file.
 LINE_BYTES = 60000
 ENOUGH = 90  # Lines for a checkpoint.
 NO_SCRUB = {"scrub": "0"}
@@ -87,6 +86,22 @@ class Checkpoints(changing.Light):
         kept = self.read(made)
         self.assertLess(len(kept), ENOUGH - 20)
         self.assertTrue(kept == lines(0, ENOUGH + 2)[-len(kept):])
+
+    @harness.part("faults")
+    def test_a_small_log_keeps_the_sessions_of_entries_that_it_has_discarded(self):
+        made = self.serving(1, storage={"size": "24MiB", "retention": "16MiB"})
+        named = (made, [b"first"], "--session", "early", "--first", "1")
+        self.append(*named)
+        self.append(made, lines(1, 170))
+        small = made.launch(2, storage={"size": "8MiB", "retention": "2MiB"})
+        self.assert_exit(made.member("add", small.argument), 0)
+        made.enlist(small)
+        made.wait(lambda: made.members()["members"][1]["missing_entries"] == 0, "it catches up")
+        self.assertEqual(small.stop(), 0)
+        small.start()
+        self.assert_exit(made.member("replace", 1, small.argument, "--accept-trim"), 0)
+        made.forget(made[1])
+        self.assertEqual(self.append(*named), [0])
 
     @harness.part("faults")
     def test_a_cluster_of_one_fails_the_reads_of_damaged_records_and_its_check(self):

@@ -10,6 +10,7 @@ PAYLOAD = 184  # Where the payload of an entry's first record begins ...
 MARK = 4080  # ... and a page's mark.
 SUPERBLOCKS = [0, 65536, 131072, 196608]  # Slot 0, slot 1, slot 0 again, slot 1 again.
 WATERMARKS = [262144, 327680]
+CHECKPOINTS = [393216, 720896]  # Their headers.
 
 
 def run_json(*arguments, code=0):
