@@ -81,8 +81,9 @@ class Machines(harness.Case):
 
     def measure(self, load, report):
         """Steps 3 and 4. Returns the run that the report shows. The records of a generator are
-        so far apart that none waits for the commit of an earlier one."""
-        load = load.replace("20k", "4 --arrivals uniform").replace("10s", "4s")
+        so far apart that none waits for the commit of an earlier one, and so close that its
+        writer is not idle for 100 ms, after which it needs another round trip."""
+        load = load.replace("20k", "8 --arrivals uniform").replace("10s", "4s")
         outputs = self.enter("generator", load, codes=(0, 1), START=str(int(time.time()) + 12))
         shutil.rmtree(self.path("runs"), ignore_errors=True)
         for host, output in zip(HOSTS["generator"], outputs):
@@ -111,7 +112,7 @@ class Machines(harness.Case):
             run = self.measure(*commands)
             self.assertEqual((run["config"]["generators"], run["config"]["groups"]), (2, 2))
             self.assertEqual(run["config"]["client"], "own process, af_xdp")
-            self.assertEqual((run["offered_per_s"], run["counts"]["acked"]), (16, 64))
+            self.assertEqual((run["offered_per_s"], run["counts"]["acked"]), (32, 128))
             self.assertEqual((run["verify"]["lost"], run["verify"]["unread"]), (0, 0))
             self.assertIsNone(run["floors_why"])
             runs.append([run["latency_ns"]["response"]["p50"], run["floors_ns"]["commit_p50"]])
