@@ -61,7 +61,7 @@ sim_runs = {
   'sim_members': '1:120 --members --covered --json',
   'sim_mistakes': '1:100 --mistakes --covered --json',
   'sim_keys': '1:12 --keys --json',
-  'sim_age': '1:30 --age --covered --json',
+  'sim_age': '1:80 --age --covered --json',
   'sim_harm': '1:1 --harm 13 --json',
   # A leader read an unreadable page for a peer again and again, and never repaired it.
   'sim_rot_900321': '900321:1 --rot',
@@ -94,7 +94,7 @@ foreach name, run : {
   'sim_members_long': ['modes', '121:2000 --members --covered --json'],
   'sim_mistakes_long': ['modes', '101:2000 --mistakes --covered --json'],
   'sim_keys_long': ['modes', '13:1000 --keys --covered --json'],
-  'sim_age_long': ['modes', '31:1000 --age --covered --json'],
+  'sim_age_long': ['modes', '81:1000 --age --covered --json'],
   'sim_back_long': ['modes', '151:2000 --back --covered --json'],
   'sim_full_long': ['modes', '21:1000 --full --covered --json'],
   'sim_behind_long': ['modes', '61:1000 --behind --covered --json'],

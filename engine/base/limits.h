@@ -216,8 +216,9 @@
  * any case, so a shorter interval would save little. */
 #define CHECKPOINT_EVERY_BYTES WRITE_WINDOW_BYTES
 #define CHECKPOINT_LOG_RATIO   64u
-#define CHECKPOINT_BYTES_MAX   (2080u * PAGE_BYTES)
-#define CHECKPOINT_WRITES_MAX  4u /* In flight. A usual checkpoint needs no more. */
+#define CHECKPOINT_BYTES_MAX   (2112u * PAGE_BYTES)
+#define CHECKPOINT_HEAD_BYTES  (24u * PAGE_BYTES) /* These share one write with the header. */
+#define CHECKPOINT_WRITES_MAX  4u                 /* In flight. */
 
 /* ---- Disks ---- */
 

@@ -2,7 +2,7 @@
  *
  * The wal keeps the bytes of the checkpoint in memory, and writes only the pages that an area does
  * not have yet. So the cost of a checkpoint does not grow with the log. The header's CRC covers all
- * pages, so the writes need no order.
+ * pages, so the writes need no order. The first pages share one write with the header.
  *
  * Invariant: a checkpoint is written only when its entry, all entries below, and all snapshots that
  * were queued before it are durable. Recovery will neither check nor create them again.
@@ -12,6 +12,14 @@
 #include "storage/wal/wal_internal.h"
 
 #include "engine/base/crc.h"
+
+_Static_assert(CHECKPOINT_HEAD_BYTES < LAYOUT_CHECKPOINT_BYTES, "they follow it on the disk");
+
+static uint32_t head_page_count(const struct checkpoint_job *job)
+{
+    uint32_t count = checkpoint_page_count(&job->header);
+    return count < CHECKPOINT_HEAD_BYTES / PAGE_BYTES ? count : CHECKPOINT_HEAD_BYTES / PAGE_BYTES;
+}
 
 bool wal_checkpoint_is_busy(const struct wal *wal)
 {
@@ -62,7 +70,7 @@ bool wal_checkpoint_write(struct wal *wal, const struct wal_checkpoint *checkpoi
         .first_segment = checkpoint->first_segment,
         .byte_count = checkpoint->byte_count,
     };
-    job->next_page = 0;
+    job->next_page = head_page_count(job);
     job->work = CHECKPOINT_WAITS;
     return true;
 }
@@ -87,6 +95,12 @@ static void write_queue(struct wal *wal, const struct ring_part *part, uint8_t *
     wal_queue_add(wal, io_cookie(IO_CHECKPOINT, 0), part, pages);
 }
 
+static void page_note_written(struct checkpoint_job *job, uint32_t page)
+{
+    job->is_written[page][job->header.area] = true;
+    job->page_crcs[page] = crc32c(0, job->bytes + page * PAGE_BYTES, PAGE_BYTES);
+}
+
 /* Queue next_page, and the adjacent pages that the area lacks too. */
 static void pages_queue(struct wal *wal)
 {
@@ -96,22 +110,30 @@ static void pages_queue(struct wal *wal)
     uint32_t end = first + part.bytes / PAGE_BYTES;
     uint32_t page = first;
     for (; page < end && !job->is_written[page][job->header.area]; page++) {
-        job->is_written[page][job->header.area] = true;
-        job->page_crcs[page] = crc32c(0, job->bytes + page * PAGE_BYTES, PAGE_BYTES);
+        page_note_written(job, page);
     }
     job->next_page = page;
     part.bytes = (page - first) * PAGE_BYTES;
     write_queue(wal, &part, job->bytes + first * PAGE_BYTES);
 }
 
+/* Queue the header, and the pages of the head up to the last one that the area lacks. */
 static void header_queue(struct wal *wal)
 {
     struct checkpoint_job *job = &wal->checkpoint;
+    uint32_t page_count = head_page_count(job);
+    while (page_count > 0 && job->is_written[page_count - 1][job->header.area]) {
+        page_count--;
+    }
+    for (uint32_t page = 0; page < page_count; page++) {
+        page_note_written(job, page);
+    }
     uint32_t crcs_bytes = checkpoint_page_count(&job->header) * (uint32_t)sizeof job->page_crcs[0];
     job->header.epoch = wal->current.epoch;
     job->header.pages_crc = crc32c(0, job->page_crcs, crcs_bytes);
     layout_page_seal(job->header_page, &job->header, sizeof job->header);
-    const struct ring_part part = {layout_checkpoint_at(job->header.area), PAGE_BYTES};
+    const struct ring_part part = {layout_checkpoint_at(job->header.area),
+                                   (1 + page_count) * PAGE_BYTES};
     write_queue(wal, &part, job->header_page);
 }
 

@@ -62,7 +62,7 @@ struct checkpoint_job {
     uint16_t next_area; /* The one without the newest checkpoint. */
     struct checkpoint_header header;
     uint8_t *header_page;
-    uint8_t *bytes; /* CHECKPOINT_BYTES_MAX */
+    uint8_t *bytes; /* CHECKPOINT_BYTES_MAX, just behind that page. */
     bool is_written[CHECKPOINT_PAGES_MAX]
                    [CHECKPOINT_AREAS];        /* The area has the page as it is now. */
     uint32_t page_crcs[CHECKPOINT_PAGES_MAX]; /* Of the pages that an area has. */

@@ -1,9 +1,11 @@
 /* checkpoint.c: save what the committed entries have produced in memory, and restore it at a start,
  * which then reads only the entries above.
  *
- * The bytes are the rows of the log's index, the rows of the segment boundaries, and the state:
- * a summary, terms, configurations, positions of readers, and sessions. A row keeps its place, so
- * the wal writes only the newest ones. docs/reference/disk-format.md has the layout.
+ * The bytes are two tables and the state. The tables have the rows of the log's index and of the
+ * segment boundaries. A row keeps its place, so the wal writes only the pages with new ones. The
+ * state is a summary, terms, configurations, positions of readers, sessions, and the newest rows.
+ * A small state lies before the tables, so most checkpoints take a single write.
+ * docs/reference/disk-format.md has the layout.
  *
  * Invariant: a checkpoint has nothing of the entries above the last applied one.
  */
@@ -11,56 +13,84 @@
 
 #include <string.h>
 
-/* The fixed part of the state. Its members are those of the same names in the replicated state. */
+/* The fixed part of the state. Its first members are those of the replicated state. */
 struct summary {
     struct log_start wanted_start;
     uint64_t trimmed_position;
     uint64_t incomplete_position;
     uint64_t last_evicting_index;
     uint64_t lost_position;
-    struct entry_id floor; /* The entry before the first run of terms. */
+    struct entry_id floor;    /* The entry before the first run of terms. */
+    uint64_t recent_position; /* The state has the rows from here on, and the tables do not. */
     uint32_t run_count;
     uint32_t configuration_count;
     uint32_t reader_count;
     uint32_t session_count;
 };
-_Static_assert(sizeof(struct summary) == 96, "no padding in the summary");
+_Static_assert(sizeof(struct summary) == 104, "no padding in the summary");
 
-#define ROW_BYTES 32u
+#define ROW_BYTES               32u
+#define RECENT_ROWS_MAX         1024u
+#define SAVED_SESSION_BYTES_MAX (sizeof(uint64_t) + SESSION_BYTES_MAX)
+/* The most bytes of a state without its terms and sessions. */
+#define STATE_BASE_BYTES_MAX                                                                       \
+    (sizeof(struct summary) + REPLICATED_CONFIGURATIONS_MAX * CONFIGURATION_BYTES_MAX +            \
+     POSITIONS_BYTES_MAX + RECENT_ROWS_MAX * ROW_BYTES)
+
 _Static_assert(sizeof(struct log_cursor) == ROW_BYTES, "a row of the index");
 _Static_assert(sizeof(struct log_start) == ROW_BYTES, "a row of the boundaries");
-_Static_assert((LOG_STRIDES_MAX + SEGMENTS_MAX + 2u) * ROW_BYTES + sizeof(struct summary) +
-                       sizeof(struct terms) +
-                       REPLICATED_CONFIGURATIONS_MAX * CONFIGURATION_BYTES_MAX +
-                       POSITIONS_BYTES_MAX + SESSION_SLOTS * (8u + SESSION_BYTES_MAX) <=
+_Static_assert(CHECKPOINT_HEAD_BYTES + (LOG_STRIDES_MAX + SEGMENTS_MAX + 2u) * ROW_BYTES +
+                       STATE_BASE_BYTES_MAX + sizeof(struct terms) +
+                       SESSION_SLOTS * SAVED_SESSION_BYTES_MAX <=
                    CHECKPOINT_BYTES_MAX,
                "the largest checkpoint fits its memory");
 _Static_assert(CONFIGURATION_BYTES_MAX + POSITIONS_BYTES_MAX <= SNAPSHOT_SHORT_BYTES,
                "a snapshot without sessions leaves the end of its slot to the checkpoints");
 
-static uint32_t stride_row_at(const struct replica *r, uint64_t stride)
+/* The rows of the entries in a range of positions: those of the index, then the boundaries. */
+struct rows {
+    uint64_t first_stride;
+    uint64_t stride_count;
+    uint64_t first_segment;
+    uint64_t count; /* Of both kinds. */
+};
+
+struct row {
+    void *memory;
+    uint32_t table_at; /* Its place in the checkpoint. */
+};
+
+/* The rows from `position` up to the last applied entry. */
+static struct rows rows_from(const struct replica *r, uint64_t position)
 {
-    return (uint32_t)(stride % r->log.stride_count) * ROW_BYTES;
+    uint64_t last_position = log_entry(&r->log, r->replicated.applied_index)->position;
+    struct rows rows = {.first_stride = position / r->log.stride_bytes,
+                        .first_segment = position / r->replicated.segment_bytes};
+    ASSERT(position <= last_position);
+    rows.stride_count = last_position / r->log.stride_bytes + 1 - rows.first_stride;
+    rows.count = rows.stride_count + r->replicated.saved_segment + 1 - rows.first_segment;
+    return rows;
 }
 
-static uint32_t boundary_row_at(const struct replica *r, uint64_t segment)
+static uint32_t table_at(uint64_t slot)
 {
-    return (uint32_t)(r->log.stride_count + segment % r->replicated.boundary_count) * ROW_BYTES;
+    return CHECKPOINT_HEAD_BYTES + (uint32_t)slot * ROW_BYTES;
 }
 
-static uint32_t state_at(const struct replica *r)
+static uint32_t tables_end(const struct replica *r)
 {
-    return (uint32_t)(r->log.stride_count + r->replicated.boundary_count) * ROW_BYTES;
+    return table_at(r->log.stride_count + r->replicated.boundary_count);
 }
 
-static struct log_cursor *stride_row(const struct replica *r, uint64_t stride)
+static struct row row_of(const struct replica *r, const struct rows *rows, uint64_t number)
 {
-    return &r->log.strides[stride % r->log.stride_count];
-}
-
-static struct log_start *boundary_row(const struct replica *r, uint64_t segment)
-{
-    return &r->replicated.boundaries[segment % r->replicated.boundary_count];
+    if (number < rows->stride_count) {
+        uint64_t slot = (rows->first_stride + number) % r->log.stride_count;
+        return (struct row){&r->log.strides[slot], table_at(slot)};
+    }
+    uint64_t segment = rows->first_segment + number - rows->stride_count;
+    uint64_t slot = segment % r->replicated.boundary_count;
+    return (struct row){&r->replicated.boundaries[slot], table_at(r->log.stride_count + slot)};
 }
 
 /* ---- Saving ---- */
@@ -76,19 +106,22 @@ static void put(struct output *output, const void *bytes, size_t byte_count)
     output->at += (uint32_t)byte_count;
 }
 
-/* Save the rows that are new since the last checkpoint. `last` is the last applied entry. */
-static void save_rows(struct replica *r, const struct log_entry *last)
+/* Move the recent rows to the tables, if they are many. `last` is the last applied entry. */
+static void save_tables(struct replica *r, const struct log_entry *last)
 {
-    struct checkpoints *checkpoints = &r->store->checkpoints;
-    uint64_t from = r->log.start.position;
-    from = checkpoints->rows_position > from ? checkpoints->rows_position : from;
-    for (uint64_t i = from / r->log.stride_bytes; i <= last->position / r->log.stride_bytes; i++) {
-        wal_checkpoint_put(r->wal, stride_row_at(r, i), stride_row(r, i), ROW_BYTES);
+    uint64_t *recent_position = &r->store->checkpoints.recent_position;
+    if (*recent_position < r->log.start.position) {
+        *recent_position = r->log.start.position;
     }
-    for (uint64_t i = from / r->replicated.segment_bytes; i <= r->replicated.saved_segment; i++) {
-        wal_checkpoint_put(r->wal, boundary_row_at(r, i), boundary_row(r, i), ROW_BYTES);
+    const struct rows rows = rows_from(r, *recent_position);
+    if (rows.count <= RECENT_ROWS_MAX && rows.count <= r->log.stride_count / 2) {
+        return;
     }
-    checkpoints->rows_position = last->position;
+    for (uint64_t i = 0; i < rows.count; i++) {
+        const struct row row = row_of(r, &rows, i);
+        wal_checkpoint_put(r->wal, row.table_at, row.memory, ROW_BYTES);
+    }
+    *recent_position = last->position;
 }
 
 /* The earlier configurations say which members have left. None leaves below LEVEL_MEMBERS. Returns
@@ -119,7 +152,7 @@ static uint32_t save_sessions(const struct session_table *table, struct output *
     return session_table_count(table);
 }
 
-/* Returns where the state ends. */
+/* Returns the size of the checkpoint. */
 static uint32_t save_state(const struct replica *r)
 {
     const struct replicated_state *state = &r->replicated;
@@ -131,27 +164,37 @@ static uint32_t save_state(const struct replica *r)
         .last_evicting_index = state->sessions.last_evicting_index,
         .lost_position = state->sessions.lost_position,
         .floor = terms->floor,
+        .recent_position = r->store->checkpoints.recent_position,
         .run_count = terms->run_count,
         .reader_count = state->positions.count,
     };
     while (terms->runs[summary.run_count - 1].first_index > state->applied_index) {
         summary.run_count--;
     }
-    struct output output = {r->wal, state_at(r) + (uint32_t)sizeof summary};
+    uint64_t most_bytes = STATE_BASE_BYTES_MAX + summary.run_count * sizeof terms->runs[0] +
+                          session_table_count(state->sessions.committed) * SAVED_SESSION_BYTES_MAX;
+    uint32_t state_at = most_bytes <= CHECKPOINT_HEAD_BYTES ? 0 : tables_end(r);
+    struct output output = {r->wal, state_at + (uint32_t)sizeof summary};
     put(&output, terms->runs, summary.run_count * sizeof terms->runs[0]);
     summary.configuration_count = save_configurations(state, &output);
     put(&output, state->positions.readers, positions_bytes(&state->positions));
     summary.session_count = save_sessions(state->sessions.committed, &output);
-    wal_checkpoint_put(r->wal, state_at(r), &summary, sizeof summary);
-    return output.at;
+    const struct rows recent = rows_from(r, summary.recent_position);
+    for (uint64_t i = 0; i < recent.count; i++) {
+        put(&output, row_of(r, &recent, i).memory, ROW_BYTES);
+    }
+    wal_checkpoint_put(r->wal, state_at, &summary, sizeof summary);
+    return state_at == 0 ? tables_end(r) : output.at;
 }
 
 /* The first segment from which on no snapshot contains sessions. */
 static uint64_t first_short_snapshot(const struct replica *r)
 {
-    uint64_t segment = r->log.start.position / r->replicated.segment_bytes;
-    while (segment <= r->replicated.saved_segment &&
-           boundary_row(r, segment)->last.index < r->replicated.sessions.last_evicting_index) {
+    const struct replicated_state *state = &r->replicated;
+    uint64_t segment = r->log.start.position / state->segment_bytes;
+    while (segment <= state->saved_segment &&
+           state->boundaries[segment % state->boundary_count].last.index <
+               state->sessions.last_evicting_index) {
         segment++;
     }
     return segment;
@@ -199,7 +242,7 @@ void replica_write_checkpoint(struct replica *r)
     if (checkpoints->first_segment == UINT64_MAX) {
         checkpoints->first_segment = first_short_snapshot(r);
     }
-    save_rows(r, last);
+    save_tables(r, last);
     const struct wal_checkpoint checkpoint = {
         .last = {.term = last->term, .index = index},
         .position = last->position,
@@ -211,7 +254,7 @@ void replica_write_checkpoint(struct replica *r)
     } else {
         r->counters.checkpoints_too_large++;
     }
-    plan_next(r, checkpoint.byte_count - state_at(r));
+    plan_next(r, checkpoint.byte_count - tables_end(r));
 }
 
 /* ---- Restoring. The checksum was right, so a replica has encoded the bytes. ---- */
@@ -235,14 +278,20 @@ static void get(struct input *input, void *to, size_t byte_count)
     memcpy(to, from, byte_count);
 }
 
-static void restore_rows(struct replica *r, const struct entry_header *last, const uint8_t *bytes)
+/* The recent rows in `input` replace what the tables have in their places. */
+static void restore_rows(struct replica *r,
+                         const uint8_t *bytes,
+                         const struct summary *summary,
+                         struct input *input)
 {
-    uint64_t from = r->log.start.position;
-    for (uint64_t i = from / r->log.stride_bytes; i <= last->position / r->log.stride_bytes; i++) {
-        memcpy(stride_row(r, i), bytes + stride_row_at(r, i), ROW_BYTES);
+    const struct rows all = rows_from(r, r->log.start.position);
+    for (uint64_t i = 0; i < all.count; i++) {
+        const struct row row = row_of(r, &all, i);
+        memcpy(row.memory, bytes + row.table_at, ROW_BYTES);
     }
-    for (uint64_t i = from / r->replicated.segment_bytes; i <= r->replicated.saved_segment; i++) {
-        memcpy(boundary_row(r, i), bytes + boundary_row_at(r, i), ROW_BYTES);
+    const struct rows recent = rows_from(r, summary->recent_position);
+    for (uint64_t i = 0; i < recent.count; i++) {
+        get(input, row_of(r, &recent, i).memory, ROW_BYTES);
     }
 }
 
@@ -303,17 +352,17 @@ void replica_restore_checkpoint(struct replica *r,
 {
     struct input input = {bytes, byte_count};
     struct summary summary;
-    skip(&input, state_at(r));
+    ASSERT(byte_count >= tables_end(r));
+    skip(&input, byte_count == tables_end(r) ? 0 : tables_end(r));
     get(&input, &summary, sizeof summary);
     log_skip_to(&r->log, last);
     replicated_skip_to(&r->replicated, last);
-    restore_rows(r, last, bytes);
     restore_terms(r, &summary, &input);
     restore_state(&r->replicated, &summary, &input);
     restore_sessions(&r->replicated.sessions, &summary, &input);
-    ASSERT(input.left_bytes == 0);
+    restore_rows(r, bytes, &summary, &input);
     r->context.applied_index = last->index;
     r->context.commit_position = r->log.end_position;
     r->context.committed_offset = r->log.next_offset;
-    plan_next(r, byte_count - state_at(r));
+    plan_next(r, byte_count - tables_end(r));
 }

@@ -28,9 +28,9 @@ struct snapshot_in {
 
 /* See checkpoint.c. */
 struct checkpoints {
-    uint64_t due_position;  /* The next one is due when the log is committed up to here. */
-    uint64_t rows_position; /* The wal has the rows of the entries below. */
-    uint64_t first_segment; /* See struct wal_checkpoint; UINT64_MAX: not chosen yet. */
+    uint64_t due_position;    /* The next one is due when the log is committed up to here. */
+    uint64_t recent_position; /* The tables have the rows of the entries below. */
+    uint64_t first_segment;   /* See struct wal_checkpoint; UINT64_MAX: not chosen yet. */
 };
 
 struct store_state {
