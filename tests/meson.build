@@ -66,6 +66,8 @@ sim_runs = {
   # A leader read an unreadable page for a peer again and again, and never repaired it.
   'sim_rot_900321': '900321:1 --rot',
   'sim_rot_900385': '900385:1 --rot',
+  # The only copy of an entry that a node needs lies above the truncated end of a peer's log.
+  'sim_rot_438': '438:1 --rot',
   # Entries without records of clients lay between the start of a full log and those of its peers.
   'sim_minority_1756': '1756:1 --minority',
   # A leader had trimmed the entry that a damaged node lost, and took that node for rolled back.
@@ -95,6 +97,7 @@ foreach name, run : {
   'sim_mistakes_long': ['modes', '101:2000 --mistakes --covered --json'],
   'sim_keys_long': ['modes', '13:1000 --keys --covered --json'],
   'sim_age_long': ['modes', '81:1000 --age --covered --json'],
+  'sim_rot_long': ['modes', '101:2000 --rot --covered --json'],
   'sim_back_long': ['modes', '151:2000 --back --covered --json'],
   'sim_full_long': ['modes', '21:1000 --full --covered --json'],
   'sim_behind_long': ['modes', '61:1000 --behind --covered --json'],
