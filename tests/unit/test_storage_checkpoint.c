@@ -194,15 +194,20 @@ static void checkpoint_waits_until_its_entry_is_durable(void **state)
     assert_int_equal(recover_quickly(RECOVER_CLEAN), 4);
 }
 
+static void truncate_after_first_entry(void)
+{
+    fixture.last.index = 1;
+    fixture.position = pages(ENTRY_PAGES);
+    wal_truncate(fixture.wal, fixture.last, fixture.position);
+    log_settle(&fixture);
+}
+
 /* After a loss the same entries come back, but a power cut leaves a hole among them. */
 static void checkpoint_above_a_truncation_does_not_hide_a_hole(void **state)
 {
     (void)state;
     write_checkpoint(SMALL_BYTES, 0);
-    fixture.last.index = 1;
-    fixture.position = pages(ENTRY_PAGES);
-    wal_truncate(fixture.wal, fixture.last, fixture.position);
-    log_settle(&fixture);
+    truncate_after_first_entry();
     for (uint32_t i = 0; i < 2; i++) {
         const struct wal_write write = log_entry(&fixture, 1, ENTRY_PAGES);
         assert_true(wal_write(fixture.wal, &write));
@@ -217,10 +222,7 @@ static void checkpoint_of_discarded_entries_is_ignored(void **state)
 {
     (void)state;
     write_checkpoint(SMALL_BYTES, 0);
-    fixture.last.index = 1;
-    fixture.position = pages(ENTRY_PAGES);
-    wal_truncate(fixture.wal, fixture.last, fixture.position);
-    log_settle(&fixture);
+    truncate_after_first_entry();
     append(2, 3);
     assert_int_equal(log_open(&fixture, &found, &fault), 0);
     assert_int_equal(recover_quickly(RECOVER_CLEAN), 0);
