@@ -33,10 +33,12 @@ client_core = declare_dependency(
 # The public library, shared and static. It exports only the names in thole.symbols. Increase the
 # soversion with every incompatible change of thole.h, also of struct thole_options.
 thole_soversion = '0'
+thole_sources = files(
+  'thole.c', 'thole_append.c', 'thole_fetch.c', 'thole_hosts.c', 'thole_keys.c', 'thole_lock.c',
+  'thole_open.c', 'thole_position.c', 'thole_read.c', 'thole_session.c', 'thole_status.c',
+)
 thole_objects = static_library(
-  'thole_objects',
-  'thole.c', 'thole_fetch.c', 'thole_hosts.c', 'thole_keys.c', 'thole_lock.c', 'thole_open.c',
-  'thole_position.c', 'thole_read.c', 'thole_status.c', 'thole_version.c',
+  'thole_objects', thole_sources, 'thole_version.c',
   c_args: '-DTHOLE_VERSION="@0@"'.format(meson.project_version()),
   include_directories: root, dependencies: [client_core, net_socket],
 )

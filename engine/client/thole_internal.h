@@ -113,6 +113,16 @@ uint64_t thole_random(struct thole *client);
 int thole_fail(struct thole *client, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
+/* Why the session has stopped, or THOLE_NONE. */
+enum thole_reason thole_stop_reason(const struct thole *client);
+
+/* Fail because the session has stopped, and say why and how to continue. The cluster may have
+ * returned since a timeout, so the text does not say what was wrong with it. */
+int thole_fail_stopped(struct thole *client);
+
+/* The same if the session has stopped just now, so that the cause of a timeout still holds. */
+int thole_fail_just_stopped(struct thole *client);
+
 /* `events_before` is the event count at the beginning of thole_run(). */
 typedef bool (*thole_finished)(const struct thole *client, uint64_t events_before);
 

@@ -100,13 +100,7 @@ fuzz_with_state = {
   ),
 }
 engine_fuzz_sources = base_sources + raft_sources + storage_sources + client_core_sources + engine_sources
-engine_fuzz_sources += net_pure_sources
-engine_fuzz_sources += files(
-  '../../engine/client/thole_lock.c',
-  '../../engine/client/thole_hosts.c',
-  '../../engine/client/thole.c', '../../engine/client/thole_fetch.c', '../../engine/client/thole_read.c',
-  '../../engine/client/thole_status.c',
-)
+engine_fuzz_sources += net_pure_sources + thole_sources
 engine_fuzz_needs = [isal]
 if has_libfuzzer
   # Without trace-cmp: the targets repair checksums as they run, and its calls cost a third of the speed.

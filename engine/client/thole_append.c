@@ -1,0 +1,172 @@
+/* thole_append.c: the public library checks records and batches, and passes them to the writer. */
+#include "engine/client/thole_internal.h"
+
+#include "engine/base/clock.h"
+
+#include <errno.h>
+#include <string.h>
+
+_Static_assert(THOLE_RECORD_BYTES_MAX == RECORD_BYTES_MAX, "the header says what the log takes");
+_Static_assert(THOLE_BATCH_RECORDS_MAX == REQUEST_RECORDS_MAX, "a batch is one request");
+_Static_assert(THOLE_BATCH_BYTES_MAX == REQUEST_BYTES_MAX, "a batch is one request");
+_Static_assert(THOLE_BATCH_HEADER_BYTES == RECORD_HEADER_BYTES, "a record counts with its header");
+
+/* A fast caller gets this error all the time, so the text is not formatted. */
+static int fail_no_room(struct thole *client, const char *text)
+{
+    memcpy(client->fault.text, text, strlen(text) + 1);
+    client->fault.code = FAULT_FAILED;
+    return -EAGAIN;
+}
+
+static int check_batch_count(struct thole *client, size_t count)
+{
+    if (count > REQUEST_RECORDS_MAX) {
+        return thole_fail(client, -EMSGSIZE, "a batch of %zu records: at most %u are allowed",
+                          count, REQUEST_RECORDS_MAX);
+    }
+    if (count > client->records_max) {
+        return thole_fail(client, -EMSGSIZE,
+                          "a batch of %zu records: options.records_max allows only %u", count,
+                          client->records_max);
+    }
+    return 0;
+}
+
+static int check_batch(struct thole *client, const struct thole_burst *batch)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < batch->count; i++) {
+        bytes += record_body_bytes(batch->records[i].bytes);
+    }
+    uint32_t bytes_max = writer_batch_bytes_max(client->writer);
+    int result = check_batch_count(client, batch->count);
+    if (result == 0 && bytes > bytes_max) {
+        return thole_fail(client, -EMSGSIZE,
+                          "a batch of %llu bytes: at most %u are allowed%s. Each record counts "
+                          "with %u bytes more, rounded up to a multiple of 8",
+                          (unsigned long long)bytes, bytes_max,
+                          bytes_max < REQUEST_BYTES_MAX ? " with this options.memory_bytes" : "",
+                          RECORD_HEADER_BYTES);
+    }
+    return result;
+}
+
+/* Pass the first `count` records to the writer. Returns how many it has accepted. */
+static uint32_t
+offer(struct writer *writer, uint64_t now_ns, const struct thole_burst *burst, uint32_t count)
+{
+    const uint64_t *offset = burst->expected_offset;
+    if (burst->is_batch) {
+        return writer_append_batch(writer, now_ns, burst->records, count, offset) ? count : 0;
+    }
+    return offset == NULL ? writer_append(writer, now_ns, burst->records, count)
+                          : writer_append_expecting(writer, now_ns, burst->records, count, *offset);
+}
+
+int thole_append_burst(struct thole *client, uint64_t now_ns, const struct thole_burst *burst)
+{
+    ASSERT(burst->count > 0);
+    if (burst->is_batch && check_batch(client, burst) != 0) {
+        return -EMSGSIZE;
+    }
+    if (client->lock.state != LOCK_UNUSED && thole_lock_left_ms(client) < 0) {
+        return -ENOLCK;
+    }
+    if (writer_is_stopped(client->writer)) {
+        return thole_fail_stopped(client);
+    }
+    uint64_t number = writer_accepted(client->writer);
+    ASSERT(number >= client->done_tail);
+    uint32_t room = client->records_max - (uint32_t)(number - client->done_head);
+    if (room < (burst->is_batch ? burst->count : 1)) {
+        return fail_no_room(client, "options.records_max allows no further records without an "
+                                    "outcome, or with one that was not received yet");
+    }
+    uint32_t accepted =
+        offer(client->writer, now_ns, burst, burst->count < room ? burst->count : room);
+    if (accepted == 0) {
+        return fail_no_room(client, "the memory for records without an outcome is full");
+    }
+    for (uint32_t i = 0; i < accepted; i++) {
+        client->tags[(number + i) & client->mask] =
+            burst->tags == NULL ? burst->tag : burst->tags[i];
+    }
+    return (int)accepted;
+}
+
+static int check_record(struct thole *client, const void *data, size_t bytes)
+{
+    if (bytes > RECORD_BYTES_MAX) {
+        return thole_fail(client, -EMSGSIZE, "a record of %zu bytes: at most %u are allowed", bytes,
+                          RECORD_BYTES_MAX);
+    }
+    if (data == NULL && bytes > 0) {
+        return thole_fail(client, -EINVAL, "a record of %zu bytes, but `data` is NULL", bytes);
+    }
+    return 0;
+}
+
+static int fail_offset(struct thole *client, uint64_t offset)
+{
+    return thole_fail(client, -EINVAL, "no record has the offset %llu", (unsigned long long)offset);
+}
+
+static int append(struct thole *client,
+                  const void *data,
+                  size_t bytes,
+                  const uint64_t *expected_offset,
+                  uint64_t tag)
+{
+    int result = check_record(client, data, bytes);
+    if (result != 0) {
+        return result;
+    }
+    struct client_record record = {.payload = data, .bytes = (uint32_t)bytes};
+    struct thole_burst burst = {
+        .records = &record, .tag = tag, .count = 1, .expected_offset = expected_offset};
+    result = thole_append_burst(client, clock_now_ns(), &burst);
+    return result < 0 ? result : 0;
+}
+
+int thole_append(struct thole *client, const void *data, size_t bytes, uint64_t tag)
+{
+    return append(client, data, bytes, NULL, tag);
+}
+
+int thole_append_at(
+    struct thole *client, const void *data, size_t bytes, uint64_t offset, uint64_t tag)
+{
+    return offset >= CLIENT_OFFSET_MAX ? fail_offset(client, offset)
+                                       : append(client, data, bytes, &offset, tag);
+}
+
+int thole_append_batch(struct thole *client,
+                       const struct thole_data *records,
+                       size_t count,
+                       uint64_t offset,
+                       uint64_t tag)
+{
+    if (records == NULL || count == 0) {
+        return thole_fail(client, -EINVAL, "a batch needs at least one record");
+    }
+    struct client_record checked[REQUEST_RECORDS_MAX];
+    int result = check_batch_count(client, count);
+    for (size_t i = 0; result == 0 && i < count; i++) {
+        result = check_record(client, records[i].data, records[i].bytes);
+        checked[i] = (struct client_record){records[i].data, (uint32_t)records[i].bytes};
+    }
+    if (result != 0) {
+        return result;
+    }
+    if (offset != THOLE_ANY_OFFSET && offset > CLIENT_OFFSET_MAX - count) {
+        return fail_offset(client, offset);
+    }
+    struct thole_burst burst = {.records = checked,
+                                .tag = tag,
+                                .count = (uint32_t)count,
+                                .expected_offset = offset == THOLE_ANY_OFFSET ? NULL : &offset,
+                                .is_batch = true};
+    result = thole_append_burst(client, clock_now_ns(), &burst);
+    return result < 0 ? result : 0;
+}
