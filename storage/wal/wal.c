@@ -189,11 +189,10 @@ static int opening_write(struct wal *wal,
     return result;
 }
 
-int wal_open(struct wal *wal,
-             enum wal_accept accept,
-             const struct recover_visitor *visit,
-             struct recovery *found,
-             struct fault *fault)
+int wal_examine(struct wal *wal,
+                const struct recover_visitor *visit,
+                struct recovery *found,
+                struct fault *fault)
 {
     ASSERT(!wal->open);
     memset(found, 0, sizeof *found);
@@ -204,7 +203,16 @@ int wal_open(struct wal *wal,
         .visitor = visit,
         .checkpoint_buffer = wal->checkpoint.bytes,
     };
-    int result = recover(wal->config.disk, &expected, found, fault);
+    return recover(wal->config.disk, &expected, found, fault);
+}
+
+int wal_open(struct wal *wal,
+             enum wal_accept accept,
+             const struct recover_visitor *visit,
+             struct recovery *found,
+             struct fault *fault)
+{
+    int result = wal_examine(wal, visit, found, fault);
     if (result != 0) {
         return result;
     }

@@ -111,6 +111,12 @@ MUST_USE int wal_open(struct wal *wal,
                       struct recovery *found,
                       struct fault *fault);
 
+/* Only read and judge the log, as wal_open() would. Returns like recover(). */
+MUST_USE int wal_examine(struct wal *wal,
+                         const struct recover_visitor *visit,
+                         struct recovery *found,
+                         struct fault *fault);
+
 /* Set `fault` for a log that is not whole: what is wrong, and what the operator can do. The text
  * assumes that no peer can repair the log. If peers can, the caller discards the text. Returns
  * -EBADMSG. */

@@ -137,6 +137,22 @@ class Checkpoints(changing.Light):
             self.assertEqual(made[1].stop(), 0)
 
     @harness.part("faults")
+    def test_old_damage_does_not_hide_that_the_other_voter_has_left(self):
+        made = self.filled(1, NO_SCRUB, 2)
+        self.join(made, made.launch(2))
+        self.append(made, lines(2, 8))
+        made.lead(made[1])
+        self.assert_exit(made.member("remove", 2), 0)
+        made.forget(made[2])
+        self.append(made, lines(10, ENOUGH - 10))
+        made.stop()
+        self.damage(made[1], ENOUGH - 2)
+        self.damage(made[1], 5)
+        self.assert_exit(made.command("start", "--node", 1), 1, "--discard-damaged")
+        made[1].start("--discard-damaged")
+        self.assertTrue(self.read(made, "--from", 6) == lines(6, ENOUGH - 8))
+
+    @harness.part("faults")
     def test_the_scrubber_or_a_read_has_unread_damage_repaired(self):
         for raft in ({}, NO_SCRUB):
             with self.subTest(raft=raft):

@@ -161,7 +161,10 @@ static bool members_have_addresses(const struct replica *r, struct fault *fault)
 static struct recover_visitor begin_visit(struct replica *r)
 {
     r->begun = false;
-    return (struct recover_visitor){.entry = visit_entry, .snapshot = visit_snapshot, .context = r};
+    return (struct recover_visitor){.entry = visit_entry,
+                                    .snapshot = visit_snapshot,
+                                    .checkpoint = visit_checkpoint,
+                                    .context = r};
 }
 
 /* Only the sole voter may give up durable entries. Its file may lack the other voters, so the log
@@ -169,13 +172,7 @@ static struct recover_visitor begin_visit(struct replica *r)
 int replica_log_check_discard(struct replica *r, struct fault *fault)
 {
     const struct recover_visitor visitor = begin_visit(r);
-    const struct recover_config config = {
-        .cluster = r->config.cluster,
-        .node = r->config.self,
-        .buffer = wal_recover_buffer(r->wal),
-        .visitor = &visitor,
-    };
-    int result = recover(r->disk, &config, &r->found, fault);
+    int result = wal_examine(r->wal, &visitor, &r->found, fault);
     return result != 0 ? result : replica_check_discard(r, fault);
 }
 
@@ -191,8 +188,9 @@ int replica_log_open(struct replica *r, enum wal_accept accept, struct fault *fa
 {
     ASSERT(!r->opened);
     struct recover_visitor visitor = begin_visit(r);
-    /* A repair may have given up an entry below the checkpoint. */
-    visitor.checkpoint = accept == WAL_WITH_THRESHOLD ? NULL : visit_checkpoint;
+    if (accept == WAL_WITH_THRESHOLD) {
+        visitor.checkpoint = NULL; /* A repair may have given up an entry below it. */
+    }
     int result = wal_open(r->wal, accept, &visitor, &r->found, fault);
     replica_members_recovered(r);
     if (result != 0) {
