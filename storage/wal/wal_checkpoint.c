@@ -13,7 +13,11 @@
 
 #include "engine/base/crc.h"
 
+#define REFRESH_EVERY 16u /* Checkpoints. */
+#define REFRESH_PAGES 8u
+
 _Static_assert(CHECKPOINT_HEAD_BYTES < LAYOUT_CHECKPOINT_BYTES, "they follow it on the disk");
+_Static_assert(CHECKPOINT_PAGES_MAX % REFRESH_PAGES == 0, "a refresh ends within the pages");
 
 static uint32_t head_page_count(const struct checkpoint_job *job)
 {
@@ -38,6 +42,20 @@ void wal_checkpoint_put(struct wal *wal, uint32_t at, const void *bytes, uint32_
     for (uint32_t page = at / PAGE_BYTES; page * PAGE_BYTES < at + byte_count; page++) {
         memset(job->is_written[page], 0, sizeof job->is_written[page]);
     }
+}
+
+/* A page that has gone bad on the disk would spoil every later checkpoint of its area. So the pages
+ * take turns to be written again although they have not changed. */
+static void pages_refresh(struct checkpoint_job *job)
+{
+    if (++job->request_count % REFRESH_EVERY != 0) {
+        return;
+    }
+    if (job->refresh_page >= checkpoint_page_count(&job->header)) {
+        job->refresh_page = 0;
+    }
+    memset(job->is_written + job->refresh_page, 0, REFRESH_PAGES * sizeof job->is_written[0]);
+    job->refresh_page += REFRESH_PAGES;
 }
 
 bool wal_checkpoint_write(struct wal *wal, const struct wal_checkpoint *checkpoint)
@@ -70,6 +88,7 @@ bool wal_checkpoint_write(struct wal *wal, const struct wal_checkpoint *checkpoi
         .first_segment = checkpoint->first_segment,
         .byte_count = checkpoint->byte_count,
     };
+    pages_refresh(job);
     job->next_page = head_page_count(job);
     job->work = CHECKPOINT_WAITS;
     return true;

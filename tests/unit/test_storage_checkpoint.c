@@ -156,6 +156,27 @@ static void only_changed_pages_are_written_again(void **state)
     }
 }
 
+static void later_checkpoints_replace_bad_pages_that_never_change(void **state)
+{
+    (void)state;
+    const uint32_t page_count = CHECKPOINT_HEAD_BYTES / PAGE_BYTES + 3;
+    write_checkpoint(pages(page_count), 0);
+    write_checkpoint(pages(page_count), 0);
+    for (uint32_t page = 1; page <= page_count; page++) {
+        area_page(0, page)[50] ^= 1;
+        area_page(1, page)[50] ^= 1;
+    }
+    assert_int_equal(recover_quickly(RECOVER_CLEAN), 0);
+    for (uint32_t i = 0; i < 3 * page_count; i++) {
+        write_checkpoint(pages(page_count), 0);
+    }
+    for (uint32_t area = 0; area < CHECKPOINT_AREAS; area++) {
+        append(1, 1);
+        write_checkpoint(pages(page_count), 0);
+        assert_int_equal(recover_quickly(RECOVER_CLEAN), fixture.last.index);
+    }
+}
+
 static void largest_checkpoint_and_snapshots_leave_each_other_intact(void **state)
 {
     (void)state;
@@ -249,6 +270,7 @@ int main(void)
         LOG_TEST(damage_above_the_checkpoint_is_found),
         LOG_TEST(damaged_checkpoint_gives_way_to_the_older_one_and_then_to_the_whole_log),
         LOG_TEST(only_changed_pages_are_written_again),
+        LOG_TEST(later_checkpoints_replace_bad_pages_that_never_change),
         LOG_TEST(largest_checkpoint_and_snapshots_leave_each_other_intact),
         LOG_TEST(checkpoint_waits_until_its_entry_is_durable),
         LOG_TEST(checkpoint_above_a_truncation_does_not_hide_a_hole),
