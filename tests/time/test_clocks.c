@@ -145,12 +145,31 @@ static void records_of_an_older_level_have_no_time_and_age_from_the_upgrade_on(v
     world_close(w);
 }
 
+static struct world *open_small_logs(void)
+{
+    static const uint64_t disks[WORLD_NODES] = {SMALL_DISK_BYTES, SMALL_DISK_BYTES,
+                                                SMALL_DISK_BYTES};
+    return world_open_sizes(8192, 0, disks);
+}
+
+static void full_log_keeps_its_retention_clock_across_restarts(void **state)
+{
+    (void)state;
+    struct world *w = open_small_logs();
+    set_age(w, WORLD_NODES);
+    assert_true(fill(w, 150) < 150);
+    for (uint32_t passed_s = 0; passed_s <= AGE_S; passed_s += 2) {
+        world_restart(w, 0);
+        pass_seconds(w, 2);
+    }
+    assert_true(start_offset(w) > 0);
+    world_close(w);
+}
+
 static void age_counts_when_all_voters_have_it_and_frees_a_full_log(void **state)
 {
     (void)state;
-    static const uint64_t disks[WORLD_NODES] = {SMALL_DISK_BYTES, SMALL_DISK_BYTES,
-                                                SMALL_DISK_BYTES};
-    struct world *w = world_open_sizes(8192, 0, disks);
+    struct world *w = open_small_logs();
     set_age(w, WORLD_NODES - 1);
     assert_true(fill(w, 150) < 150);
     pass_seconds(w, AGE_S + 1);
@@ -208,6 +227,7 @@ int main(void)
         cmocka_unit_test(new_leader_waits_briefly_for_a_third_clock_if_two_differ),
         cmocka_unit_test(times_stand_still_until_the_clocks_catch_up),
         cmocka_unit_test(records_of_an_older_level_have_no_time_and_age_from_the_upgrade_on),
+        cmocka_unit_test(full_log_keeps_its_retention_clock_across_restarts),
         cmocka_unit_test(age_counts_when_all_voters_have_it_and_frees_a_full_log),
         cmocka_unit_test(step_of_all_clocks_at_most_halves_the_age_across_restarts),
         cmocka_unit_test(records_behind_a_step_of_years_still_expire),

@@ -35,7 +35,7 @@ static bool propose_retention_clock(struct replica *r)
 {
     const struct batcher_content content = {.kind = ENTRY_NOOP};
     return UNLIKELY(replica_expiry_needs_entry(r)) && raft_accepts_proposals(r->raft) &&
-           !batcher_is_open(&r->batcher) && batcher_has_space(&r->batcher, &r->context) &&
+           !batcher_is_open(&r->batcher) && batcher_has_half_reserve(&r->batcher, &r->context) &&
            replica_propose_entry(r, &content, NULL) != NULL;
 }
 

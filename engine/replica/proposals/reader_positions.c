@@ -5,15 +5,6 @@
  */
 #include "engine/replica/proposals/proposals_internal.h"
 
-/* Half of the reserve is open to readers, so that they can report their progress in a full log. */
-static bool has_room(struct replica *r)
-{
-    replica_update_limits(r);
-    const struct batcher_limits *limits = &r->batcher.limits;
-    return r->log.end_position + limits->reserve_bytes - LOG_RESERVE_BYTES / 2 <=
-           limits->space_position;
-}
-
 static bool is_done(const struct positions *positions, const struct wire_position *request)
 {
     const struct reader_position *stored = positions_find(positions, &request->reader);
@@ -65,7 +56,8 @@ static enum wire_position_outcome carry_out(struct replica *r, const struct wire
     } else if (!positions_set(&next, &request->reader)) {
         return WIRE_POSITION_TOO_MANY;
     }
-    if (!has_room(r)) {
+    replica_update_limits(r);
+    if (!batcher_has_half_reserve(&r->batcher, &r->context)) {
         return r->batcher.limits.trims ? WIRE_POSITION_UNDER_WAY : WIRE_POSITION_FULL;
     }
     (void)replica_propose_positions(r, &next);

@@ -9,8 +9,8 @@
  */
 #include "engine/replica/space/space_internal.h"
 
-/* A change of leader sets the retention clock of an idle log back by at most this part of the age,
- * and at most by this time. */
+/* While a segment waits to expire, a change of leader sets the retention clock back by at most this
+ * part of the age, and at most by this time. A full log has room only for the first limit. */
 #define UNSTORED_SHARE  8u
 #define UNSTORED_NS_MAX 3600000000000ull
 
@@ -66,7 +66,9 @@ void replica_expire(struct replica *r)
 bool replica_expiry_needs_entry(const struct replica *r)
 {
     uint64_t unstored_ns = r->space->expiry.age_ns / UNSTORED_SHARE;
-    unstored_ns = unstored_ns < UNSTORED_NS_MAX ? unstored_ns : UNSTORED_NS_MAX;
+    if (unstored_ns > UNSTORED_NS_MAX && batcher_has_space(&r->batcher, &r->context)) {
+        unstored_ns = UNSTORED_NS_MAX;
+    }
     struct log_start last;
     return unstored_ns != 0 && replica_context_has_time(&r->context) &&
            r->context.time.retention_ns >= r->log.last_time_ns + unstored_ns &&
