@@ -56,7 +56,7 @@ static const struct {
                               ", or 0 to trim nothing; `retention_age` takes an age",
                               offsetof(struct config, retention_bytes), 1, UINT64_MAX, true},
     [CONFIG_KEY_RETENTION_AGE] = {"retention_age", CONFIG_SECTION_STORAGE, VALUE_DURATION,
-                                  "0, or a duration from 1s to 36500d, e.g. 7d",
+                                  "0, or a duration from 1s to 36500d, e.g. 30min, 12h or 180d",
                                   offsetof(struct config, retention_age_ns), RETENTION_AGE_NS_MIN,
                                   RETENTION_AGE_NS_MAX, true},
     [CONFIG_KEY_DURABILITY] = {"durability", CONFIG_SECTION_STORAGE, VALUE_DURABILITY,
@@ -257,6 +257,14 @@ static bool read_protected(const char *value, bool *is_protected)
     return *is_protected;
 }
 
+/* An operator who writes `6m` for six months would lose the history. */
+static bool may_mean_months(const char *value)
+{
+    char word[32];
+    return fold(value, word, sizeof word) &&
+           strcmp(word + strspn(word, "0123456789., \t"), "m") == 0;
+}
+
 static bool read_number(const char *value, enum config_key key, struct config *config)
 {
     uint64_t read = 0;
@@ -264,7 +272,8 @@ static bool read_number(const char *value, enum config_key key, struct config *c
                  : keys[key].kind == VALUE_SIZE_RATE ? units_parse_size_rate(value, &read)
                                                      : units_parse_size(value, &read);
     bool in_range = read == 0 ? keys[key].zero : read >= keys[key].min && read <= keys[key].max;
-    if (!valid || !in_range || (key == CONFIG_KEY_SEGMENT && (read & (read - 1)) != 0)) {
+    if (!valid || !in_range || (key == CONFIG_KEY_SEGMENT && (read & (read - 1)) != 0) ||
+        (key == CONFIG_KEY_RETENTION_AGE && may_mean_months(value))) {
         return false;
     }
     if (key == CONFIG_KEY_SIZE) {

@@ -134,6 +134,15 @@ static void every_key_is_read(void **state)
     assert_int_equal(parse(EXAMPLE).scrub_every_ns, SCRUB_EVERY_NS);
 }
 
+static void age_in_m_is_refused_because_it_may_mean_months(void **state)
+{
+    (void)state;
+    expect_refused(SHORTEST "[storage]\nretention_age = 6m\n", 6, "30min, 12h or 180d");
+    expect_refused(SHORTEST "[storage]\nretention_age = 1.5 m\n", 6, "30min, 12h or 180d");
+    assert_int_equal(parse(SHORTEST "[storage]\nretention_age = 1h30m\n").retention_age_ns,
+                     parse(SHORTEST "[storage]\nretention_age = 90min\n").retention_age_ns);
+}
+
 static void unknown_keys_and_sections_are_refused_with_the_allowed_ones(void **state)
 {
     (void)state;
@@ -716,6 +725,7 @@ int main(void)
         cmocka_unit_test(documented_example_is_accepted),
         cmocka_unit_test(example_is_accepted_with_indentation_comments_and_crlf),
         cmocka_unit_test(every_key_is_read),
+        cmocka_unit_test(age_in_m_is_refused_because_it_may_mean_months),
         cmocka_unit_test(unknown_keys_and_sections_are_refused_with_the_allowed_ones),
         cmocka_unit_test(repeated_keys_and_sections_are_refused_with_their_first_line),
         cmocka_unit_test(malformed_lines_are_refused),
