@@ -544,6 +544,12 @@ static void fullest_log_without_retention_is_a_warning_from_80_percent_on(void *
     assert_true(w.health.healthy);
     assert_non_null(strstr(health_line(&w.health, line),
                            "in term 5; the log of node 3 is 91 % full: set `retention`"));
+    struct world aged = w;
+    for (uint32_t i = 0; i < 3; i++) {
+        aged.answers[i].facts.age_ns = aged.answers[i].facts.file_age_ns = RETENTION_AGE_NS_MIN;
+    }
+    judge(&aged);
+    assert_non_null(strstr(health_line(&aged.health, line), "shorten `retention_age`"));
     w.answers[2].facts.retention_bytes = 500;
     judge(&w);
     assert_non_null(strstr(w.health.warnings[0], "node 1 is 80 % full"));

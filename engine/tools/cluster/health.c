@@ -316,11 +316,24 @@ static void note_rolled_back(struct health *health, const struct health_nodes *n
     }
 }
 
-static void note_full(struct health *health, uint8_t smallest)
+static bool has_age(const struct health_nodes *nodes)
+{
+    return nodes->leader != NULL && nodes->leader->facts.age_ns != 0;
+}
+
+static void note_full(struct health *health, const struct health_nodes *nodes, uint8_t smallest)
 {
     char which[48] = "";
     if (smallest != 0) {
         (void)snprintf(which, sizeof which, " (node %u has the least room)", smallest);
+    }
+    if (has_age(nodes)) {
+        health_note(health,
+                    "the log is full%s: appends are refused until records reach `retention_age`. "
+                    "Only a larger log avoids that. A shorter age, `retention` or `thole trim` "
+                    "makes room by deleting younger records",
+                    which);
+        return;
     }
     health_note(health,
                 "the log is full%s: appends are refused. Set `retention` in [storage] of the "
@@ -342,7 +355,7 @@ static void note_leader(struct health *health, const struct health_nodes *nodes)
             health_name_nodes(leader->waiting, names));
         health->implied_count += (leader->waiting & ~unreachable) == 0;
     } else if (full_log != 0) {
-        note_full(health, full_log);
+        note_full(health, nodes, full_log);
     } else if (!leader->accepts_proposals) {
         health_note(health, "node %u leads, but does not accept appends yet", health->leader);
     }
@@ -366,7 +379,7 @@ static void note_leader(struct health *health, const struct health_nodes *nodes)
                         : "and the leader sends a snapshot only after `thole upgrade`");
     }
     if (leader->full) {
-        note_full(health, leader->smallest);
+        note_full(health, nodes, leader->smallest);
     }
 }
 
@@ -493,9 +506,10 @@ static void warn_full(struct health *health, const struct health_nodes *nodes)
     }
     if (fullest > 0) {
         health_warn(health,
-                    "the log of node %u is %u %% full: set `retention` in [storage] before appends "
-                    "are refused",
-                    node, fullest);
+                    "the log of node %u is %u %% full: %s in [storage] before appends are refused",
+                    node, fullest,
+                    has_age(nodes) ? "replace it with a larger one, or shorten `retention_age`"
+                                   : "set `retention`");
     }
 }
 

@@ -142,10 +142,12 @@ static void timeout_fault(const struct append *append, const char *where, struct
 static void full_fault(const struct append *append, const char *where, struct fault *fault)
 {
     bool is_refused = append->failure.outcome == THOLE_REFUSED;
+    bool has_age = thole_config(append->client)->retention_age_ns != 0;
     fault_set(fault, is_refused ? FAULT_FAILED : FAULT_UNAVAILABLE,
               "line %" PRIu64 " was %s: the log of a voter is full; %s. Make room: set "
-              "`retention` in [storage], so that old records are trimmed, or use `thole trim`",
-              append->acked + 1, is_refused ? "refused" : "not acknowledged", where);
+              "`retention` in [storage], so that old records are trimmed, or use `thole trim`%s",
+              append->acked + 1, is_refused ? "refused" : "not acknowledged", where,
+              has_age ? ". Or wait until records reach `retention_age`" : "");
 }
 
 static void gap_fault(const struct append *append, const char *where, struct fault *fault)
