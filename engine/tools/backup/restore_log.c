@@ -1,6 +1,7 @@
 /* restore_log.c: see restore_log.h. */
 #include "engine/tools/backup/restore_log.h"
 
+#include "engine/base/clock.h"
 #include "engine/base/entry.h"
 #include "engine/base/text/units.h"
 #include "engine/config/log_size.h"
@@ -200,6 +201,19 @@ static void check_room(const struct restore *restore, struct fault *fault)
     }
 }
 
+static void warn_age(const struct config *config, uint64_t first_time_ns)
+{
+    char age[UNITS_TEXT_BYTES];
+    uint64_t age_ns = config->retention_age_ns;
+    if (age_ns != 0 && first_time_ns != 0 && first_time_ns + age_ns < clock_wall_ns()) {
+        fprintf(stderr,
+                "thole: the backup has records older than `retention_age = %s`. The cluster begins "
+                "to trim them when it has run for half of that age. To keep them, increase it or "
+                "leave it out before that\n",
+                units_exact_duration(age_ns, age));
+    }
+}
+
 int restore_check(struct restore *restore,
                   const struct config *config,
                   const char *path,
@@ -220,6 +234,9 @@ int restore_check(struct restore *restore,
     check_cluster(restore, fault);
     if (fault->code == 0) {
         check_room(restore, fault);
+    }
+    if (fault->code == 0) {
+        warn_age(config, packer.retention_ns);
     }
     return fault->code;
 }
