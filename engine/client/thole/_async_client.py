@@ -15,7 +15,7 @@ from ._connection import Append, ConfigPath, Connection, Key, Settings
 from ._driver import Driver, Spares
 from ._native import library
 from ._requests import SESSION_WAIT_S, Limit
-from ._times import Time, nanoseconds, period
+from ._times import Time, nanoseconds, period, tail_length
 from ._values import (END, START, Data, Error, NotCommitted, Session, Status, Unknown, batch_of,
                       bytes_of, name_of, node_of)
 
@@ -267,11 +267,12 @@ class AsyncClient:
             from_=start, last=last, count=count, follow=follow, linearizable=linearizable,
             node=node_of(node)), period(since, until))
 
-    def tail(self, last: int = 10, *, count: int = 0, linearizable: bool = False, node: int = 0,
-             since: Optional[Time] = None, until: Optional[Time] = None) -> AsyncRecords:
-        """The last records, and then all new ones."""
-        return self.read(END, count, last=last, follow=True, linearizable=linearizable, node=node,
-                         since=since, until=until)
+    def tail(self, last: Optional[int] = None, *, count: int = 0, linearizable: bool = False,
+             node: int = 0, since: Optional[Time] = None,
+             until: Optional[Time] = None) -> AsyncRecords:
+        """The last records, and then all new ones. `last` is 10, or unlimited with `since`."""
+        return self.read(END, count, last=tail_length(last, since), follow=True,
+                         linearizable=linearizable, node=node, since=since, until=until)
 
     async def offset_at(self, when: Time) -> int:
         """The offset of the first record with at least this time, or else the end of the log."""

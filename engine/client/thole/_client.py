@@ -12,7 +12,7 @@ from ._connection import SHARED_WAIT_MS, WAIT_MS, Append, ConfigPath, Connection
 from ._native import library
 from ._reads import Batches, Reader, Records
 from ._requests import SESSION_WAIT_S, Limit
-from ._times import Time, nanoseconds, period
+from ._times import Time, nanoseconds, period, tail_length
 from ._values import (END, GROUPS_MAX, START, Data, Error, Session, Status, batch_of, bytes_of,
                       name_of, node_of)
 
@@ -223,11 +223,12 @@ class Client:
             from_=start, last=last, count=count, follow=follow, linearizable=linearizable,
             node=node_of(node)), period(since, until)))
 
-    def tail(self, last: int = 10, *, count: int = 0, linearizable: bool = False, node: int = 0,
-             since: Optional[Time] = None, until: Optional[Time] = None) -> Records:
-        """The last records, and then all new ones."""
-        return self.read(END, count, last=last, follow=True, linearizable=linearizable, node=node,
-                         since=since, until=until)
+    def tail(self, last: Optional[int] = None, *, count: int = 0, linearizable: bool = False,
+             node: int = 0, since: Optional[Time] = None,
+             until: Optional[Time] = None) -> Records:
+        """The last records, and then all new ones. `last` is 10, or unlimited with `since`."""
+        return self.read(END, count, last=tail_length(last, since), follow=True,
+                         linearizable=linearizable, node=node, since=since, until=until)
 
     def offset_at(self, when: Time) -> int:
         """The offset of the first record with at least this time, or else the end of the log."""

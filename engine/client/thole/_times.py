@@ -14,7 +14,9 @@ Time = Union[datetime.datetime, datetime.date, datetime.timedelta, int]
 
 _MICROSECOND = datetime.timedelta(microseconds=1)
 _TIME_NS_MAX = 2**63 - 1
-_OTHER_UNITS = range(10**9, 10**16)  # Today's date in seconds, milliseconds or microseconds.
+_PLAUSIBLE_NS_MIN = 10**16  # Less is a duration, or a date in a larger unit.
+_TAIL_RECORDS = 10
+_ALL_RECORDS = 2**64 - 1
 
 
 def nanoseconds(when: Time) -> int:
@@ -30,13 +32,24 @@ def nanoseconds(when: Time) -> int:
     elif not isinstance(when, int):
         raise TypeError("a time is a datetime, a timedelta before now, or nanoseconds as from "
                         f"time.time_ns(), not {type(when).__name__}")
-    elif when in _OTHER_UNITS:
-        raise ValueError(f"{when} nanoseconds lie in 1970: use time.time_ns(), or a datetime")
+    elif when != 0 and when < _PLAUSIBLE_NS_MIN:
+        raise ValueError(f"{when} nanoseconds are no time after April 1970: use time.time_ns(), "
+                         "a datetime or a timedelta")
     else:
         count = when
     return max(1, min(count, _TIME_NS_MAX))
 
 
 def period(since: Optional[Time], until: Optional[Time]) -> _native.Period:
-    return _native.Period(0 if since is None else nanoseconds(since),
-                          0 if until is None else nanoseconds(until))
+    since_ns = 0 if since is None else nanoseconds(since)
+    until_ns = 0 if until is None else nanoseconds(until)
+    if since_ns > until_ns > 0:
+        raise ValueError("`since` is later than `until`")
+    return _native.Period(since_ns, until_ns)
+
+
+def tail_length(last: Optional[int], since: Optional[Time]) -> int:
+    """How many records before the end a tail begins at most."""
+    if last is not None:
+        return last
+    return _TAIL_RECORDS if since is None else _ALL_RECORDS
