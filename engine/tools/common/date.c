@@ -17,6 +17,9 @@
 #define NO_DATE     "is no time: give one such as 10min, yesterday, 14:30 or '2026-12-28 14:30 UTC'"
 #define NO_DAY      "names a day or a time of day that does not exist"
 #define AMBIGUOUS   "may begin with the day or the month: write YEAR-MONTH-DAY"
+#define RANGE       "may be a range: give one time, or put a space before its zone"
+#define NO_ZONE     "has an unknown word after its time of day: write a zone as UTC or as -08:00"
+#define NUMBER      "is a bare number: write seconds since 1970 as @SECONDS"
 #define PAST_LIMIT  "is past the limit: times reach from 1970-01-01 to 2262-04-11"
 
 /* What the text has said so far. */
@@ -37,6 +40,11 @@ struct date {
     int is_summer; /* As tm_isdst. */
     const char *error;
 };
+
+static bool has_day_part(const struct date *date)
+{
+    return date->day >= 0 || date->month >= 0 || date->year >= 0;
+}
 
 static bool skip(struct date *date, char c)
 {
@@ -75,6 +83,11 @@ static bool read_clock(struct date *date)
 
 static bool read_zone(struct date *date)
 {
+    if (date->hour >= 0 && date->day < 0 && *date->at == '-' &&
+        isdigit((unsigned char)date->at[-1])) {
+        date->error = RANGE;
+        return false;
+    }
     int sign = *date->at++ == '-' ? -1 : 1;
     int hours = 0;
     int minutes = 0;
@@ -90,7 +103,7 @@ static bool read_zone(struct date *date)
 /* Three numbers with `mark` between them. */
 static bool read_day(struct date *date, char mark, bool begins_with_year)
 {
-    if (date->day >= 0 || date->month >= 0 || date->year >= 0) {
+    if (has_day_part(date)) {
         return false;
     }
     if (begins_with_year) {
@@ -115,8 +128,12 @@ static bool read_number(struct date *date)
     if (*rest != '\0' && strchr("-/.", *rest) != NULL && isdigit((unsigned char)rest[1])) {
         return read_day(date, *rest, count >= 4);
     }
+    if (count == 8 && !has_day_part(date)) {
+        return read_digits(date, 4, 4, &date->year) && read_digits(date, 2, 2, &date->month) &&
+               read_digits(date, 2, 2, &date->day);
+    }
     if (count > 9) {
-        date->error = PAST_LIMIT ", and seconds since 1970 are written as @SECONDS";
+        date->error = NUMBER;
         return false;
     }
     return count <= 2 ? date->day < 0 && read_digits(date, 1, 2, &date->day)
@@ -148,6 +165,7 @@ static bool read_word(struct date *date)
         "january february march april may june july august september october november december");
     int day = find_word(word, bytes, "yesterday today tomorrow");
     int half = find_word(word, bytes, "am pm");
+    int twelve = find_word(word, bytes, "midnight noon");
     if (month != 0 && date->month < 0) {
         date->month = month;
     } else if (day != 0 && !date->is_relative) {
@@ -155,6 +173,8 @@ static bool read_word(struct date *date)
         date->days = day - 2;
     } else if (half != 0 && date->hour >= 1 && date->hour <= 12) {
         date->hour = date->hour % 12 + (half - 1) * 12;
+    } else if (twelve != 0 && date->hour < 0) {
+        date->hour = (twelve - 1) * 12;
     } else if (find_word(word, bytes, "z utc gmt") != 0) {
         date->has_zone = true;
     } else if (find_word(word, bytes, tzname[0]) != 0 || find_word(word, bytes, tzname[1]) != 0) {
@@ -162,8 +182,9 @@ static bool read_word(struct date *date)
     } else if (find_word(word, bytes, "monday tuesday wednesday thursday friday saturday sunday") !=
                0) {
         date->has_weekday = true;
-    } else {
-        return find_word(word, bytes, "t at st nd rd th") != 0;
+    } else if (find_word(word, bytes, "t at st nd rd th") == 0) {
+        date->error = date->hour >= 0 && half == 0 ? NO_ZONE : NO_DATE;
+        return false;
     }
     return true;
 }
@@ -179,7 +200,7 @@ static bool read_parts(struct date *date)
             return false;
         }
     }
-    if (date->day >= 0 || date->month >= 0 || date->year >= 0 || date->has_weekday) {
+    if (has_day_part(date) || date->has_weekday) {
         return date->day >= 0 && date->month >= 0 && !date->is_relative;
     }
     return date->is_relative || date->hour >= 0;
@@ -249,7 +270,8 @@ static bool parse_distance(const char *text, uint64_t now_ns, uint64_t *time_ns)
 const char *date_parse(const char *text, uint64_t now_ns, uint64_t *time_ns)
 {
     char plain[INPUT_BYTES];
-    if (!ascii_text(text, plain, sizeof plain)) {
+    /* The duration 0 would mean now, but people write it for the beginning. */
+    if (!ascii_text(text, plain, sizeof plain) || strcmp(plain, "0") == 0) {
         return NO_DATE;
     }
     tzset();

@@ -1,8 +1,8 @@
 /* date.h: parses points in time as people write them, and formats them.
  *
  *     relative   10min  -10min  2 hours ago  +5min  now
- *     day        2026-12-28  2026/12/28  28.12.2026  28 Dec 2026  Dec 28  today  yesterday
- *     clock      14:30  14:30:05.25  2:30pm  9am
+ *     day        2026-12-28  2026/12/28  20261228  28.12.2026  28 Dec 2026  Dec 28  today yesterday
+ *     clock      14:30  14:30:05.25  2:30pm  9am  noon  midnight
  *     zone       Z  UTC  +02:00  -0500, or the abbreviation of the local one
  *     seconds    @1798468200.5
  *

@@ -51,6 +51,21 @@ static int check_period(void *arguments, struct fault *fault)
     return 0;
 }
 
+/* Such a period is valid, but people seldom mean it. */
+static void warn_empty_period(const struct record_reader *reader)
+{
+    const struct thole_period *period = &reader->period;
+    char since[DATE_TEXT_BYTES];
+    if (period->since_ns != 0 && period->since_ns == period->until_ns) {
+        fprintf(stderr,
+                "thole: --since and --until are the same time (%s). A day means its 00:00\n",
+                date_format(period->since_ns, since));
+    } else if (!reader->read.follow && period->since_ns > clock_wall_ns()) {
+        fprintf(stderr, "thole: --since (%s) lies in the future\n",
+                date_format(period->since_ns, since));
+    }
+}
+
 static const struct option_row common_options[] = {
     OPTION_CONFIG(struct read_command, reader.path),
     OPTION_GROUP,
@@ -114,6 +129,7 @@ static int print_records(struct read_command *command, void (*choose_range)(stru
     if (record_reader_open(reader, &fault) != 0) {
         return command_fail(&fault);
     }
+    warn_empty_period(reader);
     choose_range(command);
     int code = record_reader_deliver(reader, &fault);
     thole_close(reader->client);
