@@ -11,6 +11,8 @@
 #define READ_TIMEOUT_NS    5000000000u /* Without progress. */
 #define CONFIG_INTERVAL_NS 1000000000u /* Between two reads of the configuration. */
 #define AWAIT_NODE_NS      1000000000u /* To learn of a node that the file lacks. */
+#define STATUS_INTERVAL_NS 200000000u
+#define STATUS_TIMEOUT_MS  1000
 
 static int output_flush(struct fault *fault)
 {
@@ -33,15 +35,31 @@ static bool is_other_cluster(struct record_reader *reader, uint64_t now_ns)
     return config_load(&now, reader->path, &ignored) == 0 && now.cluster != groups_file()->cluster;
 }
 
-/* An idle log has no record that shows the end of the period. So the read also ends when it has all
- * records of a node that it has heard since this machine's clock passed that end. */
-static bool has_outlasted_period(const struct record_reader *reader, uint64_t now_ns)
+/* An idle log has no record that shows the end of the period. So once this machine's clock has
+ * passed that end, the reader asks the cluster from time to time. */
+static bool status_is_due(const struct record_reader *reader, uint64_t now_ns)
 {
     const struct fetch *fetch = thole_reader_fetch(reader->client);
     return reader->read.follow && reader->period.until_ns != 0 && fetch->stream.node != 0 &&
-           fetch->stream.is_at_log_end && fetch->offset >= fetch->view.committed_offset &&
-           clock_wall_ns() - (now_ns - fetch->stream.heard_ns) >
-               reader->period.until_ns + CLOCK_WRONG_NS;
+           fetch->stream.is_at_log_end && now_ns >= reader->status_due_ns &&
+           clock_wall_ns() > reader->period.until_ns + CLOCK_WRONG_NS;
+}
+
+/* Whether the read has every record that the leader has accepted. An uncommitted one has its time
+ * already. The read continues during this call. */
+static bool has_all_accepted(struct record_reader *reader)
+{
+    struct thole_status status;
+    int result = thole_status(reader->client, &status, STATUS_TIMEOUT_MS);
+    reader->status_due_ns = clock_now_ns() + STATUS_INTERVAL_NS;
+    for (uint32_t i = 0; result == 0 && i < status.node_count; i++) {
+        const struct thole_node *node = &status.nodes[i];
+        if (node->id == status.leader) {
+            return !node->degraded && node->commit_index >= node->durable_index &&
+                   thole_reader_fetch(reader->client)->offset >= node->end_offset;
+        }
+    }
+    return false;
 }
 
 /* Run the read until it ends. Returns the code of the fault. */
@@ -66,11 +84,10 @@ static int run(struct record_reader *reader, struct fault *fault)
         if ((work == 0 || ferror(stdout) != 0) && output_flush(fault) != 0) {
             return fault->code;
         }
-        if (work == 0 && has_outlasted_period(reader, now_ns)) {
-            return 0;
-        }
-        if (work == 0) {
+        if (work == 0 && !status_is_due(reader, now_ns)) {
             connect_wait(client, -1);
+        } else if (work == 0 && has_all_accepted(reader) && thole_reading(client) == -EINPROGRESS) {
+            return output_flush(fault);
         }
     }
     if (output_flush(fault) == 0 && thole_reading(client) != 0) {

@@ -16,6 +16,7 @@ struct record_reader {
     struct thole *client;
     struct fetch_view view;  /* Where the log started and ended in record_reader_open(). */
     uint64_t config_read_ns; /* When is_other_cluster() last read the configuration. */
+    uint64_t status_due_ns;  /* When has_all_accepted() may ask again. */
 };
 
 /* Connect, and set reader->view. Returns 0, or non-zero with the fault set and nothing open.
