@@ -74,6 +74,9 @@ class Periods(Timed):
                              list(expected), words)
         self.assert_ran(run("read", "-c", self.made.path, "--since", "1h", "--until", "2h"), 2,
                         "--since", "--until")
+        self.assert_ran(run("read", "-c", self.made.path, "--since", "+1h"), 0, "future")
+        self.assert_ran(run("read", "-c", self.made.path, "--since", "2026-12-28", "--until",
+                            "2026-12-28"), 0, "the same time")
         stream = Stream(self, "tail", "-c", self.made.path, "-f", "--since", at[19])
         stream.wait_lines(1)
         self.log.append(b"new")
@@ -97,6 +100,11 @@ class Periods(Timed):
         self.assertRaises(ValueError, log.read, since=int(time.time()))
         self.assertEqual(offsets(log.read(since=at[3], until=at[6])), [3, 4, 5])
         self.assertEqual(offsets(log.tail(2, until=at[6])), [4, 5])
+        self.assertEqual(offsets(log.tail(since=at[1], until=at[15])), list(range(1, 15)))
+        self.assertEqual(offsets(log.tail(until=at[15])), list(range(5, 15)))
+        self.assertRaises(ValueError, log.read, since=at[6], until=at[3])
+        for seconds in (600, -5):
+            self.assertRaises(ValueError, log.read, since=seconds)
 
     def test_a_read_that_follows_meets_its_period_later(self):
         async def collect(records):
@@ -135,6 +143,30 @@ class Periods(Timed):
         self.assertEqual((result, found), (0, at[2:9]))
 
 
+class Outages(Timed):
+    @harness.part("faults")
+    def test_tail_waits_for_a_record_of_its_period_that_is_committed_late(self):
+        made, _ = self.healthy(count=2, raft="election = 2s-3s\n")
+        leader = made.wait_healthy()["leader"]
+        with thole.Client(made.path) as log:
+            def durable_index():
+                return log.status(0.2).nodes[leader - 1].durable_index
+
+            log.append(b"early")
+            made[3 - leader].pause()
+            late = log.submit(b"late")
+            log.poll(0.1)
+            commit_index = log.status().nodes[leader - 1].commit_index
+            made.wait(lambda: durable_index() > commit_index, "the leader has the record")
+            stream = Stream(self, "tail", "-c", made.path, "-f", "--node", str(leader),
+                            "--until", "now")
+            self.assertRaises(subprocess.TimeoutExpired, stream.process.wait, 3)
+            made[3 - leader].resume()
+            late.result()
+        self.assertEqual(stream.end()[0], 0)
+        self.assertEqual(stream.lines, [b"early", b"late"])
+
+
 class Backups(Timed):
     def copy(self, made, new_id):
         """The format of its backup, the level of a cluster restored from that, and this one."""
@@ -165,6 +197,17 @@ class Backups(Timed):
         self.assertEqual(self.read(made, "--since", "1h"), [(2, b"new"), (3, b"new")])
         self.assertEqual(self.read(made, "--until", "1h"), [(0, b"old"), (1, b"old")])
         self.assertFalse(self.warns(made, b"retention_age"))
+
+    def test_a_restore_warns_about_records_that_are_older_than_the_age(self):
+        made, _ = self.healthy(count=1, raft=HASTY)
+        self.append(made, b"record\n")
+        backup = os.path.join(made.folder, "backup")
+        self.assert_ran(run("backup", "-c", made.path, "--output", backup), 0)
+        time.sleep(1)
+        for age, warns in [("1s", True), ("1d", False)]:
+            new = renamed(self.cluster(1, storage=f"retention_age = {age}\n"), new="b1")
+            done = run("restore", "-c", new.path, backup)
+            self.assertEqual((done.returncode, b"retention_age" in done.stderr), (0, warns))
 
 
 class Clocks(Timed):
