@@ -184,8 +184,11 @@ int command_run(const struct command *command, int argc, char **argv)
             *words_of(&parser, &parser.list.entries[i]) = split_rest(&argc, argv);
         }
     }
-    const struct argp argp = {
-        .options = flags, .parser = parse_key, .args_doc = command->usage, .doc = command->help};
+    /* glibc leaks memory when it prints the help of an empty table. */
+    const struct argp argp = {.options = count > 0 ? flags : NULL,
+                              .parser = parse_key,
+                              .args_doc = command->usage,
+                              .doc = command->help};
     argp_err_exit_status = FAULT_USAGE;
     return argp_parse(&argp, argc, argv, 0, NULL, &parser) == 0 ? command->run(command->arguments)
                                                                 : FAULT_USAGE;
