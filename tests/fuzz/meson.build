@@ -3,48 +3,19 @@
 #   replay_NAME  runs the saved corpus and seeded mutations of it; a test, with the build's sanitizers
 #   fuzz_NAME    libFuzzer's, with clang and sanitizers: tests/fuzz/fuzz.sh run NAME
 #
-# To add one, add a line to fuzz_targets: 'name': [sources, dependencies], or to fuzz_with_state below,
+# To add one, add a line to fuzz_targets: 'name': further sources, or to fuzz_with_state below,
 # and one to the list of replays. Write fuzz_NAME.c, and put a first input into corpus/NAME.
 fuzz_targets = {
-  'backup': [
-    files(
-      '../../engine/base/crc.c', '../../engine/base/fault.c', '../../engine/tools/backup/backup_file.c',
-    ),
-    [isal],
-  ],
-  'config': [
-    files(
-      '../../engine/base/crc.c', '../../engine/base/fault.c', '../../engine/base/text/ascii.c',
-      '../../engine/base/text/units.c', '../../engine/config/config.c', '../../engine/config/keys.c',
-      '../../engine/config/host_names.c', '../../engine/config/log_size.c', '../../engine/config/text.c',
-      '../../net/spec.c', '../../storage/disk.c',
-      '../../storage/layout/segment.c', '../../storage/layout/superblock.c',
-    ),
-    [isal],
-  ],
-  'wire': [
-    files(
-      '../../engine/base/text/ascii.c', '../../engine/base/crc.c', '../../engine/base/entry.c',
-      '../../engine/wire/wire.c', '../../engine/wire/client_frames.c', '../../engine/wire/fixed_parts.c',
-      '../../engine/wire/admin_frames.c', '../../engine/wire/flow_frames.c', '../../engine/wire/member_frames.c',
-      '../../engine/wire/items.c', '../../engine/wire/roles.c', '../../engine/wire/sessions.c',
-      '../support/frames.c',
-    ),
-    [isal],
-  ],
+  'backup': files('../../engine/tools/backup/backup_file.c'),
+  'config': [],
+  'wire': files('../support/frames.c'),
+  'keyholder': files('../support/frames.c', '../support/seal_world.c'),
+  'seal': files('../support/frames.c', '../support/seal_world.c'),
 }
-
-foreach name : ['keyholder', 'seal']
-  fuzz_targets += {name: [
-    fuzz_targets['wire'][0] + seal_sources
-      + files('../../engine/base/fault.c', '../../engine/base/mem.c', '../support/seal_world.c'),
-    [isal],
-  ]}
-endforeach
 
 sanitize = ['-fsanitize=address,undefined', '-fno-sanitize-recover=undefined']
 libfuzzer = ['-fsanitize=fuzzer'] + sanitize
-fuzz_common = files('../../engine/base/assert.c', '../../engine/base/prng.c')
+common_fuzz_sources = base_sources + storage_sources + client_core_sources + net_pure_sources
 
 has_libfuzzer = cc.get_id() == 'clang' and cc.links(
   '#include <stddef.h>\n#include <stdint.h>\nint LLVMFuzzerTestOneInput(const uint8_t *d, size_t n);\nint LLVMFuzzerTestOneInput(const uint8_t *d, size_t n) { (void)d; (void)n; return 0; }',
@@ -77,16 +48,19 @@ foreach name, parts : {
 endforeach
 
 fuzzers = []
-foreach name, parts : fuzz_targets
-  fuzz_sources = ['fuzz_' + name + '.c'] + parts[0] + fuzz_common
-  if has_libfuzzer
+if has_libfuzzer
+  common_fuzz_lib = static_library(
+    'fuzz_common', common_fuzz_sources,
+    include_directories: root, dependencies: isal, c_args: libfuzzer, build_by_default: false,
+  )
+  foreach name, sources : fuzz_targets
     fuzzers += executable(
-      'fuzz_' + name, fuzz_sources,
-      include_directories: root, dependencies: parts[1],
+      'fuzz_' + name, 'fuzz_' + name + '.c', sources,
+      include_directories: root, link_with: common_fuzz_lib, dependencies: isal,
       c_args: libfuzzer, link_args: libfuzzer, build_by_default: false,
     )
-  endif
-endforeach
+  endforeach
+endif
 
 # Targets with a state that is too large to build again for each input (checkpoint.h). They link the whole engine.
 fuzz_with_state = {
@@ -99,8 +73,7 @@ fuzz_with_state = {
     'fuzz_recover.c', 'program.c', '../support/disk_model.c', '../support/frames.c', '../support/walk_check.c',
   ),
 }
-engine_fuzz_sources = base_sources + raft_sources + storage_sources + client_core_sources + engine_sources
-engine_fuzz_sources += net_pure_sources + thole_sources
+engine_fuzz_sources = common_fuzz_sources + raft_sources + engine_sources + thole_sources
 engine_fuzz_needs = [isal]
 if has_libfuzzer
   # Without trace-cmp: the targets repair checksums as they run, and its calls cost a third of the speed.
