@@ -69,7 +69,7 @@ PARTS = {
         {GCC: ["unit"], CLANG: ["unit", "compilers"]}),
     "analyzer": Part(11, "clang's static analyzer in its deep mode", {CLANG: ["analyzer"]}),
     "sim": Part(10, "5,000 seeds of the simulator, every corruption, and crash histories"),
-    "modes": Part(9, "thousands of seeds with changes of members, mistakes and snapshots"),
+    "modes": Part(13, "12,000 seeds with changes of members, mistakes, damage, keys and ages"),
     "mutants": Part(10, "planted bugs that the simulator and the power cuts must find"),
     "packages": Part(6, "the Debian packages in a clean Debian; needs root"),
     "vm": Part(12, "clusters in QEMU guests with emulated cards and disks, which lose power"),
