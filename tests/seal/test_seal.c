@@ -6,6 +6,7 @@
 #include "tests/support/seal_world.h"
 
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -564,6 +565,10 @@ static bool is_not_dumped(const void *address)
 static void keys_and_sessions_are_left_out_of_core_dumps(void **state)
 {
     (void)state;
+    if (madvise(NULL, 0, -1) == 0) {
+        print_message("an emulator ignores madvise()\n");
+        skip();
+    }
     assert_true(is_not_dumped(&to_seal(node->layer)->keys));
     assert_true(is_not_dumped(to_seal(node->layer)->links));
     assert_false(is_not_dumped(&world));
