@@ -79,11 +79,12 @@ class Hostile(Case):
                 "--kinds", kinds, "--seed", str(harness.SEED), "--listen", "0.2", *more]
 
     def resident(self, made):
-        """KiB of memory of each node."""
+        """KiB of memory of each node, without code, which the kernel maps at its first use."""
         found = []
         for node in made.nodes:
             with open(f"/proc/{node.process.pid}/status", encoding="ascii") as file:
-                found.append(int(re.search(r"VmRSS:\s+(\d+) kB", file.read()).group(1)))
+                sizes = dict(re.findall(r"(Rss\w+):\s+(\d+) kB", file.read()))
+            found.append(int(sizes["RssAnon"]) + int(sizes["RssShmem"]))
         return found
 
     def counted(self, node):
