@@ -56,7 +56,8 @@ static const struct {
                               ", or 0 to trim nothing; `retention_age` takes an age",
                               offsetof(struct config, retention_bytes), 1, UINT64_MAX, true},
     [CONFIG_KEY_RETENTION_AGE] = {"retention_age", CONFIG_SECTION_STORAGE, VALUE_DURATION,
-                                  "0, or a duration from 1s to 36500d, e.g. 30min, 12h or 180d",
+                                  "0, or a duration from 1s to 36500d, e.g. 30min, 12h or 180d "
+                                  "(`m` could mean minutes or months)",
                                   offsetof(struct config, retention_age_ns), RETENTION_AGE_NS_MIN,
                                   RETENTION_AGE_NS_MAX, true},
     [CONFIG_KEY_DURABILITY] = {"durability", CONFIG_SECTION_STORAGE, VALUE_DURABILITY,

@@ -257,7 +257,8 @@ static struct seal *allocate(const struct seal_config *config)
     seal->slot_count = slots;
     /* A child of fork() that went on in a session would repeat the nonces of its parent.
      * qemu-user reports success for advice that it ignores, and so also for an invalid one. */
-    bool is_wiped = madvise(state->base, state->bytes, -1) != 0 &&
+    const int invalid_advice = -1;
+    bool is_wiped = madvise(state->base, state->bytes, invalid_advice) != 0 &&
                     madvise(state->base, state->bytes, MADV_WIPEONFORK) == 0;
     seal->process = is_wiped ? 0 : getpid();
     return seal;

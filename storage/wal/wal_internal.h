@@ -59,9 +59,9 @@ struct checkpoint_job {
     enum checkpoint_work work;
     uint32_t write_count; /* Queued or in flight. */
     uint32_t next_page;
-    uint32_t request_count;
-    uint32_t refresh_page; /* The next one that is written again without a change. */
-    uint16_t next_area;    /* The one without the newest checkpoint. */
+    uint32_t request_count; /* Checkpoints since the start. */
+    uint32_t refresh_page;  /* The next one that is written again without a change. */
+    uint16_t next_area;     /* The one without the newest checkpoint. */
     struct checkpoint_header header;
     uint8_t *header_page;
     uint8_t *bytes; /* CHECKPOINT_BYTES_MAX, just behind that page. */

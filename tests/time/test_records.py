@@ -217,6 +217,13 @@ class Clocks(Timed):
         with thole.Client(made.path) as log:
             made.wait(lambda: log.offset_at(0) > 0, "the first segment expires")
 
+    def test_append_and_check_name_the_age_of_a_full_log(self):
+        made, _ = self.healthy(count=1, raft=HASTY, size="8MiB", storage="retention_age = 1d\n")
+        done = harness.thole("append", "-c", made.path, input=("x" * 50000 + "\n") * 200)
+        self.assert_exit(done, 1, "full", "wait until records reach `retention_age`")
+        self.assertIn(b"refused until records reach `retention_age`",
+                      run("check", "-c", made.path).stdout)
+
     def test_check_warns_about_a_wrong_clock_and_about_times_that_stand_still(self):
         made = self.cluster(raft=HASTY)
         made.format()

@@ -33,7 +33,7 @@ def nanoseconds(when: Time) -> int:
         raise TypeError("a time is a datetime, a timedelta before now, or nanoseconds as from "
                         f"time.time_ns(), not {type(when).__name__}")
     elif when != 0 and when < _PLAUSIBLE_NS_MIN:
-        raise ValueError(f"{when} nanoseconds are no time after April 1970: use time.time_ns(), "
+        raise ValueError(f"{when} is too small for nanoseconds since 1970: use time.time_ns(), "
                          "a datetime or a timedelta")
     else:
         count = when

@@ -10,7 +10,8 @@
 #include "engine/replica/space/space_internal.h"
 
 /* While a segment waits to expire, a change of leader sets the retention clock back by at most this
- * part of the age, and at most by this time. A full log has room only for the first limit. */
+ * part of the age, and at most by this time. The time does not apply to a full log, whose
+ * reserve has room for only a few no-ops. */
 #define UNSTORED_SHARE  8u
 #define UNSTORED_NS_MAX 3600000000000ull
 

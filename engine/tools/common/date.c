@@ -165,7 +165,7 @@ static bool read_word(struct date *date)
         "january february march april may june july august september october november december");
     int day = find_word(word, bytes, "yesterday today tomorrow");
     int half = find_word(word, bytes, "am pm");
-    int twelve = find_word(word, bytes, "midnight noon");
+    int named_hour = find_word(word, bytes, "midnight noon");
     if (month != 0 && date->month < 0) {
         date->month = month;
     } else if (day != 0 && !date->is_relative) {
@@ -173,8 +173,8 @@ static bool read_word(struct date *date)
         date->days = day - 2;
     } else if (half != 0 && date->hour >= 1 && date->hour <= 12) {
         date->hour = date->hour % 12 + (half - 1) * 12;
-    } else if (twelve != 0 && date->hour < 0) {
-        date->hour = (twelve - 1) * 12;
+    } else if (named_hour != 0 && date->hour < 0) {
+        date->hour = (named_hour - 1) * 12;
     } else if (find_word(word, bytes, "z utc gmt") != 0) {
         date->has_zone = true;
     } else if (find_word(word, bytes, tzname[0]) != 0 || find_word(word, bytes, tzname[1]) != 0) {
