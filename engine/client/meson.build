@@ -36,6 +36,7 @@ thole_soversion = '0'
 thole_sources = files(
   'thole.c', 'thole_append.c', 'thole_fetch.c', 'thole_hosts.c', 'thole_keys.c', 'thole_lock.c',
   'thole_open.c', 'thole_position.c', 'thole_read.c', 'thole_session.c', 'thole_status.c',
+  'thole_wait.c',
 )
 thole_objects = static_library(
   'thole_objects', thole_sources, 'thole_version.c',

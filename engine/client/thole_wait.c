@@ -1,0 +1,139 @@
+/* thole_wait.c: the public library waits for frames and timers.
+ *
+ * Every function of thole.h that waits does so in thole_run(). Must not know what a step does.
+ */
+#define _GNU_SOURCE /* ppoll() */
+#include "engine/client/thole_internal.h"
+
+#include "engine/base/clock.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <poll.h>
+
+#define NS_PER_S 1000000000u
+
+/* The timeout for poll(2): rounded up, so that it does not end too early; -1: none. */
+static int wait_ms(uint64_t now_ns, uint64_t until_ns)
+{
+    if (until_ns == UINT64_MAX) {
+        return -1;
+    }
+    uint64_t left_ns = until_ns > now_ns ? until_ns - now_ns : 0;
+    uint64_t left_ms = left_ns / THOLE_NS_PER_MS + (left_ns % THOLE_NS_PER_MS != 0);
+    return left_ms > INT_MAX ? INT_MAX : (int)left_ms;
+}
+
+int thole_wait(struct thole *client, const struct pollfd *others, uint32_t count, uint64_t until_ns)
+{
+    ASSERT(count <= THOLE_WAIT_OTHERS_MAX);
+    struct pollfd wanted[1 + THOLE_WAIT_OTHERS_MAX] = {
+        {.fd = nic_wait_fd(client->nic), .events = POLLIN}};
+    uint64_t due_ns = thole_deadline_ns(client);
+    uint64_t now_ns = clock_now_ns();
+    until_ns = due_ns < until_ns ? due_ns : until_ns;
+    if (wanted[0].fd < 0 || until_ns <= now_ns) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        wanted[1 + i] = others[i];
+    }
+    uint64_t left_ns = until_ns - now_ns;
+    struct timespec left = {.tv_sec = (time_t)(left_ns / NS_PER_S),
+                            .tv_nsec = (long)(left_ns % NS_PER_S)};
+    if (ppoll(wanted, 1 + count, until_ns == UINT64_MAX ? NULL : &left, NULL) < 0) {
+        return thole_fail(client, -EINTR, "a signal ended the wait");
+    }
+    return 0;
+}
+
+int thole_run(struct thole *client, thole_finished finished, int timeout_ms)
+{
+    ASSERT(!client->in_callback);
+    uint64_t events_before = client->event_count;
+    uint64_t now_ns = clock_now_ns();
+    uint64_t end_ns = timeout_ms < 0 ? UINT64_MAX : now_ns + (uint64_t)timeout_ms * THOLE_NS_PER_MS;
+    for (;;) {
+        uint32_t work = thole_step(client, now_ns);
+        if (finished(client, events_before)) {
+            return 0;
+        }
+        if (now_ns >= end_ns) {
+            return -ETIMEDOUT;
+        }
+        if (work == 0 && !thole_look_up_hosts(client) && thole_wait(client, NULL, 0, end_ns) != 0) {
+            return -EINTR;
+        }
+        now_ns = clock_now_ns();
+    }
+}
+
+int thole_run_waiting(struct thole *client, thole_finished finished, int timeout_ms)
+{
+    if (timeout_ms <= 0) {
+        return thole_run(client, finished, timeout_ms);
+    }
+    struct wait_limit limit;
+    wait_limit_begin(&limit, (uint64_t)timeout_ms * THOLE_NS_PER_MS, clock_now_ns());
+    int result = 0;
+    do {
+        uint64_t until_ns = wait_limit_deadline_ns(&limit, 0);
+        result = thole_run(client, finished, wait_ms(limit.polled_ns, until_ns));
+        wait_limit_poll(&limit, clock_now_ns());
+    } while (result == -ETIMEDOUT && !wait_limit_is_over(&limit, 0));
+    return result;
+}
+
+static bool poll_finished(const struct thole *client, uint64_t events_before)
+{
+    bool idle = writer_pending(client->writer) == 0 && !thole_reader_is_active(client) &&
+                !lock_is_active(&client->lock);
+    return client->event_count > events_before || client->done_head < client->done_tail || idle;
+}
+
+int thole_poll(struct thole *client, int timeout_ms)
+{
+    if (client->in_callback) {
+        return thole_fail(client, -EBUSY, "a callback must not call thole_poll()");
+    }
+    uint64_t events_before = client->event_count;
+    int result = thole_run(client, poll_finished, timeout_ms);
+    uint64_t events = client->event_count - events_before;
+    uint64_t waiting = client->done_tail - client->done_head;
+    if (events == 0 && waiting == 0) {
+        return result == -EINTR ? -EINTR : 0;
+    }
+    uint64_t sum = events > waiting ? events : waiting;
+    return sum > INT_MAX ? INT_MAX : (int)sum;
+}
+
+static bool flush_finished(const struct thole *client, uint64_t events_before)
+{
+    (void)events_before;
+    return writer_pending(client->writer) == 0;
+}
+
+int thole_flush(struct thole *client)
+{
+    if (client->in_callback) {
+        return thole_fail(client, -EBUSY, "a callback must not call thole_flush()");
+    }
+    return thole_run(client, flush_finished, -1);
+}
+
+int thole_fd(const struct thole *client)
+{
+    return nic_wait_fd(client->nic);
+}
+
+int thole_timeout_ms(const struct thole *client)
+{
+    return wait_ms(clock_now_ns(), thole_deadline_ns(client));
+}
+
+int thole_fetch_timeout_ms(const struct thole *client)
+{
+    uint64_t due_ns = thole_deadline_ns(client);
+    uint64_t fetch_ns = client->reader.paused_due_ns;
+    return wait_ms(clock_now_ns(), fetch_ns < due_ns ? fetch_ns : due_ns);
+}
