@@ -88,7 +88,10 @@ enum thole_reason {
     /* The session does not exist any more: an operator ended it, the nodes serve another log, or a
      * new session replaced it. That happens to one without a name after the leader has not heard
      * from its client for 10 s, and to a named one only at feature level 1. thole_error_text() says
-     * if it is another log. */
+     * if it is another log.
+     *
+     * If `detail` is THOLE_FORGOTTEN, only the outcome of this record has expired, and the client
+     * continues. See thole_set_first(). */
     THOLE_EXPIRED,
 
     /* If `detail` is 0, the log of some node is full. The outcome is THOLE_UNKNOWN if another copy
@@ -107,11 +110,15 @@ enum thole_reason {
     THOLE_DENIED,
 };
 
+/* A `detail` of THOLE_EXPIRED. It is no reason of its own, because the bindings of earlier versions
+ * fail on a reason that they do not know. */
+#define THOLE_FORGOTTEN 1u
+
 struct thole_completion {
     uint64_t tag;      /* The tag of the append. */
     uint64_t sequence; /* The record's number in the session, from 1; 0: it got none. */
     uint64_t offset;   /* If committed: the record's offset, or THOLE_NO_OFFSET. */
-    uint64_t detail;   /* See THOLE_CONDITION, THOLE_FULL and THOLE_GAP. */
+    uint64_t detail;   /* See THOLE_CONDITION, THOLE_EXPIRED, THOLE_FULL and THOLE_GAP. */
     enum thole_outcome outcome;
     enum thole_reason reason;
 };
@@ -281,6 +288,11 @@ void thole_session(const struct thole *client, struct thole_session *session);
  * expects. Use it to repeat records whose outcome is unknown: those that are in the log are not
  * appended again, and get their old offsets. Call it before thole_connect() and the first append,
  * also after thole_reopen().
+ *
+ * The cluster compares only the numbers, so repeat each record with its data and its condition. A
+ * session keeps the outcomes of its 12 newest runs of adjacent records. An older record without a
+ * condition is committed with THOLE_NO_OFFSET. One with a condition may have been refused, so it
+ * ends with THOLE_UNKNOWN, THOLE_EXPIRED and the detail THOLE_FORGOTTEN.
  *
  * Returns 0, or -EBUSY if it is too late.
  */

@@ -230,7 +230,7 @@ enum wire_status {
     /* Refused: the session has expired or never existed. It is unknown whether older records were
      * appended. */
     WIRE_NO_SESSION,
-    WIRE_FORGOTTEN, /* Appended before, at an offset that is no longer remembered. */
+    WIRE_FORGOTTEN, /* Appended or refused before. The session no longer knows which. */
     WIRE_STATUS_COUNT
 };
 

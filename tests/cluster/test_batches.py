@@ -77,6 +77,33 @@ class Batches(Records):
         with thole.Client(made.path) as log:
             self.assertEqual([record.data for record in log.read()], order + [b"x", b"y", b"z"])
 
+    def test_a_repeated_condition_whose_outcome_is_forgotten_is_unknown(self):
+        made, _ = self.healthy(count=1)
+
+        def work():
+            with thole.Client(made.path, session="orders") as log:
+                log.set_first(1)
+                appends = [log.submit_batch([b"a", b"b"], expect=0),
+                           log.submit_batch([b"c", b"d"], expect=99),
+                           log.submit(b"e", expect=99)]
+                for _ in range(7):  # Two runs each.
+                    appends += [log.submit(b"plain"), log.submit(b"late", expect=0)]
+                log.flush()
+                self.assertLessEqual({one.detail for one in appends if one.outcome == "unknown"},
+                                     {thole.FORGOTTEN})
+                return [(append.outcome, append.reason) for append in appends]
+
+        committed, refused = ("committed", "none"), ("refused", "condition")
+        unknown = ("unknown", "expired")
+        self.assertEqual(work(), [committed, refused, refused] + [committed, refused] * 7)
+        self.assertEqual(work(), [unknown] * 3 + [committed, unknown] + [committed, refused] * 6)
+        # The command searches the log for the outcome.
+        first = ("--session", "orders", "--first")
+        found = self.atomic(made, [b"a", b"b"], *first, "1", "--expect", "0")
+        self.assertEqual((found.returncode, offsets(found.stdout)), (0, [0, 1]))
+        self.assert_ran(self.atomic(made, [b"c", b"d"], *first, "3", "--expect", "99"), 1)
+        self.assertEqual(len(self.read(made)), 9)
+
     def test_python_refuses_wrong_arguments_before_it_sends_anything(self):
         with thole.Client(self.cluster(count=1).path) as log:
             for records, expect, code, word in [

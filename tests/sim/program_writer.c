@@ -319,6 +319,9 @@ static const char *outcome_fault(struct sim *sim,
     switch (outcome->result) {
     case WRITER_COMMITTED:
         sim->totals->covers.outcomes_repeated += is_repeat;
+        if (record->conditional && known->outcome == SIM_REFUSED_RECORD) {
+            return "was refused";
+        }
         return committed_fault(writing, known, is_own, outcome);
     case WRITER_REJECTED:
         sim->totals->covers.refusals_final += outcome->status == WIRE_FULL && record->has_admission;
@@ -327,6 +330,10 @@ static const char *outcome_fault(struct sim *sim,
         return "was sent";
     case WRITER_UNKNOWN:
         break;
+    }
+    if (outcome->status == WIRE_FORGOTTEN) {
+        bool is_old = !is_own && known->outcome != SIM_UNDECIDED;
+        return is_old && record->conditional ? NULL : "does not repeat a number with a condition";
     }
     return writer_is_stopped(writing->writer) ? NULL : "is given up by a writer that continues";
 }
@@ -368,7 +375,7 @@ static void outcome_check(void *context, const struct writer_outcome *outcome)
         one.first_sequence += one.first_sequence != 0;
         one.first_offset++;
     }
-    if (outcome->result == WRITER_COMMITTED) {
+    if (outcome->result == WRITER_COMMITTED || outcome->status == WIRE_FORGOTTEN) {
         program->next_sequence = one.first_sequence;
         writing->goal = writing->reported > writing->goal ? SIM_NEVER : writing->goal;
     }

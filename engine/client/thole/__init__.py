@@ -30,8 +30,8 @@ from ._native import STRUCTURES
 from ._reads import DATA_HELD_MAX, RECORDS_HELD_MAX, Records
 from ._requests import SESSION_WAIT_S
 from ._times import Time
-from ._values import (END, GROUPS_MAX, NO_OFFSET, OUTCOMES, REASONS, ROLES, START, Error, Node,
-                      NotCommitted, Record, Refused, Session, Status, TooManyNames, Unknown)
+from ._values import (END, FORGOTTEN, GROUPS_MAX, NO_OFFSET, OUTCOMES, REASONS, ROLES, START, Error,
+                      Node, NotCommitted, Record, Refused, Session, Status, TooManyNames, Unknown)
 
 if TYPE_CHECKING:
     from ._async_client import AsyncClient, AsyncLock
@@ -45,9 +45,9 @@ else:
         return getattr(_async_client, name)
 
 __all__ = [
-    "Append", "AsyncClient", "AsyncLock", "AsyncRecords", "Client", "END", "Error", "GROUPS_MAX",
-    "Lock", "NO_OFFSET", "Node", "NotCommitted", "OUTCOMES", "REASONS", "ROLES", "Record",
-    "Records", "Refused", "START", "Session", "Status", "Time", "TooManyNames", "Unknown",
+    "Append", "AsyncClient", "AsyncLock", "AsyncRecords", "Client", "END", "Error", "FORGOTTEN",
+    "GROUPS_MAX", "Lock", "NO_OFFSET", "Node", "NotCommitted", "OUTCOMES", "REASONS", "ROLES",
+    "Record", "Records", "Refused", "START", "Session", "Status", "Time", "TooManyNames", "Unknown",
     "group_of_key", "version",
     # Details of the implementation that programs of earlier versions could import.
     "COMPLETIONS_AT_ONCE", "DATA_HELD_MAX", "RECORDS_HELD_MAX", "SESSION_WAIT_S", "STRUCTURES",

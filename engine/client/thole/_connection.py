@@ -21,8 +21,8 @@ from typing import Any, Dict, List, NamedTuple, Optional, Set, Type, Union
 
 from . import _native
 from ._native import library
-from ._values import (ANY_OFFSET, GROUPS_MAX, NO_OFFSET, OUTCOMES, REASONS, Error, NotCommitted,
-                      Refused, Session, TooManyNames, Unknown, name_of)
+from ._values import (ANY_OFFSET, FORGOTTEN, GROUPS_MAX, NO_OFFSET, OUTCOMES, REASONS, Error,
+                      NotCommitted, Refused, Session, TooManyNames, Unknown, name_of)
 
 COMPLETIONS_AT_ONCE = 256
 # The longest wait in a C function. A signal that arrives just before the function waits does not
@@ -255,7 +255,7 @@ class Connection:
                 if outcome != 0:
                     append.reason = REASONS[reason]
                     append.detail = detail
-                    append._remedy = self._remedy()
+                    append._remedy = self._remedy(append)
                 elif offset != NO_OFFSET:
                     append.offset = offset
                 append.outcome = OUTCOMES[outcome]  # Last, because done() then returns true.
@@ -263,7 +263,9 @@ class Connection:
             self.call_held(library.thole_release, end)
             settled += count
 
-    def _remedy(self) -> str:
+    def _remedy(self, append: Append) -> str:
+        if (append.reason, append.detail) == ("expired", FORGOTTEN):
+            return "the session has forgotten whether the condition held, read the expected offset"
         needs_reopen = not self.uses_lock and self.session().stopped != "none"
         return "the session has stopped, continue with reopen()" if needs_reopen else ""
 

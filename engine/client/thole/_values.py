@@ -9,6 +9,7 @@ NO_OFFSET = 2**64 - 1
 START = 2**64 - 1
 END = 2**64 - 2
 ANY_OFFSET = 2**64 - 1
+FORGOTTEN = 1
 NODE_ID_MAX = 63
 OUTCOMES = ("committed", "refused", "unknown")
 REASONS = ("none", "timed_out", "condition", "fenced", "expired", "full", "gap", "unsupported",
@@ -144,4 +145,6 @@ class TooManyNames(Refused):
 
 
 class Unknown(NotCommitted):
-    """There was no answer in time. The record is in the log once or not at all."""
+    """The record is in the log once or not at all. There was no answer in time or, with the reason
+    `expired` and the detail FORGOTTEN, the session no longer knows whether the condition of a
+    repeated record held."""

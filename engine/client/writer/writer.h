@@ -52,13 +52,13 @@ enum writer_result {
 
 /* The outcome of consecutive records.
  *
- * WRITER_COMMITTED with WIRE_FORGOTTEN occurs only for numbers that an earlier writer used
- * (writer_set_first()). The cluster has decided on them, but no longer knows their offsets. If they
- * had a condition, it may have failed.
+ * WIRE_FORGOTTEN occurs only for numbers that an earlier writer used (writer_set_first()). The
+ * cluster has decided on them, but no longer knows how. A record with a condition is then
+ * WRITER_UNKNOWN, and one without is WRITER_COMMITTED without an offset. The writer continues.
  *
- * For a named session, writer_reopen() resolves WRITER_UNKNOWN, unless another writer has opened
- * the session or it has expired. Records below the number that the session then expects are in the
- * log, or their condition failed. The others are not in the log and never will be.
+ * For a named session, writer_reopen() resolves any other WRITER_UNKNOWN, unless another writer has
+ * opened the session or it has expired. Records below the number that the session then expects are
+ * in the log, or their condition failed. The others are not in the log and never will be.
  */
 struct writer_outcome {
     uint64_t first_number;   /* Counts the accepted records of this writer, from 0. */

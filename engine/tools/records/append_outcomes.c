@@ -54,7 +54,8 @@ static void print_offset(struct append *append, uint64_t offset)
 
 static bool lacks_offset(const struct thole_completion *outcome)
 {
-    return outcome->outcome == THOLE_COMMITTED && outcome->offset == THOLE_NO_OFFSET;
+    return (outcome->reason == THOLE_EXPIRED && outcome->detail == THOLE_FORGOTTEN) ||
+           (outcome->outcome == THOLE_COMMITTED && outcome->offset == THOLE_NO_OFFSET);
 }
 
 static void settle_line(struct append *append, const struct thole_completion *outcome)
