@@ -22,6 +22,7 @@ static const struct input_rule result_rules[] = {
     {"config.size_bytes", INPUT_AMOUNT, true},
     {"config.load", INPUT_STRING, true},
     {"config.outstanding", INPUT_AMOUNT, true},
+    {"config.writers", INPUT_AMOUNT, false},
     {"config.rate_per_s", INPUT_AMOUNT, false},
     {"config.target", INPUT_STRING, false},
     {"config.slow_disk", INPUT_OBJECT, false},

@@ -23,6 +23,7 @@ static const struct {
     [TRAIT_SLOW_DISKS] = {"the set of slowed disks"},
     [TRAIT_POSIX_DISKS] = {"the set of disks without io_uring"},
     [TRAIT_LOOP] = {"the load"},
+    [TRAIT_WRITERS] = {"the number of separate writers"},
     [TRAIT_SIZE] = {"the record size"},
     [TRAIT_NODES] = {"the number of nodes"},
     [TRAIT_GROUPS] = {"the number of groups and generators"},
@@ -177,6 +178,9 @@ static void compose(json_t **texts, const json_t *result)
     texts[TRAIT_SLOW_DISKS] = slow_disks_text(result);
     texts[TRAIT_POSIX_DISKS] = disks_text(input_at(result, "config.posix_disks"), "posix disk");
     texts[TRAIT_LOOP] = loop_text(result);
+    double writer_count = number_at(result, "config.writers");
+    texts[TRAIT_WRITERS] =
+        writer_count > 1 ? json_sprintf("%.0f writers", writer_count) : json_string("");
     texts[TRAIT_SIZE] = size_text(result);
     texts[TRAIT_NODES] = json_sprintf("%.0f node%s", node_count, node_count == 1 ? "" : "s");
     texts[TRAIT_GROUPS] = groups_text(result);

@@ -22,6 +22,7 @@ enum trait {
     TRAIT_POSIX_DISKS,
     /* The load. */
     TRAIT_LOOP,
+    TRAIT_WRITERS,
     TRAIT_SIZE,
     TRAIT_NODES,
     TRAIT_GROUPS,

@@ -24,6 +24,7 @@
 #include "bench/floor/floor_disk.h"
 #include "bench/floor/floor_frame.h"
 #include "bench/load/load.h"
+#include "bench/load/port_set.h"
 #include "engine/base/fault.h"
 #include "engine/base/histogram.h"
 #include "engine/base/mem.h"
@@ -109,9 +110,12 @@ void floor_init(struct floor *floor, struct mem *mem, const struct floor_config 
 /* The task that polls a node. */
 struct poll_loop_task floor_task(struct floor_node *node);
 
-/* The client's side: it sends the records of a load, and questions, one at a time. */
+/* The client's side: it sends the records of a load, and questions, one at a time. The records
+ * leave from all ports in turn, in requests no larger than those of the run's writers. */
 struct floor_client {
-    struct floor_link link;
+    const struct port_set *ports;
+    uint32_t next_port;
+    uint64_t cluster;
     struct nic_address leader;
     struct load *load;
     uint32_t record_bytes;  /* Payload of one record. */

@@ -1,5 +1,6 @@
 /* floor_client.c: the client's side of the commit floor. */
 #include "bench/floor/floor.h"
+#include "bench/load/turns.h"
 #include "engine/base/clock.h"
 #include "engine/base/entry.h"
 #include "engine/wire/wire.h"
@@ -21,14 +22,21 @@ uint32_t floor_frames_max(uint32_t outstanding_max, uint32_t record_bytes)
     return floor_outstanding_max(outstanding_max, record_bytes) * frames_of_record(record_bytes);
 }
 
+static struct floor_link link_of(const struct floor_client *client, uint32_t port)
+{
+    return (struct floor_link){nic_device(client->ports->nics[port]), client->cluster};
+}
+
 void floor_client_send(void *context, uint64_t first_sequence, uint32_t count, uint64_t now_ns)
 {
     (void)now_ns;
     struct floor_client *client = context;
     uint32_t record_bytes = record_body_bytes(client->record_bytes);
-    uint32_t room = client->link.nic->frame_bytes_max - wire_head_bytes(WIRE_REQUEST);
+    uint32_t room = link_of(client, 0).nic->frame_bytes_max - wire_head_bytes(WIRE_REQUEST);
     uint32_t records_max = room / record_bytes;
     records_max = records_max < REQUEST_RECORDS_MAX ? records_max : REQUEST_RECORDS_MAX;
+    uint32_t turn_max = turns_records_max(&client->load->config, client->ports->count);
+    records_max = records_max < turn_max ? records_max : turn_max;
     records_max = records_max > 0 ? records_max : 1; /* It needs several fragments. */
     for (uint32_t sent = 0; sent < count;) {
         uint32_t records = count - sent < records_max ? count - sent : records_max;
@@ -37,7 +45,9 @@ void floor_client_send(void *context, uint64_t first_sequence, uint32_t count, u
                                     .id = first_sequence + sent,
                                     .count = records,
                                     .bytes = records * record_bytes};
-        floor_link_send(&client->link, client->leader, &frame, client->payload);
+        struct floor_link link = link_of(client, client->next_port);
+        client->next_port = (client->next_port + 1) % client->ports->count;
+        floor_link_send(&link, client->leader, &frame, client->payload);
         sent += records;
     }
 }
@@ -48,19 +58,20 @@ void floor_client_ask(struct floor_client *client,
 {
     question.id = ++client->question_id;
     client->answered_ns = 0;
-    floor_link_send(&client->link, to, &question, NULL);
+    struct floor_link link = link_of(client, 0);
+    floor_link_send(&link, to, &question, NULL);
 }
 
-uint32_t floor_client_poll(struct floor_client *client, uint64_t now_ns)
+static uint32_t receive(struct floor_client *client, struct floor_link link, uint64_t now_ns)
 {
     struct nic_frame frames[RX_BURST_MAX];
-    uint32_t count = nic_rx_burst(client->link.nic, frames, RX_BURST_MAX);
+    uint32_t count = nic_rx_burst(link.nic, frames, RX_BURST_MAX);
     if (count > 0) {
         now_ns = clock_now_ns(); /* The request may have left after the caller read the clock. */
     }
     for (uint32_t i = 0; i < count; i++) {
         struct floor_frame frame;
-        if (!floor_link_decode(&client->link, &frames[i], &frame)) {
+        if (!floor_link_decode(&link, &frames[i], &frame)) {
             continue;
         }
         if (frame.kind == FLOOR_REPLY) {
@@ -70,6 +81,17 @@ uint32_t floor_client_poll(struct floor_client *client, uint64_t now_ns)
             client->answered_ns = now_ns;
         }
     }
-    nic_rx_release(client->link.nic, frames, count);
+    nic_rx_release(link.nic, frames, count);
     return count;
+}
+
+uint32_t floor_client_poll(struct floor_client *client, uint64_t now_ns)
+{
+    uint32_t ready[PORT_SET_READY_MAX];
+    uint32_t ready_count = port_set_ready(client->ports, ready);
+    uint32_t frame_count = 0;
+    for (uint32_t i = 0; i < ready_count; i++) {
+        frame_count += receive(client, link_of(client, ready[i]), now_ns);
+    }
+    return frame_count;
 }

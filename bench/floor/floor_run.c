@@ -87,13 +87,14 @@ void floor_run_init(struct floor_run *floor,
                     struct mem *mem,
                     const struct load_config *load,
                     uint32_t record_bytes,
-                    struct nic *nic)
+                    const struct port_set *ports)
 {
     struct load_config config = without_intervals(load);
     config.outstanding_max = floor_outstanding_max(config.outstanding_max, record_bytes);
     load_init(&floor->load, mem, &config);
     floor->client = (struct floor_client){
-        .link = {nic, floor->servers.cluster},
+        .ports = ports,
+        .cluster = floor->servers.cluster,
         .leader = floor->local != NULL ? floor->local->addresses[0].address
                                        : floor->servers.addresses[floor->servers.leader],
         .load = &floor->load,
@@ -242,7 +243,7 @@ static void measure(struct floor_run *floor, struct driver *driver, uint64_t len
     struct load_plan plan = {
         .load = &floor->load,
         .sender = {.context = &floor->client,
-                   .descriptor = nic_wait_fd(floor->client.link.nic),
+                   .descriptor = port_set_descriptor(floor->client.ports),
                    .send = floor_client_send,
                    .poll = poll_rounds},
         .length_ns = length_ns,
@@ -263,7 +264,7 @@ void floor_run_measure(struct floor_run *floor,
     }
     ASSERT(write_pages >= 1);
     floor->client.write_pages = write_pages < ENTRY_PAGES_MAX ? write_pages : ENTRY_PAGES_MAX;
-    driver_wait_for(driver, nic_wait_fd(floor->client.link.nic));
+    driver_wait_for(driver, port_set_descriptor(floor->client.ports));
     if (floor->local != NULL) {
         cluster_local_run_floor(floor->local);
         measure(floor, driver, length_ns);

@@ -61,12 +61,12 @@ static inline bool floor_run_exists(const struct floor_run *floor)
 
 uint64_t floor_run_memory_bytes(const struct load_config *load);
 
-/* Prepare the client's side, on the caller's port. */
+/* Prepare the client's side, on the caller's ports. */
 void floor_run_init(struct floor_run *floor,
                     struct mem *mem,
                     const struct load_config *load,
                     uint32_t record_bytes,
-                    struct nic *nic);
+                    const struct port_set *ports);
 
 /* Measure the parts of the floor, and then whole rounds for `length_ns`, if there is a floor. The
  * figures add to those of earlier calls. A cluster in this process is paused afterwards. */

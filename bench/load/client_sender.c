@@ -9,52 +9,80 @@
 
 #define BURST         256u /* Records that are appended, or outcomes that are received, at once. */
 #define CHECK_NS      250000000u
-#define LIBRARY_BYTES (16u * 1024u * 1024u) /* The library's default. */
-#define STATE_BYTES   256u                  /* Above what the library keeps for each record. */
+#define LIBRARY_BYTES (2u * 1024u * 1024u) /* Above what the library needs without records. */
+#define STATE_BYTES   256u                 /* Above what the library keeps for each record. */
 
 _Static_assert(LOAD_OUTSTANDING_MAX <= WRITER_RECORDS_MAX, "one writer accepts every load");
+
+static void list_writer(struct client_sender *sender, uint32_t writer)
+{
+    if (!sender->writers[writer].is_listed) {
+        sender->writers[writer].is_listed = true;
+        sender->listed[sender->listed_count++] = writer;
+    }
+}
 
 /* ---- Appending. ---- */
 
 static bool has_waiting(const struct client_sender *sender)
 {
-    return sender->next_number < sender->load->next_sequence && !sender->is_blocked;
+    return sender->next_number < sender->load->next_sequence && turns_has_next(&sender->turns);
 }
 
-/* Offer the writer the next waiting records. Returns how many it accepted. */
-static uint32_t append_burst(struct client_sender *sender, uint64_t now_ns)
+/* Offer a writer one burst of the records of its turn. Returns how many it accepted. */
+static uint32_t append_burst(struct client_sender *sender, struct turn turn, uint64_t now_ns)
 {
     struct client_record records[BURST];
     uint64_t tags[BURST];
     uint32_t bytes = sender->config.record_bytes;
-    uint64_t waiting = sender->load->next_sequence - sender->next_number;
-    uint32_t count = 0;
-    for (; count < waiting && count < BURST && (count + 1) * bytes <= RECORD_BYTES_MAX; count++) {
-        uint8_t *payload = sender->payloads + (size_t)count * bytes;
-        tags[count] = sender->next_number + count;
-        record_payload_fill(sender->config.payload_seed, tags[count], payload, bytes);
-        records[count] = (struct client_record){.payload = payload, .bytes = bytes};
+    uint32_t count = bytes > RECORD_BYTES_MAX / BURST ? RECORD_BYTES_MAX / bytes : BURST;
+    count = turn.record_count < count ? turn.record_count : count;
+    for (uint32_t i = 0; i < count; i++) {
+        uint8_t *payload = sender->payloads + (size_t)i * bytes;
+        tags[i] = sender->next_number + i;
+        record_payload_fill(sender->config.payload_seed, record_id(turn.writer, tags[i]), payload,
+                            bytes);
+        records[i] = (struct client_record){.payload = payload, .bytes = bytes};
     }
     struct thole_burst burst = {.records = records, .tags = tags, .count = count};
-    int result = thole_append_burst(sender->client, now_ns, &burst);
+    int result = thole_append_burst(sender->writers[turn.writer].client, now_ns, &burst);
     ASSERT(result > 0 || result == -EAGAIN || result == -ESHUTDOWN);
     uint32_t accepted = result > 0 ? (uint32_t)result : 0;
     sender->next_number += accepted;
-    sender->is_blocked = accepted < count && thole_pending(sender->client) > 0;
+    sender->pending += accepted;
     return accepted;
+}
+
+/* Offer the next writer the waiting records that it may get. Returns how many it accepted. */
+static uint32_t append_turn(struct client_sender *sender, uint64_t now_ns)
+{
+    struct turn rest = turns_begin(&sender->turns);
+    struct thole *client = sender->writers[rest.writer].client;
+    uint64_t waiting = sender->load->next_sequence - sender->next_number;
+    rest.record_count = waiting < rest.record_count ? (uint32_t)waiting : rest.record_count;
+    if (thole_pending(client) == 0 && writer_is_stopped(thole_writer(client))) {
+        int result = thole_reopen(client);
+        ASSERT(result == 0);
+    }
+    uint32_t sum = 0;
+    for (uint32_t accepted = 1; accepted > 0 && rest.record_count > 0; sum += accepted) {
+        accepted = append_burst(sender, rest, now_ns);
+        rest.record_count -= accepted;
+    }
+    bool is_blocked = rest.record_count > 0 && thole_pending(client) > 0;
+    turns_end(&sender->turns, (struct turn){rest.writer, sum}, is_blocked);
+    list_writer(sender, rest.writer);
+    return sum;
 }
 
 static uint32_t append_waiting(struct client_sender *sender, uint64_t now_ns)
 {
-    bool is_fresh = has_waiting(sender) && thole_pending(sender->client) == 0;
-    sender->progress_ns = is_fresh ? now_ns : sender->progress_ns;
-    if (is_fresh && writer_is_stopped(thole_writer(sender->client))) {
-        int result = thole_reopen(sender->client);
-        ASSERT(result == 0);
+    if (has_waiting(sender) && sender->pending == 0) {
+        sender->progress_ns = now_ns;
     }
     uint32_t sum = 0;
     for (uint32_t accepted = 1; accepted > 0 && has_waiting(sender); sum += accepted) {
-        accepted = append_burst(sender, now_ns);
+        accepted = append_turn(sender, now_ns);
     }
     return sum;
 }
@@ -130,6 +158,7 @@ static int report_committed(struct client_sender *sender,
 
 /* Report `count` records with the outcome of `first`. Returns 0, or the code of `fault`. */
 static int report(struct client_sender *sender,
+                  struct thole *client,
                   const struct thole_completion *first,
                   uint32_t count,
                   uint64_t now_ns,
@@ -138,9 +167,11 @@ static int report(struct client_sender *sender,
     if (first->outcome == THOLE_COMMITTED) {
         return report_committed(sender, first, count, now_ns, fault);
     }
-    if (first->reason == THOLE_DENIED) {
-        (void)thole_refusal(sender->client);
-        *fault = *thole_fault(sender->client);
+    bool lacks_session =
+        first->reason == THOLE_TIMED_OUT && writer_open_is_busy(thole_writer(client));
+    if (first->reason == THOLE_DENIED || lacks_session) {
+        (void)thole_refusal(client);
+        *fault = *thole_fault(client);
         return fault->code;
     }
     if (first->outcome == THOLE_REFUSED && first->reason != THOLE_TIMED_OUT) {
@@ -164,23 +195,26 @@ static int report(struct client_sender *sender,
 
 static bool continues(const struct thole_completion *before, const struct thole_completion *next)
 {
-    return next->outcome == before->outcome && next->reason == before->reason &&
+    return next->tag == before->tag + 1 && next->outcome == before->outcome &&
+           next->reason == before->reason &&
            (next->outcome != THOLE_COMMITTED || next->offset == before->offset + 1);
 }
 
 /* Returns the number of outcomes, or -1 with `fault` set. */
-static int receive_outcomes(struct client_sender *sender, struct fault *fault)
+static int receive_outcomes(struct client_sender *sender, uint32_t writer, struct fault *fault)
 {
+    struct thole *client = sender->writers[writer].client;
     struct thole_completion done[BURST];
     uint32_t sum = 0;
-    for (uint32_t count = 0; (count = thole_next(sender->client, done, BURST)) > 0; sum += count) {
+    for (uint32_t count = 0; (count = thole_next(client, done, BURST)) > 0; sum += count) {
         uint64_t now_ns = clock_now_ns();
-        sender->is_blocked = false;
+        sender->pending -= count;
+        turns_answered(&sender->turns, (struct turn){writer, count});
         for (uint32_t first = 0, end = 1; first < count; first = end++) {
             while (end < count && continues(&done[end - 1], &done[end])) {
                 end++;
             }
-            if (report(sender, &done[first], end - first, now_ns, fault) != 0) {
+            if (report(sender, client, &done[first], end - first, now_ns, fault) != 0) {
                 return -1;
             }
         }
@@ -190,7 +224,51 @@ static int receive_outcomes(struct client_sender *sender, struct fault *fault)
 
 /* ---- The sender. ---- */
 
-static int poll_writer(void *context, struct load *load, uint64_t now_ns, struct fault *fault)
+/* List the writers that have frames, or whose timer is due. */
+static void list_due(struct client_sender *sender, uint64_t now_ns)
+{
+    uint32_t ready[PORT_SET_READY_MAX];
+    uint32_t count = port_set_ready(sender->config.ports, ready);
+    for (uint32_t i = 0; i < count; i++) {
+        list_writer(sender, ready[i]);
+    }
+    if (now_ns < sender->deadline_ns) {
+        return;
+    }
+    sender->deadline_ns = UINT64_MAX;
+    for (uint32_t i = 0; i < sender->writer_count; i++) {
+        uint64_t due_ns = sender->writers[i].deadline_ns;
+        if (due_ns <= now_ns) {
+            list_writer(sender, i);
+        } else if (due_ns < sender->deadline_ns) {
+            sender->deadline_ns = due_ns;
+        }
+    }
+}
+
+/* Returns the work done, or -1 with `fault` set. */
+static int poll_listed(struct client_sender *sender, uint64_t now_ns, struct fault *fault)
+{
+    int work = 0;
+    for (uint32_t i = 0; i < sender->listed_count; i++) {
+        struct client_writer *writer = &sender->writers[sender->listed[i]];
+        work += (int)thole_step(writer->client, now_ns);
+        int outcomes = receive_outcomes(sender, sender->listed[i], fault);
+        if (outcomes < 0) {
+            return -1;
+        }
+        work += outcomes;
+        writer->is_listed = false;
+        writer->deadline_ns = thole_deadline_ns(writer->client);
+        if (writer->deadline_ns < sender->deadline_ns) {
+            sender->deadline_ns = writer->deadline_ns;
+        }
+    }
+    sender->listed_count = 0;
+    return work;
+}
+
+static int poll_writers(void *context, struct load *load, uint64_t now_ns, struct fault *fault)
 {
     struct client_sender *sender = context;
     const struct client_sender_config *config = &sender->config;
@@ -200,19 +278,35 @@ static int poll_writer(void *context, struct load *load, uint64_t now_ns, struct
             return -1;
         }
     }
-    uint32_t work = append_waiting(sender, now_ns);
-    work += thole_step(sender->client, now_ns);
-    int outcomes = receive_outcomes(sender, fault);
+    uint32_t appended = append_waiting(sender, now_ns);
+    list_due(sender, now_ns);
+    int work = poll_listed(sender, now_ns, fault);
     if (config->verifier != NULL) {
         verifier_follow(config->verifier, load);
     }
-    return outcomes < 0 ? -1 : (int)work + outcomes;
+    return work < 0 ? -1 : work + (int)appended;
 }
 
 static uint64_t deadline_ns(void *context)
 {
     const struct client_sender *sender = context;
-    return has_waiting(sender) ? 0 : thole_deadline_ns(sender->client);
+    return has_waiting(sender) ? 0 : sender->deadline_ns;
+}
+
+/* A writer gets the memory for its share of the load. */
+static int add_writer(struct client_sender *sender, struct fault *fault)
+{
+    const struct client_sender_config *config = &sender->config;
+    uint32_t number = sender->writer_count++;
+    uint32_t records_max = sender->turns.room[number];
+    uint64_t record_bytes = record_body_bytes(config->record_bytes) + STATE_BYTES;
+    struct thole_options options = {.memory_bytes = LIBRARY_BYTES + records_max * record_bytes,
+                                    .timeout_ns = SENDER_PATIENCE_NS,
+                                    .records_max = records_max};
+    struct thole_port port = config->port;
+    port.nic = number == 0 ? port.nic : config->ports->nics[number];
+    struct thole_setup setup = {.port = &port};
+    return thole_open_with(&options, &setup, &sender->writers[number].client, fault);
 }
 
 int client_sender_open(struct client_sender *sender,
@@ -223,32 +317,32 @@ int client_sender_open(struct client_sender *sender,
 {
     sender->config = *config;
     sender->load = load;
-    uint32_t records_max = load->config.outstanding_max;
-    uint64_t record_bytes = record_body_bytes(config->record_bytes) + STATE_BYTES;
-    struct thole_options options = {.memory_bytes = LIBRARY_BYTES + records_max * record_bytes,
-                                    .timeout_ns = SENDER_PATIENCE_NS,
-                                    .records_max = records_max};
-    struct thole_setup setup = {.port = &config->port};
-    if (thole_open_with(&options, &setup, &sender->client, fault) != 0) {
-        return fault->code;
+    turns_init(&sender->turns, &load->config, config->ports->count);
+    while (sender->writer_count < config->ports->count) {
+        if (add_writer(sender, fault) != 0) {
+            return fault->code;
+        }
     }
     *out = (struct sender){.context = sender,
-                           .descriptor = nic_wait_fd(config->port.nic),
+                           .descriptor = port_set_descriptor(config->ports),
                            .send = send_records,
-                           .poll = poll_writer,
+                           .poll = poll_writers,
                            .deadline_ns = deadline_ns};
     return 0;
 }
 
 void client_sender_close(struct client_sender *sender)
 {
-    thole_close(sender->client);
-    sender->client = NULL;
+    while (sender->writer_count > 0) {
+        thole_close(sender->writers[--sender->writer_count].client);
+    }
 }
 
 void client_sender_set_leader(struct client_sender *sender, uint8_t leader)
 {
-    client_set_leader(thole_core(sender->client), leader);
+    for (uint32_t i = 0; i < sender->writer_count; i++) {
+        client_set_leader(thole_core(sender->writers[i].client), leader);
+    }
 }
 
 static uint64_t print_region(const char *title, const struct mem *mem, FILE *out)
@@ -263,7 +357,9 @@ client_sender_print_memory(const struct client_sender *sender, const struct mem 
 {
     const struct verifier *verifier = sender->config.verifier;
     uint64_t bytes = print_region("client", own, out);
-    bytes += print_region("library", thole_memory(sender->client), out);
+    const char *library = sender->writer_count > 1 ? "library, for each writer" : "library";
+    bytes +=
+        sender->writer_count * print_region(library, thole_memory(sender->writers[0].client), out);
     return bytes +
            (verifier != NULL ? print_region("verifier", verifier_memory(verifier), out) : 0);
 }

@@ -3,21 +3,21 @@
 
 #include <string.h>
 
-/* The number is stored scrambled, so that a system that compresses gains nothing from it. */
+/* The id is stored scrambled, so that a system that compresses gains nothing from it. */
 #define SCRAMBLE   0x9e3779b97f4a7c15ull
 #define UNSCRAMBLE 0xf1de83e19937733dull
 _Static_assert(1 == SCRAMBLE * UNSCRAMBLE, "the factors are inverse modulo 2^64");
 
-void record_payload_fill(uint64_t seed, uint64_t number, uint8_t *payload, uint32_t bytes)
+void record_payload_fill(uint64_t seed, uint64_t id, uint8_t *payload, uint32_t bytes)
 {
     /* Begins like splitmix64, and then needs one multiplication a word. The payloads of two records
      * must differ, but they need not be random. */
-    uint64_t state = seed + number * 0x9e3779b97f4a7c15ull;
+    uint64_t state = seed + id * 0x9e3779b97f4a7c15ull;
     state = (state ^ state >> 30) * 0xbf58476d1ce4e5b9ull;
     state = (state ^ state >> 27) * 0x94d049bb133111ebull;
     uint32_t at = 0;
     if (bytes >= RECORD_PAYLOAD_NUMBERED_BYTES) {
-        uint64_t word = (number + 1) * SCRAMBLE;
+        uint64_t word = (id + 1) * SCRAMBLE;
         memcpy(payload, &word, sizeof(word));
         at = sizeof(word);
     }
@@ -32,7 +32,7 @@ void record_payload_fill(uint64_t seed, uint64_t number, uint8_t *payload, uint3
     }
 }
 
-uint64_t record_payload_number(uint64_t sequence, const uint8_t *payload, uint32_t bytes)
+uint64_t record_payload_id(uint64_t sequence, const uint8_t *payload, uint32_t bytes)
 {
     if (bytes < RECORD_PAYLOAD_NUMBERED_BYTES) {
         return sequence - 1;

@@ -80,6 +80,7 @@ const struct command command_bench_run = {
         "  thole bench run\n"
         "  thole bench run --workload latency --durability memory\n"
         "  thole bench run -c cluster.ini --closed --clients 1 --json\n"
+        "  thole bench run --closed --writers 64 --durability memory\n"
         "  thole bench run --groups 4 --cpu 2-5 --rate max --durability memory\n"
         "  thole bench run --target etcd --rate 2k --name etcd --out runs/etcd\n"
         "  thole bench run --processes --rate 2k --name thole --out runs/thole\n"

@@ -123,6 +123,9 @@ int options_apply(struct options *options, struct fault *fault)
             flags, "closed", open_flag, fault,
             "--closed cannot be combined with --rate or --outstanding: give --clients instead");
     }
+    if (!options_has(options, "clients")) {
+        options->clients = options->writers;
+    }
     if (!options_has(options, "log-size") && !options->memory) {
         struct load_config load = options_load(options);
         options->log_bytes = log_size_for(&load, options->size_bytes, free_bytes_of_node(options));
@@ -140,6 +143,19 @@ int options_apply(struct options *options, struct fault *fault)
             units_format_size(retention_max, most));
     }
     return 0;
+}
+
+int options_check_writer_count(const struct options *options,
+                               uint32_t group_count,
+                               struct fault *fault)
+{
+    if (options->writers * group_count <= LOAD_WRITERS_MAX) {
+        return 0;
+    }
+    return flags_refuse(
+        &options->flags, "writers", "groups", fault,
+        "--writers: each of the %u groups gets so many, and a run has at most %u: give at most %u",
+        group_count, LOAD_WRITERS_MAX, LOAD_WRITERS_MAX / group_count);
 }
 
 struct load_config options_load(const struct options *options)
@@ -200,6 +216,7 @@ void options_judge(const struct options *options, const char *command, struct re
     config->arrivals = arrival_names[options->uniform];
     config->rate_per_s = load.rate_per_s;
     config->outstanding = load.outstanding_max;
+    config->writers = options->writers;
     config->duration_s = (double)options->duration_ns / 1e9;
     config->warmup_s = (double)options->warmup_ns / 1e9;
     config->seed = options->seed;

@@ -30,6 +30,7 @@ struct options {
     uint64_t rate_per_s; /* UNITS_RATE_MAX: a closed loop of `outstanding`. */
     bool closed;
     uint32_t clients;
+    uint32_t writers; /* Clients of the library that share the load of one group. */
     bool uniform;
     uint32_t size_bytes;
     uint64_t duration_ns;
@@ -77,7 +78,7 @@ struct options {
     {                                                                                              \
         .nodes = 3, .rate_per_s = 50000, .size_bytes = 256, .duration_ns = 5 * CLOCK_NS_PER_S,     \
         .warmup_ns = CLOCK_NS_PER_S, .idle = IDLE_AUTO, .log_bytes = LOG_SIZE_MIN_BYTES,           \
-        .outstanding = 1024, .clients = 1, .seed = 1                                               \
+        .outstanding = 1024, .clients = 1, .writers = 1, .seed = 1                                 \
     }
 
 /* The flags of `demo`, and those of them that mean the same in a sweep. */
@@ -97,6 +98,11 @@ int options_collect(const struct option_entry *entry,
 /* Store the collected flags, derive the defaults that depend on them, and check those of `demo`
  * together. Returns 0 or FAULT_USAGE. */
 MUST_USE int options_apply(struct options *options, struct fault *fault);
+
+/* Refuse more writers in so many groups than a run can have. Returns as above. */
+MUST_USE int options_check_writer_count(const struct options *options,
+                                        uint32_t group_count,
+                                        struct fault *fault);
 
 static inline bool options_has(const struct options *options, const char *flag)
 {

@@ -11,6 +11,7 @@
 #include <string.h>
 
 _Static_assert(OPTIONS_READERS_MAX == 8 && OPTIONS_NAME_BYTES_MAX == 80, "the help names them");
+_Static_assert(LOAD_WRITERS_MAX == 1024, "the help names it");
 
 /* ---- One flag. ---- */
 
@@ -141,8 +142,14 @@ const struct option_row options_system_table[] = {
 };
 
 const struct option_row options_run_table[] = {
-    {"clients", "N", "Clients of the closed loop, each with one record under way (1)",
+    {"clients", "N",
+     "Records under way in the closed loop. They share the sockets and sessions of the --writers, "
+     "and a writer packs many into one request (as many as --writers)",
      OPTION_NUMBER(struct options, clients, 1, LOAD_OUTSTANDING_MAX)},
+    {"writers", "N",
+     "Divide the load among up to 1024 clients of the library, each with its own socket and "
+     "session; more than one implies --processes without -c (1)",
+     OPTION_NUMBER(struct options, writers, 1, LOAD_WRITERS_MAX)},
     {"groups", "N",
      "Raft groups, each with the whole load and a client thread of its own. --cpu then takes N "
      "CPUs in place of each one (1; with -c, all groups)",
@@ -168,12 +175,18 @@ static const char *reader_flag(const struct options *options)
     return options->tail_readers > 0 ? "readers" : options->catch_up_reader ? "catch-up" : NULL;
 }
 
+/* Return the flag that asks for further clients of thole, which need sockets, or NULL. */
+static const char *socket_flag(const struct options *options)
+{
+    return options->writers > 1 ? "writers" : reader_flag(options);
+}
+
 /* Return the flag because of which the run starts servers as processes, or NULL. */
 static const char *process_flag(const struct options *options)
 {
     return options->target != NULL        ? "target"
            : options->processes           ? "processes"
-           : options->config_path == NULL ? reader_flag(options)
+           : options->config_path == NULL ? socket_flag(options)
                                           : NULL;
 }
 
@@ -206,7 +219,7 @@ static int check_target(const struct options *options, struct fault *fault)
     static const char *const of_thole[] = {"log-size",  "retention", "net",
                                            "slow-disk", "groups",    NULL};
     const struct flags *flags = &options->flags;
-    const char *name = find_given(options, of_thole, reader_flag(options));
+    const char *name = find_given(options, of_thole, socket_flag(options));
     if (name != NULL) {
         return flags_refuse(flags, name, "target", fault,
                             "--%s is for thole, not for another --target: leave it out", name);
@@ -306,12 +319,41 @@ static int check_groups(const struct options *options, struct fault *fault)
     return options->groups > 0 ? groups_check_cpus(&options->cpus, options->groups, fault) : 0;
 }
 
+static int check_writers(const struct options *options, struct fault *fault)
+{
+    const struct flags *flags = &options->flags;
+    const char *limit = options->closed ? "clients" : "outstanding";
+    struct nic_spec spec;
+    if (options_load(options).outstanding_max < options->writers) {
+        return flags_refuse(flags, "writers", limit, fault,
+                            "--%s counts the records of all %u writers together: give at least as "
+                            "many, or leave it out",
+                            limit, options->writers);
+    }
+    if (options->size_bytes < RECORD_PAYLOAD_NUMBERED_BYTES) {
+        return flags_refuse(flags, "writers", "size", fault,
+                            "--writers: each record names its writer, so that it can be verified: "
+                            "give a --size of %u or more",
+                            RECORD_PAYLOAD_NUMBERED_BYTES);
+    }
+    bool is_udp = options->net_given == NULL ||
+                  (nic_spec_parse(options->net_given, &spec) && spec.kind == NIC_UDP);
+    if (!is_udp || options->eal.count > 0) {
+        return flags_refuse(
+            flags, "writers", "net", fault,
+            "--writers gives each writer a kernel socket: leave out --net and arguments for DPDK. "
+            "The nodes of -c may have any port that sockets reach");
+    }
+    return options_check_writer_count(options, options->groups, fault);
+}
+
 int options_bench_apply(struct options *options, struct fault *fault)
 {
     const struct flags *flags = &options->flags;
     if (options_apply(options, fault) != 0 ||
         (options->target != NULL && check_target(options, fault) != 0) ||
         check_place(options, fault) != 0 || check_groups(options, fault) != 0 ||
+        (options->writers > 1 && check_writers(options, fault) != 0) ||
         generator_check(options, fault) != 0) {
         return fault->code;
     }

@@ -27,6 +27,9 @@ const DIMENSIONS = [
         x: {title: "groups", format: (count) => (Number.isInteger(count) ? String(count) : ""),
             logarithmic: false},
         at: (group) => shownResult(group).config.groups ?? 1},
+    {id: "by-writers", title: "Latency by number of writers", part: "writers",
+        x: {title: "writers", format: formatCount, logarithmic: true, ticks: powersOfTwo},
+        at: (group) => shownResult(group).config.writers ?? 1},
 ];
 
 /** The stages of a commit, and the stage at whose end each begins. */
@@ -200,14 +203,26 @@ function linesFor(limited) {
 }
 
 /**
+ * Whether each writer waits for its answer, so that the closed loop grows with the writers.
+ * @param {Group} group
+ */
+function hasOneRecordPerWriter(group) {
+    const config = shownResult(group).config;
+    return config.load === "closed" && config.outstanding === (config.writers ?? 1);
+}
+
+/**
  * The chart along one dimension through the load of `chosen`; null if no system varies along it.
  * @param {typeof DIMENSIONS[0]} dimension
  * @param {Group} chosen
  */
 function dimensionCard(dimension, chosen) {
-    const fixed = LOAD_PARTS.filter((part) => part !== dimension.part);
+    const loopGrows = dimension.part === "writers" && hasOneRecordPerWriter(chosen);
+    const varied = loopGrows ? ["writers", "loop"] : [dimension.part];
+    const fixed = LOAD_PARTS.filter((part) => !varied.includes(part));
     const loop = shownResult(chosen).config.load;
     const groups = data.groups.filter((group) => shownResult(group).config.load === loop &&
+        (!loopGrows || hasOneRecordPerWriter(group)) &&
         fixed.every((part) => group.load[part] === chosen.load[part]));
     const names = systems.filter((name) => groups.some((group) => group.system === name));
     if (groups.length === names.length) {
@@ -221,7 +236,7 @@ function dimensionCard(dimension, chosen) {
         points: groups.filter((group) => group.system === name).map((group) => ({
             x: dimension.at(group), y: group.metrics[metric]?.median ?? null,
             invalid: !isValid(group),
-            note: group.load[dimension.part] + (isValid(group) ? "" : ", INVALID"),
+            note: (group.load[dimension.part] ?? "1") + (isValid(group) ? "" : ", INVALID"),
         })),
     });
     /** @type {LegendItem[]} */

@@ -10,7 +10,7 @@ const COLORS = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9"
     "#7a4fbf", "#8c6d31", "#8a9a00"];
 
 /** @type {(keyof Load)[]} */
-const LOAD_PARTS = ["loop", "size", "nodes", "groups", "readers"];
+const LOAD_PARTS = ["loop", "writers", "size", "nodes", "groups", "readers"];
 
 /** @type {PageData} */
 const data = JSON.parse(byId("data").textContent ?? "");

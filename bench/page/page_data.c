@@ -62,6 +62,9 @@ static json_t *load_json(const struct saved_group *group)
     if (json_string_length(texts[TRAIT_GROUPS]) > 0) {
         json_object_set(load, "groups", texts[TRAIT_GROUPS]);
     }
+    if (json_string_length(texts[TRAIT_WRITERS]) > 0) {
+        json_object_set(load, "writers", texts[TRAIT_WRITERS]);
+    }
     return load;
 }
 

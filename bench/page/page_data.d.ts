@@ -44,6 +44,7 @@ interface Load {
     size: string;
     nodes: string;
     groups?: string;
+    writers?: string;
     readers: string;
 }
 

@@ -20,12 +20,14 @@ static void receive_record(void *context, const struct fetch_record *record)
     if (record->offset < feed->first_offset || record->bytes != feed->record_bytes) {
         return;
     }
-    uint64_t number = record_payload_number(record->sequence, record->payload, record->bytes);
-    record_payload_fill(feed->payload_seed, number, reader->expected, record->bytes);
+    uint64_t id = record_payload_id(record->sequence, record->payload, record->bytes);
+    uint64_t number = record_id_number(id);
+    record_payload_fill(feed->payload_seed, id, reader->expected, record->bytes);
     if (memcmp(reader->expected, record->payload, record->bytes) != 0) {
         return; /* Of another client. If it is a damaged record of this run, it counts as missed. */
     }
-    tally_receive(&reader->tally, (struct tally_record){number, record->offset});
+    tally_receive(&reader->tally,
+                  (struct tally_record){number, record->offset, record_id_writer(id)});
     if (!reader->catches_up && number >= atomic_load(&feed->measured_sequence)) {
         uint64_t due_ns = atomic_load(&feed->due_ns[number & (READER_DUE_SLOTS - 1)]);
         if (atomic_load(&feed->due_end) - number > READER_DUE_SLOTS) {

@@ -20,15 +20,16 @@ void tally_add(struct tally *tally, struct tally_record record)
 
 void tally_receive(struct tally_reader *reader, struct tally_record record)
 {
+    uint64_t *next_sequence = &reader->next_sequences[record.writer];
     reader->received++;
-    if (record.sequence + 1 == reader->next_sequence) {
+    if (record.sequence + 1 == *next_sequence) {
         reader->duplicated++;
         return;
     }
-    if (record.sequence < reader->next_sequence) {
+    if (record.sequence < *next_sequence) {
         reader->out_of_order++;
     } else {
-        reader->next_sequence = record.sequence + 1;
+        *next_sequence = record.sequence + 1;
     }
     if (record.offset >= reader->before.end_offset) {
         tally_add(&reader->seen, record);

@@ -7,12 +7,15 @@
 #ifndef BENCH_READERS_TALLY_H
 #define BENCH_READERS_TALLY_H
 
+#include "bench/load/record_payload.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
 struct tally_record {
     uint64_t sequence;
     uint64_t offset;
+    uint32_t writer; /* Only the records of one writer have an order. */
 };
 
 struct tally {
@@ -26,7 +29,7 @@ struct tally_reader {
     struct tally before; /* The acknowledged records that it need not receive. */
     struct tally seen;   /* Its records from before.end_offset on. */
     uint64_t received;   /* Also those below. */
-    uint64_t next_sequence;
+    uint64_t next_sequences[LOAD_WRITERS_MAX];
     uint64_t duplicated;
     uint64_t out_of_order;
 };

@@ -111,6 +111,18 @@ static void print_headline(const struct result *result, FILE *out, bool colors)
             color(colors, PLAIN));
 }
 
+static void print_writers(const struct result_config *config, FILE *out)
+{
+    if (config->writers > 1) {
+        fprintf(out, "%u writers share the load, each with its own socket and session\n",
+                config->writers);
+    } else if (config->target == NULL && config->closed && config->outstanding > 1) {
+        fputs("one writer with one session packs these records into requests; --writers gives "
+              "separate clients\n",
+              out);
+    }
+}
+
 static void print_load(const struct result *result, FILE *out)
 {
     const struct result_config *config = &result->config;
@@ -139,6 +151,7 @@ static void print_load(const struct result *result, FILE *out)
         fprintf(out, "open loop, %.0f/s (%s)", config->rate_per_s, config->arrivals);
     }
     fprintf(out, ", %.1f s\n", result->load_s);
+    print_writers(config, out);
 }
 
 static void print_durability(const struct result *result, FILE *out, bool colors)

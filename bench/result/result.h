@@ -64,6 +64,7 @@ struct result_config {
     const char *client;
     double rate_per_s;
     uint32_t outstanding;
+    uint32_t writers; /* Of one group; only for thole. */
     double duration_s;
     double warmup_s;
     uint64_t log_bytes;

@@ -99,6 +99,7 @@ static json_t *config_json(const struct result *result)
     json_object_set_new(object, "target_settings", text(config->target_settings));
     json_object_set_new(object, "mtu", or_null(config->mtu != 0, json_integer(config->mtu)));
     json_object_set_new(object, "frames", text(config->frames));
+    json_object_set_new(object, "writers", or_null(is_thole, json_integer(config->writers)));
     json_object_set_new(object, "slow_disk", slow_disk_json(config));
     if (config->leader != 0) {
         json_object_set_new(object, "leader", json_integer(config->leader));

@@ -37,7 +37,7 @@ struct cost_samples {
 static void read_counters(struct cost_cluster *cost, struct cost_sample_of_nodes *sample)
 {
     uint64_t sent_bytes = nic_device(cost->query.nic)->counters.tx_bytes;
-    sample->client_rx_bytes = cost->client->counters.rx_bytes;
+    sample->client_rx_bytes = port_set_rx_bytes(cost->client);
     sample->asked_ns = cost_clock_ns(CLOCK_REALTIME).value;
     query_stats(&cost->query, cost->running, QUERY_TIMEOUT_NS, sample->stats);
     sample->answered_ns = cost_clock_ns(CLOCK_REALTIME).value;
@@ -74,7 +74,7 @@ static void read_stages(struct cost_cluster *cost,
 
 int cost_cluster_open(struct cost_cluster *cost,
                       const struct config *cluster,
-                      const struct nic *client,
+                      const struct port_set *client,
                       struct fault *fault)
 {
     ASSERT(cluster->node_count <= VOTERS_MAX);

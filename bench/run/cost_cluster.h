@@ -7,14 +7,14 @@
 #ifndef BENCH_RUN_COST_CLUSTER_H
 #define BENCH_RUN_COST_CLUSTER_H
 
+#include "bench/load/port_set.h"
 #include "bench/result/result.h"
 #include "engine/config/config.h"
 #include "engine/tools/cluster/query.h"
-#include "net/nic.h"
 
 struct cost_cluster {
     const struct config *cluster; /* The caller's, as the next. */
-    const struct nic *client;
+    const struct port_set *client;
     struct query query;
     struct cost_samples *samples; /* NULL: not open. */
     raft_set running;             /* The nodes that answered at the start. Only they are asked. */
@@ -23,7 +23,7 @@ struct cost_cluster {
 /* Returns 0, or an enum fault_code with `fault` set. */
 MUST_USE int cost_cluster_open(struct cost_cluster *cost,
                                const struct config *cluster,
-                               const struct nic *client,
+                               const struct port_set *client,
                                struct fault *fault);
 
 /* The next three query the nodes: call them beside the load. */

@@ -35,7 +35,9 @@ int phases_open(struct phases *phases, const struct phases_config *config, struc
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the client: lower --outstanding");
     }
     load_init(&phases->load, &phases->mem, &config->load);
-    floor_run_init(&phases->floor, &phases->mem, &config->load, config->record_bytes, config->nic);
+    port_set_init(&phases->ports, config->nic);
+    floor_run_init(&phases->floor, &phases->mem, &config->load, config->record_bytes,
+                   &phases->ports);
     driver_init(&phases->driver, &phases->mem, &config->driver);
     return 0;
 }
@@ -45,6 +47,7 @@ void phases_close(struct phases *phases)
     ticker_stop(&phases->ticker);
     driver_stop(&phases->driver);
     floor_run_close(&phases->floor);
+    port_set_close(&phases->ports);
     if (phases->mem.base != NULL) {
         mem_close(&phases->mem);
     }

@@ -41,6 +41,7 @@ struct phases {
     struct mem mem;
     struct driver driver;
     struct load load;
+    struct port_set ports;   /* config.nic. The owner may add more before phases_run(). */
     struct floor_run floor;  /* The owner gives it nodes before phases_open(). */
     struct cost_meter meter; /* The owner names the servers before phases_run(). */
     struct ticker ticker;

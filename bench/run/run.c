@@ -210,6 +210,7 @@ static int open_client(void *context, struct fault *fault)
                  .cluster = run->cluster.cluster,
                  .group = CLUSTER_GROUP,
                  .node_count = node_count},
+        .ports = &run->phases.ports,
         .payload_seed = config->load.seed,
         .record_bytes = config->record_bytes,
         .verifier = run->verifier,

@@ -229,6 +229,7 @@ static int open_verifier(struct run_cluster *run, struct fault *fault)
                    .cluster = cluster->cluster,
                    .payload_seed = run->payload_seed,
                    .record_bytes = run->options->size_bytes,
+                   .has_writers = run->options->writers > 1,
                    .shared = true},
         .retention_bytes = cluster->retention_bytes,
         .cluster = cluster,
@@ -271,6 +272,7 @@ static int open_client(struct run_cluster *run, struct sender *sender, struct fa
 {
     const struct options *options = run->options;
     struct client_sender_config client = {
+        .ports = &run->phases.ports,
         .payload_seed = run->payload_seed,
         .record_bytes = options->size_bytes,
         .verifier = run->verifier,
@@ -293,7 +295,8 @@ static int open_client(struct run_cluster *run, struct sender *sender, struct fa
         .group = options->group,
     };
     if (phases_open(&run->phases, &phases, fault) != 0 ||
-        cost_cluster_open(&run->cost, &run->cluster, phases.nic, fault) != 0 ||
+        port_set_grow(&run->phases.ports, options->writers, &run->cluster, fault) != 0 ||
+        cost_cluster_open(&run->cost, &run->cluster, &run->phases.ports, fault) != 0 ||
         client_sender_open(&run->sender, &client, &run->phases.load, sender, fault) != 0) {
         return fault->code;
     }
@@ -567,6 +570,9 @@ int options_run_cluster(const struct options *options, const char *path)
                   options->group_given ? "group" : "groups",
                   options->group_given ? options->group : count, path, whole.group_count,
                   whole.group_count == 1 ? "" : "s", whole.group_count - options->group_given);
+        return command_fail(&fault);
+    }
+    if (options_check_writer_count(options, count, &fault) != 0) {
         return command_fail(&fault);
     }
     struct groups groups;

@@ -31,9 +31,14 @@ const struct option_row plan_options[] = {
                        OPTION_NUMBER(struct plan, lists[AXIS_REPLICAS].item, 1, VOTERS_MAX)},
     [AXIS_SIZE] = {"sizes", "LIST", "Sizes of a record, such as 64,1KiB",
                    OPTION_SIZE(struct plan, lists[AXIS_SIZE].item, 0, RECORD_BYTES_MAX)},
-    [AXIS_CLIENTS] = {"clients", "LIST", "Clients of a closed loop, such as 1,16,256",
-                      OPTION_NUMBER(
-                          struct plan, lists[AXIS_CLIENTS].item, 1, LOAD_OUTSTANDING_MAX)},
+    [AXIS_WRITERS] = {"writers", "LIST",
+                      "Numbers of writers, each with its own socket and session, such as 1,8,64; "
+                      "implies --processes without -c",
+                      OPTION_NUMBER(struct plan, lists[AXIS_WRITERS].item, 1, LOAD_WRITERS_MAX)},
+    [AXIS_CLIENTS] =
+        {"clients", "LIST",
+         "Records under way in a closed loop, which share the writers, such as 1,16,256",
+         OPTION_NUMBER(struct plan, lists[AXIS_CLIENTS].item, 1, LOAD_OUTSTANDING_MAX)},
     [AXIS_RATE] = {"rates", "LIST", "Records a second, such as 10k,50k,max",
                    OPTION_WITHIN(
                        struct plan, lists[AXIS_RATE].item, options_read_rate, 1, LOAD_RATE_MAX)},
@@ -60,9 +65,9 @@ static const struct {
     const char *flag;  /* The flag of a run. */
     const char *label; /* For people. */
 } axes[AXIS_COUNT] = {
-    [AXIS_GROUPS] = {"groups", "groups"}, [AXIS_REPLICAS] = {"nodes", "replicas"},
-    [AXIS_SIZE] = {"size", "size"},       [AXIS_CLIENTS] = {"clients", "clients"},
-    [AXIS_RATE] = {"rate", "rate"},
+    [AXIS_GROUPS] = {"groups", "groups"},    [AXIS_REPLICAS] = {"nodes", "replicas"},
+    [AXIS_SIZE] = {"size", "size"},          [AXIS_WRITERS] = {"writers", "writers"},
+    [AXIS_CLIENTS] = {"clients", "clients"}, [AXIS_RATE] = {"rate", "rate"},
 };
 
 /* ---- Points. ---- */
@@ -137,6 +142,11 @@ void plan_run(const struct plan *plan, const struct point *point, struct plan_ru
     }
     if (plan_varies(plan, AXIS_CLIENTS) && flags_find(&run->flags, "closed") == NULL) {
         add_flag(&run->flags, "closed", NULL);
+    }
+    /* A single writer must meet the same nodes as the others of its list. */
+    if (plan->lists[AXIS_WRITERS].count > 1 && point->values[AXIS_WRITERS] == 1 &&
+        flags_find(&run->flags, "config") == NULL) {
+        add_flag(&run->flags, "processes", NULL);
     }
 }
 
@@ -213,15 +223,17 @@ static int check_lists(struct plan *plan, const struct flags *flags, struct faul
     }
     if (!has_list && !plan->has_objective && flags_find(flags, "repeat") == NULL) {
         return option_refuse(fault, "nothing to sweep: give --rates, --sizes, --clients, "
-                                    "--replicas, --groups, --repeat or --objective");
+                                    "--writers, --replicas, --groups, --repeat or --objective");
     }
-    if (plan->point_count * plan->repeat > PLAN_RUNS_MAX) {
+    uint64_t run_count = (uint64_t)plan->point_count * plan->repeat;
+    if (run_count > PLAN_RUNS_MAX) {
         return flags_refuse(flags, "repeat", NULL, fault,
-                            "the lists and --repeat make %u runs, and a sweep has at most %u: "
+                            "the lists and --repeat make %" PRIu64
+                            " runs, and a sweep has at most %u: "
                             "give fewer values",
-                            plan->point_count * plan->repeat, PLAN_RUNS_MAX);
+                            run_count, PLAN_RUNS_MAX);
     }
-    if (plan->passed.count + AXIS_COUNT + 1 > FLAGS_MAX) {
+    if (plan->passed.count + AXIS_COUNT + 2 > FLAGS_MAX) {
         return option_refuse(fault, "too many flags: give each once");
     }
     return 0;

@@ -16,7 +16,15 @@
 #define PLAN_SEARCHES_MAX 32u
 
 /* The last list changes fastest. */
-enum axis { AXIS_GROUPS, AXIS_REPLICAS, AXIS_SIZE, AXIS_CLIENTS, AXIS_RATE, AXIS_COUNT };
+enum axis {
+    AXIS_GROUPS,
+    AXIS_REPLICAS,
+    AXIS_SIZE,
+    AXIS_WRITERS,
+    AXIS_CLIENTS,
+    AXIS_RATE,
+    AXIS_COUNT
+};
 
 /* Only the values of the axes that vary have a meaning. */
 struct point {

@@ -54,8 +54,8 @@ static json_t *with_groups(json_t *object, const struct plan *plan, const struct
 
 static json_t *row_json(const struct plan *plan, const struct sweep_row *row)
 {
-    static const char *const load_keys[] = {"nodes", "size_bytes", "load", "rate_per_s",
-                                            "outstanding"};
+    static const char *const load_keys[] = {"nodes",      "size_bytes",  "load",
+                                            "rate_per_s", "outstanding", "writers"};
     json_t *object = with_groups(json_object(), plan, &row->runs[0]->measurement);
     for (uint32_t i = 0; i < sizeof(load_keys) / sizeof(load_keys[0]); i++) {
         json_object_set(object, load_keys[i],
@@ -104,8 +104,9 @@ static json_t *searches_json(const struct sweep *sweep)
         const struct measurement *first = &sweep->runs[i].measurement;
         struct search_state state = search_state(&sweep->searches[i]);
         json_t *search = json_pack(
-            "{s:O?, s:O?, s:o, s:o, s:b}", "nodes", measurement_config(first, "nodes"),
-            "size_bytes", measurement_config(first, "size_bytes"), "highest_rate_per_s",
+            "{s:O?, s:O?, s:O?, s:o, s:o, s:b}", "nodes", measurement_config(first, "nodes"),
+            "size_bytes", measurement_config(first, "size_bytes"), "writers",
+            measurement_config(first, "writers"), "highest_rate_per_s",
             rate_json(state.passed_per_s), "failed_rate_per_s", rate_json(state.failed_per_s),
             "complete", search_next(&sweep->searches[i]) == 0);
         json_array_append_new(searches, with_groups(search, sweep->plan, first));

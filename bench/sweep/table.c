@@ -8,8 +8,8 @@
 
 #define CELL_BYTES 32u
 
-static const char *const axis_titles[AXIS_COUNT] = {"groups", "replicas", "size, B", "clients",
-                                                    "rate/s"};
+static const char *const axis_titles[AXIS_COUNT] = {"groups",  "replicas", "size, B",
+                                                    "writers", "clients",  "rate/s"};
 
 static bool is_shown(const struct plan *plan, enum figure figure)
 {
@@ -23,6 +23,15 @@ static bool has_spread(const struct plan *plan)
 }
 
 /* ---- The heading. ---- */
+
+/* Whether all points of a closed loop have the same number of records under way. */
+static bool has_one_depth(const struct plan *plan)
+{
+    if (plan->options.closed) {
+        return !plan_varies(plan, AXIS_CLIENTS) && !plan_varies(plan, AXIS_WRITERS);
+    }
+    return true;
+}
 
 static void print_shared(const struct plan *plan, const struct measurement *first)
 {
@@ -56,7 +65,7 @@ static void print_shared(const struct plan *plan, const struct measurement *firs
     if (options->closed ||
         (options->rate_per_s == UNITS_RATE_MAX && !plan_varies(plan, AXIS_RATE))) {
         printf(", closed loop");
-        if (!plan_varies(plan, AXIS_CLIENTS)) {
+        if (has_one_depth(plan)) {
             printf(" of %lld", json_integer_value(measurement_config(first, "outstanding")));
         }
     } else if (!plan_varies(plan, AXIS_RATE)) {

@@ -114,7 +114,7 @@ static void watch(struct verifier *verifier)
         uint64_t now_ns = clock_now_ns();
         uint64_t sent = atomic_load(&verifier->sent);
         if ((sent - asked_sent) * record_bytes_max < logs->kept_bytes / ASK_PART &&
-            now_ns - asked_ns < ASK_NS) {
+            now_ns - asked_ns < ASK_NS && !verify_is_filling(&logs->verify)) {
             continue;
         }
         asked_ns = now_ns;
@@ -177,8 +177,9 @@ int verifier_open(struct verifier **out,
                   const struct verify_logs_config *config,
                   struct fault *fault)
 {
-    uint64_t bytes = verify_logs_memory_bytes(config->verify.node_count) +
-                     VERIFY_RUNS_MAX * sizeof(struct verify_acks) + PAGE_BYTES;
+    uint32_t runs_max = verify_runs_max(&config->verify);
+    uint64_t bytes = verify_logs_memory_bytes(&config->verify) +
+                     runs_max * sizeof(struct verify_acks) + PAGE_BYTES;
     struct verifier *verifier = aligned_alloc(_Alignof(struct verifier), sizeof(*verifier));
     *out = verifier;
     if (verifier != NULL) {
@@ -187,7 +188,7 @@ int verifier_open(struct verifier **out,
     if (verifier == NULL || mem_open(&verifier->mem, bytes) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the verifier");
     }
-    ring_init(&verifier->ring, &verifier->mem, VERIFY_RUNS_MAX, sizeof(struct verify_acks));
+    ring_init(&verifier->ring, &verifier->mem, runs_max, sizeof(struct verify_acks));
     verifier->started = sem_init(&verifier->ordered, 0, 0) == 0 &&
                         sem_init(&verifier->done, 0, 0) == 0 &&
                         pthread_create(&verifier->thread, NULL, thread_main, verifier) == 0;

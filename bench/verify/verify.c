@@ -5,19 +5,26 @@
  */
 #include "bench/verify/verify.h"
 
-#include "bench/load/record_payload.h"
 #include "engine/base/assert.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-uint64_t verify_memory_bytes(uint32_t node_count)
+#define WRITERS_RUNS_FACTOR 8u
+
+uint32_t verify_runs_max(const struct verify_config *config)
 {
-    ASSERT(node_count <= VOTERS_MAX);
-    uint64_t each = RECOVER_BUFFER_BYTES + RECORD_BYTES_MAX + VERIFY_WINDOW / 8 + 4 * PAGE_BYTES;
-    return node_count * each + VERIFY_RUNS_MAX * sizeof(struct verify_run) + RECORD_BYTES_MAX +
-           4 * PAGE_BYTES;
+    return config->has_writers ? WRITERS_RUNS_FACTOR * VERIFY_RUNS_MAX : VERIFY_RUNS_MAX;
+}
+
+uint64_t verify_memory_bytes(const struct verify_config *config)
+{
+    ASSERT(config->node_count <= VOTERS_MAX);
+    uint64_t each = RECOVER_BUFFER_BYTES + RECORD_BYTES_MAX + VERIFY_WINDOW / 8 +
+                    LOAD_WRITERS_MAX * sizeof(uint64_t) + 4 * PAGE_BYTES;
+    return config->node_count * each + verify_runs_max(config) * sizeof(struct verify_run) +
+           RECORD_BYTES_MAX + 4 * PAGE_BYTES;
 }
 
 static void
@@ -47,14 +54,16 @@ void verify_init(struct verify *verify,
     ASSERT(config->node_count > 0);
     ASSERT(config->node_count <= (logs != NULL ? VOTERS_MAX : 1));
     ASSERT(config->record_bytes <= RECORD_BYTES_MAX);
-    *verify = (struct verify){.config = *config};
-    verify->runs = mem_alloc(mem, "verify: runs of acknowledgements", VERIFY_RUNS_MAX,
+    *verify = (struct verify){.config = *config, .runs_max = verify_runs_max(config)};
+    verify->runs = mem_alloc(mem, "verify: runs of acknowledgements", verify->runs_max,
                              sizeof(struct verify_run), 64);
     verify->expected = mem_alloc(mem, "verify: expected record", 1, RECORD_BYTES_MAX, 64);
     for (uint32_t i = 0; i < config->node_count; i++) {
         struct verify_node *node = &verify->nodes[i];
         node->payload = mem_alloc(mem, "verify: one record", 1, RECORD_BYTES_MAX, 64);
         node->seen = mem_alloc(mem, "verify: sequences seen", 1, VERIFY_WINDOW / 8, 64);
+        node->newest_of_writers =
+            mem_alloc(mem, "verify: writers", LOAD_WRITERS_MAX, sizeof(uint64_t), 64);
         if (logs != NULL) {
             init_scan(verify, mem, i, &logs[i]);
         }
@@ -65,18 +74,18 @@ static struct verify_run *run_at(struct verify *verify, uint64_t number)
 {
     ASSERT(number >= verify->first_run);
     ASSERT(number < verify->next_run);
-    return &verify->runs[number & (VERIFY_RUNS_MAX - 1)];
+    return &verify->runs[number & (verify->runs_max - 1)];
 }
 
 bool verify_is_filling(const struct verify *verify)
 {
-    return verify->next_run - verify->first_run > VERIFY_RUNS_MAX / 2;
+    return verify->next_run - verify->first_run > verify->runs_max / 2;
 }
 
 /* Insert a run by its offset: a reply may overtake earlier ones. */
 static void insert_run(struct verify *verify, const struct verify_run *run)
 {
-    if (verify->next_run - verify->first_run == VERIFY_RUNS_MAX) {
+    if (verify->next_run - verify->first_run == verify->runs_max) {
         verify->result.unread += run->count;
         return;
     }
@@ -132,9 +141,12 @@ static bool test_and_set_seen(struct verify_node *node, uint64_t sequence)
     return seen;
 }
 
-/* Sequences must rise along the log. Refused requests leave gaps. */
-static void check_order(struct verify_node *node, uint64_t sequence)
+/* The sequences of a writer must rise along the log, and no sequence may appear twice. Other
+ * writers and refused requests leave gaps. */
+static void check_order(struct verify_node *node, uint64_t id)
 {
+    uint64_t sequence = record_id_number(id);
+    uint64_t *newest_of_writer = &node->newest_of_writers[record_id_writer(id)];
     if (sequence >= node->newest) {
         uint64_t gap = sequence - node->newest;
         for (uint64_t i = 0; i <= gap && i < VERIFY_WINDOW; i++) {
@@ -142,14 +154,13 @@ static void check_order(struct verify_node *node, uint64_t sequence)
             node->seen[(between & (VERIFY_WINDOW - 1)) / 64] &= ~(1ull << (between % 64));
         }
         node->newest = sequence + 1;
-        bool seen = test_and_set_seen(node, sequence);
-        ASSERT(!seen);
-        return;
     }
     bool old = node->newest - sequence > VERIFY_WINDOW;
     if (!old && test_and_set_seen(node, sequence)) {
         node->duplicated++;
         set_error(node, "a record is there twice", node->scan.position, node->next_offset);
+    } else if (sequence >= *newest_of_writer) {
+        *newest_of_writer = sequence + 1;
     } else {
         node->out_of_order++;
         set_error(node, "a record is out of order", node->scan.position, node->next_offset);
@@ -199,13 +210,12 @@ static void check_acknowledged(struct verify *verify, uint32_t number, uint64_t 
     }
 }
 
-static bool
-is_ours(struct verify *verify, uint64_t sequence, const uint8_t *payload, uint32_t bytes)
+static bool is_ours(struct verify *verify, uint64_t id, const uint8_t *payload, uint32_t bytes)
 {
     if (bytes != verify->config.record_bytes) {
         return false;
     }
-    record_payload_fill(verify->config.payload_seed, sequence, verify->expected, bytes);
+    record_payload_fill(verify->config.payload_seed, id, verify->expected, bytes);
     return memcmp(payload, verify->expected, bytes) == 0;
 }
 
@@ -217,15 +227,15 @@ static void check_record(struct verify *verify,
                          uint32_t bytes)
 {
     struct verify_node *node = &verify->nodes[number];
-    uint64_t sequence = record_payload_number(session_sequence, payload, bytes);
-    bool ours = is_ours(verify, sequence, payload, bytes);
+    uint64_t id = record_payload_id(session_sequence, payload, bytes);
+    bool ours = is_ours(verify, id, payload, bytes);
     if (!ours && !verify->config.shared) {
         node->damaged++;
         set_error(node, "a record is not as it was sent", node->scan.position, node->next_offset);
     }
     if (ours || !verify->config.shared) {
-        check_order(node, sequence);
-        check_acknowledged(verify, number, sequence);
+        check_order(node, id);
+        check_acknowledged(verify, number, record_id_number(id));
     } else {
         node->foreign++;
         check_acknowledged(verify, number, UINT64_MAX); /* This run has no such sequence. */
@@ -371,7 +381,7 @@ uint64_t verify_end_offset(const struct verify *verify)
     if (verify->next_run == verify->first_run) {
         return 0;
     }
-    const struct verify_run *last = &verify->runs[(verify->next_run - 1) & (VERIFY_RUNS_MAX - 1)];
+    const struct verify_run *last = &verify->runs[(verify->next_run - 1) & (verify->runs_max - 1)];
     return last->first_offset + last->count;
 }
 

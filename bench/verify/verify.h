@@ -4,7 +4,7 @@
  * there, and never asks a replica for a record. It checks that
  *
  *     entries chain, and their marks are valid
- *     offsets are consecutive, and the sequences of this run rise
+ *     offsets are consecutive, and the sequences of each writer of this run rise
  *     every record has the bytes that this run sent
  *     every acknowledged record is at its acknowledged offset in the files of a quorum
  *
@@ -21,6 +21,7 @@
 #ifndef BENCH_VERIFY_VERIFY_H
 #define BENCH_VERIFY_VERIFY_H
 
+#include "bench/load/record_payload.h"
 #include "engine/base/limits.h"
 #include "engine/base/mem.h"
 #include "storage/disk.h"
@@ -37,8 +38,9 @@ struct verify_config {
     uint64_t cluster;
     uint64_t payload_seed;
     uint32_t record_bytes;
-    bool shared;     /* Other clients may append to the same log. */
-    uint32_t quorum; /* Files that must have a record; 0: a majority of node_count. */
+    bool has_writers; /* Several writers, whose acknowledgements form many short runs. */
+    bool shared;      /* Other clients may append to the same log. */
+    uint32_t quorum;  /* Files that must have a record; 0: a majority of node_count. */
 };
 
 struct verify_log {
@@ -71,10 +73,11 @@ struct verify_node {
     uint64_t next_offset;
     uint64_t skipped_offset; /* Records below it that were not read are unread, and not missing. */
     uint64_t unread;
-    uint64_t run;    /* The first run that the scan has not passed completely. */
-    uint32_t in_run; /* Records of it that the scan has passed. */
-    uint64_t *seen;  /* Bitmap over the newest VERIFY_WINDOW sequences. */
-    uint64_t newest; /* The highest sequence + 1; 0: none. */
+    uint64_t run;                /* The first run that the scan has not passed completely. */
+    uint32_t in_run;             /* Records of it that the scan has passed. */
+    uint64_t *seen;              /* Bitmap over the newest VERIFY_WINDOW sequences. */
+    uint64_t newest;             /* The highest sequence + 1; 0: none. */
+    uint64_t *newest_of_writers; /* The same for each writer. */
     uint64_t records;
     uint64_t duplicated;
     uint64_t out_of_order;
@@ -102,14 +105,18 @@ struct verify_result {
 struct verify {
     struct verify_config config;
     struct verify_node nodes[VOTERS_MAX];
-    struct verify_run *runs; /* Slot = number & (VERIFY_RUNS_MAX - 1). */
+    struct verify_run *runs; /* Slot = number & (runs_max - 1). */
+    uint32_t runs_max;
     uint64_t first_run;
     uint64_t next_run;
     uint8_t *expected;
     struct verify_result result;
 };
 
-uint64_t verify_memory_bytes(uint32_t node_count);
+/* Return how many runs can wait for their comparison, a power of two. */
+uint32_t verify_runs_max(const struct verify_config *config);
+
+uint64_t verify_memory_bytes(const struct verify_config *config);
 
 /* Prepare to read the logs, or with `logs` NULL and one node, for verify_record(). */
 void verify_init(struct verify *verify,

@@ -75,9 +75,9 @@ void verify_logs_ask_until_even(struct verify_logs *logs)
 
 /* ---- Opening. ---- */
 
-uint64_t verify_logs_memory_bytes(uint32_t node_count)
+uint64_t verify_logs_memory_bytes(const struct verify_config *config)
 {
-    return verify_memory_bytes(node_count) + node_count * log_file_memory_bytes() +
+    return verify_memory_bytes(config) + config->node_count * log_file_memory_bytes() +
            RECOVER_BUFFER_BYTES + 4ull * PAGE_BYTES;
 }
 

@@ -58,7 +58,7 @@ struct verify_logs {
     uint64_t kept_bytes; /* For so many bytes of log an entry stays readable; UINT64_MAX: always. */
 };
 
-uint64_t verify_logs_memory_bytes(uint32_t node_count);
+uint64_t verify_logs_memory_bytes(const struct verify_config *config);
 
 /* Find out what can be read. Returns 0, or an enum fault_code with `fault` set. The caller calls
  * verify_logs_close() in both cases. */

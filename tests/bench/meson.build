@@ -47,6 +47,7 @@ foreach name, parts : {
   'target_run': ['targets/test_run.py', ['default', 'asan']],
   'target_silence': ['targets/test_silence.py', ['commands']],
   'workloads': ['sweep/test_workloads.py', ['default', 'asan']],
+  'writers': ['load/test_writers.py', ['commands']],
 }
   drivers = 'peers' in parts[1] ? [libraft_driver] : []
   python_tests += {

@@ -34,7 +34,8 @@ static struct world *open_world(bool shared, uint32_t quorum)
 {
     struct world *w = calloc(1, sizeof *w);
     assert_non_null(w);
-    uint64_t bytes = verify_memory_bytes(NODES) + ENTRY_BYTES_MAX + 16 * PAGE_BYTES +
+    uint64_t bytes = verify_memory_bytes(&(struct verify_config){.node_count = NODES}) +
+                     ENTRY_BYTES_MAX + 16 * PAGE_BYTES +
                      NODES * disk_memory_memory_bytes(DISK_BYTES);
     assert_int_equal(mem_open(&w->mem, bytes), 0);
     w->entry = mem_alloc(&w->mem, "entry", 1, ENTRY_BYTES_MAX, PAGE_BYTES);
@@ -163,6 +164,31 @@ static void log_with_all_acknowledged_records_is_clean(void **state)
     assert_int_equal(result.acked, 4);
     assert_int_equal(result.records, 5);
     close_world(w);
+}
+
+static void only_records_of_one_writer_have_an_order(void **state)
+{
+    (void)state;
+    const uint32_t other = LOAD_WRITERS_MAX - 1;
+    const struct {
+        uint64_t last;
+        uint64_t duplicated;
+        uint64_t out_of_order;
+    } cases[] = {{record_id(0, 2), 0, 0},
+                 {record_id(other, 2), 0, 1},
+                 {record_id(other, 3), 1, 0},
+                 {record_id(0, 3), 1, 0}};
+    for (uint32_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct world *w = open_plain_world();
+        append_all(w, (uint64_t[]){record_id(other, 3), record_id(0, 1), cases[i].last}, 3);
+        verify_acked(&w->verify, 1, 1, 1);
+        verify_acked(&w->verify, 3, 0, 1);
+        struct verify_result result = finish(w);
+        assert_int_equal(result.lost + result.damaged, 0);
+        assert_int_equal(result.duplicated, cases[i].duplicated);
+        assert_int_equal(result.out_of_order, cases[i].out_of_order);
+        close_world(w);
+    }
 }
 
 static void record_in_fewer_files_than_a_quorum_is_lost(void **state)
@@ -367,7 +393,8 @@ static void records_keep_their_numbers_in_a_second_session(void **state)
 {
     (void)state;
     struct mem mem;
-    assert_int_equal(mem_open(&mem, verify_memory_bytes(1)), 0);
+    assert_int_equal(mem_open(&mem, verify_memory_bytes(&(struct verify_config){.node_count = 1})),
+                     0);
     struct verify_config config = {
         .node_count = 1, .payload_seed = SEED, .record_bytes = RECORD_BYTES, .shared = true};
     static struct verify verify;
@@ -396,7 +423,7 @@ static void payload_depends_on_seed_and_number(void **state)
         record_payload_fill(1, 1, a, bytes);
         record_payload_fill(1, 2, b, bytes);
         assert_memory_not_equal(a, b, bytes);
-        assert_int_equal(record_payload_number(3, b, bytes), 2);
+        assert_int_equal(record_payload_id(3, b, bytes), 2);
         record_payload_fill(2, 1, b, bytes);
         assert_memory_not_equal(a, b, bytes);
         record_payload_fill(1, 1, b, bytes);
@@ -408,7 +435,8 @@ static void records_that_were_read_back_replace_a_file(void **state)
 {
     (void)state;
     struct mem mem;
-    assert_int_equal(mem_open(&mem, verify_memory_bytes(1)), 0);
+    assert_int_equal(mem_open(&mem, verify_memory_bytes(&(struct verify_config){.node_count = 1})),
+                     0);
     struct verify_config config = {.node_count = 1,
                                    .cluster = CLUSTER,
                                    .payload_seed = SEED,
@@ -450,6 +478,7 @@ int main(void)
         cmocka_unit_test(advance_fails_if_the_file_is_short_or_trimmed),
         cmocka_unit_test(skipped_records_are_unread_and_not_lost),
         cmocka_unit_test(records_keep_their_numbers_in_a_second_session),
+        cmocka_unit_test(only_records_of_one_writer_have_an_order),
         cmocka_unit_test(payload_depends_on_seed_and_number),
         cmocka_unit_test(records_that_were_read_back_replace_a_file),
     };

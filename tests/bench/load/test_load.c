@@ -1,5 +1,6 @@
 /* test_load.c: the schedule of the load, its records under way, and its counts. */
 #include "bench/load/load.h"
+#include "bench/load/turns.h"
 #include "bench/run/log_size.h"
 #include "tests/support/cmocka.h"
 
@@ -221,6 +222,43 @@ static void poisson_arrivals_keep_the_rate_and_repeat_with_their_seed(void **sta
     open_load((struct load_config){.closed = true, .outstanding_max = 1});
 }
 
+static void assert_turn(struct turns *turns, struct turn expected, bool is_blocked)
+{
+    struct turn turn = turns_begin(turns);
+    assert_memory_equal(&turn, &expected, sizeof(turn));
+    turn.record_count = is_blocked ? 0 : turn.record_count;
+    turns_end(turns, turn, is_blocked);
+}
+
+static void closed_loop_continues_with_the_writer_that_was_answered(void **state)
+{
+    (void)state;
+    struct turns turns;
+    turns_init(&turns, &(struct load_config){.closed = true, .outstanding_max = 7}, 3);
+    assert_turn(&turns, (struct turn){0, 2}, false);
+    assert_turn(&turns, (struct turn){1, 2}, false);
+    assert_turn(&turns, (struct turn){2, 3}, false);
+    assert_false(turns_has_next(&turns));
+    turns_answered(&turns, (struct turn){2, 1});
+    turns_answered(&turns, (struct turn){2, 1});
+    assert_turn(&turns, (struct turn){2, 2}, true);
+    assert_false(turns_has_next(&turns));
+    turns_answered(&turns, (struct turn){2, 1});
+    assert_turn(&turns, (struct turn){2, 3}, false);
+}
+
+static void open_loop_gives_each_writer_one_record_in_turn(void **state)
+{
+    (void)state;
+    struct turns turns;
+    turns_init(&turns, &(struct load_config){.outstanding_max = 3 * LOAD_WRITERS_MAX},
+               LOAD_WRITERS_MAX);
+    for (uint32_t i = 0; i < 3 * LOAD_WRITERS_MAX; i++) {
+        assert_turn(&turns, (struct turn){i % LOAD_WRITERS_MAX, 1}, false);
+    }
+    assert_false(turns_has_next(&turns));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -230,6 +268,8 @@ int main(void)
         cmocka_unit_test_teardown(delay_excludes_the_wait_for_room, close_load),
         cmocka_unit_test_teardown(record_without_an_answer_holds_up_no_other_one, close_load),
         cmocka_unit_test_teardown(rate_far_above_the_capacity_is_counted_whole, close_load),
+        cmocka_unit_test(closed_loop_continues_with_the_writer_that_was_answered),
+        cmocka_unit_test(open_loop_gives_each_writer_one_record_in_turn),
         cmocka_unit_test_teardown(poisson_gaps_are_exponential_in_a_schedule_with_an_end,
                                   close_load),
         cmocka_unit_test(step_in_the_delay_is_no_growing_backlog),

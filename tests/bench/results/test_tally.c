@@ -89,6 +89,17 @@ static void reader_after_a_trim_needs_only_later_records(void **state)
     assert_int_equal(judge(".2.4", 2, 0).missed, 1);
 }
 
+static void only_records_of_one_writer_have_an_order(void **state)
+{
+    (void)state;
+    reader = (struct tally_reader){0};
+    tally_receive(&reader, (struct tally_record){.sequence = 5, .offset = 0, .writer = 1});
+    tally_receive(&reader, (struct tally_record){.sequence = 2, .offset = 1, .writer = 0});
+    assert_int_equal(reader.out_of_order, 0);
+    tally_receive(&reader, (struct tally_record){.sequence = 3, .offset = 2, .writer = 1});
+    assert_int_equal(reader.out_of_order, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -96,6 +107,7 @@ int main(void)
         cmocka_unit_test(missing_record_is_found),
         cmocka_unit_test(repeated_record_is_found),
         cmocka_unit_test(swapped_records_are_found),
+        cmocka_unit_test(only_records_of_one_writer_have_an_order),
         cmocka_unit_test(record_at_another_offset_is_found),
         cmocka_unit_test(unanswered_record_may_be_in_the_log_or_not),
         cmocka_unit_test(reader_after_a_trim_needs_only_later_records),

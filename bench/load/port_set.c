@@ -1,0 +1,133 @@
+/* port_set.c: see port_set.h. */
+#include "bench/load/port_set.h"
+
+#include "engine/keys/port_keys.h"
+#include "engine/wire/wire.h"
+#include "net/udp/nic_socket.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+void port_set_init(struct port_set *set, struct nic *first)
+{
+    *set = (struct port_set){.count = 1, .nics = {first}};
+}
+
+/* The usual soft limit of 1,024 is too low. If the hard limit is too, opening a socket says so. */
+static void raise_descriptor_limit(void)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+        limit.rlim_cur = limit.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &limit);
+    }
+}
+
+static uint64_t socket_bytes(void)
+{
+    return (nic_socket_memory_bytes(NIC_RUN_BUFFERS_LIBRARY) / PAGE_BYTES + 1) * PAGE_BYTES;
+}
+
+static int add_socket(struct port_set *set, const struct config *cluster, struct fault *fault)
+{
+    struct nic_address peers[NODES_MAX];
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        peers[i] = cluster->nodes[i].address;
+    }
+    struct nic_socket_config config = {
+        .peers = peers,
+        .peer_count = cluster->node_count,
+        .frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN,
+        .run_buffers = NIC_RUN_BUFFERS_LIBRARY,
+    };
+    struct nic **nic = &set->nics[set->count];
+    struct mem part; /* One region lists too few allocations for all sockets. */
+    mem_init(&part, set->mem.base + (set->count - 1) * socket_bytes(), socket_bytes());
+    if (nic_socket_open(nic, &part, &config, fault) != 0) {
+        return fault->code;
+    }
+    set->count++;
+    const struct port_owner owner = {.cluster = cluster->cluster};
+    return port_keys_load(nic, key_file_path(cluster), owner, fault) == 0 ? 0 : fault->code;
+}
+
+static int fail_to_watch(struct fault *fault)
+{
+    return fault_set(fault, FAULT_ENVIRONMENT, "cannot wait for the writers' sockets: epoll: %s",
+                     strerror(errno));
+}
+
+int port_set_grow(struct port_set *set,
+                  uint32_t count,
+                  const struct config *cluster,
+                  struct fault *fault)
+{
+    ASSERT(set->count == 1);
+    ASSERT(count >= 1 && count <= LOAD_WRITERS_MAX);
+    if (count == 1) {
+        return 0;
+    }
+    raise_descriptor_limit();
+    if (mem_open(&set->mem, (count - 1) * socket_bytes()) != 0) {
+        return fault_set(fault, FAULT_ENVIRONMENT, "no memory for %u sockets: lower --writers",
+                         count);
+    }
+    set->epoll = epoll_create1(EPOLL_CLOEXEC);
+    if (set->epoll < 0) {
+        return fail_to_watch(fault);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (i > 0 && add_socket(set, cluster, fault) != 0) {
+            return fault->code;
+        }
+        struct epoll_event event = {.events = EPOLLIN, .data.u32 = i};
+        if (epoll_ctl(set->epoll, EPOLL_CTL_ADD, nic_wait_fd(set->nics[i]), &event) != 0) {
+            return fail_to_watch(fault);
+        }
+    }
+    return 0;
+}
+
+uint32_t port_set_ready(const struct port_set *set, uint32_t ready[PORT_SET_READY_MAX])
+{
+    if (set->count == 1) { /* Asking would cost as much as receiving. */
+        ready[0] = 0;
+        return 1;
+    }
+    struct epoll_event events[PORT_SET_READY_MAX];
+    int count = epoll_wait(set->epoll, events, PORT_SET_READY_MAX, 0);
+    ASSERT(count >= 0); /* No signal interrupts a call that does not wait. */
+    for (int i = 0; i < count; i++) {
+        ready[i] = events[i].data.u32;
+    }
+    return (uint32_t)count;
+}
+
+int port_set_descriptor(const struct port_set *set)
+{
+    return set->count == 1 ? nic_wait_fd(set->nics[0]) : set->epoll;
+}
+
+uint64_t port_set_rx_bytes(const struct port_set *set)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < set->count; i++) {
+        bytes += nic_device(set->nics[i])->counters.rx_bytes;
+    }
+    return bytes;
+}
+
+void port_set_close(struct port_set *set)
+{
+    for (uint32_t i = 1; i < set->count; i++) {
+        nic_close(set->nics[i]);
+    }
+    set->count = 0;
+    if (set->mem.base != NULL) {
+        (void)close(set->epoll);
+        mem_close(&set->mem);
+    }
+}

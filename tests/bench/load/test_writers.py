@@ -1,0 +1,94 @@
+"""`bench run --writers`: a load from several clients of the library."""
+import json
+import os
+import resource
+
+import harness
+from harness import thole
+from harness.cluster import Case
+
+SHORT = ["--warmup", "50ms", "--duration", "300ms", "--idle", "block", "--json"]
+SMALL = ["--log-size", "32MiB"]
+
+
+class Writers(Case):
+    def setUp(self):
+        super().setUp()
+        self.made = self.cluster(size="64MiB", groups=1)
+
+    def bench(self, *arguments, **more):
+        return thole("bench", *arguments, *SHORT, cwd=self.made.folder, **more)
+
+    def verified(self, *arguments, **more):
+        """The result of a run, all of whose records were found in the logs."""
+        done = self.bench("run", *arguments, **more)
+        self.assertIn(done.returncode, [0, 1], done.stderr)
+        found = json.loads(done.stdout)
+        self.assertGreater(found["counts"]["acked"], 0)
+        self.assertGreaterEqual(found["verify"]["acked"], found["counts"]["acked"])
+        for wrong in ["lost", "duplicated", "out_of_order", "damaged", "foreign", "unread"]:
+            self.assertEqual(found["verify"][wrong], 0, found["verify"])
+        return found
+
+    def counted(self, name):
+        done = thole("net", "stat", "-c", self.made.path, "--json")
+        return sum(node["counters"][f"replica.{name}"] for node in json.loads(done.stdout)["nodes"])
+
+    def test_each_writer_has_a_session_and_one_record_in_a_request(self):
+        self.made.format()
+        self.made.start()
+        self.made.wait_healthy()
+        found = self.verified("-c", self.made.path, "--closed", "--writers", "24", "--readers", "1")
+        self.assertEqual([found["config"]["writers"], found["config"]["outstanding"]], [24, 24])
+        self.assertEqual(self.counted("sessions_registered"), 24)
+        self.assertGreaterEqual(self.counted("requests"), found["verify"]["acked"])
+        self.assertGreater(found["floors_ns"]["commit_count"], 0)
+        self.assertEqual(found["readers"]["received"], found["verify"]["acked"])
+        self.assertEqual(found["readers"]["out_of_order"], 0)
+
+    def test_an_open_loop_works_with_keys_groups_and_seven_nodes(self):
+        keys = os.path.join(self.made.folder, "all.keys")
+        self.assertEqual(thole("key", "new", "all", "node", "--output", keys).returncode, 0)
+        found = self.verified("--rate", "1k", "--writers", "5", "--groups", "2", "--nodes", "7",
+                              "--no-floor", *SMALL, env={**os.environ, "THOLE_KEYS": keys})
+        self.assertEqual(found["config"]["frames"], "authenticated")
+        self.assertEqual(found["counts"]["acked"], 600)
+
+    def test_the_soft_limit_of_descriptors_is_raised_and_the_hard_one_is_named(self):
+        def limit(hard):
+            return lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (48, hard))
+        load = ["--closed", "--writers", "50", "--clients", "120", "--nodes", "1", "--no-floor"]
+        self.verified(*load, preexec_fn=limit(256))
+        done = self.bench("run", *load, *SMALL, preexec_fn=limit(48))
+        self.assertEqual(done.returncode, 3)
+        self.assertIn("ulimit -n", done.stderr)
+
+    def test_a_sweep_from_a_workload_has_one_system_and_loads_that_differ(self):
+        with open(os.path.join(self.made.folder, "w.ini"), "w", encoding="ascii") as file:
+            file.write("writers = 1,4\nrate = max\noutstanding = 8\ndurability = memory\n")
+        done = self.bench("sweep", "--workload", "w.ini", "--no-floor", *SMALL, "--out", "out")
+        points = json.loads(done.stdout)["points"]
+        self.assertEqual([point["writers"] for point in points], [1, 4])
+        runs = [point["runs"][0] for point in points]
+        self.assertEqual([run["result"]["config"]["net"] for run in runs], ["udp", "udp"])
+        done = thole("compare", *(os.path.join(self.made.folder, "out", run["folder"])
+                                  for run in runs))
+        self.assertIn("4 writers", done.stdout + done.stderr)
+
+    def test_a_refusal_names_the_flag_that_does_not_fit(self):
+        for flags, named in [(["--local", "3"], "--local"), (["--net", "ring"], "--net"),
+                             (["-c", self.made.path, "--net", "af_xdp:none"], "--net"),
+                             (["--target", "etcd"], "--target"), (["--size", "15"], "--size"),
+                             (["--closed", "--clients", "7"], "--clients"),
+                             (["--outstanding", "7"], "--outstanding"),
+                             (["--slow-disk", "1ms"], "--slow-disk"),
+                             (["--writers", "1025"], "1024"), (["--writers", "0"], "--writers"),
+                             (["--writers", "513", "--groups", "2"], "512")]:
+            with self.subTest(flags):
+                done = self.bench("run", "--writers", "8", *flags)
+                self.assertEqual(done.returncode, 2, done.stderr)
+                self.assertIn(named, done.stderr)
+
+
+if __name__ == "__main__":
+    harness.main()
