@@ -99,6 +99,7 @@ struct nic {
     /* The port holds received frames that its descriptor does not signal: receive again before
      * waiting for it. Only a full burst leaves it set. */
     bool has_more_frames;
+    bool was_drained;        /* The last system call left no frame. Only sockets set it. */
     bool link_is_down;       /* At the latest check. Ports without a link never set it. */
     bool shares_device;      /* It is one of several queues of a port. */
     struct capture *capture; /* NULL: no capture. */

@@ -14,6 +14,7 @@ client_core_sources = seal_sources + files(
   '../wire/admin_frames.c', '../wire/client_frames.c', '../wire/fixed_parts.c', '../wire/flow_frames.c',
   '../wire/items.c', '../wire/member_frames.c', '../wire/roles.c', '../wire/sessions.c', '../wire/wire.c',
   'lock/epoch_swap.c', 'lock/lease_owner.c', 'lock/lock.c',
+  'protocol/busy_poll.c',
   'protocol/client.c', 'protocol/client_leader.c', 'protocol/client_log.c', 'protocol/client_members.c',
   'protocol/client_versions.c', 'protocol/round_trip.c', 'protocol/survey.c', 'protocol/unavailable.c',
   'protocol/wait_limit.c', 'protocol/window.c',

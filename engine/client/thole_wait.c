@@ -6,12 +6,23 @@
 #include "engine/client/thole_internal.h"
 
 #include "engine/base/clock.h"
+#include "engine/os/cpu_times.h"
 
 #include <errno.h>
 #include <limits.h>
 #include <poll.h>
+#include <sched.h>
+#include <signal.h>
 
 #define NS_PER_S 1000000000u
+
+/* What ends one wait. */
+struct wait {
+    struct pollfd wanted[1 + THOLE_WAIT_OTHERS_MAX];
+    uint32_t count;
+    uint64_t until_ns;       /* UINT64_MAX: no time does. */
+    const sigset_t *blocked; /* The signals that do not; NULL: those that the thread blocks. */
+};
 
 /* The timeout for poll(2): rounded up, so that it does not end too early; -1: none. */
 static int wait_ms(uint64_t now_ns, uint64_t until_ns)
@@ -24,27 +35,88 @@ static int wait_ms(uint64_t now_ns, uint64_t until_ns)
     return left_ms > INT_MAX ? INT_MAX : (int)left_ms;
 }
 
+/* This function and the next three return like ppoll(2). */
+static int sleep_until_ready(struct wait *wait, uint64_t now_ns)
+{
+    uint64_t left_ns = wait->until_ns > now_ns ? wait->until_ns - now_ns : 0;
+    struct timespec left = {.tv_sec = (time_t)(left_ns / NS_PER_S),
+                            .tv_nsec = (long)(left_ns % NS_PER_S)};
+    return ppoll(wait->wanted, wait->count, wait->until_ns == UINT64_MAX ? NULL : &left,
+                 wait->blocked);
+}
+
+/* Poll until `end_ns`, unless a yield shows that another thread needs this CPU. The request is on
+ * its way meanwhile, so that test adds no latency on a free CPU. */
+static int poll_until_ready(struct wait *wait, uint64_t end_ns, enum busy_poll_result *result)
+{
+    uint64_t preemptions = cpu_times_preemptions();
+    (void)sched_yield();
+    if (cpu_times_preemptions() != preemptions) {
+        *result = BUSY_POLL_PREEMPTED;
+        return 0;
+    }
+    int ready = 0;
+    while (ready == 0 && clock_now_ns() < end_ns) {
+        ready = ppoll(wait->wanted, wait->count, &(struct timespec){0}, wait->blocked);
+    }
+    *result = ready > 0 ? BUSY_POLL_HIT : BUSY_POLL_MISS;
+    return ready;
+}
+
+/* A handler that ran between two system calls would not end the wait. So signals are blocked
+ * there, and only ppoll() delivers them. */
+static int poll_then_sleep(struct wait *wait, uint64_t now_ns, enum busy_poll_result *result)
+{
+    sigset_t all;
+    sigset_t before;
+    (void)sigfillset(&all);
+    (void)sigdelset(&all, SIGSYS); /* A sandbox may emulate system calls in its handler. */
+    (void)pthread_sigmask(SIG_BLOCK, &all, &before);
+    wait->blocked = &before;
+    int ready = poll_until_ready(wait, now_ns + BUSY_POLL_NS, result);
+    if (ready == 0) {
+        ready = sleep_until_ready(wait, clock_now_ns());
+    }
+    wait->blocked = NULL;
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return ready;
+}
+
+static int wait_for_reply(struct busy_poll *busy, struct wait *wait, uint64_t now_ns)
+{
+    struct busy_poll_wait done = {.result = BUSY_POLL_UNTRIED, .begin_ns = now_ns};
+    bool polls = busy_poll_pays(busy, now_ns) && wait->until_ns - now_ns >= BUSY_POLL_NS;
+    int ready =
+        polls ? poll_then_sleep(wait, now_ns, &done.result) : sleep_until_ready(wait, now_ns);
+    done.end_ns = clock_now_ns();
+    busy_poll_add(busy, done);
+    return ready;
+}
+
+/* A reader that follows a busy log expects no reply, or it would poll all the time. */
+static bool expects_reply(const struct thole *client)
+{
+    return writer_pending(client->writer) > 0 ||
+           (thole_reader_is_active(client) && !client->reader.what.follow);
+}
+
 int thole_wait(struct thole *client, const struct pollfd *others, uint32_t count, uint64_t until_ns)
 {
     ASSERT(count <= THOLE_WAIT_OTHERS_MAX);
-    struct pollfd wanted[1 + THOLE_WAIT_OTHERS_MAX] = {
-        {.fd = nic_wait_fd(client->nic), .events = POLLIN}};
     uint64_t due_ns = thole_deadline_ns(client);
     uint64_t now_ns = clock_now_ns();
-    until_ns = due_ns < until_ns ? due_ns : until_ns;
-    if (wanted[0].fd < 0 || until_ns <= now_ns) {
+    struct wait wait = {.wanted = {{.fd = nic_wait_fd(client->nic), .events = POLLIN}},
+                        .count = 1 + count,
+                        .until_ns = due_ns < until_ns ? due_ns : until_ns};
+    if (wait.wanted[0].fd < 0 || wait.until_ns <= now_ns) {
         return 0;
     }
     for (uint32_t i = 0; i < count; i++) {
-        wanted[1 + i] = others[i];
+        wait.wanted[1 + i] = others[i];
     }
-    uint64_t left_ns = until_ns - now_ns;
-    struct timespec left = {.tv_sec = (time_t)(left_ns / NS_PER_S),
-                            .tv_nsec = (long)(left_ns % NS_PER_S)};
-    if (ppoll(wanted, 1 + count, until_ns == UINT64_MAX ? NULL : &left, NULL) < 0) {
-        return thole_fail(client, -EINTR, "a signal ended the wait");
-    }
-    return 0;
+    int ready = expects_reply(client) ? wait_for_reply(&client->busy_poll, &wait, now_ns)
+                                      : sleep_until_ready(&wait, now_ns);
+    return ready < 0 ? thole_fail(client, -EINTR, "a signal ended the wait") : 0;
 }
 
 int thole_run(struct thole *client, thole_finished finished, int timeout_ms)

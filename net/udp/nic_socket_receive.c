@@ -180,8 +180,9 @@ uint32_t nic_socket_rx_burst(struct nic *nic, struct nic_frame *frames, uint32_t
     ASSERT(frames_max <= RX_BURST_MAX);
     if (!nic->has_more_frames) {
         ASSERT(rx->next_offset == 0);
-        rx->filled_count =
-            slots_fill(udp, frames_max < rx->slot_count ? frames_max : rx->slot_count);
+        uint32_t wanted = frames_max < rx->slot_count ? frames_max : rx->slot_count;
+        rx->filled_count = slots_fill(udp, wanted);
+        nic->was_drained = rx->filled_count < wanted;
         rx->next_slot = 0;
     }
     uint32_t count = 0;

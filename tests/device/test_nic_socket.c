@@ -245,6 +245,27 @@ static void kernel_socket_and_port_exchange_frames(void **state)
     ports_close(&cases);
 }
 
+static void only_a_short_burst_drains_the_socket(void **state)
+{
+    (void)state;
+    struct nic_cases cases;
+    ports_open(&cases, &plain);
+    struct nic_address client;
+    int fd = client_open(&client);
+    struct nic *nic = cases.nics[0];
+    struct pollfd readable = {.fd = nic_wait_fd(nic), .events = POLLIN};
+    struct nic_frame frames[2];
+    for (uint32_t wanted = 2; wanted > 0; wanted--) {
+        client_send(fd, nic->self, "hello", 5);
+        assert_int_equal(poll(&readable, 1, POLL_MS), 1);
+        assert_int_equal(nic_rx_burst(nic, frames, wanted), 1);
+        assert_int_equal(nic->was_drained, wanted == 2);
+        nic_rx_release(nic, frames, 1);
+    }
+    (void)close(fd);
+    ports_close(&cases);
+}
+
 static void datagram_of_invalid_size_is_counted(void **state)
 {
     (void)state;
@@ -696,6 +717,7 @@ int main(void)
         cmocka_unit_test(entries_arrive_in_any_number_of_fragments),
         cmocka_unit_test(mixed_burst_reaches_each_destination),
         cmocka_unit_test(kernel_socket_and_port_exchange_frames),
+        cmocka_unit_test(only_a_short_burst_drains_the_socket),
         cmocka_unit_test(datagram_of_invalid_size_is_counted),
         cmocka_unit_test(port_recovers_from_a_full_receive_buffer),
         cmocka_unit_test(unwanted_datagrams_neither_wake_the_reader_nor_fill_the_buffer),

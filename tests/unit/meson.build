@@ -20,6 +20,12 @@ reader_fixture = declare_dependency(sources: files('../support/reader_fixture.c'
 waits_known = declare_dependency(link_args: ['-Wl,--wrap=polling_thread_waited'])
 # A test that says where its thread may run.
 cpus_known = declare_dependency(link_args: ['-Wl,--wrap=sched_getaffinity'])
+# A test that sees the library wait, in virtual time. _FORTIFY_SOURCE may call ppoll() by another name.
+client_watched = declare_dependency(
+  sources: files('../../engine/client/thole_wait.c'), compile_args: '-U_FORTIFY_SOURCE',
+  link_with: thole_objects,
+  link_args: ['-Wl,--wrap=ppoll,--wrap=clock_gettime,--wrap=cpu_times_preemptions'],
+)
 unit_tests = {
   'backup_file': [engine, declare_dependency(sources: backup_sources)],
   'base_crc': [base],
@@ -44,6 +50,8 @@ unit_tests = {
   'client_survey': [engine],
   'client_read': [engine],
   'client_versions': [engine],
+  'client_busy_poll': [engine],
+  'client_wait': [engine, client_watched],
   'client_wait_limit': [engine],
   'client_window': [engine],
   'client_pipeline': [engine],
