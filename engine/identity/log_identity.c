@@ -261,13 +261,21 @@ bool log_identity_names(const struct log_identity *identity, uint8_t node, uint6
            (identity->stores[node] == 0 || identity->stores[node] == store);
 }
 
+/* Whether a node of the log in use may be a member. A list that is not committed removes no node,
+ * because it may still be truncated. */
+static bool may_be_member(const struct log_identity *identity, uint8_t node)
+{
+    const struct log_claim *claim = &identity->claims[node];
+    bool is_later_voter = claim->index > identity->list_index && set_has(claim->voters, node);
+    bool is_list_committed = identity->list_index <= identity->log.index;
+    return log_identity_names(identity, node, claim->store) || is_later_voter || !is_list_committed;
+}
+
 static void note_claim(struct log_identity *identity, uint8_t node, const struct log_claim *claim)
 {
     ASSERT(node >= 1 && node <= NODE_ID_MAX);
     identity->claims[node] = *claim;
-    bool is_later_voter = claim->index > identity->list_index && set_has(claim->voters, node);
-    if (find_log(identity, node) == LOG_CURRENT &&
-        (log_identity_names(identity, node, claim->store) || is_later_voter)) {
+    if (find_log(identity, node) == LOG_CURRENT && may_be_member(identity, node)) {
         identity->waited_ns = 0;
         /* A cluster cannot have been formatted anew between their replies and this one. */
         for (raft_set rest = find_candidates(identity); rest != 0; rest &= rest - 1) {

@@ -153,6 +153,22 @@ static void member_that_the_file_lacks_keeps_the_log(void **state)
     assert_uses(1, OURS, 0x10);
 }
 
+static void member_keeps_the_log_until_its_removal_is_committed(void **state)
+{
+    for (int is_committed = 0; is_committed <= 1; is_committed++) {
+        (void)begin(state);
+        answer(1, OURS, OURS, OURS);
+        const struct wire_members_reply before = list;
+        list.index++;
+        list.voters = 0x06;
+        list.committed = is_committed;
+        assert_true(report(1, OURS));
+        list = before;
+        answer(10 * ROUNDS, THEIRS, THEIRS, OURS);
+        assert_int_equal(identity.log.log_id, is_committed ? THEIRS : OURS);
+    }
+}
+
 static void log_is_replaced_at_once_unless_a_member_may_have_moved(void **state)
 {
     (void)state;
@@ -297,6 +313,7 @@ int main(void)
         cmocka_unit_test_setup(minority_never_replaces_the_log, begin),
         cmocka_unit_test_setup(majority_replaces_the_log_only_when_no_member_answers, begin),
         cmocka_unit_test_setup(member_that_the_file_lacks_keeps_the_log, begin),
+        cmocka_unit_test_setup(member_keeps_the_log_until_its_removal_is_committed, begin),
         cmocka_unit_test_setup(log_is_replaced_at_once_unless_a_member_may_have_moved, begin),
         cmocka_unit_test_setup(pause_is_no_silence_of_the_nodes, begin),
         cmocka_unit_test_setup(replaced_or_restarted_node_counts_after_it_has_named_its_log, begin),
