@@ -264,6 +264,7 @@ void node_run(struct node *node)
     node_port_describe(node);
     replica.facts = node->facts;
     replica.fact_count = node->fact_count;
+    replica.group_count = node->config.file->group_count;
     replica.more_items = open_stats(node);
     replica.wall_clock = (struct replica_wall_clock){wall_offset_ns, node};
     node->replica = replica_create(&node->mem, &replica, node->keyed.nic, node->disk);

@@ -24,8 +24,6 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define NODE_GROUPS_FACT "groups" /* In STATS: the groups of the node's file, if several. */
-
 struct node_config {
     const struct config *file; /* With all groups, as the operator wrote it. */
     uint32_t group;
@@ -55,7 +53,7 @@ struct node_config {
     void (*stuck)(const struct node_config *config);
 };
 
-#define NODE_FACTS_MAX 6u
+#define NODE_FACTS_MAX 5u
 _Static_assert(NODE_FACTS_MAX <= REPLICA_PORT_FACTS_MAX, "a replica reports them");
 
 struct node {

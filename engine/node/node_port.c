@@ -152,9 +152,6 @@ void node_port_describe(struct node *node)
     char text[STATS_TEXT_MAX + 1];
     (void)snprintf(text, sizeof text, "%s%s%.50s", nic_kind_name(spec->kind),
                    spec->device[0] == '\0' ? "" : ":", spec->device);
-    if (node->config.file->group_count > 1) {
-        add_fact(node, NODE_GROUPS_FACT, "", node->config.file->group_count);
-    }
     add_fact(node, "port.spec", text, 0);
     if (is_socket(node)) {
         struct nic_socket_facts facts = nic_socket_facts(node->nic);

@@ -76,6 +76,7 @@ struct replica_config {
     uint64_t seed;
     const struct wire_item *facts; /* About the port, for STATS; borrowed. */
     uint32_t fact_count;           /* Up to REPLICA_PORT_FACTS_MAX. */
+    uint32_t group_count;          /* Of the node's file, for STATS. */
     struct replica_more_items more_items;
     struct replica_wall_clock wall_clock;
     enum wal_accept accept; /* Which damaged logs to open, and with what loss. */

@@ -18,6 +18,7 @@ HEADER = struct.Struct("<IHBBBBHIIIQQQQQQ16x")
 OPEN_REPLY, SESSIONS, SESSIONS_REPLY, END = 39, 46, 47, 48
 STATUS, STATUS_REPLY, STATS, STATS_REPLY = 36, 37, 42, 43
 OK, BUSY, FULL, NOT_LEADER, FENCED = 0, 1, 2, 3, 7
+FACT = 0  # A kind of item.
 LEADS = 2  # A role.
 PAGE = 19  # Sessions in one reply.
 SO_TIMESTAMP = 29
@@ -46,6 +47,8 @@ class Cluster:
         self.ends = []  # For each END how it is answered: a status, or None. Then OK.
         self.asked = []  # What each END named.
         self.old = False  # Version 0.1.0.
+        self.facts = {b"port.mtu": 1500}
+        self.lost_from = 256  # A STATS from this item on gets no reply.
         self.listed = 0  # How many SESSIONS came.
         self.was_late = False  # With an answer, because the host did not run this program.
 
@@ -54,12 +57,15 @@ class Cluster:
         return struct.pack("<BBBBB3x11Q", LEADS if leads else 0, self.leader, 7 if leads else 3,
                            0, 0, 4, 9, 9, 0, 9, 6, 0, 0, 0, 0, 0)
 
-    def stats(self):
+    def stats(self, first):
+        if first >= self.lost_from:
+            return None
         items = {} if self.old else {b"level": self.level, b"level.known": 2}
-        items[b"frames"] = 1
-        return struct.pack("<HHHxx", len(items), 0, len(items)) + b"".join(
-            struct.pack("<QBBB5x", value, 1, len(name), 0) + name + bytes(-len(name) % 8)
-            for name, value in items.items())
+        items.update(self.facts)
+        page = list(items.items())[first:first + 3]
+        return struct.pack("<HHHxx", len(items), first, len(page)) + b"".join(
+            struct.pack("<QBBB5x", value, FACT, len(name), 0) + name + bytes(-len(name) % 8)
+            for name, value in page)
 
     def page(self, node, after):
         if node != self.leader:
@@ -100,7 +106,7 @@ class Node(threading.Thread):
         if kind == STATUS:
             return STATUS_REPLY, self.cluster.status(self.number)
         if kind == STATS:
-            return STATS_REPLY, self.cluster.stats()
+            return STATS_REPLY, self.cluster.stats(struct.unpack_from("<H", fixed)[0])
         self.cluster.listed += kind == SESSIONS
         if kind == SESSIONS and not self.cluster.old:
             return SESSIONS_REPLY, self.cluster.page(self.number, struct.unpack("<Q", fixed)[0])
@@ -279,6 +285,17 @@ class Check(Commands):
         cluster.old = True
         self.assertNotIn("names", self.check(cluster))
         self.assertEqual(cluster.listed, 0)
+
+    def test_facts_of_later_replies_count_and_missing_ones_are_no_defaults(self):
+        cluster = Cluster()
+        cluster.facts = {b"log.room_bytes": 1000, b"log.used_bytes": 1, b"log.retention_bytes": 0,
+                         b"peers.unheard": 0, b"peers.elsewhere": 0, b"port.mtu": 1500,
+                         b"port.link_up": 1, b"groups": 5}
+        self.assertIn("5 groups", self.check(cluster))
+        cluster.lost_from = 9
+        done = self.run_with(cluster, command="check")
+        self.assert_exit(done, 1)
+        self.assertIn("nodes 1, 2 were not checked", done.stdout)
 
 
 if __name__ == "__main__":

@@ -7,7 +7,7 @@ example_kv = executable(
 )
 cluster_tests = [
   'addresses', 'backup', 'batches', 'behind', 'bench', 'change_refusals', 'changes', 'checkpoints', 'devices',
-  'disk', 'ethernet', 'faults', 'frame_sizes', 'full', 'group_commands', 'hang', 'history', 'hosts',
+  'disk', 'ethernet', 'facts', 'faults', 'frame_sizes', 'full', 'group_commands', 'hang', 'history', 'hosts',
   'identity', 'interrupts', 'joining', 'keys', 'kv', 'lab', 'leader', 'level', 'library', 'lock',
   'log', 'machine_died', 'members', 'mend', 'messages', 'metrics', 'network', 'node_groups',
   'partitions', 'ports', 'positions', 'processes', 'python', 'reads', 'records', 'recover',

@@ -133,7 +133,8 @@ bool replica_decode_reply(struct replica *r,
     return kind == WIRE_MEMBERS_REPLY || (is_report && r->opened);
 }
 
-/* The value of a fact, or `missing` if the sender's version lacks it. */
+/* The value of a fact, or `missing` if the sender's version lacks it. Every version has these
+ * facts in its first reply. */
 static uint64_t fact(const struct wire_frame *stats, const char *name, uint64_t missing)
 {
     struct wire_item item;

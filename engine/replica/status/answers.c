@@ -149,7 +149,9 @@ static uint32_t write_counters(struct replica *r, uint32_t first, struct wire_st
         .replica = &r->counters,
         .more = r->config.more_items,
     };
-    return stats_write(&sources, first, r->status->stats, STATS_BYTES_MAX, reply);
+    uint32_t bytes = stats_write(&sources, first, r->status->stats, STATS_BYTES_MAX, reply);
+    ASSERT(first != 0 || reply->count >= facts.first_reply_count);
+    return bytes;
 }
 
 static uint32_t

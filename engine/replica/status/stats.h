@@ -14,7 +14,7 @@
 #include "net/nic.h"
 
 /* Facts that a replica reports in STATS before its counters. */
-#define REPLICA_FACTS_MAX (25u + NODES_MAX + REPLICA_PORT_FACTS_MAX)
+#define REPLICA_FACTS_MAX (26u + NODES_MAX + REPLICA_PORT_FACTS_MAX)
 
 struct stats_sources {
     const struct wire_item *facts; /* May be none. */

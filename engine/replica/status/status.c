@@ -158,25 +158,23 @@ static void add_plain_sender(const struct nic *nic, struct replica_facts *facts)
     }
 }
 
-/* They come last, because released commands look for the others in the first reply. */
 static void add_time_facts(const struct replica *r, struct replica_facts *facts)
 {
     const struct clock_report report = replica_clock_report(r);
     (void)add_fact(facts, "log.age_in_force", replica_age_in_force(r));
     (void)add_fact(facts, "time.ahead_ns", report.ahead_ns);
-    char *text = add_fact(facts, "time.differing", 0);
-    write_set(text, report.differing);
-    facts->items[facts->count - 1].text_bytes = (uint32_t)strlen(text);
+    write_set(add_fact(facts, "time.differing", 0), report.differing);
 }
 
-void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
+/* Peers, clients and the commands up to version 0.3.0 read only the first reply, and take a missing
+ * fact for its default. These facts need less than 950 of its bytes, with the longest texts. */
+static void add_first_reply_facts(const struct replica *r, struct replica_facts *facts)
 {
     uint64_t used = r->found.end_position - r->found.start.position;
     if (r->opened) {
         used = r->log.end_position - wal_start_durable(r->wal).position;
     }
     raft_set unheard = r->opened ? raft_silent_members(r->raft, 2 * r->config.election_max_ns) : 0;
-    facts->count = 0;
     uint64_t reserve_bytes = r->opened ? sessions_reserve_bytes(&r->replicated.sessions) : 0;
     (void)add_fact(facts, "log.room_bytes",
                    segment_room_bytes(r->found.ring_bytes) - reserve_bytes);
@@ -206,6 +204,18 @@ void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
     if (seal_is_layer(r->nic)) {
         add_key_facts(r->nic, facts);
     }
+    if (r->config.group_count > 1) {
+        (void)add_fact(facts, "groups", r->config.group_count);
+    }
+    add_time_facts(r, facts);
+}
+
+void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
+{
+    facts->count = 0;
+    add_first_reply_facts(r, facts);
+    facts->first_reply_count = facts->count;
+    /* Older commands compare only the addresses that they get. */
     for (uint32_t i = 0; i < r->config.node_count; i++) {
         const struct replica_node *node = &r->config.nodes[i];
         char name[STATS_NAME_MAX + 1];
@@ -222,7 +232,6 @@ void replica_fill_facts(const struct replica *r, struct replica_facts *facts)
     for (uint32_t i = 0; i < r->config.fact_count; i++) {
         facts->items[facts->count++] = r->config.facts[i];
     }
-    add_time_facts(r, facts);
 }
 
 const struct recovery *replica_found(const struct replica *r)

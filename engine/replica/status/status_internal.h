@@ -42,6 +42,7 @@ struct status_state {
 
 struct replica_facts {
     uint32_t count;
+    uint32_t first_reply_count;                /* So many must fit the first STATS_REPLY. */
     struct wire_item items[REPLICA_FACTS_MAX]; /* The port's come last. */
     char names[REPLICA_FACTS_MAX][STATS_NAME_MAX + 1];
     char texts[REPLICA_FACTS_MAX][STATS_TEXT_MAX + 1];

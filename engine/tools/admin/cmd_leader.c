@@ -301,7 +301,7 @@ static bool transfer_to_owner(struct cluster_query *cluster, void *context)
     }
     const struct query_answer *owner = find_owner(cluster, &transfer->to);
     if (transfer->to != health->leader &&
-        (!owner->reachable || owner->lags || owner->status.faulty ||
+        (!owner->reachable || owner->lacks_facts || owner->lags || owner->status.faulty ||
          owner->status.leader != health->leader || owner->facts.fitness != FITNESS_FIT)) {
         fault_set(&cluster->fault, FAULT_FAILED,
                   "node %u remains the leader, because node %u does not work or has not caught up: "

@@ -325,7 +325,8 @@ static bool act_on_members(struct cluster_query *cluster, void *context)
     struct member_steps *steps = &command->steps;
     bool is_done = command->is_done != NULL && command->is_done[groups_current()];
     bool is_unchecked = command->act != list && command->is_done == NULL;
-    if (!begin(cluster, command) || (is_unchecked && !group_agreement_covers(cluster))) {
+    if (!begin(cluster, command) ||
+        (is_unchecked && (!member_find_leader(steps) || !group_agreement_covers(cluster)))) {
         return false;
     }
     if (is_done) {

@@ -39,14 +39,6 @@ bool member_find_leader(struct member_steps *steps)
     return true;
 }
 
-/* The newest feature level that the query's only node knows; 0: it reports none. */
-static uint64_t level_known(struct query *query)
-{
-    static struct query_stats stats[NODES_MAX]; /* Large. */
-    query_stats_first(query, query_all_nodes(query->config), STEP_QUERY_NS, stats);
-    return query_item_value(&stats[0], LEVEL_KNOWN_FACT, 0);
-}
-
 bool member_examine_node(struct member_steps *steps)
 {
     static struct config config; /* Large. */
@@ -66,7 +58,9 @@ bool member_examine_node(struct member_steps *steps)
         answers[0].reachable && query_members(&query, steps->node, 0, QUERY_TIMEOUT_NS, &view);
     bool is_old = answers[0].reachable && !replied &&
                   query_status_again(&query, 1ull << steps->node, STEP_QUERY_NS, answers) != 0;
-    uint64_t known = replied ? level_known(&query) : 0;
+    uint64_t levels[NODES_MAX];
+    query_levels_known(&query, replied ? set_of(steps->node) : 0, levels);
+    uint64_t known = levels[0];
     uint32_t level = steps->cluster->members.reply.level;
     query_close(&query);
     if (query.denied.code != 0) {
@@ -74,7 +68,7 @@ bool member_examine_node(struct member_steps *steps)
                   steps->node, query.denied.text);
         return false;
     }
-    steps->store = replied ? answers[0].store : 0;
+    steps->store = known != 0 ? answers[0].store : 0;
     if (is_old || (known != 0 && known < level)) {
         fault_set(fault, FAULT_FAILED,
                   "nothing was changed: node %u at %s runs a version that does not know feature "

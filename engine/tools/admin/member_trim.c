@@ -54,6 +54,15 @@ static bool survey_members(struct member_steps *steps, struct retention_survey *
     return has_leader;
 }
 
+static raft_set working_members(const struct query_members *view)
+{
+    raft_set nodes = 0;
+    for (uint32_t i = 0; i < view->reply.count; i++) {
+        nodes |= view->list[i].is_working ? set_of(view->list[i].id) : 0;
+    }
+    return nodes;
+}
+
 enum member_trim member_check_trim(struct member_steps *steps, const struct raft_change *change)
 {
     raft_set voters = steps->cluster->members.reply.voters;
@@ -71,8 +80,19 @@ enum member_trim member_check_trim(struct member_steps *steps, const struct raft
     if ((joining & ~survey.known) != 0) {
         return MEMBER_TRIM_NODE_SILENT;
     }
+    /* If no remaining voter works, the leader refuses the change. */
+    raft_set remaining = (voters & ~leaving) | joining;
+    if ((remaining & survey.known) == 0 &&
+        (remaining & working_members(&steps->cluster->members)) != 0) {
+        fault_set(
+            &steps->cluster->fault, FAULT_FAILED,
+            "%sno remaining voter has reported its retention, so the change might delete "
+            "records. Repeat this command when they answer, or accept that with --accept-trim",
+            steps->has_changed ? "" : "nothing was changed: ");
+        return MEMBER_TRIM_FORCED;
+    }
     survey.voters &= ~(joining & leaving); /* The facts are those of the log that replaces it. */
-    if (!retention_forces_trim(&survey, (voters & ~leaving) | joining, text)) {
+    if (!retention_forces_trim(&survey, remaining, text)) {
         return MEMBER_TRIM_NONE;
     }
     fault_set(&steps->cluster->fault, FAULT_FAILED, "%s%s, or accept that with --accept-trim",

@@ -18,7 +18,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define FACTS_TIMEOUT_NS 200000000u /* For nodes that have just answered. */
+#define AGAIN_TIMEOUT_NS 200000000u /* For nodes that have just answered. */
 #define NAMES_TIMEOUT_NS 100000000u /* For a leader that has just answered. */
 #define PAUSE_NS         10000000   /* Before a node is asked again. */
 #define PROBE_MS         50         /* An ICMP error arrives within a round trip. */
@@ -27,7 +27,7 @@
 static void query_again(struct query *query, raft_set nodes, struct query_answer *answers)
 {
     clock_sleep_ns(PAUSE_NS);
-    raft_set ended = nodes & ~query_status_again(query, nodes, FACTS_TIMEOUT_NS, answers);
+    raft_set ended = nodes & ~query_status_again(query, nodes, AGAIN_TIMEOUT_NS, answers);
     for (uint32_t i = 0; i < query->config->node_count; i++) {
         bool has_ended = set_has(ended, query->config->nodes[i].id);
         answers[i].reachable = answers[i].reachable && !has_ended;
@@ -154,7 +154,7 @@ read_facts(const struct config *config, const struct query_stats *stats, struct 
     const struct query_item *unheard = query_find_item(stats, "peers.unheard");
     const struct query_item *moved = query_find_item(stats, "peers.elsewhere");
     if (room == NULL || used == NULL || retention == NULL || unheard == NULL || moved == NULL) {
-        return; /* A node of an older version. */
+        return; /* They have not arrived, or the node has an older version. */
     }
     *facts = (struct query_facts){
         .known = true,
@@ -197,21 +197,14 @@ static uint32_t read_level(const struct query_stats *stats, const char *name)
 void examine_facts(struct query *query, raft_set nodes, struct query_answer *answers)
 {
     static struct query_stats stats[NODES_MAX]; /* Large. */
-    query_stats_first(query, nodes, FACTS_TIMEOUT_NS, stats);
+    query_stats_facts(query, nodes, stats);
     for (uint32_t i = 0; i < query->config->node_count; i++) {
         if (set_has(nodes, query->config->nodes[i].id)) {
+            answers[i].lacks_facts = !stats[i].reachable;
+            answers[i].facts = (struct query_facts){0};
             read_facts(query->config, &stats[i], &answers[i].facts);
             answers[i].level = read_level(&stats[i], "level");
             answers[i].level_known = read_level(&stats[i], LEVEL_KNOWN_FACT);
-        }
-    }
-    /* With many members the facts about time do not fit the first reply. */
-    for (uint32_t i = 0; i < query->config->node_count; i++) {
-        uint8_t id = query->config->nodes[i].id;
-        if (set_has(nodes, id) && query_leads(&answers[i]) && answers[i].level >= LEVEL_TIME &&
-            !answers[i].facts.has_times) {
-            query_stats(query, set_of(id), FACTS_TIMEOUT_NS, stats);
-            read_times(&stats[i], &answers[i].facts);
         }
     }
 }
@@ -376,7 +369,7 @@ void examine_cluster(struct query *query, struct query_answer answers[NODES_MAX]
     wait_until_settled(query, answers);
     probe_unreachable(config, answers);
     raft_set started = query_select(config, answers, may_have_started);
-    if (query_status_again(query, started, FACTS_TIMEOUT_NS, answers) != 0) {
+    if (query_status_again(query, started, AGAIN_TIMEOUT_NS, answers) != 0) {
         wait_until_settled(query, answers);
     }
     raft_set reachable = query_select(config, answers, query_is_reachable);

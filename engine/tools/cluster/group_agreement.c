@@ -133,10 +133,29 @@ void group_agreement_judge(struct cluster_query *cluster)
     cluster->health.healthy = cluster->health.healthy && cluster->health.note_count == 0;
 }
 
+static bool has_reported(const struct query_answer *answer)
+{
+    return answer->reachable && !answer->lacks_facts;
+}
+
+/* Returns whether any node has reported its facts. */
+static bool ask_nodes(struct cluster_query *cluster, uint64_t timeout_ns)
+{
+    cluster_query_status(cluster, timeout_ns);
+    cluster_query_facts(cluster);
+    return query_select(&cluster->config, cluster->answers, has_reported) != 0;
+}
+
 bool group_agreement_covers(struct cluster_query *cluster)
 {
-    cluster_query_status(cluster, QUERY_RESEND_NS); /* A dead node must not delay the command. */
-    cluster_query_facts(cluster);
+    /* The first attempt is short, because a dead node must not delay the command. */
+    if (!ask_nodes(cluster, QUERY_RESEND_NS) && !ask_nodes(cluster, QUERY_TIMEOUT_NS)) {
+        fault_set(&cluster->fault, FAULT_UNAVAILABLE,
+                  "nothing was done: no node has reported how many groups it runs: see `thole "
+                  "status -c %.200s`, then repeat this command",
+                  cluster->path);
+        return false;
+    }
     uint32_t most = most_groups(cluster);
     if (most > groups_file()->group_count) {
         fault_set(&cluster->fault, FAULT_USAGE,
@@ -160,7 +179,9 @@ int group_agreement_load(const char *path, struct fault *fault)
     }
     bool covers = group_agreement_covers(&cluster);
     query_close(&cluster.query);
-    if (!covers && groups_file()->group_count == 1) {
+    if (cluster.fault.code == FAULT_UNAVAILABLE) {
+        fprintf(stderr, "warning: no node has reported its groups, so this file may lack some\n");
+    } else if (!covers && groups_file()->group_count == 1) {
         fprintf(stderr, "thole: " COVERS_ONE "\n", most_groups(&cluster));
     } else {
         *fault = cluster.fault;

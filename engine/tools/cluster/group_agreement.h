@@ -12,12 +12,13 @@ void group_agreement_init(void);
  * or with a lower group. A group that was chosen is judged alone. */
 void group_agreement_judge(struct cluster_query *cluster);
 
-/* Ask the nodes whether the file has all their groups. False: it has fewer, and the fault is set.
- */
+/* Ask the nodes whether the file has all their groups. False: it has fewer, or no node has
+ * reported them. The fault is set then. */
 MUST_USE bool group_agreement_covers(struct cluster_query *cluster);
 
 /* The same before a command for all groups, which loads the file. A file with one group may be that
- * of `thole config --group`, so it only gets a warning. Returns the code of the fault. */
+ * of `thole config --group`, so it only gets a warning. So do silent nodes, because the command
+ * waits for them by itself. Returns the code of the fault. */
 MUST_USE int group_agreement_load(const char *path, struct fault *fault);
 
 #endif

@@ -457,6 +457,25 @@ static void note_no_leader(struct health *health)
     }
 }
 
+/* A lossy path has a note of its own. */
+static bool lacks_facts(const struct query_answer *answer)
+{
+    return answer->reachable && answer->lacks_facts && !answer->is_lossy &&
+           answer->member != QUERY_OUTSIDER;
+}
+
+static void note_missing_facts(struct health *health, const struct health_nodes *nodes)
+{
+    raft_set silent = query_select(nodes->config, nodes->answers, lacks_facts);
+    if (silent != 0) {
+        char names[HEALTH_NAMES_BYTES];
+        health_note(health,
+                    "the settings and the log space of %s were not checked, because replies are "
+                    "missing: repeat this command, and look for drops with `thole net stat`",
+                    health_name_nodes(silent, names));
+    }
+}
+
 static void note_paths(struct health *health, const struct health_nodes *nodes)
 {
     static const char remedy[] = "Raise the MTU of every switch, bridge and card on the way, or "
@@ -652,6 +671,7 @@ void health_judge(struct health *health,
     }
     warn_scrub_off(health, &nodes);
     health_note_others(health, &nodes);
+    note_missing_facts(health, &nodes);
     health_warn_keys(health, &nodes);
     health_warn_time(health, &nodes);
     health->healthy = health->available && health->note_count == 0;

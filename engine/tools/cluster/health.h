@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define HEALTH_NOTES_MAX    177u
+#define HEALTH_NOTES_MAX    178u
 #define HEALTH_NOTE_BYTES   320u
 #define HEALTH_WARNINGS_MAX 20u
 

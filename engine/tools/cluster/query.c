@@ -2,6 +2,7 @@
 #include "engine/tools/cluster/query.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/level.h"
 #include "engine/config/host_watch.h"
 #include "engine/keys/port_keys.h"
 #include "engine/tools/common/create_log.h"
@@ -181,7 +182,6 @@ static void append_items(const struct wire_frame *frame, void *answer)
         memcpy(out->name, item.name, item.name_bytes);
         memcpy(out->text, item.text, item.text_bytes);
     }
-    stats->reachable = stats->count == stats->total;
 }
 
 /* Send the request to all nodes that have not replied yet. */
@@ -466,17 +466,26 @@ static void query_stats_page(struct query *query,
     (void)query_round(query, timeout_ns, &round);
 }
 
-void query_stats_first(struct query *query,
-                       raft_set nodes,
-                       uint64_t timeout_ns,
-                       struct query_stats answers[NODES_MAX])
+static bool has_all_items(const struct query_stats *stats)
 {
-    memset(answers, 0, NODES_MAX * sizeof answers[0]);
-    query_stats_page(query, 0, nodes, timeout_ns, answers);
+    return stats->count == stats->total;
 }
 
+/* Every version reports the facts of its replica and its port before the first counter. */
+static bool has_all_facts(const struct query_stats *stats)
+{
+    return has_all_items(stats) || stats->items[stats->count - 1].kind != WIRE_ITEM_FACT;
+}
+
+static bool has_any_item(const struct query_stats *stats)
+{
+    return stats->count > 0;
+}
+
+/* Ask each node for further pages until its answer is complete. An incomplete one is discarded. */
 static void query_stats_pages(struct query *query,
                               uint8_t histogram,
+                              bool (*is_complete)(const struct query_stats *stats),
                               raft_set nodes,
                               uint64_t timeout_ns,
                               struct query_stats answers[NODES_MAX])
@@ -490,9 +499,28 @@ static void query_stats_pages(struct query *query,
         }
         query_stats_page(query, histogram, nodes, timeout_ns, answers);
         for (uint32_t k = 0; k < query->config->node_count; k++) {
+            answers[k].reachable = has_any_item(&answers[k]) && is_complete(&answers[k]);
             bool continues = answers[k].count > before[k] && !answers[k].reachable;
             nodes &= continues ? ~0ull : ~(set_of(query->config->nodes[k].id));
         }
+    }
+    for (uint32_t k = 0; k < query->config->node_count; k++) {
+        answers[k].count = answers[k].reachable ? answers[k].count : 0;
+    }
+}
+
+void query_stats_facts(struct query *query, raft_set nodes, struct query_stats answers[NODES_MAX])
+{
+    query_stats_pages(query, 0, has_all_facts, nodes, QUERY_TIMEOUT_NS, answers);
+}
+
+void query_levels_known(struct query *query, raft_set nodes, uint64_t levels[NODES_MAX])
+{
+    static struct query_stats stats[NODES_MAX]; /* Large. */
+    query_stats_pages(query, 0, has_any_item, nodes, QUERY_TIMEOUT_NS, stats);
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        levels[i] =
+            stats[i].reachable ? query_item_value(&stats[i], LEVEL_KNOWN_FACT, LEVEL_FIRST) : 0;
     }
 }
 
@@ -501,7 +529,7 @@ void query_stats(struct query *query,
                  uint64_t timeout_ns,
                  struct query_stats answers[NODES_MAX])
 {
-    query_stats_pages(query, 0, nodes, timeout_ns, answers);
+    query_stats_pages(query, 0, has_all_items, nodes, timeout_ns, answers);
 }
 
 void query_histogram(struct query *query,
@@ -509,5 +537,5 @@ void query_histogram(struct query *query,
                      uint8_t histogram,
                      struct query_stats answers[NODES_MAX])
 {
-    query_stats_pages(query, histogram, nodes, QUERY_TIMEOUT_NS, answers);
+    query_stats_pages(query, histogram, has_all_items, nodes, QUERY_TIMEOUT_NS, answers);
 }

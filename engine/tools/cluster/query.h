@@ -131,6 +131,7 @@ struct query_answer {
 
     /* Filled by examine_cluster() alone: */
     struct query_facts facts;
+    bool lacks_facts;     /* The node was asked for them, and they have not arrived. */
     uint32_t level;       /* The feature level in force; 0: not reported. */
     uint32_t level_known; /* The highest feature level that the node supports; 0: not reported. */
     uint32_t names;       /* Of a leader: session names that the cluster remembers, ... */
@@ -303,7 +304,7 @@ struct query_item {
 
 /* The statistics of one node. */
 struct query_stats {
-    bool reachable;       /* All items have arrived. */
+    bool reachable;       /* All wanted items have arrived. Otherwise there are none. */
     uint64_t incarnation; /* Of the node; its counters started at 0 with it. */
     uint32_t total;
     uint32_t count; /* Items that have arrived. */
@@ -330,10 +331,11 @@ void query_histogram(struct query *query,
                      uint8_t histogram,
                      struct query_stats answers[NODES_MAX]);
 
-/* Ask `nodes` for their first reply only, which has the items for struct query_facts. */
-void query_stats_first(struct query *query,
-                       raft_set nodes,
-                       uint64_t timeout_ns,
-                       struct query_stats answers[NODES_MAX]);
+/* The same for as many replies as have items for struct query_facts. */
+void query_stats_facts(struct query *query, raft_set nodes, struct query_stats answers[NODES_MAX]);
+
+/* Ask `nodes` for the newest feature level that they know, which is in the first reply. levels[i]
+ * belongs to config->nodes[i]; 0: that node has not replied. */
+void query_levels_known(struct query *query, raft_set nodes, uint64_t levels[NODES_MAX]);
 
 #endif

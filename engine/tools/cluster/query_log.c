@@ -32,20 +32,18 @@ static void collect_reports(struct query *query,
                             const struct query_answer *answers,
                             struct query_members *lists)
 {
-    static struct query_stats stats[NODES_MAX]; /* Large. */
+    uint64_t levels[NODES_MAX];
     const struct config *config = query->config;
     raft_set naming = 0;
-    query_stats_first(query, query_select(config, answers, query_is_reachable), QUERY_TIMEOUT_NS,
-                      stats);
+    query_levels_known(query, query_select(config, answers, query_is_reachable), levels);
     for (uint32_t i = 0; i < config->node_count; i++) {
-        bool knows = query_item_value(&stats[i], LEVEL_KNOWN_FACT, 0) >= LEVEL_MEMBERS;
-        naming |= knows ? set_of(config->nodes[i].id) : 0;
+        naming |= levels[i] >= LEVEL_MEMBERS ? set_of(config->nodes[i].id) : 0;
     }
     query_members_of(query, naming, QUERY_TIMEOUT_NS, lists);
     for (uint32_t i = 0; i < config->node_count; i++) {
         if (lists[i].from != 0) {
             note_list(&query->log, &lists[i]);
-        } else if (stats[i].count > 0 && !set_has(naming, config->nodes[i].id)) {
+        } else if (levels[i] != 0 && !set_has(naming, config->nodes[i].id)) {
             log_identity_status(&query->log, sender_of(&config->nodes[i], &answers[i]),
                                 &answers[i].status);
         }

@@ -88,17 +88,21 @@ static void add_faults(const struct series *node, const struct query_answer *ans
     const struct {
         const char *name;
         bool holds;
+        bool is_unknown;
     } faults[] = {
         {"disk_stalls", status->degraded},
         {"log_damaged", status->faulty || status->unrepaired},
         {"log_end_lost", status->has_threshold},
         {"log_diverged", status->diverged},
         {"stray", answer->stray != QUERY_NO_STRAY},
-        {"cannot_lead", answer->facts.known && answer->facts.fitness != FITNESS_FIT},
+        {"cannot_lead", answer->facts.known && answer->facts.fitness != FITNESS_FIT,
+         answer->lacks_facts},
     };
     for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++) {
         struct series fault = series_with(node, "fault", faults[i].name);
-        gauge(&fault, "node_fault", "Whether the node has this fault.", faults[i].holds);
+        if (!faults[i].is_unknown) {
+            gauge(&fault, "node_fault", "Whether the node has this fault.", faults[i].holds);
+        }
     }
 }
 
