@@ -7,7 +7,7 @@
 
 #include <errno.h>
 
-#define BURST         256u /* Records that are appended, or outcomes that are received, at once. */
+#define BURST_BYTES   16384u /* The library copies a burst while it is in the CPU's first cache. */
 #define CHECK_NS      250000000u
 #define LIBRARY_BYTES (2u * 1024u * 1024u) /* Above what the library needs without records. */
 #define STATE_BYTES   256u                 /* Above what the library keeps for each record. */
@@ -32,19 +32,16 @@ static bool has_waiting(const struct client_sender *sender)
 /* Offer a writer one burst of the records of its turn. Returns how many it accepted. */
 static uint32_t append_burst(struct client_sender *sender, struct turn turn, uint64_t now_ns)
 {
-    struct client_record records[BURST];
-    uint64_t tags[BURST];
-    uint32_t bytes = sender->config.record_bytes;
-    uint32_t count = bytes > RECORD_BYTES_MAX / BURST ? RECORD_BYTES_MAX / bytes : BURST;
-    count = turn.record_count < count ? turn.record_count : count;
-    for (uint32_t i = 0; i < count; i++) {
-        uint8_t *payload = sender->payloads + (size_t)i * bytes;
+    const struct client_sender_config *config = &sender->config;
+    uint32_t count =
+        turn.record_count < sender->burst_count ? turn.record_count : sender->burst_count;
+    uint64_t tags[CLIENT_SENDER_BURST];
+    for (uint64_t i = 0; i < count; i++) {
         tags[i] = sender->next_number + i;
-        record_payload_fill(sender->config.payload_seed, record_id(turn.writer, tags[i]), payload,
-                            bytes);
-        records[i] = (struct client_record){.payload = payload, .bytes = bytes};
     }
-    struct thole_burst burst = {.records = records, .tags = tags, .count = count};
+    record_payload_fill_many(config->payload_seed, record_id(turn.writer, sender->next_number),
+                             count, sender->payloads, config->record_bytes);
+    struct thole_burst burst = {.records = sender->burst, .tags = tags, .count = count};
     int result = thole_append_burst(sender->writers[turn.writer].client, now_ns, &burst);
     ASSERT(result > 0 || result == -EAGAIN || result == -ESHUTDOWN);
     uint32_t accepted = result > 0 ? (uint32_t)result : 0;
@@ -204,9 +201,10 @@ static bool continues(const struct thole_completion *before, const struct thole_
 static int receive_outcomes(struct client_sender *sender, uint32_t writer, struct fault *fault)
 {
     struct thole *client = sender->writers[writer].client;
-    struct thole_completion done[BURST];
+    struct thole_completion done[CLIENT_SENDER_BURST];
     uint32_t sum = 0;
-    for (uint32_t count = 0; (count = thole_next(client, done, BURST)) > 0; sum += count) {
+    for (uint32_t count = 0; (count = thole_next(client, done, CLIENT_SENDER_BURST)) > 0;
+         sum += count) {
         uint64_t now_ns = clock_now_ns();
         sender->pending -= count;
         turns_answered(&sender->turns, (struct turn){writer, count});
@@ -309,6 +307,16 @@ static int add_writer(struct client_sender *sender, struct fault *fault)
     return thole_open_with(&options, &setup, &sender->writers[number].client, fault);
 }
 
+static void init_burst(struct client_sender *sender)
+{
+    uint32_t bytes = sender->config.record_bytes;
+    uint32_t at = 0;
+    do {
+        sender->burst[sender->burst_count++] = (struct client_record){sender->payloads + at, bytes};
+        at += bytes;
+    } while (sender->burst_count < CLIENT_SENDER_BURST && at + bytes <= BURST_BYTES);
+}
+
 int client_sender_open(struct client_sender *sender,
                        const struct client_sender_config *config,
                        struct load *load,
@@ -317,6 +325,7 @@ int client_sender_open(struct client_sender *sender,
 {
     sender->config = *config;
     sender->load = load;
+    init_burst(sender);
     turns_init(&sender->turns, &load->config, config->ports->count);
     while (sender->writer_count < config->ports->count) {
         if (add_writer(sender, fault) != 0) {

@@ -16,6 +16,9 @@
 #include "bench/verify/verifier.h"
 #include "engine/client/thole_embed.h"
 
+#define CLIENT_SENDER_BURST                                                                        \
+    256u /* Records that are appended, or outcomes that are received, at once. */
+
 struct client_sender_config {
     struct thole_port port;       /* The cluster, and the first port with its keys. */
     const struct port_set *ports; /* One for each writer. */
@@ -50,6 +53,8 @@ struct client_sender {
     uint64_t check_ns;
     uint64_t first_offset; /* Of the first commit since the caller last cleared `has_commit`. */
     bool has_commit;
+    uint32_t burst_count; /* Of `burst`, whose records point into `payloads`. */
+    struct client_record burst[CLIENT_SENDER_BURST];
     uint8_t payloads[RECORD_BYTES_MAX];
 };
 

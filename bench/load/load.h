@@ -51,19 +51,20 @@ struct load_counts {
     uint64_t late;                       /* Answers to records that were not under way. */
 };
 
-struct load_record {
-    uint64_t sequence;
+/* Up to 64 consecutive records that were due and sent together, as in a closed loop. */
+struct load_span {
+    uint64_t sequence; /* Of its oldest record under way. */
     uint64_t due_ns;
     uint64_t sent_ns;
-    bool open;
+    uint64_t open; /* Bit N: the record `sequence` + N is under way. */
 };
 
 struct load {
     struct load_config config;
     struct prng prng;
-    struct load_record *records; /* Those of [first, end) are in the order of their sequences. */
+    struct load_span *spans; /* Those of [first, end) are in the order of their sequences. */
     uint32_t capacity;
-    uint32_t first; /* Place of the oldest record under way; `end` if there is none. */
+    uint32_t first; /* Place of the oldest open span; `end` if there is none. */
     uint32_t end;
     uint32_t outstanding;
     uint64_t next_sequence; /* Sequences begin at 0, and none is used twice. */
@@ -119,12 +120,12 @@ uint64_t load_deadline_ns(const struct load *load);
 /* Whether a record is due and not sent. */
 bool load_is_due(const struct load *load, uint64_t now_ns);
 
-/* Return a record that is under way, or NULL. Valid until the next load_step(). */
-const struct load_record *load_find(const struct load *load, uint64_t sequence);
+/* Return the span of a record that is under way, or NULL. Valid until the load changes. */
+const struct load_span *load_find(const struct load *load, uint64_t sequence);
 
-static inline const struct load_record *load_oldest(const struct load *load)
+static inline const struct load_span *load_oldest(const struct load *load)
 {
-    return load->first < load->end ? &load->records[load->first] : NULL;
+    return load->first < load->end ? &load->spans[load->first] : NULL;
 }
 
 /* End the schedule before its planned end. Answers may still arrive. */

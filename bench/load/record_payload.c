@@ -8,27 +8,52 @@
 #define UNSCRAMBLE 0xf1de83e19937733dull
 _Static_assert(1 == SCRAMBLE * UNSCRAMBLE, "the factors are inverse modulo 2^64");
 
+/* One register of SSE2 or NEON. */
+typedef uint64_t word_pair __attribute__((vector_size(16)));
+
+/* Write `bytes` of the words first, first + step, first + 2 x step, and so on. */
+static inline void fill_words(uint8_t *payload, uint32_t bytes, uint64_t first, uint64_t step)
+{
+    word_pair words = {first, first + step};
+    uint8_t *end = payload + bytes;
+    for (uint32_t blocks = bytes / (4 * sizeof(words)); blocks > 0; blocks--) {
+        for (uint32_t i = 0; i < 4; i++, payload += sizeof(words), words += 2 * step) {
+            memcpy(payload, &words, sizeof(words));
+        }
+    }
+    uint64_t word = words[0];
+    for (; (size_t)(end - payload) >= sizeof(word); payload += sizeof(word), word += step) {
+        memcpy(payload, &word, sizeof(word));
+    }
+    for (; payload < end; word >>= 8) {
+        *payload++ = (uint8_t)word;
+    }
+}
+
+/* Each word depends on seed, id and place, and a compressor finds no repeats. The words need not be
+ * random, so only the first one and the step are mixed, as in splitmix64. */
+static inline void fill(uint64_t seed, uint64_t id, uint8_t *payload, uint32_t bytes)
+{
+    uint64_t scrambled = (id + 1) * SCRAMBLE;
+    uint64_t step = seed + scrambled;
+    step = (step ^ step >> 30) * 0xbf58476d1ce4e5b9ull;
+    step ^= step >> 27;
+    fill_words(payload, bytes, step * 0x94d049bb133111ebull, step | 1);
+    if (bytes >= RECORD_PAYLOAD_NUMBERED_BYTES) {
+        memcpy(payload, &scrambled, sizeof(scrambled));
+    }
+}
+
 void record_payload_fill(uint64_t seed, uint64_t id, uint8_t *payload, uint32_t bytes)
 {
-    /* Begins like splitmix64, and then needs one multiplication a word. The payloads of two records
-     * must differ, but they need not be random. */
-    uint64_t state = seed + id * 0x9e3779b97f4a7c15ull;
-    state = (state ^ state >> 30) * 0xbf58476d1ce4e5b9ull;
-    state = (state ^ state >> 27) * 0x94d049bb133111ebull;
-    uint32_t at = 0;
-    if (bytes >= RECORD_PAYLOAD_NUMBERED_BYTES) {
-        uint64_t word = (id + 1) * SCRAMBLE;
-        memcpy(payload, &word, sizeof(word));
-        at = sizeof(word);
-    }
-    for (; at + 8 <= bytes; at += 8) {
-        state += 0x9e3779b97f4a7c15ull;
-        uint64_t word = (state ^ state >> 32) * 0xd6e8feb86659fd93ull;
-        memcpy(payload + at, &word, 8);
-    }
-    if (at < bytes) {
-        uint64_t word = (state ^ state >> 29) * 0xd6e8feb86659fd93ull;
-        memcpy(payload + at, &word, bytes - at);
+    fill(seed, id, payload, bytes);
+}
+
+void record_payload_fill_many(
+    uint64_t seed, uint64_t first_id, uint32_t count, uint8_t *payloads, uint32_t bytes)
+{
+    for (uint64_t i = 0; i < count; i++) {
+        fill(seed, first_id + i, payloads + i * bytes, bytes);
     }
 }
 

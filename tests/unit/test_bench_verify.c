@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <zlib.h>
 
 #define CLUSTER      0x9f3c0a4e5b6d7788ull
 #define SEED         5u
@@ -414,6 +415,27 @@ static void records_keep_their_numbers_in_a_second_session(void **state)
     mem_close(&mem);
 }
 
+static void payloads_do_not_compress_and_repeat_no_word(void **state)
+{
+    (void)state;
+    static uint8_t payloads[2 * RECORD_BYTES_MAX];
+    static uint8_t other[3 * RECORD_BYTES_MAX];
+    const uint32_t sizes[] = {16, 64, 100, 1000, RECORD_BYTES_MAX};
+    for (uint32_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+        uint32_t bytes = sizes[i];
+        record_payload_fill_many(SEED, 7, sizeof(payloads) / bytes, payloads, bytes);
+        record_payload_fill(SEED, 8, other, bytes);
+        assert_memory_equal(other, payloads + bytes, bytes);
+        for (uint32_t at = 8; at + 8 <= bytes; at += 8) {
+            assert_memory_not_equal(other + at, payloads + at, 8);
+            assert_memory_not_equal(other + at, other + at - 8, 8);
+        }
+        uLongf packed = sizeof(other);
+        assert_int_equal(compress2(other, &packed, payloads, sizeof(payloads), 9), Z_OK);
+        assert_true(packed >= sizeof(payloads) * 99 / 100);
+    }
+}
+
 static void payload_depends_on_seed_and_number(void **state)
 {
     (void)state;
@@ -479,6 +501,7 @@ int main(void)
         cmocka_unit_test(skipped_records_are_unread_and_not_lost),
         cmocka_unit_test(records_keep_their_numbers_in_a_second_session),
         cmocka_unit_test(only_records_of_one_writer_have_an_order),
+        cmocka_unit_test(payloads_do_not_compress_and_repeat_no_word),
         cmocka_unit_test(payload_depends_on_seed_and_number),
         cmocka_unit_test(records_that_were_read_back_replace_a_file),
     };

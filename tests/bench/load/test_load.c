@@ -222,6 +222,42 @@ static void poisson_arrivals_keep_the_rate_and_repeat_with_their_seed(void **sta
     open_load((struct load_config){.closed = true, .outstanding_max = 1});
 }
 
+static void closed_loop_counts_answers_to_any_ranges_exactly(void **state)
+{
+    (void)state;
+    enum { RECORDS = 40000, UNDER_WAY = 200 };
+    static bool answered[RECORDS + 2 * UNDER_WAY];
+    open_load((struct load_config){.closed = true, .outstanding_max = UNDER_WAY});
+    struct prng prng;
+    prng_init(&prng, 1);
+    struct sent sent = {0};
+    struct load_counts expected = {0};
+    load_begin(&load, 0, LOAD_ENDLESS);
+    for (uint64_t now_ns = 0, oldest = 0; load.next_sequence < RECORDS; now_ns++) {
+        (void)load_step(&load, now_ns, count_send, &sent);
+        while (answered[oldest]) {
+            oldest++;
+        }
+        assert_int_equal(load_oldest(&load)->sequence, oldest);
+        uint64_t first =
+            oldest + (now_ns % 8 == 7 ? 0 : prng_below(&prng, load.next_sequence - oldest));
+        uint32_t count = (uint32_t)prng_below(&prng, UNDER_WAY / 2);
+        for (uint64_t i = first; i < first + count; i++) {
+            bool is_open = i < load.next_sequence && !answered[i];
+            assert_int_equal(load_find(&load, i) != NULL, is_open);
+            answered[i] |= is_open;
+            expected.acked += is_open;
+            expected.late += !is_open;
+        }
+        load_answered(&load, first, count, WIRE_OK, now_ns);
+        assert_int_equal(load.outstanding, load.next_sequence - expected.acked);
+    }
+    assert_int_equal(load.counts.late, expected.late);
+    assert_int_equal(load.response->count, expected.acked);
+    assert_int_equal(load.service->count, expected.acked);
+    assert_int_equal(load.delay->count, load.next_sequence);
+}
+
 static void assert_turn(struct turns *turns, struct turn expected, bool is_blocked)
 {
     struct turn turn = turns_begin(turns);
@@ -268,6 +304,7 @@ int main(void)
         cmocka_unit_test_teardown(delay_excludes_the_wait_for_room, close_load),
         cmocka_unit_test_teardown(record_without_an_answer_holds_up_no_other_one, close_load),
         cmocka_unit_test_teardown(rate_far_above_the_capacity_is_counted_whole, close_load),
+        cmocka_unit_test_teardown(closed_loop_counts_answers_to_any_ranges_exactly, close_load),
         cmocka_unit_test(closed_loop_continues_with_the_writer_that_was_answered),
         cmocka_unit_test(open_loop_gives_each_writer_one_record_in_turn),
         cmocka_unit_test_teardown(poisson_gaps_are_exponential_in_a_schedule_with_an_end,
