@@ -2,6 +2,7 @@
 #include "bench/floor/floor_run.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/entry.h"
 
 #include <string.h>
 
@@ -14,6 +15,8 @@
  * further one twice as long as the one before. */
 #define ATTEMPTS_MAX 8u
 #define ATTEMPT_NS   10000000ull
+/* A closed loop fills its frames, so the ports have room for this much. `--rate max` needs it. */
+#define PACKED_BYTES_MAX (4u * WRITER_WINDOW_BYTES_MAX)
 
 void floor_run_give_up(struct floor_run *floor, const char *why)
 {
@@ -90,7 +93,10 @@ void floor_run_init(struct floor_run *floor,
                     const struct port_set *ports)
 {
     struct load_config config = without_intervals(load);
-    config.outstanding_max = floor_outstanding_max(config.outstanding_max, record_bytes);
+    uint64_t bytes = (uint64_t)config.outstanding_max * record_body_bytes(record_bytes);
+    if (!config.closed || bytes > PACKED_BYTES_MAX) {
+        config.outstanding_max = floor_outstanding_max(config.outstanding_max, record_bytes);
+    }
     load_init(&floor->load, mem, &config);
     floor->client = (struct floor_client){
         .ports = ports,

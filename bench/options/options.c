@@ -4,6 +4,7 @@
 
 #include "bench/run/cluster_local.h"
 #include "bench/run/out_folder.h"
+#include "engine/base/entry.h"
 #include "engine/tools/common/command.h"
 
 #include <libgen.h>
@@ -59,7 +60,8 @@ const struct option_row options_load_table[] = {
      OPTION_SIZE(struct options, log_bytes, 0, UINT64_MAX)},
     {"retention", "BYTES", "How much log to keep (half of --log-size)",
      OPTION_SIZE(struct options, retention_bytes, 0, UINT64_MAX)},
-    {"outstanding", "N", "Most records under way (1024)",
+    {"outstanding", "N",
+     "Most records under way (1024; with --rate max up to 16384, for small records)",
      OPTION_NUMBER(struct options, outstanding, 1, LOAD_OUTSTANDING_MAX)},
     {"arrivals", "KIND", "Open loop: poisson or uniform (poisson)",
      OPTION_CHOICE(struct options, uniform, arrival_names)},
@@ -109,6 +111,19 @@ static uint64_t free_bytes_of_node(const struct options *options)
     return known ? (uint64_t)space.f_bavail * space.f_frsize / log_count : 0;
 }
 
+/* Return enough records for the highest rate: one full window of a writer, and one that waits. */
+static uint32_t saturating_outstanding(const struct options *options)
+{
+    uint32_t count_max = options->target == NULL ? 2 * SESSION_REQUESTS_MAX * REQUEST_RECORDS_MAX
+                                                 : CLUSTER_FRAMES_MAX;
+    uint32_t count = options->outstanding;
+    while (count < count_max &&
+           count * record_body_bytes(options->size_bytes) < 2 * WRITER_WINDOW_BYTES_MAX) {
+        count *= 2;
+    }
+    return count;
+}
+
 int options_apply(struct options *options, struct fault *fault)
 {
     const struct flags *flags = &options->flags;
@@ -122,6 +137,9 @@ int options_apply(struct options *options, struct fault *fault)
         return flags_refuse(
             flags, "closed", open_flag, fault,
             "--closed cannot be combined with --rate or --outstanding: give --clients instead");
+    }
+    if (options->rate_per_s == UNITS_RATE_MAX && !options_has(options, "outstanding")) {
+        options->outstanding = saturating_outstanding(options);
     }
     if (!options_has(options, "clients")) {
         options->clients = options->writers;

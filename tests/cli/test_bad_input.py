@@ -339,6 +339,11 @@ class Load(CommandCase):
         found = self.run_load(has_records, *self.LARGE)
         self.assertEqual(found["config"]["outstanding"], 1024)
 
+    @harness.part("commands")
+    def test_without_outstanding_small_records_fill_two_windows(self):
+        found = self.run_load(has_records, "--size", "64")
+        self.assertEqual(found["config"]["outstanding"], 16384)
+
     def test_a_full_log_says_full(self):
         found = self.run_load(lambda found: found["counts"]["refused"]["full"] > 0, *self.FULL,
                               first_ms=400)

@@ -64,7 +64,7 @@ class Workloads(Case):
             self.assertEqual(config["size_bytes"], int(file["w"]["size"]))
             loads[name] = (config["load"], config["outstanding"])
         self.assertEqual(loads, {"latency": ("closed", 1), "steady": ("open", 1024),
-                                 "throughput": ("closed", 1024)})
+                                 "throughput": ("closed", 4096)})
 
     def test_every_flag_of_the_help_is_a_name(self):
         for command in ["run", "sweep"]:
