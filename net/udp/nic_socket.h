@@ -1,6 +1,6 @@
 /* nic_socket.h: a port over a kernel UDP socket. It needs no DPDK, privilege or device.
  *
- * A burst is one recvmmsg() or sendmmsg(). The socket never sends IP fragments: frame_bytes_max
+ * A burst takes one system call. The socket never sends IP fragments: frame_bytes_max
  * follows the MTU. It receives frames of up to FRAME_BYTES_MAX, because the route of a peer may
  * have a larger MTU.
  *

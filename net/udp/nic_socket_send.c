@@ -12,8 +12,9 @@
 #include <errno.h>
 #include <netinet/udp.h>
 
-#define RUN_BYTES_MAX (65535u - PACKET_HEAD_BYTES) /* The kernel builds one IPv4 packet first. */
-#define SEND_FLAGS    (MSG_DONTWAIT | MSG_NOSIGNAL)
+#define RUN_BYTES_MAX  (65535u - PACKET_HEAD_BYTES) /* The kernel builds one IPv4 packet first. */
+#define COPY_BYTES_MAX 1500u
+#define SEND_FLAGS     (MSG_DONTWAIT | MSG_NOSIGNAL)
 
 _Static_assert(FRAME_BYTES_MAX <= RUN_BYTES_MAX, "one IPv4 datagram holds a frame");
 _Static_assert(TX_BURST_MAX <= 64, "every kernel with UDP_SEGMENT accepts 64 frames in a run");
@@ -192,6 +193,26 @@ static void send_singly(struct nic_socket *udp, struct burst *burst, uint32_t nu
     }
 }
 
+/* Returns like sendmmsg(). The kernel takes longer to fetch a message and its list of parts than
+ * this function takes to copy a short frame. So such a frame, if it is alone, uses sendto(). */
+static int messages_send(int fd, struct mmsghdr *messages, uint32_t count)
+{
+    const struct msghdr *first = &messages->msg_hdr;
+    const struct iovec *head = &first->msg_iov[0];
+    const struct iovec *body = &first->msg_iov[1];
+    size_t bytes = head->iov_len + body->iov_len;
+    if (count > 1 || message_frames(messages) > 1 || bytes > COPY_BYTES_MAX) {
+        return sendmmsg(fd, messages, count, SEND_FLAGS);
+    }
+    uint8_t frame[COPY_BYTES_MAX];
+    memcpy(frame, head->iov_base, head->iov_len);
+    if (body->iov_len > 0) {
+        memcpy(frame + head->iov_len, body->iov_base, body->iov_len);
+    }
+    const struct sockaddr *to = first->msg_name;
+    return sendto(fd, frame, bytes, SEND_FLAGS, to, first->msg_namelen) < 0 ? -1 : 1;
+}
+
 uint32_t nic_socket_tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t count)
 {
     struct nic_socket *udp = to_nic_socket(nic);
@@ -204,7 +225,7 @@ uint32_t nic_socket_tx_burst(struct nic *nic, const struct nic_send *sends, uint
     uint32_t at = 0;
     while (burst.done < count) { /* Each round sends or drops at least one message. */
         ASSERT(at < message_count);
-        int accepted = sendmmsg(udp->fd, messages + at, message_count - at, SEND_FLAGS);
+        int accepted = messages_send(udp->fd, messages + at, message_count - at);
         ASSERT(accepted <= (int)(message_count - at));
         if (LIKELY(accepted > 0)) {
             for (int i = 0; i < accepted; i++) {

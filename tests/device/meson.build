@@ -2,7 +2,7 @@
 # THOLE_TEST_DIR, by default the build folder; a test that lacks its device exits 77 and says why.
 
 # So that a test can have the kernel refuse a burst.
-refusing_kernel = declare_dependency(link_args: ['-Wl,--wrap=sendmmsg', '-Wl,--wrap=recvmmsg'])
+refusing_kernel = declare_dependency(link_args: ['-Wl,--wrap=sendmmsg', '-Wl,--wrap=sendto', '-Wl,--wrap=recvmmsg'])
 # So that a test can have the kernel refuse runs, or the options for them.
 refusing_runs = declare_dependency(link_args: ['-Wl,--wrap=sendmmsg', '-Wl,--wrap=setsockopt'])
 # So that a test can have the kernel not carry out a request.

@@ -1,7 +1,7 @@
 /* test_nic_socket.c: the UDP port against the contract of net/nic.h, over 127.0.0.1 and with ports
  * that the kernel chooses.
  *
- * The linker replaces sendmmsg() and recvmmsg() with the functions below, so that a test can make
+ * The linker replaces the calls that send and receive with those below, so that a test can make
  * the kernel's calls fail. Tests that change an interface or give up privilege run in a child
  * process, those with an interface in a network namespace of their own.
  */
@@ -58,6 +58,18 @@ int refusing_recvmmsg(int fd,
                       unsigned int count,
                       int flags,
                       struct timespec *timeout) __asm__("__wrap_recvmmsg");
+ssize_t kernel_sendto(int fd,
+                      const void *data,
+                      size_t bytes,
+                      int flags,
+                      const void *to,
+                      socklen_t to_bytes) __asm__("__real_sendto");
+ssize_t refusing_sendto(int fd,
+                        const void *data,
+                        size_t bytes,
+                        int flags,
+                        const void *to,
+                        socklen_t to_bytes) __asm__("__wrap_sendto");
 
 /* Errors for the next calls; 0: none. A send first passes `after` messages on. */
 static struct {
@@ -75,6 +87,18 @@ int refusing_sendmmsg(int fd, struct mmsghdr *messages, unsigned int count, int 
         unsigned int accepted = kernel_fault.after < count ? kernel_fault.after : count;
         kernel_fault.after = 0;
         return kernel_sendmmsg(fd, messages, accepted, flags);
+    }
+    errno = kernel_fault.send_error;
+    kernel_fault.send_error = 0;
+    return -1;
+}
+
+ssize_t refusing_sendto(
+    int fd, const void *data, size_t bytes, int flags, const void *to, socklen_t to_bytes)
+{
+    if (kernel_fault.send_error == 0 || kernel_fault.after > 0) {
+        kernel_fault.after = 0;
+        return kernel_sendto(fd, data, bytes, flags, to, to_bytes);
     }
     errno = kernel_fault.send_error;
     kernel_fault.send_error = 0;
