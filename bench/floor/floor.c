@@ -79,12 +79,15 @@ static void count_copy(struct floor *floor, uint64_t round_id)
     if (round->copies != floor->config.node_count / 2 + 1) {
         return;
     }
+    struct floor_burst burst;
+    floor_burst_begin(&burst, &leader_of(floor)->link);
     for (uint32_t i = 0; i < round->request_count; i++) {
         const struct floor_request *request = request_at(floor, round->first_request + i);
         struct floor_frame frame = {
             .kind = FLOOR_REPLY, .id = request->first_sequence, .count = request->count};
-        floor_link_send(&leader_of(floor)->link, request->client, &frame, NULL);
+        floor_burst_add(&burst, request->client, &frame, NULL);
     }
+    floor_burst_flush(&burst);
     round->id = 0;
 }
 
@@ -118,11 +121,14 @@ static void begin_round(struct floor *floor, uint64_t now_ns)
                                 .pages = (uint16_t)pages,
                                 .id = id,
                                 .bytes = entry_used_bytes(body_bytes)};
+    struct floor_burst burst;
+    floor_burst_begin(&burst, &leader->link);
     for (uint32_t i = 0; i < floor->config.node_count; i++) {
         if (i != leader->number) {
-            floor_link_send(&leader->link, floor->config.addresses[i], &frame, floor->payload);
+            floor_burst_add(&burst, floor->config.addresses[i], &frame, floor->payload);
         }
     }
+    floor_burst_flush(&burst);
     if (leader->disk != NULL) {
         submit_write(leader, pages, leader->number, id);
     } else {

@@ -32,12 +32,10 @@ void floor_client_send(void *context, uint64_t first_sequence, uint32_t count, u
     (void)now_ns;
     struct floor_client *client = context;
     uint32_t record_bytes = record_body_bytes(client->record_bytes);
-    uint32_t room = link_of(client, 0).nic->frame_bytes_max - wire_head_bytes(WIRE_REQUEST);
-    uint32_t records_max = room / record_bytes;
+    uint32_t records_max = REQUEST_BYTES_MAX / record_bytes;
     records_max = records_max < REQUEST_RECORDS_MAX ? records_max : REQUEST_RECORDS_MAX;
     uint32_t turn_max = turns_records_max(&client->load->config, client->ports->count);
     records_max = records_max < turn_max ? records_max : turn_max;
-    records_max = records_max > 0 ? records_max : 1; /* It needs several fragments. */
     for (uint32_t sent = 0; sent < count;) {
         uint32_t records = count - sent < records_max ? count - sent : records_max;
         struct floor_frame frame = {.kind = FLOOR_REQUEST,

@@ -20,11 +20,26 @@ uint32_t floor_head_bytes(enum floor_frame_kind kind)
     return wire_head_bytes(engine_kind(kind));
 }
 
-void floor_link_send(const struct floor_link *link,
+void floor_burst_begin(struct floor_burst *burst, const struct floor_link *link)
+{
+    burst->link = *link;
+    burst->count = 0;
+}
+
+void floor_burst_flush(struct floor_burst *burst)
+{
+    if (burst->count > 0) {
+        (void)nic_tx_burst(burst->link.nic, burst->sends, burst->count);
+        burst->count = 0;
+    }
+}
+
+void floor_burst_add(struct floor_burst *burst,
                      struct nic_address to,
                      const struct floor_frame *frame,
                      const uint8_t *payload)
 {
+    const struct floor_link *link = &burst->link;
     ASSERT(frame->bytes <= ENTRY_BYTES_MAX);
     uint32_t head_bytes = floor_head_bytes(frame->kind);
     ASSERT(head_bytes >= sizeof(*frame) + sizeof(link->cluster));
@@ -36,17 +51,33 @@ void floor_link_send(const struct floor_link *link,
         struct floor_frame fragment = *frame;
         fragment.magic = FLOOR_MAGIC;
         fragment.last = bytes == left;
-        uint8_t head[WIRE_HEAD_BYTES_MAX] = {0};
+        uint8_t *head = memset(burst->heads[burst->count], 0, WIRE_HEAD_BYTES_MAX);
         memcpy(head, &fragment, sizeof(fragment));
         memcpy(head + sizeof(fragment), &link->cluster, sizeof(link->cluster));
-        struct nic_send send = {.to = to,
-                                .head = head,
-                                .body = bytes > 0 ? payload + sent_bytes : NULL,
-                                .head_bytes = head_bytes,
-                                .body_bytes = bytes};
-        (void)nic_tx_burst(link->nic, &send, 1);
+        /* Only loopback is sure to deliver a run (net/udp/joining.h), and no frame is repeated. */
+        burst->sends[burst->count++] =
+            (struct nic_send){.to = to,
+                              .head = head,
+                              .body = bytes > 0 ? payload + sent_bytes : NULL,
+                              .head_bytes = head_bytes,
+                              .body_bytes = bytes,
+                              .goes_alone = !nic_is_loopback(to.ipv4)};
+        if (burst->count == TX_BURST_MAX) {
+            floor_burst_flush(burst);
+        }
         sent_bytes += bytes;
     } while (sent_bytes < frame->bytes);
+}
+
+void floor_link_send(const struct floor_link *link,
+                     struct nic_address to,
+                     const struct floor_frame *frame,
+                     const uint8_t *payload)
+{
+    struct floor_burst burst;
+    floor_burst_begin(&burst, link);
+    floor_burst_add(&burst, to, frame, payload);
+    floor_burst_flush(&burst);
 }
 
 bool floor_frame_decode(const struct nic_frame *received, struct floor_frame *frame)

@@ -4,6 +4,7 @@
 #ifndef BENCH_FLOOR_FLOOR_FRAME_H
 #define BENCH_FLOOR_FLOOR_FRAME_H
 
+#include "engine/wire/wire.h"
 #include "net/nic.h"
 
 #include <stdbool.h>
@@ -64,6 +65,21 @@ void floor_link_send(const struct floor_link *link,
                      struct nic_address to,
                      const struct floor_frame *frame,
                      const uint8_t *payload);
+
+/* The same for several frames, which go to the port together, as those of the engine do. */
+struct floor_burst {
+    struct floor_link link;
+    uint32_t count;
+    struct nic_send sends[TX_BURST_MAX];
+    uint8_t heads[TX_BURST_MAX][WIRE_HEAD_BYTES_MAX];
+};
+
+void floor_burst_begin(struct floor_burst *burst, const struct floor_link *link);
+void floor_burst_add(struct floor_burst *burst,
+                     struct nic_address to,
+                     const struct floor_frame *frame,
+                     const uint8_t *payload);
+void floor_burst_flush(struct floor_burst *burst);
 
 /* Returns false for a frame that is not the floor's, is of another cluster, or is shorter than the
  * head of its kind. */
