@@ -10,6 +10,10 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#if defined(__x86_64__)
+#include <emmintrin.h>
+#endif
+
 static uint64_t align_up(uint64_t value, uint64_t align)
 {
     return (value + align - 1) & ~(align - 1);
@@ -88,6 +92,22 @@ void mem_wipe_registers(void)
 {
 }
 #endif
+
+void mem_copy_uncached(void *target, const void *source, uint32_t bytes)
+{
+    ASSERT(((uintptr_t)target | bytes) % 16 == 0);
+#if defined(__x86_64__)
+    __m128i *to = target;
+    const __m128i *from = source;
+#pragma GCC unroll 8
+    for (size_t i = 0; i < bytes / sizeof(*to); i++) {
+        _mm_stream_si128(to + i, _mm_loadu_si128(from + i));
+    }
+    _mm_sfence();
+#else
+    memcpy(target, source, bytes);
+#endif
+}
 
 void mem_close(struct mem *mem)
 {

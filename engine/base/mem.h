@@ -61,6 +61,10 @@ mem_alloc(struct mem *mem, const char *what, uint64_t count, uint64_t bytes_each
 void mem_seal(struct mem *mem);
 void mem_print(const struct mem *mem, FILE *out);
 
+/* Copy bytes that are not read soon. On x86 the target stays out of the CPU's caches. `target` and
+ * `bytes` are multiples of 16. */
+void mem_copy_uncached(void *target, const void *source, uint32_t bytes);
+
 /* Begin to load the page at `page` into the CPU's cache, because it will soon be written. */
 static inline void mem_prefetch_page(const uint8_t *page)
 {
