@@ -17,6 +17,7 @@ static inline void fill_words(uint8_t *payload, uint32_t bytes, uint64_t first, 
     word_pair words = {first, first + step};
     uint8_t *end = payload + bytes;
     for (uint32_t blocks = bytes / (4 * sizeof(words)); blocks > 0; blocks--) {
+#pragma GCC unroll 4
         for (uint32_t i = 0; i < 4; i++, payload += sizeof(words), words += 2 * step) {
             memcpy(payload, &words, sizeof(words));
         }
