@@ -33,11 +33,11 @@ endif
 
 # A commit passes through some hundred small functions in seven libraries, so gcc optimizes them
 # together with -O3: docs/performance.md has the gain. Their objects also contain ordinary code, so
-# that only the link of `thole` takes long. The last two flags avoid `rep movs` for short copies, and
-# wide loads of fields that were just stored one by one; both stall the CPU.
+# that only the links of `thole` and libthole.so take long. The last two flags avoid `rep movs` for short
+# copies, and wide loads of fields that were just stored one by one; both stall the CPU.
 commit_path_args = []
 commit_path_link_args = []
-if (cc.get_id() == 'gcc' and not client_only and not get_option('b_lto')
+if (cc.get_id() == 'gcc' and not get_option('b_lto')
     and get_option('optimization') in ['2', '3'] and get_option('b_sanitize') == 'none')
   commit_path_args = cc.get_supported_arguments(
     '-flto', '-O3', '-mstringop-strategy=libcall', '-fno-tree-slp-vectorize',

@@ -41,14 +41,14 @@ thole_sources = files(
 )
 thole_objects = static_library(
   'thole_objects', thole_sources, 'thole_version.c',
-  c_args: '-DTHOLE_VERSION="@0@"'.format(meson.project_version()),
+  c_args: [commit_path_args, '-DTHOLE_VERSION="@0@"'.format(meson.project_version())],
   include_directories: root, dependencies: [client_core, net_socket],
 )
 thole_symbols = meson.current_source_dir() / 'thole.symbols'
 libthole = shared_library(
   'thole',
   link_whole: thole_objects, dependencies: [client_core, net_socket],
-  link_args: '-Wl,--version-script=' + thole_symbols, link_depends: thole_symbols,
+  link_args: [commit_path_link_args, '-Wl,--version-script=' + thole_symbols], link_depends: thole_symbols,
   version: thole_soversion + '.' + meson.project_version().split('.')[1] + '.0',
   soversion: thole_soversion, install: true,
 )

@@ -257,7 +257,7 @@ class Installed(Installation):
 
 
 class Program(CommandCase):
-    def test_gcc_optimizes_it_at_link_time(self):
+    def test_gcc_optimizes_it_and_the_library_at_link_time(self):
         with open(os.path.join(BUILD, "meson-info", "intro-buildoptions.json"), "rb") as file:
             chosen = {option["name"]: option["value"] for option in json.load(file)}
         compiler = self.object_of(thole("version", "--json"))["compiler"].split()[0]
@@ -265,6 +265,7 @@ class Program(CommandCase):
                 or chosen["b_sanitize"] != "none"):
             self.skipTest("this is not the default build")
         self.assertTrue(is_optimized_at_link_time(harness.THOLE))
+        self.assertTrue(is_optimized_at_link_time(os.path.join(Library.FOLDER, SONAME)))
 
 
 class Library(CommandCase):
