@@ -5,28 +5,43 @@
 #include "engine/base/assert.h"
 
 #include <stdint.h>
+#include <string.h>
+
+_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "loads and stores swap the bytes");
 
 static inline uint16_t bytes_load16(const uint8_t *at)
 {
-    return (uint16_t)((uint32_t)at[0] << 8 | at[1]);
+    uint16_t swapped;
+    memcpy(&swapped, at, sizeof swapped);
+    return __builtin_bswap16(swapped);
 }
 
 static inline uint32_t bytes_load32(const uint8_t *at)
 {
-    return (uint32_t)bytes_load16(at) << 16 | bytes_load16(at + 2);
+    uint32_t swapped;
+    memcpy(&swapped, at, sizeof swapped);
+    return __builtin_bswap32(swapped);
 }
 
 static inline void bytes_store16(uint8_t *at, uint32_t value)
 {
     ASSERT(value <= UINT16_MAX);
-    at[0] = (uint8_t)(value >> 8);
-    at[1] = (uint8_t)value;
+    uint16_t swapped = __builtin_bswap16((uint16_t)value);
+    memcpy(at, &swapped, sizeof swapped);
 }
 
 static inline void bytes_store32(uint8_t *at, uint32_t value)
 {
-    bytes_store16(at, value >> 16);
-    bytes_store16(at + 2, value & UINT16_MAX);
+    uint32_t swapped = __builtin_bswap32(value);
+    memcpy(at, &swapped, sizeof swapped);
+}
+
+/* Reduce a sum of words of 16 or 32 bits to their one's complement sum in 16 bits. Adding a number
+ * to itself with its halves swapped leaves that sum of the halves in the upper one. */
+static inline uint32_t bytes_fold(uint64_t sum)
+{
+    uint32_t half = (uint32_t)((sum + (sum << 32 | sum >> 32)) >> 32);
+    return (half + (half << 16 | half >> 16)) >> 16;
 }
 
 /* The one's complement sum of the Internet checksum (RFC 1071) over up to 64 KiB, in 16 bits. It is
@@ -34,15 +49,16 @@ static inline void bytes_store32(uint8_t *at, uint32_t value)
 static inline uint32_t bytes_sum(const uint8_t *at, uint32_t count)
 {
     ASSERT(count <= UINT16_MAX);
-    uint32_t sum = 0;
-    for (uint32_t i = 0; i + 1 < count; i += 2) {
-        sum += bytes_load16(at + i);
+    uint64_t sum = 0;
+    uint32_t word = 0;
+    for (uint32_t i = 0; i < count / sizeof word; i++, at += sizeof word) {
+        memcpy(&word, at, sizeof word);
+        sum += word;
     }
-    if (count % 2 != 0) {
-        sum += (uint32_t)at[count - 1] << 8;
-    }
-    sum = (sum & UINT16_MAX) + (sum >> 16);
-    return (sum & UINT16_MAX) + (sum >> 16);
+    word = 0;
+    memcpy(&word, at, count % sizeof word);
+    return __builtin_bswap16(
+        (uint16_t)bytes_fold(sum + word)); /* Swapping commutes with the sum. */
 }
 
 /* Write the Internet checksum of `count` bytes to `offset`, which lies within them. */

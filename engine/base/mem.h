@@ -69,6 +69,7 @@ void mem_copy_uncached(void *target, const void *source, uint32_t bytes);
 static inline void mem_prefetch_page(const uint8_t *page)
 {
     const uint32_t line_bytes = 64;
+#pragma GCC unroll 64
     for (uint32_t at = 0; at < PAGE_BYTES; at += line_bytes) {
         __builtin_prefetch(page + at, 1, 2);
     }
