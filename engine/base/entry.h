@@ -104,6 +104,20 @@ struct record_header {
 };
 _Static_assert(sizeof(struct record_header) == RECORD_HEADER_BYTES, "24 bytes in a body");
 
+/* Adjacent appended records of one session with consecutive sequence numbers, or one record of
+ * another kind. */
+struct record_run {
+    struct record_header first;
+    uint32_t payload_offset; /* Of the first record, in the body. */
+    uint32_t count;
+};
+
+/* All runs of one entry. They spare its later readers a walk over each record. */
+struct entry_runs {
+    uint32_t count;
+    struct record_run runs[ENTRY_RECORDS_MAX];
+};
+
 /* Whether a page on disk belongs to the entry that is expected there. */
 enum page_state {
     PAGE_VALID,  /* CRC, position and term of the mark are the expected ones. */
@@ -155,8 +169,21 @@ bool page_mark_valid(const uint8_t *page, uint64_t cluster, bool first_page);
 const char *entry_check(const uint8_t *entry, uint64_t cluster);
 
 /* The same for an entry that has arrived without its padding: it has `used_bytes`, and the mark of
- * its last page. Writes the padding if the header is valid and names that length. */
-const char *entry_check_and_pad(uint8_t *entry, uint32_t used_bytes, uint64_t cluster);
+ * its last page. Writes the padding if the header is valid and names that length. Lists the runs
+ * of a valid entry in `runs`, unless that is NULL. */
+const char *
+entry_check_and_pad(uint8_t *entry, uint32_t used_bytes, uint64_t cluster, struct entry_runs *runs);
+
+/* Validate the longest run that begins at *cursor of a body, and advance the cursor behind it. The
+ * entry needs no header yet. Returns NULL, or what is wrong with the first record. */
+const char *entry_run_check(const uint8_t *entry,
+                            uint32_t body_bytes,
+                            uint32_t *cursor,
+                            struct record_run *run);
+
+/* Add the valid records at `records` that continue a run of appended ones, which may be empty.
+ * Returns their length, which is at most `records_bytes`. `records` needs no alignment. */
+uint32_t record_run_extend(struct record_run *run, const uint8_t *records, uint32_t records_bytes);
 
 /* Write the node header, with magic, version and CRC, just before the entry is written to disk. */
 void node_header_seal(uint8_t *entry, const struct node_header *header);
@@ -176,6 +203,13 @@ MUST_USE bool entry_append_next(const uint8_t *entry,
                                 uint32_t *cursor,
                                 struct record_header *record,
                                 uint32_t *payload_offset);
+
+/* Get the next run of a validated entry: from `runs`, or from its records if that is NULL. *cursor
+ * is 0 at first. Returns false behind the last run. */
+MUST_USE bool entry_run_next(const uint8_t *entry,
+                             const struct entry_runs *runs,
+                             uint32_t *cursor,
+                             struct record_run *run);
 
 /* The length of a record in the body: header, payload and padding. */
 static inline uint32_t record_body_bytes(uint32_t payload_bytes)

@@ -274,10 +274,12 @@ void replicated_append_own(struct replicated_state *replicated, const uint8_t *e
     }
 }
 
-void replicated_append(struct replicated_state *replicated, const uint8_t *entry)
+void replicated_append(struct replicated_state *replicated,
+                       const uint8_t *entry,
+                       const struct entry_runs *runs)
 {
     replicated_append_own(replicated, entry);
-    sessions_append(&replicated->sessions, entry);
+    sessions_append(&replicated->sessions, entry, runs);
 }
 
 /* Where segment `segment` begins, or NULL if that is unknown. */
@@ -522,7 +524,7 @@ bool trim_decode(const uint8_t *body, uint32_t body_bytes, struct log_start *sta
     return start->position % PAGE_BYTES == 0 && start->last.index > 0 && start->last.term > 0;
 }
 
-const char *replicated_check(const uint8_t *entry)
+const char *replicated_check(const uint8_t *entry, const struct entry_runs *runs)
 {
     const struct entry_header *header = entry_header_of(entry);
     switch ((enum entry_kind)header->kind) {
@@ -536,7 +538,7 @@ const char *replicated_check(const uint8_t *entry)
             header->index - header->commit_index > UNCOMMITTED_CLIENT_MAX) {
             return "session records too far above the commit index";
         }
-        return sessions_check(entry);
+        return sessions_check(entry, runs);
     case ENTRY_CONFIGURATION: {
         struct configuration configuration;
         return configuration_read(entry, &configuration)

@@ -114,8 +114,10 @@ static inline bool replicated_needs_apply(const struct entry_header *header)
 }
 
 /* An entry was recovered, or received from another leader. `entry` has all its bytes, already
- * checked. */
-void replicated_append(struct replicated_state *replicated, const uint8_t *entry);
+ * checked. `runs` is as in entry_run_next(). */
+void replicated_append(struct replicated_state *replicated,
+                       const uint8_t *entry,
+                       const struct entry_runs *runs);
 
 /* A leader appended its own entry, whose session records sessions_accept() has already. */
 void replicated_append_own(struct replicated_state *replicated, const uint8_t *entry);
@@ -195,7 +197,8 @@ struct log_start replicated_boundary_before(const struct replicated_state *repli
 void trim_encode(const struct log_start *start, uint8_t body[TRIM_BODY_BYTES]);
 MUST_USE bool trim_decode(const uint8_t *body, uint32_t body_bytes, struct log_start *start);
 
-/* Check the body of an entry of any kind. Returns NULL, or what is wrong. */
-const char *replicated_check(const uint8_t *entry);
+/* Check the body of an entry of any kind. Returns NULL, or what is wrong. `runs` is as in
+ * entry_run_next(). */
+const char *replicated_check(const uint8_t *entry, const struct entry_runs *runs);
 
 #endif

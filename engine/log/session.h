@@ -95,8 +95,11 @@ void sessions_evict_until(struct sessions *sessions, uint64_t index);
 /* Encode the committed table. Returns its size in bytes. */
 uint32_t sessions_encode(const struct sessions *sessions, uint8_t *bytes);
 
-/* Process an entry that was recovered, or received from another leader. */
-void sessions_append(struct sessions *sessions, const uint8_t *entry);
+/* Process an entry that was recovered, or received from another leader. `runs` is as in
+ * entry_run_next(). */
+void sessions_append(struct sessions *sessions,
+                     const uint8_t *entry,
+                     const struct entry_runs *runs);
 
 /* Process records that the leader adds to its open entry, which is note->index. An entry has at
  * most ENTRY_SESSION_RECORDS_MAX notes. */

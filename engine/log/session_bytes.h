@@ -44,7 +44,7 @@ uint32_t session_encode(const struct session *session, uint8_t bytes[SESSION_BYT
 uint32_t session_decode(struct session *session, const uint8_t *bytes, uint32_t count);
 
 /* Check the session records of an entry that has passed entry_check(). Returns NULL, or what is
- * wrong. */
-const char *sessions_check(const uint8_t *entry);
+ * wrong. `runs` is as in entry_run_next(). */
+const char *sessions_check(const uint8_t *entry, const struct entry_runs *runs);
 
 #endif

@@ -105,7 +105,7 @@ uint8_t *requester_receive(struct entry_requester *requester,
     if (!reassembly_put(reassembly, requester->entry, frame)) {
         return NULL;
     }
-    if (!reassembly_finish(reassembly, requester->entry, context->header.cluster)) {
+    if (!reassembly_finish(reassembly, requester->entry, context->header.cluster, NULL)) {
         context->counters->pages_bad++;
         return NULL;
     }

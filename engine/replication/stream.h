@@ -116,6 +116,10 @@ struct stream_in {
     uint64_t commit_index;           /* The highest in the leader's frames. */
     uint8_t *staging;                /* ENTRY_BYTES_MAX. */
     struct reassembly *reassemblies; /* By index & (REASSEMBLY_MAX - 1). */
+    /* The runs of the entry that was checked last, and its index; 0: it was invalid. Only after a
+     * loss does another entry complete before the log has appended that one. */
+    struct entry_runs *runs;
+    uint64_t runs_index;
 };
 
 /* The memory of all streams of one replica: the leader's half for each of `peers`, and one

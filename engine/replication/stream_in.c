@@ -21,7 +21,7 @@ uint64_t stream_memory_bytes(uint32_t peers)
                           STREAM_ENTRIES_MAX * sizeof(struct stream_fragmentation) +
                           2ull * PAGE_BYTES;
     return peers * peer_bytes + ENTRY_BYTES_MAX + REASSEMBLY_MAX * sizeof(struct reassembly) +
-           3ull * PAGE_BYTES;
+           sizeof(struct entry_runs) + 3ull * PAGE_BYTES;
 }
 
 void stream_in_init(struct stream_in *in, struct mem *mem)
@@ -30,6 +30,7 @@ void stream_in_init(struct stream_in *in, struct mem *mem)
     in->staging = mem_alloc(mem, "staging slot", 1, ENTRY_BYTES_MAX, PAGE_BYTES);
     in->reassemblies =
         mem_alloc(mem, "reassemblies", REASSEMBLY_MAX, sizeof(struct reassembly), 64);
+    in->runs = mem_alloc(mem, "runs of an entry", 1, sizeof *in->runs, 64);
 }
 
 static struct reassembly *reassembly_at(const struct stream_in *in, uint64_t index)
@@ -268,9 +269,10 @@ uint32_t stream_in_entry(struct stream_in *in,
         context->counters->fragments_refused++;
     } else {
         context->counters->fragments_received++;
-        if (reassembly_put(reassembly, bytes, frame) &&
-            !reassembly_finish(reassembly, bytes, context->header.cluster)) {
-            context->counters->pages_bad++;
+        if (reassembly_put(reassembly, bytes, frame)) {
+            bool is_valid = reassembly_finish(reassembly, bytes, context->header.cluster, in->runs);
+            in->runs_index = is_valid ? reassembly->index : 0;
+            context->counters->pages_bad += !is_valid;
         }
     }
     if (reassembly->bitmap == 0) {
@@ -379,7 +381,8 @@ static bool deliver_entry(struct stream_in *in,
     switch (raft_step(context->raft, &event)) {
     case RAFT_ACCEPTED:
         ASSERT(bytes != NULL);
-        context->append(context->replica, bytes);
+        context->append(context->replica, bytes,
+                        in->runs_index == reassembly->index ? in->runs : NULL);
         release_reassembly(in, reassembly);
         return true;
     case RAFT_KNOWN:

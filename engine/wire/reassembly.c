@@ -54,20 +54,23 @@ bool reassembly_put(struct reassembly *reassembly, uint8_t *bytes, const struct 
     return reassembly->bitmap == reassembly_all(reassembly);
 }
 
-bool reassembly_finish(struct reassembly *reassembly, uint8_t *bytes, uint64_t cluster)
+bool reassembly_finish(struct reassembly *reassembly,
+                       uint8_t *bytes,
+                       uint64_t cluster,
+                       struct entry_runs *runs)
 {
     uint32_t entry_bytes = (uint32_t)reassembly->pages * PAGE_BYTES;
     memset(bytes, 0, NODE_HEADER_BYTES);
     memcpy(bytes + entry_bytes - PAGE_MARK_BYTES, &reassembly->last_mark, PAGE_MARK_BYTES);
     const struct entry_header *header = entry_header_of(bytes);
-    bool is_intact = entry_check_and_pad(bytes, reassembly->used_bytes, cluster) == NULL;
+    bool is_intact = entry_check_and_pad(bytes, reassembly->used_bytes, cluster, runs) == NULL;
     bool has_valid_header =
         (is_intact || entry_header_check(header, cluster) == NULL) &&
         header->term == reassembly->term && header->index == reassembly->index &&
         header->previous_term == reassembly->previous_term &&
         header->position == reassembly->position && header->pages == reassembly->pages &&
         entry_used_bytes(header->body_bytes) == reassembly->used_bytes;
-    if (has_valid_header && is_intact && replicated_check(bytes) == NULL) {
+    if (has_valid_header && is_intact && replicated_check(bytes, runs) == NULL) {
         reassembly->complete = true;
         return true;
     }

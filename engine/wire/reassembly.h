@@ -48,8 +48,11 @@ reassembly_put(struct reassembly *reassembly, uint8_t *bytes, const struct wire_
 
 /* Complete the last page when all fragments have arrived, and check every byte. Returns false if
  * that fails: then the fragments of bad pages have to arrive again, or all if the header is
- * wrong. */
-MUST_USE bool reassembly_finish(struct reassembly *reassembly, uint8_t *bytes, uint64_t cluster);
+ * wrong. Lists the runs of the entry in `runs`, unless that is NULL. */
+MUST_USE bool reassembly_finish(struct reassembly *reassembly,
+                                uint8_t *bytes,
+                                uint64_t cluster,
+                                struct entry_runs *runs);
 
 /* The fields that all fragments of an entry have in common. */
 struct wire_entry reassembly_describe(const uint8_t *entry, uint32_t fragment_bytes);

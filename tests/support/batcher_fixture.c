@@ -139,7 +139,7 @@ void batcher_fixture_seal(struct batcher_fixture *f)
 {
     const uint8_t *entry = batcher_seal(&f->batcher, &f->context);
     assert_null(entry_check(entry, CLUSTER));
-    assert_null(sessions_check(entry));
+    assert_null(sessions_check(entry, NULL));
     assert_int_equal(step(f, (struct raft_event){.kind = RAFT_EVENT_PROPOSE}), RAFT_ACCEPTED);
     log_append(&f->log, entry_header_of(entry), true);
 }

@@ -89,9 +89,9 @@ void entry_end(struct session_log *f)
     struct entry_builder *m = &f->builder;
     entry_seal(m->entry, &m->header);
     assert_null(entry_check(m->entry, CLUSTER));
-    assert_null(sessions_check(m->entry));
+    assert_null(sessions_check(m->entry, NULL));
     m->position += (uint64_t)entry_pages(m->header.body_bytes) * PAGE_BYTES;
-    sessions_append(&f->sessions, m->entry);
+    sessions_append(&f->sessions, m->entry, NULL);
 }
 
 uint64_t append_registration(struct session_log *f, const char *name, uint64_t owner)

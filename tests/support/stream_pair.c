@@ -36,9 +36,19 @@ static void update_context(struct pair_side *side)
     side->context.header.term = raft_term(side->raft);
 }
 
-static void append_entry(void *replica, const uint8_t *entry)
+static void append_entry(void *replica, const uint8_t *entry, const struct entry_runs *runs)
 {
     struct pair_side *side = replica;
+    /* The stream passes the runs of this very entry, in whatever order entries were completed. */
+    uint32_t listed_at = 0;
+    uint32_t walked_at = 0;
+    struct record_run listed;
+    struct record_run walked;
+    while (entry_run_next(entry, NULL, &walked_at, &walked)) {
+        assert_true(entry_run_next(entry, runs, &listed_at, &listed));
+        assert_memory_equal(&listed, &walked, sizeof listed);
+    }
+    assert_false(entry_run_next(entry, runs, &listed_at, &listed));
     log_append(&side->log, entry_header_of(entry), true);
 }
 

@@ -267,9 +267,9 @@ static void entry_without_padding_is_validated_and_padded(void **state)
     for (uint32_t bytes = 0; bytes < 3 * PAGE_BYTES; bytes += 8) {
         entry_make(1, bytes);
         uint32_t used_bytes = copy_without_padding();
-        assert_string_equal(entry_check_and_pad(copy, used_bytes + 8, CLUSTER),
+        assert_string_equal(entry_check_and_pad(copy, used_bytes + 8, CLUSTER, NULL),
                             "entry length wrong");
-        assert_null(entry_check_and_pad(copy, used_bytes, CLUSTER));
+        assert_null(entry_check_and_pad(copy, used_bytes, CLUSTER, NULL));
         assert_memory_equal(copy, entry, entry_header_of(entry)->pages * PAGE_BYTES);
     }
 }
@@ -283,7 +283,7 @@ static void flipped_bit_of_an_entry_without_padding_is_detected(void **state)
         uint32_t used_bytes = copy_without_padding();
         bool is_padding = at >= used_bytes && at < 2 * PAGE_BYTES - PAGE_MARK_BYTES;
         copy[at] ^= (uint8_t)(1u << at % 8);
-        assert_int_equal(entry_check_and_pad(copy, used_bytes, CLUSTER) == NULL, is_padding);
+        assert_int_equal(entry_check_and_pad(copy, used_bytes, CLUSTER, NULL) == NULL, is_padding);
     }
 }
 

@@ -68,7 +68,7 @@ static void append(struct fixture *f, enum entry_kind kind, const void *body, ui
         entry_body_write(f->entry, 0, body, body_bytes);
     }
     entry_seal(f->entry, &header);
-    replicated_append(&f->replicated, f->entry);
+    replicated_append(&f->replicated, f->entry, NULL);
     f->position += entry_pages(body_bytes) * PAGE_BYTES;
     f->offset += header.record_count;
 }
@@ -391,7 +391,7 @@ static void position_is_in_force_when_it_is_committed(void **state)
     assert_false(replicated_apply(&f->replicated, 2));
     assert_int_equal(stored_position(f), 5);
     append(f, ENTRY_POSITIONS, NULL, 0);
-    assert_null(replicated_check(f->entry));
+    assert_null(replicated_check(f->entry, NULL));
     assert_int_equal(stored_position(f), 5);
     assert_false(replicated_apply(&f->replicated, 3));
     assert_int_equal(f->replicated.positions.count, 0);

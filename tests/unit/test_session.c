@@ -232,20 +232,20 @@ static void invalid_session_records_are_refused(void **state)
     entry_begin(m);
     put_register(m, "a", 9, 1, 12345); /* The id is not the position of the record. */
     entry_seal(m->entry, &m->header);
-    assert_string_equal(sessions_check(m->entry), "an invalid registration");
+    assert_string_equal(sessions_check(m->entry, NULL), "an invalid registration");
     entry_begin(m);
     put_register(m, "a", 0, 1, 0); /* There is no owner. */
     entry_seal(m->entry, &m->header);
-    assert_string_equal(sessions_check(m->entry), "an invalid registration");
+    assert_string_equal(sessions_check(m->entry, NULL), "an invalid registration");
     entry_begin(m);
     put_refused(m, 9, 1, 0);
     entry_seal(m->entry, &m->header);
-    assert_string_equal(sessions_check(m->entry), "an invalid refusal");
+    assert_string_equal(sessions_check(m->entry, NULL), "an invalid refusal");
     entry_begin(m);
     struct record_header record = {.bytes = 8, .kind = RECORD_REGISTER};
     put_record(m, &record, "eight by");
     entry_seal(m->entry, &m->header);
-    assert_string_equal(sessions_check(m->entry), "a registration with a wrong length");
+    assert_string_equal(sessions_check(m->entry, NULL), "a registration with a wrong length");
 }
 
 /* Random sessions. The leader notes their records itself, and the follower reads them from

@@ -161,11 +161,11 @@ static void replica_with_a_later_log_start_has_all_sessions_after_they_are_resta
     while (sessions_restore_index(&log->sessions) <= begin_index) {
         /* Clients continue between two of these entries. */
         append_records(log, ids[100], 1 + entries, 1);
-        sessions_append(&late->sessions, log->builder.entry);
+        sessions_append(&late->sessions, log->builder.entry, NULL);
         append_end(log, ids[101 + entries]);
-        sessions_append(&late->sessions, log->builder.entry);
+        sessions_append(&late->sessions, log->builder.entry, NULL);
         assert_true(append_restated(log, begin_index) <= SESSIONS_RESTATED_MAX);
-        sessions_append(&late->sessions, log->builder.entry);
+        sessions_append(&late->sessions, log->builder.entry, NULL);
         sessions_commit(&late->sessions, log->builder.index);
         entries++;
     }
@@ -217,12 +217,12 @@ static void invalid_restated_sessions_are_refused(void **state)
     builder->header.body_bytes = records.bytes;
     builder->header.session_record_count = 1;
     entry_seal(builder->entry, &builder->header);
-    assert_string_equal(sessions_check(builder->entry), "an invalid restated session");
+    assert_string_equal(sessions_check(builder->entry, NULL), "an invalid restated session");
     entry_begin(builder);
     struct record_header record = {.kind = RECORD_ENDED, .session = id, .sequence = 1};
     put_record(builder, &record, "");
     entry_seal(builder->entry, &builder->header);
-    assert_string_equal(sessions_check(builder->entry), "an invalid end of a session");
+    assert_string_equal(sessions_check(builder->entry, NULL), "an invalid end of a session");
 }
 
 int main(void)

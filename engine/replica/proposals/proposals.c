@@ -13,7 +13,7 @@ static void follow_configuration(struct replica *r, const struct entry_header *h
     }
 }
 
-void replica_append(void *replica, const uint8_t *entry)
+void replica_append(void *replica, const uint8_t *entry, const struct entry_runs *runs)
 {
     struct replica *r = replica;
     const struct entry_header *header = entry_header_of(entry);
@@ -23,7 +23,7 @@ void replica_append(void *replica, const uint8_t *entry)
         replica_apply(r, header->commit_index);
     }
     log_append(&r->log, header, true);
-    replicated_append(&r->replicated, entry);
+    replicated_append(&r->replicated, entry, runs);
     follow_configuration(r, header);
     r->counters.entries_taken++;
     r->working = true;
@@ -134,7 +134,7 @@ static bool propose_sessions(struct replica *r, const struct log_start *goal)
     if (entry == NULL) {
         return false;
     }
-    sessions_append(&r->replicated.sessions, entry);
+    sessions_append(&r->replicated.sessions, entry, NULL);
     r->proposals->trim_index = r->log.last.index;
     r->counters.sessions_restated += records.count;
     return true;

@@ -31,7 +31,7 @@ void replica_seal_open(struct replica *r);
 /* Propose the records that a leader has accepted: before a transfer, or another kind of entry. */
 void replica_seal_accepted(struct replica *r);
 /* Follower: the core accepted an entry, whose bytes are in their slot. */
-void replica_append(void *replica, const uint8_t *entry);
+void replica_append(void *replica, const uint8_t *entry, const struct entry_runs *runs);
 
 /* leadership.c, member_change.c, feature_level.c and reader_positions.c */
 

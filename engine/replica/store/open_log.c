@@ -79,7 +79,7 @@ static void visit_entry(void *context, const uint8_t *entry)
         replica_apply(r, header->commit_index);
     }
     log_append(&r->log, header, false);
-    replicated_append(&r->replicated, entry);
+    replicated_append(&r->replicated, entry, NULL);
     if (header->commit_index > r->replicated.applied_index) {
         replica_apply(r, header->commit_index);
     }

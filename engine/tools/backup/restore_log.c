@@ -335,7 +335,7 @@ static int put_entry(struct log_writer *writer, struct packer *packer)
     writer->node.position = header->position;
     writer->node.durable_position = writer->batch_position;
     node_header_seal(packer->entry, &writer->node);
-    replicated_append(&writer->replicated, packer->entry);
+    replicated_append(&writer->replicated, packer->entry, NULL);
     bool moved = replicated_apply(&writer->replicated, header->index);
     ASSERT(!moved); /* The log start moves only by a trim. */
     writer->batch_bytes += header->pages * PAGE_BYTES;

@@ -85,11 +85,11 @@ static void visit_entry(void *context, const uint8_t *entry)
     /* No leader exceeds this limit. A file that does must not fail an assertion here. */
     bool crowded = sessions->note_tail - sessions->note_head >
                    UNCOMMITTED_CLIENT_MAX * ENTRY_SESSION_RECORDS_MAX;
-    if (state->unknown || crowded || replicated_check(entry) != NULL) {
+    if (state->unknown || crowded || replicated_check(entry, NULL) != NULL) {
         state->unknown = true;
         return;
     }
-    replicated_append(&state->replicated, entry);
+    replicated_append(&state->replicated, entry, NULL);
     uint64_t commit_index = entry_header_of(entry)->commit_index;
     if (commit_index > state->replicated.applied_index) {
         (void)!replicated_apply(&state->replicated, commit_index);
