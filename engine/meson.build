@@ -4,7 +4,7 @@ engine_sources = files(
   'log/configuration.c', 'log/damaged_ranges.c', 'log/log.c', 'log/positions.c', 'log/replicated_state.c',
   'log/retention.c', 'log/session.c', 'log/session_bytes.c', 'log/session_idle.c', 'log/session_restate.c',
   'log/session_table.c', 'log/log_time.c',
-  'wire/outbox.c', 'wire/reassembly.c', 'wire/stats_latency.c',
+  'wire/reassembly.c', 'wire/stats_latency.c',
   'replication/catch_up.c', 'replication/frame_size.c', 'replication/path_test.c', 'replication/stream_in.c',
   'replication/stream_out.c',
   'requests/batcher.c', 'requests/batcher_frames.c', 'requests/batcher_session.c', 'requests/offset_search.c',

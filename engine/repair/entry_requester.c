@@ -95,8 +95,7 @@ uint8_t *requester_receive(struct entry_requester *requester,
         /* The first fragment, or another peer uses another fragment size. */
         *reassembly = reassembly_begin(entry);
     }
-    uint32_t number = entry->offset / entry->fragment_bytes;
-    if ((reassembly->bitmap >> number & 1u) != 0) {
+    if (reassembly_new(reassembly, frame) == 0) {
         context->counters->fragments_known++;
         return NULL;
     }

@@ -167,7 +167,7 @@ void stream_out_test_path(struct stream_out *out, const struct replica_context *
 /* Leader: when to call stream_out_send() even if no frame arrives. */
 uint64_t stream_out_deadline_ns(const struct stream_out *out);
 
-/* Follower: process a frame of kind ENTRY. Returns 1 if it brought a new fragment, or else 0. */
+/* Follower: process a frame of kind ENTRY and its successors. Returns how many were new. */
 uint32_t stream_in_entry(struct stream_in *in,
                          const struct replica_context *context,
                          const struct wire_frame *frame);

@@ -231,8 +231,9 @@ uint32_t stream_in_entry(struct stream_in *in,
                          const struct wire_frame *frame)
 {
     const struct wire_entry *entry = &frame->entry;
+    const uint32_t count = 1 + frame->successor_count;
     if (!accept_sender(in, context, &frame->header, entry->session)) {
-        context->counters->fragments_refused++;
+        context->counters->fragments_refused += count;
         return 0;
     }
     if (entry->commit_index > in->commit_index) {
@@ -246,29 +247,31 @@ uint32_t stream_in_entry(struct stream_in *in,
     }
     uint64_t verified = raft_verified_index(context->raft);
     if (entry->id.index <= verified) {
-        context->counters->fragments_known++;
+        context->counters->fragments_known += count;
         return 0;
     }
     uint32_t number = entry->offset / entry->fragment_bytes;
-    note_seen(in, entry->id.index, reassembly_bits(number + 1));
+    note_seen(in, entry->id.index, reassembly_bits(number + count));
     if (entry->id.index > verified + REASSEMBLY_MAX) {
-        context->counters->fragments_refused++;
+        context->counters->fragments_refused += count;
         return 0;
     }
     struct reassembly *reassembly = find_or_begin(in, context, entry);
     if (reassembly == NULL) {
-        context->counters->fragments_refused++;
+        context->counters->fragments_refused += count;
         return 0;
     }
-    if (reassembly->complete || (reassembly->bitmap >> number & 1u) != 0) {
-        context->counters->fragments_known++;
+    uint64_t added = reassembly->complete ? 0 : reassembly_new(reassembly, frame);
+    uint32_t new_count = (uint32_t)__builtin_popcountll(added);
+    context->counters->fragments_known += count - new_count;
+    if (new_count == 0) {
         return 0;
     }
     uint8_t *bytes = find_destination(in, context, reassembly);
     if (bytes == NULL) {
-        context->counters->fragments_refused++;
+        context->counters->fragments_refused += new_count;
     } else {
-        context->counters->fragments_received++;
+        context->counters->fragments_received += new_count;
         if (reassembly_put(reassembly, bytes, frame)) {
             bool is_valid = reassembly_finish(reassembly, bytes, context->header.cluster, in->runs);
             in->runs_index = is_valid ? reassembly->index : 0;
@@ -279,7 +282,7 @@ uint32_t stream_in_entry(struct stream_in *in,
         /* No fragment was kept: there was no memory, or the entry's header was invalid. */
         release_reassembly(in, reassembly);
     }
-    return bytes != NULL;
+    return bytes == NULL ? 0 : new_count;
 }
 
 /* A probe of the frame size has arrived: the next ACK confirms it. */

@@ -168,7 +168,7 @@ bool batcher_request(struct batcher *batcher,
     } else {
         receive_plain(batcher, context, &request, frame);
     }
-    context->counters->requests++;
+    context->counters->requests += 1 + frame->successor_count;
     sessions_use(context->sessions,
                  (struct session_user){frame->request.session, frame->header.from_store},
                  context->now_ns);

@@ -5,6 +5,8 @@
  */
 #include "engine/requests/staging.h"
 
+#include "engine/wire/successors.h"
+
 #include <string.h>
 
 uint64_t staging_memory_bytes(void)
@@ -99,24 +101,27 @@ bool staging_has_head(const struct staging_request *staged, const struct wire_re
            one->first_sequence == head->first_sequence && one->record_count == head->record_count;
 }
 
-/* Note a fragment. Returns false if it is repeated, or if the request was fragmented in another
- * way. */
-static bool note_fragment(struct staging_request *staged, uint32_t offset, uint32_t bytes)
+/* Note a fragment (bit 0) and its successors. Returns a bitmap of the new ones: none if the request
+ * was fragmented in another way. */
+static uint64_t note_fragments(struct staging_request *staged, const struct wire_frame *frame)
 {
-    ASSERT(offset + bytes <= staged->request.head.request_bytes);
-    if (offset + bytes == staged->request.head.request_bytes) {
+    uint32_t bytes = frame->payload_bytes;
+    uint32_t end = frame->request.offset + (1 + frame->successor_count) * bytes;
+    ASSERT(end <= staged->request.head.request_bytes);
+    if (end == staged->request.head.request_bytes) {
+        ASSERT(frame->successor_count == 0);
         bool is_new = staged->last_bytes == 0;
         staged->last_bytes = is_new ? bytes : staged->last_bytes;
         return is_new;
     }
-    ASSERT(offset / bytes < FRAGMENTS_MAX);
-    uint64_t bit = 1ull << (offset / bytes);
-    if (staged->arrived != 0 && (staged->fragment_bytes != bytes || (staged->arrived & bit) != 0)) {
-        return false;
+    if (staged->arrived != 0 && staged->fragment_bytes != bytes) {
+        return 0;
     }
+    uint32_t first = frame->request.offset / bytes;
+    uint64_t added = successor_bits(frame, first) & ~staged->arrived;
     staged->fragment_bytes = bytes;
-    staged->arrived |= bit;
-    return true;
+    staged->arrived |= added;
+    return added >> first;
 }
 
 bool staging_put(struct staging *staging,
@@ -129,11 +134,17 @@ bool staging_put(struct staging *staging,
     staged->updated_ns = now_ns;
     staged->request.head.pipelined = head->pipelined;
     staged->request.admission = frame->header.term;
-    if (staged->is_complete || !note_fragment(staged, head->offset, frame->payload_bytes)) {
+    uint64_t added = staged->is_complete ? 0 : note_fragments(staged, frame);
+    if (added == 0) {
         return false;
     }
-    memcpy(staged->bytes + head->offset, frame->payload, frame->payload_bytes);
-    staged->received_bytes += frame->payload_bytes;
+    const uint32_t bytes = frame->payload_bytes;
+    for (; added != 0; added &= added - 1) {
+        uint32_t number = (uint32_t)__builtin_ctzll(added);
+        uint32_t offset = head->offset + number * bytes;
+        memcpy(staged->bytes + offset, successor_payload(frame, number), bytes);
+        staged->received_bytes += bytes;
+    }
     bool has_no_gap = (staged->arrived & (staged->arrived + 1)) == 0;
     staged->is_complete =
         staged->received_bytes == head->request_bytes && staged->last_bytes > 0 && has_no_gap;

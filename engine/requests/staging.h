@@ -64,8 +64,8 @@ struct staging_request *staging_begin(struct staging *staging,
 /* Whether a frame with this head describes the same records as the staged request. */
 bool staging_has_head(const struct staging_request *staged, const struct wire_request *head);
 
-/* Add a fragment with such a head, unless it is repeated or contradicts the others. Returns whether
- * it completes the request. */
+/* Add a fragment with such a head and its successors, unless they are repeated or contradict the
+ * others. Returns whether they complete the request. */
 bool staging_put(struct staging *staging,
                  struct staging_request *staged,
                  const struct wire_frame *frame,

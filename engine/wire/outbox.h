@@ -1,7 +1,7 @@
 /* outbox.h: collects outgoing frames into bursts for the port.
  *
  * The heads of frames are encoded here. Payloads are not copied: they must not change until
- * outbox_flush(), which the replica calls at the end of each iteration at the latest. The port
+ * outbox_flush(), which a replica calls at the end of each iteration at the latest. The port
  * counts the frames that it drops.
  */
 #ifndef ENGINE_WIRE_OUTBOX_H
@@ -19,8 +19,8 @@ struct outbox {
     uint8_t heads[TX_BURST_MAX][WIRE_HEAD_BYTES_MAX];
 };
 
-/* Queue a frame, and flush if that fills the burst. `frame->payload` must not change before the
- * next flush. */
+/* Queue a frame and its successors, and flush whenever the burst is full. The payloads must not
+ * change before the next flush. */
 void outbox_put(struct outbox *outbox, struct nic_address to, const struct wire_frame *frame);
 
 /* Pass all queued frames to the port. Returns how many. */

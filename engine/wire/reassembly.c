@@ -43,14 +43,26 @@ bool reassembly_fits(const struct reassembly *reassembly, const struct wire_entr
            reassembly->fragment_bytes == entry->fragment_bytes;
 }
 
+uint64_t reassembly_new(const struct reassembly *reassembly, const struct wire_frame *frame)
+{
+    return successor_bits(frame, frame->entry.offset / frame->entry.fragment_bytes) &
+           ~reassembly->bitmap;
+}
+
 bool reassembly_put(struct reassembly *reassembly, uint8_t *bytes, const struct wire_frame *frame)
 {
     const struct wire_entry *entry = &frame->entry;
     ASSERT(reassembly_fits(reassembly, entry));
-    uint32_t number = entry->offset / entry->fragment_bytes;
-    ASSERT((reassembly->bitmap >> number & 1u) == 0);
-    memcpy(bytes + NODE_HEADER_BYTES + entry->offset, frame->payload, frame->payload_bytes);
-    reassembly->bitmap |= 1ull << number;
+    uint64_t added = reassembly_new(reassembly, frame);
+    ASSERT(added != 0);
+    uint8_t *first = bytes + NODE_HEADER_BYTES + entry->offset;
+    for (uint64_t left = added >> entry->offset / entry->fragment_bytes; left != 0;
+         left &= left - 1) {
+        uint32_t number = (uint32_t)__builtin_ctzll(left);
+        memcpy(first + (size_t)number * frame->payload_bytes, successor_payload(frame, number),
+               frame->payload_bytes);
+    }
+    reassembly->bitmap |= added;
     return reassembly->bitmap == reassembly_all(reassembly);
 }
 

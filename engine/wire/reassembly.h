@@ -9,7 +9,7 @@
 #ifndef ENGINE_WIRE_REASSEMBLY_H
 #define ENGINE_WIRE_REASSEMBLY_H
 
-#include "engine/wire/wire.h"
+#include "engine/wire/successors.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -41,8 +41,11 @@ struct reassembly reassembly_begin(const struct wire_entry *entry);
 /* Whether the frame is a fragment of this entry, of the same size. */
 bool reassembly_fits(const struct reassembly *reassembly, const struct wire_entry *entry);
 
-/* Add a new fragment that fits. `bytes` is the start of the entry. Returns true if all have
- * arrived. */
+/* A bitmap of the fragments that a frame which fits, and its successors, would add. */
+uint64_t reassembly_new(const struct reassembly *reassembly, const struct wire_frame *frame);
+
+/* Add those fragments; there must be one. `bytes` is the start of the entry. Returns true if all
+ * have arrived. */
 MUST_USE bool
 reassembly_put(struct reassembly *reassembly, uint8_t *bytes, const struct wire_frame *frame);
 

@@ -471,6 +471,11 @@ struct wire_frame {
     };
     const uint8_t *payload;
     uint32_t payload_bytes;
+    /* ENTRY and REQUEST: the frame also stands for so many further fragments (successors.h). A
+     * sender has their payloads behind `payload`, and a receiver has their frames in `successors`.
+     */
+    uint32_t successor_count;
+    const struct nic_frame *successors;
     /* ACK without has_missing, and VOTE_REPLY in whole microseconds: the sender's wall clock;
      * 0: none. */
     uint64_t clock_ns;

@@ -312,6 +312,8 @@ void pair_receive(struct pair *pair)
             if (frame.entry.id.index > pair->highest_index) {
                 pair->highest_index = frame.entry.id.index;
             }
+            successors_receive(&frame, &frames[i], count - i, &counters);
+            i += frame.successor_count;
             (void)stream_in_entry(&pair->in, &pair->follower.context, &frame);
             (void)stream_in_deliver(&pair->in, &pair->follower.context);
         }

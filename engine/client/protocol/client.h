@@ -75,7 +75,6 @@ struct client_read {
 
 /* clang-format off */
 #define CLIENT_COUNTERS(X) \
-    X(frames_sent) X(frames_dropped) \
     X(replies_unasked) X(leader_changes) X(reads_sent) X(reads_answered) X(reads_unanswered) \
     X(reads_late) X(replies_unproven) X(posts)
 /* clang-format on */

@@ -6,6 +6,7 @@
 
 #include "engine/client/protocol/client.h"
 #include "engine/raft/quorum.h"
+#include "engine/wire/outbox.h"
 
 struct open_read {
     bool active;
@@ -76,9 +77,7 @@ struct client {
     uint64_t proofs[NODE_ID_MAX + 1]; /* By node. */
     client_read_done receive_stream;
     void *stream_context;
-    uint32_t send_count;
-    struct nic_send sends[TX_BURST_MAX];
-    uint8_t heads[TX_BURST_MAX][WIRE_HEAD_BYTES_MAX];
+    struct outbox outbox;
     struct listener listeners[LISTENERS];
     struct client_counters counters;
     struct wire_counters wire_counters;
