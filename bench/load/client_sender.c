@@ -30,7 +30,7 @@ static bool has_waiting(const struct client_sender *sender)
 }
 
 /* Offer a writer one burst of the records of its turn. Returns how many it accepted. */
-static uint32_t append_burst(struct client_sender *sender, struct turn turn, uint64_t now_ns)
+static uint32_t append_burst(struct client_sender *sender, struct turn turn)
 {
     const struct client_sender_config *config = &sender->config;
     uint32_t count =
@@ -42,7 +42,7 @@ static uint32_t append_burst(struct client_sender *sender, struct turn turn, uin
     record_payload_fill_many(config->payload_seed, record_id(turn.writer, sender->next_number),
                              count, sender->payloads, config->record_bytes);
     struct thole_burst burst = {.records = sender->burst, .tags = tags, .count = count};
-    int result = thole_append_burst(sender->writers[turn.writer].client, now_ns, &burst);
+    int result = thole_append_burst(sender->writers[turn.writer].client, &burst);
     ASSERT(result > 0 || result == -EAGAIN || result == -ESHUTDOWN);
     uint32_t accepted = result > 0 ? (uint32_t)result : 0;
     sender->next_number += accepted;
@@ -51,7 +51,7 @@ static uint32_t append_burst(struct client_sender *sender, struct turn turn, uin
 }
 
 /* Offer the next writer the waiting records that it may get. Returns how many it accepted. */
-static uint32_t append_turn(struct client_sender *sender, uint64_t now_ns)
+static uint32_t append_turn(struct client_sender *sender)
 {
     struct turn rest = turns_begin(&sender->turns);
     struct thole *client = sender->writers[rest.writer].client;
@@ -63,7 +63,7 @@ static uint32_t append_turn(struct client_sender *sender, uint64_t now_ns)
     }
     uint32_t sum = 0;
     for (uint32_t accepted = 1; accepted > 0 && rest.record_count > 0; sum += accepted) {
-        accepted = append_burst(sender, rest, now_ns);
+        accepted = append_burst(sender, rest);
         rest.record_count -= accepted;
     }
     bool is_blocked = rest.record_count > 0 && thole_pending(client) > 0;
@@ -79,7 +79,7 @@ static uint32_t append_waiting(struct client_sender *sender, uint64_t now_ns)
     }
     uint32_t sum = 0;
     for (uint32_t accepted = 1; accepted > 0 && has_waiting(sender); sum += accepted) {
-        accepted = append_turn(sender, now_ns);
+        accepted = append_turn(sender);
     }
     return sum;
 }

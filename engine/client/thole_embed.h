@@ -46,7 +46,7 @@ MUST_USE int thole_open_with(const struct thole_options *options,
 
 /* Poll the writer, the read, the survey and the lock once, and call the callbacks. Never waits.
  * Only a lock reads the clock. `now_ns` is not 0; if the caller also uses functions of thole.h that
- * append or wait, it is that of clock_now_ns(). Returns the amount of work. */
+ * wait, it is that of clock_now_ns(). Returns the amount of work. */
 uint32_t thole_step(struct thole *client, uint64_t now_ns);
 
 /* When to call thole_step() at the latest if no frame arrives. UINT64_MAX: never. */
@@ -71,7 +71,7 @@ struct thole_burst {
 
 /* Queue records of at most RECORD_BYTES_MAX each. Returns how many, at least 1, or an error like
  * thole_append() and thole_append_batch(). */
-int thole_append_burst(struct thole *client, uint64_t now_ns, const struct thole_burst *burst);
+int thole_append_burst(struct thole *client, const struct thole_burst *burst);
 
 /* The outcome that a further record would have, after the session has stopped. Sets the error like
  * an append. */

@@ -325,8 +325,8 @@ static void operation_append(void)
     uint32_t accepted = 0;
     if (count > 0 && !writer_is_stopped(library->writer)) {
         accepted = (choice & 0x40) == 0
-                       ? writer_append(library->writer, world->now_ns, records, count)
-                       : writer_append_expecting(library->writer, world->now_ns, records, count,
+                       ? writer_append(library->writer, records, count)
+                       : writer_append_expecting(library->writer, records, count,
                                                  tweak(number) % (CLIENT_OFFSET_MAX - 16));
     }
     for (uint32_t i = 0; i < accepted; i++) {

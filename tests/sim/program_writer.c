@@ -109,8 +109,7 @@ static bool reopen_if_due(struct sim *sim, struct sim_program *program)
 /* ---- Appending. ---- */
 
 /* Offer as many of the records as one batch can have. Returns how many were accepted. */
-static uint32_t append_batch(struct sim *sim,
-                             struct sim_writing *writing,
+static uint32_t append_batch(struct sim_writing *writing,
                              const struct client_record *records,
                              uint32_t count,
                              uint64_t expected_offset)
@@ -122,7 +121,7 @@ static uint32_t append_batch(struct sim *sim,
             break;
         }
     }
-    bool is_accepted = writer_append_batch(writing->writer, sim->now_ns, records, taken,
+    bool is_accepted = writer_append_batch(writing->writer, records, taken,
                                            expected_offset == SIM_NEVER ? NULL : &expected_offset);
     writing->has_batched |= is_accepted;
     return is_accepted ? taken : 0;
@@ -154,11 +153,10 @@ append(struct sim *sim, struct sim_program *program, uint32_t count, uint64_t ex
         at += records[filled].bytes;
     }
     bool is_batch = !program->is_older && draws_batch(sim);
-    uint32_t accepted = is_batch ? append_batch(sim, writing, records, filled, expected_offset)
-                        : conditional
-                            ? writer_append_expecting(writing->writer, sim->now_ns, records, filled,
-                                                      expected_offset)
-                            : writer_append(writing->writer, sim->now_ns, records, filled);
+    uint32_t accepted =
+        is_batch      ? append_batch(writing, records, filled, expected_offset)
+        : conditional ? writer_append_expecting(writing->writer, records, filled, expected_offset)
+                      : writer_append(writing->writer, records, filled);
     sim->totals->covers.writers_filled += accepted < filled;
     for (uint32_t i = 0; i < accepted; i++) {
         *accepted_at(writing, writing->accepted++) = (struct sim_accepted){

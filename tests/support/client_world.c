@@ -220,7 +220,7 @@ void client_world_offer(struct client_world *c, uint64_t count, uint32_t bytes)
         struct client_record record = {.payload = payload};
         for (bool has_room = true; has_room && writer_accepted(writer) < count;) {
             record.bytes = client_world_payload(writer_accepted(writer), bytes, payload);
-            has_room = writer_append(writer, c->w->now_ns, &record, 1) == 1;
+            has_room = writer_append(writer, &record, 1) == 1;
         }
     }
 }

@@ -89,7 +89,7 @@ uint32_t writers_append(struct writers *f, uint32_t number, uint32_t count)
         uint8_t text[WRITERS_TEXT_BYTES + 90];
         struct client_record record = {.payload = text,
                                        .bytes = writers_text(number, author->accepted, text)};
-        if (writer_append(author->writer, f->now_ns, &record, 1) == 0) {
+        if (writer_append(author->writer, &record, 1) == 0) {
             return i;
         }
         author->accepted++;
@@ -108,7 +108,7 @@ uint32_t writers_append_expecting(struct writers *f, uint32_t count, uint64_t of
         records[i] = (struct client_record){
             .payload = texts[i], .bytes = writers_text(0, author->accepted + i, texts[i])};
     }
-    uint32_t accepted = writer_append_expecting(author->writer, f->now_ns, records, count, offset);
+    uint32_t accepted = writer_append_expecting(author->writer, records, count, offset);
     author->accepted += accepted;
     return accepted;
 }

@@ -34,7 +34,7 @@ static void offer(struct client_world *c, uint32_t number)
 {
     static const uint8_t payload[RECORD_BYTES];
     const struct client_record record = {.payload = payload, .bytes = sizeof payload};
-    assert_int_equal(writer_append(c->clients[number].writer, c->w->now_ns, &record, 1), 1);
+    assert_int_equal(writer_append(c->clients[number].writer, &record, 1), 1);
 }
 
 static void finish(struct client_world *c, uint32_t number)

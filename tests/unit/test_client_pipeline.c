@@ -270,7 +270,7 @@ static bool offer_batch(struct client_world *c, uint32_t count, uint32_t bytes)
     for (uint32_t i = 0; i < count; i++) {
         records[i] = (struct client_record){payload, bytes};
     }
-    return writer_append_batch(c->clients[0].writer, c->w->now_ns, records, count, NULL);
+    return writer_append_batch(c->clients[0].writer, records, count, NULL);
 }
 
 static void finish(struct client_world *c)

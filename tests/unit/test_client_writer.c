@@ -39,7 +39,7 @@ static void largest_record_is_sent_alone_in_fragments(void **state)
         {.payload = large, .bytes = 2000}, {.payload = large, .bytes = 20},
     };
     struct author *author = &f->authors[0];
-    author->accepted = writer_append(author->writer, f->now_ns, records, 5);
+    author->accepted = writer_append(author->writer, records, 5);
     assert_int_equal(author->accepted, 5);
     writers_finish(f);
     writers_assert_results(author, 5, 0, 0, 0);
@@ -87,9 +87,9 @@ static void smallest_memory_has_room_for_one_largest_record(void **state)
     static uint8_t large[RECORD_BYTES_MAX];
     struct client_record record = {.payload = large, .bytes = sizeof large};
     for (uint32_t i = 0; i < 3; i++) {
-        author->accepted += writer_append(author->writer, f->now_ns, &record, 1);
+        author->accepted += writer_append(author->writer, &record, 1);
         assert_int_equal(author->accepted, i + 1);
-        assert_int_equal(writer_append(author->writer, f->now_ns, &record, 1), 0);
+        assert_int_equal(writer_append(author->writer, &record, 1), 0);
         writers_finish(f);
     }
     writers_assert_results(author, 3, 0, 0, 0);
@@ -136,7 +136,7 @@ static void repeated_numbers_get_their_old_offsets(void **state)
     for (uint32_t i = 0; i < 120; i++) {
         uint8_t text[WRITERS_TEXT_BYTES + 90];
         struct client_record record = {.payload = text, .bytes = writers_text(0, i, text)};
-        assert_int_equal(writer_append(author->writer, f->now_ns, &record, 1), 1);
+        assert_int_equal(writer_append(author->writer, &record, 1), 1);
     }
     author->accepted = before + 120;
     author->reported = before;

@@ -103,9 +103,8 @@ void writer_set_first(struct writer *writer, uint64_t sequence);
 
 /* Accept records, which writer_poll() sends in order. Payloads are copied, and only an empty one
  * may be NULL. Returns how many were accepted: fewer than `count` if there is no room, 0 if the
- * writer has stopped. */
+ * writer has stopped. The time limit of the records begins with the next writer_poll(). */
 MUST_USE uint32_t writer_append(struct writer *writer,
-                                uint64_t now_ns,
                                 const struct client_record *records,
                                 uint32_t count);
 
@@ -115,7 +114,6 @@ MUST_USE uint32_t writer_append(struct writer *writer,
  * refused, so are the remaining records of the call. The writer sends nothing behind a conditional
  * request before it is answered. */
 MUST_USE uint32_t writer_append_expecting(struct writer *writer,
-                                          uint64_t now_ns,
                                           const struct client_record *records,
                                           uint32_t count,
                                           uint64_t expected_offset);
@@ -124,7 +122,6 @@ MUST_USE uint32_t writer_append_expecting(struct writer *writer,
  * adjacent offsets or not at all. It has 1 to REQUEST_RECORDS_MAX records, and up to
  * writer_batch_bytes_max() by record_body_bytes(). `expected_offset` may be NULL. */
 MUST_USE bool writer_append_batch(struct writer *writer,
-                                  uint64_t now_ns,
                                   const struct client_record *records,
                                   uint32_t count,
                                   const uint64_t *expected_offset);

@@ -1,12 +1,10 @@
 /* writer_queue.c: see writer_queue.h.
  *
  * Invariant: the records are in the bytes from `at` of the first one up to end_at, which may wrap
- * around at the end of the ring. If there are no records, end_at is 0.
+ * around at the end of the ring. If there are no records, end_at is 0. An element of `spans` at
+ * which no span begins has a count of 0.
  */
 #include "engine/client/writer/writer_queue.h"
-
-#include <stddef.h>
-#include <string.h>
 
 static uint32_t slot_count(uint32_t records_max)
 {
@@ -19,7 +17,7 @@ static uint32_t slot_count(uint32_t records_max)
 
 uint64_t writer_queue_memory_bytes(uint32_t records_max, uint32_t bytes_max)
 {
-    return slot_count(records_max) * sizeof(struct writer_slot) + bytes_max + 2ull * PAGE_BYTES;
+    return slot_count(records_max) * sizeof(struct writer_span) + bytes_max + 2ull * PAGE_BYTES;
 }
 
 void writer_queue_init(struct writer_queue *queue,
@@ -34,81 +32,144 @@ void writer_queue_init(struct writer_queue *queue,
     uint32_t slots = slot_count(records_max);
     *queue = (struct writer_queue){
         .mask = slots - 1, .records_max = records_max, .bytes_max = bytes_max / 8 * 8};
-    queue->slots = mem_alloc(mem, "writer's records", slots, sizeof *queue->slots, 64);
+    queue->spans = mem_alloc(mem, "writer's spans", slots, sizeof *queue->spans, 64);
     queue->bytes = mem_alloc(mem, "writer's bytes", 1, bytes_max, 64);
 }
 
-/* Find room for a record of this length. Returns false if there is none. */
-static bool find_room(const struct writer_queue *queue, uint32_t bytes, uint32_t *at)
+struct writer_span *writer_queue_open(struct writer_queue *queue, struct writer_extent room)
 {
-    *at = queue->end_at;
+    uint32_t at = queue->end_at;
+    uint32_t limit_at = queue->bytes_max;
     if (queue->head == queue->tail) {
-        ASSERT(queue->end_at == 0);
-        return bytes <= queue->bytes_max;
+        ASSERT(at == 0);
+    } else {
+        uint32_t begin = writer_queue_span(queue, queue->head)->at;
+        at = at > begin && room.bytes > limit_at - at ? 0 : at; /* It wraps around. */
+        limit_at = at <= begin ? begin : limit_at;
     }
-    uint32_t begin = writer_queue_slot(queue, queue->head)->at;
-    if (queue->end_at <= begin) {
-        return bytes <= begin - queue->end_at;
-    }
-    if (bytes <= queue->bytes_max - queue->end_at) {
-        return true;
-    }
-    *at = 0;
-    return bytes <= begin;
-}
-
-bool writer_queue_reserve(struct writer_queue *queue, uint32_t count, uint32_t bytes)
-{
-    uint32_t at;
-    if (queue->tail - queue->head + count > queue->records_max || !find_room(queue, bytes, &at)) {
-        return false;
-    }
-    queue->end_at = at;
-    return true;
-}
-
-struct writer_slot *writer_queue_push(struct writer_queue *queue,
-                                      const struct client_record *record)
-{
-    ASSERT(record->bytes <= RECORD_BYTES_MAX);
-    ASSERT(record->bytes == 0 || record->payload != NULL);
-    uint32_t bytes = record_body_bytes(record->bytes);
-    uint32_t at;
-    if (queue->tail - queue->head == queue->records_max || !find_room(queue, bytes, &at)) {
+    if (queue->tail - queue->head + room.count > queue->records_max || room.bytes > limit_at - at) {
         return NULL;
     }
-    uint8_t *to = queue->bytes + at;
-    struct record_header header = {.bytes = record->bytes};
-    memset(to + bytes - 8, 0, 8);
-    memcpy(to, &header, sizeof header);
-    if (record->bytes > 0) {
-        memcpy(to + sizeof header, record->payload, record->bytes);
-    }
-    queue->end_at = at + bytes;
-    struct writer_slot *slot = &queue->slots[queue->tail++ & queue->mask];
-    *slot = (struct writer_slot){.at = at, .bytes = (uint16_t)bytes, .state = SLOT_WAITING};
-    return slot;
+    queue->end_at = at;
+    queue->limit_at = limit_at;
+    queue->open = &queue->spans[queue->tail & queue->mask];
+    ASSERT(queue->open->count == 0);
+    *queue->open = (struct writer_span){.mark = SPAN_UNMARKED, .at = at, .state = SPAN_WAITING};
+    return queue->open;
 }
 
-void writer_queue_pop(struct writer_queue *queue)
+void writer_queue_mark(struct writer_queue *queue, uint64_t mark)
 {
-    ASSERT(queue->head < queue->tail);
-    ASSERT(queue->head < queue->sent);
-    ASSERT(writer_queue_slot(queue, queue->head)->state == SLOT_SETTLED);
-    queue->head++;
+    writer_queue_close(queue);
+    while (queue->marked < queue->tail) {
+        struct writer_span *span = writer_queue_span(queue, queue->marked);
+        span->mark = mark;
+        queue->marked += span->count;
+    }
+}
+
+/* The length of the record that begins here, with header and padding. */
+static uint32_t bytes_of(const uint8_t *record)
+{
+    uint32_t payload_bytes;
+    memcpy(&payload_bytes, record + offsetof(struct record_header, bytes), sizeof payload_bytes);
+    return record_body_bytes(payload_bytes);
+}
+
+struct writer_extent
+writer_queue_measure(const struct writer_queue *queue, uint32_t at, struct writer_extent most)
+{
+    const uint8_t *records = queue->bytes + at;
+    struct writer_extent found = {1, bytes_of(records)};
+    while (found.count < most.count &&
+           found.bytes + bytes_of(records + found.bytes) <= most.bytes) {
+        found.bytes += bytes_of(records + found.bytes);
+        found.count++;
+    }
+    return found;
+}
+
+struct writer_extent writer_queue_next_unit(const struct writer_queue *queue)
+{
+    const struct writer_span *span = writer_queue_span(queue, queue->sent);
+    if (span->is_batch) {
+        return (struct writer_extent){span->count, span->bytes};
+    }
+    return (struct writer_extent){1, bytes_of(queue->bytes + span->at)};
+}
+
+/* The span at `number` keeps these records. The others become a span of their own. */
+static void keep(struct writer_queue *queue, uint64_t number, struct writer_extent kept)
+{
+    struct writer_span *span = writer_queue_span(queue, number);
+    struct writer_span *rest = &queue->spans[(number + kept.count) & queue->mask];
+    ASSERT(span->state != SPAN_SETTLED);
+    ASSERT(kept.count < span->count);
+    ASSERT(kept.bytes < span->bytes);
+    ASSERT(rest->count == 0);
+    *rest = *span;
+    rest->count -= kept.count;
+    rest->bytes -= kept.bytes;
+    rest->at += kept.bytes;
+    rest->sequence += span->sequence != 0 ? kept.count : 0;
+    rest->value += span->conditional ? kept.count : 0;
+    rest->continues_call = span->conditional;
+    span->count = kept.count;
+    span->bytes = kept.bytes;
+}
+
+struct writer_extent writer_queue_send(struct writer_queue *queue,
+                                       struct writer_extent most,
+                                       const struct record_header *first)
+{
+    struct writer_span *span = writer_queue_span(queue, queue->sent);
+    ASSERT(span->state == SPAN_WAITING);
+    ASSERT(span->mark != SPAN_UNMARKED);
+    ASSERT(first->session != 0);
+    ASSERT(first->sequence != 0);
+    const uint64_t session = first->session;
+    const uint64_t end = first->sequence + (span->count < most.count ? span->count : most.count);
+    uint8_t *records = queue->bytes + span->at;
+    uint64_t sequence = first->sequence;
+    uint32_t bytes = 0;
+    for (; sequence < end && bytes + bytes_of(records + bytes) <= most.bytes; sequence++) {
+        uint8_t *record = records + bytes;
+        bytes += bytes_of(record);
+        memcpy(record + offsetof(struct record_header, session), &session, sizeof session);
+        memcpy(record + offsetof(struct record_header, sequence), &sequence, sizeof sequence);
+    }
+    const struct writer_extent sent = {(uint32_t)(sequence - first->sequence), bytes};
+    if (sent.count < span->count) {
+        ASSERT(!span->is_batch);
+        keep(queue, queue->sent, sent);
+    }
+    span->state = SPAN_SENT;
+    span->sequence = first->sequence;
+    queue->sent += sent.count;
+    return sent;
+}
+
+void writer_queue_split(struct writer_queue *queue, uint64_t number, uint64_t end)
+{
+    const struct writer_span *span = writer_queue_span(queue, number);
+    if (UNLIKELY(end > number && end < number + span->count)) {
+        const struct writer_extent most = {(uint32_t)(end - number), span->bytes};
+        keep(queue, number, writer_queue_measure(queue, span->at, most));
+    }
+}
+
+uint32_t writer_queue_pop(struct writer_queue *queue)
+{
+    struct writer_span *span = writer_queue_span(queue, queue->head);
+    uint32_t count = span->count;
+    ASSERT(queue->head + count <= queue->sent);
+    ASSERT(span->state == SPAN_SETTLED);
+    ASSERT(span != queue->open);
+    span->count = 0;
+    queue->head += count;
+    queue->marked = queue->marked < queue->head ? queue->head : queue->marked;
     if (queue->head == queue->tail) {
         queue->end_at = 0;
     }
-}
-
-void writer_queue_stamp(struct writer_queue *queue,
-                        const struct writer_slot *slot,
-                        uint64_t session)
-{
-    ASSERT(session != 0);
-    ASSERT(slot->sequence != 0);
-    uint8_t *header = queue->bytes + slot->at;
-    memcpy(header + offsetof(struct record_header, session), &session, sizeof session);
-    memcpy(header + offsetof(struct record_header, sequence), &slot->sequence,
-           sizeof slot->sequence);
+    return count;
 }

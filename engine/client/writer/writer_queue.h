@@ -4,44 +4,65 @@
  * without another copy. Records are numbered from 0 in the order of writer_append(). Those in
  * [head, sent) belong to requests, and those in [sent, tail) do not yet.
  *
- * This file must not know sessions, frames or time.
+ * The queue keeps no state for a single record. A *span* describes adjacent records that have the
+ * same state, and is split when their states part. Usually a request is one span from its first
+ * frame to its outcome. `head`, `sent` and every request begin with a span.
+ *
+ * This file must not know frames or clocks.
  */
 #ifndef ENGINE_CLIENT_WRITER_WRITER_QUEUE_H
 #define ENGINE_CLIENT_WRITER_WRITER_QUEUE_H
 
 #include "engine/client/writer/writer.h"
 
-enum slot_state {
-    SLOT_WAITING, /* Not in a request yet. */
-    SLOT_SENT,    /* In a request, and not answered. */
-    SLOT_FULL,    /* The leader had no room. `result` holds unless a reply settles it. */
-    SLOT_SETTLED, /* The result is known. */
+#include <stddef.h>
+#include <string.h>
+
+enum span_state {
+    SPAN_WAITING, /* Not in a request yet. */
+    SPAN_SENT,    /* In a request, and not answered. */
+    SPAN_FULL,    /* The leader had no room. `result` holds unless a reply settles it. */
+    SPAN_SETTLED, /* The result is known. */
 };
 
-struct writer_slot {
-    uint64_t mark;     /* When the record was accepted, for the writer's time limit. */
-    uint64_t sequence; /* 0: none yet. */
-    uint64_t value; /* The expected offset; in SLOT_SETTLED the offset or the outcome's detail. */
-    uint32_t at;    /* The offset in the queue's bytes. */
-    uint16_t bytes; /* record_body_bytes() */
-    uint16_t batch_bytes; /* Of all records of the batch that begins here; 0: none begins. */
-    enum slot_state state;
-    enum writer_result result;
-    enum wire_status status;
+#define SPAN_UNMARKED UINT64_MAX
+
+struct writer_span {
+    uint64_t mark;     /* When the time limit of its records began, or SPAN_UNMARKED. */
+    uint64_t sequence; /* Of the first record; 0: none yet. */
+    /* The expected offset of the first record; in SPAN_SETTLED its offset or the outcome's detail.
+     */
+    uint64_t value;
+    uint32_t count;
+    uint32_t at; /* The offset in the queue's bytes. */
+    uint32_t bytes;
+    enum span_state state;
+    uint8_t result; /* An enum writer_result. */
+    uint8_t status; /* An enum wire_status. */
     bool offset_known;
+    bool is_batch; /* A request takes all of its records or none. */
     bool conditional;
-    bool starts_call; /* It is the first record of its append call. */
+    bool continues_call; /* It shares its condition with the span before it. */
+};
+
+/* An amount of adjacent records. */
+struct writer_extent {
+    uint32_t count;
+    uint32_t bytes;
 };
 
 struct writer_queue {
-    struct writer_slot *slots;
+    struct writer_span *spans; /* By the number of their first record & mask. */
+    struct writer_span *open;  /* The newest span, while further records may join it; or NULL. */
     uint32_t mask;
     uint32_t records_max;
     uint8_t *bytes;
     uint32_t bytes_max;
-    uint32_t end_at; /* The offset of the next record, if it fits there. */
+    uint32_t end_at;   /* The offset of the next record, if it fits there. */
+    uint32_t limit_at; /* The bytes from end_at up to here are free, while a span is open. */
     uint64_t head;
     uint64_t sent;
+    uint64_t marked; /* The spans from this record on have no mark. */
     uint64_t tail;
 };
 
@@ -51,34 +72,74 @@ void writer_queue_init(struct writer_queue *queue,
                        uint32_t records_max,
                        uint32_t bytes_max);
 
-/* Append a copy of the record. Returns NULL if there is no room. */
-struct writer_slot *writer_queue_push(struct writer_queue *queue,
-                                      const struct client_record *record);
+/* Open a span that has room for at least so many records. The caller must push one next. Returns
+ * NULL if there is no room. */
+struct writer_span *writer_queue_open(struct writer_queue *queue, struct writer_extent room);
 
-/* Whether there is room for `count` adjacent records with `bytes` in all. If so, the caller must
- * push them next. */
-MUST_USE bool writer_queue_reserve(struct writer_queue *queue, uint32_t count, uint32_t bytes);
+/* Let no further record join the newest span. */
+static inline void writer_queue_close(struct writer_queue *queue)
+{
+    queue->open = NULL;
+}
 
-/* Remove the oldest record, which must be settled. */
-void writer_queue_pop(struct writer_queue *queue);
+/* Add a copy of the record to the open span. Returns false if none is open, or it has no room. */
+MUST_USE static inline bool writer_queue_push(struct writer_queue *queue,
+                                              const struct client_record *record)
+{
+    ASSERT(record->bytes <= RECORD_BYTES_MAX);
+    ASSERT(record->bytes == 0 || record->payload != NULL);
+    const struct record_header header = {.bytes = record->bytes};
+    const uint32_t bytes = record_body_bytes(record->bytes);
+    struct writer_span *span = queue->open;
+    if (span == NULL || queue->end_at + bytes > queue->limit_at ||
+        queue->tail - queue->head == queue->records_max) {
+        return false;
+    }
+    uint8_t *to = queue->bytes + queue->end_at;
+    queue->end_at += bytes;
+    queue->tail++;
+    span->count++;
+    span->bytes += bytes;
+    memset(to + bytes - sizeof(uint64_t), 0, sizeof(uint64_t)); /* The padding. */
+    memcpy(to, &header,
+           offsetof(struct record_header, session)); /* writer_queue_send() adds the rest. */
+    if (header.bytes > 0) {
+        memcpy(to + sizeof header, record->payload, header.bytes);
+    }
+    return true;
+}
 
-static inline struct writer_slot *writer_queue_slot(const struct writer_queue *queue,
+/* Give this mark to the spans that have none, and close the newest one. */
+void writer_queue_mark(struct writer_queue *queue, uint64_t mark);
+
+/* The span that begins with this record. */
+static inline struct writer_span *writer_queue_span(const struct writer_queue *queue,
                                                     uint64_t number)
 {
     ASSERT(number >= queue->head);
     ASSERT(number < queue->tail);
-    return &queue->slots[number & queue->mask];
+    struct writer_span *span = &queue->spans[number & queue->mask];
+    ASSERT(span->count > 0);
+    return span;
 }
 
-/* The bytes of the batch that begins with this record, or else of the record alone. */
-static inline uint32_t writer_slot_unit_bytes(const struct writer_slot *slot)
-{
-    return slot->batch_bytes != 0 ? slot->batch_bytes : slot->bytes;
-}
+/* The adjacent records from offset `at` on, as many as `most` allows, but at least one. */
+struct writer_extent
+writer_queue_measure(const struct writer_queue *queue, uint32_t at, struct writer_extent most);
 
-/* Write the session's id and the sequence number into the header of a record. */
-void writer_queue_stamp(struct writer_queue *queue,
-                        const struct writer_slot *slot,
-                        uint64_t session);
+/* The least that a request can take next: a whole batch, or one record. */
+struct writer_extent writer_queue_next_unit(const struct writer_queue *queue);
+
+/* Move records of the first waiting span to SPAN_SENT, as many as `most` allows, which is at least
+ * the next unit. They get the session of `first`, and sequence numbers from that of `first` on. */
+struct writer_extent writer_queue_send(struct writer_queue *queue,
+                                       struct writer_extent most,
+                                       const struct record_header *first);
+
+/* Let the unsettled span that begins with record `number` end at `end`, if that lies inside it. */
+void writer_queue_split(struct writer_queue *queue, uint64_t number, uint64_t end);
+
+/* Remove the oldest span, which must be settled. Returns the number of its records. */
+uint32_t writer_queue_pop(struct writer_queue *queue);
 
 #endif

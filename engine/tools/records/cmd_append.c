@@ -127,7 +127,7 @@ static uint32_t pass_lines(struct append *append, struct fault *fault)
             .expected_offset = append->expects ? &expected : NULL,
             .is_batch = append->atomic,
         };
-        int result = thole_append_burst(append->client, clock_now_ns(), &burst);
+        int result = thole_append_burst(append->client, &burst);
         if (result == -ESHUTDOWN && append->settled == append->accepted) {
             append->failed = true;
             append->failure = thole_refusal(append->client);
