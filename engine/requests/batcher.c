@@ -123,6 +123,13 @@ enum wire_status batcher_check_space(const struct batcher *batcher,
     return batcher_has_space(batcher, context) ? WIRE_OK : WIRE_BUSY;
 }
 
+uint8_t *
+batcher_reserve(struct batcher *batcher, const struct replica_context *context, uint32_t bytes)
+{
+    staging_evict(&batcher->staging);
+    return log_reserve(context->log, context->log->end_position, bytes, context->reusable_position);
+}
+
 enum wire_status batcher_open_entry(struct batcher *batcher, const struct replica_context *context)
 {
     struct log *log = context->log;
@@ -140,8 +147,7 @@ enum wire_status batcher_open_entry(struct batcher *batcher, const struct replic
     if (uncommitted_count(context) + 1 > UNCOMMITTED_CLIENT_MAX) {
         return WIRE_BUSY; /* A leadership transfer seals entries although the gate is closed. */
     }
-    batcher->slot =
-        log_reserve(log, log->end_position, ENTRY_BYTES_MAX, context->reusable_position);
+    batcher->slot = batcher_reserve(batcher, context, ENTRY_BYTES_MAX);
     if (batcher->slot == NULL) {
         return WIRE_BUSY; /* A port still reads the old entry in the slot. */
     }
@@ -280,7 +286,11 @@ static void append_records(struct batcher *batcher,
                            struct request *request)
 {
     uint64_t offset = tail_offset(batcher, context);
-    entry_body_write(batcher->slot, batcher->body_bytes, request->records, request->bytes);
+    if (request->records == batcher->slot) { /* The request was placed in this entry. */
+        ASSERT(batcher->body_bytes == 0);
+    } else {
+        entry_body_write(batcher->slot, batcher->body_bytes, request->records, request->bytes);
+    }
     batcher->body_bytes += request->bytes;
     batcher->record_count += request->count;
     context->counters->request_records += request->count;
@@ -546,7 +556,7 @@ const uint8_t *batcher_seal(struct batcher *batcher, const struct replica_contex
     return entry;
 }
 
-const uint8_t *batcher_create(const struct batcher *batcher,
+const uint8_t *batcher_create(struct batcher *batcher,
                               const struct replica_context *context,
                               const struct batcher_content *content)
 {
@@ -555,7 +565,7 @@ const uint8_t *batcher_create(const struct batcher *batcher,
     if (log->end_position + bytes > batcher->limits.create_position) {
         return NULL;
     }
-    uint8_t *slot = log_reserve(log, log->end_position, bytes, context->reusable_position);
+    uint8_t *slot = batcher_reserve(batcher, context, bytes);
     if (slot == NULL) {
         return NULL;
     }

@@ -1,11 +1,11 @@
 /* batcher.h: makes entries of client requests. It holds the leader's open entry, and the gate that
  * decides when to seal it (design D2).
  *
- * Records are copied once, from the frame into the log slot of the open entry. At the end of a
- * burst the entry is sealed if fewer than UNCOMMITTED_MIN entries are uncommitted; otherwise it
- * grows. An entry that is more than half full, or lacks room for a request, is sealed while fewer
- * than UNCOMMITTED_MAX are uncommitted. So commits determine the size of entries, not a timer, and
- * they do not need the leader's own disk.
+ * Records are copied from the frame into the log slot of their entry, unless they must wait. At the
+ * end of a burst the entry is sealed if fewer than UNCOMMITTED_MIN entries are uncommitted;
+ * otherwise it grows. An entry that is more than half full, or lacks room for a request, is sealed
+ * while fewer than UNCOMMITTED_MAX are uncommitted. So commits determine the size of entries, not a
+ * timer, and they do not need the leader's own disk.
  *
  * Every complete request is answered: with the offsets of its records, or with the reason why they
  * were not appended (docs/internals/protocol.md, section 8, also for fragments). The leader decides
@@ -139,7 +139,7 @@ struct batcher_content {
 
 /* Create and seal an entry with this content. It need not wait for the gate, and may use the
  * reserve. No entry may be open. Returns its bytes, or NULL if the log has no room. */
-const uint8_t *batcher_create(const struct batcher *batcher,
+const uint8_t *batcher_create(struct batcher *batcher,
                               const struct replica_context *context,
                               const struct batcher_content *content);
 

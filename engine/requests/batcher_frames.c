@@ -4,6 +4,10 @@
  * room, so its client sends each frame once unless the network loses it. A request of an older
  * client is held only behind others, which would otherwise take all the room. To the session a held
  * request is like a late datagram.
+ *
+ * A request of several frames that would begin the next entry is placed in that entry's slot of the
+ * log (staging.h). Invariant: a request is placed only while no entry is open, and every other use
+ * of the log's end by this leader evicts it first. A node that does not lead adds nothing to it.
  */
 #include "engine/requests/batcher_internal.h"
 
@@ -72,19 +76,31 @@ static void send_receipt(const struct batcher *batcher,
     context->counters->receipts++;
 }
 
+/* Whether the frame begins a request that an entry can take whole, once its other frames are there.
+ */
+static bool is_placeable(const struct batcher *batcher,
+                         const struct wire_frame *frame,
+                         struct standing standing)
+{
+    const struct wire_request *head = &frame->request;
+    return head->offset == 0 && frame->payload_bytes < head->request_bytes && head->pipelined &&
+           !head->conditional && head->first_sequence == standing.next_sequence &&
+           batcher->staging.placed == NULL && !batcher_holds_requests(batcher);
+}
+
 /* Put a frame into the slot of its request. Returns that slot, or NULL if there is none, if the
  * frame contradicts earlier ones, or if the complete request is invalid. */
 static struct staging_request *stage(struct batcher *batcher,
                                      const struct replica_context *context,
                                      const struct client_request *request,
                                      const struct wire_frame *frame,
-                                     bool is_ahead)
+                                     struct standing standing)
 {
     struct staging *staging = &batcher->staging;
     const struct wire_request *head = &request->head;
     struct staging_request *staged = staging_find(staging, request);
     if (staged == NULL) {
-        staged = staging_begin(staging, request, is_ahead, context->now_ns);
+        staged = staging_begin(staging, request, standing.order == ORDER_AHEAD, context->now_ns);
     }
     if (staged == NULL) {
         if (head->pipelined ? head->asks : head->offset == 0) { /* One reply for all frames. */
@@ -96,8 +112,14 @@ static struct staging_request *stage(struct batcher *batcher,
         return NULL;
     }
     staged->request.address = request->address; /* An answer goes to the last sender. */
-    if (staging_put(staging, staged, frame, context->now_ns) &&
-        !wire_records_check(staged->bytes, head->request_bytes, head)) {
+    if (staged->received_bytes == 0 && !batcher_is_open(batcher) &&
+        is_placeable(batcher, frame, standing)) {
+        uint8_t *entry = batcher_reserve(batcher, context, ENTRY_BYTES_MAX);
+        if (entry != NULL) {
+            staging_place(staging, staged, entry);
+        }
+    }
+    if (staging_put(staging, staged, frame, context->now_ns) && !staging_check(staging, staged)) {
         staging_remove(staging, staged);
         return NULL;
     }
@@ -115,14 +137,17 @@ static void receive_plain(struct batcher *batcher,
         batcher_decide(batcher, context, request, frame->payload);
         return;
     }
-    struct staging_request *staged = stage(batcher, context, request, frame, false);
+    staging_evict(&batcher->staging); /* The frame may belong to the placed request. */
+    struct staging_request *staged =
+        stage(batcher, context, request, frame, (struct standing){.order = ORDER_NEXT});
     if (staged != NULL && staged->is_complete && !must_wait) {
         staging_remove(&batcher->staging, staged);
         batcher_decide(batcher, context, request, staged->bytes);
     }
 }
 
-static void receive_pipelined(struct batcher *batcher,
+/* Returns false if the open entry must be sealed first. */
+static bool receive_pipelined(struct batcher *batcher,
                               const struct replica_context *context,
                               const struct client_request *request,
                               const struct wire_frame *frame)
@@ -134,18 +159,22 @@ static void receive_pipelined(struct batcher *batcher,
         if (head->asks) {
             batcher_decide(batcher, context, request, NULL);
         }
-        return;
+        return true;
     }
     if (frame->payload_bytes == head->request_bytes && standing.order == ORDER_NEXT &&
         batcher_has_room(batcher, need_of(batcher, head))) {
         batcher_decide(batcher, context, request, frame->payload);
-        return;
+        return true;
     }
-    const struct staging_request *staged =
-        stage(batcher, context, request, frame, standing.order == ORDER_AHEAD);
+    if (is_placeable(batcher, frame, standing) && batcher_is_ripe(batcher, context) &&
+        !batcher_has_room(batcher, need_of(batcher, head))) {
+        return false; /* The end of this burst would seal the entry anyway. */
+    }
+    const struct staging_request *staged = stage(batcher, context, request, frame, standing);
     if (staged != NULL && head->asks) {
         send_receipt(batcher, context, staged, standing.next_sequence);
     }
+    return true;
 }
 
 bool batcher_request(struct batcher *batcher,
@@ -162,7 +191,9 @@ bool batcher_request(struct batcher *batcher,
         .address = from,
     };
     if (request.head.pipelined) {
-        receive_pipelined(batcher, context, &request, frame);
+        if (!receive_pipelined(batcher, context, &request, frame)) {
+            return false;
+        }
     } else if (batcher_must_seal_first(batcher, context, batcher_request_need(&request.head))) {
         return false;
     } else {
@@ -173,6 +204,23 @@ bool batcher_request(struct batcher *batcher,
                  (struct session_user){frame->request.session, frame->header.from_store},
                  context->now_ns);
     return true;
+}
+
+/* The records of a complete request, for batcher_decide(). */
+static const uint8_t *records_of(const struct staging *staging,
+                                 const struct replica_context *context,
+                                 const struct staging_request *staged)
+{
+    if (staged != staging->placed) {
+        return staged->bytes;
+    }
+    if (!raft_accepts_proposals(context->raft)) {
+        return NULL; /* Entries of another leader may have overwritten them. */
+    }
+    ASSERT(staging->placed_entry == log_slot(context->log, context->log->end_position));
+    ASSERT(staged->request.head.first_sequence ==
+           standing_of(context, &staged->request).next_sequence);
+    return staging->placed_entry;
 }
 
 bool batcher_release(struct batcher *batcher, const struct replica_context *context)
@@ -198,8 +246,9 @@ bool batcher_release(struct batcher *batcher, const struct replica_context *cont
             raft_accepts_proposals(context->raft)) {
             return !batcher_must_seal_first(batcher, context, need);
         }
+        const uint8_t *records = records_of(staging, context, staged);
         staging_remove(staging, staged);
-        batcher_decide(batcher, context, request, order == ORDER_NEXT ? staged->bytes : NULL);
+        batcher_decide(batcher, context, request, order == ORDER_NEXT ? records : NULL);
         at = 0; /* An older request may have waited for this one. */
     }
     return true;

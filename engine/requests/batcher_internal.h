@@ -16,7 +16,7 @@ struct batcher_need batcher_request_need(const struct wire_request *request);
 bool batcher_has_room(const struct batcher *batcher, struct batcher_need need);
 
 /* Decide about all records of a complete, checked request. `records` may be NULL if none is new, or
- * if this node accepts no requests now. */
+ * if this node accepts no requests now. For a placed request it is the entry that has them. */
 void batcher_decide(struct batcher *batcher,
                     const struct replica_context *context,
                     const struct client_request *request,
@@ -42,6 +42,11 @@ bool batcher_must_seal_first(const struct batcher *batcher,
  * trim will make room, and otherwise WIRE_FULL. */
 enum wire_status batcher_check_space(const struct batcher *batcher,
                                      const struct replica_context *context);
+
+/* The memory for an entry of `bytes` at the end of the log, or NULL if an old entry still needs it.
+ * Evicts the request that is placed there. */
+uint8_t *
+batcher_reserve(struct batcher *batcher, const struct replica_context *context, uint32_t bytes);
 
 /* Open an entry at the end of the log. Returns WIRE_OK, or the reason why that is not possible. */
 enum wire_status batcher_open_entry(struct batcher *batcher, const struct replica_context *context);

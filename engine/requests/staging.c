@@ -32,6 +32,7 @@ void staging_reset(struct staging *staging)
 {
     staging->count = 0;
     staging->complete_count = 0;
+    staging->placed = NULL;
 }
 
 static bool is_same_sender(const struct client_request *one, const struct client_request *other)
@@ -63,6 +64,7 @@ void staging_remove(struct staging *staging, struct staging_request *staged)
     }
     staging->order[staging->count] = staged;
     staging->complete_count -= staged->is_complete;
+    staging->placed = staging->placed == staged ? NULL : staging->placed;
 }
 
 /* Remove the oldest request that is silent. Returns false if there is none. */
@@ -92,6 +94,32 @@ struct staging_request *staging_begin(struct staging *staging,
     *staged =
         (struct staging_request){.request = *request, .updated_ns = now_ns, .bytes = staged->bytes};
     return staged;
+}
+
+static bool has_no_gap(const struct staging_request *staged)
+{
+    return (staged->arrived & (staged->arrived + 1)) == 0;
+}
+
+void staging_place(struct staging *staging, struct staging_request *staged, uint8_t *entry)
+{
+    ASSERT(staging->placed == NULL);
+    ASSERT(staged->received_bytes == 0);
+    staging->placed = staged;
+    staging->placed_entry = entry;
+}
+
+void staging_evict(struct staging *staging)
+{
+    const struct staging_request *staged = staging->placed;
+    if (staged == NULL) {
+        return;
+    }
+    /* Unless fragments are missing, the received bytes are the first ones. */
+    bool is_prefix = staged->last_bytes == 0 && has_no_gap(staged);
+    entry_body_read(staging->placed_entry, 0, staged->bytes,
+                    is_prefix ? staged->received_bytes : staged->request.head.request_bytes);
+    staging->placed = NULL;
 }
 
 bool staging_has_head(const struct staging_request *staged, const struct wire_request *head)
@@ -142,14 +170,33 @@ bool staging_put(struct staging *staging,
     for (; added != 0; added &= added - 1) {
         uint32_t number = (uint32_t)__builtin_ctzll(added);
         uint32_t offset = head->offset + number * bytes;
-        memcpy(staged->bytes + offset, successor_payload(frame, number), bytes);
+        if (staged == staging->placed) {
+            entry_body_write(staging->placed_entry, offset, successor_payload(frame, number),
+                             bytes);
+        } else {
+            memcpy(staged->bytes + offset, successor_payload(frame, number), bytes);
+        }
         staged->received_bytes += bytes;
     }
-    bool has_no_gap = (staged->arrived & (staged->arrived + 1)) == 0;
-    staged->is_complete =
-        staged->received_bytes == head->request_bytes && staged->last_bytes > 0 && has_no_gap;
+    staged->is_complete = staged->received_bytes == head->request_bytes && staged->last_bytes > 0 &&
+                          has_no_gap(staged);
     staging->complete_count += staged->is_complete;
     return staged->is_complete;
+}
+
+bool staging_check(const struct staging *staging, const struct staging_request *staged)
+{
+    const struct wire_request *head = &staged->request.head;
+    ASSERT(staged->is_complete);
+    if (staged != staging->placed) {
+        return wire_records_check(staged->bytes, head->request_bytes, head);
+    }
+    uint32_t end = 0;
+    struct record_run run;
+    return entry_run_check(staging->placed_entry, head->request_bytes, &end, &run) == NULL &&
+           end == head->request_bytes && run.count == head->record_count &&
+           run.first.kind == RECORD_APPEND && run.first.session == head->session &&
+           run.first.sequence == head->first_sequence;
 }
 
 uint64_t staging_received_end(const struct staging *staging,

@@ -5,6 +5,9 @@
  * whose frames interleave do not displace each other. A further request gets a slot only if one is
  * free, or if another request was silent for STAGING_IDLE_NS.
  *
+ * One request at a time may be *placed*: it is reassembled in the body of a future entry instead of
+ * its slot. That saves a copy of each byte if the request becomes that entry.
+ *
  * Must not know what the leader does with a request.
  */
 #ifndef ENGINE_REQUESTS_STAGING_H
@@ -42,6 +45,8 @@ struct staging {
     /* The first `count` are in use, the oldest first. The others are free. */
     struct staging_request *order[CLIENT_STAGING_MAX];
     struct staging_request *slots;
+    struct staging_request *placed; /* NULL: no request is placed. */
+    uint8_t *placed_entry;
 };
 
 uint64_t staging_memory_bytes(void);
@@ -61,6 +66,13 @@ struct staging_request *staging_begin(struct staging *staging,
                                       bool is_ahead,
                                       uint64_t now_ns);
 
+/* Place a request of which nothing has arrived yet in the body of `entry`. No other one is placed.
+ */
+void staging_place(struct staging *staging, struct staging_request *staged, uint8_t *entry);
+
+/* Move the placed request, if there is one, to its slot. Its entry is free afterwards. */
+void staging_evict(struct staging *staging);
+
 /* Whether a frame with this head describes the same records as the staged request. */
 bool staging_has_head(const struct staging_request *staged, const struct wire_request *head);
 
@@ -70,6 +82,9 @@ bool staging_put(struct staging *staging,
                  struct staging_request *staged,
                  const struct wire_frame *frame,
                  uint64_t now_ns);
+
+/* Whether the records of a complete request are valid, as in wire_records_check(). */
+MUST_USE bool staging_check(const struct staging *staging, const struct staging_request *staged);
 
 /* Free the slot. Its content is valid until the next staging_begin(). */
 void staging_remove(struct staging *staging, struct staging_request *staged);
