@@ -102,9 +102,28 @@ static bool has_begun(const struct sim *sim)
     return true;
 }
 
-/* Whether the node may lack entries that it has acknowledged. */
-static bool is_impaired(const struct sim_node *node)
+/* Whether the node serves with a corrupt entry, which a start from a checkpoint does not read. */
+static bool hides_damage(const struct sim *sim, const struct sim_node *node)
 {
+    if (!node->rotted || node->state != SIM_UP) {
+        return false;
+    }
+    const struct raft *raft = replica_raft(node->replica);
+    for (uint64_t index = raft_start(raft).index + 1;
+         index <= node->commit_index && index <= raft_durable_index(raft); index++) {
+        if (!sim_disk_holds(&node->disk, index, sim->committed[index].term)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether the node may lack entries that it has acknowledged. */
+static bool is_impaired(const struct sim *sim, const struct sim_node *node)
+{
+    if (hides_damage(sim, node)) {
+        return true;
+    }
     return node->damaged &&
            (node->state != SIM_UP || raft_vote_threshold(replica_raft(node->replica)).index != 0);
 }
@@ -113,7 +132,7 @@ bool members_can_lose(const struct sim *sim, uint32_t number)
 {
     uint64_t others = ~(1ull << number);
     for (uint32_t i = 0; i < SIM_NODES_MAX; i++) {
-        others &= ~((uint64_t)is_impaired(&sim->nodes[i]) << i);
+        others &= ~((uint64_t)is_impaired(sim, &sim->nodes[i]) << i);
     }
     return sim->nodes[number].store != 0 && has_begun(sim) && members_allow_quorum(sim, others);
 }
@@ -155,8 +174,27 @@ static raft_set find_misplaced(const struct sim *sim)
 
 /* ---- Requests. ---- */
 
+/* Whether all remaining voters would have damage that they may not know of. No leader can refuse
+ * that. */
+static bool
+removes_last_intact_log(const struct sim *sim, uint32_t leader, struct raft_change change)
+{
+    raft_set voters = sim->nodes[leader].configuration.voters;
+    raft_set remaining = voters & ~set_of(change.kind == RAFT_REPLACE ? change.old : change.node);
+    remaining |= change.kind == RAFT_REPLACE ? set_of(change.node) : 0;
+    for (raft_set rest = remaining; rest != 0; rest &= rest - 1) {
+        if (!hides_damage(sim, &sim->nodes[set_first(rest) - 1])) {
+            return false;
+        }
+    }
+    return remaining != 0 && (change.kind == RAFT_REMOVE || change.kind == RAFT_REPLACE);
+}
+
 static void request(struct sim *sim, uint32_t leader, struct raft_change change)
 {
+    if (removes_last_intact_log(sim, leader, change)) {
+        return;
+    }
     char text[NIC_ADDRESS_BYTES];
     struct wire_frame frame = {
         .header = {.kind = WIRE_CHANGE},

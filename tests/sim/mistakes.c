@@ -5,7 +5,8 @@
  * corrupt, and the operator may then try --discard-damaged.
  *
  * The operator avoids only what docs/concepts/guarantees.md lists as beyond any program: it never
- * returns a quorum to old disks, and runs no test bed with the copy of an only voter.
+ * returns a quorum to old disks, runs no test bed with the copy of an only voter, and keeps an
+ * intact log among the voters.
  */
 #include "tests/sim/sim.h"
 
