@@ -10,10 +10,11 @@ snapshot. The archive has
     n1/log n2/log n3/log  the logs of the stopped nodes at level 1
     records.bak           a backup of that cluster
     told.json             what the release said of all that, and the keys of its other JSON
-    level2/ level3/       the same three at the further levels
+    level2/ level3/ ...   the same three at the further levels
+    keyed/                from level 4 on: key files, and two groups with checkpoints and an age
     frames.pcap           frames of every kind, as its encoder wrote them
     options.bash          the commands and their options
-    thole.h thole.py      the library's header and binding, and its examples
+    thole.h thole[.py]    the library's header and binding, and its examples
 """
 import argparse
 import concurrent.futures
@@ -27,6 +28,7 @@ import struct
 import sys
 import tarfile
 import tempfile
+from unittest import mock
 
 import harness
 import released
@@ -34,6 +36,7 @@ from harness import changing, cluster, crc32c, folders, thole
 from released import append
 
 FILL_LINES = 40
+CHECKPOINT_LINES = 90  # Enough for a checkpoint.
 NAMES = 260  # Level 1 keeps 256.
 WRITERS = 16  # That open these names at the same time.
 SIZES = [0, 1, 100, 3000, 9000, 60000]  # The last one travels in fragments.
@@ -206,6 +209,40 @@ def keep_level(release, level, folder):
     (folder / "told.json").write_text(json.dumps(told, indent=1, sort_keys=True), encoding="ascii")
 
 
+def write_keys(folder):
+    """A key file for a reader, and one for the nodes. Returns the path of the second."""
+    for name, role in (("cluster", "node"), ("reader", "reader")):
+        released.run(harness.THOLE, "key", "new", name, role, "-o", str(folder / f"{name}.keys"))
+    with open(folder / "cluster.keys", "a", encoding="ascii") as out:
+        out.write((folder / "reader.keys").read_text(encoding="ascii") + "encrypt\n")
+    return out.name
+
+
+def fill_group(made, number):
+    """Put a session and a position below a checkpoint. Returns what the programs say then."""
+    group = ("--group", str(number))
+    append(made, ["early"], "--session", "early", *group)
+    command(made, "position", "audit", 1, *group)
+    append(made, [text(f"{number} {line}", 60000) for line in range(CHECKPOINT_LINES)], *group)
+    return {words: objects(made.folder, words, *group) for words in ("read", "position")}
+
+
+def keep_keyed(folder):
+    """Put the key files, the logs and told.json of one node with two groups into a folder."""
+    os.makedirs(folder)
+    with mock.patch.dict(os.environ, THOLE_KEYS=write_keys(folder)), contextlib.closing(
+            changing.Cluster(0, storage=released.KEYED_STORAGE, groups=2)) as made:
+        made.nodes = [made.create(1, address(1))]
+        made.write_all()
+        made.format()
+        made.start()
+        made.wait_healthy()
+        told = [fill_group(made, group.number) for group in made.groups]
+        made.stop()
+        shutil.copytree(made[1].data, folder / "n1")
+    (folder / "told.json").write_text(json.dumps(told, indent=1, sort_keys=True), encoding="ascii")
+
+
 def refuse_private(folder):
     """An archive is published, so it must not tell where it was made."""
     host = socket.gethostname()
@@ -244,11 +281,17 @@ def main():
         released.run(os.path.join(release.built, FRAMES), "1", "2", str(folder / "frames.pcap"),
                      os.devnull)
         for file in release.client_files:
-            shutil.copy(os.path.join(release.client, file), folder)
+            path = pathlib.Path(release.client, file)
+            if path.is_dir():
+                shutil.copytree(path, folder / file, ignore=shutil.ignore_patterns("__pycache__"))
+            else:
+                shutil.copy(path, folder)
         harness.THOLE = release.thole  # Last: the paths of a release depend on it.
         (folder / "options.bash").write_text(thole("completion", "bash").stdout, encoding="ascii")
         for level in release.levels:
             keep_level(release, level, folder / released.level_folder(level))
+        if release.level >= 4:
+            keep_keyed(folder / "keyed")
         refuse_private(folder)
         pack(folder, output)
     print(f"{output}: {os.path.getsize(output)} bytes")

@@ -24,6 +24,9 @@ LIBRARY = os.path.join("engine", "client", "libthole.so.0")
 # The clusters whose logs are kept. Their ring wraps after 1.5 MiB.
 STORAGE = {"size": "4MiB", "segment": "256KiB", "retention": "256KiB"}
 
+# From level 4 on a node with keys, two groups and an age is kept too. Its logs have checkpoints.
+KEYED_STORAGE = {"size": "12MiB", "segment": "1MiB", "retention_age": "7d"}
+
 # Commands whose JSON is kept as the kept cluster answered them.
 QUERIES = ("status", "leader show", "net stat")
 # Commands that measure: of their JSON the keys and types are kept.
@@ -66,7 +69,7 @@ class Release:
 
     @property
     def client(self):
-        """The folder of its thole.h and thole.py."""
+        """The folder of its thole.h and its Python binding."""
         return os.path.join(self.source, "engine", "client")
 
     @property
@@ -84,9 +87,13 @@ class Release:
     def unpack(self, add_cleanup, level=None):
         """A new folder with the logs, backup and told.json of a level; without one, with all that
         is kept but logs."""
+        return self.extract(add_cleanup, level_folder(level or 1),
+                            r"(n\d+/)?[^/]+" if level else r"(thole/)?[^/]+")
+
+    def extract(self, add_cleanup, within, pattern=".+"):
+        """A new folder with the matching files of one folder of the archive."""
         folder = harness.scratch_folder(add_cleanup)
-        within = level_folder(level or 1)
-        wanted = re.escape(within) + (r"(n\d+/)?[^/]+" if level else r"[^/]+")
+        wanted = re.escape(within) + pattern
         with tarfile.open(self.archive) as archive:
             for member in archive:
                 if member.isfile() and re.fullmatch(wanted, member.name):
@@ -146,7 +153,11 @@ V0_1_0 = Release(
 V0_2_0 = Release(
     "0.2.0", "ab3b6f51195e2eab67df1a7f25c2565e85ce75fb", level=3, frame_kinds=38,
     commands=SINCE_0_2_0 + MEASURE, client_files=(*V0_1_0.client_files, "example_kv.c"))
-RELEASES = (V0_1_0, V0_2_0)
+V0_3_0 = Release(
+    "0.3.0", "29887bd37a8f6bfa2d7d83bfc1c7939c8d6ac7f8", level=4, frame_kinds=44,
+    commands=V0_2_0.commands, client_files=("thole.h", "thole", "example.c", "example_kv.c"),
+    library_file="libthole.so.0.3.0")
+RELEASES = (V0_1_0, V0_2_0, V0_3_0)
 
 GIT = ("git", "-c", "safe.directory=*", "-C", harness.REPOSITORY)  # Whoever owns the repository.
 
@@ -169,11 +180,23 @@ def each_release(template):
         define(template, release)
 
 
+def each_interface(template):
+    """The same, but the default run has only the oldest and the newest release. The newest one
+    offers all that those between them did."""
+    for release in RELEASES:
+        is_default = release in (RELEASES[0], RELEASES[-1])
+        define(template, release, mark_part=None if is_default else "compat")
+
+
 def each_level(template):
-    """The same for each feature level of each release, which is its `level`: NAME_0_2_0_level3."""
+    """One class for each feature level of each release, which is its `level`: NAME_0_2_0_level3.
+    The default run has each level once, from the release that brought it."""
+    earlier_level = 0
     for release in RELEASES:
         for level in release.levels:
-            define(template, release, f"_level{level}", level=level)
+            define(template, release, f"_level{level}", level=level,
+                   mark_part=None if level > earlier_level else "compat")
+        earlier_level = release.level
 
 
 def append(made, lines, *more, code=0, program=None):

@@ -1,9 +1,10 @@
-"""Released programs use any group through the file that `thole config --group G` prints."""
+"""Released programs use any group through the file that `thole config --group G` prints. Version
+0.3.0 has groups itself."""
 import os
 
 import harness
 import released
-from harness import cluster, thole
+from harness import cluster, crowded, thole
 
 
 class Groups(cluster.Light):
@@ -19,11 +20,23 @@ class Groups(cluster.Light):
         for release in released.RELEASES:
             old = release.build().thole
             versions.append(release.version)
-            self.assert_exit(thole("append", "-c", made.path, program=old), 2, "groups")
+            if release.level >= 4:
+                whole = thole("read", "-c", made.path, "--group", "1", program=old)
+                self.assertEqual(whole.stdout.split(), versions[:-1])
+            else:
+                self.assert_exit(thole("append", "-c", made.path, program=old), 2, "groups")
             self.assert_exit(thole("append", "-c", path, input=release.version, program=old), 0)
             self.assertEqual(thole("read", "-c", path, program=old).stdout.split(), versions)
         self.assertEqual([thole("read", "-c", made.path, "--group", group).stdout.split()
                           for group in "01"], [[], versions])
+
+
+class Crowded(crowded.Case):
+    def test_commands_of_today_find_all_facts_of_nodes_of_0_3_0(self):
+        self.check_and_replace(nodes=released.V0_3_0.build().thole)
+
+    def test_commands_of_0_3_0_find_their_facts_in_the_first_reply_of_today(self):
+        self.check_and_replace(command=released.V0_3_0.build().thole)
 
 
 if __name__ == "__main__":

@@ -13,10 +13,10 @@ class Plain(keys.Case):
             done = thole("append", "-c", made.plain_path, input="a\n", program=program)
             self.assert_exit(done, 0)
         self.reload(made, self.keys, keys.ALL + ["accept plain reader"])
-        for program in programs:
+        for release, program in zip(released.RELEASES, programs):
             self.assertEqual(thole("read", "-c", made.plain_path, program=program).stdout, records)
-            self.assert_exit(thole("append", "-c", made.plain_path, "--timeout", "1s", input="b\n",
-                                   program=program), 4)
+            self.assert_exit(thole("append", "-c", made.plain_path, "--timeout", "2s", input="b\n",
+                                   program=program), 6 if release.level >= 4 else 4)
         self.assertEqual(thole("read", "-c", made.path).stdout, records)
 
 

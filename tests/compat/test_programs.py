@@ -102,6 +102,24 @@ with thole.Client(path) as log:
     assert log.lease_left() == 0
 """
 
+# And for those since 0.3.0.
+BINDING_OF_0_3_0 = """
+with thole.Client(path, group=0) as log:
+    assert log.append_batch([b"102", b"103"], expect=102) == 102
+    time_ns = next(iter(log.read(102))).time_ns
+    assert time_ns is None or log.offset_at(time_ns) <= 102
+"""
+
+# Last for every release: its binding understands an outcome that the session has forgotten.
+FORGOTTEN = """
+for outcome in ("refused", "unknown"):
+    with thole.Client(path, session="forgetful") as log:
+        log.set_first(1)
+        appends = [log.submit(b"x", expect=expect) for expect in (0, None) * 7]
+        log.flush()
+        assert appends[0].outcome == outcome
+"""
+
 
 class Programs(cluster.Case):
     @classmethod
@@ -119,7 +137,7 @@ class Programs(cluster.Case):
         return done.stdout
 
 
-@released.each_release
+@released.each_interface
 class Library(Programs):
     def compile(self, source, header=None):
         """A program against the kept header, or one in another folder, with today's library."""
@@ -176,7 +194,8 @@ class Library(Programs):
 
     def run_python(self, binding):
         made, _ = self.healthy(size="8MiB")
-        script = BINDING if self.release is released.V0_1_0 else BINDING + BINDING_OF_0_2_0
+        parts = (BINDING, BINDING_OF_0_2_0, BINDING_OF_0_3_0)
+        script = "".join(parts[:released.RELEASES.index(self.release) + 1]) + FORGOTTEN
         self.run_program(sys.executable, "-c", script, made.path, PYTHONPATH=binding,
                          THOLE_LIBRARY=os.path.join(BUILD, released.LIBRARY))
 
@@ -187,7 +206,7 @@ class Library(Programs):
         self.run_python(os.path.join(harness.REPOSITORY, "engine", "client"))
 
 
-@released.each_release
+@released.each_interface
 class Commands(Programs):
     def kept_flags(self):
         """Of each command its flags: (long, short or "", whether it has a value). The release's

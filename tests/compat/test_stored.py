@@ -12,7 +12,7 @@ import struct
 
 import harness
 import released
-from harness import cluster
+from harness import cluster, keys
 from released import append
 
 thole = harness.thole
@@ -192,6 +192,34 @@ class Folders(Stored):
         self.assert_exit(thole("config", "-c", shared), 2, "~ is not expanded")
 
 
+class Keyed(Stored):
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = released.V0_3_0.extract(cls.addClassCleanup, "keyed/")
+        with open(os.path.join(cls.folder, "told.json"), encoding="ascii") as file:
+            cls.told = json.load(file)
+
+    def test_a_node_with_keys_and_groups_starts_from_its_checkpoints(self):
+        storage = released.KEYED_STORAGE
+        made = self.cluster(1, size=storage["size"], segment=storage["segment"], groups=2,
+                            storage=f"retention_age = {storage['retention_age']}\n")
+        shutil.copy(self.path("cluster.keys"), keys.configure(made, []))
+        shutil.copytree(self.path("n1"), made[1].data)
+        made.start()
+        made.wait_healthy()
+        for group, told in zip(made.groups, self.told, strict=True):
+            node = self.objects("net", "stat", "-c", group.path)[0]["nodes"][0]
+            self.assertLess(node["counters"]["replica.records_applied"], len(told["read"]) / 2)
+            for command, then in told.items():
+                self.assert_holds(self.objects(command, "-c", group.path), then, command)
+            self.assertEqual(append(group, ["early"], "--session", "early", "--first", "1"), [0])
+        self.assert_exit(thole("position", "-c", made.plain_path, "--group", "1",
+                               env=keys.environment(self.path("reader.keys"))), 0)
+        made.stop()
+        for group in made.groups:
+            self.assert_exit(thole("log", "verify", group.data(made[1].data)), 0)
+
+
 @released.each_level
 class Backups(Stored):
     def test_the_kept_backup_is_restored_as_a_new_cluster(self):
@@ -202,12 +230,16 @@ class Backups(Stored):
             file.write(text.replace(cluster.CLUSTER_ID, "b7"))
         path = os.path.join(self.folder, "records.bak")
         restored = self.objects("restore", "-c", made.path, path)[0]
+        with open(path, "rb") as file:
+            self.assertEqual(struct.unpack("<8xH", file.read(10))[0], 2 if self.level >= 4 else 1)
         then = self.told["backup"][0]
         for key in ("records", "first_offset", "end_offset"):
             self.assertEqual(restored[key], then[key], key)
         made.start()
         made.wait_healthy()
         self.assertEqual(self.read(made, "--linearizable"), self.records)
+        self.assertEqual([one.get("time_ns") for one in self.objects("read", "-c", made.path)],
+                         [one.get("time_ns") for one in self.told["read"]])
         self.assertEqual(append(made, ["more"]), [self.records[-1][0] + 1])
 
     def test_a_backup_of_the_kept_logs_is_the_kept_backup(self):

@@ -15,7 +15,7 @@ import sys
 
 import harness
 import released
-from harness import HERE, cluster, faults, history, load
+from harness import HERE, cluster, faults, history, keys, load
 from harness.logfile import LogFile, dump
 from harness.metrics import Samples
 
@@ -37,11 +37,13 @@ class Versions(faults.FaultCase):
         self.new = harness.THOLE
         self.besides = history.History()
 
-    def make(self, programs, **more):
+    def make(self, programs, key_lines=(), **more):
         """A cluster whose nodes run these programs; none is started."""
         self.made = self.cluster(raft=cluster.HASTY, **more)
         for node, program in zip(self.made.nodes, programs):
             node.program = program
+        if key_lines:
+            keys.configure(self.made, key_lines)
         self.made.format()
         return self.made
 
@@ -108,7 +110,8 @@ class Versions(faults.FaultCase):
     def lead(self, number):
         """Let a node lead, by a command of either version."""
         program = self.rng.choice([self.old, self.new])
-        self.made.wait(lambda: thole("leader", "transfer", str(number), "-c", self.made.path,
+        path = self.made.watched.path
+        self.made.wait(lambda: thole("leader", "transfer", str(number), "-c", path,
                                      program=program).returncode == 0, f"node {number} leads")
 
     def write(self, name, count, size=LINE_BYTES):
@@ -169,6 +172,22 @@ class Upgrade(Versions):
         self.finish()
 
 
+class KeysAndGroups(Versions):
+    release = released.V0_3_0
+
+    def test_nodes_and_clients_of_both_versions_share_groups_with_keys_and_an_age(self):
+        for mode in ([], ["encrypt"]):
+            self.serve([self.old, self.new, self.old], key_lines=keys.ALL + mode, groups=2,
+                       size=RING["size"], storage=RING["storage"] + "retention_age = 7d\n")
+            for number, program in ((1, self.new), (2, self.old)):
+                self.change(number, program)
+                self.change_clients()
+                self.lead(number)
+                self.agree()
+                self.load.wait_progress()
+            self.finish()
+
+
 class AllVersions(Versions):
     release = released.RELEASES[0]
 
@@ -189,7 +208,8 @@ class AllVersions(Versions):
             self.assertEqual(made.wait_healthy()["level"], release.level)
         self.change_all(self.new)
         self.assert_exit(thole("upgrade", "-c", made.path, "--yes"), 0)
-        self.assertGreater(made.wait_healthy()["level"], released.RELEASES[-1].level)
+        status = made.wait_healthy()
+        self.assertEqual(status["level"], status["nodes"][0]["level_known"])
         self.load.wait_progress()
         self.finish()
 
@@ -229,11 +249,16 @@ class Together(Versions):
                      "--warmup", "0s", "--no-floor", "--json")
         self.assertIn(done.returncode, [0, 1], done.stderr)
         found = json.loads(done.stdout)
+        reports_cost = self.release.level >= 4
         self.assertEqual([node["version"] for node in found["nodes"]],
-                         [found["tool"]["version"]] * 2 + [None])
+                         [found["tool"]["version"]] * 2 +
+                         [self.release.version if reports_cost else None])
         self.assertEqual([node["port"] for node in found["nodes"]], ["udp"] * 3)
-        self.assertIn("node 3", found["lacks"][0])
-        self.assertIsNone(found["cost_per_record"]["servers_cpu_ns"])
+        if reports_cost:
+            self.assertGreater(found["cost_per_record"]["servers_cpu_ns"], 0)
+        else:
+            self.assertIn("node 3", found["lacks"][0])
+            self.assertIsNone(found["cost_per_record"]["servers_cpu_ns"])
         self.assertGreater(found["cost_per_record"]["wire_bytes"], 0)
         done = thole("net", "stat", "-c", made.path, "--json", program=self.old)
         self.assert_exit(done, 0)
@@ -250,7 +275,8 @@ class Together(Versions):
             self.assert_exit(done, 0)
         found = Samples(done.stdout)
         self.assertEqual(found.by("node", "node_up"), dict.fromkeys("123", 1))
-        self.assertEqual(set(found.by("node", "commit_duration_seconds_count")), {"1", "2"})
+        self.assertEqual(set(found.by("node", "commit_duration_seconds_count")),
+                         set("123" if self.release.level >= 4 else "12"))
         for reason in "bad_field", "unknown_kind":
             self.assertEqual(found.one("drops_total", node=3, reason=reason), 0)
 
