@@ -110,6 +110,8 @@ static int configure(const struct serve_arguments *arguments,
     if (config->folder != NULL) {
         disk_device_read(&device, config->folder);
     }
+    config->exclusive_core =
+        poll_loop_cpu_is_own(config->cpu, false, config->folder != NULL ? &device : NULL);
     config->common_cpu = config->cpu >= 0 ? -1 : polling_thread_common_cpu(device.interrupt_cpu);
     return floor_addresses_expand(&arguments->servers, &cluster, "servers", config->addresses,
                                   fault);

@@ -91,12 +91,22 @@ static void count_copy(struct floor *floor, uint64_t round_id)
     round->id = 0;
 }
 
+static uint32_t records_in_rounds(const struct floor *floor)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < UNCOMMITTED_MAX; i++) {
+        count += floor->rounds[i].id != 0 ? floor->rounds[i].record_count : 0;
+    }
+    return count;
+}
+
 /* Put the waiting requests that fit one entry into a round, forward it and write it. */
 static void begin_round(struct floor *floor, uint64_t now_ns)
 {
     struct floor_node *leader = leader_of(floor);
     uint32_t body_bytes_max = entry_body_bytes_max(ENTRY_PAGES_MAX);
     uint32_t body_bytes = 0;
+    uint32_t record_count = 0;
     uint64_t first_request = floor->request_head;
     while (floor->request_head < floor->request_tail) {
         uint32_t bytes = request_at(floor, floor->request_head)->bytes;
@@ -104,7 +114,7 @@ static void begin_round(struct floor *floor, uint64_t now_ns)
             break;
         }
         body_bytes += bytes;
-        floor->request_head++;
+        record_count += request_at(floor, floor->request_head++)->count;
     }
     ASSERT(body_bytes > 0);
     uint64_t id = ++floor->last_round;
@@ -112,14 +122,17 @@ static void begin_round(struct floor *floor, uint64_t now_ns)
         .id = id,
         .first_request = first_request,
         .request_count = (uint32_t)(floor->request_head - first_request),
+        .record_count = record_count,
         .began_ns = now_ns,
     };
+    leader->outstanding = records_in_rounds(floor);
     uint32_t pages = entry_pages(body_bytes);
     uint32_t pages_min = request_at(floor, first_request)->pages;
     pages = pages > pages_min ? pages : pages_min;
     struct floor_frame frame = {.kind = FLOOR_FORWARD,
                                 .pages = (uint16_t)pages,
                                 .id = id,
+                                .outstanding = leader->outstanding,
                                 .bytes = entry_used_bytes(body_bytes)};
     struct floor_burst burst;
     floor_burst_begin(&burst, &leader->link);
@@ -235,6 +248,7 @@ receive_forward(struct floor_node *node, const struct floor_frame *frame, struct
         frame->id > ID_MAX || node->writes_in_flight >= FLOOR_WRITES_MAX) {
         return;
     }
+    node->outstanding = frame->outstanding;
     if (node->disk != NULL) {
         submit_write(node, frame->pages, owner, frame->id);
     } else {
@@ -333,6 +347,12 @@ static uint32_t node_poll(void *context, uint64_t now_ns)
     return work;
 }
 
+static uint64_t node_outstanding(const void *context)
+{
+    const struct floor_node *node = context;
+    return node->outstanding;
+}
+
 static bool node_is_working(const void *context)
 {
     const struct floor_node *node = context;
@@ -367,6 +387,7 @@ struct poll_loop_task floor_task(struct floor_node *node)
         .open = node_open,
         .poll = node_poll,
         .is_working = node_is_working,
+        .outstanding = node_outstanding,
         .deadline_ns = node_deadline_ns,
         .leads = node_leads,
         .close = node_close,

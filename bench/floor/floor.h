@@ -63,6 +63,7 @@ struct floor_round {
     uint64_t id; /* 0: the slot is free. */
     uint64_t first_request;
     uint32_t request_count;
+    uint32_t record_count;
     uint32_t copies; /* Durable ones. */
     uint64_t began_ns;
 };
@@ -85,6 +86,7 @@ struct floor_node {
     const char *path;        /* Of a file whose whole length has been written. */
     int event;               /* The caller's eventfd for the disk; -1: none. */
     uint32_t writes_in_flight;
+    uint32_t outstanding; /* Records without a reply when the latest round began. */
     uint64_t polled_ns;
     bool working; /* The last poll received a frame or left a write in flight. */
 };

@@ -44,6 +44,7 @@ struct floor_frame {
     uint64_t id;    /* Of the first record, of a round, or of a question. */
     union {
         uint32_t count;                 /* Records of a FLOOR_REQUEST or FLOOR_REPLY. */
+        uint32_t outstanding;           /* Records without a reply, in FLOOR_FORWARD. */
         uint32_t peer;                  /* Its number, in FLOOR_TIME_ECHO. */
         uint32_t time_ns;               /* FLOOR_TIME_REPLY */
         struct floor_identity identity; /* FLOOR_HELLO_REPLY */

@@ -42,6 +42,7 @@ static int start_loop(struct floor_server *server,
     struct poll_loop_config loop = {.cpu = config->cpu,
                                     .idle = config->idle,
                                     .common_cpu = config->common_cpu,
+                                    .exclusive_core = config->exclusive_core,
                                     .mem = &server->mem};
     node->path = path;
     node->event = server->event;

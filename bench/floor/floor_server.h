@@ -23,7 +23,8 @@ struct floor_server_config {
     const char *folder; /* Of the file; NULL: it writes nothing, as a node in memory mode. */
     int cpu;            /* -1: not pinned. */
     enum idle_mode idle;
-    int common_cpu; /* idle_share_cpu(); -1: none. */
+    int common_cpu;      /* idle_share_cpu(); -1: none. */
+    bool exclusive_core; /* poll_loop_cpu_is_own() */
 };
 
 /* Too large for the stack. */

@@ -101,6 +101,12 @@ static int node_open(void *context, uint64_t now_ns, struct fault *fault)
     return replica_open(node->replica, now_ns, fault);
 }
 
+static uint64_t node_outstanding(const void *context)
+{
+    const struct cluster_node *node = context;
+    return replica_outstanding(node->replica);
+}
+
 static bool node_is_working(const void *context)
 {
     const struct cluster_node *node = context;
@@ -316,6 +322,7 @@ static void add_sets(struct cluster_local *cluster)
             .open = node_open,
             .poll = node_poll,
             .is_working = node_is_working,
+            .outstanding = node_outstanding,
             .deadline_ns = node_deadline_ns,
             .leads = node_leads,
             .stop = node_stop,

@@ -79,6 +79,7 @@ static uint64_t
 wait_for_work(void *context, uint64_t before_ns, uint32_t work, uint64_t deadline_ns)
 {
     struct driver *driver = context;
+    idle_note_load(&driver->idle, before_ns, driver->load->outstanding);
     idle_step(&driver->idle, before_ns, work, work > 0, deadline_ns - WAKE_EARLY_NS);
     uint64_t now_ns = clock_now_ns();
     watch(driver, before_ns, now_ns);

@@ -360,8 +360,10 @@ static void close_run(void *context)
 
 /* Without --cpu, choose two of the allowed CPUs. If there are only two, the replicas get the one of
  * the disk's interrupts, where a loop that yields is fastest (docs/operating/cpu.md). */
-static void choose_cpus(const struct options *options, int interrupt_cpu, struct run_config *run)
+static void
+choose_cpus(const struct options *options, const struct disk_device *disk, struct run_config *run)
 {
+    int interrupt_cpu = disk != NULL ? disk->interrupt_cpu : -1;
     struct cluster_local_config *cluster = &run->cluster;
     cpu_set_t allowed;
     int chosen[2] = {-1, -1};
@@ -372,10 +374,10 @@ static void choose_cpus(const struct options *options, int interrupt_cpu, struct
     if (options->cpus.count > 0) {
         cluster->cpu = options->cpus.list[0];
         run->client_cpu = options_client_cpu(&options->cpus);
-        cluster->exclusive_core =
-            poll_loop_cpu_is_own(cluster->cpu, run->client_cpu, interrupt_cpu);
-        run->client_exclusive = poll_loop_cpu_is_own(run->client_cpu, cluster->cpu, interrupt_cpu);
         cluster->shares_cpu = cluster->cpu == run->client_cpu;
+        bool is_shared = cluster->shares_cpu || run->client_cpu < 0;
+        cluster->exclusive_core = poll_loop_cpu_is_own(cluster->cpu, is_shared, disk);
+        run->client_exclusive = poll_loop_cpu_is_own(run->client_cpu, is_shared, disk);
         return;
     }
     if (sched_getaffinity(0, sizeof(allowed), &allowed) != 0) {
@@ -393,11 +395,7 @@ static void choose_cpus(const struct options *options, int interrupt_cpu, struct
     run->client_cpu = chosen[0];
     cluster->cpu = chosen[count - 1];
     cluster->shares_cpu = count == 1;
-    /* With one record under way, client and replicas only wait for each other. A CPU for each is
-     * faster then, and few records meet a pause. */
-    if (run->load.outstanding_max > 1) {
-        cluster->common_cpu = polling_thread_common_cpu(interrupt_cpu);
-    }
+    cluster->common_cpu = polling_thread_common_cpu(interrupt_cpu);
 }
 
 /* Without --cpu, each group gets two of the allowed CPUs if there are enough, and otherwise one. */
@@ -530,7 +528,7 @@ static int open_run(struct group_run *group, const char *folder, struct fault *f
     run->config = run_config(options, run->folder[0] != '\0' ? run->folder : folder);
     result_machine(machine, folder);
     spread_groups(options);
-    choose_cpus(options, options->memory ? -1 : machine->device.interrupt_cpu, &run->config);
+    choose_cpus(options, options->memory ? NULL : &machine->device, &run->config);
     if (parse_slow_disk(options, &run->config.cluster.slow_disk, fault) != 0 ||
         cluster_local_open(&run->cluster, &run->config.cluster, options->verbose ? stderr : NULL,
                            fault) != 0) {

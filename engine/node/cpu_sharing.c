@@ -4,7 +4,7 @@
 void cpu_sharing_init(struct cpu_sharing *sharing, bool limited)
 {
     *sharing = (struct cpu_sharing){
-        .together = limited,
+        .limited = limited,
         .always = limited,
         .stay_ns = CPU_SHARING_STAY_MIN_NS,
     };
@@ -12,8 +12,8 @@ void cpu_sharing_init(struct cpu_sharing *sharing, bool limited)
 
 void cpu_sharing_pause(struct cpu_sharing *sharing, uint64_t now_ns)
 {
-    if (sharing->together) {
-        return; /* Other loops have not moved yet, or the pause has another cause. */
+    if (sharing->limited) {
+        return; /* The loops have not moved, or the pause has another cause. */
     }
     if (now_ns - sharing->pauses_since_ns > CPU_SHARING_PAUSES_NS) {
         sharing->pauses_since_ns = now_ns;
@@ -22,7 +22,7 @@ void cpu_sharing_pause(struct cpu_sharing *sharing, uint64_t now_ns)
     sharing->pauses++;
     if (sharing->pauses == CPU_SHARING_PAUSES) {
         sharing->pauses = 0;
-        sharing->together = true;
+        sharing->limited = true;
         sharing->separate_ns = now_ns + sharing->stay_ns;
         uint64_t longer_ns = 2 * sharing->stay_ns;
         sharing->stay_ns =
@@ -32,7 +32,8 @@ void cpu_sharing_pause(struct cpu_sharing *sharing, uint64_t now_ns)
 
 void cpu_sharing_step(struct cpu_sharing *sharing, uint64_t now_ns)
 {
-    if (sharing->together && !sharing->always && now_ns >= sharing->separate_ns) {
-        sharing->together = false;
+    if (!sharing->always && now_ns >= sharing->separate_ns) {
+        sharing->limited = false;
     }
+    sharing->together = sharing->limited && now_ns < sharing->concurrent_until_ns;
 }

@@ -6,6 +6,10 @@
  * CPU_SHARING_STAY_MIN_NS the loops separate to see whether the limit is gone. If it is not, they
  * stay together twice as long.
  *
+ * Sharing pays only under a concurrent load, where records queue up behind each pause. With one
+ * record at a time a pause delays only that record, while sharing delays every commit: the nodes
+ * submit their writes in turn, and no longer in parallel.
+ *
  * Pure: times come in, answers go out. Must not know which CPU it is, or how a thread moves there.
  */
 #ifndef ENGINE_NODE_CPU_SHARING_H
@@ -25,13 +29,19 @@
 #define CPU_SHARING_STAY_MIN_NS 60000000000ull
 #define CPU_SHARING_STAY_MAX_NS 3600000000000ull
 
+/* A load counts as concurrent for so long after several records were outstanding. If only pauses
+ * make records queue up, fewer than 1 % of the records then meet one. */
+#define CPU_SHARING_CONCURRENT_NS 3000000000ull
+
 struct cpu_sharing {
     bool together;
-    bool always;     /* The limit is a known quota: they never separate. */
+    bool limited;    /* A quota or pauses show that CPU time is limited. */
+    bool always;     /* The limit is a known quota, so it does not end. */
     uint32_t pauses; /* Since `pauses_since_ns`. */
     uint64_t pauses_since_ns;
     uint64_t stay_ns;     /* How long they stay together the next time. */
-    uint64_t separate_ns; /* When they separate, if they are together. */
+    uint64_t separate_ns; /* When `limited` ends. */
+    uint64_t concurrent_until_ns;
 };
 
 /* `limited`: a quota leaves the process less than all of its CPUs. */
@@ -40,7 +50,15 @@ void cpu_sharing_init(struct cpu_sharing *sharing, bool limited);
 /* A pause of the machine of at least CPU_SHARING_PAUSE_MIN_NS was detected. */
 void cpu_sharing_pause(struct cpu_sharing *sharing, uint64_t now_ns);
 
-/* Separate the loops when it is time. Call this regularly. */
+/* So many records are outstanding now. */
+static inline void cpu_sharing_load(struct cpu_sharing *sharing, uint64_t now_ns, uint64_t count)
+{
+    if (count > 1) {
+        sharing->concurrent_until_ns = now_ns + CPU_SHARING_CONCURRENT_NS;
+    }
+}
+
+/* Update `together`. Call this regularly. */
 void cpu_sharing_step(struct cpu_sharing *sharing, uint64_t now_ns);
 
 #endif

@@ -3,6 +3,7 @@
 #include "engine/node/idle.h"
 
 #include "engine/node/polling_thread.h"
+#include "engine/os/cpu_times.h"
 #include "engine/os/host.h"
 #include "engine/os/quota.h"
 
@@ -68,8 +69,7 @@ void idle_init(
                           .exclusive_core = exclusive_core,
                           .common_cpu = -1,
                           .next_ns = UINT64_MAX,
-                          .nap_end_ns = UINT64_MAX,
-                          .wake_ns = IDLE_WAKE_MAX_NS};
+                          .nap_end_ns = UINT64_MAX};
     idle_set_fds(idle, fds, fd_count);
     polling_thread_init();
     idle->knows_waits = polling_thread_waited(&idle->waited_ns);
@@ -79,9 +79,9 @@ void idle_init(
     if (mode == IDLE_AUTO) {
         quota_read(&quota, "");
     }
-    idle->quota = quota_millicpus(&quota);
     uint32_t cpu_count = host_process_cpus();
-    cpu_budget_init(&idle->budget, cpu_count < loop_count ? cpu_count : loop_count, idle->quota);
+    cpu_budget_init(&idle->budget, cpu_count < loop_count ? cpu_count : loop_count,
+                    quota_millicpus(&quota));
     cpu_sharing_init(&idle->sharing, false);
 }
 
@@ -101,16 +101,13 @@ void idle_share_cpu(struct idle *idle, int cpu)
     }
     idle->common_cpu = cpu;
     cpu_sharing_init(&idle->sharing, cpu_budget_is_limited(&idle->budget));
-    if (idle->sharing.together) {
-        cpu_budget_init(&idle->budget, 1, idle->quota);
-    }
-    idle_move_thread(idle);
 }
 
 void idle_resume(struct idle *idle, const struct idle *before)
 {
     idle->next_ns = UINT64_MAX;
     if (before != NULL && before != idle) {
+        idle->claim = before->claim;
         idle->budget = before->budget;
         idle->sharing = before->sharing;
         idle->last_pause_ns = before->last_pause_ns;
@@ -144,9 +141,10 @@ static void idle_yield(struct idle *idle)
     (void)sched_yield();
 }
 
-void idle_take_turns(struct idle *idle)
+void idle_take_turns(struct idle *idle, uint64_t now_ns)
 {
-    if (idle->mode == IDLE_YIELD || (idle->mode == IDLE_AUTO && !idle->exclusive_core)) {
+    bool yields = idle->mode == IDLE_YIELD || (idle->mode == IDLE_AUTO && !idle->exclusive_core);
+    if (yields && now_ns < idle->sharing.concurrent_until_ns) {
         idle_yield(idle);
     }
 }
@@ -168,8 +166,8 @@ static uint64_t process_cpu_ns(void)
     return (uint64_t)time.tv_sec * NS_PER_S + (uint64_t)time.tv_nsec;
 }
 
-/* Note pauses that other loops detected, how long this thread has waited for a CPU, and the CPU
- * time of the process if it is limited. */
+/* Note pauses that other loops detected, how long this thread has waited for a CPU, the CPU time of
+ * the process if it is limited, and other threads on a CPU that should have none. */
 static void idle_account(struct idle *idle, uint64_t now_ns)
 {
     if (now_ns - idle->account_ns < IDLE_ACCOUNT_NS) {
@@ -186,6 +184,10 @@ static void idle_account(struct idle *idle, uint64_t now_ns)
     idle->knows_waits = polling_thread_waited(&idle->waited_ns);
     if (cpu_budget_is_limited(&idle->budget)) {
         cpu_budget_account(&idle->budget, now_ns, process_cpu_ns());
+    }
+    if (idle->exclusive_core) {
+        idle_yield(idle); /* Another thread that wants this CPU gets it, and is counted. */
+        cpu_claim_check(&idle->claim, now_ns, cpu_times_preemptions());
     }
 }
 
@@ -215,74 +217,34 @@ static void idle_late(struct idle *idle, uint64_t now_ns, uint64_t late_ns)
     }
 }
 
-/* Learn how late a sleep usually ends: the estimate rises fast and falls slowly. */
-static void idle_woke(struct idle *idle, uint64_t now_ns)
-{
-    uint64_t wake_ns = now_ns - idle->nap_end_ns;
-    wake_ns = wake_ns < IDLE_WAKE_MAX_NS ? wake_ns : IDLE_WAKE_MAX_NS;
-    bool longer = wake_ns > idle->wake_ns;
-    idle->wake_ns =
-        longer ? (idle->wake_ns + wake_ns) / 2 : idle->wake_ns - (idle->wake_ns - wake_ns) / 16;
-}
-
 static void idle_learn(struct idle *idle, uint64_t now_ns, bool worked)
 {
-    if (now_ns >= idle->nap_end_ns) {
-        idle_woke(idle, now_ns);
-    }
     idle->nap_end_ns = UINT64_MAX;
     uint64_t late_ns = now_ns > idle->next_ns ? now_ns - idle->next_ns : 0;
     if (UNLIKELY(late_ns >= IDLE_LATE_NS)) {
         idle_late(idle, now_ns, late_ns);
     }
-    if (worked && idle->was_empty) {
-        uint64_t wait_ns = now_ns - idle->last_work_ns;
-        uint64_t longer_ns = idle->usual_wait_ns + (IDLE_WAIT_MAX_NS - idle->usual_wait_ns) / 64;
-        idle->usual_wait_ns = wait_ns < longer_ns ? wait_ns : longer_ns;
-        idle->has_slept = false;
-    }
     /* After an empty poll the next one follows at once, unless this step sleeps. After work it may
      * take any time. */
     idle->next_ns = worked ? UINT64_MAX : now_ns;
-    idle->was_empty = !worked;
 }
 
 /* ---- `auto`: what it does. ---- */
 
-/* How long to sleep after this empty poll. 0: not at all; UINT64_MAX: until there is work. */
-static uint64_t idle_nap_ns(const struct idle *idle, uint64_t now_ns, uint64_t deadline_ns)
-{
-    if (deadline_ns <= now_ns) {
-        return 0; /* The loop yields, because it must not spin on a shared CPU. */
-    }
-    bool limited = cpu_budget_is_limited(&idle->budget);
-    uint64_t room_ns = deadline_ns - now_ns;
-    uint64_t expected_ns = idle->usual_wait_ns < room_ns ? idle->usual_wait_ns : room_ns;
-    if (limited && !idle->has_slept && expected_ns >= IDLE_LONG_WAIT_NS) {
-        return expected_ns / 4 * 3 -
-               idle->wake_ns; /* No delay: the loop polls for the rest of the wait. */
-    }
-    bool scarce = cpu_budget_is_overdrawn(&idle->budget) || now_ns < idle->crowded_until_ns;
-    if (!scarce) {
-        return 0;
-    }
-    /* A nap that ends without work takes CPU time from a thread that has some. */
-    return idle->lacks_fd ? IDLE_SHORT_NAP_NS : UINT64_MAX;
-}
-
 static void idle_auto(struct idle *idle, uint64_t now_ns, uint64_t deadline_ns)
 {
     bool busy = now_ns - idle->last_client_work_ns < IDLE_BUSY_NS;
-    if (!busy && !idle->exclusive_core) {
+    bool owns_cpu = idle->exclusive_core && cpu_claim_holds(&idle->claim, now_ns);
+    if (!busy && (!owns_cpu || cpu_budget_is_limited(&idle->budget))) {
         idle_block(idle, now_ns, deadline_ns);
         return;
     }
     idle_account(idle, now_ns);
-    uint64_t nap_ns = idle_nap_ns(idle, now_ns, deadline_ns);
-    if (nap_ns > 0) {
-        idle->has_slept = true;
-        idle_wait(idle, now_ns, deadline_ns, nap_ns);
-    } else if (!idle->exclusive_core) {
+    bool scarce = cpu_budget_is_overdrawn(&idle->budget) || now_ns < idle->crowded_until_ns;
+    if (scarce && now_ns < deadline_ns) {
+        /* A nap that ends without work takes CPU time from a thread that has some. */
+        idle_wait(idle, now_ns, deadline_ns, idle->lacks_fd ? IDLE_SHORT_NAP_NS : UINT64_MAX);
+    } else if (!owns_cpu || cpu_claim_is_contested(&idle->claim)) {
         idle_yield(idle);
     }
 }

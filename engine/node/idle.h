@@ -6,10 +6,10 @@
  * mode at start, and benchmarks record it.
  *
  * The mode `auto` adapts to scarce CPU time. A loop that yields uses as much of it as one that
- * spins. If a quota or the host of a virtual machine limits it, all loops move to one of two CPUs,
- * and the other sleeps (engine/node/cpu_sharing.h). If a quota allows less, or there are more CPUs,
- * the loops keep to a CPU budget (engine/node/cpu_budget.h). If other threads compete for the CPU,
- * a loop sleeps instead of yielding, because a yield gives them the CPU for milliseconds.
+ * spins. If a quota or the host of a virtual machine limits it, all loops can move to one of two
+ * CPUs, and the other sleeps (engine/node/cpu_sharing.h). If a quota allows less, or there are more
+ * CPUs, the loops keep to a CPU budget (engine/node/cpu_budget.h). If other threads compete for the
+ * CPU, a loop sleeps instead of yielding, because a yield gives them the CPU for milliseconds.
  *
  * Must not know DPDK or io_uring, only descriptors and the time.
  */
@@ -19,6 +19,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/limits.h"
 #include "engine/node/cpu_budget.h"
+#include "engine/node/cpu_claim.h"
 #include "engine/node/cpu_sharing.h"
 
 #include <poll.h>
@@ -33,14 +34,8 @@
 #define IDLE_CROWDED_NS 1000000000u
 #define IDLE_ACCOUNT_NS 500000u /* Between two checks of pauses and CPU times. */
 
-/* Under a quota the loop sleeps for the first three quarters of a wait that usually lasts at least
- * IDLE_LONG_WAIT_NS. That includes the time to wake up, 25 us in a virtual machine. */
-#define IDLE_LONG_WAIT_NS 60000u
-#define IDLE_WAIT_MAX_NS  200000u /* The longest wait that is expected. */
-#define IDLE_WAKE_MAX_NS  40000u  /* The longest time to wake up that is expected. */
-#define IDLE_SHORT_NAP_NS 50000u  /* Any other sleep, if a device has no descriptor. */
+#define IDLE_SHORT_NAP_NS 50000u /* A sleep between commits, if a device has no descriptor. */
 
-_Static_assert(IDLE_WAKE_MAX_NS < IDLE_LONG_WAIT_NS / 4 * 3, "a long wait has room for a nap");
 _Static_assert(2 * IDLE_ACCOUNT_NS <= IDLE_LATE_NS,
                "the time that the thread waited is known before a step is late");
 
@@ -58,7 +53,7 @@ extern const char *const idle_mode_names[]; /* Ends with NULL. */
 
 struct idle {
     enum idle_mode mode;
-    bool exclusive_core; /* The thread has a CPU for itself, as the caller found. */
+    bool exclusive_core; /* The caller knows of no other user of this CPU. */
     bool lacks_fd;       /* A device has no descriptor, so a wait lasts at most IDLE_NAP_NS. */
     uint32_t fd_count;
     struct pollfd fds[IDLE_FDS_MAX];
@@ -66,7 +61,7 @@ struct idle {
     uint64_t last_client_work_ns; /* When the last poll did log or client work. */
 
     /* For `auto`. */
-    uint32_t quota; /* Thousandths of a CPU, or CPU_BUDGET_NONE. */
+    struct cpu_claim claim; /* Only with `exclusive_core`. */
     struct cpu_budget budget;
     int common_cpu; /* The CPU that the loops can share; -1: none. */
     struct cpu_sharing sharing;
@@ -78,11 +73,7 @@ struct idle {
     uint32_t late_count; /* Steps that came late since `late_since_ns`. */
     uint64_t late_since_ns;
     uint64_t crowded_until_ns;
-    uint64_t usual_wait_ns; /* About the shortest recent wait for work. */
-    uint64_t nap_end_ns;    /* The planned end of the last step's sleep; UINT64_MAX: none. */
-    uint64_t wake_ns;       /* The usual time from there until the thread runs. */
-    bool was_empty;         /* The last poll found no work. */
-    bool has_slept;         /* A step has slept since the last work. */
+    uint64_t nap_end_ns; /* The planned end of the last step's sleep; UINT64_MAX: none. */
 
     /* Counters. */
     uint64_t yield_count;
@@ -106,6 +97,12 @@ void idle_set_fds(struct idle *idle, const int *fds, uint32_t fd_count);
  * a process get the same CPU, from polling_thread_common_cpu(). -1: the thread does not move. */
 void idle_share_cpu(struct idle *idle, int cpu);
 
+/* Report how many records are outstanding. The thread moves only while there are several. */
+static inline void idle_note_load(struct idle *idle, uint64_t now_ns, uint64_t count)
+{
+    cpu_sharing_load(&idle->sharing, now_ns, count);
+}
+
 /* Call this if the thread did something else since the last step, so that the time does not count
  * as a pause. `before` is the loop that ran on this thread meanwhile, NULL if there was none: what
  * it learned about CPU time applies here, too. */
@@ -125,8 +122,9 @@ void idle_step(struct idle *idle,
 const char *idle_mode_name(enum idle_mode mode);
 
 /* Call this between two tasks of one loop: yield to other threads on this CPU, if the mode yields
- * at all and the CPU is shared. */
-void idle_take_turns(struct idle *idle);
+ * at all and the CPU is shared. That keeps a client on this CPU on schedule. One that has a single
+ * record outstanding has nothing to send, and gets no turn. */
+void idle_take_turns(struct idle *idle, uint64_t now_ns);
 
 /* Whether this thread runs on the common CPU, because CPU time is limited. */
 static inline bool idle_is_sharing(const struct idle *idle)

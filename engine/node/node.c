@@ -50,6 +50,12 @@ static int64_t wall_offset_ns(void *context)
     return clock_wall_offset_ns() + (int64_t)node->loop.clocks[0].stopped_ns;
 }
 
+static uint64_t task_outstanding(const void *context)
+{
+    const struct node *node = context;
+    return replica_outstanding(node->replica);
+}
+
 static bool task_is_working(const void *context)
 {
     const struct node *node = context;
@@ -186,17 +192,26 @@ static int open_memory(void *context, struct fault *fault)
     return result;
 }
 
-/* The CPU that all poll loops share while CPU time is limited: that of the disk's interrupts. */
-static int common_cpu(const struct node *node)
+/* Decide whether the loop has its CPU for itself, and where it moves if CPU time is limited. */
+static void place_loop(const struct node *node, struct poll_loop_config *loop)
 {
-    if (node->config.cpu >= 0 || node->loop_count > 1) {
-        return -1; /* The user chose a CPU, or wants one for each group. */
-    }
+    const struct node_config *config = &node->config;
+    bool durable = config->cluster->durability == CONFIG_DSYNC;
     struct disk_device device = {.interrupt_cpu = -1};
-    if (node->config.cluster->durability == CONFIG_DSYNC) {
-        disk_device_read(&device, node->config.log_path);
+    if (durable) {
+        disk_device_read(&device, config->log_path);
     }
-    return polling_thread_common_cpu(device.interrupt_cpu);
+    loop->exclusive_core =
+        poll_loop_cpu_is_own(config->cpu, config->shares_cpu, durable ? &device : NULL);
+    bool may_move = config->cpu < 0 && node->loop_count == 1;
+    loop->common_cpu = may_move ? polling_thread_common_cpu(device.interrupt_cpu) : -1;
+    if (config->cpu >= 0 && config->idle == IDLE_AUTO) {
+        fprintf(node->out, "CPU %d: %s\n", config->cpu,
+                loop->exclusive_core ? "the poll loop spins while no other thread needs this CPU"
+                : config->shares_cpu
+                    ? "the poll loop yields, because groups share this CPU"
+                    : "the poll loop yields, because the disk may interrupt this CPU");
+    }
 }
 
 int node_create(struct node *node,
@@ -218,13 +233,13 @@ int node_create(struct node *node,
     struct poll_loop_config loop = {
         .cpu = config->cpu,
         .idle = config->idle,
-        .common_cpu = common_cpu(node),
         .mem = &node->mem,
         .prepare = open_memory,
         .prepare_context = node,
         .enter = node_has_eal(node) ? nic_dpdk_thread_enter : NULL,
         .leave = node_has_eal(node) ? nic_dpdk_thread_leave : NULL,
     };
+    place_loop(node, &loop);
     poll_loop_init(&node->loop, &loop);
     result = poll_loop_create(&node->loop, fault);
     node->has_thread = result == 0;
@@ -241,6 +256,7 @@ static void open_loop(struct node *node)
             .open = task_open,
             .poll = task_poll,
             .is_working = task_is_working,
+            .outstanding = task_outstanding,
             .deadline_ns = task_deadline_ns,
             .stop = task_stop,
             .is_stopped = task_is_stopped,

@@ -37,6 +37,7 @@ struct node_config {
     const char *commit;
     enum idle_mode idle;
     int cpu;                     /* -1: not pinned. */
+    bool shares_cpu;             /* Another group of this process is pinned there too. */
     const struct nic_spec *spec; /* Not NIC_RING, which joins nodes of one process. */
     struct capture_file *pcap;   /* An open file for all packets; NULL: no capture. */
     uint32_t eal_argc;           /* Arguments for DPDK, verbatim; none with NIC_UDP. */

@@ -30,11 +30,17 @@ int poll_loop_pin(int cpu)
     return -pthread_setaffinity_np(pthread_self(), sizeof(set), &set);
 }
 
-bool poll_loop_cpu_is_own(int cpu, int other_cpu, int interrupt_cpu)
+/* A disk with several queues interrupts the CPU that wrote. Of a stack only one disk is known. */
+static bool may_interrupt(const struct disk_device *disk, int cpu)
+{
+    return disk->interrupt_cpu < 0 || disk->interrupt_cpu == cpu || disk->queue_count > 1 ||
+           disk->is_stacked;
+}
+
+bool poll_loop_cpu_is_own(int cpu, bool is_shared, const struct disk_device *disk)
 {
     ASSERT(cpu >= -1);
-    bool known = cpu >= 0 && other_cpu >= 0 && interrupt_cpu >= 0;
-    return known && cpu != other_cpu && cpu != interrupt_cpu;
+    return cpu >= 0 && !is_shared && (disk == NULL || !may_interrupt(disk, cpu));
 }
 
 void poll_loop_init(struct poll_loop *loop, const struct poll_loop_config *config)
@@ -176,6 +182,7 @@ static void count_usage(struct poll_loop_usage *usage, uint64_t now_ns)
 static void poll_set(struct poll_loop *loop, uint32_t number)
 {
     struct poll_loop_set *set = &loop->sets[number];
+    struct idle *idle = &loop->idles[number];
     uint64_t now_ns = clock_now_ns();
     uint64_t stopped_ns = loop->clocks[number].stopped_ns;
     ASSERT(loop->clocks[number].running);
@@ -188,14 +195,17 @@ static void poll_set(struct poll_loop *loop, uint32_t number)
         if (done == 0) {
             continue;
         }
+        if (set->tasks[i].outstanding != NULL) {
+            idle_note_load(idle, now_ns, set->tasks[i].outstanding(set->tasks[i].context));
+        }
         const struct poll_loop_task *leader = find_waiting_leader(set, i);
         if (leader != NULL && done <= POLL_LOOP_LIGHT_WORK) {
             iteration.now_ns = clock_now_ns() - stopped_ns;
             (void)poll_task(leader, &iteration);
         }
-        bool shared = loop->config.shares_cpu || idle_is_sharing(&loop->idles[number]);
+        bool shared = loop->config.shares_cpu || idle_is_sharing(idle);
         if (shared && i + 1 < set->task_count) {
-            idle_take_turns(&loop->idles[number]);
+            idle_take_turns(idle, now_ns);
         }
     }
     uint32_t work = iteration.work;
@@ -209,7 +219,6 @@ static void poll_set(struct poll_loop *loop, uint32_t number)
     if (deadline_ns < UINT64_MAX - stopped_ns) {
         deadline_ns += stopped_ns;
     }
-    struct idle *idle = &loop->idles[number];
     uint64_t wait_count = idle->wait_count;
     idle_step(idle, now_ns, work, work > 0 && iteration.is_working, deadline_ns);
     loop->usage.busy_since_ns = work > 0 ? now_ns : 0;

@@ -14,6 +14,7 @@
 #include "engine/base/limits.h"
 #include "engine/base/mem.h"
 #include "engine/node/idle.h"
+#include "storage/kernel/disk_survey.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -29,6 +30,8 @@ struct poll_loop_task {
     uint32_t (*poll)(void *context, uint64_t now_ns); /* Returns the work done. */
     bool (*is_working)(const void *context);          /* Log or client work (idle policy). */
     uint64_t (*deadline_ns)(const void *context);     /* In the set's time; UINT64_MAX: none. */
+    /* The records that wait for their commit, for idle_note_load(). May be NULL. */
+    uint64_t (*outstanding)(const void *context);
     /* Whether this task waits for the others of its set, as a leader waits for its followers. It is
      * polled after each of them that did little work. May be NULL. */
     bool (*leads)(const void *context);
@@ -142,9 +145,10 @@ int poll_loop_join(struct poll_loop *loop);
 /* Pin the calling thread. 0 or -errno. */
 MUST_USE int poll_loop_pin(int cpu);
 
-/* Whether a loop that is pinned to `cpu` has it for itself: our other loop runs on `other_cpu`, and
- * the disk's interrupts go to `interrupt_cpu`. With -1 for any of them, not pinned or unknown, the
- * answer is no, because a loop that spins on a shared CPU delays the disk's completions. */
-bool poll_loop_cpu_is_own(int cpu, int other_cpu, int interrupt_cpu);
+/* Whether a loop that is pinned to `cpu` has it for itself, as far as its process can know. -1: the
+ * loop is not pinned. `is_shared`: another loop of the process may run there. `disk` has the log;
+ * NULL: the log is in memory. If the disk may interrupt that CPU, the answer is no, because a loop
+ * that spins there delays the disk's completions. */
+bool poll_loop_cpu_is_own(int cpu, bool is_shared, const struct disk_device *disk);
 
 #endif

@@ -125,6 +125,11 @@ bool replica_is_working(const struct replica *r)
     return r->working;
 }
 
+uint64_t replica_outstanding(const struct replica *r)
+{
+    return r->log.next_offset - r->context.committed_offset;
+}
+
 void replica_on_apply(struct replica *r, replica_apply_hook hook, void *context)
 {
     r->apply_hook = hook;

@@ -198,6 +198,9 @@ uint64_t replica_deadline_ns(const struct replica *replica);
 /* Whether the last iteration had client or log work, for the idle policy (design D16). */
 bool replica_is_working(const struct replica *replica);
 
+/* The records of the log that are not known to be committed, also for the idle policy. */
+uint64_t replica_outstanding(const struct replica *replica);
+
 /* Transfer leadership to node `to`, or with RAFT_NO_NODE to the voter that has most of the log.
  * Accepted records are committed and answered first. Until the new leader is elected, or an
  * election timeout has passed, clients get `busy`.

@@ -47,6 +47,15 @@ class GroupsCase(Records):
 
 
 class Running(GroupsCase):
+    @harness.part("commands")
+    def test_only_a_group_that_is_alone_on_its_cpu_spins(self):
+        made = self.cluster(count=1, durability="memory", groups=3)
+        cpus = sorted(os.sched_getaffinity(0))[:2]
+        made[1].flags = ["--cpu", ",".join(map(str, cpus))]
+        made[1].start()
+        spinning = re.findall(r"group (\d): CPU .* spins", made[1].said())
+        self.assertEqual(spinning, ["1"] if len(cpus) == 2 else [], made[1].said())
+
     def test_two_groups_keep_their_own_records_when_all_nodes_are_killed(self):
         made = self.formatted(3, raft=cluster.HASTY)
         cpus = sorted(os.sched_getaffinity(0))[:2]

@@ -285,6 +285,24 @@ class Cost(Case):
               + ", ".join(f"{share:.1f}" for share in shares), flush=True)
         self.assertLess(sum(shares), 10)
 
+    def test_a_pinned_node_spins_but_leaves_its_cpu_to_another_program(self):
+        made = self.cluster(count=1, durability="memory")
+        cpu = str(min(os.sched_getaffinity(0)))
+        made[1].start("--cpu", cpu)
+
+        def share():
+            before, begin = made[1].cpu_seconds(), time.monotonic()
+            time.sleep(0.3)
+            return (made[1].cpu_seconds() - before) / (time.monotonic() - begin)
+
+        made.wait(lambda: share() > 0.7, "the node spins")
+        with subprocess.Popen(["taskset", "-c", cpu, "yes"], stdout=subprocess.DEVNULL) as other:
+            try:
+                made.wait(lambda: share() == 0, "the node sleeps")
+            finally:
+                other.kill()
+        made.wait(lambda: share() > 0.7, "the node spins again")
+
 
 if __name__ == "__main__":
     harness.main()

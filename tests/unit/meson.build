@@ -16,8 +16,8 @@ health_sources = files(
 )
 backup_sources = files('../../engine/tools/backup/backup_file.c', '../../engine/tools/backup/restore_id.c')
 reader_fixture = declare_dependency(sources: files('../support/reader_fixture.c'))
-# A test that says how long its thread waited for a CPU.
-waits_known = declare_dependency(link_args: ['-Wl,--wrap=polling_thread_waited'])
+# A test that says how long its thread waited for a CPU, and how often it lost it.
+waits_known = declare_dependency(link_args: ['-Wl,--wrap=polling_thread_waited,--wrap=cpu_times_preemptions'])
 # A test that says where its thread may run.
 cpus_known = declare_dependency(link_args: ['-Wl,--wrap=sched_getaffinity'])
 # A test that sees the library wait, in virtual time. _FORTIFY_SOURCE may call ppoll() by another name.

@@ -1,7 +1,6 @@
 /* test_bench_result.c: the rules of validity on both sides of each limit, and which values of the
  * JSON object are null. */
 #include "bench/result/result.h"
-#include "engine/node/poll_loop.h"
 #include "tests/support/cmocka.h"
 
 #include <stdlib.h>
@@ -420,17 +419,6 @@ static void keys_of_refusals_have_no_spaces(void **state)
     json_decref(found);
 }
 
-static void cpu_is_exclusive_only_if_its_other_users_are_known(void **state)
-{
-    (void)state;
-    assert_true(poll_loop_cpu_is_own(0, 1, 2));
-    assert_false(poll_loop_cpu_is_own(0, 0, 2));
-    assert_false(poll_loop_cpu_is_own(0, 1, 0));
-    assert_false(poll_loop_cpu_is_own(-1, 1, 2));
-    assert_false(poll_loop_cpu_is_own(0, -1, 2)); /* The other thread may run here. */
-    assert_false(poll_loop_cpu_is_own(0, 1, -1)); /* The disk's interrupts may arrive here. */
-}
-
 /* Judge the result, and check that its report has all of `words`, and not `absent`. */
 static void assert_report(const char *const *words, const char *absent)
 {
@@ -567,7 +555,6 @@ int main(void)
                                reset_result),
         cmocka_unit_test_setup(each_error_of_a_reader_makes_a_run_invalid, reset_result),
         cmocka_unit_test(flushes_are_added_once_for_each_device),
-        cmocka_unit_test(cpu_is_exclusive_only_if_its_other_users_are_known),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

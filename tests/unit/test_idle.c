@@ -88,15 +88,6 @@ static void a_deadline_ends_a_wait_and_a_past_deadline_prevents_it(void **state)
     (void)close(ends[1]);
 }
 
-static void auto_spins_on_a_cpu_of_its_own(void **state)
-{
-    (void)state;
-    struct idle idle;
-    idle_init(&idle, IDLE_AUTO, NULL, 0, true);
-    idle_step(&idle, START_NS, 0, false, UINT64_MAX);
-    assert_int_equal(idle.yield_count + idle.wait_count, 0);
-}
-
 static void auto_yields_after_client_work_and_blocks_later(void **state)
 {
     (void)state;
@@ -191,6 +182,7 @@ static void a_loop_on_a_crowded_cpu_yields_if_it_has_no_time_to_sleep(void **sta
 /* Let `idle` detect `count` pauses of the machine. Returns the time afterwards. */
 static uint64_t pause_machine(struct idle *idle, uint64_t now_ns, uint32_t count)
 {
+    idle_note_load(idle, now_ns, 2);
     idle_step(idle, now_ns, 1, true, UINT64_MAX);
     idle_step(idle, now_ns, 0, false, UINT64_MAX);
     for (uint32_t i = 0; i < count; i++) {
@@ -229,6 +221,7 @@ static void auto_moves_to_the_common_cpu_where_the_machine_pauses(void **state)
     assert_int_equal(cpu_count(), 1);
     assert_int_equal(sched_getcpu(), common_cpu);
     now_ns += CPU_SHARING_STAY_MIN_NS;
+    idle_note_load(&idle, now_ns, 2);
     idle_step(&idle, now_ns, 1, true, UINT64_MAX);
     idle_step(&idle, now_ns, 0, false, UINT64_MAX);
     assert_false(idle_is_sharing(&idle));
@@ -247,7 +240,7 @@ static void short_pauses_of_a_busy_host_move_no_loop(void **state)
         idle_step(&idle, now_ns, 0, false, UINT64_MAX);
     }
     assert_int_equal(idle.pause_count, 2 * CPU_SHARING_PAUSES);
-    assert_false(idle.sharing.together);
+    assert_false(idle.sharing.limited);
 }
 
 static void a_loop_without_a_common_cpu_stays(void **state)
@@ -276,8 +269,8 @@ static void a_loop_counts_the_pauses_that_another_loop_detects(void **state)
         idle_step(&other, now_ns, 1, true, UINT64_MAX); /* After work it is not late. */
     }
     assert_int_equal(other.pause_count, 0);
-    assert_true(idle.sharing.together);
-    assert_true(other.sharing.together);
+    assert_true(idle.sharing.limited);
+    assert_true(other.sharing.limited);
 }
 
 static void a_pause_that_two_loops_detect_counts_once(void **state)
@@ -297,7 +290,7 @@ static void a_pause_that_two_loops_detect_counts_once(void **state)
     assert_int_equal(idle.pause_count, CPU_SHARING_PAUSES - 1);
     assert_int_equal(other.pause_count, CPU_SHARING_PAUSES - 1);
     assert_int_equal(idle.sharing.pauses, CPU_SHARING_PAUSES - 1);
-    assert_false(idle.sharing.together);
+    assert_false(idle.sharing.limited);
 }
 
 static void no_pause_is_detected_if_the_kernel_does_not_count_waits(void **state)
@@ -308,18 +301,18 @@ static void no_pause_is_detected_if_the_kernel_does_not_count_waits(void **state
     begin_waiting(&idle);
     (void)pause_machine(&idle, START_NS + 400000000000u, CPU_SHARING_PAUSES);
     assert_int_equal(idle.pause_count, 0);
-    assert_false(idle.sharing.together);
+    assert_false(idle.sharing.limited);
     knows_waits = true;
 }
 
-/* A loop on two CPUs with a quota. It may move to `cpu`. */
+/* A loop on two CPUs with a quota, under a concurrent load. It may move to `cpu`. */
 static void
 begin_limited(struct idle *idle, enum idle_mode mode, bool exclusive_core, uint32_t quota, int cpu)
 {
     idle_init(idle, mode, NULL, 0, exclusive_core);
-    idle->quota = quota;
     cpu_budget_init(&idle->budget, 2, quota);
     idle_share_cpu(idle, cpu);
+    (void)pause_machine(idle, START_NS, 0);
 }
 
 static void a_quota_moves_a_loop_to_the_common_cpu_at_once(void **state)
@@ -329,7 +322,6 @@ static void a_quota_moves_a_loop_to_the_common_cpu_at_once(void **state)
     begin_limited(&idle, IDLE_AUTO, false, 1700, sched_getcpu());
     assert_true(idle_is_sharing(&idle));
     assert_int_equal(cpu_count(), 1);
-    assert_false(cpu_budget_is_limited(&idle.budget)); /* The quota allows all of one CPU. */
     assert_true(polling_thread_move(-1));
     begin_limited(&idle, IDLE_AUTO, false, 1000, sched_getcpu());
     assert_true(idle_is_sharing(&idle));
@@ -392,61 +384,7 @@ static void a_loop_inherits_what_the_earlier_loop_of_its_thread_learned(void **s
     cpu_sharing_init(&idle.sharing, true);
     idle_resume(&other, &idle);
     assert_int_equal(other.budget.millicpus, idle.budget.millicpus);
-    assert_true(other.sharing.together);
-}
-
-/* A loop under a quota that is not used up waits 100 times for `wait_ns`, with a timer after
- * `room_ns`. Returns how often it slept. */
-static uint64_t count_sleeps(uint64_t wait_ns, uint64_t room_ns)
-{
-    struct idle idle;
-    begin_waiting(&idle);
-    cpu_budget_init(&idle.budget, 2, 1700);
-    uint64_t now_ns = START_NS;
-    for (uint32_t i = 0; i < 100; i++) {
-        uint64_t begin_ns = now_ns;
-        for (uint32_t j = 1; j < 10; j++) {
-            now_ns = begin_ns + j * wait_ns / 10;
-            idle.account_ns = now_ns;
-            idle_step(&idle, now_ns, 0, false, begin_ns + room_ns);
-        }
-        now_ns = begin_ns + wait_ns;
-        idle_step(&idle, now_ns, 1, true, UINT64_MAX);
-    }
-    return idle.wait_count;
-}
-
-static void a_loop_under_a_quota_sleeps_once_at_the_start_of_a_long_wait(void **state)
-{
-    (void)state;
-    uint64_t sleeps = count_sleeps(3 * IDLE_LONG_WAIT_NS / 2, UINT64_MAX / 2);
-    assert_true(sleeps > 50); /* In all waits but the first ones, from which it learns. */
-    assert_true(sleeps <= 100);
-    assert_int_equal(count_sleeps(IDLE_LONG_WAIT_NS / 2, UINT64_MAX / 2), 0);
-    assert_int_equal(count_sleeps(3 * IDLE_LONG_WAIT_NS / 2, IDLE_LONG_WAIT_NS / 2), 0);
-}
-
-static void a_sleep_leaves_time_to_wake_up_before_the_wait_ends(void **state)
-{
-    (void)state;
-    enum { WAKE_NS = 10000, WAIT_NS = 3 * IDLE_LONG_WAIT_NS / 2 };
-    struct idle idle;
-    begin_waiting(&idle);
-    cpu_budget_init(&idle.budget, 2, 1700);
-    uint64_t now_ns = START_NS;
-    uint64_t awake_ns = 0;
-    for (uint32_t i = 0; i < 100; i++) {
-        idle.account_ns = now_ns;
-        idle_step(&idle, now_ns, 0, false, UINT64_MAX);
-        if (idle.nap_end_ns != UINT64_MAX) {
-            awake_ns = idle.nap_end_ns + WAKE_NS - now_ns;
-            idle_step(&idle, now_ns + awake_ns, 0, false, UINT64_MAX);
-        }
-        now_ns += WAIT_NS;
-        idle_step(&idle, now_ns, 1, true, UINT64_MAX);
-    }
-    assert_true(awake_ns > WAIT_NS / 2);
-    assert_true(awake_ns < WAIT_NS / 4 * 3 + WAKE_NS / 10);
+    assert_true(other.sharing.limited);
 }
 
 static void every_empty_poll_sleeps_when_the_cpu_budget_is_exceeded(void **state)
@@ -475,6 +413,80 @@ static void a_clock_that_runs_backwards_fails_an_assertion(void **state)
     expect_assert_failure(idle_step(&idle, START_NS - 1, 0, false, UINT64_MAX));
 }
 
+/* ---- On a CPU of its own. ---- */
+
+#define STEPS_PER_CHECK 10u
+
+static bool has_rival;
+
+uint64_t virtual_preemptions(void) __asm__("__wrap_cpu_times_preemptions");
+uint64_t virtual_preemptions(void)
+{
+    static uint64_t count;
+    return count += has_rival;
+}
+
+static void begin_pinned(struct idle *idle, uint32_t quota)
+{
+    int no_fd = -1;
+    has_rival = false;
+    idle_init(idle, IDLE_AUTO, &no_fd, 1, true);
+    idle->claim.preemptions = virtual_preemptions();
+    cpu_budget_init(&idle->budget, 2, quota);
+}
+
+/* Find no work for the time of `checks` checks. The counters then cover only that time. */
+static void poll_in_vain(struct idle *idle, uint64_t *now_ns, uint32_t checks)
+{
+    idle->yield_count = 0;
+    idle->wait_count = 0;
+    for (uint32_t i = 0; i < checks * STEPS_PER_CHECK; i++) {
+        idle_step(idle, *now_ns, 0, false, UINT64_MAX);
+        *now_ns += IDLE_ACCOUNT_NS / STEPS_PER_CHECK;
+    }
+}
+
+static void auto_spins_on_a_cpu_of_its_own_except_while_another_thread_runs(void **state)
+{
+    (void)state;
+    struct idle idle;
+    uint64_t now_ns = START_NS;
+    begin_pinned(&idle, CPU_BUDGET_NONE);
+    for (uint32_t i = 0; i < 4 * CPU_CLAIM_CHECKS; i++) {
+        has_rival = i % 2 == 1;
+        poll_in_vain(&idle, &now_ns, 1);
+        assert_int_equal(idle.yield_count, has_rival ? 1 + STEPS_PER_CHECK : 1);
+        assert_int_equal(idle.wait_count, 0);
+    }
+}
+
+static void auto_leaves_its_cpu_to_a_thread_that_keeps_running_there(void **state)
+{
+    (void)state;
+    struct idle idle;
+    uint64_t now_ns = START_NS;
+    begin_pinned(&idle, CPU_BUDGET_NONE);
+    has_rival = true;
+    poll_in_vain(&idle, &now_ns, CPU_CLAIM_CHECKS);
+    has_rival = false;
+    poll_in_vain(&idle, &now_ns, 1);
+    assert_int_equal(idle.wait_count, STEPS_PER_CHECK);
+    now_ns += CPU_CLAIM_LOST_NS;
+    poll_in_vain(&idle, &now_ns, 1);
+    assert_int_equal(idle.yield_count, 1);
+    assert_int_equal(idle.wait_count, 0);
+}
+
+static void auto_spends_no_quota_on_spinning_without_clients(void **state)
+{
+    (void)state;
+    struct idle idle;
+    uint64_t now_ns = START_NS;
+    begin_pinned(&idle, 1000);
+    poll_in_vain(&idle, &now_ns, 1);
+    assert_int_equal(idle.wait_count, STEPS_PER_CHECK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -483,7 +495,6 @@ int main(void)
         cmocka_unit_test(block_mode_spins_first_and_then_waits),
         cmocka_unit_test(a_readable_descriptor_ends_a_wait_without_deadline),
         cmocka_unit_test(a_deadline_ends_a_wait_and_a_past_deadline_prevents_it),
-        cmocka_unit_test(auto_spins_on_a_cpu_of_its_own),
         cmocka_unit_test(auto_yields_after_client_work_and_blocks_later),
         cmocka_unit_test(auto_sleeps_where_yields_take_long),
         cmocka_unit_test(a_loop_on_a_crowded_cpu_naps_only_if_a_device_has_no_descriptor),
@@ -499,10 +510,11 @@ int main(void)
         cmocka_unit_test(a_loop_that_may_not_move_stays),
         cmocka_unit_test(time_spent_outside_the_loop_is_no_pause),
         cmocka_unit_test(a_loop_inherits_what_the_earlier_loop_of_its_thread_learned),
-        cmocka_unit_test(a_loop_under_a_quota_sleeps_once_at_the_start_of_a_long_wait),
-        cmocka_unit_test(a_sleep_leaves_time_to_wake_up_before_the_wait_ends),
         cmocka_unit_test(every_empty_poll_sleeps_when_the_cpu_budget_is_exceeded),
         cmocka_unit_test(a_clock_that_runs_backwards_fails_an_assertion),
+        cmocka_unit_test(auto_spins_on_a_cpu_of_its_own_except_while_another_thread_runs),
+        cmocka_unit_test(auto_leaves_its_cpu_to_a_thread_that_keeps_running_there),
+        cmocka_unit_test(auto_spends_no_quota_on_spinning_without_clients),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

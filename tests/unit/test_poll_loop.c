@@ -195,24 +195,31 @@ static void one_set_runs_at_a_time_and_all_its_tasks_in_turn(void **state)
     }
 }
 
-static void loop_yields_between_tasks_only_on_a_shared_cpu(void **state)
+static uint64_t outstanding;
+
+static uint64_t probe_outstanding(const void *context)
 {
-    (void)state;
-    loop.config.shares_cpu = true;
-    start();
-    poll_loop_select(&loop, 0);
-    wait_polls(0, 10);
-    poll_loop_select(&loop, POLL_LOOP_NONE);
-    /* One yield after each poll of the first task. Both tasks always report work, so the idle
-     * policy adds none. */
-    assert_int_equal(loop.idles[0].yield_count, atomic_load(&probes[0].polls));
-    poll_loop_stop(&loop);
-    (void)setup(state);
-    start();
-    poll_loop_select(&loop, 0);
-    wait_polls(0, 10);
-    poll_loop_stop(&loop);
-    assert_int_equal(loop.idles[0].yield_count, 0);
+    (void)context;
+    return outstanding;
+}
+
+static void loop_yields_between_tasks_only_to_a_concurrent_load(void **state)
+{
+    for (uint32_t i = 0; i < 4; i++) {
+        (void)setup(state);
+        loop.config.shares_cpu = i % 2 == 1;
+        outstanding = 1 + i / 2;
+        loop.sets[0].tasks[0].outstanding = probe_outstanding;
+        start();
+        poll_loop_select(&loop, 0);
+        wait_polls(0, 10);
+        poll_loop_select(&loop, POLL_LOOP_NONE);
+        /* One yield after each poll of the first task. Both tasks always report work, so the idle
+         * policy adds none. */
+        bool yields = loop.config.shares_cpu && outstanding > 1;
+        assert_int_equal(loop.idles[0].yield_count, yields ? atomic_load(&probes[0].polls) : 0);
+        poll_loop_stop(&loop);
+    }
 }
 
 static bool probe_leads(const void *context)
@@ -361,13 +368,31 @@ static void memory_is_sealed_once_everything_is_open(void **state)
     mem_close(&mem);
 }
 
+static void a_cpu_is_own_only_if_no_other_loop_and_no_disk_may_use_it(void **state)
+{
+    (void)state;
+    assert_true(poll_loop_cpu_is_own(0, false, NULL));
+    assert_false(poll_loop_cpu_is_own(0, true, NULL));
+    assert_false(poll_loop_cpu_is_own(-1, false, NULL));
+    static const struct disk_device disks[] = {
+        {.queue_count = 1, .interrupt_cpu = 1},
+        {.queue_count = 1, .interrupt_cpu = 0},
+        {.queue_count = 1, .interrupt_cpu = -1},
+        {.queue_count = 2, .interrupt_cpu = 1},
+        {.queue_count = 1, .interrupt_cpu = 1, .is_stacked = true},
+    };
+    for (size_t i = 0; i < sizeof disks / sizeof disks[0]; i++) {
+        assert_int_equal(poll_loop_cpu_is_own(0, false, &disks[i]), i == 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(every_task_is_opened_and_none_is_polled_before_a_set_is_selected,
                                setup),
         cmocka_unit_test_setup(one_set_runs_at_a_time_and_all_its_tasks_in_turn, setup),
-        cmocka_unit_test_setup(loop_yields_between_tasks_only_on_a_shared_cpu, setup),
+        cmocka_unit_test_setup(loop_yields_between_tasks_only_to_a_concurrent_load, setup),
         cmocka_unit_test(leader_is_polled_after_each_follower_that_did_little_work),
         cmocka_unit_test_setup(every_set_may_move_to_the_common_cpu, setup),
         cmocka_unit_test_setup(a_loop_that_ended_leaves_no_descriptor_open, setup),
@@ -376,6 +401,7 @@ int main(void)
         cmocka_unit_test_setup(start_fails_with_the_fault_of_a_task_that_does_not_open, setup),
         cmocka_unit_test_setup(cpu_that_does_not_exist_is_refused_by_its_number, setup),
         cmocka_unit_test_setup(memory_is_sealed_once_everything_is_open, setup),
+        cmocka_unit_test(a_cpu_is_own_only_if_no_other_loop_and_no_disk_may_use_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

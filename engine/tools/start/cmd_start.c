@@ -88,7 +88,9 @@ static const struct option_row start_options[] = {
     {"idle", "MODE",
      "What the poll loop does without work: auto, spin, yield, block or sleep (auto)",
      OPTION_CHOICE(struct start, config.idle, idle_mode_names)},
-    {"cpu", "LIST", "The CPUs to run on, such as 2 or 2-5; the groups get them in turn (any)",
+    {"cpu", "LIST",
+     "The CPUs to run on, such as 2 or 2-5; the groups get them in turn (any). With --idle auto a "
+     "group spins on a CPU that it has for itself",
      OPTION_WITHIN(struct start, cpus, read_list, 0, CPU_SETSIZE - 1)},
     {"group", "LIST", "Run only these groups, such as 1 or 0,2-3 (all)",
      OPTION_WITHIN(struct start, groups, read_list, 0, GROUPS_MAX - 1)},
@@ -236,6 +238,8 @@ choose_group(const struct start *start, uint32_t i, struct node_config *config, 
     config->store = random_id();
     config->seed = random_id();
     config->cpu = start->cpus.count > 0 ? start->cpus.numbers[i % start->cpus.count] : -1;
+    config->shares_cpu =
+        config->cpu >= 0 && i % start->cpus.count + start->cpus.count < start->groups.count;
     config->out = file->group_count > 1 ? messages_open_group(config->group) : stderr;
     if (config->out == NULL) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for its messages");
