@@ -32,7 +32,7 @@ if cc.get_id() == 'gcc'
 endif
 
 # A commit passes through some hundred small functions in seven libraries, so gcc optimizes them
-# together with -O3: docs/performance.md has the gain. Their objects also contain ordinary code, so
+# together with -O3; bench/cost counts the result. Their objects also contain ordinary code, so
 # that only the links of `thole` and libthole.so take long. The last two flags avoid `rep movs` for short
 # copies, and wide loads of fields that were just stored one by one; both stall the CPU.
 commit_path_args = []

@@ -130,7 +130,8 @@ def main():
         typed = [path for path in found["python"] if not path.startswith("tests/")]
         return run([
             (["flake8", "--isolated", f"--max-line-length={COLUMNS_MAX}"], found["python"]),
-            (["mypy", "--strict", "--no-error-summary", "--cache-dir", os.devnull], typed)])
+            (["mypy", "--strict", "--no-error-summary", "--scripts-are-modules",
+              "--cache-dir", os.devnull], typed)])
     if arguments.what == "javascript":
         return lint_javascript(found["javascript"])
     if arguments.what == "clang-format":

@@ -30,7 +30,7 @@ packages_part_lint=(
 packages_part_commands=("${packages_processes[@]}")
 packages_part_faults=("${packages_processes[@]}")
 packages_part_network=("${packages_processes[@]}" ethtool)
-packages_part_measure=("${packages_processes[@]}" dpdk-dev fio)
+packages_part_measure=("${packages_processes[@]}" dpdk-dev fio valgrind)
 packages_part_compat=("${packages_processes[@]}" git libinih-dev)
 packages_part_tools=(
     "${packages_processes[@]}" btrfs-progs f2fs-tools fish g++ mypy python3-dissononce systemd

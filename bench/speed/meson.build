@@ -9,3 +9,9 @@ speed_programs = [
     build_by_default: get_option('tests'),
   ),
 ]
+
+# The program of bench/cost. It is linked like thole and libthole.so, so it runs the same code.
+commit_cost = executable(
+  'commit-cost', 'commit_cost.c', include_directories: root, dependencies: engine, link_with: thole_objects,
+  link_args: [commit_path_link_args, '-Wl,--wrap=clock_gettime'], build_by_default: false,
+)

@@ -57,3 +57,6 @@ foreach name, parts : {
     },
   }
 endforeach
+python_tests += {
+  'bench_instructions': {'file': files('load/test_instructions.py'), 'suite': ['measure'], 'depends': [commit_cost]},
+}
