@@ -482,10 +482,14 @@ static bool has_any_item(const struct query_stats *stats)
     return stats->count > 0;
 }
 
+struct wanted_items {
+    uint8_t histogram; /* 0: the facts and counters. */
+    bool (*is_complete)(const struct query_stats *stats);
+};
+
 /* Ask each node for further pages until its answer is complete. An incomplete one is discarded. */
 static void query_stats_pages(struct query *query,
-                              uint8_t histogram,
-                              bool (*is_complete)(const struct query_stats *stats),
+                              struct wanted_items wanted,
                               raft_set nodes,
                               uint64_t timeout_ns,
                               struct query_stats answers[NODES_MAX])
@@ -497,9 +501,9 @@ static void query_stats_pages(struct query *query,
         for (uint32_t k = 0; k < query->config->node_count; k++) {
             before[k] = answers[k].count;
         }
-        query_stats_page(query, histogram, nodes, timeout_ns, answers);
+        query_stats_page(query, wanted.histogram, nodes, timeout_ns, answers);
         for (uint32_t k = 0; k < query->config->node_count; k++) {
-            answers[k].reachable = has_any_item(&answers[k]) && is_complete(&answers[k]);
+            answers[k].reachable = has_any_item(&answers[k]) && wanted.is_complete(&answers[k]);
             bool continues = answers[k].count > before[k] && !answers[k].reachable;
             nodes &= continues ? ~0ull : ~(set_of(query->config->nodes[k].id));
         }
@@ -511,13 +515,15 @@ static void query_stats_pages(struct query *query,
 
 void query_stats_facts(struct query *query, raft_set nodes, struct query_stats answers[NODES_MAX])
 {
-    query_stats_pages(query, 0, has_all_facts, nodes, QUERY_TIMEOUT_NS, answers);
+    const struct wanted_items wanted = {0, has_all_facts};
+    query_stats_pages(query, wanted, nodes, QUERY_TIMEOUT_NS, answers);
 }
 
 void query_levels_known(struct query *query, raft_set nodes, uint64_t levels[NODES_MAX])
 {
     static struct query_stats stats[NODES_MAX]; /* Large. */
-    query_stats_pages(query, 0, has_any_item, nodes, QUERY_TIMEOUT_NS, stats);
+    const struct wanted_items wanted = {0, has_any_item};
+    query_stats_pages(query, wanted, nodes, QUERY_TIMEOUT_NS, stats);
     for (uint32_t i = 0; i < NODES_MAX; i++) {
         levels[i] =
             stats[i].reachable ? query_item_value(&stats[i], LEVEL_KNOWN_FACT, LEVEL_FIRST) : 0;
@@ -529,7 +535,8 @@ void query_stats(struct query *query,
                  uint64_t timeout_ns,
                  struct query_stats answers[NODES_MAX])
 {
-    query_stats_pages(query, 0, has_all_items, nodes, timeout_ns, answers);
+    const struct wanted_items wanted = {0, has_all_items};
+    query_stats_pages(query, wanted, nodes, timeout_ns, answers);
 }
 
 void query_histogram(struct query *query,
@@ -537,5 +544,6 @@ void query_histogram(struct query *query,
                      uint8_t histogram,
                      struct query_stats answers[NODES_MAX])
 {
-    query_stats_pages(query, histogram, has_all_items, nodes, QUERY_TIMEOUT_NS, answers);
+    const struct wanted_items wanted = {histogram, has_all_items};
+    query_stats_pages(query, wanted, nodes, QUERY_TIMEOUT_NS, answers);
 }
