@@ -17,8 +17,8 @@ echo 1
 class Budgets(harness.Case):
     def cost(self, *loads, **environment):
         process = subprocess.run(
-            [SCRIPT, "--build", harness.BUILD, "--json", *loads], text=True, capture_output=True,
-            env={**os.environ, **environment}, timeout=600, check=False)
+            [SCRIPT, "--build", os.path.dirname(harness.THOLE), "--json", *loads], text=True,
+            capture_output=True, env={**os.environ, **environment}, timeout=600, check=False)
         self.assertIn(process.returncode, (0, 1), process.stderr)
         result = self.object_of(process)
         if result["over_budget"] is None:
