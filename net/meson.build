@@ -1,6 +1,6 @@
 # The nic seam and its ports. DPDK's headers need GNU extensions; the pure code stays strict.
 net_pure_sources = files(
-  'capture.c', 'spec.c',
+  'capture.c', 'client_port.c', 'spec.c',
   'ethernet/arp.c', 'ethernet/endpoint.c', 'ethernet/headers.c', 'ethernet/icmp.c', 'ethernet/neighbours.c',
   'udp/joining.c',
 )
@@ -39,11 +39,12 @@ else
 endif
 net_lib = static_library(
   'net',
+  'dpdk/client/channel.c', 'dpdk/client/shared_port.c', 'dpdk/memif/guard.c',
   'dpdk/inbox.c', 'dpdk/nic_dpdk.c', 'dpdk/nic_dpdk_capture.c', 'dpdk/nic_dpdk_device.c',
   'dpdk/nic_dpdk_drivers.c', 'dpdk/nic_dpdk_eal.c', 'dpdk/nic_dpdk_hand_over.c',
   'dpdk/nic_dpdk_open.c', 'dpdk/nic_dpdk_pool.c', 'dpdk/nic_dpdk_port.c', 'dpdk/nic_dpdk_watch.c',
   'kernel/capture_file.c', 'kernel/card.c', 'kernel/interface.c', 'kernel/interface_check.c', 'kernel/netlink.c',
-  'kernel/survey.c', 'kernel/xdp.c', pcapng_sources,
+  'kernel/link_socket.c', 'kernel/survey.c', 'kernel/xdp.c', pcapng_sources,
   include_directories: root, dependencies: [base, dpdk, kernel], override_options: gnu11,
   c_args: commit_path_args,
 )
@@ -54,3 +55,7 @@ net = declare_dependency(
   link_with: [net_lib, net_socket_lib, net_pure_lib], include_directories: root,
   dependencies: [base, dpdk, kernel, net_ring_driver, vdev_bus],
 )
+
+# The DPDK ports of the client library, which loads this one at run time: see client_port.h.
+libthole_dpdk_symbols = meson.current_source_dir() / 'dpdk/client/library.symbols'
+libthole_dpdk_source = files('dpdk/client/library.c')

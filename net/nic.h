@@ -87,6 +87,7 @@ struct nic_ops {
     uint32_t (*tx_burst)(struct nic *nic, const struct nic_send *sends, uint32_t count);
     int (*wait_fd)(const struct nic *nic);
     void (*close)(struct nic *nic);
+    bool (*has_frame)(struct nic *nic); /* NULL, unless the port signals late. */
 };
 
 /* First member of every implementation. */
@@ -140,6 +141,25 @@ static inline uint32_t nic_tx_burst(struct nic *nic, const struct nic_send *send
 static inline int nic_wait_fd(const struct nic *nic)
 {
     return nic->ops->wait_fd(nic);
+}
+
+/* Whether that descriptor signals a frame a millisecond or two late. The device then has none, and
+ * a thread polls it in the caller's place. */
+static inline bool nic_signals_late(struct nic *nic)
+{
+    return nic_device(nic)->ops->has_frame != NULL;
+}
+
+/* Poll such a port, and return whether nic_rx_burst() would find a frame. */
+static inline bool nic_has_frame(struct nic *nic)
+{
+    return nic_device(nic)->ops->has_frame(nic_device(nic));
+}
+
+/* The descriptor for a loop that would rather poll the port than learn of a frame late. */
+static inline int nic_prompt_fd(struct nic *nic)
+{
+    return nic_signals_late(nic) ? -1 : nic_wait_fd(nic);
 }
 
 static inline void nic_close(struct nic *nic)

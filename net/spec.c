@@ -26,6 +26,8 @@ static const struct {
     [NIC_TAP] = {"tap", true, true, true, false, false},
     [NIC_PCI] = {"pci", true, false, true, false, true},
     [NIC_VDEV] = {"vdev", true, false, false, false, false},
+    [NIC_MEMIF] = {"memif", true, false, false, false, false},
+    [NIC_VHOST] = {"vhost", true, false, false, false, false},
 };
 #define KIND_COUNT (sizeof(kinds) / sizeof(kinds[0]))
 

@@ -6,6 +6,7 @@
  *     af_xdp:IF[,q=N][,force]
  *     tap:NAME                   creates the kernel interface NAME; the node is its other end
  *     pci:BDF[,force][,arg=K=V]  a card that is bound to a driver for user space, e.g. 0000:03:00.0
+ *     memif:PATH, vhost:PATH     a link in shared memory; the node listens at the socket PATH
  *     vdev:RAW                   any driver of DPDK, e.g. net_virtio_user0,path=/tmp/v
  *
  * af_packet, af_xdp, tap and pci also accept mtu=N, vlan=N and gateway=A.B.C.D/N, where the last N
@@ -26,10 +27,27 @@
 
 #define NIC_SPEC_FORM                                                                              \
     "ring, udp, af_packet:IF[,force], af_xdp:IF[,q=N][,force], tap:NAME, "                         \
+    "memif:PATH, vhost:PATH, "                                                                     \
     "pci:BDF[,force][,arg=KEY=VALUE] or vdev:RAW. af_packet, af_xdp, tap and pci also accept "     \
     ",mtu=N ,vlan=N and ,gateway=A.B.C.D/N. The device has at most 63 characters"
 
-enum nic_kind { NIC_RING, NIC_UDP, NIC_AF_PACKET, NIC_AF_XDP, NIC_TAP, NIC_PCI, NIC_VDEV };
+enum nic_kind {
+    NIC_RING,
+    NIC_UDP,
+    NIC_AF_PACKET,
+    NIC_AF_XDP,
+    NIC_TAP,
+    NIC_PCI,
+    NIC_VDEV,
+    NIC_MEMIF,
+    NIC_VHOST,
+};
+
+/* Whether the port is a link: it connects two processes through shared memory. */
+static inline bool nic_kind_is_link(enum nic_kind kind)
+{
+    return kind == NIC_MEMIF || kind == NIC_VHOST;
+}
 
 struct nic_spec {
     enum nic_kind kind;

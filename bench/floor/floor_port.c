@@ -82,6 +82,7 @@ static int open_one(const struct floor_options *options, struct fault *fault)
         .self = options->address,
         .peers = &options->to,
         .peer_count = options->to.ipv4 != 0,
+        .connects = options->to.ipv4 != 0,
         .eal_argc = (uint32_t)options->eal.count,
         .eal_argv = options->eal.list,
     };

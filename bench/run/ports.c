@@ -72,6 +72,8 @@ bool ports_spec_parse(const char *text, struct ports_spec *spec)
     case NIC_TAP:
     case NIC_PCI:
     case NIC_VDEV:
+    case NIC_MEMIF:
+    case NIC_VHOST:
         return false; /* Nothing connects several of them here. */
     }
     return false;
@@ -104,6 +106,12 @@ bool ports_copies(const struct nic_spec *spec, struct ports_copies *copies)
     case NIC_AF_XDP: /* In copy mode, which every virtual card uses. */
     case NIC_TAP:
         *copies = (struct ports_copies){.program = 1, .kernel = 2};
+        return true;
+    case NIC_MEMIF:
+        *copies = (struct ports_copies){.program = 1, .driver = 2};
+        return true;
+    case NIC_VHOST:
+        *copies = (struct ports_copies){.program = 1, .driver = 1};
         return true;
     case NIC_VDEV:
         *copies = (struct ports_copies){.program = 1, .driver = 1};
@@ -166,6 +174,7 @@ static int open_next(struct ports *ports,
         .self = config->self,
         .frame_bytes_min = config->frame_bytes_min,
         .port_count = port_count,
+        .connects = config->connects,
         .eal_argc = config->eal_argc,
         .eal_argv = config->eal_argv,
     };

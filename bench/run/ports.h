@@ -64,6 +64,7 @@ struct ports_one {
     struct nic_address self;         /* For NIC_UDP, address or port 0: the kernel chooses. */
     const struct nic_address *peers; /* To which it will send, as far as they are known. */
     uint32_t peer_count;
+    bool connects; /* A link: the other end listens. */
     uint32_t frame_bytes_min;
     uint32_t eal_argc;
     char *const *eal_argv;

@@ -213,7 +213,7 @@ void node_port_print(const struct node *node, FILE *out)
     if (facts.needs_steering) {
         print_steering(node, facts.queue, out);
     }
-    if (node->nic->link_is_down) {
+    if (node->nic->link_is_down && !nic_kind_is_link(node->config.spec->kind)) {
         fprintf(out, "port has no link, so it could not check that its address is free\n");
     }
 }

@@ -72,9 +72,15 @@ void inbox_wake(struct inbox *inbox)
 
 const struct inbox_slot *inbox_peek(struct inbox *inbox)
 {
-    const struct inbox_slot *slot = slot_at(inbox, inbox->tail);
+    return inbox_peek_at(inbox, 0);
+}
+
+const struct inbox_slot *inbox_peek_at(struct inbox *inbox, uint32_t older_count)
+{
+    uint32_t position = inbox->tail + older_count;
+    const struct inbox_slot *slot = slot_at(inbox, position);
     uint32_t sequence = atomic_load_explicit(&slot->sequence, memory_order_acquire);
-    return sequence == inbox->tail + 1 ? slot : NULL;
+    return sequence == position + 1 ? slot : NULL;
 }
 
 void inbox_pop(struct inbox *inbox)

@@ -48,8 +48,9 @@ void inbox_publish(struct inbox_slot *slot);
  * empty since the previous one, and so may be asleep. */
 void inbox_wake(struct inbox *inbox);
 
-/* Owner: the oldest packet, or NULL. It stays valid until inbox_pop(). */
+/* Owner: the oldest packet or a later one, or NULL. It stays valid until inbox_pop(). */
 const struct inbox_slot *inbox_peek(struct inbox *inbox);
+const struct inbox_slot *inbox_peek_at(struct inbox *inbox, uint32_t older_count);
 void inbox_pop(struct inbox *inbox);
 
 /* Owner: call this when the inbox is empty. The descriptor then stays quiet until a packet

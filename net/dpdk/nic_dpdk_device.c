@@ -2,11 +2,14 @@
 #define _GNU_SOURCE /* DPDK's headers need it. */
 #include "net/dpdk/nic_dpdk_device.h"
 
+#include "engine/base/clock.h"
 #include "engine/os/host.h"
+#include "net/dpdk/memif/guard.h"
 #include "net/dpdk/nic_dpdk_eal.h"
 #include "net/kernel/card.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <net/if.h>
 #include <rte_bus_vdev.h>
 #include <rte_flow.h>
@@ -18,6 +21,8 @@
 
 #define PACKET_RING_BYTES (4u << 20) /* For each direction; others' traffic comes in bursts. */
 #define GVE_MTU_MAX       4080u      /* DPDK 22.11 receives into one buffer of at most 4 KiB. */
+#define VHOST_RING_SLOTS  1024u      /* As memif has by default. */
+#define HANDSHAKE_NAP_NS  1000000u
 #define ARGUMENT_BYTES    256u
 
 /* A device while it starts. */
@@ -25,8 +30,9 @@ struct start {
     struct nic_port *port;
     struct port_plan *plan;
     struct nic_device *device;
-    uint32_t first; /* The number of its first queue. */
-    uint32_t count; /* Of its queues. */
+    uint32_t first;      /* The number of its first queue. */
+    uint32_t count;      /* Of its queues. */
+    uint32_t pair_count; /* Of the driver's queues. */
     char arguments[ARGUMENT_BYTES];
     struct rte_eth_dev_info info;
 };
@@ -65,6 +71,24 @@ static struct rte_mempool *queue_pool_open(const struct port_plan *plan, uint32_
 
 /* ---- The driver ---- */
 
+static void link_describe(struct start *start, uint32_t number)
+{
+    const struct port_plan *plan = start->plan;
+    char *name = start->device->name;
+    if (plan->spec->kind == NIC_MEMIF) {
+        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_memif%u", number);
+        (void)snprintf(start->arguments, ARGUMENT_BYTES, "role=%s,socket-abstract=no,socket=%s",
+                       device_connects(plan) ? "client" : "server", plan->link_path);
+    } else if (device_connects(plan)) {
+        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_virtio_user%u", number);
+        (void)snprintf(start->arguments, ARGUMENT_BYTES, "path=%s,queue_size=%u", plan->link_path,
+                       VHOST_RING_SLOTS);
+    } else {
+        (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "net_vhost%u", number);
+        (void)snprintf(start->arguments, ARGUMENT_BYTES, "iface=%s", plan->link_path);
+    }
+}
+
 /* Set the device's name and its arguments. */
 static void device_describe(struct start *start)
 {
@@ -101,6 +125,10 @@ static void device_describe(struct start *start)
                        spec->device[bytes] == ',' ? spec->device + bytes + 1 : "");
         return;
     }
+    case NIC_MEMIF:
+    case NIC_VHOST:
+        link_describe(start, number);
+        return;
     case NIC_PCI:
         (void)snprintf(name, RTE_ETH_NAME_MAX_LEN, "%s", spec->device);
         return;
@@ -118,6 +146,11 @@ static const char *probe_remedy(enum nic_kind kind, const char *message)
         return "DPDK numbers its packet sockets by the ids of the process and the interface, and "
                "another process in this network namespace has the same number. Start again to "
                "get another one";
+    }
+    if (nic_kind_is_link(kind)) {
+        return "Both ends must run, with the same kind of port, its driver (librte-meta-net), and "
+               "the right "
+               "to write to the folder of the socket";
     }
     if (kind == NIC_PCI) {
         return "Its driver may not be installed (librte-meta-net), or may reject an `arg=`. `-- "
@@ -218,7 +251,7 @@ static int queue_count_check(const struct start *start, struct fault *fault)
     const struct nic_spec *spec = start->plan->spec;
     uint32_t most =
         info->max_rx_queues < info->max_tx_queues ? info->max_rx_queues : info->max_tx_queues;
-    if (start->count == 1 || start->count <= most) {
+    if (start->pair_count == 1 || start->pair_count <= most) {
         return 0;
     }
     bool is_virtio = strncmp(info->driver_name, "net_virtio", strlen("net_virtio")) == 0;
@@ -252,7 +285,7 @@ static int device_configure(const struct start *start)
         settings.rxmode.mq_mode = RTE_ETH_MQ_RX_RSS;
         settings.rx_adv_conf.rss_conf.rss_hf = hashes;
     }
-    uint16_t count = (uint16_t)start->count;
+    uint16_t count = (uint16_t)start->pair_count;
     int result = rte_eth_dev_configure(start->device->id, count, count, &settings);
     if (result == 0 && sets_mtu && !is_shared(plan, info)) {
         result = rte_eth_dev_set_mtu(start->device->id, (uint16_t)plan->mtu);
@@ -265,12 +298,16 @@ static int queue_setup(const struct start *start, uint16_t queue_id)
     struct nic_queue *queue = start->port->queues[start->first + queue_id];
     uint16_t id = start->device->id;
     queue->device_id = id;
-    queue->queue_id = queue_id;
+    queue->queue_id = queue_id < start->pair_count ? queue_id : 0;
+    queue->mutex = start->device->mutex;
     (void)snprintf(queue->facts.driver, sizeof(queue->facts.driver), "%.31s",
                    start->info.driver_name);
     queue->pool = queue_pool_open(start->plan, queue->number);
     if (queue->pool == NULL) {
         return -ENOMEM;
+    }
+    if (queue_id >= start->pair_count) {
+        return 0;
     }
     uint32_t socket = (uint32_t)card_socket(start->plan);
     uint16_t rx_descriptors = PORT_DESCRIPTORS;
@@ -290,7 +327,9 @@ static int queues_start(const struct start *start)
         result = queue_setup(start, (uint16_t)i);
     }
     if (result == 0) {
+        driver_enter(start->device->mutex);
         result = rte_eth_dev_start(start->device->id);
+        driver_leave(start->device->mutex);
     }
     if (result == 0 && start->plan->spec->vlan != 0) {
         /* Otherwise many cards drop packets with the tag of a VLAN that they do not know. A driver
@@ -343,6 +382,36 @@ static void start_fault(const struct port_plan *plan, int error, struct fault *f
               is_xdp ? xdp_last_warning() : "");
 }
 
+static void mutex_choose(const struct start *start)
+{
+    struct nic_device *device = start->device;
+    device->is_memif = strncmp(device->name, "net_memif", strlen("net_memif")) == 0;
+    if (device->is_memif) {
+        device->mutex = memif_guard_add(device->id);
+    } else if (start->pair_count < start->count) {
+        device->mutex = &start->port->link_mutex;
+    }
+}
+
+static int handshake_wait(const struct start *start, struct fault *fault)
+{
+    start->port->link_fd = link_socket_find_connection(start->plan->link_path);
+    for (uint64_t waited_ns = 0; waited_ns < PORT_LINK_WAIT_NS; waited_ns += HANDSHAKE_NAP_NS) {
+        struct rte_eth_link link;
+        if (rte_eth_link_get_nowait(start->device->id, &link) == 0 &&
+            link.link_status == RTE_ETH_LINK_UP) {
+            return 0;
+        }
+        clock_sleep_ns(HANDSHAKE_NAP_NS);
+    }
+    fault_set(fault, FAULT_UNAVAILABLE,
+              "the process that listens at %s does not accept the link. It may be stopped, or "
+              "connected to another process. See the connections with",
+              start->plan->link_path);
+    fault_remedy(fault, "ss -xp src %s", start->plan->link_path);
+    return -ETIMEDOUT;
+}
+
 static int device_start(struct start *start, struct fault *fault)
 {
     struct nic_port *port = start->port;
@@ -354,6 +423,7 @@ static int device_start(struct start *start, struct fault *fault)
     if (result != 0) {
         return result;
     }
+    mutex_choose(start);
     result = rte_eth_dev_info_get(start->device->id, &start->info);
     if (result == 0 && (driver_fit(start->plan, &start->info, fault) != 0 ||
                         queue_count_check(start, fault) != 0)) {
@@ -371,10 +441,13 @@ static int device_start(struct start *start, struct fault *fault)
     for (uint32_t i = 0; i < start->count; i++) {
         struct nic_queue *queue = port->queues[start->first + i];
         queue->socket_fd = interface_sockets_find_new(&sockets, domain);
-        queue->facts.has_rule = start->count > 1 && queue_steer(queue);
+        if (queue->socket_fd >= 0) {
+            (void)fcntl(queue->socket_fd, F_SETFD, FD_CLOEXEC);
+        }
+        queue->facts.has_rule = start->pair_count > 1 && queue_steer(queue);
         start->device->has_rules = start->device->has_rules || queue->facts.has_rule;
     }
-    return 0;
+    return device_connects(start->plan) ? handshake_wait(start, fault) : 0;
 }
 
 /* The af_xdp driver of DPDK 22.11 refuses a second queue on a veth, and frees several queues
@@ -389,6 +462,7 @@ int devices_start(struct nic_port *port, struct port_plan *plan, struct fault *f
                               .device = &port->devices[i],
                               .first = i,
                               .count = port->queue_count / port->device_count};
+        start.pair_count = nic_kind_is_link(port->kind) ? 1 : start.count;
         result = device_start(&start, fault);
     }
     return result;
@@ -398,6 +472,10 @@ void devices_close(struct nic_port *port)
 {
     for (uint32_t i = 0; i < port->device_count; i++) {
         const struct nic_device *device = &port->devices[i];
+        /* The driver of DPDK 22.11.11 leaks this socket, which would keep its queue busy. */
+        int xdp_fd = port->kind == NIC_AF_XDP ? port->queues[i]->socket_fd : -1;
+        uint64_t xdp_inode = interface_socket_inode(xdp_fd);
+        driver_enter(device->mutex);
         if (device->has_rules) {
             struct rte_flow_error error;
             (void)rte_flow_flush(device->id, &error);
@@ -411,5 +489,10 @@ void devices_close(struct nic_port *port)
         if (device->exists && port->kind != NIC_PCI) {
             (void)rte_vdev_uninit(device->name);
         }
+        if (device->is_memif) {
+            memif_guard_remove(device->id);
+        }
+        driver_leave(device->mutex);
+        interface_socket_discard(xdp_fd, xdp_inode);
     }
 }

@@ -6,6 +6,7 @@
 
 #include "net/dpdk/nic_dpdk_pool.h"
 #include "net/dpdk/nic_dpdk_port_data.h"
+#include "net/kernel/link_socket.h"
 
 /* What the open has decided. */
 struct port_plan {
@@ -18,12 +19,19 @@ struct port_plan {
     struct pool_plan pool; /* Of each queue. */
     int numa_node;         /* Of the card, or CARD_NO_NODE. */
     uint32_t first_number; /* Counts the queues of this process, for unique names. */
+    char link_path[LINK_PATH_BYTES];
 };
 
 /* Whether the port uses an interface that the kernel has already. */
 static inline bool device_has_interface(enum nic_kind kind)
 {
     return kind == NIC_AF_PACKET || kind == NIC_AF_XDP;
+}
+
+/* Whether the port is the end of a link that connects. */
+static inline bool device_connects(const struct port_plan *plan)
+{
+    return nic_kind_is_link(plan->spec->kind) && plan->config->connects;
 }
 
 /* DPDK's socket for the NUMA node of the CPU that polls a queue, or SOCKET_ID_ANY. */

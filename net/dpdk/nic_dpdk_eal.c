@@ -7,12 +7,14 @@
 #include <errno.h>
 #include <rte_eal.h>
 #include <rte_errno.h>
+#include <rte_lcore.h>
 #include <rte_log.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #define ARGUMENTS_MAX        64
@@ -206,7 +208,7 @@ static int arguments_choose(const struct eal_needs *needs,
         {true, "--lcores", text[1], "-l -c --lcores --coremask"},
     };
     int count = 0;
-    chosen[count++] = "thole";
+    chosen[count++] = program_invocation_short_name; /* EAL passes it to openlog(). */
     for (uint32_t i = 0; i < sizeof options / sizeof options[0]; i++) {
         if (options[i].is_wanted && !has_option(arguments, options[i].replaced_by)) {
             chosen[count++] = options[i].option;
@@ -216,6 +218,27 @@ static int arguments_choose(const struct eal_needs *needs,
     }
     ASSERT(count < CHOSEN_ARGUMENTS_MAX);
     return count;
+}
+
+static int init_redirected(int argc, char **argv)
+{
+    struct output output;
+    output_redirect(&output);
+    int result = rte_eal_init(argc, argv) < 0 ? -rte_errno : 0;
+    output_restore(&output);
+    return result;
+}
+
+/* EAL raises the limit of descriptors, which would break an application that uses select(). */
+static int init_as_guest(int argc, char **argv)
+{
+    struct rlimit files;
+    bool has_limit = getrlimit(RLIMIT_NOFILE, &files) == 0;
+    int result = rte_eal_init(argc, argv) < 0 ? -rte_errno : 0;
+    if (has_limit) {
+        (void)setrlimit(RLIMIT_NOFILE, &files);
+    }
+    return result;
 }
 
 static int eal_init_quietly(const struct eal_needs *needs, const struct eal_arguments *arguments)
@@ -244,10 +267,7 @@ static int eal_init_quietly(const struct eal_needs *needs, const struct eal_argu
     }
     ASSERT(argc <= ARGUMENTS_MAX);
 
-    struct output output;
-    output_redirect(&output);
-    result = rte_eal_init(argc, argv) < 0 ? -rte_errno : 0;
-    output_restore(&output);
+    result = needs->is_guest ? init_as_guest(argc, argv) : init_redirected(argc, argv);
     if (affinity_known) {
         /* EAL has changed the affinity of this thread. */
         (void)sched_setaffinity(0, sizeof(affinity), &affinity);
@@ -339,7 +359,8 @@ int eal_start(const struct eal_needs *needs,
 {
     switch (eal.state) {
     case EAL_NEVER:
-        return eal_first_start(needs, arguments, fault);
+        return needs->is_guest && rte_lcore_count() > 0 ? 0
+                                                        : eal_first_start(needs, arguments, fault);
     case EAL_RUNNING:
         return 0;
     case EAL_FAILED:

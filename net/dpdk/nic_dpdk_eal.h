@@ -28,6 +28,10 @@ struct eal_needs {
     const char *pci_arguments; /* For its driver, each behind a comma. */
     bool has_numa_node;        /* The memory should lie on `numa_node`. */
     int numa_node;
+    /* The process is an application, whose other threads may be printing. Its stdout, its stderr
+     * and its limit of descriptors stay as they are. If it has started EAL itself, that one is
+     * used. */
+    bool is_guest;
 };
 
 /* Start EAL without a device or with one card. Only the first call of a process does something. The

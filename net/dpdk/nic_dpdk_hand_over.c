@@ -38,6 +38,9 @@ static uint32_t destination_of(const struct nic_queue *from, const struct rte_mb
     if (LIKELY(udp_port == port->udp_ports[from->number])) {
         return from->number;
     }
+    if (from->is_for_clients && udp_port >= NIC_EPHEMERAL_FIRST) {
+        return (udp_port - NIC_EPHEMERAL_FIRST) % port->queue_count;
+    }
     for (uint32_t number = 0; number < port->queue_count; number++) {
         if (udp_port == port->udp_ports[number]) {
             return number;
@@ -107,10 +110,16 @@ static uint32_t burst_sort(struct nic_queue *queue,
                            uint32_t *received)
 {
     *received = 0;
+    if (nic_kind_is_link(queue->port->kind)) {
+        /* All threads receive from one queue. A packet that its owner kept could overtake those
+         * which another thread has just put into the inbox. */
+        queue = queue->port->queues[0];
+        sorter.is_owner = false;
+    }
     if (UNLIKELY(atomic_exchange_explicit(&queue->is_receiving, true, memory_order_acquire))) {
         return 0;
     }
-    *received = rte_eth_rx_burst(queue->device_id, queue->queue_id, buffers, (uint16_t)buffers_max);
+    *received = driver_rx_burst(queue, buffers, buffers_max);
     uint32_t kept = packets_sort(queue, sorter, buffers, *received);
     atomic_store_explicit(&queue->is_receiving, false, memory_order_release);
     return kept;

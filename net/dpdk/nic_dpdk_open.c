@@ -24,6 +24,7 @@
 #define CACHE_LINE     64u
 #define POOL_OVERHEAD  (4u << 20)
 #define NAP_NS         1000000u
+#define RESOLVE_NS     5000000u
 #define IPV4_UDP_BYTES (IPV4_BYTES + UDP_BYTES)
 
 /* ---- Sizes ---- */
@@ -31,7 +32,7 @@
 /* Choose MTU and sizes. */
 static int plan_fill(struct port_plan *plan, const struct interface *interface, struct fault *fault)
 {
-    static uint32_t queue_number; /* Only the thread that starts the ports writes it. */
+    static uint32_t queue_number; /* One thread at a time opens a port. */
     const struct nic_spec *spec = plan->spec;
     uint32_t frame_bytes_min =
         plan->config->frame_bytes_min == 0 ? FRAME_BYTES_MIN : plan->config->frame_bytes_min;
@@ -99,6 +100,7 @@ static int queues_create(struct nic_port *port, const struct port_plan *plan, st
         queue->port = port;
         queue->number = number;
         queue->vlan = (uint16_t)plan->spec->vlan;
+        queue->is_for_clients = plan->config->is_for_clients;
         queue->socket_fd = -1;
         queue->event_fd = -1;
         queue->epoll_fd = -1;
@@ -217,12 +219,13 @@ static void segment_listen(const struct nic_port *port, uint64_t nap_ns)
     }
 }
 
-static int threads_start(struct nic_port *port, struct fault *fault)
+static int threads_start(struct nic_port *port, const struct port_plan *plan, struct fault *fault)
 {
     struct watch_target target = {
         .kind = port->kind,
         .driver = port->queues[0]->facts.driver,
         .interface = port->interface.name,
+        .connects = device_connects(plan),
         .queue_count = port->queue_count,
     };
     for (uint32_t i = 0; i < port->queue_count; i++) {
@@ -283,6 +286,22 @@ static int address_claim(const struct nic_port *port, struct fault *fault)
     return 0;
 }
 
+/* A frame to a neighbour whose MAC address is unknown would be lost. */
+static void peers_resolve(const struct nic_port *port, const struct nic_port_config *config)
+{
+    struct nic_queue *first = port->queues[0];
+    for (uint32_t i = 0; i < config->peer_count; i++) {
+        struct mac mac;
+        uint32_t wanted_ipv4 = 0;
+        if (!endpoint_route(&first->endpoint, config->peers[i], first->now_ns, &mac,
+                            &wanted_ipv4) &&
+            wanted_ipv4 != 0) {
+            nic_queue_send_arp(first, first->nic.self.ipv4, wanted_ipv4);
+        }
+    }
+    segment_listen(port, config->peer_count > 0 ? RESOLVE_NS : 0);
+}
+
 /* ---- Open and close ---- */
 
 void nic_port_free(struct nic_port *port)
@@ -297,6 +316,10 @@ void nic_port_free(struct nic_port *port)
         rte_free(port->queues[i]);
     }
     xdp_release(&port->xdp);
+    link_socket_disconnect(port->link_fd);
+    if (port->link_lock_fd >= 0) {
+        link_socket_release(port->link_lock_fd);
+    }
     if (port->interface.name[0] != '\0') {
         interface_restore(&port->interface);
     }
@@ -325,6 +348,10 @@ static int requirements_check(const struct nic_port_config *config,
     int result = 0;
     if (device_has_interface(spec->kind)) {
         result = interface_check(&needs, interface, fault);
+    } else if (nic_kind_is_link(spec->kind) && config->link_path != NULL) {
+        (void)snprintf(plan->link_path, sizeof plan->link_path, "%s", config->link_path);
+    } else if (nic_kind_is_link(spec->kind)) { /* The kernel sees no packet of a link. */
+        result = link_socket_path(spec, plan->link_path, fault);
     } else {
         result = interface_address_check(spec, config->self.ipv4, fault);
     }
@@ -345,7 +372,10 @@ static int eal_start_for(const struct port_plan *plan, struct fault *fault)
     uint64_t queue_bytes = pool_bytes(&plan->pool) + inbox_bytes(plan) + POOL_OVERHEAD;
     struct eal_needs needs = {
         .memory_bytes = port_count * plan->queue_count * queue_bytes,
-        .huge_pages = true,
+        /* vhost shares at most eight files of memory, and each huge page is one. */
+        .huge_pages =
+            config->spec->kind == NIC_PCI || !(config->is_for_clients || device_connects(plan)),
+        .is_guest = config->is_for_clients && config->eal_argc == 0,
         .pci = config->spec->kind == NIC_PCI ? config->spec->device : NULL,
         .pci_arguments = config->spec->arguments,
         .has_numa_node = plan->numa_node != CARD_NO_NODE,
@@ -364,6 +394,11 @@ static int port_start(struct nic_port *port, struct port_plan *plan, struct faul
     if (result == 0 && port->kind == NIC_AF_XDP) {
         result = xdp_claim(&port->xdp, &port->interface, fault);
     }
+    if (result == 0 && nic_kind_is_link(port->kind)) {
+        result = device_connects(plan)
+                     ? link_socket_claim(plan->link_path, port->kind, &port->link_lock_fd, fault)
+                     : link_socket_vacate(plan->link_path, fault);
+    }
     if (result == 0) {
         result = devices_start(port, plan, fault);
     }
@@ -374,7 +409,7 @@ static int port_start(struct nic_port *port, struct port_plan *plan, struct faul
         result = queue_init(port->queues[i], plan, fault);
     }
     if (result == 0) {
-        result = threads_start(port, fault);
+        result = threads_start(port, plan, fault);
     }
     return result == 0 ? address_claim(port, fault) : result;
 }
@@ -406,11 +441,15 @@ int nic_dpdk_port_open(struct nic **nics, const struct nic_port_config *config, 
     port->kind = config->spec->kind;
     port->interface = interface;
     port->xdp.fd = -1;
+    port->link_fd = -1;
+    port->link_lock_fd = -1;
+    (void)pthread_mutex_init(&port->link_mutex, NULL);
     result = port_start(port, &plan, fault);
     if (result != 0) {
         nic_port_free(port);
         return result;
     }
+    peers_resolve(port, config);
     port->open_count = port->queue_count;
     for (uint32_t i = 0; i < port->queue_count; i++) {
         nics[i] = &port->queues[i]->nic;

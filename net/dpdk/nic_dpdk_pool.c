@@ -17,7 +17,8 @@
 #define OBJECT_EXTRA       128u /* Pool header and padding. */
 #define CARD_UNIT          2048u
 #define CARD_EXTRA         28u   /* Drivers count a CRC, two VLAN tags and virtio's header. */
-#define PACKET_BUFFERS     1023u /* af_packet copies packets at once. */
+#define PACKET_BUFFERS     1023u /* af_packet and memif copy packets at once. */
+#define VHOST_BUFFERS      3071u /* The end that connects has two rings of them. */
 #define PACKET_FRAME_EXTRA 128u  /* The kernel's packet header, and padding. */
 
 /* In zero-copy mode the kernel discards a buffer that crosses a page. So each object of the pool,
@@ -55,6 +56,8 @@ struct pool_plan pool_plan(enum nic_kind kind, uint32_t mtu, uint32_t count)
     } else if (kind == NIC_AF_XDP) {
         plan.count = PORT_XDP_BUFFERS;
         plan.data_room = XDP_ROOM;
+    } else if (nic_kind_is_link(kind)) {
+        plan.count = kind == NIC_MEMIF ? PACKET_BUFFERS : VHOST_BUFFERS;
     }
     plan.count = count != 0 ? count : plan.count;
     return plan;

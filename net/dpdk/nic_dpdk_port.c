@@ -4,6 +4,7 @@
  * of the queue's pool.
  */
 #define _GNU_SOURCE /* DPDK's headers need it; CLOCK_MONOTONIC_COARSE. */
+#include "net/bytes.h"
 #include "net/dpdk/nic_dpdk_capture.h"
 #include "net/dpdk/nic_dpdk_hand_over.h"
 
@@ -84,7 +85,9 @@ static uint32_t packets_send(struct nic_queue *queue, struct rte_mbuf **buffers,
     }
     queue_watch_count(&queue->watch.offered, count);
     atomic_store_explicit(&queue->watch.is_sending, true, memory_order_relaxed);
+    driver_enter(queue->mutex);
     uint32_t sent = rte_eth_tx_burst(queue->device_id, queue->queue_id, buffers, (uint16_t)count);
+    driver_leave(queue->mutex);
     atomic_store_explicit(&queue->watch.is_sending, false, memory_order_relaxed);
     ASSERT(sent <= count);
     queue_watch_count(&queue->watch.accepted, sent);
@@ -117,6 +120,12 @@ static bool packet_receive(struct nic_queue *queue,
     ASSERT(buffer->data_off + ETHERNET_PACKET_MIN <= buffer->buf_len);
     uint8_t *packet = rte_pktmbuf_mtod(buffer, uint8_t *);
     uint32_t packet_bytes = buffer->data_len;
+    if (queue->is_for_clients && packet_bytes >= HEADERS_BYTES) {
+        /* The endpoint accepts one UDP port at a time. It validates the packet. */
+        uint16_t udp_port = (uint16_t)bytes_load16(packet + OFFSET_UDP_TO);
+        queue->endpoint.self.address.port =
+            udp_port >= NIC_EPHEMERAL_FIRST ? udp_port : queue->nic.self.port;
+    }
     struct headers_found found;
     switch (endpoint_receive(&queue->endpoint, packet, &packet_bytes, queue->now_ns, &found)) {
     case ENDPOINT_FRAME:
@@ -180,8 +189,7 @@ driver_receive(struct nic_queue *queue, struct nic_frame *frames, uint32_t frame
         uint32_t own_count = 0;
         wanted = frames_max - count;
         if (queue->inbox == NULL) {
-            received =
-                rte_eth_rx_burst(queue->device_id, queue->queue_id, buffers, (uint16_t)wanted);
+            received = driver_rx_burst(queue, buffers, wanted);
             own_count = received;
         } else {
             own_count = hand_over_receive(queue, buffers, wanted, &received);
@@ -218,11 +226,12 @@ inbox_receive(struct nic_queue *queue, struct nic_frame *frames, uint32_t frames
 }
 
 /* The inbox has the older packets. But if it fills a burst, the driver's queue goes first in the
- * next one, because other queues wait for what it holds. */
+ * next one, because other queues wait for what it holds. On a link all packets pass the
+ * inbox. */
 static uint32_t both_receive(struct nic_queue *queue, struct nic_frame *frames, uint32_t frames_max)
 {
     atomic_store_explicit(&queue->polled_ns, queue->now_ns, memory_order_relaxed);
-    if (queue->reads_inbox_last) {
+    if (queue->reads_inbox_last || nic_kind_is_link(queue->port->kind)) {
         queue->reads_inbox_last = false;
         uint32_t count = driver_receive(queue, frames, frames_max);
         return count + inbox_receive(queue, frames + count, frames_max - count);
@@ -383,6 +392,17 @@ struct nic_port_facts nic_dpdk_port_facts(const struct nic *nic)
 {
     ASSERT(nic->ops == &nic_port_ops);
     return ((const struct nic_queue *)(const void *)nic)->facts;
+}
+
+uint16_t nic_dpdk_port_destination(const struct nic_frame *frame)
+{
+    return (uint16_t)bytes_load16(frame->data - HEADERS_BYTES + OFFSET_UDP_TO);
+}
+
+void nic_dpdk_port_set_source(struct nic *nic, uint16_t udp_port)
+{
+    ASSERT(to_queue(nic)->is_for_clients);
+    to_queue(nic)->endpoint.self.address.port = udp_port;
 }
 
 enum nic_port_failure nic_dpdk_port_failure(const struct nic *nic)

@@ -1,5 +1,5 @@
-/* nic_dpdk_port.h: a port over one Ethernet device of DPDK: af_packet, af_xdp, tap, a card, or any
- * other driver.
+/* nic_dpdk_port.h: a port over one Ethernet device of DPDK: af_packet, af_xdp, tap, a card, a link,
+ * or any other driver.
  *
  * The port has one or more queues. Each is a `struct nic` with a UDP port, a receive queue and a
  * transmit queue of its own. It needs no offload, and copies each frame into a buffer of its own.
@@ -15,6 +15,10 @@
 #include "net/kernel/capture_file.h"
 #include "net/nic.h"
 #include "net/spec.h"
+
+/* A port for clients also has these UDP ports. They belong to its queues in turn. */
+#define NIC_EPHEMERAL_FIRST 32768u
+#define NIC_EPHEMERAL_COUNT 32768u
 
 struct nic_queue_config {
     uint16_t udp_port;
@@ -36,6 +40,11 @@ struct nic_port_config {
     const struct capture_file *capture; /* Memory is reserved for it, too; or NULL. */
     uint32_t eal_argc;                  /* The arguments after `--`, for EAL. */
     char *const *eal_argv;
+    const struct nic_address *peers; /* The open requests their MAC addresses. */
+    uint32_t peer_count;
+    bool connects;         /* A link: the other end listens. */
+    const char *link_path; /* Of its socket, from link_socket_path(). NULL: that of the spec. */
+    bool is_for_clients;   /* It has the ephemeral UDP ports, and may run in any application. */
 };
 
 /* Properties of one queue of an open port. */
@@ -57,7 +66,7 @@ enum nic_port_failure {
     NIC_PORT_MUTE,    /* See tx_progress.h. */
     NIC_PORT_BLOCKED, /* The same, and the driver does not return, so nothing can be closed. */
     NIC_PORT_RESET,   /* The card has asked for a reset. */
-    NIC_PORT_REMOVED, /* The card is gone. */
+    NIC_PORT_REMOVED, /* The card is gone, or the end of a link to which the port connected. */
 };
 
 /* Open the port, check with ARP probes that no other host has the address, and announce it. This
@@ -75,6 +84,11 @@ uint64_t nic_dpdk_port_pinned_bytes(enum nic_kind kind);
 
 /* The properties of a port that nic_dpdk_port_open() opened. */
 struct nic_port_facts nic_dpdk_port_facts(const struct nic *nic);
+
+/* On a port for clients: the UDP port to which a received frame was sent, and the one from which
+ * the next nic_tx_burst() sends. */
+uint16_t nic_dpdk_port_destination(const struct nic_frame *frame);
+void nic_dpdk_port_set_source(struct nic *nic, uint16_t udp_port);
 
 /* Any thread may ask this. The queues of a port fail together. */
 enum nic_port_failure nic_dpdk_port_failure(const struct nic *nic);

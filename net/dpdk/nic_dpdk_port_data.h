@@ -29,7 +29,9 @@ struct nic_queue {
     uint32_t check_count; /* Of the watch, when its findings were last read. */
     bool has_address;     /* No other host has claimed it. */
     bool open;
-    int socket_fd; /* Of the driver; -1: none. */
+    bool is_for_clients;
+    pthread_mutex_t *mutex; /* That of its device. */
+    int socket_fd;          /* Of the driver; -1: none. */
     struct queue_watch watch;
     struct nic_port_facts facts;
 
@@ -49,6 +51,8 @@ struct nic_device {
     bool exists;
     bool started;
     bool has_rules;
+    bool is_memif;
+    pthread_mutex_t *mutex; /* To hold during a call of the driver. NULL: there is no need. */
 };
 
 /* What the queues share. If the open fails, only a part of it is set. */
@@ -63,12 +67,41 @@ struct nic_port {
     struct nic_device devices[PORT_QUEUES_MAX];
     struct interface interface; /* Before the open. An empty name: there is none. */
     struct xdp_claim xdp;
+    int link_fd;      /* Of link_socket_find_connection(). */
+    int link_lock_fd; /* Of link_socket_claim(); -1: none. */
+    /* The other end of a link does not know how many queues this one has. So the device has one
+     * pair, which all queues of the port use. */
+    pthread_mutex_t link_mutex;
     struct port_watch watch;
     pthread_t stand_in;
     _Atomic bool has_stand_in; /* Clearing it ends that thread. */
 };
 
 extern const struct nic_ops nic_port_ops;
+
+static inline void driver_enter(pthread_mutex_t *mutex)
+{
+    if (mutex != NULL) {
+        (void)pthread_mutex_lock(mutex);
+    }
+}
+
+static inline void driver_leave(pthread_mutex_t *mutex)
+{
+    if (mutex != NULL) {
+        (void)pthread_mutex_unlock(mutex);
+    }
+}
+
+static inline uint32_t
+driver_rx_burst(const struct nic_queue *queue, struct rte_mbuf **buffers, uint32_t buffers_max)
+{
+    driver_enter(queue->mutex);
+    uint32_t count =
+        rte_eth_rx_burst(queue->device_id, queue->queue_id, buffers, (uint16_t)buffers_max);
+    driver_leave(queue->mutex);
+    return count;
+}
 
 /* This clock is cheap, and advances every few milliseconds. */
 uint64_t nic_port_coarse_now_ns(void);

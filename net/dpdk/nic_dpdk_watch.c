@@ -83,12 +83,13 @@ queue_check(struct port_watch *watch, struct queue_watch *queue, struct device_s
         .is_sending = atomic_load(&queue->is_sending),
         .is_link_up = device->is_link_up,
     };
+    bool is_link = nic_kind_is_link(watch->target.kind);
     if (queue->socket_fd >= 0) {
         interface_socket_clear_error(queue->socket_fd);
     }
     if (watch->target.kind == NIC_AF_PACKET && queue->socket_fd >= 0) {
         atomic_fetch_add(&queue->rx_no_buffer, interface_packets_dropped(queue->socket_fd));
-    } else if (queue->queue_id == 0) {
+    } else if (is_link ? queue == watch->target.queues[0] : queue->queue_id == 0) {
         device->has_stats = rte_eth_stats_get(queue->device_id, &device->stats) == 0;
         if (device->has_stats) {
             atomic_store(&queue->rx_no_buffer, device->stats.imissed + device->stats.rx_nombuf);
@@ -102,7 +103,8 @@ queue_check(struct port_watch *watch, struct queue_watch *queue, struct device_s
     /* The packets of other queues raise the device's count, and would hide a queue that is mute. */
     bool works = watch->target.queue_count == 1 || tx_progress_check(&queue->by_driver, &sample);
     sample.sent = device->has_stats ? device->stats.opackets : 0;
-    if (!tx_progress_check(&queue->by_device, &sample) || !works) {
+    /* A link accepts nothing while the process at its other end is stopped. */
+    if (!is_link && (!tx_progress_check(&queue->by_device, &sample) || !works)) {
         fail(watch, is_blocked ? NIC_PORT_BLOCKED : NIC_PORT_MUTE);
     }
     atomic_store(&queue->is_link_up, sample.is_link_up);
@@ -112,6 +114,9 @@ queue_check(struct port_watch *watch, struct queue_watch *queue, struct device_s
 static void check(struct port_watch *watch)
 {
     struct device_sample device = {.is_link_up = link_is_up(&watch->target)};
+    if (watch->target.connects && !device.is_link_up) {
+        fail(watch, NIC_PORT_REMOVED);
+    }
     for (uint32_t i = 0; i < watch->target.queue_count; i++) {
         queue_check(watch, watch->target.queues[i], &device);
     }

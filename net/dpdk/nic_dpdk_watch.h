@@ -42,6 +42,7 @@ struct watch_target {
     enum nic_kind kind;
     const char *driver;
     const char *interface; /* "": the kernel has none for the port. */
+    bool connects;         /* To the other end of a link. The drivers do that only once. */
     uint32_t queue_count;
     struct queue_watch *queues[PORT_QUEUES_MAX]; /* Those of one device are adjacent. */
 };

@@ -16,7 +16,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* ---- State ---- */
@@ -208,6 +210,32 @@ int interface_sockets_find_new(struct interface_sockets *known, int domain)
         }
     }
     return -1;
+}
+
+uint64_t interface_socket_inode(int fd)
+{
+    struct stat status;
+    return fstat(fd, &status) == 0 && S_ISSOCK(status.st_mode) ? status.st_ino : 0;
+}
+
+void interface_socket_discard(int fd, uint64_t inode)
+{
+    if (inode == 0 || interface_socket_inode(fd) != inode) {
+        return;
+    }
+    char name[INTERFACE_TEXT_BYTES];
+    (void)snprintf(name, sizeof name, " socket:[%llu]", (unsigned long long)inode);
+    struct file_lines lines;
+    file_lines_open(&lines, "/proc/self/maps");
+    while (file_lines_next(&lines)) {
+        if (strstr(lines.line, name) != NULL) { /* The line begins with BEGIN-END. */
+            char *dash = NULL;
+            uintptr_t begin = strtoull(lines.line, &dash, 16);
+            (void)munmap((void *)begin, strtoull(dash + 1, NULL, 16) - begin);
+        }
+    }
+    file_lines_close(&lines);
+    (void)close(fd);
 }
 
 uint32_t interface_packets_dropped(int fd)

@@ -120,6 +120,12 @@ void interface_sockets_list(struct interface_sockets *sockets, int domain);
  * `known`, so that repeated calls find a driver's sockets in the order of their creation. */
 int interface_sockets_find_new(struct interface_sockets *known, int domain);
 
+/* The inode of a socket, which identifies it even if its descriptor is used again. 0: none. */
+uint64_t interface_socket_inode(int fd);
+
+/* If `fd` still is that socket, unmap its rings and close it. */
+void interface_socket_discard(int fd, uint64_t inode);
+
 /* Packets that a packet socket dropped since the previous call because its buffer was full. */
 uint32_t interface_packets_dropped(int fd);
 

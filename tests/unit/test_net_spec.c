@@ -1,4 +1,5 @@
 /* test_net_spec.c: valid and invalid values of `--net`. */
+#include "net/client_port.h"
 #include "net/spec.h"
 #include "tests/support/cmocka.h"
 
@@ -105,11 +106,73 @@ static void invalid_spec_is_rejected(void **state)
     }
 }
 
+static void port_of_a_client_is_read_as_typed(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *text;
+        const char *device;
+        enum nic_kind kind;
+        uint32_t ipv4;
+    } cases[] = {
+        {NULL, "", NIC_UDP},
+        {" \r\n", "", NIC_UDP},
+        {" MemIF: /run/Link\r\n", "/run/Link", NIC_MEMIF, 0xc612fffe},
+        {"vhost:v,address=10.0.0.9", "v", NIC_VHOST, 0x0a000009},
+        {"AF_XDP:Eth1, Address=10.0.0.9 , MTU=3000", "Eth1", NIC_AF_XDP, 0x0a000009},
+        {"pci:0000:03:00.0,force,address=10.0.0.9", "0000:03:00.0", NIC_PCI, 0x0a000009},
+        {"vdev:net_x0,address=10.0.0.9,Key=V", "net_x0,Key=V", NIC_VDEV, 0x0a000009},
+    };
+    for (uint32_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct client_port_config port = {0};
+        struct fault fault = {0};
+        assert_int_equal(client_port_parse(cases[i].text, "net", &port, &fault), 0);
+        assert_int_equal(port.spec.kind, cases[i].kind);
+        assert_string_equal(port.spec.device, cases[i].device);
+        assert_int_equal(port.ipv4, cases[i].ipv4);
+    }
+}
+
+static void wrong_port_of_a_client_is_rejected(void **state)
+{
+    (void)state;
+    char long_path[4096] = "memif:";
+    memset(long_path + strlen(long_path), 'x', 4000);
+    const char *const cases[] = {
+        "ring",
+        "memif",
+        "memif:",
+        "memif:a,",
+        "memif:a,mtu=1500",
+        "memif:a b",
+        ":",
+        ",",
+        long_path,
+        "af_xdp:eth1",
+        "udp,address=10.0.0.9",
+        "memif:a,address=",
+        "memif:a,address=0.0.0.0",
+        "memif:a,address=224.0.0.1",
+        "memif:a,address=10.0.0.9/24",
+        "memif:a,address=10.0.0.9:7000",
+        "memif:a,address=10.0.0.9,address=10.0.0.9",
+    };
+    for (uint32_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct client_port_config port = {0};
+        struct fault fault = {0};
+        if (client_port_parse(cases[i], "net", &port, &fault) == 0 || fault.code != FAULT_USAGE) {
+            fail_msg("`%s` was taken", cases[i]);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(valid_spec_is_parsed),
         cmocka_unit_test(invalid_spec_is_rejected),
+        cmocka_unit_test(port_of_a_client_is_read_as_typed),
+        cmocka_unit_test(wrong_port_of_a_client_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -74,12 +74,17 @@ static void collect_net(struct doctor_facts *facts)
     case NIC_PCI:
         result = card_check("", spec, &facts->device);
         break;
+    case NIC_MEMIF:
+    case NIC_VHOST:
+        result = nic_dpdk_driver_check(spec->kind == NIC_MEMIF ? "net_memif" : "net_vhost",
+                                       &facts->device);
+        break;
     case NIC_VDEV:
         result = nic_dpdk_driver_check(spec->device, &facts->device);
         break;
     }
     ASSERT(result == 0 || facts->device.code != 0);
-    if (facts->plan.self.ipv4 != 0) {
+    if (facts->plan.self.ipv4 != 0 && !nic_kind_is_link(spec->kind)) {
         result = interface_address_check(&facts->plan.spec, facts->plan.self.ipv4, &facts->address);
         ASSERT(result == 0 || facts->address.code != 0);
     }

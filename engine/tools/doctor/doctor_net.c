@@ -196,6 +196,10 @@ void doctor_judge_net(const struct doctor_facts *facts, struct doctor_rows *rows
     case NIC_AF_XDP:
         judge_interface(facts, rows);
         return;
+    case NIC_MEMIF:
+    case NIC_VHOST:
+        doctor_add_fault(rows, "driver of the port", "one of DPDK's", &facts->device, "found");
+        return;
     case NIC_TAP:
     case NIC_PCI:
     case NIC_VDEV:

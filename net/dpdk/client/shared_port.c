@@ -1,0 +1,335 @@
+/* shared_port.c: see shared_port.h.
+ *
+ * Mutexes are taken in this order: that of the table, that of the devices, that of a queue.
+ */
+#define _GNU_SOURCE /* sem_clockwait(), pthread_setname_np() */
+#include "net/dpdk/client/shared_port.h"
+
+#include "engine/base/clock.h"
+#include "net/dpdk/client/channel.h"
+#include "net/dpdk/nic_dpdk_watch.h"
+#include "net/kernel/link_socket.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define PORTS_MAX 4u       /* Open at the same time. EAL reserves addresses for all at its start. */
+#define POLL_NS   1000000u /* Between the thread's polls of a device without a descriptor. */
+
+#define CLOSE_WAIT_NS CLOCK_NS_PER_S
+#define XDP_RETRIES   20u
+
+struct shared_port {
+    struct client_port_config config;
+    char link_path[LINK_PATH_BYTES]; /* The application may change its working directory. */
+    uint32_t number;                 /* In the table. */
+    uint32_t channel_count;
+    uint32_t mtu;
+    pthread_t thread;
+    sem_t done; /* With the first open, and later with the close. */
+    sem_t stop;
+    int result; /* Of the first open, like `fault`. */
+    struct fault fault;
+    uint32_t queue_count;
+    struct shared_queue queues[];
+};
+
+static pthread_mutex_t table_mutex = PTHREAD_MUTEX_INITIALIZER;
+static struct shared_port *table[PORTS_MAX];
+static pthread_mutex_t devices_mutex = PTHREAD_MUTEX_INITIALIZER; /* To open or close one. */
+static _Atomic pid_t owner; /* The process that has used the table; 0: none. */
+
+/* Returns false if the time has passed. */
+static bool wait_for(sem_t *semaphore, uint64_t timeout_ns)
+{
+    uint64_t end_ns = clock_now_ns() + timeout_ns;
+    struct timespec end = {(time_t)(end_ns / CLOCK_NS_PER_S), (long)(end_ns % CLOCK_NS_PER_S)};
+    while (sem_clockwait(semaphore, CLOCK_MONOTONIC, &end) != 0) {
+        if (errno != EINTR) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- The port's thread ---- */
+
+/* DPDK finds a card only when EAL starts, so a card stays open until the process ends. */
+static bool is_card(const struct shared_port *port)
+{
+    return port->config.spec.kind == NIC_PCI;
+}
+
+static int device_open(struct shared_port *port, struct fault *fault)
+{
+    const struct client_port_config *client = &port->config;
+    struct nic_queue_config queues[PORT_QUEUES_MAX];
+    for (uint32_t i = 0; i < port->queue_count; i++) {
+        queues[i] = (struct nic_queue_config){.udp_port = port->queues[i].udp_port, .cpu = -1};
+    }
+    /* The channels keep the size of their frames, so a later open needs at least the same. */
+    uint32_t frame_bytes = port->queues[0].frame_bytes_max;
+    const struct nic_port_config config = {
+        .spec = &client->spec,
+        .self = {client->ipv4, queues[0].udp_port},
+        .queues = queues,
+        .queue_count = port->queue_count,
+        .frame_bytes_min = frame_bytes != 0 ? frame_bytes : client->frame_bytes_min,
+        .port_count = is_card(port) ? 1 : PORTS_MAX,
+        .eal_argc = client->eal_argc,
+        .eal_argv = client->eal_argv,
+        .peers = client->peers,
+        .peer_count = client->peer_count,
+        .connects = true,
+        .link_path = port->link_path,
+        .is_for_clients = true,
+    };
+    struct nic *nics[PORT_QUEUES_MAX];
+    (void)pthread_mutex_lock(&devices_mutex);
+    int result = nic_dpdk_port_open(nics, &config, fault);
+    (void)pthread_mutex_unlock(&devices_mutex);
+    for (uint32_t i = 0; i < port->queue_count && result == 0; i++) {
+        shared_queue_attach(&port->queues[i], nics[i]);
+    }
+    return result;
+}
+
+/* The kernel frees the queue of an AF_XDP socket some time after the socket's close. The driver
+ * reports a busy queue as EINVAL, like its other failures. */
+static int first_open(struct shared_port *port)
+{
+    int result = device_open(port, &port->fault);
+    bool may_be_busy = port->config.spec.kind == NIC_AF_XDP &&
+                       port->fault.code == FAULT_ENVIRONMENT && port->fault.remedy[0] == '\0';
+    for (uint32_t i = 0; may_be_busy && result == -EINVAL && i < XDP_RETRIES; i++) {
+        clock_sleep_ns(PORT_CHECK_NS);
+        result = device_open(port, &port->fault);
+    }
+    return result;
+}
+
+static void device_close(struct shared_port *port)
+{
+    (void)pthread_mutex_lock(&devices_mutex);
+    for (uint32_t i = 0; i < port->queue_count; i++) {
+        nic_close(shared_queue_detach(&port->queues[i]));
+    }
+    (void)pthread_mutex_unlock(&devices_mutex);
+}
+
+/* Returns false if the thread must end. Clients wait for the descriptor of a device themselves, so
+ * there the thread only has to answer ARP. */
+static bool wait_for_turn(struct shared_port *port)
+{
+    const struct nic *device = port->queues[0].device;
+    if (device == NULL) {
+        return !wait_for(&port->stop, PORT_CHECK_NS);
+    }
+    return !wait_for(&port->stop, nic_wait_fd(device) < 0 ? POLL_NS : PORT_ABSENT_NS);
+}
+
+static void take_turn(struct shared_port *port)
+{
+    const struct nic *device = port->queues[0].device;
+    if (device == NULL) {
+        struct fault ignored; /* The channels report that the link is down. */
+        (void)device_open(port, &ignored);
+    } else if (nic_dpdk_port_failure(device) != NIC_PORT_WORKS && !is_card(port)) {
+        device_close(port);
+    } else {
+        for (uint32_t i = 0; i < port->queue_count; i++) {
+            shared_queue_stand_in(&port->queues[i]);
+        }
+    }
+}
+
+/* EAL's threads inherit the blocked signals of this one. EAL itself catches SIGBUS while it touches
+ * a new huge page. */
+static void *port_run(void *context)
+{
+    struct shared_port *port = context;
+    sigset_t bus_error;
+    (void)sigemptyset(&bus_error);
+    (void)sigaddset(&bus_error, SIGBUS);
+    (void)pthread_sigmask(SIG_UNBLOCK, &bus_error, NULL);
+    (void)pthread_setname_np(pthread_self(), "thole-port");
+    port->result = first_open(port);
+    port->mtu = port->result == 0 ? nic_dpdk_port_facts(port->queues[0].device).mtu : 0;
+    (void)sem_post(&port->done);
+    while (port->result == 0 && wait_for_turn(port)) {
+        take_turn(port);
+    }
+    if (port->queues[0].device != NULL) {
+        device_close(port);
+    }
+    (void)sem_post(&port->done);
+    return NULL;
+}
+
+/* ---- The table of ports ---- */
+
+/* The driver at this end of vhost waits without a limit for a process that is stopped. */
+static void wait_for_thread(struct shared_port *port, uint64_t patience_ns)
+{
+    while (!wait_for(&port->done, patience_ns)) {
+        if (port->config.spec.kind == NIC_VHOST) {
+            link_socket_disconnect(link_socket_find_connection(port->link_path));
+        }
+    }
+}
+
+static void port_free(struct shared_port *port)
+{
+    (void)sem_post(&port->stop);
+    wait_for_thread(port, CLOSE_WAIT_NS);
+    int result = pthread_join(port->thread, NULL);
+    ASSERT(result == 0);
+    table[port->number] = NULL;
+    free(port);
+}
+
+static int port_create(uint32_t number,
+                       const struct client_port_config *config,
+                       const char link_path[LINK_PATH_BYTES],
+                       struct fault *fault)
+{
+    uint32_t count = config->queue_count == 0 ? 1 : config->queue_count;
+    struct shared_port *port = calloc(1, sizeof *port + count * sizeof port->queues[0]);
+    if (port == NULL) {
+        fault_set(fault, FAULT_ENVIRONMENT, "no memory for a port");
+        return -ENOMEM;
+    }
+    *port = (struct shared_port){.config = *config, .number = number, .queue_count = count};
+    memcpy(port->link_path, link_path, LINK_PATH_BYTES);
+    for (uint32_t i = 0; i < count; i++) {
+        shared_queue_init(&port->queues[i], config, i);
+    }
+    (void)sem_init(&port->done, 0, 0);
+    (void)sem_init(&port->stop, 0, 0);
+    int result = port_thread_start(&port->thread, port_run, port);
+    if (result != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT, "cannot start the thread of a port: %s",
+                  strerror(-result));
+        free(port);
+        return result;
+    }
+    wait_for_thread(port, PORT_LINK_WAIT_NS);
+    table[number] = port;
+    result = port->result;
+    if (result != 0) {
+        *fault = port->fault;
+        port_free(port);
+    }
+    return result;
+}
+
+static bool
+has_device(const struct shared_port *port, const struct nic_spec *spec, const char *path)
+{
+    return nic_kind_is_link(spec->kind) ? strcmp(port->link_path, path) == 0
+                                        : strcmp(port->config.spec.device, spec->device) == 0;
+}
+
+static bool has_options(const struct shared_port *port, const struct client_port_config *config)
+{
+    const struct nic_spec *a = &port->config.spec;
+    const struct nic_spec *b = &config->spec;
+    return port->config.ipv4 == config->ipv4 && a->kind == b->kind && a->queue == b->queue &&
+           a->mtu == b->mtu && a->vlan == b->vlan && a->gateway_ipv4 == b->gateway_ipv4 &&
+           a->prefix_bits == b->prefix_bits && strcmp(a->arguments, b->arguments) == 0;
+}
+
+/* Find the port in the table, or add it. Returns its number, or -errno with `fault` set. */
+static int port_find(const struct client_port_config *config, struct fault *fault)
+{
+    const struct nic_spec *spec = &config->spec;
+    char path[LINK_PATH_BYTES] = "";
+    int result = nic_kind_is_link(spec->kind) ? link_socket_path(spec, path, fault) : 0;
+    if (result != 0) {
+        return result;
+    }
+    uint32_t unused = PORTS_MAX;
+    for (uint32_t number = 0; number < PORTS_MAX; number++) {
+        if (table[number] == NULL) {
+            unused = number;
+        } else if (has_device(table[number], spec, path) && has_options(table[number], config)) {
+            return (int)number;
+        } else if (has_device(table[number], spec, path)) {
+            fault_set(fault, FAULT_USAGE,
+                      "this process has opened %s as another kind of port, or with another address "
+                      "or other options. Its clients share the port: give all the same",
+                      spec->device);
+            return -EBUSY;
+        }
+    }
+    if (unused == PORTS_MAX) {
+        fault_set(fault, FAULT_USAGE,
+                  "a process has at most %u DPDK ports. Close the clients of another one first",
+                  PORTS_MAX);
+        return -EMFILE;
+    }
+    result = port_create(unused, config, path, fault);
+    return result != 0 ? result : (int)unused;
+}
+
+static void port_free_if_unused(struct shared_port *port)
+{
+    if (port->channel_count == 0 && !is_card(port)) {
+        port_free(port);
+    }
+}
+
+/* ---- Channels ---- */
+
+bool shared_port_is_inherited(void)
+{
+    return owner != 0 && owner != getpid();
+}
+
+static void close_channel(struct nic *nic)
+{
+    if (shared_port_is_inherited()) {
+        return;
+    }
+    struct shared_port *port = channel_context(nic);
+    (void)pthread_mutex_lock(&table_mutex);
+    channel_free(nic);
+    port->channel_count--;
+    port_free_if_unused(port);
+    (void)pthread_mutex_unlock(&table_mutex);
+}
+
+int shared_port_open(struct nic **nic, const struct client_port_config *config, struct fault *fault)
+{
+    if (shared_port_is_inherited()) {
+        fault_set(fault, FAULT_USAGE,
+                  "this process is a fork of one that has used DPDK, which cannot start again. "
+                  "Fork before the first client opens, or start a new program");
+        return -ENOTSUP;
+    }
+    owner = getpid();
+    (void)pthread_mutex_lock(&table_mutex);
+    int result = port_find(config, fault);
+    if (result >= 0) {
+        struct shared_port *port = table[result];
+        ASSERT(config->queue < port->queue_count);
+        const struct channel_config channel = {.queue = &port->queues[config->queue],
+                                               .owns_queue = config->owns_queue,
+                                               .close = close_channel,
+                                               .context = port};
+        result = channel_open(nic, &channel, fault);
+        port->channel_count += result == 0;
+        port_free_if_unused(port);
+    }
+    (void)pthread_mutex_unlock(&table_mutex);
+    return result;
+}
+
+struct shared_port_facts shared_port_facts(const struct nic *nic)
+{
+    ASSERT(nic->ops->close == close_channel);
+    const struct shared_port *port = channel_context(nic);
+    return (struct shared_port_facts){port->config.spec, port->mtu};
+}

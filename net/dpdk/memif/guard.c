@@ -1,0 +1,106 @@
+/* guard.c: see guard.h. */
+#define _GNU_SOURCE /* DPDK's headers need it; pthread_cond_clockwait() */
+#include "net/dpdk/memif/guard.h"
+
+#include "engine/base/clock.h"
+
+#include <errno.h>
+#include <rte_alarm.h>
+#include <rte_ethdev.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#define EVENTS_US         20u       /* The interrupt thread handles events for so long, ... */
+#define CONNECTED_WAIT_NS 50000000u /* ... and then waits so long if all links are up, ... */
+#define HANDSHAKE_WAIT_NS 2000000u  /* ... or so long: a handshake takes about ten turns. */
+
+/* A process has one interrupt thread, so this is global. */
+static struct {
+    pthread_mutex_t mutex;
+    pthread_cond_t changed;
+    bool has_device[RTE_MAX_ETHPORTS];
+    uint32_t device_count;
+    bool is_active; /* The interrupt thread is in the callback, or holds the mutex. */
+} guard = {.mutex = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
+
+static _Thread_local bool is_interrupt_thread;
+
+/* If a peer has left before the listening driver greets it, the driver closes the connection but
+ * leaves it registered, and EAL panics. So the greeting is lost here without an error, and the
+ * driver's next read finds the end of the connection. In the program this function takes the place
+ * of the C library's. libthole-dpdk does not export it, because a client does not listen. */
+ssize_t sendmsg(int fd, const struct msghdr *message, int flags)
+{
+    ssize_t bytes = syscall(SYS_sendmsg, fd, message, flags);
+    bool is_lost = bytes < 0 && errno == EPIPE && is_interrupt_thread && message->msg_iovlen == 1;
+    return is_lost ? (ssize_t)message->msg_iov[0].iov_len : bytes;
+}
+
+static bool all_are_connected(void)
+{
+    for (uint16_t id = 0; id < RTE_MAX_ETHPORTS; id++) {
+        struct rte_eth_link link;
+        if (guard.has_device[id] &&
+            (rte_eth_link_get_nowait(id, &link) != 0 || link.link_status != RTE_ETH_LINK_UP)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Only the interrupt thread writes is_active, so it may read that without the mutex. */
+static void on_alarm(void *unused)
+{
+    if (!guard.is_active) {
+        (void)pthread_mutex_lock(&guard.mutex);
+        guard.is_active = true;
+        is_interrupt_thread = true;
+        (void)pthread_cond_broadcast(&guard.changed);
+    }
+    uint64_t end_ns =
+        clock_now_ns() + (all_are_connected() ? CONNECTED_WAIT_NS : HANDSHAKE_WAIT_NS);
+    struct timespec end = {(time_t)(end_ns / CLOCK_NS_PER_S), (long)(end_ns % CLOCK_NS_PER_S)};
+    (void)pthread_cond_clockwait(&guard.changed, &guard.mutex, CLOCK_MONOTONIC, &end);
+    if (guard.device_count > 0) {
+        int result = rte_eal_alarm_set(EVENTS_US, on_alarm, unused);
+        ASSERT(result == 0);
+        return;
+    }
+    guard.is_active = false;
+    (void)pthread_cond_broadcast(&guard.changed);
+    (void)pthread_mutex_unlock(&guard.mutex);
+}
+
+static void wait_for_interrupt_thread(void)
+{
+    (void)pthread_cond_broadcast(&guard.changed);
+    while (guard.is_active != (guard.device_count > 0)) {
+        (void)pthread_cond_wait(&guard.changed, &guard.mutex);
+    }
+}
+
+pthread_mutex_t *memif_guard_add(uint16_t device_id)
+{
+    (void)pthread_mutex_lock(&guard.mutex);
+    ASSERT(!guard.has_device[device_id]);
+    guard.has_device[device_id] = true;
+    if (guard.device_count++ == 0) {
+        int result = rte_eal_alarm_set(1, on_alarm, NULL);
+        ASSERT(result == 0);
+    }
+    wait_for_interrupt_thread();
+    (void)pthread_mutex_unlock(&guard.mutex);
+    return &guard.mutex;
+}
+
+void memif_guard_remove(uint16_t device_id)
+{
+    ASSERT(guard.has_device[device_id]);
+    guard.has_device[device_id] = false;
+    guard.device_count--;
+    wait_for_interrupt_thread();
+    if (guard.device_count == 0) {
+        (void)rte_eal_alarm_cancel(on_alarm, NULL); /* It waits until the callback has returned. */
+    }
+}
