@@ -85,14 +85,15 @@ int main(int argc, char **argv)
         return 2;
     }
     struct tally tally = {.session = argv[2]};
-    struct thole_options options = {
+    struct thole_settings settings = {
+        .size = sizeof settings,
         .config_path = argv[1],
         .session = tally.session,
         .on_completion = count_outcome,
         .context = &tally,
     };
     struct thole_error error;
-    struct thole *client = thole_open(&options, &error);
+    struct thole *client = thole_client_open(&settings, &error);
     if (client == NULL) {
         fprintf(stderr, "example: %s\n", error.text);
         return 3;

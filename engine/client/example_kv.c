@@ -198,9 +198,10 @@ int main(int argc, char **argv)
     if (argc < 3 || argc > 4) {
         errx(2, "usage: kv CLUSTER.INI STATE [SESSION] < COMMANDS");
     }
-    struct thole_options options = {.config_path = argv[1], .session = argv[3]};
+    struct thole_settings settings = {
+        .size = sizeof settings, .config_path = argv[1], .session = argv[3]};
     struct thole_error error;
-    struct thole *log = thole_open(&options, &error);
+    struct thole *log = thole_client_open(&settings, &error);
     if (log == NULL) {
         errx(1, "%s", error.text);
     }

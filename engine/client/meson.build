@@ -37,7 +37,8 @@ client_core = declare_dependency(
 thole_soversion = '0'
 thole_sources = files(
   'thole.c', 'thole_append.c', 'thole_fetch.c', 'thole_hosts.c', 'thole_keys.c', 'thole_lock.c',
-  'thole_open.c', 'thole_position.c', 'thole_read.c', 'thole_session.c', 'thole_status.c',
+  'thole_net.c', 'thole_open.c', 'thole_position.c', 'thole_read.c', 'thole_session.c',
+  'thole_settings.c', 'thole_status.c',
   'thole_wait.c',
 )
 thole_objects = static_library(
@@ -53,6 +54,15 @@ libthole = shared_library(
   version: thole_soversion + '.' + meson.project_version().split('.')[1] + '.0',
   soversion: thole_soversion, install: true,
 )
+# It is defined here to be built beside libthole, which looks for it there.
+if not client_only
+  libthole_dpdk = shared_library(
+    'thole-dpdk', libthole_dpdk_source, dependencies: net,
+    c_args: '-DTHOLE_VERSION="@0@"'.format(meson.project_version()),
+    link_args: commit_path_link_args + ['-Wl,--version-script=' + libthole_dpdk_symbols],
+    link_depends: libthole_dpdk_symbols, soversion: thole_soversion, install: true,
+  )
+endif
 libthole_static = custom_target(
   'libthole_static',
   command: [

@@ -1,8 +1,8 @@
 /* thole.h: the client library of thole: append to a replicated log, and read it.
  *
- *     struct thole_options options = {.config_path = "cluster.ini", .session = "billing"};
+ *     struct thole_settings settings = {.size = sizeof settings, .config_path = "cluster.ini"};
  *     struct thole_error error;
- *     struct thole *client = thole_open(&options, &error);
+ *     struct thole *client = thole_client_open(&settings, &error);
  *     thole_append(client, "paid", 4, 1);           copies the record; thole_poll() sends it
  *     thole_flush(client);                          waits until every append has an outcome
  *     struct thole_completion done;
@@ -25,8 +25,8 @@
  * thole_reopen() looks up no names in a callback.
  *
  * Only one thread at a time may use a client. The library starts no threads, does not change how
- * signals are handled, has no state besides its clients, and allocates all memory in thole_open(),
- * or when it gets a key.
+ * signals are handled, has no state besides its clients, and allocates all memory when a client
+ * opens or gets a key. Only a DPDK port has threads, and state that its clients share.
  * A child of fork() must not use its parent's client. A failed assertion is a bug of the library
  * and aborts the process. Functions return 0 or more, or a negative errno; thole_error_text() then
  * explains the error.
@@ -127,7 +127,11 @@ typedef void (*thole_on_completion)(void *context, const struct thole_completion
 
 /* ---- Opening ---- */
 
-struct thole_options {
+/* Set `size`, and leave 0 in every member that you do not need. Later versions add members at the
+ * end. A program works with a library of any version that knows the members which it sets. */
+struct thole_settings {
+    size_t size; /* sizeof(struct thole_settings) */
+
     /* Either the path of the cluster's configuration file, of which only the id and the addresses
      * are used, or the id in `cluster` and the addresses, such as "10.0.0.1:7001,10.0.0.2:7001".
      * These are the nodes 1, 2 and so on, unless they are written as NODE=ADDRESS. Host names are
@@ -151,10 +155,37 @@ struct thole_options {
      * both together. 0: 8192. */
     uint32_t records_max;
 
+    /* The Raft group, in a cluster with several. Each group is a log with its own order, offsets,
+     * sessions and locks. `cluster` and `addresses` are the same for every group. */
+    uint32_t group;
+
     /* Called by thole_poll() for each outcome. NULL: thole_next() returns them. The callback may
      * append, but must neither wait nor close the client. */
     thole_on_completion on_completion;
     void *context;
+
+    /* The text of a key file, such as one line of `thole key new`; the caller should wipe it
+     * afterwards. NULL: the first key of the file that the variable THOLE_KEYS names, else of the
+     * one that the configuration names. The client reads that file again when the nodes refuse it.
+     * Keys take memory beside memory_bytes.
+     *
+     * If for a second the nodes only refuse a key that is missing, unknown or of too low a role,
+     * appends end with THOLE_DENIED. Reads, thole_connect(), thole_lock() and the calls for
+     * positions then fail with -EACCES, and thole_error_text() names the cause. */
+    const char *key;
+
+    /* The network port. NULL or "": the one that the variable THOLE_NET names, else "udp".
+     *
+     *     udp                           a kernel socket
+     *     memif:PATH, vhost:PATH        shared memory with the process that listens at PATH
+     *     af_xdp:IF,address=A.B.C.D     an interface; likewise af_packet:IF
+     *     pci:BDF,address=A.B.C.D       a card
+     *
+     * All but udp are DPDK ports. They need the library libthole-dpdk, and memory beside
+     * memory_bytes. The address is the client's own, and no kernel may have it. The clients of a
+     * process share such a port, from any threads. Opening the first one takes a fraction of a
+     * second. A child of fork() cannot open a DPDK port if its parent has done so. */
+    const char *net;
 };
 
 struct thole_error {
@@ -162,37 +193,18 @@ struct thole_error {
     char text[THOLE_ERROR_BYTES]; /* What failed, why, and what to do. */
 };
 
-/* Open a client. It sends nothing yet; the first thole_poll() looks for the leader. The caller may
- * free `options` and what it points to afterwards. Returns NULL, and fills `error` if that is not
- * NULL, if the options are wrong or the machine has not enough memory or sockets. */
-struct thole *thole_open(const struct thole_options *options, struct thole_error *error);
-
-/* The same for one Raft group of a cluster with several; thole_open() opens group 0. Each group is
- * a log with its own order, offsets, sessions and locks. options.cluster and options.addresses are
- * those in the nodes' configuration, for every group. */
-struct thole *
-thole_open_group(const struct thole_options *options, uint32_t group, struct thole_error *error);
+/* Open a client. It sends no request yet; the first thole_poll() looks for the leader. The caller
+ * may free `settings` and what it points to afterwards.
+ *
+ * Returns NULL, and fills `error` if that is not NULL, if the settings are wrong, the machine has
+ * not enough memory, or the port cannot be opened. E2BIG: a member is set that only a later library
+ * knows. ENOTSUP: libsodium or libthole-dpdk is missing. */
+struct thole *thole_client_open(const struct thole_settings *settings, struct thole_error *error);
 
 /* The group of a key among `group_count` groups; 0 counts as 1. Every version and the command
  * `thole append --group-by` give the same result. If `group_count` rises, some keys move to the new
  * groups, and the order of a key's records across that move is not kept. */
 uint32_t thole_group_of_key(const void *key, size_t key_bytes, uint32_t group_count);
-
-/* A client uses the first key of the file that the variable THOLE_KEYS names, else of the one that
- * its configuration names. It reads that file again when the nodes refuse it. Keys take memory
- * beside options.memory_bytes.
- *
- * If for a second the nodes only refuse a key that is missing, unknown or of too low a role,
- * appends end with THOLE_DENIED. Reads, thole_connect(), thole_lock() and the calls for positions
- * then fail with -EACCES, and thole_error_text() names the cause.
- *
- * This function opens a group with `key` instead of any file. `key` is the text of a key file, such
- * as one line of `thole key new`; the caller should wipe it afterwards. NULL: use the file. Without
- * libsodium a key is refused with ENOTSUP. */
-struct thole *thole_open_with_key(const struct thole_options *options,
-                                  uint32_t group,
-                                  const char *key,
-                                  struct thole_error *error);
 
 /* Replace the key of an open client, or give it its first one. Its requests continue. Returns 0;
  * -EINVAL, -ENOTSUP or -ENOMEM, and nothing has changed; or -EBUSY in a callback. */
@@ -229,7 +241,7 @@ struct thole_data {
  * is refused if its first record would get another one, as in thole_append_at().
  *
  * Returns like thole_append(), and queues nothing if it fails. -EMSGSIZE also means that the batch
- * exceeds THOLE_BATCH_RECORDS_MAX, THOLE_BATCH_BYTES_MAX or the client's own options.
+ * exceeds THOLE_BATCH_RECORDS_MAX, THOLE_BATCH_BYTES_MAX or the client's own settings.
  */
 int thole_append_batch(struct thole *client,
                        const struct thole_data *records,
@@ -255,7 +267,11 @@ int thole_flush(struct thole *client);
 uint32_t thole_pending(const struct thole *client); /* The number of appends without an outcome. */
 
 /* For an event loop. Call thole_poll(client, 0) when the descriptor is readable, when
- * thole_timeout_ms() has passed (-1: never), and after appends and thole_read_begin(). */
+ * thole_timeout_ms() has passed (-1: never), and after appends and thole_read_begin().
+ *
+ * That holds on every port. A card, memif and vhost raise no interrupt, so there the descriptor
+ * signals a frame up to 2 ms late. While a reply is due, thole_timeout_ms() therefore returns 0 for
+ * a millisecond after the client's last frame, and the calls that wait poll for as long. */
 int thole_fd(const struct thole *client);
 int thole_timeout_ms(const struct thole *client);
 
@@ -315,7 +331,7 @@ int thole_reopen(struct thole *client);
 #define THOLE_LEASE_MAX_NS     86400000000000ull /* 24 hours */
 
 /* Wait up to `timeout_ms` of real time (-1: without limit) for the lock `name`. The client must
- * have no options.session, and has one lock at a time.
+ * have no settings.session, and has one lock at a time.
  *
  * From the first call on, the client appends only while it holds a lock: otherwise thole_append()
  * returns -ENOLCK. The cluster refuses its records with THOLE_FENCED once the lock has another
@@ -329,7 +345,7 @@ int thole_reopen(struct thole *client);
  *     0              the client holds the lock
  *     -EAGAIN        the time has passed, and the client has seen that another holder is alive
  *     -EINPROGRESS   the time has passed before that was known, which can take over a lease
- *     -ETIMEDOUT     the cluster did not answer within options.timeout_ns, or is too slow
+ *     -ETIMEDOUT     the cluster did not answer within settings.timeout_ns, or is too slow
  *     -ENOSPC        the log is full, or the cluster remembers no further session name
  *     -ENOLCK        the client held the lock already, and has just lost it
  *     -EBUSY         the client uses another lock, or some appends have no outcome
@@ -443,7 +459,7 @@ int thole_read_period(struct thole *client,
  *
  * Returns 0 when the position is committed; -ERANGE if the log ends below `offset`; -ENOSPC if the
  * log is full or the cluster stores no further name; -ENOTSUP if it needs `thole upgrade`;
- * -ETIMEDOUT after options.timeout_ns; -EINVAL; -EBUSY in a callback; -EINTR.
+ * -ETIMEDOUT after settings.timeout_ns; -EINVAL; -EBUSY in a callback; -EINTR.
  */
 int thole_set_position(struct thole *client, const char *name, uint64_t offset);
 
@@ -551,6 +567,29 @@ const char *thole_version(void);
 const char *thole_outcome_name(enum thole_outcome outcome);
 const char *thole_reason_name(enum thole_reason reason);
 const char *thole_role_name(enum thole_role role);
+
+/* ---- Earlier ways to open ---- */
+
+/* These call thole_client_open() with the settings of the same names. */
+struct thole_options {
+    const char *config_path;
+    const char *addresses;
+    uint64_t cluster;
+    const char *session;
+    uint64_t memory_bytes;
+    uint64_t timeout_ns;
+    uint32_t records_max;
+    thole_on_completion on_completion;
+    void *context;
+};
+
+struct thole *thole_open(const struct thole_options *options, struct thole_error *error);
+struct thole *
+thole_open_group(const struct thole_options *options, uint32_t group, struct thole_error *error);
+struct thole *thole_open_with_key(const struct thole_options *options,
+                                  uint32_t group,
+                                  const char *key,
+                                  struct thole_error *error);
 
 #ifdef __cplusplus
 }

@@ -11,6 +11,7 @@
 #include "engine/client/thole.h"
 #include "engine/client/writer/writer.h"
 #include "engine/config/config.h"
+#include "net/client_port.h"
 
 #include <poll.h>
 
@@ -24,7 +25,7 @@ struct thole_port {
 };
 
 struct thole_setup {
-    /* NULL: the library opens a socket. Otherwise the options that name a cluster are not used. If
+    /* NULL: the library opens a port. Otherwise the options that name a cluster are not used. If
      * the port has no descriptor, the functions that wait poll it without sleeping. */
     const struct thole_port *port;
     /* For all random choices, including the client's id, so each client of a cluster needs another
@@ -32,10 +33,12 @@ struct thole_setup {
     uint64_t seed;
     /* Optional: the configuration of one group, in place of the file that the options name. */
     const struct config *config;
-    const char *key; /* As in thole_open_with_key(). A port of the caller has its keys already. */
+    const char *key; /* As in thole_settings. A port of the caller has its keys already. */
     uint32_t group;  /* Of the cluster that the options name. */
-    bool stops_at_refused; /* Stop the session when a condition does not hold. */
-    bool only_reads;       /* The writer gets the least memory that is possible. */
+    const char *net; /* As in thole_settings. */
+    client_port_opener open_dpdk; /* For a program that links DPDK. NULL: load libthole-dpdk. */
+    bool stops_at_refused;        /* Stop the session when a condition does not hold. */
+    bool only_reads;              /* The writer gets the least memory that is possible. */
 };
 
 /* Like thole_open(). Returns 0, or -errno with the fault set. */

@@ -1,4 +1,4 @@
-/* thole_open.c: opens a client of the public library: its options, memory and socket. */
+/* thole_open.c: opens a client of the public library: its options, memory and port. */
 #define _DEFAULT_SOURCE /* getrandom() */
 #include "engine/client/thole_internal.h"
 
@@ -275,23 +275,16 @@ static int plan_make(struct plan *plan, const struct thole_options *options, str
 
 /* ---- Opening ---- */
 
-static int open_socket(struct thole *client, struct mem *mem, const char *key, struct fault *fault)
+static int open_port(struct thole *client,
+                     struct mem *mem,
+                     const struct thole_setup *setup,
+                     struct fault *fault)
 {
-    struct nic_address peers[NODES_MAX];
-    for (uint32_t i = 0; i < client->config.node_count; i++) {
-        peers[i] = client->config.nodes[i].address;
-    }
-    struct nic_socket_config config = {
-        .peers = peers,
-        .peer_count = client->config.node_count,
-        .frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN,
-        .run_buffers = NIC_RUN_BUFFERS_LIBRARY,
-    };
-    int result = nic_socket_open(&client->nic, mem, &config, fault);
+    int result = thole_net_open(client, mem, setup, fault);
     if (result != 0) {
         return result;
     }
-    result = thole_keys_open(client, key, fault);
+    result = thole_keys_open(client, setup->key, fault);
     if (result != 0) {
         nic_close(client->nic);
     }
@@ -338,7 +331,7 @@ static int open_plan(struct thole **out,
     client->process = getpid();
     client->owns_nic = plan->setup->port == NULL;
     if (client->owns_nic) {
-        result = open_socket(client, &mem, plan->setup->key, fault);
+        result = open_port(client, &mem, plan->setup, fault);
     } else {
         client->nic = plan->setup->port->nic;
     }
@@ -361,35 +354,6 @@ int thole_open_with(const struct thole_options *options,
     struct plan plan = {.setup = setup};
     int result = plan_make(&plan, options, fault);
     return result != 0 ? result : open_plan(client, &plan, options, fault);
-}
-
-struct thole *thole_open(const struct thole_options *options, struct thole_error *error)
-{
-    return thole_open_group(options, 0, error);
-}
-
-struct thole *
-thole_open_group(const struct thole_options *options, uint32_t group, struct thole_error *error)
-{
-    return thole_open_with_key(options, group, NULL, error);
-}
-
-struct thole *thole_open_with_key(const struct thole_options *options,
-                                  uint32_t group,
-                                  const char *key,
-                                  struct thole_error *error)
-{
-    struct thole_setup setup = {.key = key, .group = group};
-    struct fault fault = {0};
-    struct thole *client = NULL;
-    int result = options == NULL ? refuse(&fault, -EINVAL, "`options` is NULL")
-                                 : thole_open_with(options, &setup, &client, &fault);
-    if (error != NULL) {
-        _Static_assert(THOLE_ERROR_BYTES >= FAULT_TEXT_BYTES, "the text of a fault fits");
-        error->code = -result;
-        (void)snprintf(error->text, sizeof error->text, "%s", fault.text);
-    }
-    return client;
 }
 
 uint32_t thole_group_of_key(const void *key, size_t key_bytes, uint32_t group_count)

@@ -16,6 +16,11 @@
 
 #define NS_PER_S 1000000000u
 
+/* A client polls a port that signals late for so long after its last work, ... */
+#define DEVICE_POLL_NS 1000000u
+/* ... in turns. After each it yields its CPU, and looks for signals and other descriptors. */
+#define DEVICE_TURN_NS 20000u
+
 /* What ends one wait. */
 struct wait {
     struct pollfd wanted[1 + THOLE_WAIT_OTHERS_MAX];
@@ -35,7 +40,7 @@ static int wait_ms(uint64_t now_ns, uint64_t until_ns)
     return left_ms > INT_MAX ? INT_MAX : (int)left_ms;
 }
 
-/* This function and the next three return like ppoll(2). */
+/* This function and the others that take a `wait` return like ppoll(2). */
 static int sleep_until_ready(struct wait *wait, uint64_t now_ns)
 {
     uint64_t left_ns = wait->until_ns > now_ns ? wait->until_ns - now_ns : 0;
@@ -65,13 +70,18 @@ static int poll_until_ready(struct wait *wait, uint64_t end_ns, enum busy_poll_r
 
 /* A handler that ran between two system calls would not end the wait. So signals are blocked
  * there, and only ppoll() delivers them. */
-static int poll_then_sleep(struct wait *wait, uint64_t now_ns, enum busy_poll_result *result)
+static void block_signals(sigset_t *before)
 {
     sigset_t all;
-    sigset_t before;
     (void)sigfillset(&all);
     (void)sigdelset(&all, SIGSYS); /* A sandbox may emulate system calls in its handler. */
-    (void)pthread_sigmask(SIG_BLOCK, &all, &before);
+    (void)pthread_sigmask(SIG_BLOCK, &all, before);
+}
+
+static int poll_then_sleep(struct wait *wait, uint64_t now_ns, enum busy_poll_result *result)
+{
+    sigset_t before;
+    block_signals(&before);
     wait->blocked = &before;
     int ready = poll_until_ready(wait, now_ns + BUSY_POLL_NS, result);
     if (ready == 0) {
@@ -90,6 +100,44 @@ static int wait_for_reply(struct busy_poll *busy, struct wait *wait, uint64_t no
         polls ? poll_then_sleep(wait, now_ns, &done.result) : sleep_until_ready(wait, now_ns);
     done.end_ns = clock_now_ns();
     busy_poll_add(busy, done);
+    return ready;
+}
+
+/* Poll the port for one turn, but not beyond `end_ns`. Returns whether it has a frame. */
+static bool poll_device(struct nic *nic, uint64_t now_ns, uint64_t end_ns)
+{
+    end_ns = now_ns + DEVICE_TURN_NS < end_ns ? now_ns + DEVICE_TURN_NS : end_ns;
+    while (!nic_has_frame(nic)) {
+        if (clock_now_ns() >= end_ns) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Blocking signals would add a quarter to a commit over memif. So the first turn makes no system
+ * call, and a signal within it ends the wait no more than one within a step does. */
+static int wait_for_device(struct thole *client, struct wait *wait, uint64_t now_ns)
+{
+    uint64_t end_ns = client->worked_ns + DEVICE_POLL_NS;
+    end_ns = wait->until_ns < end_ns ? wait->until_ns : end_ns;
+    if (poll_device(client->nic, now_ns, end_ns)) {
+        return 1;
+    }
+    sigset_t before;
+    block_signals(&before);
+    wait->blocked = &before;
+    int ready = 0;
+    while (ready == 0 && (now_ns = clock_now_ns()) < end_ns) {
+        (void)sched_yield();
+        ready = ppoll(wait->wanted, wait->count, &(struct timespec){0}, wait->blocked);
+        ready = ready != 0 ? ready : poll_device(client->nic, now_ns, end_ns);
+    }
+    if (ready == 0) {
+        ready = sleep_until_ready(wait, now_ns);
+    }
+    wait->blocked = NULL;
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     return ready;
 }
 
@@ -114,8 +162,9 @@ int thole_wait(struct thole *client, const struct pollfd *others, uint32_t count
     for (uint32_t i = 0; i < count; i++) {
         wait.wanted[1 + i] = others[i];
     }
-    int ready = expects_reply(client) ? wait_for_reply(&client->busy_poll, &wait, now_ns)
-                                      : sleep_until_ready(&wait, now_ns);
+    int ready = nic_signals_late(client->nic) ? wait_for_device(client, &wait, now_ns)
+                : expects_reply(client)       ? wait_for_reply(&client->busy_poll, &wait, now_ns)
+                                              : sleep_until_ready(&wait, now_ns);
     return ready < 0 ? thole_fail(client, -EINTR, "a signal ended the wait") : 0;
 }
 
@@ -198,14 +247,25 @@ int thole_fd(const struct thole *client)
     return nic_wait_fd(client->nic);
 }
 
+/* An event loop polls a port that signals late for as long as wait_for_device() would. */
+static int loop_timeout_ms(const struct thole *client, bool is_reply_due, uint64_t due_ns)
+{
+    uint64_t now_ns = clock_now_ns();
+    bool polls = is_reply_due && nic_signals_late(client->nic) &&
+                 now_ns < client->worked_ns + DEVICE_POLL_NS;
+    return polls ? 0 : wait_ms(now_ns, due_ns);
+}
+
 int thole_timeout_ms(const struct thole *client)
 {
-    return wait_ms(clock_now_ns(), thole_deadline_ns(client));
+    return loop_timeout_ms(client,
+                           writer_pending(client->writer) > 0 || thole_reader_is_active(client),
+                           thole_deadline_ns(client));
 }
 
 int thole_fetch_timeout_ms(const struct thole *client)
 {
     uint64_t due_ns = thole_deadline_ns(client);
     uint64_t fetch_ns = client->reader.paused_due_ns;
-    return wait_ms(clock_now_ns(), fetch_ns < due_ns ? fetch_ns : due_ns);
+    return loop_timeout_ms(client, true, fetch_ns < due_ns ? fetch_ns : due_ns);
 }

@@ -18,6 +18,7 @@ from harness.help_texts import commands, flags
 
 VERSION = "0.4.0"
 SONAME = "libthole.so.0"
+DPDK_SONAME = "libthole-dpdk.so.0"
 SHELLS = {"bash": "share/bash-completion/completions/thole",
           "zsh": "share/zsh/site-functions/_thole",
           "fish": "share/fish/vendor_completions.d/thole.fish"}
@@ -228,6 +229,7 @@ class Installed(Installation):
         self.assertEqual(self.object_of(thole("version", "--json"))["version"], VERSION)
         library = installed(SONAME)[0]
         self.assertEqual(os.readlink(library), f"libthole.so.{VERSION}")
+        self.assertEqual(installed(DPDK_SONAME), [library.replace(SONAME, DPDK_SONAME)])
         self.assertIn(f"soname: [{SONAME}]", printed("readelf", "-d", library, LC_ALL="C"))
         self.assertEqual(printed(sys.executable, "-c", "import thole; print(thole.version())",
                                  PYTHONPATH=installed("py.typed")[0].removesuffix("thole/py.typed"),
@@ -296,6 +298,11 @@ class Library(CommandCase):
                              {"libisal", "libc", "linux-vdso", "ld-linux-x86-64"})
         wanted = self.run_tool("nm", "-u", "--format=posix", self.STATIC)
         self.assertNotRegex(wanted, r"\b(rte|io_uring)_")
+
+    def test_the_library_for_dpdk_ports_shows_only_its_entry(self):
+        shown = self.run_tool("nm", "-D", "--defined-only", "--format=just-symbols",
+                              os.path.join(self.FOLDER, DPDK_SONAME))
+        self.assertEqual(shown.split(), ["thole_dpdk_library"])
 
     def test_it_makes_no_threads_touches_no_signals_and_has_no_state(self):
         wanted = set(self.run_tool("nm", "-u", "--format=posix", self.STATIC).split())

@@ -59,6 +59,19 @@ with thole.Client("/etc/thole/cluster.ini", session="python") as log:
     print(sum(record.data == b"from Python" for record in log.read(linearizable=True)))
 """
 
+LINK = r"""
+set -e
+cd "$(mktemp -d)"
+printf '[cluster]\nid = 1\n[node 1]\naddress = 127.0.0.1:7001\ndata = n1\n' >cluster.ini
+printf '[storage]\ndurability = memory\nsize = 32MiB\nsegment = 1MiB\n' >>cluster.ini
+thole start --node 1 --net memif:link >said 2>&1 &
+trap 'kill $!' EXIT
+until grep -qs serving said; do kill -0 $!; sleep 0.1; done
+THOLE_NET=memif:link /usr/bin/python3 -c '
+import thole
+print("offset", thole.Client("cluster.ini").append(b"bypass"))'
+"""
+
 # mypy --strict reports the last line only if it finds the types of the package.
 TYPED_PYTHON = """
 import asyncio
@@ -154,9 +167,10 @@ class Packages(unittest.TestCase):
     def test_program_is_optimized_at_link_time(self):
         self.assertTrue(is_optimized_at_link_time(os.path.join(self.root, "usr/bin/thole")))
 
-    def test_there_are_four_of_which_lintian_says_nothing(self):
+    def test_there_are_five_of_which_lintian_says_nothing(self):
         names = [os.path.basename(path).split("_")[0] for path in self.packages]
-        self.assertEqual(names, ["libthole-dev", "libthole0", "python3-thole", "thole"])
+        self.assertEqual(names, ["libthole-dev", "libthole-dpdk0", "libthole0",
+                                 "python3-thole", "thole"])
         self.assertEqual(run("lintian", "--allow-root", "--fail-on", "error,warning",
                              *self.packages), "")
 
@@ -189,6 +203,12 @@ class Packages(unittest.TestCase):
         self.assertIn("\n".join(map(str, [*range(10), *range(1001, 1011)])), said)
         self.assertIn("100 committed now, 0 not; 100 found in the log", said)
         self.assertEqual(said.splitlines()[-1], "1")
+
+    def test_only_the_package_for_dpdk_ports_gives_the_library_dpdk(self):
+        for name, needs_dpdk in ("libthole0", False), ("libthole-dpdk0", True):
+            [path] = glob.glob(os.path.join(self.folder, "packages", f"{name}_*.deb"))
+            self.assertEqual("librte-" in run("dpkg-deb", "--field", path, "Depends"), needs_dpdk)
+        self.assertIn("offset 0", self.enter(LINK))
 
     def test_the_python_package_has_asyncio_and_types(self) -> None:
         said = self.boot(CLUSTER + f"runuser -u user -- /usr/bin/python3 -c '{TYPED_PYTHON}'")

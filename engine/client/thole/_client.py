@@ -52,14 +52,16 @@ class Lock:
 class Client:
     """A client of a cluster. Give either the path of its configuration, or its id as `cluster` and
     its `addresses`, "IP:PORT,IP:PORT,...". `group` chooses one of several Raft groups. `key` is a
-    line of `thole key new`, and replaces the key file of THOLE_KEYS or of the configuration."""
+    line of `thole key new`, and replaces the key file of THOLE_KEYS or of the configuration.
+    `net` chooses the network port in place of THOLE_NET, for example "memif:/run/thole/link"."""
 
     def __init__(self, config: Optional[ConfigPath] = None, *, addresses: Optional[str] = None,
                  cluster: int = 0, session: Optional[str] = None, memory_bytes: int = 0,
                  timeout: float = 0.0, records_max: int = 0, group: int = 0,
-                 key: Optional[Key] = None) -> None:
+                 key: Optional[Key] = None, net: Optional[str] = None) -> None:
         self._connection = Connection(Settings(
-            config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key))
+            config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key,
+            net))
         self._reader = Reader(self._connection)
         self._locker: Optional[threading.Thread] = None  # From lock() to unlock().
 

@@ -57,21 +57,26 @@ class Settings(NamedTuple):
     records_max: int
     group: int
     key: Optional[Key]
+    net: Optional[str]
 
     def open(self) -> _native.Handle:
         if not 0 <= self.group < GROUPS_MAX:
             raise Error(errno.EINVAL,
                         f"there is no group {self.group}: groups are 0 to {GROUPS_MAX - 1}")
-        options = _native.Options(
+        net = None if self.net is None else os.fsencode(self.net)
+        if net is not None and b"\0" in net:
+            raise Error(errno.EINVAL, f"net: {self.net!r} contains a null character")
+        settings = _native.Settings(
+            size=ctypes.sizeof(_native.Settings),
             config_path=None if self.config is None else os.fsencode(self.config),
             addresses=None if self.addresses is None else self.addresses.encode(),
             cluster=self.cluster, session=None if self.session is None else name_of(self.session),
             memory_bytes=self.memory_bytes, timeout_ns=int(self.timeout * 1e9),
-            records_max=self.records_max)
+            records_max=self.records_max, group=self.group,
+            key=None if self.key is None else os.fsencode(self.key), net=net)
         error = _native.Error()
-        key = None if self.key is None else os.fsencode(self.key)
-        handle: _native.Handle = library.thole_open_with_key(ctypes.byref(options), self.group, key,
-                                                             ctypes.byref(error))
+        handle: _native.Handle = library.thole_client_open(ctypes.byref(settings),
+                                                           ctypes.byref(error))
         if not handle:
             raise Error(error.code, error.text.decode(errors="replace"))
         return handle
@@ -186,7 +191,7 @@ class Connection:
                 self.call(library.thole_look_up_hosts)
             socket = select.poll()
             socket.register(self.call(library.thole_fd), select.POLLIN)
-            socket.poll(SHARED_WAIT_MS)
+            socket.poll(0 if self.call(library.thole_timeout_ms) == 0 else SHARED_WAIT_MS)
 
     def poll(self, wait_ms: int) -> int:
         """Send, receive and store outcomes. Returns like thole_poll()."""

@@ -24,6 +24,15 @@ class Options(ctypes.Structure):
                 ("context", ctypes.c_void_p)]
 
 
+class Settings(ctypes.Structure):
+    _fields_ = [("size", ctypes.c_size_t), ("config_path", ctypes.c_char_p),
+                ("addresses", ctypes.c_char_p), ("cluster", ctypes.c_uint64),
+                ("session", ctypes.c_char_p), ("memory_bytes", ctypes.c_uint64),
+                ("timeout_ns", ctypes.c_uint64), ("records_max", ctypes.c_uint32),
+                ("group", ctypes.c_uint32), ("on_completion", ctypes.c_void_p),
+                ("context", ctypes.c_void_p), ("key", ctypes.c_char_p), ("net", ctypes.c_char_p)]
+
+
 class Error(ctypes.Structure):
     _fields_ = [("code", ctypes.c_int), ("text", ctypes.c_char * 512)]
 
@@ -82,7 +91,8 @@ class Status(ctypes.Structure):
 STRUCTURES = {"thole_completion": Completion, "thole_options": Options, "thole_error": Error,
               "thole_session": Session, "thole_record": Record, "thole_read": Read,
               "thole_cursor": Cursor, "thole_node": Node, "thole_status": Status,
-              "thole_period": Period, "thole_data": Data, "thole_timed_cursor": TimedCursor}
+              "thole_period": Period, "thole_data": Data, "thole_timed_cursor": TimedCursor,
+              "thole_settings": Settings}
 
 
 class _Closed(ctypes.c_void_p):
@@ -105,8 +115,7 @@ class Handle(ctypes.c_void_p):
 
 
 _FUNCTIONS: Dict[str, Any] = {
-    "thole_open_with_key": (Handle, [ctypes.POINTER(Options), ctypes.c_uint32, ctypes.c_char_p,
-                                     ctypes.POINTER(Error)]),
+    "thole_client_open": (Handle, [ctypes.POINTER(Settings), ctypes.POINTER(Error)]),
     "thole_set_key": (ctypes.c_int, [Handle, ctypes.c_char_p]),
     "thole_group_of_key": (ctypes.c_uint32, [ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint32]),
     "thole_close": (None, [ctypes.c_void_p]),

@@ -1,0 +1,103 @@
+/* thole_net.c: opens the network port of a client: a kernel socket, or a DPDK port.
+ *
+ * libthole links no DPDK. It loads libthole-dpdk when a client first asks for such a port. A port
+ * that cannot be opened is an error, and never replaced by another.
+ */
+#include "engine/client/thole_internal.h"
+
+#include "net/udp/nic_socket.h"
+
+#include <dlfcn.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/auxv.h>
+
+#define DPDK_LIBRARY "libthole-dpdk.so.0"
+#define DPDK_PACKAGE "libthole-dpdk0"
+
+/* The library beside this one comes first, for a build folder and for a prefix that the dynamic
+ * linker does not search. It stays loaded, because DPDK's threads never end. */
+static void *load_library(struct fault *fault)
+{
+    static const char *const names[] = {"$ORIGIN/" DPDK_LIBRARY, DPDK_LIBRARY};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        void *library = dlopen(names[i], RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
+        if (library != NULL) {
+            return library;
+        }
+        const char *cause = dlerror();
+        bool lacks_dependency = strstr(cause, DPDK_LIBRARY) == NULL;
+        if (lacks_dependency || i + 1 == sizeof names / sizeof names[0]) {
+            fault_set(fault, FAULT_ENVIRONMENT,
+                      "a client on a DPDK port needs the library " DPDK_LIBRARY ", which cannot be "
+                      "loaded (%.200s). Install its package with",
+                      cause);
+            fault_remedy(fault, "apt install " DPDK_PACKAGE);
+            break;
+        }
+    }
+    return NULL;
+}
+
+static int
+open_with_library(struct nic **nic, const struct client_port_config *config, struct fault *fault)
+{
+    void *handle = load_library(fault);
+    if (handle == NULL) {
+        return -ENOTSUP;
+    }
+    const struct client_port_library *library = dlsym(handle, "thole_dpdk_library");
+    (void)dlclose(handle);
+    if (library == NULL || strcmp(library->version, thole_version()) != 0) {
+        fault_set(fault, FAULT_ENVIRONMENT,
+                  DPDK_LIBRARY " has version %.32s, and this program's libthole has %s. Install "
+                               "the package " DPDK_PACKAGE " of that version",
+                  library == NULL ? "unknown" : library->version, thole_version());
+        return -ENOTSUP;
+    }
+    return library->open(nic, config, fault);
+}
+
+static int
+choose_port(const struct thole_setup *setup, struct client_port_config *port, struct fault *fault)
+{
+    if (!client_port_is_blank(setup->net)) {
+        return client_port_parse(setup->net, "settings.net", port, fault);
+    }
+    int result = client_port_parse(getenv(CLIENT_PORT_VARIABLE), CLIENT_PORT_VARIABLE, port, fault);
+    if (result == 0 && port->spec.kind != NIC_UDP && setup->open_dpdk == NULL &&
+        getauxval(AT_SECURE) != 0) {
+        fault_set(fault, FAULT_USAGE,
+                  "this program has more privileges than its user, so " CLIENT_PORT_VARIABLE
+                  " may not choose its port. Unset the variable, and use settings.net");
+        return -EPERM;
+    }
+    return result;
+}
+
+int thole_net_open(struct thole *client,
+                   struct mem *mem,
+                   const struct thole_setup *setup,
+                   struct fault *fault)
+{
+    struct client_port_config port = {.peer_count = client->config.node_count,
+                                      .frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN};
+    for (uint32_t i = 0; i < port.peer_count; i++) {
+        port.peers[i] = client->config.nodes[i].address;
+    }
+    int result = choose_port(setup, &port, fault);
+    if (result != 0) {
+        return result;
+    }
+    if (port.spec.kind != NIC_UDP) {
+        client_port_opener open = setup->open_dpdk != NULL ? setup->open_dpdk : open_with_library;
+        return open(&client->nic, &port, fault);
+    }
+    const struct nic_socket_config socket = {
+        .peers = port.peers,
+        .peer_count = port.peer_count,
+        .frame_bytes_min = port.frame_bytes_min,
+        .run_buffers = NIC_RUN_BUFFERS_LIBRARY,
+    };
+    return nic_socket_open(&client->nic, mem, &socket, fault);
+}
