@@ -4,6 +4,7 @@
  */
 #include "bench/bench.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/command_net.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -205,6 +206,11 @@ static int run(const struct command *command, int argc, char **argv)
     struct fault fault = {0};
     if (reserve_closed_descriptors(&fault) != 0) {
         return command_fail(&fault);
+    }
+    /* The exporter forks with open ports, and would keep a DPDK port from the application. */
+    if (command == &command_demo || command == &command_metrics || is_in_group(command, "bench") ||
+        (is_in_group(command, "lab") && command != &command_lab_shell)) {
+        command_net_ignore_variable(command->name);
     }
     int code = command_run(command, argc, argv);
     bool written = fflush(stdout) == 0 && ferror(stdout) == 0;

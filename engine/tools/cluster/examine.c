@@ -8,6 +8,7 @@
 #include "engine/base/text/units.h"
 #include "engine/keys/port_keys.h"
 #include "engine/tools/cluster/local_log.h"
+#include "engine/tools/common/command_net.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -340,7 +341,7 @@ static void probe_unreachable(const struct config *config, struct query_answer *
 {
     for (uint32_t i = 0; i < config->node_count; i++) {
         bool is_missed = !answers[i].reachable && answers[i].member != QUERY_OUTSIDER;
-        int fd = !is_missed ? -1 : send_probe(config->nodes[i].address);
+        int fd = !is_missed || !command_net_is_socket() ? -1 : send_probe(config->nodes[i].address);
         if (fd < 0) {
             continue;
         }

@@ -5,6 +5,7 @@
 #include "engine/base/level.h"
 #include "engine/config/host_watch.h"
 #include "engine/keys/port_keys.h"
+#include "engine/tools/common/command_net.h"
 #include "engine/tools/common/create_log.h"
 #include "net/udp/nic_socket.h"
 
@@ -46,7 +47,8 @@ int query_open(struct query *query, const struct config *config, struct fault *f
         .peer_count = config->node_count,
         .frame_bytes_min = WIRE_HEAD_BYTES_MAX,
     };
-    int result = nic_socket_open(&query->nic, &query->mem, &socket, fault);
+    int result = command_net_is_socket() ? nic_socket_open(&query->nic, &query->mem, &socket, fault)
+                                         : command_net_open(&query->nic, config, fault);
     if (result != 0) {
         mem_close(&query->mem);
         return result;

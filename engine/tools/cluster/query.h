@@ -1,8 +1,8 @@
 /* query.h: sends a request to the nodes of a configuration and collects their replies.
  *
- * Uses one kernel socket on a port that the kernel chooses. A request without a reply is sent again
- * every QUERY_RESEND_NS; a node that has not replied in time is unreachable. What the replies mean
- * for the cluster is decided by health.h.
+ * Uses the port of command_net.h, with an ephemeral UDP port. A request without a reply is sent
+ * again every QUERY_RESEND_NS; a node that has not replied in time is unreachable. What the replies
+ * mean for the cluster is decided by health.h.
  */
 #ifndef ENGINE_TOOLS_CLUSTER_QUERY_H
 #define ENGINE_TOOLS_CLUSTER_QUERY_H

@@ -4,6 +4,7 @@
 
 #include "engine/config/host_names.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/command_net.h"
 #include "engine/tools/common/payload.h"
 
 #include <errno.h>
@@ -251,11 +252,13 @@ int groups_each(const struct groups_job *job)
         return job->run(job->context);
     }
     struct child children[GROUPS_MAX];
+    /* A DPDK port belongs to one process at a time. */
+    bool at_once = job->order == GROUPS_AT_ONCE && command_net_is_socket();
     uint32_t started = 0;
     int worst = 0;
     (void)signal(SIGCHLD, SIG_DFL); /* If it is ignored, the kernel discards the exit codes. */
     for (uint32_t group = 0; group < job->count; group++) {
-        for (; started < (job->order == GROUPS_AT_ONCE ? job->count : group + 1); started++) {
+        for (; started < (at_once ? job->count : group + 1); started++) {
             children[started] = start_child(job, started);
         }
         int code = finish_child(&children[group], group);

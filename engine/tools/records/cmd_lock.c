@@ -5,6 +5,7 @@
  */
 #include "engine/client/thole_embed.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/command_net.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/records/connect.h"
 #include "engine/tools/records/job_lines.h"
@@ -204,10 +205,10 @@ static int lock_run(void *arguments)
     static struct config config;
     struct lock_command *command = arguments;
     struct fault fault = {0};
+    const struct thole_setup setup = {.config = &config, .open_dpdk = command_net_open_port};
     command->relay = &relay;
     if (groups_config(command->options.config_path, &config, &fault) != 0 ||
-        thole_open_with(&command->options, &(struct thole_setup){.config = &config},
-                        &command->client, &fault) != 0) {
+        thole_open_with(&command->options, &setup, &command->client, &fault) != 0) {
         return command_fail(&fault);
     }
     if (acquire(command, &fault) == 0) {

@@ -3,13 +3,16 @@
 
 #include "engine/base/clock.h"
 #include "engine/config/host_watch.h"
+#include "engine/tools/common/command_net.h"
 
 int connect_open(const struct thole_options *options,
                  const struct thole_setup *setup,
                  struct thole **client,
                  struct fault *fault)
 {
-    int result = thole_open_with(options, setup, client, fault);
+    struct thole_setup linked = *setup;
+    linked.open_dpdk = command_net_open_port;
+    int result = thole_open_with(options, &linked, client, fault);
     if (result != 0) {
         return result;
     }
