@@ -108,7 +108,7 @@ uint32_t port_set_ready(const struct port_set *set, uint32_t ready[PORT_SET_READ
 
 int port_set_descriptor(const struct port_set *set)
 {
-    return set->count == 1 ? nic_wait_fd(set->nics[0]) : set->epoll;
+    return set->count == 1 ? nic_prompt_fd(set->nics[0]) : set->epoll;
 }
 
 uint64_t port_set_rx_bytes(const struct port_set *set)

@@ -7,7 +7,7 @@
 
 #include "bench/run/veth.h"
 #include "engine/base/assert.h"
-#include "engine/config/group.h"
+#include "net/dpdk/client/shared_port.h"
 #include "net/dpdk/nic_dpdk.h"
 #include "net/dpdk/nic_dpdk_port.h"
 #include "net/udp/nic_socket.h"
@@ -211,37 +211,14 @@ int ports_open_one(struct ports *ports, const struct ports_one *config, struct f
     return result == 0 ? open_next(ports, config, 0, fault) : result;
 }
 
-int ports_open_queues(struct ports *const *queues,
-                      uint32_t count,
-                      const struct ports_one *config,
-                      struct fault *fault)
+void ports_adopt_channel(struct ports *ports, struct nic *channel)
 {
-    ASSERT(count >= 1 && count <= GROUPS_MAX);
-    struct nic *nics[GROUPS_MAX];
-    struct nic_queue_config each[GROUPS_MAX];
-    for (uint32_t i = 0; i < count; i++) {
-        each[i] = (struct nic_queue_config){
-            .udp_port = (uint16_t)(config->self.port + i * GROUP_PORT_STEP), .cpu = -1};
-    }
-    struct nic_port_config port = {
-        .spec = config->spec,
-        .self = config->self,
-        .queues = each,
-        .queue_count = count,
-        .frame_bytes_min = config->frame_bytes_min,
-        .eal_argc = config->eal_argc,
-        .eal_argv = config->eal_argv,
-    };
-    int result = nic_dpdk_port_open(nics, &port, fault);
-    for (uint32_t i = 0; i < count && result == 0; i++) {
-        *queues[i] = (struct ports){.spec = *config->spec,
-                                    .count = 1,
-                                    .open_count = 1,
-                                    .nics = {nics[i]},
-                                    .addresses = {nics[i]->self}};
-        dpdk_port_count++;
-    }
-    return result;
+    *ports = (struct ports){.spec = shared_port_facts(channel).spec,
+                            .count = 1,
+                            .open_count = 1,
+                            .is_channel = true,
+                            .nics = {channel},
+                            .addresses = {channel->self}};
 }
 
 static int open_ring(struct ports *ports, const struct ports_config *config, struct fault *fault)
@@ -418,7 +395,7 @@ void ports_close(struct ports *ports)
         nic_close(ports->keyed[i] != NULL ? ports->keyed[i] : ports->nics[i]);
         ports->keyed[i] = NULL;
     }
-    if (ports->open_count > 0 && ports->spec.kind != NIC_UDP) {
+    if (ports->open_count > 0 && ports->spec.kind != NIC_UDP && !ports->is_channel) {
         dpdk_port_count -= ports->open_count;
         if (dpdk_port_count == 0) {
             nic_dpdk_stop();
@@ -436,6 +413,9 @@ uint32_t ports_mtu(const struct ports *ports)
     const struct nic *nic = ports->nics[ports->open_count - 1];
     if (ports->spec.kind == NIC_RING) {
         return 0;
+    }
+    if (ports->is_channel) {
+        return shared_port_facts(nic).mtu;
     }
     return ports->spec.kind == NIC_UDP ? nic_socket_facts(nic).mtu_bytes
                                        : nic_dpdk_port_facts(nic).mtu;

@@ -47,6 +47,7 @@ struct ports {
     struct nic_spec spec;
     uint32_t count;
     uint32_t open_count;
+    bool is_channel;
     struct nic *nics[VOTERS_MAX + 1];  /* The last one is the client's. */
     struct nic *keyed[VOTERS_MAX + 1]; /* The same after ports_give_keys(). A floor has no keys. */
     struct nic_address addresses[VOTERS_MAX + 1];
@@ -74,12 +75,8 @@ struct ports_one {
 MUST_USE int
 ports_open_one(struct ports *ports, const struct ports_one *config, struct fault *fault);
 
-/* Open a DPDK port with one queue for each of `count` groups. Queue G becomes the single port of
- * queues[G], at the UDP port of group G. Returns as above. */
-MUST_USE int ports_open_queues(struct ports *const *queues,
-                               uint32_t count,
-                               const struct ports_one *config,
-                               struct fault *fault);
+/* Make an open channel of a shared DPDK port the single port. ports_close() closes it. */
+void ports_adopt_channel(struct ports *ports, struct nic *channel);
 
 /* Set keyed[number] to that port with the keys of the file, or to the port itself if `path` is
  * NULL. Returns as above. */

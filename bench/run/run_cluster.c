@@ -15,12 +15,17 @@
 #include "engine/node/polling_thread.h"
 #include "engine/tools/cluster/cluster_query.h"
 #include "engine/tools/common/command.h"
+#include "engine/tools/common/command_net.h"
 #include "engine/tools/common/create_log.h"
+#include "engine/tools/common/groups.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <sched.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #define GENERATOR_UDP_PORT 7000u /* Of group 0 on a DPDK port. */
 
@@ -155,6 +160,11 @@ static void fork_floor(struct run_cluster *run)
         floor.nodes[i].cpu = options->cpus.count > 1 ? options->cpus.list[i] : -1;
     }
     floor_run_fork(&run->phases.floor, &floor, leader);
+}
+
+static bool wants_own_floor(const struct options *options)
+{
+    return !options->no_floor && !floor_addresses_are_given(&options->floor_servers);
 }
 
 static int start_floor(struct run_cluster *run, struct fault *fault)
@@ -458,25 +468,66 @@ static const char *local_folder(const struct config *cluster)
     return ".";
 }
 
-/* Find the leader of one group, and start its floor. That forks, so it comes before threads. */
-static int prepare_run(struct group_run *group,
-                       const struct config *whole,
-                       const char *path,
-                       uint32_t number,
-                       struct fault *fault)
+/* Find the voters and the leader of one group. */
+static int ask_nodes(struct run_cluster *run, const char *path, struct fault *fault)
 {
-    struct run_cluster *run = group->run;
-    const struct options *options = &group->options;
-    struct config *cluster = &run->cluster;
-    config_group(whole, number, cluster);
-    if (member_view_keep_voters(cluster, fault) != 0 ||
-        config_check_voters(cluster, path, fault) != 0 ||
-        check_options(options, cluster, fault) != 0) {
+    if (member_view_keep_voters(&run->cluster, fault) != 0 ||
+        config_check_voters(&run->cluster, path, fault) != 0 ||
+        check_options(run->options, &run->cluster, fault) != 0) {
         return fault->code;
     }
-    run->options = options;
-    run->result = &group->result;
-    run->interrupted = options->team->interrupted;
+    run->query_is_open = cluster_query_init(&run->nodes, &run->cluster, fault) == 0;
+    return run->query_is_open ? find_leader(run, fault) : fault->code;
+}
+
+static int ask_all_groups(struct groups *groups, const char *path, struct fault *fault)
+{
+    for (uint32_t i = 0; i < groups->count; i++) {
+        if (ask_nodes(groups->list[i].run, path, fault) != 0) {
+            return team_name_fault(groups->count, i, fault);
+        }
+    }
+    return 0;
+}
+
+/* The floor needs the answers before it forks, and its processes cannot start DPDK after this one
+ * has. So a child asks through the DPDK port first. */
+static int ask_in_child(struct groups *groups, const char *path, struct fault *fault)
+{
+    struct {
+        struct fault fault;
+        struct config voters[GROUPS_MAX];
+        uint8_t leaders[GROUPS_MAX];
+    } *answers = groups_share(sizeof *answers);
+    fault_set(&answers->fault, FAULT_INTERNAL, "the process that asks the nodes has failed");
+    pid_t child = fork();
+    if (child == 0) {
+        (void)ask_all_groups(groups, path, fault);
+        for (uint32_t i = 0; i < groups->count; i++) {
+            struct run_cluster *run = groups->list[i].run;
+            answers->voters[i] = run->cluster;
+            answers->leaders[i] = run->leader;
+            close_run(run);
+        }
+        answers->fault = *fault;
+        _exit(0);
+    }
+    while (child > 0 && waitpid(child, NULL, 0) < 0 && errno == EINTR) {
+    }
+    *fault = answers->fault;
+    for (uint32_t i = 0; i < groups->count && fault->code == 0; i++) {
+        struct run_cluster *run = groups->list[i].run;
+        run->cluster = answers->voters[i];
+        run->leader = answers->leaders[i];
+    }
+    return fault->code;
+}
+
+/* Start the floor of one group. That forks, so it comes before threads. */
+static int prepare_run(struct run_cluster *run, const struct nic_spec *spec, struct fault *fault)
+{
+    const struct options *options = run->options;
+    const struct config *cluster = &run->cluster;
     result_machine(&run->result->machine, local_folder(cluster));
     int interrupt_cpu = run->result->machine.device.interrupt_cpu;
     bool may_share = options->cpus.count == 0 && options->groups == 1;
@@ -485,22 +536,33 @@ static int prepare_run(struct group_run *group,
         warn_if_crowded(options, cluster);
     }
     run->payload_seed = random_id(); /* No record of an earlier run looks like one of this. */
-    run->durable = true;
-    run->query_is_open = cluster_query_init(&run->nodes, cluster, fault) == 0;
-    if (!run->query_is_open || find_leader(run, fault) != 0) {
-        return fault->code;
+    if (nic_kind_is_link(spec->kind) && wants_own_floor(options)) {
+        floor_run_give_up(&run->phases.floor, "a link reaches only the node at its other end");
+        return 0;
     }
     return start_floor(run, fault);
 }
 
 /* Read the generator's own port. */
-static int parse_port(const struct options *options, struct nic_spec *spec, struct fault *fault)
+static int
+parse_port(const struct options *options, struct client_port_config *port, struct fault *fault)
 {
     const char *text = options->net_given != NULL ? options->net_given : "udp";
-    if (!nic_spec_parse(text, spec) || spec->kind == NIC_RING) {
+    struct nic_spec *spec = &port->spec;
+    bool lacks_address = nic_spec_parse(text, spec) && options->own_ipv4 == 0;
+    if (strcmp(text, "ring") == 0) {
         return fault_set(fault, FAULT_USAGE,
-                         "--net %.64s: a running cluster is measured over one port; give --net "
-                         "udp, or a DPDK port such as af_xdp:eth1",
+                         "--net ring: a running cluster is measured over one port; give --net "
+                         "udp, or a DPDK port such as af_xdp:eth1");
+    }
+    port->ipv4 = options->own_ipv4;
+    if (client_port_parse(text, "--net", port, fault) != 0) {
+        return !lacks_address
+                   ? fault->code
+                   : fault_set(
+                         fault, FAULT_USAGE,
+                         "--net %.64s needs --address: a free address in the nodes' network, which "
+                         "no kernel has",
                          text);
     }
     if (spec->kind == NIC_UDP && options->eal.count > 0) {
@@ -511,45 +573,68 @@ static int parse_port(const struct options *options, struct nic_spec *spec, stru
         return fault_set(fault, FAULT_USAGE,
                          "--address is for a DPDK port: give one with --net, or leave it out");
     }
-    if (spec->kind != NIC_UDP && options->own_ipv4 == 0) {
-        return fault_set(fault, FAULT_USAGE,
-                         "--net %.64s needs --address: a free address in the nodes' network, which "
-                         "no kernel has",
-                         text);
-    }
     return 0;
 }
 
-/* Give each group a queue of the generator's DPDK port. Sockets are opened with the clients. */
-static int open_queues(struct groups *groups, const struct nic_spec *spec, struct fault *fault)
+/* Let all clients of this process use the DPDK port. Each group has a queue, except on a link. */
+static void choose_port(const struct groups *groups, struct client_port_config *port)
 {
-    const struct options *options = groups->options;
-    struct ports *queues[GROUPS_MAX];
-    for (uint32_t i = 0; i < groups->count; i++) {
-        queues[i] = &((struct run_cluster *)groups->list[i].run)->ports;
+    port->queue_count = nic_kind_is_link(port->spec.kind) ? 1 : groups->count;
+    for (uint32_t i = 0; i < port->queue_count; i++) {
+        port->udp_ports[i] = (uint16_t)(GENERATOR_UDP_PORT + i * GROUP_PORT_STEP);
     }
-    struct ports_one port = {.spec = spec,
-                             .self = {options->own_ipv4, GENERATOR_UDP_PORT},
-                             .frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN,
-                             .eal_argc = (uint32_t)options->eal.count,
-                             .eal_argv = options->eal.list};
-    return ports_open_queues(queues, groups->count, &port, fault) == 0 ? 0 : fault->code;
+    port->frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN;
+    port->eal_argc = (uint32_t)groups->options->eal.count;
+    port->eal_argv = groups->options->eal.list;
+    command_net_choose(port);
+}
+
+/* Give each queue to the load of its group. Other ports are opened with their clients. */
+static int open_queues(struct groups *groups, struct client_port_config port, struct fault *fault)
+{
+    port.owns_queue = true;
+    for (port.queue = 0; port.queue < port.queue_count; port.queue++) {
+        struct nic *channel = NULL;
+        if (command_net_open_port(&channel, &port, fault) != 0) {
+            return fault->code;
+        }
+        ports_adopt_channel(&((struct run_cluster *)groups->list[port.queue].run)->ports, channel);
+    }
+    return 0;
 }
 
 static int
 execute(struct groups *groups, const struct config *whole, const char *path, struct fault *fault)
 {
-    uint32_t first = groups->options->group; /* 0 without --group. */
-    struct nic_spec spec;
-    if (parse_port(groups->options, &spec, fault) != 0) {
+    struct client_port_config port = {0};
+    if (parse_port(groups->options, &port, fault) != 0) {
         return fault->code;
     }
     for (uint32_t i = 0; i < groups->count; i++) {
-        if (prepare_run(&groups->list[i], whole, path, first + i, fault) != 0) {
+        struct run_cluster *run = groups->list[i].run;
+        config_group(whole, groups->options->group + i, &run->cluster);
+        run->options = &groups->list[i].options;
+        run->result = &groups->list[i].result;
+        run->interrupted = run->options->team->interrupted;
+        run->durable = true;
+    }
+    if (port.spec.kind != NIC_UDP) {
+        choose_port(groups, &port);
+    }
+    bool forks_first = port.spec.kind != NIC_UDP && !nic_kind_is_link(port.spec.kind) &&
+                       wants_own_floor(groups->options);
+    if (forks_first
+            ? ask_in_child(groups, path, fault) != 0
+            : open_queues(groups, port, fault) != 0 || ask_all_groups(groups, path, fault) != 0) {
+        return fault->code;
+    }
+    for (uint32_t i = 0; i < groups->count; i++) {
+        if (prepare_run(groups->list[i].run, &port.spec, fault) != 0) {
             return team_name_fault(groups->count, i, fault);
         }
     }
-    if (spec.kind != NIC_UDP && open_queues(groups, &spec, fault) != 0) {
+    if (forks_first &&
+        (open_queues(groups, port, fault) != 0 || ask_all_groups(groups, path, fault) != 0)) {
         return fault->code;
     }
     return groups_measure(groups, (struct team_work){open_run, measure}, fault);

@@ -2,6 +2,7 @@
 #include "bench/verify/log_client.h"
 
 #include "engine/base/clock.h"
+#include "engine/tools/common/command_net.h"
 #include "engine/tools/common/create_log.h"
 
 #include <poll.h>
@@ -23,6 +24,13 @@ int log_client_open_port(struct ports *ports,
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         addresses[i] = cluster->nodes[i].address;
         out->nodes[i] = (struct client_node){cluster->nodes[i].id, addresses[i]};
+    }
+    if (ports->open_count == 0 && !command_net_is_socket()) {
+        struct nic *channel = NULL;
+        if (command_net_open(&channel, cluster, fault) != 0) {
+            return fault->code;
+        }
+        ports_adopt_channel(ports, channel);
     }
     if (ports->open_count == 0 && ports_open_one(ports, &port, fault) != 0) {
         return fault->code;

@@ -1,4 +1,4 @@
-/* log_client.h: a socket, a client and a fetch, with which one thread reads from running nodes. */
+/* log_client.h: a port, a client and a fetch, with which one thread reads from running nodes. */
 #ifndef BENCH_VERIFY_LOG_CLIENT_H
 #define BENCH_VERIFY_LOG_CLIENT_H
 
@@ -20,7 +20,7 @@ struct log_client_config {
     uint64_t more_bytes; /* Memory that the caller allocates from `mem`. */
 };
 
-/* Open a kernel socket that reaches the nodes, unless `ports` is open. Give it the cluster's
+/* Open the command's port (command_net.h), unless `ports` is open. Give it the cluster's
  * keys, and describe both in `out`. Returns 0, or an enum fault_code with `fault` set. */
 MUST_USE int log_client_open_port(struct ports *ports,
                                   const struct config *cluster,
