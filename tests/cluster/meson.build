@@ -5,6 +5,9 @@ example_kv = executable(
   'example_kv', '../../engine/client/example_kv.c',
   include_directories: include_directories('../../engine/client'), link_with: libthole,
 )
+file_copy = executable(
+  'file_copy', 'file_copy.c', include_directories: include_directories('../../engine/client'), link_with: libthole,
+)
 cluster_tests = [
   'addresses', 'backup', 'batches', 'behind', 'bench', 'change_refusals', 'changes', 'checkpoints', 'devices',
   'disk', 'ethernet', 'facts', 'faults', 'frame_sizes', 'full', 'group_commands', 'hang', 'history', 'hosts',
@@ -29,6 +32,11 @@ foreach name : cluster_tests
     },
   }
 endforeach
+python_tests += {
+  'cluster_client_ports': {
+    'file': files('test_client_ports.py'), 'depends': [file_copy, libthole_dpdk], 'suite': ['default'],
+  },
+}
 python_tests += {'cluster_catch_up': {'file': files('test_catch_up.py'), 'suite': ['measure']}}
 python_tests += {
   'cluster_key_cost': {'file': files('test_key_cost.py'), 'depends': speed_programs, 'suite': ['measure']},

@@ -1,0 +1,155 @@
+"""Programs on the library for test_client_ports.py. Each needs a process of its own, because DPDK
+starts only once in a process.
+
+    port_programs.py NAME CLUSTER.INI NET
+"""
+import asyncio
+import concurrent.futures
+import ctypes
+import errno
+import os
+import pathlib
+import re
+import resource
+import select
+import signal
+import sys
+import threading
+
+import thole
+
+NAME, CONFIG, NET = sys.argv[1:]
+
+
+def client(**more):
+    return thole.Client(CONFIG, **{"net": NET, **more})
+
+
+def error_of(call):
+    try:
+        call()
+    except thole.Error as error:
+        return error
+    raise AssertionError("the call has succeeded")
+
+
+def descriptor_count():
+    """Without those of an XDP program and its map, which DPDK and libxdp never close."""
+    return sum("bpf" not in os.path.realpath(fd) for fd in pathlib.Path("/proc/self/fd").iterdir())
+
+
+def features():
+    """For two groups: threads with a client each, a lock, a position, and a later open."""
+    def write(number):
+        records = [b"%d:%d" % (number, k) * (1 + k * k % 3000) for k in range(150)]
+        with client(group=number % 2) as log:
+            offsets = [one.result() for one in [log.submit(record) for record in records]]
+            found = {record.offset: record.data for record in log.read(linearizable=True)}
+        assert [found[offset] for offset in offsets] == records
+
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        list(pool.map(write, range(4)))
+    descriptors = descriptor_count()
+    with client() as holder, client() as contender, concurrent.futures.ThreadPoolExecutor() as pool:
+        with holder.lock("one", lease=3):
+            assert holder.append(b"locked") == 300
+            refusal = pool.submit(error_of, lambda: contender.lock("one", wait=0))
+            while not refusal.done():
+                holder.poll(0.01)
+            assert refusal.result().errno == errno.EAGAIN, refusal.result()
+        holder.set_position("reader", 7)
+        assert contender.position("reader") == 7
+        other = re.sub(",address=.*", "", NET) + ",address=198.18.9.9"
+        assert error_of(lambda: client(net=other)).errno == errno.EBUSY
+    assert descriptor_count() <= descriptors
+    asyncio.run(tasks())
+
+
+async def tasks():
+    async with thole.AsyncClient(CONFIG, net=NET, group=1) as log:
+        async def follow():
+            return [record.data async for record in log.read(300, count=50, follow=True)]
+        records = [b"%d" % k for k in range(50)]
+        found, *offsets = await asyncio.gather(follow(), *map(log.append, records))
+        assert (found, offsets) == (records, list(range(300, 350)))
+        assert (await log.status()).available
+
+
+def event_loop():
+    """The descriptor alone announces a reply, and a quiet client asks for no polling."""
+    with client() as log:
+        log.append(b"first")
+        for _ in range(20):
+            append = log.submit(b"next")
+            log.poll(0)
+            while not append.done():
+                assert select.select([log], [], [], 30)[0]
+                log.poll(0)
+        while log.wait_s() == 0 or select.select([log], [], [], 0)[0]:
+            log.poll(0)
+
+
+def undisturbed():
+    """Another thread prints all the while."""
+    def state():
+        status = pathlib.Path("/proc/thread-self/status").read_text("ascii")
+        return (re.findall(r"(?m)^(?:Name|Umask|Sig[BIC]..|Cpus_allowed):.*", status),
+                resource.getrlimit(resource.RLIMIT_NOFILE))
+
+    def count():
+        number = 0
+        while not opened.wait(0.001):
+            os.write(1, b"%d\n" % number)
+            number += 1
+
+    resource.setrlimit(resource.RLIMIT_NOFILE, (512, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
+    opened = threading.Event()
+    counter = threading.Thread(target=count, daemon=True)
+    counter.start()
+    before = state()
+    log = client()
+    log.append(b"before")
+    opened.set()
+    counter.join()
+    while os.path.exists(f"/proc/self/task/{counter.native_id}"):
+        os.sched_yield()
+    assert state() == before
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+    os.kill(os.getpid(), signal.SIGTERM)  # It would end the process if another thread took it.
+    assert signal.sigwait([signal.SIGTERM]) == signal.SIGTERM
+    if os.fork() == 0:
+        log.close()
+        os._exit(0 if error_of(client).errno == errno.ENOTSUP else 1)
+    assert os.wait()[1] == 0
+    assert log.append(b"after") == 1
+    child_end, parent_end = os.pipe()
+    if os.fork() == 0:  # This child has the port's descriptors until its parent ends.
+        os.close(parent_end)
+        os._exit(len(os.read(child_end, 1)))
+    log.close()
+    log = client()
+    ctypes.CDLL(None).exit(40 + log.append(b"the port is still open at the exit"))
+
+
+def own_eal():
+    words = b"app --no-huge --no-pci --no-shconf --no-telemetry -m 64 --lcores 0@%d"
+    words = (words % min(os.sched_getaffinity(0))).split()
+    eal = ctypes.CDLL("librte_eal.so", ctypes.RTLD_GLOBAL)
+    assert eal.rte_eal_init(len(words), (ctypes.c_char_p * (len(words) + 1))(*words)) >= 0
+    with client() as log:
+        assert log.append(b"beside the application's own DPDK") == 0
+
+
+def lines():
+    with client() as log:
+        for line in sys.stdin:
+            print(log.append(line.encode()), flush=True)
+
+
+def reopen():
+    for offset in range(20):
+        with client() as log:
+            assert log.append(b"once more") == offset
+
+
+globals()[NAME]()
