@@ -6,6 +6,7 @@ A round runs each scenario once. The table has the median and the range of all r
 import argparse
 import contextlib
 import json
+import os
 import pathlib
 import signal
 import socket
@@ -16,7 +17,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import IO, Any
 
 import network_namespace
 
@@ -29,6 +30,7 @@ TAIL_READERS, TAIL_RATE = 100, 10000
 ONE_WAY_NS = 500000
 ENDLESS = 1 << 40  # Records.
 PATIENCE_S = 120
+STOP_S = 10
 # Many clients free a gigabyte when they end. A virtual machine may return it to its host two
 # seconds later, and its disk may stall meanwhile.
 SETTLE_S = 3
@@ -50,12 +52,17 @@ def call(*command: object, stdin: str = "", good: tuple[int, ...] = (0,)) -> str
 
 
 @contextlib.contextmanager
-def running(*command: object) -> Iterator[subprocess.Popen[bytes]]:
-    with subprocess.Popen([str(word) for word in command], stdout=subprocess.PIPE,
-                          stderr=subprocess.DEVNULL) as process:
+def running(*command: object,
+            stderr: int | IO[bytes] = subprocess.DEVNULL) -> Iterator[subprocess.Popen[bytes]]:
+    """The process gets one SIGTERM when the block or this program ends, and no Ctrl-C besides."""
+    with subprocess.Popen(["setpriv", "--pdeathsig", "TERM", "--", *map(str, command)],
+                          stdout=subprocess.PIPE, stderr=stderr, start_new_session=True) as process:
         try:
             yield process
         finally:
+            process.terminate()
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(STOP_S)
             process.kill()
 
 
@@ -260,6 +267,7 @@ def measure(options: argparse.Namespace) -> dict[str, list[float]]:
 def main() -> int:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     options = parse_arguments()
+    os.environ["THOLE_NET"] = "udp"
     try:
         rows = measure(options)
     except (Failed, OSError, KeyboardInterrupt) as error:

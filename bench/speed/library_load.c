@@ -1,24 +1,28 @@
-/* library_load.c: loads of bench/library_speed.py that `thole bench run` cannot make.
+/* library_load.c: the loads of bench/library_speed.py and bench/bypass.
  *
- * Its clients use thole.h alone, with the default options, in one event loop. It prints one JSON
- * object.
+ * Its clients use thole.h alone, with the default settings, in one event loop. It prints one JSON
+ * object for each load.
  */
 #include "engine/base/clock.h"
+#include "engine/base/histogram.h"
 #include "engine/client/thole.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-#define CLIENTS_MAX 1024u
-#define NS_PER_MS   1000000u
-#define CONNECT_MS  10000
-#define TAIL_BYTES  256u
-#define GRACE_NS    100000000u /* A reader keeps up if it has all records so soon after the load. */
+#define CLIENTS_MAX   1024u
+#define NS_PER_MS     1000000u
+#define CONNECT_MS    10000
+#define WAIT_MS       100
+#define WARM_UP_SHARE 4u /* The warm-up takes this part of a load's length. */
+#define TAIL_BYTES    256u
+#define GRACE_NS      100000000u /* A reader keeps up if it has all so soon after the load. */
 
 /* The shortest round over all tailing readers. A round looks at each of them, so one round for each
  * datagram would take the CPU time that the nodes need. */
@@ -27,7 +31,8 @@
 static const char usage[] =
     "usage: library-load CLUSTER.INI MILLISECONDS write WRITERS BYTES RECORDS\n"
     "       library-load CLUSTER.INI MILLISECONDS read LAST RECORDS\n"
-    "       library-load CLUSTER.INI MILLISECONDS tail READERS RATE\n";
+    "       library-load CLUSTER.INI MILLISECONDS tail READERS RATE\n"
+    "       library-load CLUSTER.INI MILLISECONDS wait|poll PID [BYTES OUTSTANDING]...\n";
 
 struct member {
     struct thole *client;
@@ -38,7 +43,15 @@ struct member {
 static struct member members[CLIENTS_MAX];
 static struct pollfd sockets[CLIENTS_MAX];
 static uint32_t member_count;
+static volatile sig_atomic_t is_interrupted;
 static uint8_t payload[THOLE_RECORD_BYTES_MAX];
+
+static void close_members(void)
+{
+    for (uint32_t i = 0; i < member_count; i++) {
+        thole_close(members[i].client);
+    }
+}
 
 static _Noreturn void fail(const char *text)
 {
@@ -75,10 +88,12 @@ static struct member *add_member(const char *path)
         fail("too many clients");
     }
     struct member *member = &members[member_count];
-    struct thole_options options = {
-        .config_path = path, .on_completion = count_completion, .context = member};
+    struct thole_settings settings = {.size = sizeof settings,
+                                      .config_path = path,
+                                      .on_completion = count_completion,
+                                      .context = member};
     struct thole_error error;
-    member->client = thole_open(&options, &error);
+    member->client = thole_client_open(&settings, &error);
     if (member->client == NULL) {
         fail(error.text);
     }
@@ -215,6 +230,101 @@ static void run_tails(const char *path, uint64_t length_ns, uint64_t readers, ui
     printf("{\"kept_up\": %" PRIu64 ", \"late_ns\": %" PRIu64 "}\n", readers_with(total), late_ns);
 }
 
+/* ---- A closed loop of one writer ---- */
+
+struct closed_loop {
+    struct member *writer;
+    int timeout_ms;       /* Of thole_poll(). */
+    clockid_t node_clock; /* The CPU time of the node's process. */
+    size_t bytes;
+    uint64_t outstanding;
+    struct histogram latency; /* Only with one outstanding record. */
+};
+
+static void interrupt(int number)
+{
+    (void)number;
+    is_interrupted = 1;
+}
+
+static uint64_t cpu_time_ns(clockid_t clock)
+{
+    struct timespec time;
+    if (clock_gettime(clock, &time) != 0) {
+        fail("the node has ended");
+    }
+    return (uint64_t)time.tv_sec * CLOCK_NS_PER_S + (uint64_t)time.tv_nsec;
+}
+
+static void wait_for_commit(const struct closed_loop *loop)
+{
+    for (uint64_t before = loop->writer->records; loop->writer->records == before;) {
+        int result = thole_poll(loop->writer->client, loop->timeout_ms);
+        if (is_interrupted) {
+            close_members(); /* That detaches the program of AF_XDP. */
+            fail("interrupted");
+        }
+        check(loop->writer, result);
+    }
+}
+
+/* Returns the time until the last record was committed. */
+static uint64_t keep_outstanding(struct closed_loop *loop, uint64_t length_ns)
+{
+    histogram_reset(&loop->latency);
+    loop->writer->records = 0;
+    uint64_t begin_ns = clock_now_ns();
+    for (uint64_t now_ns = begin_ns; now_ns - begin_ns < length_ns;) {
+        uint64_t sent_ns = now_ns;
+        append_until(loop->writer, loop->writer->records + loop->outstanding, loop->bytes);
+        wait_for_commit(loop);
+        now_ns = clock_now_ns();
+        histogram_record(&loop->latency, now_ns - sent_ns);
+    }
+    while (thole_pending(loop->writer->client) > 0) {
+        wait_for_commit(loop);
+    }
+    return clock_now_ns() - begin_ns;
+}
+
+static void measure_closed_loop(struct closed_loop *loop, uint64_t length_ns)
+{
+    (void)keep_outstanding(loop, length_ns / WARM_UP_SHARE);
+    uint64_t client_ns = cpu_time_ns(CLOCK_PROCESS_CPUTIME_ID);
+    uint64_t node_ns = cpu_time_ns(loop->node_clock);
+    uint64_t elapsed_ns = keep_outstanding(loop, length_ns);
+    printf("{\"records\": %" PRIu64 ", \"ns\": %" PRIu64 ", \"client_cpu_ns\": %" PRIu64
+           ", \"node_cpu_ns\": %" PRIu64,
+           loop->writer->records, elapsed_ns, cpu_time_ns(CLOCK_PROCESS_CPUTIME_ID) - client_ns,
+           cpu_time_ns(loop->node_clock) - node_ns);
+    if (loop->outstanding == 1) {
+        printf(", \"p50_ns\": %" PRIu64 ", \"p99_ns\": %" PRIu64,
+               histogram_percentile(&loop->latency, 50), histogram_percentile(&loop->latency, 99));
+    }
+    puts("}");
+}
+
+/* `words` are those of the command line from `wait` or `poll` on. */
+static void run_closed_loops(const char *path, uint64_t length_ns, char **words)
+{
+    static struct closed_loop loop; /* Large. */
+    loop.timeout_ms = strcmp(words[0], "wait") == 0 ? WAIT_MS : 0;
+    if (clock_getcpuclockid((pid_t)strtol(words[1], NULL, 10), &loop.node_clock) != 0) {
+        fail("PID must be that of the node");
+    }
+    (void)signal(SIGTERM, interrupt);
+    loop.writer = add_member(path);
+    for (char **load = words + 2; *load != NULL; load += 2) {
+        loop.bytes = strtoull(load[0], NULL, 10);
+        loop.outstanding = strtoull(load[1], NULL, 10);
+        if (loop.outstanding == 0) {
+            fail("OUTSTANDING must be at least 1");
+        }
+        (void)keep_outstanding(&loop, 1); /* The first commit may wait for an election. */
+        measure_closed_loop(&loop, length_ns);
+    }
+}
+
 int main(int argc, char **argv)
 {
     uint64_t numbers[7] = {0};
@@ -228,12 +338,13 @@ int main(int argc, char **argv)
         run_reader(argv[1], length_ns, numbers[4], numbers[5]);
     } else if (argc == 6 && strcmp(argv[3], "tail") == 0) {
         run_tails(argv[1], length_ns, numbers[4], numbers[5]);
+    } else if (argc >= 7 && argc % 2 == 1 &&
+               (strcmp(argv[3], "wait") == 0 || strcmp(argv[3], "poll") == 0)) {
+        run_closed_loops(argv[1], length_ns, argv + 3);
     } else {
         fputs(usage, stderr);
         return 2;
     }
-    for (uint32_t i = 0; i < member_count; i++) {
-        thole_close(members[i].client);
-    }
+    close_members();
     return 0;
 }

@@ -60,3 +60,8 @@ endforeach
 python_tests += {
   'bench_instructions': {'file': files('load/test_instructions.py'), 'suite': ['measure'], 'depends': [commit_cost]},
 }
+python_tests += {
+  'bench_bypass': {
+    'file': files('load/test_bypass.py'), 'suite': ['network'], 'depends': [speed_programs, libthole_dpdk],
+  },
+}

@@ -1,0 +1,76 @@
+"""bench/bypass: its rows, its failures, and what it leaves behind."""
+import glob
+import os
+import shutil
+import signal
+import statistics
+from pathlib import Path
+
+import harness
+from harness import network
+
+SCRIPT = os.path.join(harness.REPOSITORY, "bench", "bypass")
+SHORT = ["--rounds", "1", "--seconds", "0.02"]
+
+
+class Bypass(harness.Case):
+    def start(self, *words):
+        return self.background("--build", harness.BUILD, *words, program=SCRIPT)
+
+    def rows_of(self, done, code=0):
+        self.assert_exit(done, code)
+        self.assertEqual(os.listdir(self.folder), [])
+        return {row["name"]: row for row in self.object_of(done)["rows"]}
+
+    def test_every_row_has_latency_rate_and_cpu_time(self):
+        network.need()
+        rows = self.rows_of(self.finished(self.start(*SHORT, "--json", "--durability", "dsync")))
+        self.assertEqual(list(rows), ["udp-waiting", "udp-polling", "af_xdp", "vhost", "memif"])
+        for row in rows.values():
+            for key in "commit_p50_ns", "large_per_s", "small_node_cpu_ns", "small_client_cpu_ns":
+                self.assertGreater(row["figures"][key][0], 0)
+
+    def test_an_ordinary_user_gets_all_rows_but_that_for_root(self):
+        done = harness.HERE.run(*harness.PLAIN_USER, "/usr/bin/python3", SCRIPT, *SHORT, "--build",
+                                harness.BUILD, "--dir", "/tmp", capture_output=True, text=True)
+        if "can't open file" in done.stderr:
+            self.skipTest("an ordinary user cannot read the repository")
+        self.assert_exit(done, 0)
+        self.assertRegex(done.stdout, r"af_xdp \(root\) +- .*\n +vhost +\d.*\n +memif +\d")
+
+    def test_a_row_that_fails_makes_the_command_fail(self):
+        build = Path(harness.scratch_folder(self.addCleanup))
+        library = Path("engine", "client", "libthole.so.0")
+        for name in "thole", Path("bench", "speed", "library-load"), library:
+            (build / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(Path(harness.BUILD, name), build / name)
+        (build / library).with_name("libthole-dpdk.so.0").symlink_to(library.name)  # Without ports.
+        process = self.background("--build", build, *SHORT, "--json", "udp-waiting", "memif",
+                                  program=SCRIPT, env={**os.environ, "LD_LIBRARY_PATH": ""})
+        rows = self.rows_of(self.finished(process), 1)
+        self.assertIn("libthole-dpdk0", rows["memif"]["failure"])
+        self.assertEqual((rows["memif"]["figures"], rows["udp-waiting"]["failure"]), ({}, None))
+
+    def test_an_interrupt_leaves_no_process_and_no_file(self):
+        process = self.start("memif", "--seconds", "100")
+        listing = Path(f"/proc/{process.pid}/task/{process.pid}/children")
+        folder = harness.wait_for(lambda: glob.glob(f"/proc/{process.pid}/cwd/link.lock") and
+                                  os.readlink(f"/proc/{process.pid}/cwd"), "the program connects")
+        children = [f"/proc/{pid}" for pid in listing.read_text("ascii").split()]
+        self.assertEqual(len(children), 2)
+        process.send_signal(signal.SIGINT)
+        self.assert_exit(self.finished(process), 130)
+        self.assertEqual([*filter(os.path.exists, [folder, *children]), *os.listdir(self.folder)],
+                         [])
+
+    @harness.part("measure")
+    def test_a_commit_over_memif_takes_less_than_half_of_one_over_udp(self):
+        if len(os.sched_getaffinity(0)) < 2:
+            self.skipTest("node and program need a CPU each")
+        rows = self.rows_of(self.finished(
+            self.start("udp-polling", "memif", "--seconds", "0.1", "--json")))
+        self.assertLess(statistics.median(rows["memif"]["figures"]["commit_p50_ratio"]), 0.5)
+
+
+if __name__ == "__main__":
+    harness.main()
