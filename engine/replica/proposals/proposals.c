@@ -55,12 +55,19 @@ const uint8_t *replica_propose_entry(struct replica *r,
     return entry;
 }
 
-void replica_seal_open(struct replica *r)
+static void seal_open_entry(struct replica *r)
 {
     uint64_t opened_ns = r->batcher.opened_ns;
     const uint8_t *entry = batcher_seal(&r->batcher, &r->context);
     replica_stage_sealed(r, entry_header_of(entry)->index, opened_ns);
     propose(r, entry, NULL);
+}
+
+uint32_t replica_make_room(struct replica *r)
+{
+    seal_open_entry(r);
+    /* Under load this may be the only time at which no entry is open. */
+    return !r->context.stopping && replica_propose_trim(r) ? 2 : 1;
 }
 
 uint32_t replica_release_requests(struct replica *r)
@@ -71,9 +78,7 @@ uint32_t replica_release_requests(struct replica *r)
         if (batcher_release(&r->batcher, &r->context)) {
             break;
         }
-        replica_seal_open(r);
-        /* While requests are held, this is the only time at which no entry is open. */
-        count += !r->context.stopping && replica_propose_trim(r) ? 2 : 1;
+        count += replica_make_room(r);
     }
     return count;
 }
@@ -84,14 +89,14 @@ uint32_t replica_propose_records(struct replica *r)
     if (!batcher_is_ripe(&r->batcher, &r->context) || !raft_accepts_proposals(r->raft)) {
         return count;
     }
-    replica_seal_open(r);
+    seal_open_entry(r);
     return count + 1;
 }
 
 void replica_seal_accepted(struct replica *r)
 {
     if (raft_accepts_proposals(r->raft) && batcher_is_open(&r->batcher)) {
-        replica_seal_open(r);
+        seal_open_entry(r);
     }
 }
 

@@ -26,8 +26,9 @@ MUST_USE enum raft_transfer replica_begin_transfer(struct replica *r, uint8_t to
 uint32_t replica_release_requests(struct replica *r);
 /* Leader: propose the open entry if it is due. Returns the number of entries. */
 uint32_t replica_propose_records(struct replica *r);
-/* Seal the open entry and propose it. */
-void replica_seal_open(struct replica *r);
+/* A request does not fit the open entry: propose that entry, and a trim if one is due. Returns the
+ * number of entries. */
+uint32_t replica_make_room(struct replica *r);
 /* Propose the records that a leader has accepted: before a transfer, or another kind of entry. */
 void replica_seal_accepted(struct replica *r);
 /* Follower: the core accepted an entry, whose bytes are in their slot. */
