@@ -149,7 +149,8 @@ struct thole_settings {
     /* All memory of the client. 0: 16 MiB. If it is too little, the error says how much is
      * needed. */
     uint64_t memory_bytes;
-    /* Time limit from an append to its outcome, and of a read that makes no progress. 0: 30 s. */
+    /* Time limit for the outcome of an append, from the next poll on, and of a read that makes no
+     * progress. 0: 30 s. */
     uint64_t timeout_ns;
     /* Limit of appends without an outcome, and of outcomes that thole_next() has not returned yet,
      * both together. 0: 8192. */

@@ -8,7 +8,7 @@
  *    claims another log, once all listed nodes have answered or IDENTITY_PATIENCE_NS have passed.
  *    If the claims still differ then, there is a conflict, and no log is used.
  * 2. Another log replaces it only if a majority of the listed nodes claim that one, and no member
- *    of the present one answers. A node is a member until its removal is committed.
+ *    of the present one answers. Only a committed list of members excludes a node.
  * 3. A node whose configuration is older than a committed one of its log is outdated. It cannot be
  *    the leader, because a leader has all committed entries.
  * 4. Addresses count only from a node that runs where its log expects it. A copy of a disk has the

@@ -1,7 +1,7 @@
 /* batcher.h: makes entries of client requests. It holds the leader's open entry, and the gate that
  * decides when to seal it (design D2).
  *
- * Records are copied from the frame into the log slot of their entry, unless they must wait. At the
+ * Records go from the frame into the log slot of their entry, directly or through staging.h. At the
  * end of a burst the entry is sealed if fewer than UNCOMMITTED_MIN entries are uncommitted;
  * otherwise it grows. An entry that is more than half full, or lacks room for a request, is sealed
  * while fewer than UNCOMMITTED_MAX are uncommitted. So commits determine the size of entries, not a

@@ -19,8 +19,8 @@ struct successor_head {
     uint8_t bytes[WIRE_HEAD_BYTES_MAX];
 };
 
-/* How many successors a fragment can have. The last fragment of a request is none, and a frame that
- * asks for a receipt has none. */
+/* How many successors a fragment can have: 0 if it asks for a receipt. The last fragment of a
+ * request is never a successor. */
 uint32_t successors_max(const struct wire_frame *frame);
 
 /* Begin with a fragment and its encoded head. */

@@ -5,8 +5,8 @@
  * [head, sent) belong to requests, and those in [sent, tail) do not yet.
  *
  * The queue keeps no state for a single record. A *span* describes adjacent records that have the
- * same state, and is split when their states part. Usually a request is one span from its first
- * frame to its outcome. `head`, `sent` and every request begin with a span.
+ * same state. It is split when only some of them change. Usually a request is one span from its
+ * first frame to its outcome. `head`, `sent` and every request begin with a span.
  *
  * This file must not know frames or clocks.
  */
