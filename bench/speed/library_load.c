@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -232,6 +233,9 @@ static void run_tails(const char *path, uint64_t length_ns, uint64_t readers, ui
 
 /* ---- A closed loop of one writer ---- */
 
+/* A poller that never yields can keep the kernel from completing a write for milliseconds. */
+#define POLLS_PER_YIELD 64u
+
 struct closed_loop {
     struct member *writer;
     int timeout_ms;       /* Of thole_poll(). */
@@ -258,7 +262,11 @@ static uint64_t cpu_time_ns(clockid_t clock)
 
 static void wait_for_commit(const struct closed_loop *loop)
 {
-    for (uint64_t before = loop->writer->records; loop->writer->records == before;) {
+    uint64_t before = loop->writer->records;
+    for (uint64_t polls = 1; loop->writer->records == before; polls++) {
+        if (polls % POLLS_PER_YIELD == 0) {
+            (void)sched_yield();
+        }
         int result = thole_poll(loop->writer->client, loop->timeout_ms);
         if (is_interrupted) {
             close_members(); /* That detaches the program of AF_XDP. */
