@@ -28,6 +28,40 @@ static void records_are_committed_in_order_in_full_requests(void **state)
     writers_end(f);
 }
 
+static const struct nic_ops *port_ops;
+static uint32_t receive_count;
+
+static uint32_t count_receive(struct nic *nic, struct nic_frame *frames, uint32_t frames_max)
+{
+    receive_count++;
+    return port_ops->rx_burst(nic, frames, frames_max);
+}
+
+static void request_right_after_an_outcome_is_sent_without_receiving(void **state)
+{
+    (void)state;
+    struct writers *f = writers_begin(1);
+    struct nic *nic = session_model_nic(f->model, 0);
+    struct nic_ops counting = *nic->ops;
+    counting.rx_burst = count_receive;
+    port_ops = nic->ops;
+    nic->ops = &counting;
+    assert_int_equal(writers_append(f, 0, 1), 1);
+    for (uint64_t pause_ms = 0; pause_ms <= 5; pause_ms += 5) {
+        writers_finish(f);
+        uint64_t requests = f->model->requests;
+        f->now_ns += pause_ms * 1000000;
+        receive_count = 0;
+        assert_int_equal(writers_append(f, 0, 1), 1);
+        writers_step(f);
+        assert_int_equal(f->model->requests, requests + 1);
+        assert_int_equal(receive_count > 0, pause_ms > 0);
+        writers_step(f);
+        assert_true(receive_count > 0);
+    }
+    writers_end(f);
+}
+
 static void largest_record_is_sent_alone_in_fragments(void **state)
 {
     (void)state;
@@ -657,6 +691,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(records_are_committed_in_order_in_full_requests),
+        cmocka_unit_test(request_right_after_an_outcome_is_sent_without_receiving),
         cmocka_unit_test(largest_record_is_sent_alone_in_fragments),
         cmocka_unit_test(full_memory_limits_appends_until_records_are_settled),
         cmocka_unit_test(smallest_memory_has_room_for_one_largest_record),
