@@ -153,9 +153,20 @@ static int report_committed(struct client_sender *sender,
     return 0;
 }
 
+/* A writer that the cluster does not admit ends the load. Returns 0, or the code of `fault`. */
+static int check_admitted(struct thole *client, enum thole_reason reason, struct fault *fault)
+{
+    bool lacks_session = reason == THOLE_TIMED_OUT && writer_open_is_busy(thole_writer(client));
+    if (reason != THOLE_DENIED && !lacks_session) {
+        return 0;
+    }
+    (void)thole_refusal(client);
+    *fault = *thole_fault(client);
+    return fault->code;
+}
+
 /* Report `count` records with the outcome of `first`. Returns 0, or the code of `fault`. */
 static int report(struct client_sender *sender,
-                  struct thole *client,
                   const struct thole_completion *first,
                   uint32_t count,
                   uint64_t now_ns,
@@ -163,13 +174,6 @@ static int report(struct client_sender *sender,
 {
     if (first->outcome == THOLE_COMMITTED) {
         return report_committed(sender, first, count, now_ns, fault);
-    }
-    bool lacks_session =
-        first->reason == THOLE_TIMED_OUT && writer_open_is_busy(thole_writer(client));
-    if (first->reason == THOLE_DENIED || lacks_session) {
-        (void)thole_refusal(client);
-        *fault = *thole_fault(client);
-        return fault->code;
     }
     if (first->outcome == THOLE_REFUSED && first->reason != THOLE_TIMED_OUT) {
         load_answered(sender->load, first->tag, count, refusal_of(first->reason), now_ns);
@@ -212,7 +216,8 @@ static int receive_outcomes(struct client_sender *sender, uint32_t writer, struc
             while (end < count && continues(&done[end - 1], &done[end])) {
                 end++;
             }
-            if (report(sender, client, &done[first], end - first, now_ns, fault) != 0) {
+            if (check_admitted(client, done[first].reason, fault) != 0 ||
+                report(sender, &done[first], end - first, now_ns, fault) != 0) {
                 return -1;
             }
         }

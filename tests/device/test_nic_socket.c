@@ -93,6 +93,7 @@ int refusing_sendmmsg(int fd, struct mmsghdr *messages, unsigned int count, int 
     return -1;
 }
 
+/* NOLINTNEXTLINE(readability-function-size): the parameters are those of sendto(). */
 ssize_t refusing_sendto(
     int fd, const void *data, size_t bytes, int flags, const void *to, socklen_t to_bytes)
 {
