@@ -319,6 +319,16 @@ class OtherRuns(PageCase):
         self.assertEqual(self.chart("by-nodes")["series"]["thole, p50"]["points"],
                          [[3, 307200], [5, 512000]])
 
+    def test_writers_that_each_wait_for_their_answer_are_one_chart(self):
+        for writers, outstanding in [(1, 1), (8, 8), (64, 64), (1, 64)]:
+            fixtures.save(self.path("runs", f"{writers}-{outstanding}"),
+                          fixtures.result(p50_ns=100000 * writers, outstanding=outstanding,
+                                          changes={"config.writers": writers}))
+        self.open("runs")
+        self.browser.choose_load(1)
+        self.assertEqual(self.chart("by-writers")["series"]["thole, p50"]["points"],
+                         [[1, 100000], [8, 800000], [64, 6400000]])
+
     def test_a_real_sweep_is_drawn_with_its_objective(self):
         thole("bench", "sweep", "--closed", "--clients", "16,64", "--objective", "p90<=1us",
               "--duration", "500ms", "--warmup", "0s", "--log-size", "32MiB", "--no-floor", "--out",
