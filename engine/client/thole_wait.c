@@ -6,7 +6,7 @@
 #include "engine/client/thole_internal.h"
 
 #include "engine/base/clock.h"
-#include "engine/os/cpu_times.h"
+#include "engine/base/thread/preemptions.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -54,9 +54,9 @@ static int sleep_until_ready(struct wait *wait, uint64_t now_ns)
  * its way meanwhile, so that test adds no latency on a free CPU. */
 static int poll_until_ready(struct wait *wait, uint64_t end_ns, enum busy_poll_result *result)
 {
-    uint64_t preemptions = cpu_times_preemptions();
+    uint64_t preemptions = preemptions_count();
     (void)sched_yield();
-    if (cpu_times_preemptions() != preemptions) {
+    if (preemptions_count() != preemptions) {
         *result = BUSY_POLL_PREEMPTED;
         return 0;
     }

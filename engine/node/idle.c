@@ -2,8 +2,8 @@
 #define _GNU_SOURCE /* ppoll, CPU sets */
 #include "engine/node/idle.h"
 
+#include "engine/base/thread/preemptions.h"
 #include "engine/node/polling_thread.h"
-#include "engine/os/cpu_times.h"
 #include "engine/os/host.h"
 #include "engine/os/quota.h"
 
@@ -187,7 +187,7 @@ static void idle_account(struct idle *idle, uint64_t now_ns)
     }
     if (idle->exclusive_core) {
         idle_yield(idle); /* Another thread that wants this CPU gets it, and is counted. */
-        cpu_claim_check(&idle->claim, now_ns, cpu_times_preemptions());
+        cpu_claim_check(&idle->claim, now_ns, preemptions_count());
     }
 }
 

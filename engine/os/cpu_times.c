@@ -1,11 +1,9 @@
 /* cpu_times.c: see cpu_times.h. */
-#define _GNU_SOURCE /* RUSAGE_THREAD */
 #include "engine/os/cpu_times.h"
 
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #define PATH_TEXT_BYTES  64u
@@ -29,11 +27,4 @@ void cpu_times_read(int file, struct cpu_times *times)
         times->waited_ns = strtoull(rest, &rest, 10);
         times->turns = strtoull(rest, NULL, 10);
     }
-}
-
-uint64_t cpu_times_preemptions(void)
-{
-    struct rusage usage = {0};
-    (void)getrusage(RUSAGE_THREAD, &usage); /* Fails only for invalid arguments. */
-    return (uint64_t)usage.ru_nivcsw;
 }

@@ -23,8 +23,4 @@ int cpu_times_open(pid_t thread);
 /* Update `times`. They stay unchanged if `file` is -1 or its thread has ended. */
 void cpu_times_read(int file, struct cpu_times *times);
 
-/* How often the calling thread has lost its CPU to another one without sleeping. A yield counts
- * only if another thread ran. */
-uint64_t cpu_times_preemptions(void);
-
 #endif

@@ -17,14 +17,14 @@ health_sources = files(
 backup_sources = files('../../engine/tools/backup/backup_file.c', '../../engine/tools/backup/restore_id.c')
 reader_fixture = declare_dependency(sources: files('../support/reader_fixture.c'))
 # A test that says how long its thread waited for a CPU, and how often it lost it.
-waits_known = declare_dependency(link_args: ['-Wl,--wrap=polling_thread_waited,--wrap=cpu_times_preemptions'])
+waits_known = declare_dependency(link_args: ['-Wl,--wrap=polling_thread_waited,--wrap=preemptions_count'])
 # A test that says where its thread may run.
 cpus_known = declare_dependency(link_args: ['-Wl,--wrap=sched_getaffinity'])
 # A test that sees the library wait, in virtual time. _FORTIFY_SOURCE may call ppoll() by another name.
 client_watched = declare_dependency(
   sources: files('../../engine/client/thole_wait.c'), compile_args: '-U_FORTIFY_SOURCE',
   link_with: thole_objects,
-  link_args: ['-Wl,--wrap=ppoll,--wrap=clock_gettime,--wrap=cpu_times_preemptions'],
+  link_args: ['-Wl,--wrap=ppoll,--wrap=clock_gettime,--wrap=preemptions_count'],
 )
 unit_tests = {
   'backup_file': [engine, declare_dependency(sources: backup_sources)],

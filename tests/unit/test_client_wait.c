@@ -32,7 +32,7 @@ typedef int ppoll_call(struct pollfd *, nfds_t, const struct timespec *, const s
 ppoll_call kernel_ppoll __asm__("__real_ppoll");
 ppoll_call counting_ppoll __asm__("__wrap_ppoll");
 int virtual_clock(clockid_t clock, struct timespec *time) __asm__("__wrap_clock_gettime");
-uint64_t virtual_preemptions(void) __asm__("__wrap_cpu_times_preemptions");
+uint64_t virtual_preemptions(void) __asm__("__wrap_preemptions_count");
 
 int counting_ppoll(struct pollfd *fds,
                    nfds_t count,

@@ -419,7 +419,7 @@ static void a_clock_that_runs_backwards_fails_an_assertion(void **state)
 
 static bool has_rival;
 
-uint64_t virtual_preemptions(void) __asm__("__wrap_cpu_times_preemptions");
+uint64_t virtual_preemptions(void) __asm__("__wrap_preemptions_count");
 uint64_t virtual_preemptions(void)
 {
     static uint64_t count;
