@@ -174,9 +174,6 @@ int thole_run(struct thole *client, thole_finished finished, int timeout_ms)
     uint64_t events_before = client->event_count;
     uint64_t now_ns = clock_now_ns();
     uint64_t end_ns = timeout_ms < 0 ? UINT64_MAX : now_ns + (uint64_t)timeout_ms * THOLE_NS_PER_MS;
-    if (timeout_ms != 0) { /* Otherwise no further step would receive. */
-        client_send_first(client->core, now_ns);
-    }
     for (;;) {
         uint32_t work = thole_step(client, now_ns);
         if (finished(client, events_before)) {

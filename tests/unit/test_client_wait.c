@@ -153,42 +153,6 @@ static void a_signal_that_the_caller_blocks_stays_pending(void **state)
     assert_int_equal(handled, SIGUSR1);
 }
 
-static void send_to_client(void)
-{
-    struct pollfd readable = {.fd = thole_fd(world.client), .events = POLLIN};
-    struct sockaddr_in address = {0};
-    socklen_t bytes = sizeof address;
-    assert_int_equal(getsockname(readable.fd, (struct sockaddr *)&address, &bytes), 0);
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    uint8_t head[WIRE_HEAD_BYTES_MAX];
-    struct wire_frame frame = {.header = {.kind = WIRE_READ_PROOF,
-                                          .cluster = 1,
-                                          .from = 1,
-                                          .to_incarnation = client_id(world.client->core)},
-                               .read_proof.proof = 1};
-    uint32_t head_bytes = wire_encode(&frame, head);
-    assert_int_equal(sendto(world.node, head, head_bytes, 0, (struct sockaddr *)&address, bytes),
-                     head_bytes);
-    assert_int_equal(poll(&readable, 1, 10000), 1);
-}
-
-static void only_a_call_that_may_wait_skips_a_socket_that_was_just_drained(void **state)
-{
-    (void)state;
-    const struct nic_counters *counters = &world.client->nic->counters;
-    for (uint32_t count = 1; count <= 2; count++) {
-        send_to_client();
-        assert_int_equal(thole_poll(world.client, 0), 0);
-        assert_int_equal(counters->rx_frames, count);
-    }
-    send_to_client();
-    assert_int_equal(thole_poll(world.client, 1), 0);
-    assert_int_equal(counters->rx_frames, 2);
-    world.now_ns += CLIENT_DRAINED_NS;
-    assert_int_equal(thole_poll(world.client, 1), 0);
-    assert_int_equal(counters->rx_frames, 3);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -202,9 +166,6 @@ int main(void)
                                         close_client),
         cmocka_unit_test_setup_teardown(a_signal_that_the_caller_blocks_stays_pending, open_client,
                                         close_client),
-        cmocka_unit_test_setup_teardown(
-            only_a_call_that_may_wait_skips_a_socket_that_was_just_drained, open_client,
-            close_client),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

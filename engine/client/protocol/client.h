@@ -90,11 +90,6 @@ struct client *client_init(struct mem *mem, const struct client_config *config, 
 /* Receive replies, and end a read whose timeout has passed. Returns the amount of work. */
 uint32_t client_poll(struct client *client, uint64_t now_ns);
 
-/* Let the next client_poll() receive nothing, if one has taken the last frame of the socket within
- * CLIENT_DRAINED_NS. That saves an empty system call between a reply and the next request. */
-#define CLIENT_DRAINED_NS 10000u
-void client_send_first(struct client *client, uint64_t now_ns);
-
 /* Request committed records. A later client_poll() calls `read->done`, which may read again.
  * Returns false if another read has no result yet.
  *

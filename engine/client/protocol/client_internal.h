@@ -66,8 +66,6 @@ struct client {
     struct client_config config;
     struct wire_self self;
     struct nic *nic;
-    uint64_t drained_ns; /* When a poll last took all frames of the socket. */
-    bool skips_receive;  /* client_send_first() */
     uint32_t part_bytes; /* See client_request_bytes(). */
     uint64_t next_token;
     uint32_t leader_slot; /* The presumed leader's slot in config.nodes. */
