@@ -27,6 +27,9 @@
  * Only one thread at a time may use a client. The library starts no threads, does not change how
  * signals are handled, has no state besides its clients, and allocates all memory when a client
  * opens or gets a key. Only a DPDK port has threads, and state that its clients share.
+ * A call that polls before it sleeps blocks signals between its system calls, so that a signal
+ * still ends the wait. It restores the mask of its thread before any callback, and when it returns.
+ *
  * A child of fork() must not use its parent's client. A failed assertion is a bug of the library
  * and aborts the process. Functions return 0 or more, or a negative errno; thole_error_text() then
  * explains the error.

@@ -304,11 +304,12 @@ class Library(CommandCase):
                               os.path.join(self.FOLDER, DPDK_SONAME))
         self.assertEqual(shown.split(), ["thole_dpdk_library"])
 
-    def test_it_makes_no_threads_touches_no_signals_and_has_no_state(self):
+    def test_it_makes_no_threads_handles_no_signals_and_has_no_state(self):
+        """A wait that polls blocks signals. test_client_wait.c checks that it restores the mask."""
         wanted = set(self.run_tool("nm", "-u", "--format=posix", self.STATIC).split())
         self.assertIn("recvmmsg", wanted)
         self.assertEqual(wanted & {"pthread_create", "fork", "signal", "sigaction", "atexit",
-                                   "pthread_sigmask", "setlocale", "putenv"}, set())
+                                   "setlocale", "putenv"}, set())
         sections = dict(re.findall(r"^(\.\w+) +(\d+)", self.run_tool("size", "-A", self.STATIC),
                                    re.M))
         self.assertEqual((sections[".data"], sections[".bss"]), ("0", "0"))
