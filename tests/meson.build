@@ -96,6 +96,8 @@ sim_runs = {
   'sim_mistakes_612804859': '612804859:1 --mistakes',
   # A reader stayed at the address where a copy of its node's disk had answered.
   'sim_mistakes_612602962': '612602962:1 --mistakes',
+  # A heartbeat of a leader without entries arrived after that node had become a voter.
+  'sim_mistakes_612801909': '612801909:1 --mistakes',
 }
 foreach name, words : sim_runs
   test(name, sim, args: ['--seeds', words.split()], suite: ['default', 'computes'], timeout: 600, priority: 20)

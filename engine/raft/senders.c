@@ -88,13 +88,22 @@ static bool senders_names_voter(const struct raft_configuration *configuration,
 }
 
 /* Learners with empty logs may elect one of themselves, by their files, before they hear of the
- * cluster. A node that knows the cluster does not follow such a leader. */
+ * cluster. A node that knows the cluster does not follow such a leader.
+ *
+ * The sender may have become a voter before its APPEND arrives. But after the first commit every
+ * leader of the cluster has entries, and names one in its first APPEND. */
 static bool senders_is_stray_leader(const struct raft *r, const struct raft_message *m)
 {
     struct raft_member sender = {m->from, m->from_store};
 
     if (LIKELY(m->kind != RAFT_APPEND || m->append.commit_index > 0) || m->append.prev.index > 0) {
         return false;
+    }
+    bool knows_commit = r->commit_index > 0 || r->reported.index > 1; /* Rule I2. */
+    bool is_new_leader =
+        m->term > r->state.term || (m->term == r->state.term && m->from != r->term_leader);
+    if (knows_commit && is_new_leader) {
+        return true;
     }
     if (r->terms.last_index == 0) {
         return raft_is_joining(r) && !senders_names_voter(&r->reported, sender);

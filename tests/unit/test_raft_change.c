@@ -1,5 +1,6 @@
 /* test_raft_change.c: the limits of changes of the members (rule I8), and cases that the scripts
  * of tests/trace/ cannot show. */
+#include "engine/base/level.h"
 #include "tests/unit/test_raft_core.h"
 
 static struct raft_configuration next;
@@ -120,6 +121,52 @@ static void learner_that_leads_with_an_empty_log_is_not_followed(void **state)
     assert_int_equal(raft_leader(core.raft), 4);
 }
 
+/* Node 2 reports a committed configuration with these voters, far above node 1's log. */
+static void report_voters(raft_set voters)
+{
+    struct raft_report report = {
+        .configuration = {.index = 94, .voters = voters, .level = LEVEL_MEMBERS},
+        .sender = {2, core_message(RAFT_APPEND, 2, 1).from_store},
+        .committed = true};
+    struct raft_configuration *reported = &report.configuration;
+    for (; voters != 0; voters &= voters - 1) {
+        uint8_t node = set_first(voters);
+        reported->members[reported->member_count++] =
+            (struct raft_member){node, core_message(RAFT_APPEND, node, 1).from_store};
+    }
+    const struct raft_event event = {
+        .kind = RAFT_EVENT_REPORT, .now_ns = core.now_ns, .report = &report};
+    assert_int_equal(core_step(&event), RAFT_ACCEPTED);
+}
+
+/* Voter 3 led term 9 with an empty log before it joined. Node 2 leads the cluster in that term. */
+static void assert_late_heartbeat_is_ignored(void)
+{
+    struct raft_message late = core_append(3, id(0, 0));
+    struct raft_message append = core_append(2, id(9, 95));
+    late.term = 9;
+    append.term = 9;
+    core_receive(&late);
+    core_receive(&append);
+    core_receive(&late);
+    assert_int_equal(raft_leader(core.raft), 2);
+    assert_int_equal(raft_counters(core.raft)->protocol_violations, 0);
+}
+
+static void member_ignores_a_late_heartbeat_of_a_leader_without_entries(void **state)
+{
+    (void)state;
+    core_lead_and_commit();
+    assert_late_heartbeat_is_ignored();
+}
+
+static void joiner_ignores_a_late_heartbeat_of_a_leader_without_entries(void **state)
+{
+    (void)state;
+    report_voters(set_of(2) | set_of(3));
+    assert_late_heartbeat_is_ignored();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -129,6 +176,9 @@ int main(void)
         CORE_TEST(end_of_a_joint_configuration_is_due_again_with_the_next_heartbeat,
                   core_three_nodes),
         CORE_TEST(learner_that_leads_with_an_empty_log_is_not_followed, core_three_nodes),
+        CORE_TEST(member_ignores_a_late_heartbeat_of_a_leader_without_entries, core_three_nodes),
+        CORE_TEST(joiner_ignores_a_late_heartbeat_of_a_leader_without_entries,
+                  core_three_new_nodes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
