@@ -98,6 +98,8 @@ sim_runs = {
   'sim_mistakes_612602962': '612602962:1 --mistakes',
   # A heartbeat of a leader without entries arrived after that node had become a voter.
   'sim_mistakes_612801909': '612801909:1 --mistakes',
+  # The voters took a configuration of a founder's old disk for their removal, and repeated it to clients.
+  'sim_mistakes_612802819': '612802819:1 --mistakes',
 }
 foreach name, words : sim_runs
   test(name, sim, args: ['--seeds', words.split()], suite: ['default', 'computes'], timeout: 600, priority: 20)

@@ -24,7 +24,7 @@ void election_init(struct raft *r)
 void election_leader_heard(struct raft *r)
 {
     r->leader_heard = true;
-    r->removed = false;
+    r->removal = REMOVAL_NONE;
     r->leader_heard_ns = r->now_ns;
     r->election_due_ns = r->now_ns + r->timeout_ns;
 }

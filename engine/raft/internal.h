@@ -67,6 +67,9 @@ struct peer {
     uint64_t readmit_token; /* The newest token made before its readmission was reported. */
 };
 
+/* What reports say about this node's removal: see raft_report_is_proof(). */
+enum removal { REMOVAL_NONE, REMOVAL_REPORTED, REMOVAL_PROVEN };
+
 struct raft {
     struct raft_config config;
     struct prng prng;
@@ -156,7 +159,7 @@ struct raft {
     struct raft_configuration configuration;
     struct raft_configuration configuration_before; /* In force again after a truncation. */
     struct raft_configuration reported;             /* Of the accepted REPORT; no members: none. */
-    bool removed;
+    enum removal removal;
 
     /* Peers that rolled back. */
     raft_set rolled_back;      /* See raft_rolled_back(). */

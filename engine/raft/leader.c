@@ -23,6 +23,7 @@ void leader_begin(struct raft *r)
     r->new_logs = 0;
     r->transfers_failed = 0;
     r->reported = (struct raft_configuration){0};
+    r->removal = REMOVAL_NONE;
     r->heartbeat_due_ns = r->now_ns + r->config.heartbeat_ns;
     for (raft_set rest = r->members; rest != 0; rest &= rest - 1) {
         progress_probe(r, set_first(rest), r->terms.last_index);

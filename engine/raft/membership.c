@@ -171,7 +171,7 @@ static bool membership_is_own_voter(const struct raft *r,
  * no node: before it there is only the configuration file. */
 bool membership_may_lead(const struct raft *r)
 {
-    if (r->removed || raft_is_joining(r)) {
+    if (r->removal == REMOVAL_PROVEN || raft_is_joining(r)) {
         return false;
     }
     return membership_is_own_voter(r, &r->configuration) ||

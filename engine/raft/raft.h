@@ -413,8 +413,13 @@ bool raft_hears(const struct raft *r, struct raft_member node);
 /* This node's log is empty, and a REPORT has shown that the cluster exists. So it does not campaign
  * with the voters of its configuration file, and waits for a leader. */
 bool raft_is_joining(const struct raft *r);
-/* A REPORT has shown that this node was removed. It does not campaign until it hears a leader. */
+/* A committed REPORT lacks this node, and the node has had no leader since. */
 bool raft_is_removed(const struct raft *r);
+/* That REPORT was a proof, so the node does not campaign. */
+bool raft_removal_is_proven(const struct raft *r);
+/* Whether the cluster has certainly committed the reported configuration. An only voter on an old
+ * disk commits configurations that the cluster never had, at any index. */
+bool raft_report_is_proof(const struct raft_report *report);
 
 /* Followers. */
 

@@ -36,7 +36,19 @@ bool raft_is_joining(const struct raft *r)
 
 bool raft_is_removed(const struct raft *r)
 {
-    return r->removed;
+    return r->removal != REMOVAL_NONE;
+}
+
+bool raft_removal_is_proven(const struct raft *r)
+{
+    return r->removal == REMOVAL_PROVEN;
+}
+
+bool raft_report_is_proof(const struct raft_report *report)
+{
+    const struct raft_configuration *configuration = &report->configuration;
+
+    return report->committed && set_count(configuration->voters | configuration->outgoing) > 1;
 }
 
 bool raft_hears(const struct raft *r, struct raft_member node)
@@ -140,8 +152,12 @@ static void senders_note_removal(struct raft *r, const struct raft_report *repor
         configuration->index < raft_max(r->configuration.index, r->reported.index)) {
         return;
     }
-    r->removed = !senders_has_member(configuration, self);
-    if (r->removed && r->role != RAFT_FOLLOWER) {
+    if (senders_has_member(configuration, self)) {
+        r->removal = REMOVAL_NONE;
+    } else if (r->removal != REMOVAL_PROVEN) {
+        r->removal = raft_report_is_proof(report) ? REMOVAL_PROVEN : REMOVAL_REPORTED;
+    }
+    if (r->removal == REMOVAL_PROVEN && r->role != RAFT_FOLLOWER) {
         election_become_follower(r, r->state.term, RAFT_NO_NODE);
     }
 }

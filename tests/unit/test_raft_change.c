@@ -167,6 +167,25 @@ static void joiner_ignores_a_late_heartbeat_of_a_leader_without_entries(void **s
     assert_late_heartbeat_is_ignored();
 }
 
+/* I15. Node 2 may run on a disk from the time when it was alone. */
+static void voter_campaigns_although_an_only_voter_reports_its_removal(void **state)
+{
+    (void)state;
+    report_voters(set_of(2));
+    assert_true(raft_is_removed(core.raft));
+    core_lead();
+    assert_false(raft_is_removed(core.raft));
+}
+
+static void proven_removal_holds_when_one_voter_remains(void **state)
+{
+    (void)state;
+    report_voters(set_of(2) | set_of(3));
+    report_voters(set_of(2));
+    core_elapse(ELECTION_MAX_NS);
+    assert_int_equal(raft_role(core.raft), RAFT_FOLLOWER);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -179,6 +198,8 @@ int main(void)
         CORE_TEST(member_ignores_a_late_heartbeat_of_a_leader_without_entries, core_three_nodes),
         CORE_TEST(joiner_ignores_a_late_heartbeat_of_a_leader_without_entries,
                   core_three_new_nodes),
+        CORE_TEST(voter_campaigns_although_an_only_voter_reports_its_removal, core_three_nodes),
+        CORE_TEST(proven_removal_holds_when_one_voter_remains, core_three_nodes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

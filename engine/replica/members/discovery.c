@@ -113,7 +113,7 @@ uint32_t replica_discovery_poll(struct replica *r)
     if (r->opened) {
         replica_keep_members(r);
     }
-    if (replica_level_newest(r) < LEVEL_MEMBERS || (r->opened && raft_is_removed(r->raft))) {
+    if (replica_level_newest(r) < LEVEL_MEMBERS || (r->opened && raft_removal_is_proven(r->raft))) {
         return 0;
     }
     bool lost = is_lost(r);
@@ -149,7 +149,7 @@ is_same_log(const struct replica *r, uint64_t log_id, const struct raft_configur
 }
 
 /* While the log is repaired there is no core to decide. A leader's report then also replaces an
- * uncommitted one with a higher index, which may have been truncated. */
+ * unproven one with a higher index, which may have been truncated. */
 static bool accept_report(struct replica *r, const struct raft_report *report, bool is_of_leader)
 {
     if (r->opened) {
@@ -160,8 +160,8 @@ static bool accept_report(struct replica *r, const struct raft_report *report, b
     const struct configuration *before =
         r->begun ? replicated_configuration_before(&r->replicated) : NULL;
     uint64_t index = report->configuration.index;
-    bool is_newer =
-        index >= known->index || (is_of_leader && !r->members->discovery.report.committed);
+    bool is_newer = index >= known->index ||
+                    (is_of_leader && !raft_report_is_proof(&r->members->discovery.report));
     return is_newer && (before == NULL || index > before->core.index);
 }
 

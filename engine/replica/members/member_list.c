@@ -30,7 +30,8 @@ static struct member_list own_list(const struct replica *r)
 }
 
 /* False: this node knows only the nodes of its file. A node that leads alone repeats no report,
- * because clients would take an old disk for a current one. */
+ * because clients would take an old disk for a current one. An unproven report is repeated as
+ * uncommitted, because clients would else take the cluster's own members for outdated. */
 static bool find_list(const struct replica *r, struct member_list *list)
 {
     const struct raft_report *report = replica_newer_report(r);
@@ -38,7 +39,7 @@ static bool find_list(const struct replica *r, struct member_list *list)
     bool is_led = r->context.leader != RAFT_NO_NODE || (r->opened && replica_leads_alone(r));
     if (report != NULL && (!is_led || !has_entries)) {
         *list = (struct member_list){&report->configuration, NULL, r->members->discovery.log_id,
-                                     report->committed};
+                                     raft_report_is_proof(report)};
         return true;
     }
     if (has_entries) {
