@@ -8,13 +8,12 @@
 #ifndef NET_CAPTURE_H
 #define NET_CAPTURE_H
 
-#include "engine/base/counter.h"
+#include "engine/base/report/table.h"
 #include "net/nic.h"
 
-/* clang-format off */
-#define CAPTURE_COUNTERS(X) X(packets) X(dropped_behind) X(dropped_full)
-/* clang-format on */
-COUNTERS_DECLARE(capture, CAPTURE_COUNTERS);
+struct capture_counters {
+    CAPTURE_COUNTERS(REPORT_FIELD)
+};
 
 struct capture {
     /* The port received these frames. The caller of the port has not released them yet. */

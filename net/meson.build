@@ -1,6 +1,6 @@
 # The nic seam and its ports. DPDK's headers need GNU extensions; the pure code stays strict.
 net_pure_sources = files(
-  'capture.c', 'client_port.c', 'spec.c',
+  'client_port.c', 'spec.c',
   'ethernet/arp.c', 'ethernet/endpoint.c', 'ethernet/headers.c', 'ethernet/icmp.c', 'ethernet/neighbours.c',
   'udp/joining.c',
 )

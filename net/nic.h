@@ -9,8 +9,8 @@
 #define NET_NIC_H
 
 #include "engine/base/assert.h"
-#include "engine/base/counter.h"
 #include "engine/base/limits.h"
+#include "engine/base/report/table.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -62,21 +62,10 @@ struct nic_accept {
     } words[NIC_ACCEPT_WORDS];
 };
 
-/* tx_external is always 0. It stays for programs that read it. */
-/* clang-format off */
-#define NIC_COUNTERS(X) \
-    X(rx_frames) X(rx_bytes) X(tx_frames) X(tx_bytes) X(tx_dropped) X(rx_not_ipv4) X(rx_not_udp) \
-    X(rx_not_mine) X(rx_short) X(rx_long) X(rx_checksum) X(rx_fragmented) X(rx_no_buffer) \
-    X(rx_unwanted) X(rx_kernel_drops) X(rx_unanswered) \
-    X(tx_no_buffer) X(tx_unknown) \
-    X(rx_arp) X(rx_arp_bad) X(rx_arp_conflicts) X(rx_echoes) X(rx_echoes_bad) X(tx_arp) \
-    X(tx_unresolved) X(neighbours_moved) X(neighbours_evicted) X(link_losses) X(tx_external) \
-    X(tx_copied) X(rx_joined) X(tx_joined) X(tx_join_refusals) X(tx_join_pauses) \
-    X(rx_handed_over) X(rx_hand_over_drops)
-/* clang-format on */
-COUNTERS_DECLARE(nic, NIC_COUNTERS);
-/* The last ones, which only a nic that shares its device has. */
-#define NIC_HAND_OVER_COUNTERS 2u
+struct nic_counters {
+    PORT_COUNTERS(REPORT_FIELD)
+};
+extern const char *const nic_counter_names[sizeof(struct nic_counters) / sizeof(uint64_t)];
 
 struct nic;
 struct capture;

@@ -15,6 +15,8 @@ import re
 import sys
 import tempfile
 
+import counters_page
+
 COLUMNS_MAX = 100
 FUNCTION_LINES_MAX = 70
 FILE_LINES_MAX = 1000
@@ -112,12 +114,7 @@ CONDITIONALS_ALLOWED = {'engine/client/thole.h': '__cplusplus'}
 MACROS_ALLOWED = ['SIM_TRACE', 'FORMAT_PATH']
 MACROS_OF_TABLES = 'engine/tools/common/option.h'  # A function cannot initialize a static table.
 
-# What `thole net stat` shows, and where its reader looks it up.
-COUNTERS_TOLD = ['net/nic.h', 'net/capture.h', 'engine/wire/wire.h', 'engine/seal/seal.h',
-                 'engine/context/replica_counters.h']
 MANUAL_INDEX = 'docs/README.md'
-COUNTERS_MANUAL = 'docs/reference/counters.md'
-COUNTERS_LIST = re.compile(r'#define (\w+_COUNTERS)\(X\)((?:[^\n]*\\\n)*[^\n]*)')
 
 WAITS_EXPLAINED = ['engine/base/limits.h', 'engine/client/*', 'engine/keys/*']
 WAITS_MANUAL = 'docs/internals/waits.md'
@@ -583,16 +580,12 @@ def check_links(tree):
 
 
 def check_counters(tree):
-    """Every counter that a node tells of must have its meaning in the manual."""
-    manual = ''.join(text for path, text in tree.texts if path == COUNTERS_MANUAL)
-    for source in tree.sources:
-        if source.path not in COUNTERS_TOLD:
-            continue
-        for match in COUNTERS_LIST.finditer(source.text):
-            line = line_of(source.text, match.start())
-            for name in re.findall(r'X\((\w+)\)', match.group(2)):
-                if f'`{name}`' not in manual:
-                    tree.find('counters', source.path, line, f'{COUNTERS_MANUAL} has no `{name}`')
+    """The manual's page of counters must have the rows of the table of items."""
+    texts = dict(tree.texts)
+    page = texts.get(counters_page.PAGE, '')
+    if page != counters_page.updated(page, texts.get(counters_page.TABLE, '')):
+        tree.find('counters', counters_page.TABLE, 1,
+                  f'{counters_page.PAGE} differs: run tests/counters_page.py')
 
 
 def check_waits(tree):
@@ -666,9 +659,12 @@ GOOD_TREE = {
     'engine/client/protocol/client.c': '/* client.c: requests. */\n#include "net/nic.h"\n',
     'net/n.h': '/* n.h: frames. */\n#ifndef NET_N_H\n#define NET_N_H\n'
                '#define N_LIST(X) X(a)\n#define N_NAME(name) N_##name,\n#endif\n',
-    'net/nic.h': '/* nic.h: a port. */\n#ifndef NET_NIC_H\n#define NET_NIC_H\n'
-                 '#define NIC_COUNTERS(X) \\\n    X(frames) \\\n    X(drops)\n#endif\n',
-    'docs/reference/counters.md': '| `frames`, `drops` | counted |\n',
+    'net/nic.h': '/* nic.h: a port. */\n#ifndef NET_NIC_H\n#define NET_NIC_H\n#endif\n',
+    counters_page.TABLE: '/* table.h: items. */\n#ifndef ENGINE_BASE_REPORT_TABLE_H\n'
+                         '#define ENGINE_BASE_REPORT_TABLE_H\n'
+                         '#define PORT(X) \\\n    X(port, lost, DROP, "Lost.")\n#endif\n',
+    counters_page.PAGE: '<!-- PORT -->\n\n| item | type | meaning |\n|---|---|---|\n'
+                        '| `port.lost` | drop | Lost. |\n',
     'storage/s.c': '/* s.c: see storage/s.c. */\n#include "engine/base/a.h"\n',
     'bench/cmd.h': '/* cmd.h: commands. */\n#ifndef BENCH_CMD_H\n#define BENCH_CMD_H\n#endif\n',
     'tests/a.c': '/* a.c: a test. */\n#include <cmocka.h>\n',
@@ -727,7 +723,7 @@ FAULTS = [
     ('typedefs', 'storage/s.c', 'typedef struct s s_t;\n'),
     ('words', 'storage/s.c', '/* ' + 'TO' + 'DO: later */\n'),
     ('retired-words', 'storage/s.c', '/* ' + 'Who' + 'ever asks gets it. */\n'),
-    ('counters', 'net/nic.h', '#define MORE_COUNTERS(X) X(frames) \\\n    X(losses)\n'),
+    ('counters', counters_page.TABLE, '#define MORE(X) X(port, late, DROP, "Late.")\n'),
     ('waits', 'engine/client/protocol/client.c', '#define RETRY_NS 1000u\n'),
     ('test-imports', 'tests/cli/test_two.py', 'import os, test_one\n'),
     ('test-imports', 'tests/cli/test_two.py', 'def f():\n    from test_one import Case\n'),

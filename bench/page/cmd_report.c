@@ -18,7 +18,7 @@
 
 #define PAGE_NAME "report.html"
 
-struct report {
+struct report_flags {
     struct option_words paths;
     const char *output;
     const char *dygraphs;
@@ -26,26 +26,26 @@ struct report {
     struct saved_runs saved;
 };
 
-static bool writes_to_stdout(const struct report *report)
+static bool writes_to_stdout(const struct report_flags *report)
 {
     return strcmp(report->output, "-") == 0;
 }
 
 static const struct option_row report_options[] = {
     {"out", "FILE", "The page (" PAGE_NAME "); a folder for it; or - for stdout",
-     OPTION_TEXT(struct report, output), .letter = 'o'},
+     OPTION_TEXT(struct report_flags, output), .letter = 'o'},
     {"dygraphs", "PATH", "The charting library: dygraph.min.js or its folder (" LIBRARY_FOLDER ")",
-     OPTION_TEXT(struct report, dygraphs)},
+     OPTION_TEXT(struct report_flags, dygraphs)},
     {"json", NULL, "Print one JSON object instead of the page's path",
-     OPTION_SWITCH(struct report, json), .letter = 'j'},
+     OPTION_SWITCH(struct report_flags, json), .letter = 'j'},
     {NULL, "DIR", "name the folder of a run; `thole bench run --out DIR` makes one",
-     OPTION_WORDS(struct report, paths), .required = true},
+     OPTION_WORDS(struct report_flags, paths), .required = true},
     {0},
 };
 
 static int report_check(void *arguments, struct fault *fault)
 {
-    const struct report *report = arguments;
+    const struct report_flags *report = arguments;
     if (report->json && writes_to_stdout(report)) {
         return option_refuse(fault, "--json and `-o -` both write to stdout: give -o a file");
     }
@@ -81,7 +81,7 @@ write_file(const char *path, const json_t *data, const struct library *library, 
                      path, strerror(error));
 }
 
-static int print_outcome(const struct report *report, const char *path)
+static int print_outcome(const struct report_flags *report, const char *path)
 {
     const struct saved_runs *saved = &report->saved;
     size_t unfinished_count = json_array_size(saved->unfinished);
@@ -116,7 +116,8 @@ static bool holds_binary_data(const char *path, const struct stat *status)
     return S_ISBLK(status->st_mode) || memchr(bytes, '\0', count) != NULL;
 }
 
-static int deliver(const struct report *report, const json_t *data, const struct library *library)
+static int
+deliver(const struct report_flags *report, const json_t *data, const struct library *library)
 {
     if (writes_to_stdout(report)) {
         html_write(stdout, data, library);
@@ -157,7 +158,7 @@ static int deliver(const struct report *report, const json_t *data, const struct
     return print_outcome(report, path);
 }
 
-static int make_page(struct report *report)
+static int make_page(struct report_flags *report)
 {
     struct fault fault = {0};
     for (int i = 0; i < report->paths.count; i++) {
@@ -183,7 +184,7 @@ static int make_page(struct report *report)
 
 static int report_run(void *arguments)
 {
-    struct report *report = arguments;
+    struct report_flags *report = arguments;
     int code = make_page(report);
     saved_runs_fini(&report->saved);
     return code;
@@ -206,7 +207,7 @@ const struct command command_report = {
         "  thole report runs\n"
         "  thole report runs/thole runs/etcd -o etcd-and-thole.html",
     .options = report_options,
-    .arguments = &(struct report){.output = PAGE_NAME, .dygraphs = LIBRARY_FOLDER},
+    .arguments = &(struct report_flags){.output = PAGE_NAME, .dygraphs = LIBRARY_FOLDER},
     .check = report_check,
     .run = report_run,
 };

@@ -2,12 +2,12 @@
  *
  * A module lists its counters once, in an X-macro, and gets a struct and a table of names from it:
  *
- *     #define WIRE_COUNTERS(X) X(rx_short) X(rx_long)
- *     COUNTERS_DECLARE(wire, WIRE_COUNTERS)      in the header
- *     COUNTERS_DEFINE(wire, WIRE_COUNTERS)       in one source file
+ *     #define WAL_COUNTERS(X) X(writes) X(reads)
+ *     COUNTERS_DECLARE(wal, WAL_COUNTERS)      in the header
+ *     COUNTERS_DEFINE(wal, WAL_COUNTERS)       in one source file
  *
- * define struct wire_counters {uint64_t rx_short; uint64_t rx_long;} and wire_counter_names[], in
- * the same order.
+ * define struct wal_counters {uint64_t writes; uint64_t reads;} and wal_counter_names[], in
+ * the same order. The counters that a node reports are in report/table.h instead.
  */
 #ifndef ENGINE_BASE_COUNTER_H
 #define ENGINE_BASE_COUNTER_H

@@ -13,7 +13,7 @@ client_core_sources = seal_sources + files(
   '../keys/denial.c', '../keys/key_file.c', '../keys/key_text.c', '../keys/port_keys.c',
   '../wire/admin_frames.c', '../wire/client_frames.c', '../wire/fixed_parts.c', '../wire/flow_frames.c',
   '../wire/items.c', '../wire/member_frames.c', '../wire/outbox.c', '../wire/roles.c', '../wire/sessions.c',
-  '../wire/successors.c', '../wire/wire.c',
+  '../wire/report.c', '../wire/stats_latency.c', '../wire/successors.c', '../wire/wire.c',
   'lock/epoch_swap.c', 'lock/lease_owner.c', 'lock/lock.c',
   'protocol/busy_poll.c',
   'protocol/client.c', 'protocol/client_leader.c', 'protocol/client_log.c', 'protocol/client_members.c',

@@ -12,7 +12,6 @@
 #define KEYS_FINGERPRINT_FACT "keys.fingerprint"
 #define KEYS_SEND_FACT        "keys.send"
 #define KEYS_ACCEPT_FACT      "keys.accept_plain"
-#define KEYS_SENDER_FACT      "keys.plain_sender"
 #define KEYS_OUTDATED_FACT    "keys.outdated"
 
 struct port_owner {

@@ -28,8 +28,8 @@ MUST_USE int node_ports_open(struct node *nodes,
                              struct fault *fault);
 /* Print the port's counters that are not 0, on one line. */
 void node_port_print_counters(const struct node *node, FILE *out);
-/* Write the facts about the port to node->facts, for STATS. */
-void node_port_describe(struct node *node);
+/* Write the facts about the port to the report. */
+void node_port_describe(const struct node *node, struct report *report);
 void node_port_print(const struct node *node, FILE *out);
 /* Whether the node uses DPDK: for its port, or for a capture. */
 bool node_has_eal(const struct node *node);

@@ -135,9 +135,7 @@ uint32_t node_frame_bytes_min(void)
     return wire_head_bytes(WIRE_ENTRY) + FRAGMENT_BYTES_MIN;
 }
 
-/* On the loop's thread: the kernel takes the pages from the NUMA node of its CPU. A node with one
- * group, or without a CPU of its own, prefers that of the card. */
-static struct replica_more_items open_stats(struct node *node)
+static struct replica_host open_stats(struct node *node)
 {
     const struct node_config *config = &node->config;
     struct node_stats_config stats = {
@@ -152,6 +150,8 @@ static struct replica_more_items open_stats(struct node *node)
     return node_stats_init(&node->stats, &stats);
 }
 
+/* On the loop's thread: the kernel takes the pages from the NUMA node of its CPU. A node with one
+ * group, or without a CPU of its own, prefers that of the card. */
 static int open_memory(void *context, struct fault *fault)
 {
     struct node *node = context;
@@ -256,11 +256,9 @@ void node_run(struct node *node)
     struct replica_config replica;
     fill_replica_config(&node->config, &replica);
     add_address_texts(node, &replica);
-    node_port_describe(node);
-    replica.facts = node->facts;
-    replica.fact_count = node->fact_count;
     replica.group_count = node->config.file->group_count;
-    replica.more_items = open_stats(node);
+    replica.host = open_stats(node);
+    node_port_describe(node, &node->stats.report);
     replica.iterations = &node->loop.usage.iterations;
     replica.wall_clock = (struct replica_wall_clock){wall_offset_ns, node};
     node->replica = replica_create(&node->mem, &replica, node->keyed.nic, node->disk);

@@ -54,15 +54,9 @@ struct node_config {
     void (*stuck)(const struct node_config *config);
 };
 
-#define NODE_FACTS_MAX 5u
-_Static_assert(NODE_FACTS_MAX <= REPLICA_PORT_FACTS_MAX, "a replica reports them");
-
 struct node {
     _Alignas(PAGE_BYTES) struct node_config config; /* No two groups share a page. */
     uint32_t loop_count;                            /* The groups that this process runs. */
-    uint32_t fact_count;
-    struct wire_item facts[NODE_FACTS_MAX]; /* About the port; they point to the texts below. */
-    char fact_texts[NODE_FACTS_MAX][STATS_TEXT_MAX + 1];
     struct mem mem;
     struct nic *nic;
     struct watched_port keyed; /* The same with its keys, as the replica uses it. */

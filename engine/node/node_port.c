@@ -128,45 +128,27 @@ int node_ports_open(struct node *nodes,
     return result;
 }
 
-static void add_fact(struct node *node, const char *name, const char *text, uint64_t value)
-{
-    ASSERT(node->fact_count < NODE_FACTS_MAX);
-    char *copy = node->fact_texts[node->fact_count];
-    (void)snprintf(copy, STATS_TEXT_MAX + 1, "%s", text);
-    for (char *c = copy; *c != '\0'; c++) { /* The user may give any bytes. */
-        *c = *c < ' ' || *c > '~' ? '?' : *c;
-    }
-    node->facts[node->fact_count++] = (struct wire_item){
-        .name = name,
-        .text = copy,
-        .name_bytes = (uint32_t)strlen(name),
-        .text_bytes = (uint32_t)strlen(copy),
-        .value = value,
-        .kind = WIRE_ITEM_FACT,
-    };
-}
-
-void node_port_describe(struct node *node)
+void node_port_describe(const struct node *node, struct report *report)
 {
     const struct nic_spec *spec = node->config.spec;
     char text[STATS_TEXT_MAX + 1];
     (void)snprintf(text, sizeof text, "%s%s%.50s", nic_kind_name(spec->kind),
                    spec->device[0] == '\0' ? "" : ":", spec->device);
-    add_fact(node, "port.spec", text, 0);
+    report_set_text(report, REPORT_port_spec, text);
     if (is_socket(node)) {
         struct nic_socket_facts facts = nic_socket_facts(node->nic);
-        add_fact(node, "port.mtu", "", facts.mtu_bytes);
-        add_fact(node, "port.rx_buffer_bytes", "", facts.rx_buffer_bytes);
-        add_fact(node, "port.tx_buffer_bytes", "", facts.tx_buffer_bytes);
+        report_set(report, REPORT_port_mtu, facts.mtu_bytes);
+        report_set(report, REPORT_port_rx_buffer_bytes, facts.rx_buffer_bytes);
+        report_set(report, REPORT_port_tx_buffer_bytes, facts.tx_buffer_bytes);
         return;
     }
     struct nic_port_facts facts = nic_dpdk_port_facts(node->nic);
     (void)snprintf(text, sizeof text, "%02x:%02x:%02x:%02x:%02x:%02x", facts.mac[0], facts.mac[1],
                    facts.mac[2], facts.mac[3], facts.mac[4], facts.mac[5]);
-    add_fact(node, "port.driver", facts.driver, 0);
-    add_fact(node, "port.mac", text, 0);
-    add_fact(node, "port.mtu", "", facts.mtu);
-    add_fact(node, "port.memory_bytes", "", facts.memory_bytes);
+    report_set_text(report, REPORT_port_driver, facts.driver);
+    report_set_text(report, REPORT_port_mac, text);
+    report_set(report, REPORT_port_mtu, facts.mtu);
+    report_set(report, REPORT_port_memory_bytes, facts.memory_bytes);
 }
 
 static void print_numa(const struct node *node, int buffers_node, FILE *out)

@@ -11,67 +11,10 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <time.h>
 
 #define FILE_BYTES    512u
 #define FLUSHES_FIELD 15u /* In a device's statistics, from 0. Linux has it since 5.5. */
-
-/* Facts with a text, facts with a number, then counters. */
-enum item {
-    ITEM_VERSION,
-    ITEM_COMMIT,
-    ITEM_CPU,
-    ITEM_KERNEL,
-    ITEM_FILESYSTEM,
-    ITEM_DEVICE,
-    ITEM_WRITE_CACHE,
-    ITEM_DURABLE_BY,
-    ITEM_IDLE,
-    ITEM_CPUS,
-    ITEM_HOST_ID,
-    ITEM_CLOCK,
-    ITEM_HISTOGRAMS,
-    ITEM_PROGRAM_CPU,
-    ITEM_LOOP_CPU,
-    ITEM_BUSY,
-    ITEM_PAUSES,
-    ITEM_PAUSE_TIME,
-    ITEM_LOG_WRITES,
-    ITEM_LOG_PAGES,
-    ITEM_LOG_IN_FLIGHT,
-    ITEM_DISK_BYTES,
-    ITEM_FLUSHES, /* The last, because a node leaves it out if the kernel does not count it. */
-};
-
-static const char *const names[] = {
-    [ITEM_VERSION] = "program.version",
-    [ITEM_COMMIT] = "program.commit",
-    [ITEM_CPU] = "host.cpu",
-    [ITEM_KERNEL] = "host.kernel",
-    [ITEM_FILESYSTEM] = "disk.filesystem",
-    [ITEM_DEVICE] = "disk.device",
-    [ITEM_WRITE_CACHE] = "disk.write_cache",
-    [ITEM_DURABLE_BY] = "disk.durable_by",
-    [ITEM_IDLE] = "loop.idle",
-    [ITEM_CPUS] = "host.cpus",
-    [ITEM_HOST_ID] = "host.id",
-    [ITEM_CLOCK] = "host.clock_ns",
-    [ITEM_HISTOGRAMS] = "histograms",
-    [ITEM_PROGRAM_CPU] = "program.cpu_ns",
-    [ITEM_LOOP_CPU] = "loop.cpu_ns",
-    [ITEM_BUSY] = "loop.busy_ns",
-    [ITEM_PAUSES] = "loop.pauses",
-    [ITEM_PAUSE_TIME] = "loop.pause_ns",
-    [ITEM_LOG_WRITES] = "log.writes",
-    [ITEM_LOG_PAGES] = "log.write_pages",
-    [ITEM_LOG_IN_FLIGHT] = "log.writes_in_flight",
-    [ITEM_DISK_BYTES] = "disk.write_bytes",
-    [ITEM_FLUSHES] = "disk.flushes",
-};
-
-_Static_assert(ITEM_CPUS == NODE_STATS_TEXTS, "each text has a buffer");
-_Static_assert(ITEM_FLUSHES < REPLICA_MORE_ITEMS_MAX, "a replica reports all items");
 
 static uint64_t time_on(clockid_t clock)
 {
@@ -96,66 +39,36 @@ static bool read_flushes(const char *device_path, uint64_t *flushes)
     return true;
 }
 
-static uint64_t value_of(const struct node_stats *stats, enum item item)
+static uint64_t number_of(void *context, enum report_item item)
 {
+    const struct node_stats *stats = context;
     const struct node_stats_config *config = &stats->config;
     uint64_t flushes = 0;
     switch (item) {
-    case ITEM_CPUS:
-        return stats->cpu_count;
-    case ITEM_HOST_ID:
-        return stats->host_id;
-    case ITEM_CLOCK:
+    case REPORT_host_clock_ns:
         return time_on(CLOCK_REALTIME);
-    case ITEM_HISTOGRAMS:
-        return REPLICA_HISTOGRAM_LAST;
-    case ITEM_PROGRAM_CPU:
+    case REPORT_program_cpu_ns:
         return time_on(CLOCK_PROCESS_CPUTIME_ID);
-    case ITEM_LOOP_CPU:
+    case REPORT_loop_cpu_ns:
         return time_on(CLOCK_THREAD_CPUTIME_ID);
-    case ITEM_BUSY:
+    case REPORT_loop_busy_ns:
         return config->loop->usage.busy_ns;
-    case ITEM_PAUSES:
+    case REPORT_loop_pauses:
         return config->loop->usage.pause_count;
-    case ITEM_PAUSE_TIME:
+    case REPORT_loop_pause_ns:
         return config->loop->usage.pause_ns;
-    case ITEM_LOG_WRITES:
+    case REPORT_log_writes:
         return replica_write_profile(*config->replica).writes;
-    case ITEM_LOG_PAGES:
+    case REPORT_log_write_pages:
         return replica_write_profile(*config->replica).pages;
-    case ITEM_LOG_IN_FLIGHT:
+    case REPORT_log_writes_in_flight:
         return replica_write_profile(*config->replica).in_flight_sum;
-    case ITEM_DISK_BYTES:
+    case REPORT_disk_write_bytes:
         return config->disk->durable ? config->disk->written_bytes : 0;
-    case ITEM_FLUSHES:
+    case REPORT_disk_flushes:
         return read_flushes(stats->device_path, &flushes) ? flushes : 0;
     default:
-        return 0;
-    }
-}
-
-static struct wire_item item_at(void *context, uint32_t number)
-{
-    const struct node_stats *stats = context;
-    ASSERT(number <= ITEM_FLUSHES);
-    const char *text = number < NODE_STATS_TEXTS ? stats->texts[number] : "";
-    return (struct wire_item){
-        .name = names[number],
-        .text = text,
-        .name_bytes = (uint32_t)strlen(names[number]),
-        .text_bytes = (uint32_t)strlen(text),
-        .value = value_of(stats, (enum item)number) & INT64_MAX,
-        .kind = number < ITEM_PROGRAM_CPU ? WIRE_ITEM_FACT : WIRE_ITEM_COUNTER,
-    };
-}
-
-static void set_text(struct node_stats *stats, enum item item, const char *text)
-{
-    char *copy = stats->texts[item];
-    (void)snprintf(copy, STATS_TEXT_MAX + 1, "%.*s", (int)STATS_TEXT_MAX,
-                   text != NULL && text[0] != '\0' ? text : NODE_STATS_NONE);
-    for (char *c = copy; *c != '\0'; c++) {
-        *c = *c < ' ' || *c > '~' ? '?' : *c;
+        return report_number(&stats->report, item);
     }
 }
 
@@ -167,30 +80,39 @@ static uint64_t read_host_id(void)
     return siphash((struct siphash_key){0}, boot_id, (uint32_t)bytes) & UINT32_MAX;
 }
 
-struct replica_more_items node_stats_init(struct node_stats *stats,
-                                          const struct node_stats_config *config)
+struct replica_host node_stats_init(struct node_stats *stats,
+                                    const struct node_stats_config *config)
 {
     struct host host;
     struct disk_device device = {0};
     host_read(&host);
-    *stats = (struct node_stats){
-        .config = *config, .cpu_count = host.cpu_count, .host_id = read_host_id()};
+    *stats = (struct node_stats){.config = *config};
+    struct report *report = &stats->report;
     if (config->log_path != NULL) {
         disk_device_read(&device, config->log_path);
     }
-    set_text(stats, ITEM_VERSION, config->version);
-    set_text(stats, ITEM_COMMIT, config->commit);
-    set_text(stats, ITEM_CPU, host.cpu);
-    set_text(stats, ITEM_KERNEL, host.kernel);
-    set_text(stats, ITEM_FILESYSTEM, device.filesystem);
-    set_text(stats, ITEM_DEVICE, device.name);
-    set_text(stats, ITEM_WRITE_CACHE, device.write_cache);
-    set_text(stats, ITEM_DURABLE_BY,
-             config->log_path != NULL ? durability_name(device.durability.means) : NULL);
-    set_text(stats, ITEM_IDLE, idle_mode_name(config->idle));
+    report_set_text(report, REPORT_program_version, config->version);
+    report_set_text(report, REPORT_program_commit, config->commit);
+    report_set_text(report, REPORT_host_cpu, host.cpu);
+    report_set_text(report, REPORT_host_kernel, host.kernel);
+    report_set_text(report, REPORT_disk_filesystem, device.filesystem);
+    report_set_text(report, REPORT_disk_device, device.name);
+    report_set_text(report, REPORT_disk_write_cache, device.write_cache);
+    report_set_text(report, REPORT_disk_durable_by,
+                    config->log_path != NULL ? durability_name(device.durability.means) : NULL);
+    report_set_text(report, REPORT_loop_idle, idle_mode_name(config->idle));
+    report_set(report, REPORT_host_cpus, host.cpu_count);
+    report_set(report, REPORT_host_id, read_host_id());
+    report_set(report, REPORT_histograms, REPLICA_HISTOGRAM_LAST);
+    /* number_of() supplies these. */
+    report_set(report, REPORT_host_clock_ns, 0);
+    for (uint32_t item = REPORT_program_cpu_ns; item < REPORT_MAIN_END; item++) {
+        report_set(report, item, 0);
+    }
     (void)snprintf(stats->device_path, sizeof stats->device_path, "/sys/block/%s/stat",
                    device.name);
     uint64_t flushes = 0;
-    bool has_flushes = device.name[0] != '\0' && read_flushes(stats->device_path, &flushes);
-    return (struct replica_more_items){ITEM_FLUSHES + has_flushes, item_at, stats};
+    report->is_present[REPORT_disk_flushes] =
+        device.name[0] != '\0' && read_flushes(stats->device_path, &flushes);
+    return (struct replica_host){report, number_of, stats};
 }

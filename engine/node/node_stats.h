@@ -10,9 +10,8 @@
 #include "engine/node/poll_loop.h"
 #include "engine/replica/replica.h"
 
-#define NODE_STATS_TEXTS      9u
 #define NODE_STATS_PATH_BYTES 96u
-#define NODE_STATS_NONE       "none" /* A text that does not apply, or is unknown. */
+#define NODE_STATS_NONE       REPORT_NONE
 
 /* All pointers are borrowed. What they point to is read on the loop's thread, from its first poll
  * on. */
@@ -28,14 +27,12 @@ struct node_stats_config {
 
 struct node_stats {
     struct node_stats_config config;
-    char texts[NODE_STATS_TEXTS][STATS_TEXT_MAX + 1];
-    uint32_t cpu_count;
-    uint64_t host_id;
+    struct report report;
     char device_path[NODE_STATS_PATH_BYTES]; /* Of the statistics of the log's device. */
 };
 
 /* Read the facts. Returns the items, which point to `stats`. */
-struct replica_more_items node_stats_init(struct node_stats *stats,
-                                          const struct node_stats_config *config);
+struct replica_host node_stats_init(struct node_stats *stats,
+                                    const struct node_stats_config *config);
 
 #endif

@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-COUNTERS_DEFINE(raft, RAFT_COUNTERS);
+const char *const raft_counter_names[] = {RAFT_COUNTERS(REPORT_FIELD_NAME)};
 
 uint32_t raft_size_bytes(void)
 {

@@ -31,10 +31,10 @@
 #define ENGINE_RAFT_RAFT_H
 
 #include "engine/base/assert.h"
-#include "engine/base/counter.h"
 #include "engine/base/entry_id.h"
 #include "engine/base/hard_state.h"
 #include "engine/base/limits.h"
+#include "engine/base/report/table.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -327,16 +327,10 @@ struct raft_effect {
     };
 };
 
-/* clang-format off */
-#define RAFT_COUNTERS(X) \
-    X(elections_started) X(pre_votes_started) X(elections_won) X(step_downs) X(cuts) \
-    X(votes_granted) X(votes_refused) X(stale_term) X(stale_token) X(stale_session) \
-    X(unknown_sender) X(wrong_store) X(absurd_term) X(sticky_ignored) X(stale_durable) \
-    X(quorum_lost) X(transfers_started) X(transfers_aborted) X(transfer_campaigns) X(read_rounds) \
-    X(read_rounds_confirmed) X(protocol_violations) X(thresholds_met) X(rollbacks) \
-    X(rolled_back_ignored) X(readmitted) X(members_differ)
-/* clang-format on */
-COUNTERS_DECLARE(raft, RAFT_COUNTERS);
+struct raft_counters {
+    RAFT_COUNTERS(REPORT_FIELD)
+};
+extern const char *const raft_counter_names[sizeof(struct raft_counters) / sizeof(uint64_t)];
 
 struct raft; /* Memory of the caller: raft_size_bytes(), aligned to 64 bytes. */
 

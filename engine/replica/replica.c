@@ -7,8 +7,6 @@
 _Static_assert(WIRE_COMMIT_LIMIT <= LAYOUT_POSITION_LIMIT,
                "a superblock holds every vote threshold");
 
-COUNTERS_DEFINE(replica, REPLICA_COUNTERS);
-
 uint64_t replica_memory_bytes(const struct replica_config *config)
 {
     uint64_t bytes = sizeof(struct replica) + raft_size_bytes() + wal_memory_bytes() +
@@ -30,7 +28,6 @@ struct replica *replica_create(struct mem *mem,
     ASSERT(config->node_count <= NODES_MAX);
     ASSERT(config->heartbeat_ns > 0);
     ASSERT(config->election_max_ns >= config->election_min_ns);
-    ASSERT(config->fact_count <= REPLICA_PORT_FACTS_MAX);
     struct replica *r = mem_alloc(mem, "replica", 1, sizeof *r, 64);
     r->config = *config;
     r->nic = nic;

@@ -11,12 +11,12 @@
 #define ENGINE_REPLICA_REPLICA_H
 
 #include "engine/base/assert.h"
-#include "engine/base/counter.h"
 #include "engine/base/fault.h"
 #include "engine/base/histogram.h"
 #include "engine/base/mem.h"
 #include "engine/context/replica_counters.h"
 #include "engine/raft/raft.h"
+#include "engine/wire/report.h"
 #include "engine/wire/wire.h"
 #include "net/nic.h"
 #include "storage/disk.h"
@@ -33,14 +33,12 @@ struct replica_node {
     const char *text; /* HOST:PORT if the file names a host, else NULL or ""; borrowed. */
 };
 
-#define REPLICA_PORT_FACTS_MAX 8u
-
-/* Further items for STATS, such as those about the machine. `item` is called on the replica's
- * thread, only for a reply that reaches the item. Its strings must last until the next call. */
-#define REPLICA_MORE_ITEMS_MAX 28u
-struct replica_more_items {
-    uint32_t count;
-    struct wire_item (*item)(void *context, uint32_t number);
+/* The items for STATS that a replica cannot know, such as those about the machine. `number` returns
+ * the current value of one of them. A replica calls it on its own thread, and only for a reply that
+ * reaches the item. */
+struct replica_host {
+    const struct report *report; /* Borrowed. NULL: there are no such items. */
+    uint64_t (*number)(void *context, enum report_item item);
     void *context;
 };
 
@@ -75,10 +73,8 @@ struct replica_config {
     uint64_t checkpoint_every_bytes; /* 0: as limits.h says. Tests shorten it. */
     uint32_t checkpoint_slice_bytes; /* 0: CHECKPOINT_SLICE_BYTES. Tests shorten it. */
     uint64_t seed;
-    const struct wire_item *facts; /* About the port, for STATS; borrowed. */
-    uint32_t fact_count;           /* Up to REPLICA_PORT_FACTS_MAX. */
-    uint32_t group_count;          /* Of the node's file, for STATS. */
-    struct replica_more_items more_items;
+    uint32_t group_count; /* Of the node's file, for STATS. */
+    struct replica_host host;
     const struct latency *iterations; /* Of the poll loop, for STATS; borrowed. May be NULL. */
     struct replica_wall_clock wall_clock;
     enum wal_accept accept; /* Which damaged logs to open, and with what loss. */

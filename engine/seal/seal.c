@@ -15,8 +15,6 @@
 _Static_assert(KEY_SECRET_BYTES == CRYPTO_KEY_BYTES, "a secret is Noise's psk");
 _Static_assert(SEAL_RENEW_FRAMES <= UINT32_MAX / 2, "a counter never wraps");
 
-COUNTERS_DEFINE(seal, SEAL_COUNTERS);
-
 static const struct seal *to_const_seal(const struct nic *nic)
 {
     ASSERT(seal_is_layer(nic));

@@ -11,20 +11,14 @@
 #ifndef ENGINE_SEAL_SEAL_H
 #define ENGINE_SEAL_SEAL_H
 
-#include "engine/base/counter.h"
 #include "engine/base/fault.h"
+#include "engine/base/report/table.h"
 #include "engine/seal/keys.h"
 #include "net/nic.h"
 
-/* clang-format off */
-#define SEAL_COUNTERS(X) \
-    X(rx_sealed) X(rx_plain) X(rx_plain_refused) X(rx_malformed) X(rx_unknown_session) \
-    X(rx_wrong_tag) X(rx_replayed) X(rx_refusals) \
-    X(tx_sealed) X(tx_plain) X(tx_no_session) X(tx_held) X(tx_refusals) \
-    X(hellos_sent) X(hellos_answered) X(hellos_unknown_key) X(hellos_busy) X(handshakes_invalid) \
-    X(sessions_made) X(sessions_evicted)
-/* clang-format on */
-COUNTERS_DECLARE(seal, SEAL_COUNTERS);
+struct seal_counters {
+    SEAL_COUNTERS(REPORT_FIELD)
+};
 
 struct sodium;
 

@@ -28,4 +28,21 @@ uint32_t stats_write_latency(const char *name,
                              uint8_t out[STATS_BYTES_MAX],
                              struct wire_stats_reply *reply);
 
+/* Collects the pages of one histogram, as struct report does for the other lists. */
+struct stats_histogram {
+    bool is_complete;
+    uint64_t incarnation;
+    struct latency latency;
+    struct wire_stats next;
+};
+
+void stats_histogram_begin(struct stats_histogram *histogram, uint8_t number);
+
+/* The next page of an incomplete histogram. */
+struct wire_stats stats_histogram_request(const struct stats_histogram *histogram);
+
+/* Add a decoded STATS_REPLY that answers the latest request. If the node has restarted, the
+ * histogram begins again. */
+void stats_histogram_receive(struct stats_histogram *histogram, const struct wire_frame *reply);
+
 #endif

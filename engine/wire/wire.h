@@ -15,8 +15,8 @@
 #define ENGINE_WIRE_WIRE_H
 
 #include "engine/base/assert.h"
-#include "engine/base/counter.h"
 #include "engine/base/entry.h"
+#include "engine/base/report/table.h"
 #include "engine/raft/raft.h"
 #include "engine/wire/admin_frames.h"
 #include "engine/wire/flow_frames.h"
@@ -352,13 +352,12 @@ struct wire_status_reply {
     raft_set rolled_back;
 };
 
-/* STATS: request a node's counters and facts about its port, from item `first` on. The items and
- * their order do not change while a node runs, so a client gets all of them by continuing where the
- * last reply ended. Items have names, so that an older client can show those of a newer node. */
+/* STATS: request a list of a node's items, from item `first` on. report.h and stats_latency.h
+ * collect the pages. Items have names, so that an older client can show those of a newer node. */
 struct wire_stats {
     uint16_t first;
-    /* 0: facts and counters. Otherwise the items of this histogram, if the node's fact `histograms`
-     * is at least that. Older nodes drop such a frame. */
+    /* 0: facts and counters. Otherwise a histogram or a further list that the node's facts
+     * `histograms` and `lists` announce. A node drops a request for any other. */
     uint8_t histogram;
 };
 
@@ -486,17 +485,13 @@ struct wire_frame {
 };
 
 /* Why a frame was dropped. Each reason has a counter of the same name. */
-/* clang-format off */
-#define WIRE_COUNTERS(X) \
-    X(ok) X(short_frame) X(long_frame) X(wrong_length) X(wrong_magic) X(newer_version) \
-    X(wrong_version) X(unknown_kind) X(wrong_crc) X(wrong_cluster) X(wrong_group) \
-    X(wrong_destination) X(own_frame) X(unknown_sender) X(wrong_boot) X(nonzero_tag) X(bad_field) \
-    X(absurd_term) X(role_too_low) X(key_required)
-/* clang-format on */
-COUNTERS_DECLARE(wire, WIRE_COUNTERS);
+struct wire_counters {
+    FRAME_COUNTERS(REPORT_FIELD)
+};
+extern const char *const wire_counter_names[sizeof(struct wire_counters) / sizeof(uint64_t)];
 
-#define WIRE_REASON(name) WIRE_DROP_##name,
-enum wire_reason { WIRE_COUNTERS(WIRE_REASON) };
+#define WIRE_REASON(layer, name, ...) WIRE_DROP_##name,
+enum wire_reason { FRAME_COUNTERS(WIRE_REASON) };
 
 /* The receiver of a frame, for the checks. */
 struct wire_self {

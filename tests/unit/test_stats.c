@@ -1,235 +1,202 @@
-/* test_stats.c: a node reports every counter once, by its name. */
+/* test_stats.c: a reader decodes from the pages of STATS what the node has reported. */
 #include "engine/replica/status/stats.h"
 
 #include "engine/wire/stats_latency.h"
-#include "net/capture.h"
 #include "tests/support/cmocka.h"
 
-#include <stdio.h>
 #include <string.h>
 
-/* All items, from one or more replies. */
-struct report {
-    uint32_t total;
-    uint32_t replies;
-    uint64_t values[STATS_ITEMS_MAX];
-    enum wire_item_kind kinds[STATS_ITEMS_MAX];
-    char names[STATS_ITEMS_MAX][STATS_NAME_MAX + 1];
-};
+#define LONGEST_SET (UINT64_MAX << (64 - NODES_MAX))
 
-static void report_add(struct report *report,
-                       const struct wire_stats_reply *reply,
-                       const uint8_t *items,
-                       uint32_t bytes)
-{
-    uint32_t at = 0;
-    for (uint32_t i = 0; i < reply->count; i++) {
-        struct wire_item item;
-        assert_true(wire_item_next(items, bytes, &at, &item));
-        uint32_t number = reply->first + i;
-        snprintf(report->names[number], sizeof report->names[number], "%.*s", (int)item.name_bytes,
-                 item.name);
-        report->values[number] = item.value;
-        report->kinds[number] = item.kind;
-    }
-    assert_int_equal(at, bytes);
-    report->total = reply->total;
-    report->replies++;
-}
+static const struct nic_address longest_address = {0xc0a8c8c8, 65535};
+static struct replica_host host;
+static struct report sent;
+static struct report report;
+static struct report_list list;
+static uint8_t payload[STATS_BYTES_MAX];
 
-static void collect(const struct stats_sources *sources, uint32_t room, struct report *report)
+/* A node with every item, and the longest first reply. */
+static int set_up(void **state)
 {
-    memset(report, 0, sizeof *report);
-    uint32_t first = 0;
-    do {
-        uint8_t items[STATS_BYTES_MAX];
-        struct wire_stats_reply reply;
-        uint32_t bytes = stats_write(sources, first, items, room, &reply);
-        assert_true(bytes <= room);
-        assert_int_equal(reply.first, first);
-        assert_true(reply.count > 0);
-        report_add(report, &reply, items, bytes);
-        first += reply.count;
-    } while (first < report->total);
-    assert_int_equal(first, report->total);
-}
-
-/* The number of the item with this name; there must be exactly one. */
-static uint32_t number_of(const struct report *report, const char *prefix, const char *name)
-{
-    char whole[2 * STATS_NAME_MAX];
-    uint32_t found = STATS_ITEMS_MAX;
-    snprintf(whole, sizeof whole, "%s%s", prefix, name);
-    for (uint32_t i = 0; i < report->total; i++) {
-        if (strcmp(report->names[i], whole) == 0) {
-            assert_int_equal(found, STATS_ITEMS_MAX);
-            found = i;
+    (void)state;
+    host = (struct replica_host){0};
+    sent = (struct report){.incarnation = 1};
+    for (uint32_t item = 0; item < REPORT_ITEMS; item++) {
+        enum report_type type = report_rows[item].type;
+        if (type == REPORT_TYPE_TEXT) {
+            report_set_text(&sent, item, report_rows[item].name);
+        } else if (type != REPORT_TYPE_ADDRESSES) {
+            report_set(&sent, item, type == REPORT_TYPE_NODES ? LONGEST_SET : 1000 + item);
         }
     }
-    if (found == STATS_ITEMS_MAX) {
-        fail_msg("no item is named %s", whole);
+    for (uint32_t i = 0; i < NODES_MAX; i++) {
+        report_set_address(&sent, (uint8_t)(NODE_ID_MAX - i), longest_address);
     }
-    return found;
+    report_set_elsewhere(&sent, NODE_ID_MAX, longest_address);
+    report_set_text(&sent, REPORT_keys_send, "authenticated");
+    report_set(&sent, REPORT_lists, 1);
+    report_begin(&report, REPORT_ALL);
+    return 0;
 }
 
-static void check_counters(const struct report *report,
-                           const char *prefix,
-                           const char *const *names,
-                           const void *counters,
-                           uint32_t count)
+static struct wire_frame empty_reply(void)
 {
-    for (uint32_t i = 0; i < count; i++) {
-        uint64_t value;
-        memcpy(&value, (const uint8_t *)counters + i * sizeof value, sizeof value);
-        assert_true(report->values[number_of(report, prefix, names[i])] == value);
+    return (struct wire_frame){
+        .header = {.kind = WIRE_STATS_REPLY, .from_incarnation = sent.incarnation},
+        .payload = payload};
+}
+
+static struct wire_frame exchange(void)
+{
+    struct wire_frame reply = empty_reply();
+    reply.payload_bytes =
+        stats_write(&sent, &host, report_request(&report), payload, &reply.stats_reply);
+    assert_in_range(reply.stats_reply.total, 1, 256); /* Released programs drop other replies. */
+    report_receive(&report, &reply, &list);
+    return reply;
+}
+
+static uint32_t complete(void)
+{
+    uint32_t replies = 0;
+    for (; !report.is_complete; replies++) {
+        assert_true(replies < STATS_ITEMS_MAX);
+        (void)exchange();
     }
+    return replies;
 }
 
-/* Give all counters different values. */
-static void fill(void *counters, size_t bytes, uint64_t *next)
+/* The node's next list has only this item. */
+static void receive_text(const char *name, const char *text)
 {
-    for (size_t at = 0; at < bytes; at += sizeof *next) {
-        memcpy((uint8_t *)counters + at, next, sizeof *next);
-        *next += 1000001;
-    }
+    const struct wire_item item = {name, text, (uint32_t)strlen(name), (uint32_t)strlen(text)};
+    struct wire_frame reply = empty_reply();
+    reply.stats_reply = (struct wire_stats_reply){.total = 1, .count = 1};
+    reply.payload_bytes = wire_item_write(&item, payload, sizeof payload);
+    report_receive(&report, &reply, &list);
 }
 
-static void every_counter_is_reported_once_by_its_name(void **state)
-{
-    (void)state;
-    struct capture capture = {0};
-    struct nic nic = {.frame_bytes_max = 1472, .shares_device = true, .capture = &capture};
-    struct wire_counters wire;
-    struct replica_counters replica;
-    struct wire_item fact = {.name = "port.mtu", .name_bytes = 8, .value = 1500};
-    uint64_t next = 7;
-    fill(&nic.counters, sizeof nic.counters, &next);
-    fill(&wire, sizeof wire, &next);
-    fill(&replica, sizeof replica, &next);
-    fill(&capture.counters, sizeof capture.counters, &next);
-    const struct stats_sources sources = {&fact, 1, &nic, &wire, &replica, {0}};
-    struct report report;
-    struct report same;
-    collect(&sources, STATS_BYTES_MAX, &report);
-    check_counters(&report, "port.", nic_counter_names, &nic.counters,
-                   sizeof nic.counters / sizeof(uint64_t));
-    check_counters(&report, "frames.", wire_counter_names, &wire, sizeof wire / sizeof(uint64_t));
-    check_counters(&report, "replica.", replica_counter_names, &replica,
-                   sizeof replica / sizeof(uint64_t));
-    check_counters(&report, "capture.", capture_counter_names, &capture.counters,
-                   sizeof capture.counters / sizeof(uint64_t));
-    assert_true(report.values[number_of(&report, "", "port.mtu")] == 1500);
-    assert_true(report.values[number_of(&report, "", "port.frame_bytes_max")] == 1472);
-    assert_true(report.values[number_of(&report, "", "port.link_up")] == 1);
-    /* More and smaller replies contain the same items. */
-    collect(&sources, 120, &same);
-    assert_true(same.replies > report.replies);
-    same.replies = report.replies;
-    assert_memory_equal(&same, &report, sizeof report);
-}
-
-static void drops_are_distinguished_from_traffic(void **state)
+static void every_item_arrives_once(void **state)
 {
     (void)state;
-    struct nic nic = {.frame_bytes_max = 1472, .link_is_down = true};
-    struct wire_counters wire = {0};
-    struct replica_counters replica = {0};
-    const struct stats_sources sources = {NULL, 0, &nic, &wire, &replica, {0}};
-    struct report report;
-    collect(&sources, STATS_BYTES_MAX, &report);
-    static const char *const traffic[] = {
-        "port.rx_frames",          "port.rx_bytes",     "port.tx_frames",
-        "port.tx_bytes",           "port.rx_arp",       "port.tx_arp",
-        "port.rx_echoes",          "port.link_losses",  "port.neighbours_moved",
-        "port.neighbours_evicted", "frames.ok",         "capture.packets",
-        "replica.requests",        "replica.time_lost",
-    };
-    for (uint32_t i = 0; i < sizeof traffic / sizeof traffic[0]; i++) {
-        assert_int_equal(report.kinds[number_of(&report, "", traffic[i])], WIRE_ITEM_COUNTER);
+    while (!report.is_complete) {
+        const struct wire_frame reply = exchange();
+        report_receive(&report, &reply, &list); /* The network has repeated it. */
     }
-    static const char *const drops[] = {
-        "port.rx_no_buffer",
-        "port.tx_dropped",
-        "port.rx_arp_bad",
-        "frames.wrong_crc",
-        "frames.bad_field",
-        "capture.dropped_behind",
-        "capture.dropped_full",
-        "replica.busy",
-        "replica.full",
-        "replica.not_leader",
-        "replica.fenced",
-        "replica.fragments_known",
-        "replica.fragments_refused",
-        "replica.pages_bad",
-        "replica.fetches_failed",
-        "replica.frames_dropped",
-        "replica.frames_foreign",
-        "replica.sessions_unknown",
-        "replica.gaps",
-        "replica.conditions_failed",
-        "replica.reads_lost",
-        "replica.reads_refused",
-        "replica.mend_refusals",
-        "replica.mend_dropped",
-    };
-    uint32_t replica_drops = 0;
-    for (uint32_t i = 0; i < sizeof drops / sizeof drops[0]; i++) {
-        assert_int_equal(report.kinds[number_of(&report, "", drops[i])], WIRE_ITEM_DROP);
-        replica_drops += strncmp(drops[i], "replica.", 8) == 0;
+    assert_int_equal(list.count, REPORT_ITEMS - 1 + NODES_MAX);
+    assert_memory_equal(report.is_present, sent.is_present, sizeof sent.is_present);
+    assert_memory_equal(report.numbers, sent.numbers, sizeof sent.numbers);
+    assert_string_equal(report_text(&report, REPORT_host_cpu), "host.cpu");
+    assert_true(nic_address_equal(report_address(&report, NODE_ID_MAX), longest_address));
+    assert_int_equal(report_address(&report, 1).port, 0);
+    struct nic_address from;
+    assert_int_equal(report_elsewhere(&report, &from), NODE_ID_MAX);
+    assert_true(nic_address_equal(from, longest_address));
+    assert_int_equal(report_list_find(&list, "port.mtu")->kind, WIRE_ITEM_FACT);
+    assert_int_equal(report_list_find(&list, "frames.ok")->kind, WIRE_ITEM_COUNTER);
+    assert_int_equal(report_list_find(&list, "replica.scrub_waiting")->kind, WIRE_ITEM_COUNTER);
+    assert_int_equal(report_list_find(&list, "replica.busy")->kind, WIRE_ITEM_DROP);
+}
+
+static void a_fact_is_absent_only_after_all_facts_have_arrived(void **state)
+{
+    (void)state;
+    sent.is_present[REPORT_groups] = false;
+    report_begin(&report, REPORT_FACTS);
+    (void)exchange();
+    assert_int_equal(report_state(&report, REPORT_groups), REPORT_NOT_RECEIVED);
+    assert_int_equal(complete(), 2);
+    assert_int_equal(report_state(&report, REPORT_groups), REPORT_ABSENT);
+    assert_int_equal(report_number(&report, REPORT_groups), 1);
+    assert_int_equal(report_state(&report, REPORT_port_rx_frames), REPORT_NOT_RECEIVED);
+}
+
+static void a_list_is_requested_only_if_the_node_announces_it(void **state)
+{
+    (void)state;
+    sent.is_present[REPORT_lists] = false;
+    (void)complete();
+    assert_int_equal(report_state(&report, REPORT_raft_quorum_lost), REPORT_ABSENT);
+}
+
+static void a_report_begins_again_when_items_are_renumbered(void **state)
+{
+    (void)state;
+    (void)exchange();
+    sent.is_present[REPORT_keys_outdated] = false;
+    (void)complete();
+    assert_memory_equal(report.is_present, sent.is_present, sizeof sent.is_present);
+    assert_null(report_list_find(&list, "keys.outdated"));
+}
+
+static void a_report_begins_again_when_the_node_restarts(void **state)
+{
+    (void)state;
+    for (uint32_t before = complete() - 1; before > 0; before--) {
+        report_begin(&report, REPORT_ALL);
+        for (uint32_t i = 0; i < before; i++) {
+            (void)exchange();
+        }
+        report_set(&sent, REPORT_level, ++sent.incarnation);
+        (void)complete();
+        assert_int_equal(report.incarnation, sent.incarnation);
+        assert_int_equal(report_number(&report, REPORT_level), sent.incarnation);
     }
-    for (uint32_t i = 0; i < report.total; i++) {
-        bool is_drop = report.kinds[i] == WIRE_ITEM_DROP;
-        replica_drops -= is_drop && strncmp(report.names[i], "replica.", 8) == 0;
+}
+
+static void unknown_items_and_malformed_texts_are_only_listed(void **state)
+{
+    (void)state;
+    const char *names[] = {"peers.unheard", "peers.elsewhere", "address.2",
+                           "address",       "address.258",     "newer"};
+    const char *texts[] = {"",
+                           "none",
+                           "2,",
+                           "2,64",
+                           "18446744073709551618",
+                           "2 1.2.3.4",
+                           "1.2.3.256:1",
+                           "1.2.3.4:65537",
+                           "64 1.2.3.4:5"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        for (size_t k = 0; k < sizeof texts / sizeof texts[0]; k++) {
+            struct nic_address from;
+            report_begin(&report, REPORT_ALL);
+            receive_text(names[i], texts[k]);
+            assert_int_equal(report_number(&report, REPORT_peers_unheard), 0);
+            assert_int_equal(report_elsewhere(&report, &from), 0);
+            assert_int_equal(report_address(&report, 2).port, 0);
+            assert_string_equal(report_list_find(&list, names[i])->text, texts[k]);
+        }
     }
-    assert_int_equal(replica_drops, 0);
-    assert_true(report.values[number_of(&report, "", "port.link_up")] == 0);
+}
+
+static uint64_t count_call(void *calls, enum report_item item)
+{
+    assert_int_equal(item, REPORT_disk_flushes);
+    return ++*(uint32_t *)calls;
+}
+
+static void the_host_is_asked_only_for_a_reply_that_reaches_its_item(void **state)
+{
+    (void)state;
+    static struct report of_host;
+    static uint32_t calls;
+    report_set(&of_host, REPORT_disk_flushes, 0);
+    host = (struct replica_host){&of_host, count_call, &calls};
+    (void)complete();
+    assert_in_range(calls, 1, 2);
+    assert_int_equal(report_number(&report, REPORT_disk_flushes), calls);
 }
 
 static void no_item_follows_the_last_number(void **state)
 {
     (void)state;
-    struct nic nic = {.frame_bytes_max = 1472};
-    struct wire_counters wire = {0};
-    struct replica_counters replica = {0};
-    const struct stats_sources sources = {NULL, 0, &nic, &wire, &replica, {0}};
-    uint8_t items[STATS_BYTES_MAX];
+    const struct wire_stats request = {.first = STATS_ITEMS_MAX - 1};
     struct wire_stats_reply reply;
-    assert_int_equal(stats_write(&sources, STATS_ITEMS_MAX - 1, items, sizeof items, &reply), 0);
+    assert_int_equal(stats_write(&sent, &host, request, payload, &reply), 0);
     assert_int_equal(reply.count, 0);
-    assert_int_equal(reply.first, STATS_ITEMS_MAX - 1);
-    assert_true(reply.total > 80);
-}
-
-static struct wire_item further_item(void *calls, uint32_t number)
-{
-    ++*(uint32_t *)calls;
-    return (struct wire_item){.name = "more", .name_bytes = 4, .value = number};
-}
-
-/* Released programs drop a reply with more than 256 items, whatever STATS_ITEMS_MAX becomes. */
-static void the_largest_cluster_reports_at_most_256_items(void **state)
-{
-    (void)state;
-    struct nic nic = {0};
-    struct wire_counters wire = {0};
-    struct replica_counters replica = {0};
-    struct wire_item facts[REPLICA_FACTS_MAX + REPLICA_PORT_FACTS_MAX];
-    uint32_t fact_count = sizeof facts / sizeof facts[0];
-    for (uint32_t i = 0; i < fact_count; i++) {
-        facts[i] = (struct wire_item){.name = "fact", .name_bytes = 4};
-    }
-    uint32_t calls = 0;
-    const struct stats_sources sources = {
-        facts, fact_count, &nic, &wire, &replica, {REPLICA_MORE_ITEMS_MAX, further_item, &calls}};
-    uint8_t items[STATS_BYTES_MAX];
-    struct wire_stats_reply reply;
-    (void)stats_write(&sources, 0, items, sizeof items, &reply);
-    assert_int_equal(calls, 0); /* Peers and clients ask only for this reply. */
-    struct report report;
-    collect(&sources, STATS_BYTES_MAX, &report);
-    assert_in_range(report.total, fact_count + REPLICA_MORE_ITEMS_MAX, 256);
-    assert_int_equal(report.values[report.total - 1], REPLICA_MORE_ITEMS_MAX - 1);
+    assert_int_equal(reply.first, request.first);
 }
 
 static void a_time_counts_in_the_bucket_that_is_named_after_its_end(void **state)
@@ -245,27 +212,53 @@ static void a_time_counts_in_the_bucket_that_is_named_after_its_end(void **state
     struct latency latency = {0};
     latency_record(&latency, 1023);
     latency_record(&latency, 1024);
-    struct report report = {0};
-    struct wire_stats_reply reply = {0};
-    do {
-        uint8_t items[STATS_BYTES_MAX];
-        uint32_t bytes =
-            stats_write_latency("commit", &latency, reply.first + reply.count, items, &reply);
-        report_add(&report, &reply, items, bytes);
-    } while (reply.first + reply.count < reply.total);
-    assert_int_equal(report.values[number_of(&report, "", "sum_ns")], 2047);
-    assert_int_equal(report.values[number_of(&report, "below.", "1024")], 1);
-    assert_int_equal(report.values[number_of(&report, "below.", "1152")], 1);
+    while (!report.is_complete) {
+        struct wire_frame reply = empty_reply();
+        reply.payload_bytes = stats_write_latency("commit", &latency, report_request(&report).first,
+                                                  payload, &reply.stats_reply);
+        report_receive(&report, &reply, &list);
+    }
+    assert_int_equal(report_list_find(&list, "sum_ns")->value, 2047);
+    assert_int_equal(report_list_find(&list, "below.1024")->value, 1);
+    assert_int_equal(report_list_find(&list, "below.1152")->value, 1);
+}
+
+static void a_histogram_arrives_from_one_incarnation(void **state)
+{
+    (void)state;
+    struct latency latency = {0};
+    struct stats_histogram histogram;
+    stats_histogram_begin(&histogram, STATS_LATENCY_COMMIT);
+    for (uint32_t replies = 0; !histogram.is_complete; replies++) {
+        sent.incarnation += replies == 2;
+        latency.sum_ns = sent.incarnation;
+        for (uint32_t i = 0; i < LATENCY_BUCKETS; i++) {
+            latency.counts[i] = i + sent.incarnation;
+        }
+        const struct wire_stats request = stats_histogram_request(&histogram);
+        assert_int_equal(request.histogram, STATS_LATENCY_COMMIT);
+        struct wire_frame reply = empty_reply();
+        reply.payload_bytes =
+            stats_write_latency("commit", &latency, request.first, payload, &reply.stats_reply);
+        stats_histogram_receive(&histogram, &reply);
+    }
+    assert_int_equal(histogram.incarnation, 2);
+    assert_memory_equal(&histogram.latency, &latency, sizeof latency);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_counter_is_reported_once_by_its_name),
-        cmocka_unit_test(the_largest_cluster_reports_at_most_256_items),
-        cmocka_unit_test(a_time_counts_in_the_bucket_that_is_named_after_its_end),
-        cmocka_unit_test(drops_are_distinguished_from_traffic),
-        cmocka_unit_test(no_item_follows_the_last_number),
+        cmocka_unit_test_setup(every_item_arrives_once, set_up),
+        cmocka_unit_test_setup(a_fact_is_absent_only_after_all_facts_have_arrived, set_up),
+        cmocka_unit_test_setup(a_list_is_requested_only_if_the_node_announces_it, set_up),
+        cmocka_unit_test_setup(a_report_begins_again_when_items_are_renumbered, set_up),
+        cmocka_unit_test_setup(a_report_begins_again_when_the_node_restarts, set_up),
+        cmocka_unit_test_setup(unknown_items_and_malformed_texts_are_only_listed, set_up),
+        cmocka_unit_test_setup(the_host_is_asked_only_for_a_reply_that_reaches_its_item, set_up),
+        cmocka_unit_test_setup(no_item_follows_the_last_number, set_up),
+        cmocka_unit_test_setup(a_time_counts_in_the_bucket_that_is_named_after_its_end, set_up),
+        cmocka_unit_test_setup(a_histogram_arrives_from_one_incarnation, set_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -61,15 +61,6 @@ uint8_t replica_peer_elsewhere(const struct replica *r, struct nic_address *addr
 
 /* reports.c */
 
-/* The facts in STATS that nodes read from each other. Version 0.1.0 has only the first. */
-#define REPLICA_RETENTION_FACT "log.retention_bytes"
-#define REPLICA_IN_FORCE_FACT  "log.retention_in_force"
-#define REPLICA_AGE_FACT       "log.age_ns" /* Only if the file has an age. */
-#define REPLICA_START_FACT     "log.start_index"
-#define REPLICA_TRIM_FACT      "log.trim_index"
-#define REPLICA_RING_FACT      "log.ring_bytes"
-#define REPLICA_SEGMENT_FACT   "log.segment_bytes"
-
 /* What a peer has last reported about itself. What its version does not report is 0. */
 struct peer_report {
     raft_set voters; /* That it knows; 0: it has not replied. */

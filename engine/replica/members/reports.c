@@ -1,9 +1,8 @@
 /* reports.c: what the peers report about themselves, and the query for it.
  *
  * A node asks as a client would, with STATUS and STATS, because nodes of every version answer
- * these. Only this file looks up the facts of a reply by name. A report of a feature level is
- * valid for a limited time and for one incarnation, because a node may restart with another
- * version.
+ * these. A report of a feature level is valid for a limited time and for one incarnation, because a
+ * node may restart with another version.
  *
  * Each part says whose reports it needs now. One timer asks these peers, so no peer gets more than
  * one query in a heartbeat interval.
@@ -133,28 +132,24 @@ bool replica_decode_reply(struct replica *r,
     return kind == WIRE_MEMBERS_REPLY || (is_report && r->opened);
 }
 
-/* The value of a fact, or `missing` if the sender's version lacks it. Every version has these
- * facts in its first reply. */
-static uint64_t fact(const struct wire_frame *stats, const char *name, uint64_t missing)
-{
-    struct wire_item item;
-    return wire_item_find(stats->payload, stats->payload_bytes, name, &item) ? item.value : missing;
-}
-
+/* Every version has these facts in its first reply, if it has them at all. */
 static void read_stats(const struct wire_frame *stats, struct peer_report *report)
 {
-    uint64_t level = fact(stats, LEVEL_KNOWN_FACT, LEVEL_FIRST);
+    struct report facts = {0};
+    report_receive(&facts, stats, NULL);
+    uint64_t level = report_number_or(&facts, REPORT_level_known, LEVEL_FIRST);
     level = level > LEVEL_FIRST ? level : LEVEL_FIRST;
     report->incarnation = stats->header.from_incarnation;
     report->level_newest = level < UINT32_MAX ? (uint32_t)level : UINT32_MAX;
-    report->may_lead = fact(stats, FITNESS_FACT, FITNESS_FIT) == FITNESS_FIT;
-    report->file_retention_bytes = fact(stats, REPLICA_RETENTION_FACT, 0);
-    report->retention_bytes = fact(stats, REPLICA_IN_FORCE_FACT, report->file_retention_bytes);
-    report->file_age_ns = fact(stats, REPLICA_AGE_FACT, 0);
-    report->start_index = fact(stats, REPLICA_START_FACT, 0);
-    report->trim_index = fact(stats, REPLICA_TRIM_FACT, 0);
-    report->ring_bytes = fact(stats, REPLICA_RING_FACT, 0);
-    report->segment_bytes = fact(stats, REPLICA_SEGMENT_FACT, 0);
+    report->may_lead = report_number_or(&facts, REPORT_unfit, FITNESS_FIT) == FITNESS_FIT;
+    report->file_retention_bytes = report_number_or(&facts, REPORT_log_retention_bytes, 0);
+    report->retention_bytes =
+        report_number_or(&facts, REPORT_log_retention_in_force, report->file_retention_bytes);
+    report->file_age_ns = report_number_or(&facts, REPORT_log_age_ns, 0);
+    report->start_index = report_number_or(&facts, REPORT_log_start_index, 0);
+    report->trim_index = report_number_or(&facts, REPORT_log_trim_index, 0);
+    report->ring_bytes = report_number_or(&facts, REPORT_log_ring_bytes, 0);
+    report->segment_bytes = report_number_or(&facts, REPORT_log_segment_bytes, 0);
 }
 
 void replica_report_receive(struct replica *r, const struct wire_frame *reply)

@@ -138,21 +138,12 @@ void replica_answer_status(struct replica *r,
     outbox_put(&r->outbox, from, &reply);
 }
 
-static uint32_t write_counters(struct replica *r, uint32_t first, struct wire_stats_reply *reply)
+static uint32_t
+write_report(struct replica *r, struct wire_stats request, struct wire_stats_reply *reply)
 {
-    struct replica_facts facts;
-    replica_fill_facts(r, &facts);
-    const struct stats_sources sources = {
-        .facts = facts.items,
-        .fact_count = facts.count,
-        .nic = r->nic,
-        .wire = &r->wire_counters,
-        .replica = &r->counters,
-        .more = r->config.more_items,
-    };
-    uint32_t bytes = stats_write(&sources, first, r->status->stats, STATS_BYTES_MAX, reply);
-    ASSERT(first != 0 || reply->count >= facts.first_reply_count);
-    return bytes;
+    struct report report;
+    replica_fill_report(r, &report);
+    return stats_write(&report, &r->config.host, request, r->status->stats, reply);
 }
 
 static uint32_t
@@ -179,17 +170,19 @@ void replica_answer_stats(struct replica *r,
                           struct nic_address from)
 {
     ASSERT(frame->header.kind == WIRE_STATS);
-    if (frame->stats.histogram > REPLICA_HISTOGRAM_LAST) {
-        r->counters.frames_dropped++;
-        return;
-    }
     /* An earlier reply may still use the items in r->status->stats. */
     (void)outbox_flush(&r->outbox);
     struct wire_frame reply = replica_reply(r, frame, WIRE_STATS_REPLY);
     reply.payload = r->status->stats;
-    reply.payload_bytes = frame->stats.histogram == 0
-                              ? write_counters(r, frame->stats.first, &reply.stats_reply)
-                              : write_histogram(r, frame->stats, &reply.stats_reply);
+    uint8_t list = frame->stats.histogram;
+    if (list == STATS_LIST_MAIN || list == STATS_LIST_EXTRA) {
+        reply.payload_bytes = write_report(r, frame->stats, &reply.stats_reply);
+    } else if (list <= REPLICA_HISTOGRAM_LAST) {
+        reply.payload_bytes = write_histogram(r, frame->stats, &reply.stats_reply);
+    } else {
+        r->counters.frames_dropped++;
+        return;
+    }
     outbox_put(&r->outbox, from, &reply);
 }
 

@@ -1,176 +1,105 @@
-/* stats.c: see stats.h. The items are numbered: first the facts, then the counters by section,
- * then the further items. */
+/* stats.c: see stats.h. The items of a list are numbered in the order of the table. */
 #include "engine/replica/status/stats.h"
 
-#include "engine/seal/seal.h"
-#include "net/capture.h"
+#include "engine/raft/quorum.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#define COUNTERS_OF(module) (sizeof(struct module##_counters) / sizeof(uint64_t))
-
-_Static_assert(COUNTERS_OF(nic) + COUNTERS_OF(wire) + COUNTERS_OF(replica) + COUNTERS_OF(capture) +
-                       COUNTERS_OF(seal) + REPLICA_FACTS_MAX + 2u + REPLICA_MORE_ITEMS_MAX <=
-                   STATS_ITEMS_MAX,
-               "the items of every counter and fact have numbers");
-
-/* The counters of one module. */
-struct section {
-    const char *prefix;
-    const char *const *names;
-    const void *values; /* Of uint64_t; NULL: all are 0. */
-    uint32_t count;
-    const char *const *listed; /* Ends with NULL. */
-    bool lists_drops;          /* `listed` names the counters of dropped frames, else the others. */
+struct page {
+    uint8_t *out;
+    uint32_t bytes;
+    struct wire_stats_reply reply;
 };
 
-static const char *const port_traffic[] = {
-    "rx_frames",      "rx_bytes",         "tx_frames",
-    "tx_bytes",       "rx_arp",           "rx_echoes",
-    "tx_arp",         "neighbours_moved", "neighbours_evicted",
-    "link_losses",    "tx_external",      "tx_copied",
-    "rx_joined",      "tx_joined",        "tx_join_refusals",
-    "tx_join_pauses", "rx_handed_over",   NULL,
-};
-static const char *const frames_traffic[] = {"ok", NULL};
-static const char *const seal_traffic[] = {
-    "rx_sealed",   "rx_plain",    "rx_refusals",     "tx_sealed",     "tx_plain",         "tx_held",
-    "tx_refusals", "hellos_sent", "hellos_answered", "sessions_made", "sessions_evicted", NULL,
-};
-static const char *const capture_traffic[] = {"packets", NULL};
-static const char *const replica_drops[] = {
-    "busy",
-    "full",
-    "not_leader",
-    "fragments_known",
-    "fragments_refused",
-    "pages_bad",
-    "fetches_failed",
-    "frames_dropped",
-    "frames_foreign",
-    "sessions_unknown",
-    "fenced",
-    "gaps",
-    "conditions_failed",
-    "reads_lost",
-    "reads_refused",
-    "mend_refusals",
-    "mend_dropped",
-    NULL,
-};
-
-static enum wire_item_kind kind_of(const struct section *section, const char *name)
+/* Count the next item of the list. Returns whether it continues the page. */
+static bool page_wants_next(struct page *page)
 {
-    bool listed = false;
-    for (uint32_t i = 0; section->listed[i] != NULL; i++) {
-        listed = listed || strcmp(section->listed[i], name) == 0;
-    }
-    return listed == section->lists_drops ? WIRE_ITEM_DROP : WIRE_ITEM_COUNTER;
+    return page->reply.total++ == page->reply.first + page->reply.count;
 }
 
-/* Facts of the port that may change while it is open. */
-static struct wire_item port_fact(const struct nic *nic, uint32_t number)
+/* If the item does not fit, no later one continues the page. */
+static void page_add(struct page *page, struct wire_item item)
 {
-    static const char *const names[] = {"port.frame_bytes_max", "port.link_up"};
-    const uint64_t values[] = {nic->frame_bytes_max, nic->link_is_down ? 0 : 1};
-    ASSERT(number < sizeof names / sizeof names[0]);
-    return (struct wire_item){
-        .name = names[number],
-        .name_bytes = (uint32_t)strlen(names[number]),
-        .value = values[number],
-        .kind = WIRE_ITEM_FACT,
-    };
+    item.name_bytes = (uint32_t)strlen(item.name);
+    item.text_bytes = item.text != NULL ? (uint32_t)strlen(item.text) : 0;
+    uint32_t bytes = wire_item_write(&item, page->out + page->bytes, STATS_BYTES_MAX - page->bytes);
+    page->bytes += bytes;
+    if (bytes != 0) {
+        page->reply.count++;
+    }
 }
 
-#define PORT_FACTS 2u
-
-/* The item of one counter. Its full name is written to `name`. */
-static struct wire_item
-counter_item(const struct section *section, uint32_t number, char name[STATS_NAME_MAX + 1])
+static const char *nodes_text(raft_set nodes, char text[STATS_TEXT_MAX + 1])
 {
-    const char *own = section->names[number];
-    int bytes = snprintf(name, STATS_NAME_MAX + 1, "%s%s", section->prefix, own);
-    ASSERT(bytes > 0);
-    ASSERT(bytes <= (int)STATS_NAME_MAX);
-    struct wire_item item = {
-        .name = name,
-        .name_bytes = (uint32_t)bytes,
-        .kind = kind_of(section, own),
-    };
-    if (section->values != NULL) {
-        memcpy(&item.value, (const uint8_t *)section->values + number * sizeof item.value,
-               sizeof item.value);
+    uint32_t at = 0;
+    for (raft_set rest = nodes; rest != 0 && at < STATS_TEXT_MAX - 3; rest &= rest - 1) {
+        at += (uint32_t)snprintf(text + at, STATS_TEXT_MAX + 1 - at, "%s%u", at == 0 ? "" : ",",
+                                 set_first(rest));
     }
-    return item;
+    return nodes != 0 ? text : REPORT_NONE;
 }
 
-/* `number` must be below the total. */
-static struct wire_item item_at(const struct stats_sources *sources,
-                                const struct section sections[],
-                                uint32_t number,
-                                char name[STATS_NAME_MAX + 1])
+static void add_addresses(struct page *page, const struct report *report)
 {
-    if (number < sources->fact_count) {
-        return sources->facts[number];
+    for (uint32_t i = 0; i < report->address_count; i++) {
+        if (!page_wants_next(page)) {
+            continue;
+        }
+        char name[STATS_NAME_MAX + 1];
+        char text[NIC_ADDRESS_BYTES] = REPORT_NONE;
+        (void)snprintf(name, sizeof name, "%s.%u", report_rows[REPORT_address].name,
+                       report->address_nodes[i]);
+        if (report->addresses[i].port != 0) {
+            (void)nic_address_text(report->addresses[i], text);
+        }
+        page_add(page, (struct wire_item){.name = name, .text = text});
     }
-    number -= sources->fact_count;
-    if (number < PORT_FACTS) {
-        return port_fact(sources->nic, number);
-    }
-    number -= PORT_FACTS;
-    while (number >= sections->count) {
-        number -= sections->count;
-        sections++;
-    }
-    return counter_item(sections, number, name);
 }
 
-uint32_t stats_write(const struct stats_sources *sources,
-                     uint32_t first,
-                     uint8_t *out,
-                     uint32_t room,
+static void add_item(struct page *page,
+                     const struct report *report,
+                     const struct replica_host *host,
+                     enum report_item item)
+{
+    enum report_type type = report_rows[item].type;
+    struct wire_item sent = {.name = report_rows[item].name, .kind = WIRE_ITEM_FACT};
+    char text[STATS_TEXT_MAX + 1];
+    if (type == REPORT_TYPE_TEXT) {
+        sent.text = report_text(report, item);
+    } else if (type == REPORT_TYPE_NODES) {
+        sent.text = nodes_text(report_number(report, item), text);
+    } else {
+        bool is_of_host = host->report != NULL && host->report->is_present[item];
+        sent.value = is_of_host ? host->number(host->context, item) : report_number(report, item);
+        sent.value &= INT64_MAX;
+        sent.kind = type == REPORT_TYPE_NUMBER ? WIRE_ITEM_FACT
+                    : type == REPORT_TYPE_DROP ? WIRE_ITEM_DROP
+                                               : WIRE_ITEM_COUNTER;
+    }
+    page_add(page, sent);
+}
+
+uint32_t stats_write(const struct report *report,
+                     const struct replica_host *host,
+                     struct wire_stats request,
+                     uint8_t out[STATS_BYTES_MAX],
                      struct wire_stats_reply *reply)
 {
-    bool has_keys = seal_is_layer(sources->nic);
-    const struct nic *port = has_keys ? sources->nic->inner : sources->nic;
-    const struct capture *capture = port->capture;
-    uint32_t port_count = COUNTERS_OF(nic) - (port->shares_device ? 0 : NIC_HAND_OVER_COUNTERS);
-    const struct section sections[] = {
-        {"port.", nic_counter_names, &port->counters, port_count, port_traffic, false},
-        {"frames.", wire_counter_names, sources->wire, COUNTERS_OF(wire), frames_traffic, false},
-        {"replica.", replica_counter_names, sources->replica, COUNTERS_OF(replica), replica_drops,
-         true},
-        {"capture.", capture_counter_names, capture == NULL ? NULL : &capture->counters,
-         COUNTERS_OF(capture), capture_traffic, false},
-        {"seal.", seal_counter_names, has_keys ? seal_counters(sources->nic) : NULL,
-         has_keys ? COUNTERS_OF(seal) : 0, seal_traffic, false},
-    };
-    uint32_t total = sources->fact_count + PORT_FACTS;
-    for (uint32_t i = 0; i < sizeof sections / sizeof sections[0]; i++) {
-        total += sections[i].count;
-    }
-    uint32_t first_more = total;
-    total += sources->more.count;
-    ASSERT(sources->more.count <= REPLICA_MORE_ITEMS_MAX);
-    ASSERT(total <= STATS_ITEMS_MAX);
-    uint32_t at = 0;
-    uint32_t number = first;
-    for (; number < total; number++) {
-        char name[STATS_NAME_MAX + 1];
-        struct wire_item item =
-            number < first_more ? item_at(sources, sections, number, name)
-                                : sources->more.item(sources->more.context, number - first_more);
-        uint32_t bytes = wire_item_write(&item, out + at, room - at);
-        if (bytes == 0) {
-            break;
+    bool is_main = request.histogram == STATS_LIST_MAIN;
+    ASSERT(is_main || request.histogram == STATS_LIST_EXTRA);
+    struct page page = {.out = out, .reply.first = request.first};
+    uint32_t end = is_main ? (uint32_t)REPORT_MAIN_END : REPORT_ITEMS;
+    for (uint32_t item = is_main ? 0 : REPORT_MAIN_END; item < end; item++) {
+        if (item == REPORT_FIRST_REPLY_END && request.first == 0) {
+            ASSERT(page.reply.count == page.reply.total);
         }
-        at += bytes;
+        if (item == REPORT_address) {
+            add_addresses(&page, report);
+        } else if (report->is_present[item] && page_wants_next(&page)) {
+            add_item(&page, report, host, item);
+        }
     }
-    *reply = (struct wire_stats_reply){
-        .total = (uint16_t)total,
-        .first = (uint16_t)first,
-        .count = (uint16_t)(number - first),
-    };
-    return at;
+    *reply = page.reply;
+    return page.bytes;
 }

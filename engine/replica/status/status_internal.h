@@ -40,15 +40,7 @@ struct status_state {
     uint64_t sessions_answered_ns;                        /* When that was sent. */
 };
 
-struct replica_facts {
-    uint32_t count;
-    uint32_t first_reply_count;                /* So many must fit the first STATS_REPLY. */
-    struct wire_item items[REPLICA_FACTS_MAX]; /* The port's come last. */
-    char names[REPLICA_FACTS_MAX][STATS_NAME_MAX + 1];
-    char texts[REPLICA_FACTS_MAX][STATS_TEXT_MAX + 1];
-};
-
-/* status.c: the items point into `facts`, those of the port into the configuration. */
-void replica_fill_facts(const struct replica *r, struct replica_facts *facts);
+/* own_report.c: all items of the replica and its host. */
+void replica_fill_report(const struct replica *r, struct report *report);
 
 #endif

@@ -1,0 +1,143 @@
+/* own_report.c: the values of the items that a replica reports in STATS. */
+#include "engine/replica/status/status_internal.h"
+
+#include "engine/keys/key_text.h"
+#include "engine/keys/port_keys.h"
+#include "net/capture.h"
+#include "storage/layout/segment.h"
+
+#include <string.h>
+
+static void add_log(const struct replica *r, struct report *report)
+{
+    uint64_t used = r->found.end_position - r->found.start.position;
+    if (r->opened) {
+        used = r->log.end_position - wal_start_durable(r->wal).position;
+    }
+    uint64_t reserve_bytes = r->opened ? sessions_reserve_bytes(&r->replicated.sessions) : 0;
+    report_set(report, REPORT_log_room_bytes,
+               segment_room_bytes(r->found.ring_bytes) - reserve_bytes);
+    report_set(report, REPORT_log_used_bytes, used);
+    report_set(report, REPORT_log_retention_bytes, r->config.retention_bytes);
+    report_set(report, REPORT_log_retention_in_force, replica_retention_in_force(r));
+    if (r->config.retention_age_ns != 0) {
+        report_set(report, REPORT_log_age_ns, r->config.retention_age_ns);
+    }
+    report_set(report, REPORT_log_age_in_force, replica_age_in_force(r));
+    report_set(report, REPORT_log_start_index,
+               r->opened ? r->log.start.last.index : r->found.start.last.index);
+    report_set(report, REPORT_log_trim_index, replica_requested_trim_index(r));
+    report_set(report, REPORT_log_ring_bytes, r->found.ring_bytes);
+    report_set(report, REPORT_log_segment_bytes, r->found.segment_bytes);
+    if (r->config.scrub_bytes_per_s == 0 && r->disk->durable) {
+        report_set(report, REPORT_scrub_off, 1);
+    }
+}
+
+static void add_state(const struct replica *r, struct report *report)
+{
+    /* After a restart it may be unknown whether the newest configuration is committed. If it names
+     * another level, report no level instead of the earlier one. */
+    uint32_t level = r->opened ? replicated_level(&r->replicated) : 0;
+    bool is_known = level != 0 && level == replicated_last_level(&r->replicated);
+    report_set(report, REPORT_level, is_known ? level : 0);
+    report_set(report, REPORT_level_known, replica_level_newest(r));
+    report_set(report, REPORT_unfit, r->fitness);
+    if (r->config.group_count > 1) {
+        report_set(report, REPORT_groups, r->config.group_count);
+    }
+}
+
+static void add_peers(const struct replica *r, struct report *report)
+{
+    report_set(report, REPORT_peers_unheard,
+               r->opened ? raft_silent_members(r->raft, 2 * r->config.election_max_ns) : 0);
+    struct nic_address from = {0};
+    uint8_t peer = replica_peer_elsewhere(r, &from);
+    report_set_elsewhere(report, peer, from);
+    const struct clock_report clocks = replica_clock_report(r);
+    report_set(report, REPORT_time_ahead_ns, clocks.ahead_ns);
+    report_set(report, REPORT_time_differing, clocks.differing);
+    for (uint32_t i = 0; i < r->config.node_count; i++) {
+        uint8_t id = r->config.nodes[i].id;
+        report_set_address(report, id, replica_address_of(r, id));
+    }
+}
+
+/* `thole member replace` needs these to continue after it has removed the old node. */
+static void add_departures(const struct replica *r, struct report *report)
+{
+    const struct configuration *known = r->replicated.configurations;
+    raft_set voters = 0;
+    raft_set learners = 0;
+    for (uint32_t i = 1; r->opened && i < r->replicated.configuration_count; i++) {
+        const struct raft_configuration *before = &known[i - 1].core;
+        raft_set left = configuration_members(before) & ~configuration_members(&known[i].core);
+        voters = (voters & ~left) | (left & ~before->learners);
+        learners = (learners & ~left) | (left & before->learners);
+    }
+    report_set(report, REPORT_left_voters, voters);
+    report_set(report, REPORT_left_learners, learners);
+}
+
+/* `counters` is the struct that was made from the list `items`. NULL: all are 0. */
+static void add_counters(struct report *report, const enum report_item *items, const void *counters)
+{
+    for (uint32_t i = 0; items[i] != REPORT_ITEMS; i++) {
+        uint64_t value = 0;
+        if (counters != NULL) {
+            memcpy(&value, (const uint8_t *)counters + i * sizeof value, sizeof value);
+        }
+        report_set(report, items[i], value);
+    }
+}
+
+static void add_port(const struct nic *nic, struct report *report)
+{
+    static const enum report_item of_port[] = {PORT_COUNTERS(REPORT_ID) REPORT_ITEMS};
+    static const enum report_item of_capture[] = {CAPTURE_COUNTERS(REPORT_ID) REPORT_ITEMS};
+    const struct nic *port = seal_is_layer(nic) ? nic->inner : nic;
+    report_set(report, REPORT_port_frame_bytes_max, nic->frame_bytes_max);
+    report_set(report, REPORT_port_link_up, !port->link_is_down);
+    add_counters(report, of_port, &port->counters);
+    report->is_present[REPORT_port_rx_handed_over] = port->shares_device;
+    report->is_present[REPORT_port_rx_hand_over_drops] = port->shares_device;
+    add_counters(report, of_capture, port->capture != NULL ? &port->capture->counters : NULL);
+}
+
+static void add_keys(const struct nic *nic, struct report *report)
+{
+    static const enum report_item of_seal[] = {SEAL_COUNTERS(REPORT_ID) REPORT_ITEMS};
+    const struct seal_facts keys = seal_facts(nic);
+    char sender[NIC_ADDRESS_BYTES];
+    report_set(report, REPORT_keys_fingerprint, keys.fingerprint);
+    report_set_text(report, REPORT_keys_send, port_keys_mode(nic));
+    report_set_text(report, REPORT_keys_accept_plain, key_role_names[keys.plain_role]);
+    if (keys.is_outdated) { /* Otherwise the room in the first reply goes to an address. */
+        report_set(report, REPORT_keys_outdated, 1);
+    }
+    report_set_text(report, REPORT_keys_plain_sender,
+                    keys.plain_sender.port != 0 ? nic_address_text(keys.plain_sender, sender)
+                                                : NULL);
+    add_counters(report, of_seal, seal_counters(nic));
+}
+
+void replica_fill_report(const struct replica *r, struct report *report)
+{
+    static const enum report_item of_frames[] = {FRAME_COUNTERS(REPORT_ID) REPORT_ITEMS};
+    static const enum report_item of_replica[] = {REPLICA_COUNTERS(REPORT_ID) REPORT_ITEMS};
+    static const enum report_item of_raft[] = {RAFT_COUNTERS(REPORT_ID) REPORT_ITEMS};
+    *report = r->config.host.report != NULL ? *r->config.host.report : (struct report){0};
+    add_log(r, report);
+    add_state(r, report);
+    add_peers(r, report);
+    add_departures(r, report);
+    add_port(r->nic, report);
+    if (seal_is_layer(r->nic)) {
+        add_keys(r->nic, report);
+    }
+    add_counters(report, of_frames, &r->wire_counters);
+    add_counters(report, of_replica, &r->counters);
+    add_counters(report, of_raft, r->opened ? raft_counters(r->raft) : NULL);
+    report_set(report, REPORT_lists, 1);
+}

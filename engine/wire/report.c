@@ -1,0 +1,280 @@
+/* report.c: see report.h. A text from a node may be any printable one. */
+#include "engine/wire/report.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define ROW(layer, name, kind, ...) {#layer "." #name, REPORT_TYPE_##kind, .help = __VA_ARGS__},
+#define WORD_ROW(name, kind, ...)   {#name, REPORT_TYPE_##kind, .help = __VA_ARGS__},
+
+const struct report_row report_rows[REPORT_ITEMS] = {REPORT_TABLE(ROW, WORD_ROW)};
+
+_Static_assert(REPORT_MAIN_END - 1 + NODES_MAX <= 256, "released programs accept the main list");
+_Static_assert(REPORT_ITEMS - REPORT_MAIN_END <= STATS_ITEMS_MAX, "the other items are one list");
+_Static_assert(STATS_NAME_MAX < REPORT_NAME_BYTES, "a list holds every name");
+
+enum report_item report_item_named(const char *name)
+{
+    enum report_item item = 0;
+    while (item < REPORT_ITEMS && strcmp(report_rows[item].name, name) != 0) {
+        item++;
+    }
+    return item;
+}
+
+/* ---- Texts. ---- */
+
+/* Consume a decimal number up to `max`, and the character `end` after it. */
+static bool take_number(const char **text, uint64_t max, char end, uint64_t *number)
+{
+    ASSERT(max < UINT64_MAX / 16);
+    const char *at = *text;
+    for (*number = 0; *at >= '0' && *at <= '9' && *number <= max; at++) {
+        *number = *number * 10 + (uint64_t)(*at - '0');
+    }
+    if (at == *text || *number > max || *at != end) {
+        return false;
+    }
+    *text = at + (end != '\0');
+    return true;
+}
+
+/* "2,3". Any other text is the empty set. */
+static raft_set parse_nodes(const char *text)
+{
+    raft_set nodes = 0;
+    uint64_t id;
+    while (take_number(&text, NODE_ID_MAX, ',', &id)) {
+        nodes |= 1ull << id;
+    }
+    return take_number(&text, NODE_ID_MAX, '\0', &id) ? (nodes | 1ull << id) & ~1ull : 0;
+}
+
+/* "127.0.0.1:7001". Any other text gives port 0. */
+static struct nic_address parse_address(const char *text)
+{
+    uint32_t ipv4 = 0;
+    uint64_t number;
+    for (const char *end = "...:"; *end != '\0'; end++) {
+        if (!take_number(&text, UINT8_MAX, *end, &number)) {
+            return (struct nic_address){0};
+        }
+        ipv4 = ipv4 << 8 | (uint32_t)number;
+    }
+    bool has_port = take_number(&text, UINT16_MAX, '\0', &number);
+    return has_port ? (struct nic_address){ipv4, (uint16_t)number} : (struct nic_address){0};
+}
+
+/* ---- Values. ---- */
+
+static bool is_number(enum report_item item)
+{
+    ASSERT(item < REPORT_ITEMS);
+    return report_rows[item].type != REPORT_TYPE_TEXT &&
+           report_rows[item].type != REPORT_TYPE_ADDRESSES;
+}
+
+enum report_state report_state(const struct report *report, enum report_item item)
+{
+    ASSERT(item < REPORT_ITEMS);
+    if (report->is_present[item]) {
+        return REPORT_PRESENT;
+    }
+    bool has_arrived = (uint32_t)item < REPORT_FACTS_END
+                           ? report->is_complete || report->has_facts
+                           : report->is_complete && report->scope == REPORT_ALL;
+    return has_arrived ? REPORT_ABSENT : REPORT_NOT_RECEIVED;
+}
+
+uint64_t report_number(const struct report *report, enum report_item item)
+{
+    ASSERT(report_state(report, item) != REPORT_NOT_RECEIVED);
+    return report_number_or(report, item, report_rows[item].absent);
+}
+
+uint64_t report_number_or(const struct report *report, enum report_item item, uint64_t otherwise)
+{
+    ASSERT(is_number(item));
+    return report->is_present[item] ? report->numbers[item] : otherwise;
+}
+
+const char *report_text(const struct report *report, enum report_item item)
+{
+    ASSERT(report_rows[item].type == REPORT_TYPE_TEXT);
+    return report->is_present[item] ? report->texts[report->numbers[item]] : "";
+}
+
+static uint32_t address_slot(const struct report *report, uint8_t node)
+{
+    uint32_t slot = 0;
+    while (slot < report->address_count && report->address_nodes[slot] != node) {
+        slot++;
+    }
+    return slot;
+}
+
+struct nic_address report_address(const struct report *report, uint8_t node)
+{
+    uint32_t slot = address_slot(report, node);
+    return slot < report->address_count ? report->addresses[slot] : (struct nic_address){0};
+}
+
+uint8_t report_elsewhere(const struct report *report, struct nic_address *from)
+{
+    const char *text = report_text(report, REPORT_peers_elsewhere);
+    uint64_t peer;
+    *from = parse_address(take_number(&text, NODE_ID_MAX, ' ', &peer) ? text : "");
+    return from->port != 0 ? (uint8_t)peer : 0;
+}
+
+void report_set(struct report *report, enum report_item item, uint64_t number)
+{
+    ASSERT(is_number(item));
+    report->is_present[item] = true;
+    report->numbers[item] = number;
+}
+
+void report_set_text(struct report *report, enum report_item item, const char *text)
+{
+    ASSERT(report_rows[item].type == REPORT_TYPE_TEXT);
+    if (!report->is_present[item]) {
+        ASSERT(report->text_count < REPORT_TEXTS_MAX);
+        report->is_present[item] = true;
+        report->numbers[item] = report->text_count++;
+    }
+    char *copy = report->texts[report->numbers[item]];
+    (void)snprintf(copy, STATS_TEXT_MAX + 1, "%.*s", (int)STATS_TEXT_MAX,
+                   text != NULL && text[0] != '\0' ? text : REPORT_NONE);
+    for (char *c = copy; *c != '\0'; c++) {
+        *c = *c < ' ' || *c > '~' ? '?' : *c;
+    }
+}
+
+void report_set_address(struct report *report, uint8_t node, struct nic_address address)
+{
+    uint32_t slot = address_slot(report, node);
+    if (slot < NODES_MAX) {
+        report->is_present[REPORT_address] = true;
+        report->address_count += slot == report->address_count;
+        report->address_nodes[slot] = node;
+        report->addresses[slot] = address;
+    }
+}
+
+void report_set_elsewhere(struct report *report, uint8_t peer, struct nic_address from)
+{
+    char address[NIC_ADDRESS_BYTES];
+    char text[STATS_TEXT_MAX + 1] = "";
+    if (peer != 0) {
+        (void)snprintf(text, sizeof text, "%u %s", peer, nic_address_text(from, address));
+    }
+    report_set_text(report, REPORT_peers_elsewhere, text);
+}
+
+/* ---- The decoder. ---- */
+
+void report_begin(struct report *report, enum report_scope scope)
+{
+    *report = (struct report){.scope = scope};
+}
+
+struct wire_stats report_request(const struct report *report)
+{
+    return report->next;
+}
+
+/* N for the name `address.N`, otherwise 0. */
+static uint8_t addressed_node(const char *name)
+{
+    const char *stem = report_rows[REPORT_address].name;
+    size_t bytes = strlen(stem);
+    const char *rest =
+        strncmp(name, stem, bytes) == 0 && name[bytes] == '.' ? name + bytes + 1 : "";
+    uint64_t node;
+    return take_number(&rest, NODE_ID_MAX, '\0', &node) ? (uint8_t)node : 0;
+}
+
+static void read_item(struct report *report, const struct report_list_item *received)
+{
+    uint8_t node = addressed_node(received->name);
+    if (node != 0) {
+        report_set_address(report, node, parse_address(received->text));
+        return;
+    }
+    enum report_item item = report_item_named(received->name);
+    if (item == REPORT_ITEMS) {
+        return;
+    }
+    if (report_rows[item].type == REPORT_TYPE_TEXT) {
+        report_set_text(report, item, received->text);
+    } else if (report_rows[item].type == REPORT_TYPE_NODES) {
+        report_set(report, item, parse_nodes(received->text));
+    } else if (is_number(item)) {
+        report_set(report, item, received->value);
+    }
+}
+
+/* Continue with the next list that the node has announced, if there is one. */
+static void end_list(struct report *report)
+{
+    uint64_t lists = report->scope == REPORT_ALL ? report_number_or(report, REPORT_lists, 0) : 0;
+    for (; lists != 0; lists &= lists - 1) {
+        uint32_t number = STATS_LIST_EXTRA + (uint32_t)__builtin_ctzll(lists);
+        if (number > report->next.histogram) {
+            report->next = (struct wire_stats){.histogram = (uint8_t)number};
+            return;
+        }
+    }
+    report->is_complete = true;
+}
+
+void report_receive(struct report *report, const struct wire_frame *reply, struct report_list *list)
+{
+    ASSERT(reply->header.kind == WIRE_STATS_REPLY);
+    const struct wire_stats_reply *page = &reply->stats_reply;
+    if (report->is_complete || page->first != report->next.first) {
+        return;
+    }
+    bool is_first = page->first == 0 && report->next.histogram == STATS_LIST_MAIN;
+    bool has_changed = (!is_first && reply->header.from_incarnation != report->incarnation) ||
+                       (page->first != 0 && page->total != report->total);
+    if (list != NULL && (is_first || has_changed)) {
+        list->count = 0;
+    }
+    if (has_changed) {
+        report_begin(report, report->scope);
+        return;
+    }
+    report->incarnation = reply->header.from_incarnation;
+    report->total = page->total;
+    struct wire_item item;
+    for (uint32_t at = 0; wire_item_next(reply->payload, reply->payload_bytes, &at, &item);) {
+        report->has_facts |= item.kind != WIRE_ITEM_FACT;
+        if (report->has_facts && report->scope == REPORT_FACTS) {
+            report->is_complete = true;
+            return;
+        }
+        struct report_list_item received = {.value = item.value, .kind = item.kind};
+        memcpy(received.name, item.name, item.name_bytes);
+        memcpy(received.text, item.text, item.text_bytes);
+        read_item(report, &received);
+        if (list != NULL && list->count < REPORT_LIST_ITEMS_MAX) {
+            list->items[list->count++] = received;
+        }
+    }
+    if (page->first + page->count < page->total) {
+        report->next.first += page->count;
+    } else {
+        end_list(report);
+    }
+}
+
+const struct report_list_item *report_list_find(const struct report_list *list, const char *name)
+{
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (strcmp(list->items[i].name, name) == 0) {
+            return &list->items[i];
+        }
+    }
+    return NULL;
+}

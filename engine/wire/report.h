@@ -1,0 +1,152 @@
+/* report.h: what a node reports in STATS, as typed values, and the decoder that collects them.
+ *
+ * A node fills a report and writes pages of it. A reader sends report_request() and passes the
+ * reply to report_receive(), until the report is complete. engine/base/report/table.h has the
+ * items.
+ *
+ * Invariant: an item is absent only if all pages that could have it have arrived, from one
+ * incarnation. Pure: no allocation, no clock, no port.
+ */
+#ifndef ENGINE_WIRE_REPORT_H
+#define ENGINE_WIRE_REPORT_H
+
+#include "engine/base/report/table.h"
+#include "engine/wire/wire.h"
+
+/* ---- The table. ---- */
+
+enum report_type {
+    REPORT_TYPE_NUMBER,
+    REPORT_TYPE_TEXT,
+    REPORT_TYPE_NODES,     /* A raft_set. It travels as a text: "2,3" or "none". */
+    REPORT_TYPE_ADDRESSES, /* One text `name.N` for each node N. */
+    REPORT_TYPE_COUNTER,
+    REPORT_TYPE_DROP,  /* A counter of something dropped or refused. */
+    REPORT_TYPE_GAUGE, /* It travels as a counter, but it can fall. */
+};
+
+struct report_row {
+    const char *name;
+    enum report_type type;
+    uint32_t absent; /* Option: the number that the absence of the item means. */
+    const char *help;
+    /* Option: the name of the metric; "": it has none. By default a counter's metric is named after
+     * the item, a drop is part of thole_drops_total, and other items have no metric. A drop that
+     * sums up other drops needs a name, so that they do not count twice. */
+    const char *metric;
+};
+
+#define REPORT_ID(layer, name, ...) REPORT_##layer##_##name,
+#define REPORT_WORD_ID(name, ...)   REPORT_##name,
+enum report_item { REPORT_TABLE(REPORT_ID, REPORT_WORD_ID) REPORT_ITEMS };
+
+/* Where the parts of the table end. */
+enum {
+    REPORT_FIRST_REPLY_END = REPORT_ROWS(FIRST_REPLY_FACTS),
+    REPORT_FACTS_END = REPORT_FIRST_REPLY_END + REPORT_ROWS(FURTHER_FACTS),
+    REPORT_MAIN_END = REPORT_ROWS(REPORT_MAIN_LIST),
+};
+
+extern const struct report_row report_rows[REPORT_ITEMS];
+
+/* REPORT_ITEMS: this version knows no such item. */
+enum report_item report_item_named(const char *name);
+
+/* The lists that a STATS can name beside the histograms. The item `lists` announces them. */
+#define STATS_LIST_MAIN  0u
+#define STATS_LIST_EXTRA 128u /* The items from REPORT_MAIN_END on. */
+#define STATS_LIST_KEYS  129u
+
+/* ---- A report. ---- */
+
+#define REPORT_TEXTS_MAX 20u
+#define REPORT_NONE      "none" /* A text that does not apply, or is unknown. */
+
+enum report_state { REPORT_NOT_RECEIVED, REPORT_ABSENT, REPORT_PRESENT };
+
+enum report_scope {
+    REPORT_FACTS, /* The facts before the first counter, which need few replies. */
+    REPORT_ALL,   /* All lists but the histograms. */
+};
+
+/* It may be copied. All zero: nothing was received, and the scope is REPORT_FACTS. */
+struct report {
+    bool is_complete;     /* All items of its scope have arrived. */
+    uint64_t incarnation; /* Of the node; its counters started at 0 with it. */
+
+    enum report_scope scope;
+    struct wire_stats next;
+    uint16_t total; /* Of the list that `next` continues. */
+    bool has_facts;
+    uint32_t text_count;
+    uint32_t address_count;
+    bool is_present[REPORT_ITEMS];
+    uint64_t numbers[REPORT_ITEMS]; /* Of a text: its place in `texts`. */
+    char texts[REPORT_TEXTS_MAX][STATS_TEXT_MAX + 1];
+    uint8_t address_nodes[NODES_MAX];
+    struct nic_address addresses[NODES_MAX];
+};
+
+enum report_state report_state(const struct report *report, enum report_item item);
+
+/* A number, a counter or a raft_set. For an absent item: what its absence means. The state must not
+ * be REPORT_NOT_RECEIVED. */
+uint64_t report_number(const struct report *report, enum report_item item);
+
+/* The same in any state: `otherwise` unless the item is present. */
+uint64_t report_number_or(const struct report *report, enum report_item item, uint64_t otherwise);
+
+/* Points into the report; "" unless the item is present. */
+const char *report_text(const struct report *report, enum report_item item);
+
+/* Where the reporting node expects `node`. Port 0: it names no address. */
+struct nic_address report_address(const struct report *report, uint8_t node);
+
+/* The peer that sends from an unexpected address, and that address. 0: none. */
+uint8_t report_elsewhere(const struct report *report, struct nic_address *from);
+
+void report_set(struct report *report, enum report_item item, uint64_t number);
+
+/* Copies up to STATS_TEXT_MAX bytes, unprintable ones as '?'. NULL and "" become REPORT_NONE. */
+void report_set_text(struct report *report, enum report_item item, const char *text);
+
+/* Addresses of more than NODES_MAX nodes are ignored. */
+void report_set_address(struct report *report, uint8_t node, struct nic_address address);
+void report_set_elsewhere(struct report *report, uint8_t peer, struct nic_address from);
+
+/* ---- The decoder. ---- */
+
+#define REPORT_KEY_PREFIX     "key."
+#define REPORT_NAME_BYTES     (sizeof REPORT_KEY_PREFIX + KEY_NAME_MAX)
+#define REPORT_LIST_ITEMS_MAX (3u * STATS_ITEMS_MAX)
+
+struct report_list_item {
+    char name[REPORT_NAME_BYTES];
+    char text[STATS_TEXT_MAX + 1]; /* "": the item is the number `value`. */
+    uint64_t value;
+    enum wire_item_kind kind;
+};
+
+/* All items as they came, also those that only a newer version knows. Large. */
+struct report_list {
+    uint32_t count;
+    struct report_list_item items[REPORT_LIST_ITEMS_MAX];
+};
+
+void report_begin(struct report *report, enum report_scope scope);
+
+/* The next page of an incomplete report. */
+struct wire_stats report_request(const struct report *report);
+
+/* Add a decoded STATS_REPLY that answers the latest request. If the node has restarted or has
+ * renumbered its items, the report begins again, so the caller must limit its time.
+ *
+ * `list` may be NULL. Otherwise it is the same for all pages, and the first page empties it. */
+void report_receive(struct report *report,
+                    const struct wire_frame *reply,
+                    struct report_list *list);
+
+/* NULL: the list has no such item. */
+const struct report_list_item *report_list_find(const struct report_list *list, const char *name);
+
+#endif

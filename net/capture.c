@@ -1,4 +1,0 @@
-/* capture.c: see capture.h. */
-#include "net/capture.h"
-
-COUNTERS_DEFINE(capture, CAPTURE_COUNTERS);
