@@ -45,8 +45,8 @@ INCLUDE_GATES = [
 # uses only layers that stand above it here, so there are no cycles, and the engine uses no tool.
 REPLICA_PARTS_USE = ['engine/raft', 'engine/log', 'engine/wire', 'engine/context']
 REPLICA_USES = [*REPLICA_PARTS_USE, 'engine/identity', 'engine/replication', 'engine/requests',
-                'engine/repair', 'engine/config/config.h', 'engine/seal/seal.h', 'engine/keys',
-                'net', 'storage']
+                'engine/repair', 'engine/config/config.h', 'engine/config/settings.h',
+                'engine/seal/seal.h', 'engine/keys', 'net', 'storage']
 # The folders of a replica. Each uses those before it, and the loop in engine/replica uses all.
 REPLICA_FOLDERS = ['engine/replica/shared', 'engine/replica/members', 'engine/replica/space',
                    'engine/replica/status', 'engine/replica/proposals', 'engine/replica/store',

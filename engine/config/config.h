@@ -12,6 +12,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"
 #include "engine/base/limits.h"
+#include "engine/config/settings.h"
 #include "net/nic.h"
 #include "net/spec.h"
 
@@ -77,15 +78,7 @@ struct config {
     bool cache_protected; /* The disks' volatile caches survive a power cut. */
     uint64_t size_bytes;  /* Of one node's log file. */
     uint64_t segment_bytes;
-    uint64_t retention_bytes;  /* 0: no limit. */
-    uint64_t retention_age_ns; /* Likewise. */
-    uint64_t election_min_ns;
-    uint64_t election_max_ns;
-    uint64_t heartbeat_ns;
-    uint64_t disk_stall_ns;
-    uint64_t catchup_bytes_per_s;
-    uint64_t scrub_bytes_per_s; /* 0: off. */
-    uint64_t scrub_every_ns;
+    CONFIG_SETTINGS;
     uint32_t given; /* A set of enum config_key: those outside [node N] that the file has. */
 };
 

@@ -14,6 +14,7 @@
 #include "engine/base/fault.h"
 #include "engine/base/histogram.h"
 #include "engine/base/mem.h"
+#include "engine/config/settings.h"
 #include "engine/context/replica_counters.h"
 #include "engine/raft/raft.h"
 #include "engine/wire/report.h"
@@ -58,18 +59,10 @@ struct replica_config {
      * later only say where to look for the members. */
     uint32_t node_count;
     struct replica_node nodes[NODES_MAX];
-    uint64_t election_min_ns;
-    uint64_t election_max_ns;
-    uint64_t heartbeat_ns;
-    uint64_t catchup_bytes_per_s; /* How fast one peer may gain on the log. */
-    bool catches_up_when_idle;    /* That limit does not apply while commits leave the disk idle. */
-    uint64_t scrub_bytes_per_s;   /* Rate of the background check of the own log; 0: no check. */
-    uint64_t scrub_every_ns;      /* From the start of one such check to the next. */
-    uint64_t disk_stall_ns;       /* A leader steps down if a disk request takes longer. */
-    uint64_t log_memory_bytes;    /* A power of two from LOG_MEMORY_MIN to LOG_MEMORY_MAX. */
-    uint64_t retention_bytes;     /* Of the node's file; see retention_setting.c. */
-    uint64_t retention_age_ns;    /* Likewise. */
-    uint64_t session_idle_ns;     /* 0: SESSION_IDLE_NS. Tests shorten it. */
+    CONFIG_SETTINGS;
+    bool catches_up_when_idle;       /* Catch-up has no limit while commits leave the disk idle. */
+    uint64_t log_memory_bytes;       /* A power of two from LOG_MEMORY_MIN to LOG_MEMORY_MAX. */
+    uint64_t session_idle_ns;        /* 0: SESSION_IDLE_NS. Tests shorten it. */
     uint64_t checkpoint_every_bytes; /* 0: as limits.h says. Tests shorten it. */
     uint32_t checkpoint_slice_bytes; /* 0: CHECKPOINT_SLICE_BYTES. Tests shorten it. */
     uint64_t seed;
