@@ -126,11 +126,27 @@ void config_default_local(struct config *config, uint32_t node_count);
 const char *config_key_name(enum config_key key);
 const char *config_key_section(enum config_key key);
 
-/* The name in JSON of a key whose value is a size, a rate or a duration; NULL for other keys. The
- * next two functions are only for keys that have one. */
-const char *config_key_json_name(enum config_key key);
-uint64_t config_key_number(const struct config *config, enum config_key key);
+/* Whether the value is the path of a file or a folder. */
+bool config_key_is_path(enum config_key key);
+
+/* Whether `thole config` omits the key if the file does, because released programs refuse it. */
+bool config_key_omits_default(enum config_key key);
+
+/* The default of a size, a rate or a duration. */
 uint64_t config_key_default(enum config_key key);
+
+#define CONFIG_NUMBERS_MAX 2u /* A range has two. */
+
+struct config_number {
+    const char *json_name;
+    uint64_t value;
+};
+
+/* Write the numbers of a key's value, and return their count. 0: the value is a text, and its name
+ * in JSON is that of the key. */
+uint32_t config_key_numbers(const struct config *config,
+                            enum config_key key,
+                            struct config_number numbers[CONFIG_NUMBERS_MAX]);
 
 /* Write the value of a key, in a form that the parser accepts, into `text`, of
  * CONFIG_VALUE_BYTES, and return it. "" means no value. `node` is one of config->nodes for keys

@@ -25,8 +25,15 @@ enum value_kind {
     VALUE_DURATION,
 };
 
-/* A number, in this member of struct config. That is also its name in JSON. */
-#define NUMBER(member) .json_name = #member, .offset = offsetof(struct config, member)
+/* The member of struct config that holds a number. Its name is also the number's name in JSON. */
+struct member {
+    const char *name;
+    size_t offset;
+};
+
+/* clang-format off */
+#define NUMBER(name) {#name, offsetof(struct config, name)}
+/* clang-format on */
 
 /* Defaults and limits are written as in a file. */
 static const struct {
@@ -35,18 +42,18 @@ static const struct {
     enum value_kind kind;
     const char *form;
     const char *preset; /* The default; NULL: no value, or 0. */
+    bool omits_default; /* See config_key_omits_default(). Every new key needs it. */
     /* The rest is only for numbers. */
-    const char *json_name;
-    size_t offset;
+    struct member members[CONFIG_NUMBERS_MAX];
     const char *min; /* NULL: any number above 0. */
     const char *max;
     bool zero; /* 0 is accepted too. */
 } keys[CONFIG_KEY_COUNT] = {
     [CONFIG_KEY_ID] = {"id", CONFIG_SECTION_CLUSTER, VALUE_ID, "1 to 16 hexadecimal digits, not 0"},
     [CONFIG_KEY_GROUPS] = {"groups", CONFIG_SECTION_CLUSTER, VALUE_GROUPS, "a number from 1 to 64",
-                           .preset = "1"},
+                           .preset = "1", .omits_default = true},
     [CONFIG_KEY_KEYS] = {"keys", CONFIG_SECTION_CLUSTER, VALUE_KEYS,
-                         "a path shorter than 512 bytes"},
+                         "a path shorter than 512 bytes", .omits_default = true},
     [CONFIG_KEY_ADDRESS] = {"address", CONFIG_SECTION_NODE, VALUE_ADDRESS,
                             "IPV4:PORT or HOST:PORT, e.g. 127.0.0.1:7001"},
     [CONFIG_KEY_DATA] = {"data", CONFIG_SECTION_NODE, VALUE_DATA, "a path shorter than 512 bytes"},
@@ -54,17 +61,17 @@ static const struct {
     [CONFIG_KEY_NET_SPEC] = {"spec", CONFIG_SECTION_NET, VALUE_SPEC, NIC_SPEC_FORM,
                              .preset = "udp"},
     [CONFIG_KEY_SIZE] = {"size", CONFIG_SECTION_STORAGE, VALUE_SIZE, UNITS_SIZE_FORM,
-                         NUMBER(size_bytes), .preset = "256MiB", .zero = true},
-    [CONFIG_KEY_SEGMENT] = {"segment", CONFIG_SECTION_STORAGE, VALUE_SIZE, NUMBER(segment_bytes),
-                            .preset = "16MiB", .min = "256KiB", .max = "1TiB",
-                            .form = "a power of two, 256KiB to 1TiB"},
+                         .members = {NUMBER(size_bytes)}, .preset = "256MiB", .zero = true},
+    [CONFIG_KEY_SEGMENT] = {"segment", CONFIG_SECTION_STORAGE, VALUE_SIZE,
+                            .members = {NUMBER(segment_bytes)}, .preset = "16MiB", .min = "256KiB",
+                            .max = "1TiB", .form = "a power of two, 256KiB to 1TiB"},
     [CONFIG_KEY_RETENTION] = {"retention", CONFIG_SECTION_STORAGE, VALUE_SIZE,
                               UNITS_SIZE_FORM
                               ", or 0 to trim nothing; `retention_age` takes an age",
-                              NUMBER(retention_bytes), .zero = true},
+                              .members = {NUMBER(retention_bytes)}, .zero = true},
     [CONFIG_KEY_RETENTION_AGE] = {"retention_age", CONFIG_SECTION_STORAGE, VALUE_DURATION,
-                                  NUMBER(retention_age_ns), .zero = true, .min = "1s",
-                                  .max = "36500d",
+                                  .members = {NUMBER(retention_age_ns)}, .zero = true, .min = "1s",
+                                  .max = "36500d", .omits_default = true,
                                   .form = "0, or a duration from 1s to 36500d, e.g. 30min, 12h or "
                                           "180d (`m` could mean minutes or months)"},
     [CONFIG_KEY_DURABILITY] = {"durability", CONFIG_SECTION_STORAGE, VALUE_DURABILITY,
@@ -72,19 +79,23 @@ static const struct {
     [CONFIG_KEY_WRITE_CACHE] = {"write_cache", CONFIG_SECTION_STORAGE, VALUE_PROTECTED,
                                 "protected; without this key the disks report it"},
     [CONFIG_KEY_ELECTION] = {"election", CONFIG_SECTION_RAFT, VALUE_RANGE, UNITS_RANGE_FORM,
+                             .members = {NUMBER(election_min_ns), NUMBER(election_max_ns)},
                              .preset = "150ms-300ms"},
     [CONFIG_KEY_HEARTBEAT] = {"heartbeat", CONFIG_SECTION_RAFT, VALUE_DURATION, UNITS_DURATION_FORM,
-                              NUMBER(heartbeat_ns), .preset = "15ms"},
+                              .members = {NUMBER(heartbeat_ns)}, .preset = "15ms"},
     [CONFIG_KEY_DISK_STALL] = {"disk_stall", CONFIG_SECTION_RAFT, VALUE_DURATION,
-                               UNITS_DURATION_FORM, NUMBER(disk_stall_ns), .preset = "1s"},
+                               UNITS_DURATION_FORM, .members = {NUMBER(disk_stall_ns)},
+                               .preset = "1s"},
     [CONFIG_KEY_CATCHUP] = {"catchup", CONFIG_SECTION_RAFT, VALUE_SIZE_RATE,
-                            NUMBER(catchup_bytes_per_s), .preset = "64MiB", .min = "1MiB",
-                            .max = "1TiB", .form = "a size a second from 1MiB to 1TiB, e.g. 64MiB"},
-    [CONFIG_KEY_SCRUB] = {"scrub", CONFIG_SECTION_RAFT, VALUE_SIZE_RATE, NUMBER(scrub_bytes_per_s),
-                          .preset = "4MiB", .zero = true, .min = "64KiB", .max = "1TiB",
+                            .members = {NUMBER(catchup_bytes_per_s)}, .preset = "64MiB",
+                            .min = "1MiB", .max = "1TiB",
+                            .form = "a size a second from 1MiB to 1TiB, e.g. 64MiB"},
+    [CONFIG_KEY_SCRUB] = {"scrub", CONFIG_SECTION_RAFT, VALUE_SIZE_RATE,
+                          .members = {NUMBER(scrub_bytes_per_s)}, .preset = "4MiB", .zero = true,
+                          .min = "64KiB", .max = "1TiB",
                           .form = "0, or a size a second from 64KiB to 1TiB, e.g. 4MiB"},
     [CONFIG_KEY_SCRUB_EVERY] = {"scrub_every", CONFIG_SECTION_RAFT, VALUE_DURATION,
-                                NUMBER(scrub_every_ns), .preset = "1h", .min = "10ms",
+                                .members = {NUMBER(scrub_every_ns)}, .preset = "1h", .min = "10ms",
                                 .max = "8760h", .form = "a duration from 10ms to 8760h, e.g. 1h"},
 };
 
@@ -122,9 +133,14 @@ const char *config_key_form(enum config_key key)
     return keys[key].form;
 }
 
-const char *config_key_json_name(enum config_key key)
+bool config_key_omits_default(enum config_key key)
 {
-    return keys[key].json_name;
+    return keys[key].omits_default;
+}
+
+bool config_key_is_path(enum config_key key)
+{
+    return keys[key].kind == VALUE_DATA || keys[key].kind == VALUE_KEYS;
 }
 
 bool config_key_is_text(enum config_key key)
@@ -287,8 +303,13 @@ static uint64_t row_number(enum config_key key, const char *text, uint64_t other
 
 uint64_t config_key_default(enum config_key key)
 {
-    ASSERT(keys[key].json_name != NULL);
+    ASSERT(keys[key].members[0].name != NULL);
     return row_number(key, keys[key].preset, 0);
+}
+
+static uint64_t *number_in(struct config *config, struct member member)
+{
+    return (uint64_t *)(void *)((char *)config + member.offset);
 }
 
 static bool read_number(const char *value, enum config_key key, struct config *config)
@@ -305,7 +326,7 @@ static bool read_number(const char *value, enum config_key key, struct config *c
     if (key == CONFIG_KEY_SIZE) {
         read = read / PAGE_BYTES * PAGE_BYTES; /* A size such as 1.1GiB has a part of a page. */
     }
-    memcpy((char *)config + keys[key].offset, &read, sizeof read);
+    *number_in(config, keys[key].members[0]) = read;
     return true;
 }
 
@@ -339,7 +360,8 @@ bool config_key_set(struct config *config,
     case VALUE_PROTECTED:
         return read_protected(value, &config->cache_protected);
     case VALUE_RANGE:
-        return units_parse_range(value, &config->election_min_ns, &config->election_max_ns);
+        return units_parse_range(value, number_in(config, keys[key].members[0]),
+                                 number_in(config, keys[key].members[1]));
     case VALUE_SIZE:
     case VALUE_SIZE_RATE:
     case VALUE_DURATION:
@@ -365,12 +387,27 @@ void config_keys_reset(struct config *config)
 
 /* ---- Writing. ---- */
 
-uint64_t config_key_number(const struct config *config, enum config_key key)
+static uint64_t number_of(const struct config *config, struct member member)
 {
     uint64_t number = 0;
-    ASSERT(keys[key].json_name != NULL);
-    memcpy(&number, (const char *)config + keys[key].offset, sizeof number);
+    memcpy(&number, (const char *)config + member.offset, sizeof number);
     return number;
+}
+
+uint32_t config_key_numbers(const struct config *config,
+                            enum config_key key,
+                            struct config_number numbers[CONFIG_NUMBERS_MAX])
+{
+    if (keys[key].kind == VALUE_GROUPS) {
+        numbers[0] = (struct config_number){keys[key].name, config->group_count};
+        return 1;
+    }
+    uint32_t count = 0;
+    for (; count < CONFIG_NUMBERS_MAX && keys[key].members[count].name != NULL; count++) {
+        struct member member = keys[key].members[count];
+        numbers[count] = (struct config_number){member.name, number_of(config, member)};
+    }
+    return count;
 }
 
 static void write_address(const struct config_node *node, char *text)
@@ -418,14 +455,14 @@ const char *config_key_value(const struct config *config,
         break;
     case VALUE_RANGE:
         (void)snprintf(text, CONFIG_VALUE_BYTES, "%s-%s",
-                       units_exact_duration(config->election_min_ns, first),
-                       units_exact_duration(config->election_max_ns, second));
+                       units_exact_duration(number_of(config, keys[key].members[0]), first),
+                       units_exact_duration(number_of(config, keys[key].members[1]), second));
         break;
     case VALUE_SIZE:
     case VALUE_SIZE_RATE:
-        return units_exact_size(config_key_number(config, key), text);
+        return units_exact_size(number_of(config, keys[key].members[0]), text);
     case VALUE_DURATION:
-        return units_exact_duration(config_key_number(config, key), text);
+        return units_exact_duration(number_of(config, keys[key].members[0]), text);
     }
     return text;
 }

@@ -90,9 +90,7 @@ static const char *ipv4_text(const struct config_node *node, char text[NIC_ADDRE
  * them, and these programs can read the output for a file that they can read. */
 static bool is_shown(const struct config *config, enum config_key key)
 {
-    return (key != CONFIG_KEY_GROUPS && key != CONFIG_KEY_KEYS &&
-            key != CONFIG_KEY_RETENTION_AGE) ||
-           (config->given >> key & 1) != 0;
+    return !config_key_omits_default(key) || (config->given >> key & 1) != 0;
 }
 
 /* ---- Text. ---- */
@@ -149,7 +147,7 @@ static int print_keys(const struct config *config,
             printf("; %s is not set\n", config_key_name(key));
             continue;
         }
-        if (key == CONFIG_KEY_DATA || key == CONFIG_KEY_KEYS) {
+        if (config_key_is_path(key)) {
             if (absolute_path(value, path, fault) != 0) {
                 return fault->code;
             }
@@ -186,24 +184,54 @@ static int print_text(const struct config *config, const char *path, struct faul
 
 /* ---- JSON. ---- */
 
-static json_t *
-node_json(const struct config *config, const struct config_node *node, struct fault *fault)
+/* Returns false if that fails, with the fault set if a path is the cause. */
+static bool add_key(const struct config *config,
+                    const struct config_node *node,
+                    enum config_key key,
+                    json_t *object,
+                    struct fault *fault)
 {
-    char path[PATH_MAX];
-    char address[CONFIG_VALUE_BYTES];
-    char ipv4[NIC_ADDRESS_BYTES];
-    if (absolute_path(node->data, path, fault) != 0) {
-        return NULL;
+    struct config_number numbers[CONFIG_NUMBERS_MAX];
+    uint32_t count = config_key_numbers(config, key, numbers);
+    for (uint32_t i = 0; i < count; i++) {
+        json_object_set_new(object, numbers[i].json_name, payload_number(numbers[i].value));
     }
-    config_key_value(config, node, CONFIG_KEY_ADDRESS, address);
-    return payload_object((struct payload_member[]){
-        {"node", payload_number(node->id)},
-        {"address", json_string(address)},
-        {"ipv4", payload_string(node->address.port != 0 ? ipv4_text(node, ipv4) : NULL)},
-        {"data", path[0] != '\0' ? payload_path(path) : json_null()},
-        {"spec", json_string(node->spec)},
-        {0},
-    });
+    if (count > 0) {
+        return true;
+    }
+    char text[CONFIG_VALUE_BYTES];
+    char path[PATH_MAX];
+    const char *name = config_key_name(key);
+    bool is_set = config_key_value(config, node, key, text)[0] != '\0';
+    if (config_key_is_path(key)) {
+        return absolute_path(text, path, fault) == 0 &&
+               json_object_set_new(object, name, is_set ? payload_path(path) : json_null()) == 0;
+    }
+    return !is_set || json_object_set_new(object, name, json_string(text)) == 0;
+}
+
+/* The keys of a section; `node` is for [node N]. Returns NULL if add_key() fails. */
+static json_t *section_json(const struct config *config,
+                            const char *section,
+                            const struct config_node *node,
+                            struct fault *fault)
+{
+    json_t *object = node != NULL ? json_pack("{s:i}", "node", node->id) : json_object();
+    for (enum config_key key = 0; key < CONFIG_KEY_COUNT; key++) {
+        if (strcmp(config_key_section(key), section) != 0 || !is_shown(config, key)) {
+            continue;
+        }
+        if (!add_key(config, node, key, object, fault)) {
+            json_decref(object);
+            return NULL;
+        }
+        if (node != NULL && key == CONFIG_KEY_ADDRESS) {
+            char text[NIC_ADDRESS_BYTES];
+            const char *ipv4 = node->address.port != 0 ? ipv4_text(node, text) : NULL;
+            json_object_set_new(object, "ipv4", payload_string(ipv4));
+        }
+    }
+    return object;
 }
 
 /* List the keys that are not in the file, as "storage.segment" or "node 1.spec". */
@@ -226,29 +254,13 @@ static void list_defaults(const struct config *config, const struct config_node 
     }
 }
 
-static void add_numbers(const struct config *config, const char *section, json_t *object)
-{
-    for (enum config_key key = 0; key < CONFIG_KEY_COUNT; key++) {
-        if (config_key_json_name(key) != NULL && is_shown(config, key) &&
-            strcmp(config_key_section(key), section) == 0) {
-            json_object_set_new(object, config_key_json_name(key),
-                                payload_number(config_key_number(config, key)));
-        }
-    }
-}
-
 static int print_json(const struct config *config, const char *path, struct fault *fault)
 {
-    char text[CONFIG_VALUE_BYTES];
-    char keys[PATH_MAX];
-    if (absolute_path(config->keys, keys, fault) != 0) {
-        return fault->code;
-    }
     json_t *nodes = json_array();
     json_t *defaults = json_array();
     list_defaults(config, NULL, defaults);
     for (uint32_t i = 0; i < config->node_count; i++) {
-        json_t *node = node_json(config, &config->nodes[i], fault);
+        json_t *node = section_json(config, "node", &config->nodes[i], fault);
         if (node == NULL) {
             json_decref(nodes);
             json_decref(defaults);
@@ -257,33 +269,13 @@ static int print_json(const struct config *config, const char *path, struct faul
         json_array_append_new(nodes, node);
         list_defaults(config, &config->nodes[i], defaults);
     }
-    json_t *storage = json_object();
-    add_numbers(config, "storage", storage);
-    json_object_set_new(storage, "durability",
-                        json_string(config_key_value(config, NULL, CONFIG_KEY_DURABILITY, text)));
-    if (config->cache_protected) {
-        json_object_set_new(storage, "write_cache", json_string("protected"));
-    }
-    json_t *raft = payload_object((struct payload_member[]){
-        {"election_min_ns", payload_number(config->election_min_ns)},
-        {"election_max_ns", payload_number(config->election_max_ns)},
-        {0},
-    });
-    add_numbers(config, "raft", raft);
-    json_t *cluster = json_pack("{s:s}", "id", config_key_value(config, NULL, CONFIG_KEY_ID, text));
-    if (is_shown(config, CONFIG_KEY_GROUPS)) {
-        json_object_set_new(cluster, "groups", payload_number(config->group_count));
-    }
-    if (is_shown(config, CONFIG_KEY_KEYS)) {
-        json_object_set_new(cluster, "keys", payload_path(keys));
-    }
     json_t *all = payload_object((struct payload_member[]){
         {"path", payload_path(path)},
-        {"cluster", cluster},
+        {"cluster", section_json(config, "cluster", NULL, fault)},
         {"nodes", nodes},
-        {"net", json_pack("{s:s}", "spec", config->spec)},
-        {"storage", storage},
-        {"raft", raft},
+        {"net", section_json(config, "net", NULL, fault)},
+        {"storage", section_json(config, "storage", NULL, fault)},
+        {"raft", section_json(config, "raft", NULL, fault)},
         {"defaults", defaults},
         {0},
     });
