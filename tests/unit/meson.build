@@ -67,6 +67,7 @@ unit_tests = {
   'poll_loop': [engine],
   'config': [engine],
   'config_group': [engine],
+  'config_manual': [engine, declare_dependency(compile_args: '-DDOCS="@0@"'.format(meson.project_source_root() / 'docs'))],
   'host_watch': [engine, declare_dependency(sources: files('../../engine/config/host_watch.c'))],
   'configuration': [engine],
   'key_text': [engine],
