@@ -149,6 +149,15 @@
 #define PATH_PAIRS_MAX         32u /* That a leader sends, one in each STREAM_PROBE_MIN_NS. */
 #define STREAM_SIZE_LOSSES_MAX 4u  /* Failed retransmissions after which frames shrink. */
 
+/* A peer is unreached after PATH_TRIES_MAX tries without an answer. A client that joins a test
+ * waits for at least PATH_TRIES_OWN further ones, which outlast the repeat of a handshake. */
+#define PATH_TRY_NS    20000000u
+#define PATH_TRIES_MAX 50u
+#define PATH_TRIES_OWN 25u
+#define PATH_CLIENTS_MAX                                                                           \
+    32u /* With a wait of their own. Others wait until all tries have ended.                       \
+         */
+
 /* Catch-up (engine/replication/catch_up.c). A stream may save CATCHUP_BURST_BYTES of its rate, or
  * what that allows in CATCHUP_BURST_NS. */
 #define CATCHUP_BURST_BYTES (2u * ENTRY_BYTES_MAX)

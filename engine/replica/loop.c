@@ -105,6 +105,7 @@ uint64_t replica_deadline_ns(const struct replica *r)
     due_ns = earlier_ns(due_ns, repair_read_deadline_ns(&r->repair));
     due_ns = earlier_ns(due_ns, reader_deadline_ns(&r->reader, &r->context));
     due_ns = earlier_ns(due_ns, replica_query_deadline_ns(r, wanted_reports(r)));
+    due_ns = earlier_ns(due_ns, replica_paths_deadline_ns(r));
     return r->context.stopping ? due_ns : earlier_ns(due_ns, scrub_deadline_ns(&r->scrub));
 }
 
@@ -233,6 +234,7 @@ static uint32_t full_iteration(struct replica *r, uint32_t work)
     replica_bootstrap_poll(r);
     work += replica_discovery_poll(r);
     work += replica_query_peers(r, wanted_reports(r));
+    work += replica_paths_poll(r);
 
     /* Drain. Readers, the scrubber and checkpoints come last, because no commit waits for them. */
     work += replica_drain(r);

@@ -1,4 +1,4 @@
-/* path_test.c: the leader tests, when `thole check` asks, whether full frames reach a follower.
+/* path_test.c: the leader tests whether full frames reach a follower whose version lacks PATH.
  *
  * Heartbeats are small, so an idle cluster would not notice a path that drops larger frames. The
  * test sends pairs of probes: a small one, then one for an MTU of 1500. An ACK names the last probe
@@ -17,6 +17,7 @@ void stream_out_test_path(struct stream_out *out, const struct replica_context *
     size->probed_bytes = 0;
     out->path_test = (struct path_test){
         .is_running = true,
+        .is_lossy = out->path_test.is_lossy, /* Another client may not have read it yet. */
         .first_number = (uint8_t)(size->probe_number % UINT8_MAX + 1),
         .next_ns = context->now_ns,
     };
@@ -28,8 +29,9 @@ uint32_t path_test_send(struct stream_out *out, const struct replica_context *co
     if (context->now_ns < test->next_ns) {
         return 0;
     }
-    test->is_lossy = (uint32_t)__builtin_popcount(test->small_pairs) >= PATH_PAIRS_LOSSY;
-    if (test->is_lossy || test->pair_count == PATH_PAIRS_MAX) {
+    bool is_lossy = (uint32_t)__builtin_popcount(test->small_pairs) >= PATH_PAIRS_LOSSY;
+    if (is_lossy || test->pair_count == PATH_PAIRS_MAX) {
+        test->is_lossy = is_lossy;
         test->is_running = false;
         return 0;
     }
@@ -53,6 +55,7 @@ void path_test_ack(struct stream_out *out, const struct wire_ack *ack)
     if (sent_before % 2 == 0) {
         test->small_pairs |= 1u << (sent_before / 2);
     } else {
+        test->is_lossy = false;
         test->is_running = false;
     }
 }

@@ -68,14 +68,14 @@ struct wire_trim_reply {
 
 /* PATH: padded with zeros to the size to test. The reply is padded to the same size. */
 struct wire_path {
-    uint8_t begins; /* 1: a leader also begins to test its paths to the other members. */
+    uint8_t begins; /* 1: the node also begins to test its paths to the other members. */
     uint8_t reserved[7];
 };
 
 struct wire_path_reply {
     uint32_t frame_bytes; /* The largest frame that the node's port accepts. */
     uint32_t reserved;
-    raft_set testing; /* Members whose test is under way. */
+    raft_set testing; /* Members whose test has no result for this client yet. */
     raft_set lossy;   /* Small frames reached them, and frames for an MTU of 1500 did not. */
     raft_set narrow;  /* Both ports accept larger frames than the path to them carries. */
 };

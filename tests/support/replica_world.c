@@ -265,6 +265,10 @@ static void client_receive(struct world *w)
             w->position_reply = frame.position_reply;
         } else if (frame.header.kind == WIRE_OPEN_REPLY) {
             w->open_replies++;
+        } else if (frame.header.kind == WIRE_PATH_REPLY) {
+            w->path_reply = frame.path_reply;
+        } else if (frame.header.kind == WIRE_STATS_REPLY) {
+            report_receive(&w->report, &frame, NULL);
         } else {
             assert_int_equal(frame.header.kind, WIRE_READ_REPLY);
             w->read_reply = frame.read_reply;
@@ -369,6 +373,18 @@ void world_ask(struct world *w, uint32_t node, struct wire_frame *frame)
                             .body = frame->payload,
                             .body_bytes = frame->payload_bytes};
     (void)nic_tx_burst(&w->net.ports[WORLD_NODES].nic, &send, 1);
+}
+
+const struct report *world_ask_report(struct world *w, uint32_t node)
+{
+    report_begin(&w->report, REPORT_ALL);
+    for (uint32_t i = 0; i < STATS_ITEMS_MAX && !w->report.is_complete; i++) {
+        struct wire_frame frame = {.header.kind = WIRE_STATS, .stats = report_request(&w->report)};
+        world_ask(w, node, &frame);
+        world_run(w, 1);
+    }
+    assert_true(w->report.is_complete);
+    return &w->report;
 }
 
 void world_send_read(struct world *w, uint32_t node, uint64_t offset, uint32_t skip)

@@ -63,6 +63,8 @@ struct world {
     struct wire_trim_reply trim_reply;
     struct wire_position_reply position_reply;
     uint32_t open_replies;
+    struct wire_path_reply path_reply;
+    struct report report;
 
     /* For the tests' filters of frames. */
     uint32_t lose_every; /* One in so many ENTRY frames is lost; 0: none. */
@@ -133,6 +135,9 @@ void world_begin_transfer(struct world *w, uint32_t node, uint8_t to);
 
 /* Request the status of a node. */
 struct wire_status_reply world_ask_status(struct world *w, uint32_t node);
+
+/* Request all items of a node. The next call overwrites the result. */
+const struct report *world_ask_report(struct world *w, uint32_t node);
 
 /* Request a higher feature level. */
 struct wire_upgrade_reply world_ask_upgrade(struct world *w, uint32_t node, uint32_t level);

@@ -93,6 +93,7 @@ unit_tests = {
   'replica_level': [engine],
   'replica_hostile': [engine],
   'replica_leadership': [engine],
+  'replica_paths': [engine],
   'replica_pauses': [engine],
   'replica_reads': [engine],
   'replica_recovery': [engine],

@@ -43,6 +43,10 @@ bool replica_receive_reply(struct replica *r, const struct nic_frame *received)
         !nic_address_equal(replica_address_of(r, peer), received->from)) {
         return true;
     }
+    if (reply.header.token >= PATH_TOKEN_FIRST) {
+        replica_paths_receive(r, &reply);
+        return true;
+    }
     if (reply.header.kind == WIRE_STATUS_REPLY) {
         replica_bootstrap_receive(r, peer, &reply.status_reply);
     }

@@ -93,6 +93,24 @@ raft_set replica_levels_wanted(const struct replica *r);
 uint32_t replica_query_peers(struct replica *r, raft_set wanted);
 uint64_t replica_query_deadline_ns(const struct replica *r, raft_set wanted);
 
+/* peer_paths.c */
+
+/* What the latest test of each peer has found. A result stays until the next one replaces it. */
+struct path_results {
+    raft_set reached;
+    raft_set unreached;
+    raft_set lossy; /* Reached, but only by small frames. */
+};
+
+/* Test the path to each peer for a client, or let the client join a test that is under way. */
+void replica_paths_begin(struct replica *r, struct nic_address client);
+/* The peers whose results may be older than that client's request. */
+raft_set replica_paths_awaited(const struct replica *r, struct nic_address client);
+struct path_results replica_path_results(const struct replica *r);
+/* Send the tries that are due. Returns the number of frames. */
+uint32_t replica_paths_poll(struct replica *r);
+uint64_t replica_paths_deadline_ns(const struct replica *r);
+
 /* clocks.c */
 
 /* Call this at the start of each iteration. It keeps context.time of a leader up to date. */

@@ -14,6 +14,38 @@ struct queries {
     uint64_t wanted_ns;  /* An operator needs recent reports until then. */
 };
 
+/* The tests of the paths to the peers; see peer_paths.c. */
+#define PATH_TOKEN_FIRST (1ull << 62) /* Above the tokens of all other queries. */
+
+enum path_step {
+    PATH_STEP_STATUS,  /* Whether the peer answers at all. */
+    PATH_STEP_VERSION, /* Whether it knows PATH. */
+    PATH_STEP_PORT,    /* Which frames its port accepts. */
+    PATH_STEP_FULL,    /* Whether a full frame gets there and back. */
+};
+
+struct peer_path {
+    enum path_step step;
+    bool is_repeat;         /* The request of this step was sent before. */
+    uint64_t token;         /* Of this step. */
+    uint64_t due_ns;        /* Of the next try. */
+    uint32_t silent_tries;  /* Since the last reply. */
+    uint32_t small_replies; /* To STATUS, while the request of this step had none. */
+    uint32_t full_bytes;
+    /* For each client: 1 + the tries for which it waits at least; 0: it does not wait. */
+    uint8_t waits[PATH_CLIENTS_MAX];
+};
+
+struct peer_paths {
+    raft_set running;
+    uint64_t due_ns; /* No try is due earlier. */
+    uint64_t step_count;
+    struct path_results results;
+    uint32_t client_count; /* So far; `clients` has the latest ones. */
+    struct nic_address clients[PATH_CLIENTS_MAX];
+    struct peer_path tests[NODE_ID_MAX + 1];
+};
+
 /* What the peers report before the cluster's first entry is committed; see bootstrap.c. */
 struct bootstrap {
     raft_set served;      /* Peers that know of a committed entry. */
@@ -92,6 +124,7 @@ struct members_state {
     struct queries queries;
     struct discovery discovery;
     struct bootstrap bootstrap;
+    struct peer_paths paths;
 };
 
 /* own_log.c */
@@ -128,11 +161,23 @@ void replica_peer_heard(struct replica *r, uint8_t node, struct nic_address addr
 
 /* Send `request`, which has its kind, its receiver and its body, to any address. */
 void replica_query_at(struct replica *r, struct wire_frame *request, struct nic_address address);
+/* The same with a token of the caller. */
+void replica_send_query(struct replica *r,
+                        struct wire_frame *request,
+                        uint64_t token,
+                        struct nic_address address);
 /* Decode a reply to a query of this node. False: the frame is none. */
 MUST_USE bool
 replica_decode_reply(struct replica *r, const struct nic_frame *received, struct wire_frame *reply);
 /* Keep what a peer says in a STATUS_REPLY or a STATS_REPLY. */
 void replica_report_receive(struct replica *r, const struct wire_frame *reply);
+
+/* peer_paths.c */
+
+/* A peer has answered a request with a token from PATH_TOKEN_FIRST on. */
+void replica_paths_receive(struct replica *r, const struct wire_frame *reply);
+/* Forget the tests and results of all other nodes. */
+void replica_paths_keep(struct replica *r, raft_set peers);
 
 /* discovery.c */
 

@@ -260,6 +260,7 @@ static void remove_peer(struct replica *r, uint32_t slot)
 
 void replica_set_peers(struct replica *r, raft_set members, raft_set learners)
 {
+    replica_paths_keep(r, members);
     raft_set missing = members & ~set_of(r->config.self);
     for (uint32_t slot = r->context.peer_count; slot > 0; slot--) {
         uint8_t node = r->context.peers[slot - 1].id;

@@ -60,27 +60,24 @@ raft_set replica_levels_wanted(const struct replica *r)
 
 /* ---- Queries. ---- */
 
-static void begin_round(struct replica *r)
+void replica_send_query(struct replica *r,
+                        struct wire_frame *request,
+                        uint64_t token,
+                        struct nic_address address)
 {
-    r->members->queries.token++;
     r->members->queries.timeout_ns = r->context.now_ns + r->config.election_max_ns;
-}
-
-static void send_request(struct replica *r, struct wire_frame *request, struct nic_address address)
-{
     struct wire_header header = r->context.header;
     header.kind = request->header.kind;
     header.from = 0; /* A client. */
     header.to = request->header.to;
-    header.token = r->members->queries.token;
+    header.token = token;
     request->header = header;
     outbox_put(&r->outbox, address, request);
 }
 
 void replica_query_at(struct replica *r, struct wire_frame *request, struct nic_address address)
 {
-    begin_round(r);
-    send_request(r, request, address);
+    replica_send_query(r, request, ++r->members->queries.token, address);
 }
 
 uint64_t replica_query_deadline_ns(const struct replica *r, raft_set wanted)
@@ -94,15 +91,15 @@ uint32_t replica_query_peers(struct replica *r, raft_set wanted)
         return 0;
     }
     r->members->queries.query_ns = r->context.now_ns + r->config.heartbeat_ns;
-    begin_round(r);
+    uint64_t token = ++r->members->queries.token;
     for (raft_set rest = wanted; rest != 0; rest &= rest - 1) {
         uint8_t peer = set_first(rest);
         ASSERT(replica_peer_slot(r, peer) < r->context.peer_count);
         struct nic_address address = r->members->addresses[peer].current;
         struct wire_frame status = {.header = {.kind = WIRE_STATUS, .to = peer}};
         struct wire_frame stats = {.header = {.kind = WIRE_STATS, .to = peer}};
-        send_request(r, &status, address);
-        send_request(r, &stats, address);
+        replica_send_query(r, &status, token, address);
+        replica_send_query(r, &stats, token, address);
     }
     return 2 * set_count(wanted);
 }
@@ -123,12 +120,15 @@ bool replica_decode_reply(struct replica *r,
         .incarnation = r->self.incarnation,
     };
     struct wire_counters ignored = {0}; /* replica_decode() counts frames that are no reply. */
-    if (wire_receive(&client, received, reply, &ignored) != WIRE_DROP_ok ||
-        reply->header.token > r->members->queries.token) {
+    if (wire_receive(&client, received, reply, &ignored) != WIRE_DROP_ok) {
         return false;
     }
     uint8_t kind = reply->header.kind;
     bool is_report = kind == WIRE_STATUS_REPLY || kind == WIRE_STATS_REPLY;
+    if (reply->header.token > r->members->queries.token) {
+        bool is_of_path = reply->header.token - PATH_TOKEN_FIRST < r->members->paths.step_count;
+        return is_of_path && (is_report || kind == WIRE_PATH_REPLY);
+    }
     return kind == WIRE_MEMBERS_REPLY || (is_report && r->opened);
 }
 

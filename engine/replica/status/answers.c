@@ -188,15 +188,17 @@ void replica_answer_stats(struct replica *r,
 
 void replica_answer_path(struct replica *r, const struct wire_frame *frame, struct nic_address from)
 {
+    if (frame->path.begins) {
+        replica_paths_begin(r, from);
+    }
     struct wire_frame reply = replica_reply(r, frame, WIRE_PATH_REPLY);
     struct wire_path_reply *found = &reply.path_reply;
     *found = (struct wire_path_reply){.frame_bytes = r->nic->frame_bytes_max,
+                                      .testing = replica_paths_awaited(r, from),
+                                      .lossy = replica_path_results(r).lossy,
                                       .narrow = replica_low_mtu_peers(r)};
     for (uint32_t i = 0; i < r->context.peer_count && raft_is_leader(r->raft); i++) {
-        struct stream_out *out = &r->outs[i];
-        if (frame->path.begins) {
-            stream_out_test_path(out, &r->context);
-        }
+        const struct stream_out *out = &r->outs[i];
         found->testing |= out->active && out->path_test.is_running ? set_of(out->peer) : 0;
         found->lossy |= out->active && out->path_test.is_lossy ? set_of(out->peer) : 0;
     }

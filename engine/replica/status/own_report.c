@@ -55,6 +55,9 @@ static void add_peers(const struct replica *r, struct report *report)
     struct nic_address from = {0};
     uint8_t peer = replica_peer_elsewhere(r, &from);
     report_set_elsewhere(report, peer, from);
+    const struct path_results paths = replica_path_results(r);
+    report_set(report, REPORT_peers_reached, paths.reached);
+    report_set(report, REPORT_peers_unreached, paths.unreached);
     const struct clock_report clocks = replica_clock_report(r);
     report_set(report, REPORT_time_ahead_ns, clocks.ahead_ns);
     report_set(report, REPORT_time_differing, clocks.differing);
