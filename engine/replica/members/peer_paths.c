@@ -94,7 +94,7 @@ static uint32_t send_try(struct replica *r, uint8_t peer)
                                     [PATH_STEP_PORT] = WIRE_PATH,
                                     [PATH_STEP_FULL] = WIRE_PATH};
     const struct peer_path *test = &r->members->paths.tests[peer];
-    const struct nic_address address = replica_address_of(r, peer);
+    const struct nic_address address = r->members->addresses[peer].current;
     if (address.port == 0) {
         return 0;
     }
