@@ -168,6 +168,7 @@ struct seal {
     uint8_t *tx_buffers;
     struct seal_keys keys;
     uint8_t key_ids[KEYS_MAX][WIRE_KEY_ID_BYTES];
+    uint64_t key_used_ns[KEYS_MAX]; /* The last frame or HELLO accepted with each; 0: none. */
     struct mem state_mem;
     struct mem mem;
 };

@@ -56,6 +56,7 @@ static enum nic_role receive_sealed(struct seal *seal,
     }
     replay_accept(&link->window, prefix.counter);
     link_note_heard(seal, link);
+    seal->key_used_ns[link->key] = seal->now_ns;
     link->encrypts |= prefix.form == WIRE_ENCRYPTED; /* The sender's file has changed. */
     if (UNLIKELY(link->state == LINK_UNPROVEN)) {
         link_enter(seal, link, LINK_PROVEN);

@@ -177,6 +177,7 @@ static bool answer(struct seal *seal, const struct waiting_hello *waiting)
     noise_init(&seal->sodium, &noise, (enum suite)hello->suite, seal->keys.keys[key].secret, hello);
     bool is_authentic = noise_read_first(&seal->sodium, &noise, hello->message);
     if (is_authentic) {
+        seal->key_used_ns[key] = seal->now_ns;
         welcome(seal, waiting, key, &noise);
     } else {
         seal->counters.handshakes_invalid++;

@@ -33,24 +33,28 @@ void seal_begin_burst(struct seal *seal)
 
 /* ---- Keys ---- */
 
-/* The place of the same secret with the same role in `keys`, or keys->count. */
+/* The place of the same secret in `keys`, or keys->count. */
 static uint32_t place_of(const struct seal_key *key, const struct seal_keys *keys)
 {
     uint32_t at = 0;
-    while (at < keys->count &&
-           (keys->keys[at].role != key->role ||
-            memcmp(keys->keys[at].secret, key->secret, KEY_SECRET_BYTES) != 0)) {
+    while (at < keys->count && memcmp(keys->keys[at].secret, key->secret, KEY_SECRET_BYTES) != 0) {
         at++;
     }
     return at;
 }
 
+/* A secret keeps the time of its last use, and with the same role also its sessions. */
 static void keep_sessions(struct seal *seal, const struct seal_keys *keys)
 {
     uint32_t places[KEYS_MAX] = {0};
+    uint64_t used_ns[KEYS_MAX + 1] = {0};
     for (uint32_t i = 0; i < seal->keys.count; i++) {
-        places[i] = place_of(&seal->keys.keys[i], keys);
+        uint32_t place = place_of(&seal->keys.keys[i], keys);
+        bool is_kept = place < keys->count && keys->keys[place].role == seal->keys.keys[i].role;
+        places[i] = is_kept ? place : keys->count;
+        used_ns[place] = seal->key_used_ns[i];
     }
+    memcpy(seal->key_used_ns, used_ns, sizeof seal->key_used_ns);
     for (uint32_t i = 0; i < seal->slot_count; i++) {
         struct link *link = &seal->links[i];
         bool is_plain = link->state == LINK_PLAIN;
@@ -145,6 +149,18 @@ struct seal_facts seal_facts(const struct nic *nic)
     }
     facts.fingerprint >>= 11;
     return facts;
+}
+
+struct seal_key_use seal_key_use(const struct nic *nic, uint32_t place)
+{
+    const struct seal *seal = to_const_seal(nic);
+    ASSERT(place < seal->keys.count);
+    return (struct seal_key_use){
+        .name = seal->keys.keys[place].name,
+        .role = seal->keys.keys[place].role,
+        .was_used = seal->key_used_ns[place] != 0,
+        .age_ns = seal->now_ns - seal->key_used_ns[place],
+    };
 }
 
 /* ---- The port ---- */

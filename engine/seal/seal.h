@@ -118,4 +118,14 @@ struct seal_facts {
 struct seal_facts seal_facts(const struct nic *nic);
 const struct seal_counters *seal_counters(const struct nic *nic);
 
+struct seal_key_use {
+    const char *name; /* Valid until the keys are replaced. */
+    enum nic_role role;
+    bool was_used;   /* The layer has accepted a frame or a HELLO with the key's secret. */
+    uint64_t age_ns; /* From the last of these to the latest burst. */
+};
+
+/* `place` is below the `key_count` of seal_facts(). */
+struct seal_key_use seal_key_use(const struct nic *nic, uint32_t place);
+
 #endif

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define DATE_BYTES 40u
+
 #define ROW(layer, name, kind, ...) {#layer "." #name, REPORT_TYPE_##kind, .help = __VA_ARGS__},
 #define WORD_ROW(name, kind, ...)   {#name, REPORT_TYPE_##kind, .help = __VA_ARGS__},
 
@@ -63,6 +65,41 @@ static struct nic_address parse_address(const char *text)
     }
     bool has_port = take_number(&text, UINT16_MAX, '\0', &number);
     return has_port ? (struct nic_address){ipv4, (uint16_t)number} : (struct nic_address){0};
+}
+
+/* Consume a word of up to `bytes_max` characters, and the space after it. */
+static bool take_word(const char **text, size_t bytes_max, char *word)
+{
+    size_t bytes = strcspn(*text, " ");
+    if (bytes == 0 || bytes > bytes_max || (*text)[bytes] != ' ') {
+        return false;
+    }
+    memcpy(word, *text, bytes);
+    word[bytes] = '\0';
+    *text += bytes + 1;
+    return true;
+}
+
+static uint32_t days_of_month(uint32_t months_since_1970)
+{
+    static const uint8_t days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+    uint32_t year = 1970 + months_since_1970 / 12;
+    bool is_leap_year = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
+    return months_since_1970 % 12 == 1 && is_leap_year ? 29u : days[months_since_1970 % 12];
+}
+
+/* "2026-01-31T12:00:00Z". gmtime_r() may allocate, and read a file. */
+static const char *date_text(uint64_t time_ns, char text[DATE_BYTES])
+{
+    uint32_t second = (uint32_t)(time_ns / 1000000000u % 86400);
+    uint32_t day = (uint32_t)(time_ns / 1000000000u / 86400);
+    uint32_t month = 0;
+    while (day >= days_of_month(month)) {
+        day -= days_of_month(month++);
+    }
+    (void)snprintf(text, DATE_BYTES, "%u-%02u-%02uT%02u:%02u:%02uZ", 1970 + month / 12,
+                   month % 12 + 1, day + 1, second / 3600, second / 60 % 60, second % 60);
+    return text;
 }
 
 /* ---- Values. ---- */
@@ -214,6 +251,33 @@ static void read_item(struct report *report, const struct report_list_item *rece
     }
 }
 
+/* Add the key of `item` to the list's keys, and rewrite the item. A malformed one stays as it is.
+ */
+static void read_key(struct report_list *list, struct report_list_item *item)
+{
+    struct report_key key = {0};
+    const char *text = item->text;
+    if (list->key_count == KEYS_MAX || !take_word(&text, KEY_NAME_MAX, key.name) ||
+        !take_word(&text, sizeof key.role - 1, key.role) ||
+        !take_number(&text, INT64_MAX / REPORT_KEY_UNIT_NS, '\0', &key.used_ns)) {
+        return;
+    }
+    key.used_ns *= REPORT_KEY_UNIT_NS;
+    size_t typed_bytes = strlen(key.name);
+    uint32_t same_count = 1;
+    for (uint32_t i = 0; i < list->key_count; i++) {
+        if (strcmp(list->keys[i].name, key.name) == 0) {
+            (void)snprintf(key.name + typed_bytes, sizeof key.name - typed_bytes, "#%u",
+                           ++same_count);
+        }
+    }
+    list->keys[list->key_count++] = key;
+    char date[DATE_BYTES];
+    (void)snprintf(item->name, sizeof item->name, REPORT_KEY_PREFIX "%s", key.name);
+    (void)snprintf(item->text, sizeof item->text, "%s %s", key.role,
+                   key.used_ns != 0 ? date_text(key.used_ns, date) : "unused");
+}
+
 /* Continue with the next list that the node has announced, if there is one. */
 static void end_list(struct report *report)
 {
@@ -240,6 +304,7 @@ void report_receive(struct report *report, const struct wire_frame *reply, struc
                        (page->first != 0 && page->total != report->total);
     if (list != NULL && (is_first || has_changed)) {
         list->count = 0;
+        list->key_count = 0;
     }
     if (has_changed) {
         report_begin(report, report->scope);
@@ -257,7 +322,11 @@ void report_receive(struct report *report, const struct wire_frame *reply, struc
         struct report_list_item received = {.value = item.value, .kind = item.kind};
         memcpy(received.name, item.name, item.name_bytes);
         memcpy(received.text, item.text, item.text_bytes);
-        read_item(report, &received);
+        if (report->next.histogram != STATS_LIST_KEYS) {
+            read_item(report, &received);
+        } else if (list != NULL) {
+            read_key(list, &received);
+        }
         if (list != NULL && list->count < REPORT_LIST_ITEMS_MAX) {
             list->items[list->count++] = received;
         }

@@ -55,7 +55,15 @@ enum report_item report_item_named(const char *name);
 /* The lists that a STATS can name beside the histograms. The item `lists` announces them. */
 #define STATS_LIST_MAIN  0u
 #define STATS_LIST_EXTRA 128u /* The items from REPORT_MAIN_END on. */
-#define STATS_LIST_KEYS  129u
+#define STATS_LIST_KEYS  129u /* For each key the fact `key.N`, with the text "NAME ROLE TIME". */
+
+#define REPORT_KEY_PREFIX  "key."
+#define REPORT_KEY_UNIT_NS 1000000u /* Of that time. */
+
+static inline uint64_t report_list_bit(uint32_t list)
+{
+    return 1ull << (list - STATS_LIST_EXTRA);
+}
 
 /* ---- A report. ---- */
 
@@ -116,8 +124,9 @@ void report_set_elsewhere(struct report *report, uint8_t peer, struct nic_addres
 
 /* ---- The decoder. ---- */
 
-#define REPORT_KEY_PREFIX     "key."
-#define REPORT_NAME_BYTES     (sizeof REPORT_KEY_PREFIX + KEY_NAME_MAX)
+#define REPORT_KEY_BYTES      (KEY_NAME_MAX + sizeof "#256")
+#define REPORT_NAME_BYTES     (sizeof REPORT_KEY_PREFIX + REPORT_KEY_BYTES)
+#define REPORT_ROLE_BYTES     16u
 #define REPORT_LIST_ITEMS_MAX (3u * STATS_ITEMS_MAX)
 
 struct report_list_item {
@@ -127,10 +136,20 @@ struct report_list_item {
     enum wire_item_kind kind;
 };
 
-/* All items as they came, also those that only a newer version knows. Large. */
+struct report_key {
+    char name[REPORT_KEY_BYTES]; /* As typed. The second key with a name is "NAME#2". */
+    char role[REPORT_ROLE_BYTES];
+    uint64_t used_ns; /* Since 1970; 0: not since the node started. */
+};
+
+/* All items as they came, also those that only a newer version knows. Only keys are decoded: each
+ * is in `keys`, and is the item `key.NAME` with a text such as "writer 2026-01-31T12:00:00Z" or
+ * "writer unused". Large. */
 struct report_list {
     uint32_t count;
     struct report_list_item items[REPORT_LIST_ITEMS_MAX];
+    uint32_t key_count;
+    struct report_key keys[KEYS_MAX];
 };
 
 void report_begin(struct report *report, enum report_scope scope);

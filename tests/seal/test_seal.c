@@ -467,6 +467,27 @@ static void rotation_keeps_sessions_until_their_key_is_deleted(void **state)
     assert_int_equal(seal_refusal(client->layer).cause, SEAL_NOT_REFUSED);
 }
 
+static void the_last_use_of_a_key_follows_its_secret(void **state)
+{
+    (void)state;
+    assert_false(seal_key_use(node->layer, 2).was_used);
+    assert_int_equal(exchange(client, node, WIRE_STATUS), 1);
+    world.now_ns += 5000;
+    send(client, node, WIRE_STATUS); /* In the same session. */
+    struct datagram frame = take(WIRE_STATUS);
+    assert_int_equal(seal_host_receive(node, &frame), 1);
+    world.now_ns += 700;
+    assert_int_equal(seal_host_receive(node, &frame), 0); /* A replay is no use. */
+    assert_int_equal(seal_key_use(node->layer, 2).age_ns, 700);
+    node->keys.keys[3] = node->keys.keys[2];
+    node->keys.keys[3].role = NIC_ROLE_READER;
+    node->keys.keys[2].secret[0] ^= 1;
+    seal_set_keys(node->layer, &node->keys);
+    assert_false(seal_key_use(node->layer, 2).was_used);
+    assert_true(seal_key_use(node->layer, 3).was_used);
+    assert_int_equal(seal_key_use(node->layer, 3).age_ns, 700);
+}
+
 static void a_flood_of_hellos_is_limited_and_delays_no_peer(void **state)
 {
     (void)state;
@@ -721,6 +742,7 @@ int main(void)
         cmocka_unit_test_setup(sessions_are_renewed_without_loss_and_end_when_they_are_not,
                                reopen_world),
         cmocka_unit_test_setup(rotation_keeps_sessions_until_their_key_is_deleted, reopen_world),
+        cmocka_unit_test_setup(the_last_use_of_a_key_follows_its_secret, reopen_world),
         cmocka_unit_test_setup(a_flood_of_hellos_is_limited_and_delays_no_peer, reopen_world),
         cmocka_unit_test_setup(workers_compute_both_sides_of_a_handshake, reopen_world),
         cmocka_unit_test_setup(a_session_accepts_nothing_before_its_worker_has_made_its_keys,

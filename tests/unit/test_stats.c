@@ -171,6 +171,32 @@ static void unknown_items_and_malformed_texts_are_only_listed(void **state)
     }
 }
 
+static void keys_are_listed_by_their_names_as_typed(void **state)
+{
+    (void)state;
+    const char *texts[] = {"Bill-2@a writer 1709251199999", "Bill-2@a node 0", "Bill-2@a admin 0",
+                           "odd reader"};
+    report_set(&sent, REPORT_lists, report_list_bit(STATS_LIST_KEYS));
+    while (report_request(&report).histogram != STATS_LIST_KEYS) {
+        (void)exchange();
+    }
+    struct wire_frame reply = empty_reply();
+    reply.stats_reply = (struct wire_stats_reply){.total = 4, .count = 4};
+    for (uint32_t i = 0; i < reply.stats_reply.count; i++) {
+        const struct wire_item item = {"key.0", texts[i], 5, (uint32_t)strlen(texts[i])};
+        reply.payload_bytes += wire_item_write(&item, payload + reply.payload_bytes,
+                                               STATS_BYTES_MAX - reply.payload_bytes);
+    }
+    report_receive(&report, &reply, &list);
+    assert_true(report.is_complete);
+    assert_int_equal(list.key_count, 3);
+    assert_int_equal(list.keys[0].used_ns, 1709251199999000000);
+    assert_string_equal(report_list_find(&list, "key.Bill-2@a")->text,
+                        "writer 2024-02-29T23:59:59Z");
+    assert_string_equal(report_list_find(&list, "key.Bill-2@a#3")->text, "admin unused");
+    assert_string_equal(report_list_find(&list, "key.0")->text, "odd reader");
+}
+
 static uint64_t count_call(void *calls, enum report_item item)
 {
     assert_int_equal(item, REPORT_disk_flushes);
@@ -256,6 +282,7 @@ int main(void)
         cmocka_unit_test_setup(a_report_begins_again_when_the_node_restarts, set_up),
         cmocka_unit_test_setup(unknown_items_and_malformed_texts_are_only_listed, set_up),
         cmocka_unit_test_setup(the_host_is_asked_only_for_a_reply_that_reaches_its_item, set_up),
+        cmocka_unit_test_setup(keys_are_listed_by_their_names_as_typed, set_up),
         cmocka_unit_test_setup(no_item_follows_the_last_number, set_up),
         cmocka_unit_test_setup(a_time_counts_in_the_bucket_that_is_named_after_its_end, set_up),
         cmocka_unit_test_setup(a_histogram_arrives_from_one_incarnation, set_up),

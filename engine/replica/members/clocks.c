@@ -41,13 +41,22 @@ void replica_clock_receive(struct replica *r, const struct wire_frame *frame)
     }
 }
 
+static int64_t read_own_offset_ns(const struct replica *r)
+{
+    const struct replica_wall_clock *wall = &r->config.wall_clock;
+    return wall->offset_ns != NULL ? wall->offset_ns(wall->context)
+                                   : (int64_t)(clock_wall_ns() - r->context.now_ns);
+}
+
+uint64_t replica_wall_ns(const struct replica *r)
+{
+    return log_time_at(read_own_offset_ns(r), r->context.now_ns);
+}
+
 static void read_own_clock(struct replica *r)
 {
     struct clocks *clocks = &r->members->clocks;
-    const struct replica_wall_clock *wall = &r->config.wall_clock;
-    clocks->own_offset_ns = wall->offset_ns != NULL
-                                ? wall->offset_ns(wall->context)
-                                : (int64_t)(clock_wall_ns() - r->context.now_ns);
+    clocks->own_offset_ns = read_own_offset_ns(r);
     clocks->read_due_ns = r->context.now_ns + r->config.heartbeat_ns;
     clocks->sampled = 0;
     if (r->context.now_ns >= clocks->period_end_ns) {

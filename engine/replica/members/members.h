@@ -115,6 +115,8 @@ uint64_t replica_paths_deadline_ns(const struct replica *r);
 
 /* Call this at the start of each iteration. It keeps context.time of a leader up to date. */
 void replica_clocks_poll(struct replica *r);
+/* Read this node's wall clock. It also works while the log is being repaired. */
+uint64_t replica_wall_ns(const struct replica *r);
 /* This node's wall clock, for its leader or the candidate that gets its vote; 0: send none. */
 uint64_t replica_clock_to_send(const struct replica *r);
 void replica_clock_receive(struct replica *r, const struct wire_frame *frame);

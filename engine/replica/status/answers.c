@@ -1,6 +1,8 @@
 /* answers.c: replies to operators and monitoring. Each request gets one frame. */
 #include "engine/replica/status/status_internal.h"
 
+#include "engine/seal/seal.h"
+
 _Static_assert(REPLICA_HISTOGRAM_COMMIT == STATS_LATENCY_COMMIT, "clients know this number");
 _Static_assert(REPLICA_HISTOGRAM_DISK_WRITE == STATS_LATENCY_DISK_WRITE, "the same");
 _Static_assert(REPLICA_HISTOGRAM_ITERATION == STATS_LATENCY_ITERATION, "the same");
@@ -177,6 +179,9 @@ void replica_answer_stats(struct replica *r,
     uint8_t list = frame->stats.histogram;
     if (list == STATS_LIST_MAIN || list == STATS_LIST_EXTRA) {
         reply.payload_bytes = write_report(r, frame->stats, &reply.stats_reply);
+    } else if (list == STATS_LIST_KEYS && seal_is_layer(r->nic)) {
+        reply.payload_bytes = stats_write_keys(r->nic, replica_wall_ns(r), frame->stats,
+                                               r->status->stats, &reply.stats_reply);
     } else if (list <= REPLICA_HISTOGRAM_LAST) {
         reply.payload_bytes = write_histogram(r, frame->stats, &reply.stats_reply);
     } else {

@@ -142,5 +142,6 @@ void replica_fill_report(const struct replica *r, struct report *report)
     add_counters(report, of_frames, &r->wire_counters);
     add_counters(report, of_replica, &r->counters);
     add_counters(report, of_raft, r->opened ? raft_counters(r->raft) : NULL);
-    report_set(report, REPORT_lists, 1);
+    uint64_t of_keys = seal_is_layer(r->nic) ? report_list_bit(STATS_LIST_KEYS) : 0;
+    report_set(report, REPORT_lists, report_list_bit(STATS_LIST_EXTRA) | of_keys);
 }

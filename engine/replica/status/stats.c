@@ -1,8 +1,11 @@
 /* stats.c: see stats.h. The items of a list are numbered in the order of the table. */
 #include "engine/replica/status/stats.h"
 
+#include "engine/keys/key_text.h"
 #include "engine/raft/quorum.h"
+#include "engine/seal/seal.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -99,6 +102,33 @@ uint32_t stats_write(const struct report *report,
         } else if (report->is_present[item] && page_wants_next(&page)) {
             add_item(&page, report, host, item);
         }
+    }
+    *reply = page.reply;
+    return page.bytes;
+}
+
+uint32_t stats_write_keys(const struct nic *nic,
+                          uint64_t wall_ns,
+                          struct wire_stats request,
+                          uint8_t out[STATS_BYTES_MAX],
+                          struct wire_stats_reply *reply)
+{
+    _Static_assert(KEYS_MAX <= STATS_ITEMS_MAX, "the keys are one list");
+    _Static_assert(KEY_NAME_MAX + sizeof " reader 18446744073709" <= STATS_TEXT_MAX, "a key fits");
+    struct page page = {.out = out, .reply.first = request.first};
+    uint32_t count = seal_facts(nic).key_count;
+    for (uint32_t i = 0; i < count; i++) {
+        if (!page_wants_next(&page)) {
+            continue;
+        }
+        const struct seal_key_use key = seal_key_use(nic, i);
+        uint64_t used_ns = key.was_used && wall_ns > key.age_ns ? wall_ns - key.age_ns : 0;
+        char name[STATS_NAME_MAX + 1];
+        char text[STATS_TEXT_MAX + 1];
+        (void)snprintf(name, sizeof name, REPORT_KEY_PREFIX "%u", i);
+        (void)snprintf(text, sizeof text, "%s %s %" PRIu64, key.name, key_role_names[key.role],
+                       used_ns / REPORT_KEY_UNIT_NS);
+        page_add(&page, (struct wire_item){.name = name, .text = text});
     }
     *reply = page.reply;
     return page.bytes;

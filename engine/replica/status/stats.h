@@ -13,4 +13,11 @@ uint32_t stats_write(const struct report *report,
                      uint8_t out[STATS_BYTES_MAX],
                      struct wire_stats_reply *reply);
 
+/* The same for STATS_LIST_KEYS, of a port with keys. `wall_ns` is the time of its latest burst. */
+uint32_t stats_write_keys(const struct nic *nic,
+                          uint64_t wall_ns,
+                          struct wire_stats request,
+                          uint8_t out[STATS_BYTES_MAX],
+                          struct wire_stats_reply *reply);
+
 #endif
