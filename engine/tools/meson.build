@@ -39,7 +39,7 @@ tool_sources = files(
   'lab/cmd_lab_up.c', 'lab/end.c', 'lab/host.c', 'lab/keeper.c', 'lab/lab.c', 'lab/lab_arguments.c',
   'lab/nodes.c', 'lab/switch.c',
   'metrics/cmd_metrics.c', 'metrics/collectors.c', 'metrics/exposition.c', 'metrics/group_metrics.c',
-  'metrics/http.c', 'metrics/stats_metrics.c',
+  'metrics/http.c', 'metrics/report_metrics.c', 'metrics/stats_metrics.c',
   'records/append_fault.c', 'records/append_outcomes.c', 'records/cmd_append.c', 'records/cmd_lock.c',
   'records/cmd_position.c', 'records/cmd_read.c', 'records/cmd_sessions.c',
   'records/connect.c', 'records/job.c', 'records/job_lines.c', 'records/lines.c',

@@ -114,6 +114,9 @@ unit_tests = {
   'session_table': [engine],
   'reader': [engine, reader_fixture],
   'reader_streams': [engine, reader_fixture],
+  'report_metrics': [client_core, jansson, declare_dependency(sources: files(
+    '../../engine/tools/metrics/exposition.c', '../../engine/tools/metrics/report_metrics.c',
+  ))],
   'stats': [engine],
   'stream': [engine],
   'stream_size': [engine],
