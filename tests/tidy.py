@@ -54,7 +54,7 @@ REPLICA_FOLDERS = ['engine/replica/shared', 'engine/replica/members', 'engine/re
 REPLICA_HEADER = 'engine/replica/replica.h'  # All of these define some of its functions.
 TOOLS_USE = ['engine/os', 'net', 'storage', 'engine/raft', 'engine/config', 'engine/log',
              'engine/wire', 'engine/identity', 'engine/keys', 'engine/client', 'engine/node']
-COMMANDS_USE = [*TOOLS_USE, 'engine/tools/common', 'engine/tools/cluster']
+COMMANDS_USE = [*TOOLS_USE, 'engine/tools/common', 'engine/tools/health', 'engine/tools/cluster']
 FOLDER_USES = {
     'engine/base': [],
     'engine/os': [],
@@ -78,7 +78,8 @@ FOLDER_USES = {
     'engine/node': ['engine/os', 'engine/config', 'engine/wire', 'engine/keys', 'engine/replica',
                     'engine/replica/members/peer_address.h', 'net', 'storage'],
     'engine/tools/common': TOOLS_USE,
-    'engine/tools/cluster': [*TOOLS_USE, 'engine/tools/common'],
+    'engine/tools/health': ['engine/raft/quorum.h', 'engine/config', 'engine/client'],
+    'engine/tools/cluster': [*TOOLS_USE, 'engine/tools/common', 'engine/tools/health'],
     'engine/tools/start': COMMANDS_USE,
     'engine/tools/records': COMMANDS_USE,
     'engine/tools/admin': [*COMMANDS_USE, 'engine/tools/records'],

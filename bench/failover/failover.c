@@ -189,7 +189,7 @@ int failover_open(struct failover *run, const struct failover_config *config, st
     }
     struct appender_config appender = {
         .path = is_users(run) ? config->user.path : run->nodes.path,
-        .nodes = query_all_nodes(is_users(run) ? &run->user.view.config : &run->nodes.cluster),
+        .nodes = answers_all_nodes(is_users(run) ? &run->user.view.config : &run->nodes.cluster),
         .group = config->user.group,
         .is_shared = is_users(run),
         .rate_per_s = config->rate_per_s,

@@ -24,7 +24,7 @@ static int start_command(const struct user_cluster *cluster,
                          struct fault *fault)
 {
     const struct config *config = &cluster->view.config;
-    uint32_t place = query_index_of(config, id);
+    uint32_t place = answers_slot_of(config, id);
     if (place >= config->node_count) {
         return fault_set(fault, FAULT_FAILED, "node %u leads, but was no voter at the start", id);
     }
@@ -101,8 +101,8 @@ int user_cluster_heal(struct user_cluster *cluster, struct appender *appender, s
 
 int user_cluster_check_term(struct user_cluster *cluster, uint64_t old_term, struct fault *fault)
 {
-    struct cluster_query *view = &cluster->view;
-    query_status(&view->query, QUERY_TIMEOUT_NS, view->answers);
+    struct cluster_view *view = &cluster->view;
+    cluster_look(view, plan_listed);
     for (uint32_t i = 0; i < view->config.node_count; i++) {
         if (view->answers[i].reachable && view->answers[i].status.term > old_term) {
             return 0;
@@ -113,7 +113,7 @@ int user_cluster_check_term(struct user_cluster *cluster, uint64_t old_term, str
                      "it off, and end only when that has happened");
 }
 
-static bool is_interrupted(struct cluster_query *view, void *context)
+static bool is_interrupted(struct cluster_view *view, void *context)
 {
     const struct user_cluster *cluster = context;
     (void)view;
@@ -155,7 +155,7 @@ int user_cluster_open(struct user_cluster *cluster,
         return fault->code;
     }
     config_group(&voters, config->group, &voters);
-    if (member_view_keep_voters(&voters, fault) != 0 ||
+    if (cluster_keep_voters(&voters, fault) != 0 ||
         config_check_voters(&voters, config->path, fault) != 0) {
         return fault->code;
     }
@@ -164,7 +164,7 @@ int user_cluster_open(struct user_cluster *cluster,
                          "-c: a cluster needs %u voters to outlive its leader; this one has %u",
                          VOTERS_MIN, voters.node_count);
     }
-    cluster->is_open = cluster_query_init(&cluster->view, &voters, fault) == 0;
+    cluster->is_open = cluster_open(&cluster->view, &voters, NULL, fault) == 0;
     return cluster->is_open
                ? wait_healthy(cluster, 3 * voters.election_max_ns, "before a fault", fault)
                : (int)fault->code;
@@ -177,6 +177,6 @@ void user_cluster_close(struct user_cluster *cluster)
         (void)command_fail(&fault);
     }
     if (cluster->is_open) {
-        query_close(&cluster->view.query);
+        cluster_close(&cluster->view);
     }
 }

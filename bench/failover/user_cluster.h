@@ -8,7 +8,7 @@
 #define BENCH_FAILOVER_USER_CLUSTER_H
 
 #include "bench/failover/appender.h"
-#include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/cluster.h"
 
 struct user_cluster_config {
     const char *path; /* Of the configuration; NULL: the run starts its own nodes. */
@@ -21,7 +21,7 @@ struct user_cluster_config {
 struct user_cluster {
     struct user_cluster_config config;
     const volatile sig_atomic_t *interrupted;
-    struct cluster_query view; /* Of the voters. Its health is that of the last query. */
+    struct cluster_view view; /* Of the voters. Its health is that of the last query. */
     bool is_open;
     uint8_t broken; /* The node of a fault command that no heal command has followed; or 0. */
 };

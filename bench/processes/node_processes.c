@@ -162,7 +162,7 @@ int node_processes_check(struct node_processes *nodes, struct fault *fault)
     return 0;
 }
 
-static bool has_failed(struct cluster_query *view, void *nodes)
+static bool has_failed(struct cluster_view *view, void *nodes)
 {
     return check_interrupted(nodes, &view->fault) != 0 ||
            node_processes_check(nodes, &view->fault) != 0;
@@ -171,14 +171,14 @@ static bool has_failed(struct cluster_query *view, void *nodes)
 int node_processes_wait_healthy(struct node_processes *nodes, struct fault *fault)
 {
     uint64_t limit_ns = HEALTHY_WAIT_NS + HEALTHY_ELECTIONS * nodes->cluster.election_max_ns;
-    struct cluster_query *view = &nodes->view;
-    if (cluster_query_init(view, &nodes->cluster, fault) != 0) {
+    struct cluster_view *view = &nodes->view;
+    if (cluster_open(view, &nodes->cluster, NULL, fault) != 0) {
         return fault->code;
     }
-    view->status_timeout_ns = QUERY_RESEND_NS;
+    view->status_timeout_ns = ASK_RESEND_NS;
     bool is_healthy = cluster_wait_healthy(
         view, &(struct health_wait){.timeout_ns = limit_ns, .ends = has_failed, .context = nodes});
-    query_close(&view->query);
+    cluster_close(view);
     if (view->fault.code != 0) {
         *fault = view->fault;
     } else if (!is_healthy) {

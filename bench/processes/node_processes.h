@@ -11,7 +11,7 @@
 #include "engine/config/config.h"
 #include "engine/node/idle.h"
 #include "engine/os/child.h"
-#include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/cluster.h"
 
 #include <signal.h>
 
@@ -37,7 +37,7 @@ struct node_processes {
     char path[PATH_MAX];               /* Of the configuration file. */
     struct config cluster;             /* What that file says. */
     struct child children[VOTERS_MAX]; /* Node N is at N - 1, as in `cluster`. */
-    struct cluster_query view;         /* Its health is that at the end of the last wait. */
+    struct cluster_view view;          /* Its health is that at the end of the last wait. */
 };
 
 /* The functions with a fault return 0, or its code with `fault` set. */

@@ -9,27 +9,27 @@
 #include <string.h>
 
 const struct node_item_name node_fact_names[NODE_FACT_COUNT] = {
-    [NODE_VERSION] = {"version", "program.version"},
-    [NODE_COMMIT] = {"commit", "program.commit"},
-    [NODE_CPU] = {"cpu", "host.cpu"},
-    [NODE_KERNEL] = {"kernel", "host.kernel"},
-    [NODE_FILESYSTEM] = {"filesystem", "disk.filesystem"},
-    [NODE_DEVICE] = {"device", "disk.device"},
-    [NODE_WRITE_CACHE] = {"write_cache", "disk.write_cache"},
-    [NODE_DURABLE_BY] = {"durable_by", "disk.durable_by"},
-    [NODE_PORT] = {"port", "port.spec"},
-    [NODE_DRIVER] = {"driver", "port.driver"},
-    [NODE_IDLE] = {"idle", "loop.idle"},
+    [NODE_VERSION] = {"version", REPORT_program_version},
+    [NODE_COMMIT] = {"commit", REPORT_program_commit},
+    [NODE_CPU] = {"cpu", REPORT_host_cpu},
+    [NODE_KERNEL] = {"kernel", REPORT_host_kernel},
+    [NODE_FILESYSTEM] = {"filesystem", REPORT_disk_filesystem},
+    [NODE_DEVICE] = {"device", REPORT_disk_device},
+    [NODE_WRITE_CACHE] = {"write_cache", REPORT_disk_write_cache},
+    [NODE_DURABLE_BY] = {"durable_by", REPORT_disk_durable_by},
+    [NODE_PORT] = {"port", REPORT_port_spec},
+    [NODE_DRIVER] = {"driver", REPORT_port_driver},
+    [NODE_IDLE] = {"idle", REPORT_loop_idle},
 };
 
 const struct node_item_name node_count_names[NODE_COUNT_COUNT] = {
-    [NODE_CPU_NS] = {"cpu_ns", "program.cpu_ns"},
-    [NODE_BUSY_NS] = {"busy_ns", "loop.busy_ns"},
-    [NODE_RX_BYTES] = {"rx_bytes", "port.rx_bytes"},
-    [NODE_DISK_BYTES] = {"disk_bytes", "disk.write_bytes"},
-    [NODE_FLUSHES] = {"flushes", "disk.flushes"},
-    [NODE_PAUSES] = {"pauses", "loop.pauses"},
-    [NODE_PAUSE_NS] = {"pause_ns", "loop.pause_ns"},
+    [NODE_CPU_NS] = {"cpu_ns", REPORT_program_cpu_ns},
+    [NODE_BUSY_NS] = {"busy_ns", REPORT_loop_busy_ns},
+    [NODE_RX_BYTES] = {"rx_bytes", REPORT_port_rx_bytes},
+    [NODE_DISK_BYTES] = {"disk_bytes", REPORT_disk_write_bytes},
+    [NODE_FLUSHES] = {"flushes", REPORT_disk_flushes},
+    [NODE_PAUSES] = {"pauses", REPORT_loop_pauses},
+    [NODE_PAUSE_NS] = {"pause_ns", REPORT_loop_pause_ns},
 };
 
 /* Each group sees the CPU time of the whole process, and the same pauses of the machine. */

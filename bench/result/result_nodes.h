@@ -5,6 +5,7 @@
 #define BENCH_RESULT_RESULT_NODES_H
 
 #include "bench/run/cost.h"
+#include "engine/wire/report.h"
 #include "net/nic.h"
 
 #include <jansson.h>
@@ -37,8 +38,8 @@ enum node_count {
 };
 
 struct node_item_name {
-    const char *key;  /* In the JSON object. */
-    const char *item; /* In STATS. */
+    const char *key; /* In the JSON object. */
+    enum report_item item;
 };
 extern const struct node_item_name node_fact_names[NODE_FACT_COUNT];
 extern const struct node_item_name node_count_names[NODE_COUNT_COUNT];

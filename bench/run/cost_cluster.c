@@ -2,7 +2,7 @@
 #include "bench/run/cost_cluster.h"
 
 #include "engine/base/text/units.h"
-#include "engine/node/node_stats.h"
+#include "engine/replica/replica.h"
 #include "engine/wire/stats_latency.h"
 
 #include <stdlib.h>
@@ -15,7 +15,7 @@ static const struct cost_count zero = {.known = true};
 
 /* What the nodes have reported at one time, in the order of the configuration. */
 struct cost_sample_of_nodes {
-    struct query_stats stats[NODES_MAX];
+    struct report stats[NODES_MAX];
     uint64_t asked_ns; /* On the client's wall clock, as the next. */
     uint64_t answered_ns;
     uint64_t client_rx_bytes;
@@ -28,46 +28,67 @@ struct cost_samples {
     struct cost_sample_of_nodes first; /* At cost_cluster_open(). */
     struct cost_sample_of_nodes before;
     struct cost_sample_of_nodes after;
-    struct query_stats buckets[NODES_MAX];
+    struct report latest[NODES_MAX];
+    struct stats_histogram buckets[NODES_MAX];
+    struct cluster_view view;
     struct histogram stages[STAGE_COUNT];
 };
 
 /* ---- Asking. ---- */
 
+/* The reports of other nodes, and of silent ones, are not complete. */
+static void
+read_reports(struct cost_cluster *cost, raft_set nodes, struct report reports[NODES_MAX])
+{
+    struct cluster_view *view = &cost->samples->view;
+    for (uint32_t i = 0; i < cost->cluster->node_count; i++) {
+        reports[i] = (struct report){0};
+        if (view_has(view, nodes, i)) {
+            ask_report(&view->asks[i], view_target(view, i, ASK_TIMEOUT_NS), REPORT_ALL,
+                       &reports[i]);
+        }
+    }
+    (void)cluster_await(view);
+}
+
 static void read_counters(struct cost_cluster *cost, struct cost_sample_of_nodes *sample)
 {
-    uint64_t sent_bytes = nic_device(cost->query.nic)->counters.tx_bytes;
+    const struct nic *port = nic_device(client_nic(cost->samples->view.client));
+    uint64_t sent_bytes = port->counters.tx_bytes;
     sample->client_rx_bytes = port_set_rx_bytes(cost->client);
     sample->asked_ns = cost_clock_ns(CLOCK_REALTIME).value;
-    query_stats(&cost->query, cost->running, QUERY_TIMEOUT_NS, sample->stats);
+    read_reports(cost, cost->running, sample->stats);
     sample->answered_ns = cost_clock_ns(CLOCK_REALTIME).value;
-    sample->query_bytes = nic_device(cost->query.nic)->counters.tx_bytes - sent_bytes;
+    sample->query_bytes = port->counters.tx_bytes - sent_bytes;
 }
 
 /* Read the stages of the nodes that offer them in `offers`. Older nodes would drop the request. */
 static void read_stages(struct cost_cluster *cost,
-                        const struct query_stats offers[NODES_MAX],
+                        const struct report offers[NODES_MAX],
                         struct cost_sample_of_nodes *sample)
 {
     const struct config *cluster = cost->cluster;
-    struct query_stats *answers = cost->samples->buckets;
+    struct cluster_view *view = &cost->samples->view;
+    struct stats_histogram *answers = cost->samples->buckets;
     sample->has_stages = 0;
     for (uint32_t i = 0; i < cluster->node_count; i++) {
-        bool has_stages = query_item_value(&offers[i], "histograms", 0) >= STAGE_COUNT;
+        bool has_stages = report_number_or(&offers[i], REPORT_histograms, 0) >= STAGE_COUNT;
         sample->has_stages |= has_stages ? set_of(cluster->nodes[i].id) : 0;
     }
     for (uint32_t stage = 0; stage < STAGE_COUNT; stage++) {
-        query_histogram(&cost->query, sample->has_stages,
-                        (uint8_t)(REPLICA_HISTOGRAM_FIRST_STAGE + stage), answers);
+        uint8_t number = (uint8_t)(REPLICA_HISTOGRAM_FIRST_STAGE + stage);
         for (uint32_t i = 0; i < cluster->node_count; i++) {
-            if (!answers[i].reachable || answers[i].count != STATS_LATENCY_ITEMS ||
-                answers[i].incarnation != offers[i].incarnation) {
-                sample->has_stages &= ~set_of(cluster->nodes[i].id);
+            if (view_has(view, sample->has_stages, i)) {
+                ask_histogram(&view->asks[i], view_target(view, i, ASK_TIMEOUT_NS), number,
+                              &answers[i]);
             }
-            for (uint32_t k = 0; k < LATENCY_BUCKETS; k++) {
-                sample->stages[i][stage].counts[k] =
-                    answers[i].items[STATS_LATENCY_FIRST_BUCKET + k].value;
+        }
+        (void)cluster_await(view);
+        for (uint32_t i = 0; i < cluster->node_count; i++) {
+            if (!answers[i].is_complete || answers[i].incarnation != offers[i].incarnation) {
+                sample->has_stages &= ~view_node(view, i);
             }
+            sample->stages[i][stage] = answers[i].latency;
         }
     }
 }
@@ -79,18 +100,19 @@ int cost_cluster_open(struct cost_cluster *cost,
 {
     ASSERT(cluster->node_count <= VOTERS_MAX);
     *cost = (struct cost_cluster){.cluster = cluster, .client = client};
-    if (query_open(&cost->query, cluster, fault) != 0) {
-        return fault->code;
-    }
     cost->samples = calloc(1, sizeof(*cost->samples));
     if (cost->samples == NULL) {
-        query_close(&cost->query);
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the counters of the nodes");
     }
-    cost->running = query_all_nodes(cluster);
+    if (cluster_open(&cost->samples->view, cluster, NULL, fault) != 0) {
+        free(cost->samples);
+        cost->samples = NULL;
+        return fault->code;
+    }
+    cost->running = answers_all_nodes(cluster);
     read_counters(cost, &cost->samples->first);
     for (uint32_t i = 0; i < cluster->node_count; i++) {
-        if (!cost->samples->first.stats[i].reachable) {
+        if (!cost->samples->first.stats[i].is_complete) {
             cost->running &= ~set_of(cluster->nodes[i].id);
         }
     }
@@ -100,7 +122,7 @@ int cost_cluster_open(struct cost_cluster *cost,
 void cost_cluster_close(struct cost_cluster *cost)
 {
     if (cost->samples != NULL) {
-        query_close(&cost->query);
+        cluster_close(&cost->samples->view);
         free(cost->samples);
         cost->samples = NULL;
     }
@@ -121,32 +143,31 @@ void cost_cluster_stop(struct cost_cluster *cost)
 
 /* ---- Growth. ---- */
 
-static bool has_run_on(const struct query_stats *before, const struct query_stats *after)
+static bool has_run_on(const struct report *before, const struct report *after)
 {
-    return before->reachable && after->reachable && before->incarnation == after->incarnation;
+    return before->is_complete && after->is_complete && before->incarnation == after->incarnation;
 }
 
 static struct cost_count
-growth(const struct query_stats *before, const struct query_stats *after, const char *name)
+growth(const struct report *before, const struct report *after, enum report_item item)
 {
-    const struct query_item *from = query_find_item(before, name);
-    const struct query_item *to = query_find_item(after, name);
-    bool known =
-        has_run_on(before, after) && from != NULL && to != NULL && to->value >= from->value;
-    return (struct cost_count){.known = known, .value = known ? to->value - from->value : 0};
+    uint64_t from = report_number_or(before, item, UINT64_MAX);
+    uint64_t to = report_number_or(after, item, 0);
+    bool known = has_run_on(before, after) && to >= from;
+    return (struct cost_count){.known = known, .value = known ? to - from : 0};
 }
 
 uint32_t cost_cluster_write_pages(struct cost_cluster *cost, uint8_t node)
 {
-    uint32_t place = query_index_of(cost->cluster, node);
-    struct query_stats *now = cost->samples->buckets;
+    uint32_t place = answers_slot_of(cost->cluster, node);
+    struct report *now = cost->samples->latest;
     if (place >= cost->cluster->node_count) {
         return 0;
     }
-    query_stats(&cost->query, cost->running & set_of(node), QUERY_TIMEOUT_NS, now);
-    const struct query_stats *first = &cost->samples->first.stats[place];
-    uint64_t writes = growth(first, &now[place], "log.writes").value;
-    uint64_t pages = growth(first, &now[place], "log.write_pages").value;
+    read_reports(cost, cost->running & set_of(node), now);
+    const struct report *first = &cost->samples->first.stats[place];
+    uint64_t writes = growth(first, &now[place], REPORT_log_writes).value;
+    uint64_t pages = growth(first, &now[place], REPORT_log_write_pages).value;
     return writes > 0 ? (uint32_t)((pages + writes / 2) / writes) : 0;
 }
 
@@ -156,7 +177,7 @@ uint32_t cost_cluster_write_pages(struct cost_cluster *cost, uint8_t node)
 static void
 compare_clocks(const struct cost_sample_of_nodes *sample, uint32_t place, struct result_node *node)
 {
-    uint64_t clock_ns = query_item_value(&sample->stats[place], "host.clock_ns", 0);
+    uint64_t clock_ns = report_number_or(&sample->stats[place], REPORT_host_clock_ns, 0);
     uint64_t error_ns = (sample->answered_ns - sample->asked_ns) / 2 + 1;
     if (clock_ns != 0 && sample->answered_ns >= sample->asked_ns &&
         (node->clock_error_ns == 0 || error_ns < node->clock_error_ns)) {
@@ -168,19 +189,19 @@ compare_clocks(const struct cost_sample_of_nodes *sample, uint32_t place, struct
 static struct result_node describe_node(const struct cost_cluster *cost, uint32_t place)
 {
     const struct cost_samples *samples = cost->samples;
-    const struct query_stats *first = &samples->first.stats[place];
+    const struct report *first = &samples->first.stats[place];
     struct result_node node = {
         .id = cost->cluster->nodes[place].id,
         .address = cost->cluster->nodes[place].address,
-        .has_answered = first->reachable,
-        .host_id = query_item_value(first, "host.id", 0),
-        .cpu_count = (uint32_t)query_item_value(first, "host.cpus", 0),
-        .mtu = (uint32_t)query_item_value(first, "port.mtu", 0),
+        .has_answered = first->is_complete,
+        .host_id = report_number_or(first, REPORT_host_id, 0),
+        .cpu_count = (uint32_t)report_number_or(first, REPORT_host_cpus, 0),
+        .mtu = (uint32_t)report_number_or(first, REPORT_port_mtu, 0),
     };
     for (uint32_t i = 0; i < NODE_FACT_COUNT; i++) {
-        const struct query_item *item = query_find_item(first, node_fact_names[i].item);
-        if (item != NULL && strcmp(item->text, NODE_STATS_NONE) != 0) {
-            memcpy(node.facts[i], item->text, sizeof(node.facts[i]));
+        const char *text = report_text(first, node_fact_names[i].item);
+        if (strcmp(text, REPORT_NONE) != 0) {
+            (void)snprintf(node.facts[i], sizeof node.facts[i], "%s", text);
         }
     }
     for (uint32_t i = 0; i < NODE_COUNT_COUNT; i++) {
@@ -256,12 +277,12 @@ static void add_writes(const struct cost_cluster *cost, struct result *result)
     struct cost_count pages = zero;
     struct cost_count in_flight = zero;
     for (uint32_t i = 0; i < cost->cluster->node_count; i++) {
-        const struct query_stats *before = &cost->samples->before.stats[i];
-        const struct query_stats *after = &cost->samples->after.stats[i];
+        const struct report *before = &cost->samples->before.stats[i];
+        const struct report *after = &cost->samples->after.stats[i];
         if (set_has(cost->running, cost->cluster->nodes[i].id)) {
-            cost_add_growth(&writes, zero, growth(before, after, "log.writes"));
-            cost_add_growth(&pages, zero, growth(before, after, "log.write_pages"));
-            cost_add_growth(&in_flight, zero, growth(before, after, "log.writes_in_flight"));
+            cost_add_growth(&writes, zero, growth(before, after, REPORT_log_writes));
+            cost_add_growth(&pages, zero, growth(before, after, REPORT_log_write_pages));
+            cost_add_growth(&in_flight, zero, growth(before, after, REPORT_log_writes_in_flight));
         }
     }
     result->writes = writes.value;

@@ -10,12 +10,11 @@
 #include "bench/load/port_set.h"
 #include "bench/result/result.h"
 #include "engine/config/config.h"
-#include "engine/tools/cluster/query.h"
+#include "engine/tools/cluster/cluster.h"
 
 struct cost_cluster {
     const struct config *cluster; /* The caller's, as the next. */
     const struct port_set *client;
-    struct query query;
     struct cost_samples *samples; /* NULL: not open. */
     raft_set running;             /* The nodes that answered at the start. Only they are asked. */
 };

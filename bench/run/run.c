@@ -166,7 +166,7 @@ static int find_leader(struct run *run, struct fault *fault)
     return 0;
 }
 
-static void get_status(void *context, uint64_t timeout_ns, struct query_answer answers[NODES_MAX])
+static void get_status(void *context, uint64_t timeout_ns, struct node_answer answers[NODES_MAX])
 {
     struct run *run = context;
     (void)timeout_ns;

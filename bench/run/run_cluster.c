@@ -13,7 +13,7 @@
 #include "bench/run/phases.h"
 #include "engine/base/clock.h"
 #include "engine/node/polling_thread.h"
-#include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/cluster.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/command_net.h"
 #include "engine/tools/common/create_log.h"
@@ -23,6 +23,7 @@
 #include <inttypes.h>
 #include <sched.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -48,14 +49,14 @@ struct run_cluster {
     uint64_t term;  /* Of that leader. */
 
     /* Once the verifier is open, its thread uses the rest. */
-    struct cluster_query nodes;
+    struct cluster_view nodes;
     bool query_is_open;
     raft_set slowed; /* Nodes that reported a disk slowed on request. */
     raft_set posix;  /* Nodes that reported a disk without io_uring. */
     bool durable;    /* No node has said otherwise. */
 };
 
-static void note_disks(struct run_cluster *run, const struct query_answer answers[NODES_MAX])
+static void note_disks(struct run_cluster *run, const struct node_answer answers[NODES_MAX])
 {
     const struct config *cluster = &run->cluster;
     run->slowed |= health_slowed(cluster, answers);
@@ -65,14 +66,17 @@ static void note_disks(struct run_cluster *run, const struct query_answer answer
     }
 }
 
-static void get_status(void *context, uint64_t timeout_ns, struct query_answer answers[NODES_MAX])
+static void get_status(void *context, uint64_t timeout_ns, struct node_answer answers[NODES_MAX])
 {
     struct run_cluster *run = context;
-    query_status(&run->nodes.query, timeout_ns, answers);
+    run->nodes.status_timeout_ns = timeout_ns;
+    cluster_look(&run->nodes, plan_listed);
+    run->nodes.status_timeout_ns = ASK_TIMEOUT_NS;
+    memcpy(answers, run->nodes.answers, run->cluster.node_count * sizeof answers[0]);
     note_disks(run, answers);
 }
 
-static bool may_begin(struct cluster_query *nodes, void *context)
+static bool may_begin(struct cluster_view *nodes, void *context)
 {
     struct run_cluster *run = context;
     note_disks(run, nodes->answers);
@@ -86,8 +90,8 @@ static int find_leader(struct run_cluster *run, struct fault *fault)
     cluster_wait_healthy(
         &run->nodes,
         &(struct health_wait){.timeout_ns = SENDER_PATIENCE_NS, .ends = may_begin, .context = run});
-    if (run->nodes.query.denied.code != 0) {
-        *fault = run->nodes.query.denied;
+    if (run->nodes.denied.code != 0) {
+        *fault = run->nodes.denied;
         return fault->code;
     }
     if (!health->available && *run->interrupted == 0) {
@@ -401,7 +405,7 @@ static void close_run(void *context)
     phases_close(&run->phases);
     ports_close(&run->ports);
     if (run->query_is_open) {
-        query_close(&run->nodes.query);
+        cluster_close(&run->nodes);
     }
 }
 
@@ -471,12 +475,12 @@ static const char *local_folder(const struct config *cluster)
 /* Find the voters and the leader of one group. */
 static int ask_nodes(struct run_cluster *run, const char *path, struct fault *fault)
 {
-    if (member_view_keep_voters(&run->cluster, fault) != 0 ||
+    if (cluster_keep_voters(&run->cluster, fault) != 0 ||
         config_check_voters(&run->cluster, path, fault) != 0 ||
         check_options(run->options, &run->cluster, fault) != 0) {
         return fault->code;
     }
-    run->query_is_open = cluster_query_init(&run->nodes, &run->cluster, fault) == 0;
+    run->query_is_open = cluster_open(&run->nodes, &run->cluster, NULL, fault) == 0;
     return run->query_is_open ? find_leader(run, fault) : fault->code;
 }
 
@@ -498,7 +502,9 @@ static int ask_in_child(struct groups *groups, const char *path, struct fault *f
         struct fault fault;
         struct config voters[GROUPS_MAX];
         uint8_t leaders[GROUPS_MAX];
-    } *answers = groups_share(sizeof *answers);
+    } *answers =
+        mmap(NULL, sizeof *answers, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    ASSERT(answers != MAP_FAILED);
     fault_set(&answers->fault, FAULT_INTERNAL, "the process that asks the nodes has failed");
     pid_t child = fork();
     if (child == 0) {
@@ -595,7 +601,7 @@ static int open_queues(struct groups *groups, struct client_port_config port, st
     port.owns_queue = true;
     for (port.queue = 0; port.queue < port.queue_count; port.queue++) {
         struct nic *channel = NULL;
-        if (command_net_open_port(&channel, &port, fault) != 0) {
+        if (shared_port_open(&channel, &port, fault) != 0) {
             return fault->code;
         }
         ports_adopt_channel(&((struct run_cluster *)groups->list[port.queue].run)->ports, channel);

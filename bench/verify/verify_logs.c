@@ -21,7 +21,7 @@ static uint32_t quorum_of(const struct verify_logs *logs)
 /* ---- The status. ---- */
 
 /* Return up to which entry the log of a node is durable and committed. */
-static uint64_t settled_index(const struct query_answer *answer)
+static uint64_t settled_index(const struct node_answer *answer)
 {
     const struct wire_status_reply *status = &answer->status;
     return status->commit_index < status->durable_index ? status->commit_index
@@ -55,13 +55,13 @@ void verify_logs_ask_until_even(struct verify_logs *logs)
 {
     uint64_t begin_ns = clock_now_ns();
     for (;; clock_sleep_ns(NAP_NS)) {
-        (void)verify_logs_ask(logs, QUERY_TIMEOUT_NS);
+        (void)verify_logs_ask(logs, ASK_TIMEOUT_NS);
         struct verify_logs_end end = committed_end(logs);
         bool has_all = end.offset >= verify_end_offset(&logs->verify);
         uint32_t reachable = 0;
         uint32_t even = 0;
         for (uint32_t i = 0; i < logs->config->verify.node_count; i++) {
-            const struct query_answer *answer = &logs->answers[i];
+            const struct node_answer *answer = &logs->answers[i];
             reachable += answer->reachable;
             even += answer->reachable && has_all && settled_index(answer) >= end.index;
         }
@@ -88,7 +88,7 @@ static bool open_file(struct verify_logs *logs,
                       struct verify_log *log,
                       struct fault *fault)
 {
-    const struct query_answer *answer = &logs->answers[number];
+    const struct node_answer *answer = &logs->answers[number];
     struct log_file_owner owner = {logs->config->nodes[number].path, logs->config->verify.cluster,
                                    logs->config->nodes[number].id};
     struct log_file *file = &logs->files[logs->file_count];
@@ -149,7 +149,7 @@ int verify_logs_open(struct verify_logs *logs,
 {
     logs->config = config;
     logs->kept_bytes = UINT64_MAX;
-    (void)verify_logs_ask(logs, QUERY_TIMEOUT_NS);
+    (void)verify_logs_ask(logs, ASK_TIMEOUT_NS);
     logs->read_end = committed_end(logs);
     struct verify_log files[VOTERS_MAX];
     logs->buffer = mem_alloc(mem, "log files: buffer", 1, RECOVER_BUFFER_BYTES, PAGE_BYTES);
@@ -201,7 +201,7 @@ static bool read_file(struct verify_logs *logs, uint32_t number, uint64_t end_in
 }
 
 /* In a cluster of the run's own, no log may be unreadable. */
-static void drop_file(struct verify_logs *logs, uint32_t number, const struct query_answer *answer)
+static void drop_file(struct verify_logs *logs, uint32_t number, const struct node_answer *answer)
 {
     const struct scan *scan = &logs->verify.nodes[number].scan;
     const char *why = scan->why != NULL ? scan->why : "it ends too early";
@@ -217,7 +217,7 @@ static void read_files(struct verify_logs *logs)
 {
     uint32_t readable = 0;
     for (uint32_t i = 0; i < logs->file_count; i++) {
-        const struct query_answer *answer = &logs->answers[logs->nodes[i]];
+        const struct node_answer *answer = &logs->answers[logs->nodes[i]];
         if (logs->verify.nodes[i].dropped) {
             continue;
         }

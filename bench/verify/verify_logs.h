@@ -14,7 +14,7 @@
 #include "bench/verify/log_client.h"
 #include "bench/verify/log_file.h"
 #include "bench/verify/verify.h"
-#include "engine/tools/cluster/query.h"
+#include "engine/tools/health/answer.h"
 
 #include <limits.h>
 #include <signal.h>
@@ -29,7 +29,7 @@ struct verify_logs_config {
     const struct config *cluster; /* The caller's, to read records back; NULL: only files count. */
     uint8_t leader;
     /* Get `reachable`, the indexes and end_offset of each node, in the order of `nodes`. */
-    void (*status)(void *context, uint64_t timeout_ns, struct query_answer answers[NODES_MAX]);
+    void (*status)(void *context, uint64_t timeout_ns, struct node_answer answers[NODES_MAX]);
     void *context;
     const volatile sig_atomic_t *interrupted;
 };
@@ -53,8 +53,8 @@ struct verify_logs {
     bool complete[VOTERS_MAX]; /* The last reading reached the end of what was committed. */
     bool failed;               /* Nothing more is read; `why` has the reason. */
     char why[RESULT_TEXT_BYTES];
-    struct query_answer answers[NODES_MAX]; /* Of the last status. */
-    struct verify_logs_end read_end;        /* At the last reading. */
+    struct node_answer answers[NODES_MAX]; /* Of the last status. */
+    struct verify_logs_end read_end;       /* At the last reading. */
     uint64_t kept_bytes; /* For so many bytes of log an entry stays readable; UINT64_MAX: always. */
 };
 

@@ -2,9 +2,6 @@
 #ifndef ENGINE_BASE_FITNESS_H
 #define ENGINE_BASE_FITNESS_H
 
-/* The fact in STATS with one of the values below. Nodes without it count as fit. */
-#define FITNESS_FACT "unfit"
-
 enum fitness {
     FITNESS_FIT,
     FITNESS_STALLED,        /* Its disk stalls. */

@@ -28,7 +28,4 @@
 #define LEVEL_COMMITS     5u /* ACKs that request each new commit index. */
 #define LEVEL_NEWEST      5u
 
-/* The fact in STATS with the newest level that a node knows. Nodes without it know LEVEL_FIRST. */
-#define LEVEL_KNOWN_FACT "level.known"
-
 #endif

@@ -15,7 +15,7 @@ client_core_sources = seal_sources + files(
   '../wire/items.c', '../wire/member_frames.c', '../wire/outbox.c', '../wire/roles.c', '../wire/sessions.c',
   '../wire/report.c', '../wire/stats_latency.c', '../wire/successors.c', '../wire/wire.c',
   'lock/epoch_swap.c', 'lock/lease_owner.c', 'lock/lock.c',
-  'protocol/busy_poll.c',
+  'protocol/answers.c', 'protocol/ask.c', 'protocol/busy_poll.c', 'protocol/group_check.c',
   'protocol/client.c', 'protocol/client_leader.c', 'protocol/client_log.c', 'protocol/client_members.c',
   'protocol/client_versions.c', 'protocol/survey.c', 'protocol/unavailable.c',
   'protocol/wait_limit.c', 'protocol/window.c',

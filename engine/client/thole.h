@@ -190,7 +190,14 @@ struct thole_settings {
      * process share such a port, from any threads. Opening the first one takes a fraction of a
      * second. A child of fork() cannot open a DPDK port if its parent has done so. */
     const char *net;
+
+    /* If thole_group_of_key() has chosen `group`: the number of groups that it was given, or
+     * THOLE_GROUPS_OF_FILE for that of `config_path`. If the cluster has another number, or grows
+     * to one, all requests fail as for a refused key. 0: the client does not check the number. */
+    uint64_t group_count;
 };
+
+#define THOLE_GROUPS_OF_FILE 0xffffffffu
 
 struct thole_error {
     int code;                     /* A positive errno. */
@@ -207,7 +214,8 @@ struct thole *thole_client_open(const struct thole_settings *settings, struct th
 
 /* The group of a key among `group_count` groups; 0 counts as 1. Every version and the command
  * `thole append --group-by` give the same result. If `group_count` rises, some keys move to the new
- * groups, and the order of a key's records across that move is not kept. */
+ * groups, and the order of a key's records across that move is not kept. So pass the number to
+ * the client too, in settings.group_count. */
 uint32_t thole_group_of_key(const void *key, size_t key_bytes, uint32_t group_count);
 
 /* Replace the key of an open client, or give it its first one. Its requests continue. Returns 0;

@@ -7,6 +7,7 @@
 
 #include "engine/base/fault.h"
 #include "engine/client/protocol/client.h"
+#include "engine/client/protocol/group_check.h"
 #include "engine/client/reader/fetch.h"
 #include "engine/client/thole.h"
 #include "engine/client/writer/writer.h"
@@ -35,10 +36,13 @@ struct thole_setup {
     const struct config *config;
     const char *key; /* As in thole_settings. A port of the caller has its keys already. */
     uint32_t group;  /* Of the cluster that the options name. */
-    const char *net; /* As in thole_settings. */
+    struct group_choice by_key;                /* Its count may be THOLE_GROUPS_OF_FILE. */
+    const char *net;                           /* As in thole_settings. */
+    const struct client_port_config *net_port; /* Optional: in place of `net`. */
     client_port_opener open_dpdk; /* For a program that links DPDK. NULL: load libthole-dpdk. */
     bool stops_at_refused;        /* Stop the session when a condition does not hold. */
     bool only_reads;              /* The writer gets the least memory that is possible. */
+    bool only_asks;               /* With only_reads: it does not even read. */
 };
 
 /* Like thole_open(). Returns 0, or -errno with the fault set. */
@@ -47,7 +51,7 @@ MUST_USE int thole_open_with(const struct thole_options *options,
                              struct thole **client,
                              struct fault *fault);
 
-/* Poll the writer, the read, the survey and the lock once, and call the callbacks. Never waits.
+/* Poll the writer, the read, the asks and the lock once, and call the callbacks. Never waits.
  * Only a lock reads the clock. `now_ns` is not 0; if the caller also uses functions of thole.h that
  * wait, it is that of clock_now_ns(). Returns the amount of work. */
 uint32_t thole_step(struct thole *client, uint64_t now_ns);
@@ -62,6 +66,9 @@ int thole_wait(struct thole *client,
                const struct pollfd *others,
                uint32_t count,
                uint64_t until_ns);
+
+/* Poll until the ask has ended. Returns 0, or -EINTR with the ask cancelled. */
+MUST_USE int thole_await(struct thole *client, struct ask *ask);
 
 struct thole_burst {
     const struct client_record *records; /* Payloads are copied. Only an empty one may be NULL. */
@@ -104,6 +111,10 @@ bool thole_read_is_overdue(const struct thole *client);
 
 /* The error of thole_error_text(), with an exit code. */
 const struct fault *thole_fault(const struct thole *client);
+
+/* Whether the nodes have ever denied a request, for the key or for the number of groups. Then the
+ * fault is set to the latest cause. */
+bool thole_was_denied(const struct thole *client, struct fault *fault);
 
 /* The parts of the client, for their counters and state. */
 struct client *thole_core(const struct thole *client);

@@ -101,9 +101,11 @@ static void follow_refusals(struct thole *client, uint64_t now_ns)
 {
     struct thole_keys *keys = &client->keys;
     const struct wire_counters *counters = client_wire_counters(client->core);
-    uint64_t write_reply_count = writer_reply_count(client->writer);
+    uint64_t write_reply_count =
+        writer_reply_count(client->writer) + client_counters(client->core)->replies_privileged;
     if (denial_poll(&keys->any, client->nic, counters, now_ns)) {
         (void)denial_poll(&keys->writes, client->nic, counters, now_ns);
+        asks_note_refusal(client->core, keys->any.refusal.node);
         reload_file(client);
     }
     if (counters->ok != keys->reply_count || keys->any.refusal.needed > NIC_ROLE_READER) {
@@ -111,11 +113,29 @@ static void follow_refusals(struct thole *client, uint64_t now_ns)
     }
     if (write_reply_count != keys->write_reply_count ||
         keys->writes.refusal.cause == SEAL_UNKNOWN_KEY ||
-        !(is_writing(client) || lock_is_active(&client->lock))) {
+        !(is_writing(client) || lock_is_active(&client->lock) ||
+          asks_are_privileged(client->core))) {
         denial_clear(&keys->writes);
     }
     keys->reply_count = counters->ok;
     keys->write_reply_count = write_reply_count;
+}
+
+uint32_t thole_deny(struct thole *client, bool all)
+{
+    uint64_t events_before = client->event_count;
+    uint32_t work = asks_deny(client->core, all);
+    if (is_writing(client)) {
+        writer_deny(client->writer);
+        work++;
+    }
+    enum lock_state before = client->lock.state;
+    lock_deny(&client->lock);
+    client->event_count += client->lock.state != before;
+    if (all) {
+        thole_reader_deny(client);
+    }
+    return work + (client->event_count != events_before);
 }
 
 uint32_t thole_keys_step(struct thole *client, uint64_t now_ns)
@@ -128,22 +148,29 @@ uint32_t thole_keys_step(struct thole *client, uint64_t now_ns)
     }
     keys->final = denies_all ? keys->any : keys->writes;
     denial_clear(&keys->writes);
-    if (is_writing(client)) {
-        writer_deny(client->writer);
-    }
-    enum lock_state before = client->lock.state;
-    lock_deny(&client->lock);
-    client->event_count += client->lock.state != before;
     if (denies_all) {
         denial_clear(&keys->any);
-        keys->denial_count++;
-        thole_reader_deny(client);
     }
-    return 1;
+    return 1 + thole_deny(client, denies_all);
+}
+
+bool thole_was_denied(const struct thole *client, struct fault *fault)
+{
+    const struct group_check *groups = client->groups;
+    if (groups != NULL && groups->is_refused) {
+        group_tally_explain(&groups->tally, groups->choice.count,
+                            client->counts_by_file ? client->path : NULL, fault);
+    } else if (denial_is_final(&client->keys.final)) {
+        denial_explain(&client->keys.final, path_of(client), fault);
+    } else {
+        return false;
+    }
+    return true;
 }
 
 int thole_fail_denied(struct thole *client)
 {
-    denial_explain(&client->keys.final, path_of(client), &client->fault);
+    bool was_denied = thole_was_denied(client, &client->fault);
+    ASSERT(was_denied);
     return -EACCES;
 }

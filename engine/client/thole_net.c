@@ -61,6 +61,10 @@ open_with_library(struct nic **nic, const struct client_port_config *config, str
 static int
 choose_port(const struct thole_setup *setup, struct client_port_config *port, struct fault *fault)
 {
+    if (setup->net_port != NULL) {
+        *port = *setup->net_port;
+        return 0;
+    }
     if (!client_port_is_blank(setup->net)) {
         return client_port_parse(setup->net, "settings.net", port, fault);
     }
@@ -80,14 +84,14 @@ int thole_net_open(struct thole *client,
                    const struct thole_setup *setup,
                    struct fault *fault)
 {
-    struct client_port_config port = {.peer_count = client->config.node_count,
-                                      .frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN};
-    for (uint32_t i = 0; i < port.peer_count; i++) {
-        port.peers[i] = client->config.nodes[i].address;
-    }
+    struct client_port_config port = {0};
     int result = choose_port(setup, &port, fault);
     if (result != 0) {
         return result;
+    }
+    port.frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN;
+    for (port.peer_count = 0; port.peer_count < client->config.node_count; port.peer_count++) {
+        port.peers[port.peer_count] = client->config.nodes[port.peer_count].address;
     }
     if (port.spec.kind != NIC_UDP) {
         client_port_opener open = setup->open_dpdk != NULL ? setup->open_dpdk : open_with_library;
@@ -96,7 +100,7 @@ int thole_net_open(struct thole *client,
     const struct nic_socket_config socket = {
         .peers = port.peers,
         .peer_count = port.peer_count,
-        .frame_bytes_min = port.frame_bytes_min,
+        .frame_bytes_min = setup->only_asks ? WIRE_HEAD_BYTES_MAX : port.frame_bytes_min,
         .run_buffers = NIC_RUN_BUFFERS_LIBRARY,
     };
     return nic_socket_open(&client->nic, mem, &socket, fault);

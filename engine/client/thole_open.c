@@ -23,6 +23,7 @@ struct plan {
     struct config config;
     struct client_config client;
     struct writer_config writer;
+    struct group_choice by_key;
     uint32_t slots; /* Of the rings `tags` and `done`. */
 };
 
@@ -158,6 +159,22 @@ static int choose_group(struct config *config,
     return 0;
 }
 
+static int
+check_group_count(struct plan *plan, const struct thole_options *options, struct fault *fault)
+{
+    uint32_t *count = &plan->by_key.count;
+    if (*count == THOLE_GROUPS_OF_FILE && options->config_path != NULL) {
+        *count = plan->config.group_count;
+    } else if (*count != 0 && (*count > GROUPS_MAX || *count <= plan->setup->group)) {
+        fault_set(fault, FAULT_USAGE,
+                  "settings.group_count must be above settings.group and at most %u, or with a "
+                  "file THOLE_GROUPS_OF_FILE",
+                  GROUPS_MAX);
+        return -EINVAL;
+    }
+    return 0;
+}
+
 static void copy_cluster(struct config *config, const struct thole_port *port)
 {
     ASSERT(port->node_count > 0);
@@ -187,13 +204,19 @@ static int check_bounds(const struct thole_options *options, struct fault *fault
 
 /* ---- Memory ---- */
 
+static uint64_t reader_bytes(const struct plan *plan)
+{
+    uint64_t bytes = plan->setup->only_asks ? 1 : fetch_memory_bytes();
+    return (bytes + PAGE_BYTES - 1) & ~(PAGE_BYTES - 1ull);
+}
+
 static uint64_t plan_bytes(const struct plan *plan)
 {
     return sizeof(struct thole) +
            plan->slots * (uint64_t)(sizeof(uint64_t) + sizeof(struct thole_completion)) +
            client_memory_bytes() + writer_memory_bytes(&plan->writer) +
-           nic_socket_memory_bytes(NIC_RUN_BUFFERS_LIBRARY) + fetch_memory_bytes() + PAGE_BYTES +
-           ALIGNMENT_BYTES;
+           nic_socket_memory_bytes(NIC_RUN_BUFFERS_LIBRARY) + reader_bytes(plan) +
+           (plan->by_key.count != 0 ? sizeof(struct group_check) : 0) + ALIGNMENT_BYTES;
 }
 
 /* Find the largest buffer of the writer with which the client fits the memory. */
@@ -232,6 +255,7 @@ static int plan_make(struct plan *plan, const struct thole_options *options, str
         plan->config = *setup->config;
     } else {
         result = find_cluster(&plan->config, options, fault);
+        result = result != 0 ? result : check_group_count(plan, options, fault);
         result = result != 0 ? result : choose_group(&plan->config, options, setup->group, fault);
     }
     if (result == 0) {
@@ -253,6 +277,7 @@ static int plan_make(struct plan *plan, const struct thole_options *options, str
         .watches_log = true,
         .follows_members = true,
         .negotiates = true,
+        .asks_version_first = setup->only_asks,
     };
     for (uint32_t i = 0; i < plan->config.node_count; i++) {
         plan->client.nodes[i] =
@@ -297,13 +322,16 @@ static void allocate_parts(struct thole *client, struct mem *mem, struct plan *p
     client->records_max = plan->writer.records_max;
     client->tags = mem_alloc(mem, "tags", plan->slots, sizeof(uint64_t), 64);
     client->done = mem_alloc(mem, "outcomes", plan->slots, sizeof(struct thole_completion), 64);
-    client->reader.pages =
-        mem_alloc(mem, "reader", 1, (fetch_memory_bytes() + PAGE_BYTES - 1) & ~(PAGE_BYTES - 1ull),
-                  PAGE_BYTES);
+    client->reader.pages = mem_alloc(mem, "reader", 1, reader_bytes(plan), PAGE_BYTES);
     client->core = client_init(mem, &plan->client, client->nic);
     plan->writer.client = client->core;
     client->writer = writer_init(mem, &plan->writer);
-    survey_init(&client->survey, client->core);
+    if (plan->by_key.count != 0) {
+        client->groups = mem_alloc(mem, "check of groups", 1, sizeof *client->groups, 64);
+        group_check_init(client->groups, client->core, plan->by_key);
+        client->counts_by_file =
+            plan->setup->config != NULL || plan->setup->by_key.count == THOLE_GROUPS_OF_FILE;
+    }
 }
 
 static int open_plan(struct thole **out,
@@ -351,7 +379,7 @@ int thole_open_with(const struct thole_options *options,
                     struct thole **client,
                     struct fault *fault)
 {
-    struct plan plan = {.setup = setup};
+    struct plan plan = {.setup = setup, .by_key = setup->by_key};
     int result = plan_make(&plan, options, fault);
     return result != 0 ? result : open_plan(client, &plan, options, fault);
 }

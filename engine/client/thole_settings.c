@@ -8,7 +8,7 @@
 
 /* A caller need not zero padding, and a later version would find a new member there. */
 _Static_assert(sizeof(struct thole_settings) ==
-                   offsetof(struct thole_settings, net) + sizeof(const char *),
+                   offsetof(struct thole_settings, group_count) + sizeof(uint64_t),
                "the settings end without padding");
 
 /* Members that an older program lacks are 0. Those that only a newer program has must be 0. */
@@ -54,7 +54,12 @@ open_client(const struct thole_settings *settings, struct thole **client, struct
         .context = settings->context,
     };
     const struct thole_setup setup = {
-        .group = settings->group, .key = settings->key, .net = settings->net};
+        .group = settings->group,
+        .key = settings->key,
+        .net = settings->net,
+        .by_key.count =
+            settings->group_count <= UINT32_MAX ? (uint32_t)settings->group_count : GROUPS_MAX + 1,
+    };
     return thole_open_with(&options, &setup, client, fault);
 }
 

@@ -1,8 +1,6 @@
 /* thole_status.c: the status of the public library, by survey.h. */
 #include "engine/client/thole_internal.h"
 
-#include "engine/base/clock.h"
-
 #include <errno.h>
 
 _Static_assert(THOLE_NODES_MAX >= NODES_MAX, "a status holds every node");
@@ -12,7 +10,7 @@ _Static_assert((int)THOLE_LEARNER == (int)WIRE_LEARNER, "roles are those of the 
 static bool status_finished(const struct thole *client, uint64_t events_before)
 {
     (void)events_before;
-    return client->survey.missing == 0;
+    return !client->survey.is_active;
 }
 
 static struct thole_node make_node(const struct client_node *node,
@@ -21,7 +19,7 @@ static struct thole_node make_node(const struct client_node *node,
     const struct wire_status_reply *status = &answer->status;
     struct thole_node found = {
         .id = node->id,
-        .reachable = answer->reachable,
+        .reachable = answer->ask.state == ASK_ANSWERED,
         .role = (enum thole_role)status->role,
         .durable = status->durable,
         .degraded = status->degraded,
@@ -41,21 +39,22 @@ int thole_status(struct thole *client, struct thole_status *status, int timeout_
         return thole_fail(client, -EBUSY, "a callback must not call thole_status()");
     }
     struct survey *survey = &client->survey;
-    survey_begin(survey, clock_now_ns());
+    struct client_node nodes[NODES_MAX];
+    survey_begin(survey, (struct survey_config){client->core, INT64_MAX});
     int result = thole_run_waiting(client, status_finished, timeout_ms);
-    survey_end(survey);
-    *status = (struct thole_status){.node_count = survey->node_count};
+    survey_cancel(survey);
+    *status = (struct thole_status){.node_count = client_members(client->core, nodes)};
     uint64_t leader_term = 0;
     raft_set strays = log_identity_strays(client_log(client->core));
-    for (uint32_t i = 0; i < survey->node_count; i++) {
-        const struct survey_answer *answer = &survey->answers[survey->nodes[i].id];
-        status->nodes[i] = make_node(&survey->nodes[i], answer);
+    for (uint32_t i = 0; i < status->node_count; i++) {
+        const struct survey_answer *answer = survey_answer_of(survey, nodes[i].id);
+        status->nodes[i] = make_node(&nodes[i], answer);
         /* A replaced leader may not know that yet, so the highest term counts. */
-        bool leads = answer->reachable && answer->status.role == WIRE_LEADER &&
-                     (strays >> survey->nodes[i].id & 1) == 0;
+        bool leads = answer->ask.state == ASK_ANSWERED && answer->status.role == WIRE_LEADER &&
+                     (strays >> nodes[i].id & 1) == 0;
         if (leads && answer->status.term > leader_term) {
             leader_term = answer->status.term;
-            status->leader = survey->nodes[i].id;
+            status->leader = nodes[i].id;
             status->available = answer->status.accepts_proposals;
         }
     }

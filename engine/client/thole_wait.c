@@ -205,6 +205,21 @@ int thole_run_waiting(struct thole *client, thole_finished finished, int timeout
     return result;
 }
 
+static bool ask_finished(const struct thole *client, uint64_t events_before)
+{
+    (void)events_before;
+    return client->awaited->state != ASK_PENDING;
+}
+
+int thole_await(struct thole *client, struct ask *ask)
+{
+    client->awaited = ask;
+    int result = thole_run(client, ask_finished, -1);
+    client->awaited = NULL;
+    ask_cancel(ask);
+    return result;
+}
+
 static bool poll_finished(const struct thole *client, uint64_t events_before)
 {
     bool idle = writer_pending(client->writer) == 0 && !thole_reader_is_active(client) &&

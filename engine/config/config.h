@@ -64,7 +64,6 @@ struct config_node {
     char spec[CONFIG_SPEC_BYTES];      /* The node's own one, or that of [net]. */
     uint32_t given;                    /* A set of enum config_key: those that the file has. */
     bool is_learned; /* The cluster has reported this address; the file has another one, or none. */
-    struct nic_address spare; /* That of the file if is_learned, else a reported one; or port 0. */
 };
 
 struct config {

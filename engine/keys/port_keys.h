@@ -8,12 +8,6 @@
 #include "engine/keys/key_file.h"
 #include "engine/seal/seal.h"
 
-/* What a node reports about its keys, among its counters. */
-#define KEYS_FINGERPRINT_FACT "keys.fingerprint"
-#define KEYS_SEND_FACT        "keys.send"
-#define KEYS_ACCEPT_FACT      "keys.accept_plain"
-#define KEYS_OUTDATED_FACT    "keys.outdated"
-
 struct port_owner {
     uint64_t cluster;
     uint8_t node; /* 0: a client. */

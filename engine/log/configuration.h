@@ -58,9 +58,4 @@ MUST_USE uint32_t configuration_decode(const uint8_t *bytes,
 /* The same for the whole body of an entry, whose index the configuration gets. */
 MUST_USE bool configuration_read(const uint8_t *entry, struct configuration *configuration);
 
-/* Facts in STATS: the sets of nodes that were voters, or learners, when they last left the members.
- * They cover the last few configurations. */
-#define CONFIGURATION_LEFT_VOTERS_FACT   "left.voters"
-#define CONFIGURATION_LEFT_LEARNERS_FACT "left.learners"
-
 #endif

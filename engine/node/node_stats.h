@@ -11,7 +11,6 @@
 #include "engine/replica/replica.h"
 
 #define NODE_STATS_PATH_BYTES 96u
-#define NODE_STATS_NONE       REPORT_NONE
 
 /* All pointers are borrowed. What they point to is read on the loop's thread, from its first poll
  * on. */

@@ -15,7 +15,16 @@ build_source = vcs_tag(
 )
 # metrics/http.c loads that library at run time, so nothing links it.
 cc.has_header('microhttpd.h', required: true)
-tool_sources = files(
+# These use neither clocks nor sockets, so the simulator and unit tests run them too.
+health_sources = files(
+  'health/health.c', 'health/health_address.c', 'health/health_keys.c', 'health/health_log.c',
+  'health/health_members.c', 'health/health_paths.c', 'health/health_retention.c', 'health/health_time.c',
+)
+view_sources = health_sources + files(
+  'health/lag_trend.c', 'cluster/examine.c', 'cluster/examine_lags.c', 'cluster/examine_members.c',
+  'cluster/examine_paths.c', 'cluster/view.c',
+)
+tool_sources = view_sources + files(
   'cmd_completion.c', 'cmd_version.c', 'main.c',
   'admin/cmd_check.c', 'admin/cmd_leader.c', 'admin/cmd_member.c', 'admin/cmd_net_stat.c',
   'admin/cmd_status.c', 'admin/cmd_trim.c', 'admin/cmd_upgrade.c', 'admin/member_refusal.c',
@@ -23,11 +32,8 @@ tool_sources = files(
   'backup/backup_file.c', 'backup/backup_log.c', 'backup/backup_output.c',
   'backup/cmd_backup.c', 'backup/cmd_log_backup.c', 'backup/cmd_recover.c', 'backup/cmd_restore.c',
   'backup/restore_groups.c', 'backup/restore_id.c', 'backup/restore_log.c', 'backup/restore_nodes.c',
-  'cluster/cluster_query.c', 'cluster/examine.c', 'cluster/examine_paths.c', 'cluster/health.c',
-  'cluster/examine_trends.c', 'cluster/lag_trend.c', 'cluster/group_agreement.c', 'cluster/group_logs.c',
-  'cluster/health_keys.c', 'cluster/health_time.c',
-  'cluster/health_address.c', 'cluster/health_members.c', 'cluster/health_retention.c', 'cluster/local_log.c',
-  'cluster/member_view.c', 'cluster/query.c', 'cluster/query_log.c', 'cluster/status_print.c',
+  'cluster/cluster.c', 'cluster/cluster_command.c', 'cluster/examine_silent.c', 'cluster/group_agreement.c',
+  'cluster/group_logs.c', 'cluster/local_log.c', 'cluster/status_print.c',
   'common/command.c', 'common/command_net.c',
   'common/command_line.c', 'common/date.c', 'common/groups.c', 'common/option.c',
   'common/create_log.c', 'common/payload.c', 'common/slow_disk.c', 'common/tool_disk.c',
@@ -38,8 +44,8 @@ tool_sources = files(
   'lab/cmd_lab_net.c', 'lab/cmd_lab_node.c', 'lab/cmd_lab_shell.c', 'lab/cmd_lab_status.c',
   'lab/cmd_lab_up.c', 'lab/end.c', 'lab/host.c', 'lab/keeper.c', 'lab/lab.c', 'lab/lab_arguments.c',
   'lab/nodes.c', 'lab/switch.c',
-  'metrics/cmd_metrics.c', 'metrics/collectors.c', 'metrics/exposition.c', 'metrics/group_metrics.c',
-  'metrics/http.c', 'metrics/report_metrics.c', 'metrics/stats_metrics.c',
+  'metrics/cmd_metrics.c', 'metrics/collector.c', 'metrics/exposition.c', 'metrics/group_metrics.c',
+  'metrics/http.c', 'metrics/report_metrics.c',
   'records/append_fault.c', 'records/append_outcomes.c', 'records/cmd_append.c', 'records/cmd_lock.c',
   'records/cmd_position.c', 'records/cmd_read.c', 'records/cmd_sessions.c',
   'records/connect.c', 'records/job.c', 'records/job_lines.c', 'records/lines.c',

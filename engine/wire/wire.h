@@ -522,6 +522,12 @@ MUST_USE enum wire_reason wire_receive(const struct wire_self *self,
                                        struct wire_frame *out,
                                        struct wire_counters *counters);
 
+/* The kind that answers a request, other than an append or a read. */
+static inline uint8_t wire_reply_kind(uint8_t request)
+{
+    return request == WIRE_END ? WIRE_OPEN_REPLY : (uint8_t)(request + 1);
+}
+
 /* The lowest role that may send some frame of a kind, and the lowest that may send this frame. An
  * unknown kind needs NIC_ROLE_NODE. `bytes` is at least FRAME_BYTES_MIN. */
 enum nic_role wire_kind_role(enum wire_kind kind);

@@ -45,7 +45,7 @@ python_tests += {'cluster_lag': {'file': files('test_lag.py'), 'suite': ['faults
 test(
   'lag_trend',
   executable(
-    'test_lag_trend', 'test_lag_trend.c', '../../engine/tools/cluster/lag_trend.c',
+    'test_lag_trend', 'test_lag_trend.c', '../../engine/tools/health/lag_trend.c',
     include_directories: root, dependencies: [base, cmocka],
   ),
   suite: ['unit', 'computes'],

@@ -1,5 +1,5 @@
 /* test_lag_trend.c: the verdict on a follower's lag, in virtual time. */
-#include "engine/tools/cluster/lag_trend.h"
+#include "engine/tools/health/lag_trend.h"
 
 #include "tests/support/cmocka.h"
 

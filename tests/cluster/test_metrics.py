@@ -5,7 +5,6 @@ import itertools
 import json
 import os
 import re
-import signal
 import socket
 import subprocess
 import time
@@ -174,20 +173,12 @@ class Server(Metrics):
             self.assertFalse(response.will_close)
         self.assert_exit(thole("metrics", "-c", made.path, "--listen", at.netloc), 3, str(at.port))
 
-    def test_the_server_and_its_collector_end_together(self):
-        made = self.alone()
-        for ends_server in True, False:
-            server, url = metrics.serve(self, made.path)
-            collector = int(read(f"/proc/{server.pid}/task/{server.pid}/children"))
-            os.kill(server.pid if ends_server else collector, signal.SIGKILL)
-
-            def both_have_ended():
-                try:
-                    metrics.get(url)
-                except OSError:
-                    return server.poll() is not None and not harness.is_running(collector)
-            made.wait(both_have_ended, "both have ended")
-            self.assertEqual(server.returncode, -signal.SIGKILL if ends_server else 5)
+    def test_one_thread_of_one_process_serves_all_groups(self):
+        made, _ = self.healthy(groups=2)
+        server, url = metrics.serve(self, made.path)
+        metrics.get(url)
+        self.assertEqual(os.listdir(f"/proc/{server.pid}/task"), [str(server.pid)])
+        self.assertEqual(read(f"/proc/{server.pid}/task/{server.pid}/children"), "")
 
 
 @harness.part("tools")

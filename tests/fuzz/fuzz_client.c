@@ -206,13 +206,6 @@ static bool on_record(void *context, const struct thole_record *record)
     return sum % 16 != 15;
 }
 
-static void ignore(void *context, const struct wire_frame *frame, uint64_t now_ns)
-{
-    (void)context;
-    (void)frame;
-    (void)now_ns;
-}
-
 /* Like thole_fetch(), but without waiting. */
 static void fetch_step(struct thole *library)
 {
@@ -545,7 +538,8 @@ static void operation(enum operation what)
         operation_read();
         break;
     case OP_SURVEY:
-        survey_begin(&world->library.survey, world->now_ns);
+        survey_begin(&world->library.survey,
+                     (struct survey_config){world->library.core, ASK_TIMEOUT_NS});
         break;
     case OP_SESSION:
         operation_session();
@@ -662,7 +656,6 @@ static void library_create(struct thole *library, struct mem *mem)
     library->core = client_init(mem, &config, library->nic);
     writer.client = library->core;
     library->writer = writer_init(mem, &writer);
-    survey_init(&library->survey, library->core);
 }
 
 int LLVMFuzzerInitialize(int *argc, char ***argv)
@@ -686,7 +679,6 @@ int LLVMFuzzerInitialize(int *argc, char ***argv)
     library_create(&world->library, &world->mem);
     library_confirm_log(&world->library);
     world->plain = client_init(&world->mem, &plain, &world->ports[PLAIN].nic);
-    client_listen(world->plain, WIRE_TRANSFER_REPLY, ignore, NULL);
     mem_seal(&world->mem);
     checkpoint_save(&checkpoint);
     return 0;

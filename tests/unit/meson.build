@@ -9,11 +9,6 @@ doctor_sources = files(
   '../../engine/tools/doctor/doctor_disk.c', '../../engine/tools/doctor/doctor_judge.c',
   '../../engine/tools/doctor/doctor_net.c',
 )
-health_sources = files(
-  '../../engine/tools/cluster/health_keys.c', '../../engine/tools/cluster/health_time.c',
-  '../../engine/tools/cluster/health.c', '../../engine/tools/cluster/health_address.c',
-  '../../engine/tools/cluster/health_members.c', '../../engine/tools/cluster/health_retention.c',
-)
 backup_sources = files('../../engine/tools/backup/backup_file.c', '../../engine/tools/backup/restore_id.c')
 reader_fixture = declare_dependency(sources: files('../support/reader_fixture.c'))
 # A test that says how long its thread waited for a CPU, and how often it lost it.
@@ -52,7 +47,7 @@ unit_tests = {
   'client': [engine],
   'client_full': [engine],
   'client_members': [engine],
-  'client_survey': [engine],
+  'client_ask': [engine],
   'client_probes': [engine],
   'client_read': [engine],
   'client_versions': [engine],

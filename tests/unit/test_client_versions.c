@@ -105,7 +105,7 @@ static void deliver_level(struct sender sender, uint32_t level)
 {
     const struct wire_item items[] = {
         {.name = "level", .name_bytes = sizeof "level" - 1, .value = LEVEL_FIRST},
-        {.name = LEVEL_KNOWN_FACT, .name_bytes = sizeof LEVEL_KNOWN_FACT - 1, .value = level},
+        {.name = "level.known", .name_bytes = sizeof "level.known" - 1, .value = level},
     };
     uint8_t payload[STATS_BYTES_MAX];
     uint16_t count = level == NO_FACT ? 1 : 2;

@@ -1,7 +1,8 @@
 /* test_health.c: what the answers of the nodes mean for the cluster. */
 #include "engine/base/fitness.h"
-#include "engine/tools/cluster/health.h"
+#include "engine/tools/health/health.h"
 
+#include "tests/support/answers.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/settings.h"
 
@@ -12,7 +13,7 @@
 
 struct world {
     struct config config;
-    struct query_answer answers[NODES_MAX];
+    struct node_answer answers[NODES_MAX];
     struct health health;
 };
 
@@ -23,7 +24,7 @@ static struct world sound(void)
     for (uint32_t i = 0; i < NODES; i++) {
         bool leads = i == 1;
         w.config.nodes[i].id = (uint8_t)(i + 1);
-        w.answers[i] = (struct query_answer){
+        w.answers[i] = (struct node_answer){
             .reachable = true,
             .status = {.role = leads ? WIRE_LEADER : WIRE_FOLLOWER,
                        .leader = 2,
@@ -45,7 +46,7 @@ static void judge(struct world *w)
 static bool has_note(const struct world *w, const char *part)
 {
     for (uint32_t i = 0; i < w->health.note_count; i++) {
-        if (strstr(w->health.notes[i], part) != NULL) {
+        if (strstr(w->health.notes[i].text, part) != NULL) {
             return true;
         }
     }
@@ -132,12 +133,12 @@ static void voters_that_cannot_lead_are_no_election(void **state)
     for (uint32_t i = 0; i < 3; i++) {
         w.answers[i].status.role = WIRE_FOLLOWER;
         w.answers[i].status.leader = 0;
-        w.answers[i].facts.fitness = FITNESS_LACKS_SESSIONS;
+        set_fact(&w.answers[i], REPORT_unfit, FITNESS_LACKS_SESSIONS);
     }
     judge(&w);
     assert_true(has_note(&w, "none of the voters that answer can lead"));
     assert_false(has_note(&w, "an election is under way"));
-    w.answers[1].facts.fitness = FITNESS_FIT;
+    set_fact(&w.answers[1], REPORT_unfit, FITNESS_FIT);
     judge(&w);
     assert_true(has_note(&w, "an election is under way"));
 }
@@ -176,13 +177,12 @@ static void leader_without_room_for_its_first_entry_counts_as_a_full_log(void **
     (void)state;
     struct world w = sound();
     w.answers[1].status.accepts_proposals = false;
-    w.answers[2].facts =
-        (struct query_facts){.known = true, .log_room_bytes = 1000, .log_used_bytes = 1050};
+    set_log(&w.answers[2], 1000, 1050);
     judge(&w);
     assert_false(w.health.available);
     assert_int_equal(w.health.note_count, 1);
     assert_true(has_note(&w, "the log is full (node 3 has the least room)"));
-    w.answers[2].facts.retention_bytes = 500;
+    set_fact(&w.answers[2], REPORT_log_retention_in_force, 500);
     judge(&w);
     assert_true(has_note(&w, "does not accept appends yet"));
 }
@@ -264,7 +264,7 @@ static void cluster_with_a_silent_voter_is_available_but_not_healthy(void **stat
 {
     (void)state;
     struct world w = sound();
-    w.answers[2] = (struct query_answer){0};
+    w.answers[2] = (struct node_answer){0};
     judge(&w);
     assert_true(w.health.available);
     assert_false(w.health.healthy);
@@ -278,7 +278,7 @@ static void line_counts_no_notes_that_another_one_implies(void **state)
     (void)state;
     struct world w = sound();
     char line[HEALTH_LINE_BYTES];
-    w.answers[2] = (struct query_answer){.probe = QUERY_PROBE_REFUSED};
+    w.answers[2] = (struct node_answer){.probe = ANSWER_PROBE_REFUSED};
     for (uint32_t i = 0; i < 2; i++) { /* A first start. */
         w.answers[i].status.bootstrapped = false;
         w.answers[i].status.accepts_proposals = false;
@@ -290,13 +290,13 @@ static void line_counts_no_notes_that_another_one_implies(void **state)
                         "unavailable: 2 of 3 nodes answer; node 3 does not answer: start it with "
                         "`thole start -c FILE --node 3`");
     w.config.node_count = 1; /* A cluster of one, whose process is stopped. */
-    w.answers[0] = (struct query_answer){.pid = 77, .stopped = true};
+    w.answers[0] = (struct node_answer){.pid = 77, .stopped = true};
     judge(&w);
     assert_string_equal(health_line(&w.health, line),
                         "unavailable: 0 of 1 nodes answer; node 1 does not answer: its process 77 "
                         "is stopped; resume it with `kill -CONT 77`");
     w = sound(); /* Two of three are down: the second one is not implied. */
-    w.answers[0] = w.answers[1] = (struct query_answer){.probe = QUERY_PROBE_REFUSED};
+    w.answers[0] = w.answers[1] = (struct node_answer){.probe = ANSWER_PROBE_REFUSED};
     judge(&w);
     assert_non_null(strstr(health_line(&w.health, line), "--node 1` (1 more: `thole status`)"));
 }
@@ -305,7 +305,7 @@ static void silent_node_with_a_running_process_need_not_be_started(void **state)
 {
     (void)state;
     struct world w = sound();
-    w.answers[2] = (struct query_answer){0};
+    w.answers[2] = (struct node_answer){0};
     judge(&w);
     assert_true(has_note(&w,
                          "node 3 does not answer: start it with `thole start -c FILE --node 3`, or "
@@ -333,14 +333,14 @@ static void node_of_the_file_that_is_no_member_is_named_running_or_not(void **st
     struct world w = sound();
     w.answers[0].status.voters = 1u << 1 | 1u << 2;
     w.answers[1].status.voters = 1u << 1 | 1u << 2;
-    w.answers[2] = (struct query_answer){0};
+    w.answers[2] = (struct node_answer){0};
     judge(&w);
     assert_true(w.health.available);
     assert_false(w.health.healthy);
     assert_true(w.health.mismatch);
     assert_true(has_note(&w, "in this file, but not a member of the cluster: node 3"));
     assert_int_equal(w.health.note_count, 1);
-    w.answers[2] = (struct query_answer){.reachable = true, .status = {.voters = VOTERS}};
+    w.answers[2] = (struct node_answer){.reachable = true, .status = {.voters = VOTERS}};
     judge(&w);
     assert_true(has_note(&w,
                          "node 3 has other members (nodes 1, 2, 3) than the other nodes (nodes 1, "
@@ -380,9 +380,8 @@ static void node_that_sends_from_an_unexpected_address_is_named_with_it(void **s
 {
     (void)state;
     struct world w = sound();
-    w.answers[2] = (struct query_answer){0};
-    w.answers[0].facts =
-        (struct query_facts){.known = true, .moved = 3, .moved_to = "127.0.0.1:7013"};
+    w.answers[2] = (struct node_answer){0};
+    report_set_elsewhere(&w.answers[0].report, 3, (struct nic_address){0x7f000001, 7013});
     judge(&w);
     assert_true(w.health.mismatch);
     char line[HEALTH_LINE_BYTES];
@@ -401,9 +400,9 @@ static struct world addressed(void)
     struct world w = sound();
     for (uint32_t i = 0; i < NODES; i++) {
         w.config.nodes[i].address = address_of((uint16_t)(7001 + i));
-        w.answers[i].facts.known = true;
         for (uint32_t k = 0; k < NODES; k++) {
-            w.answers[i].facts.addresses[k] = address_of((uint16_t)(7001 + k));
+            report_set_address(&w.answers[i].report, (uint8_t)(k + 1),
+                               address_of((uint16_t)(7001 + k)));
         }
     }
     return w;
@@ -415,7 +414,7 @@ static void wrong_address_in_a_followers_file_is_named_while_the_leader_serves(v
     struct world w = addressed();
     judge(&w);
     assert_true(w.health.healthy);
-    w.answers[0].facts.addresses[2] = address_of(7013);
+    report_set_address(&w.answers[0].report, 3, address_of(7013));
     judge(&w);
     assert_true(w.health.available);
     assert_false(w.health.healthy);
@@ -423,7 +422,7 @@ static void wrong_address_in_a_followers_file_is_named_while_the_leader_serves(v
     assert_int_equal(w.health.note_count, 1);
     assert_true(has_note(&w, "node 3 sends from 127.0.0.1:7003, but the file of node 1 has "
                              "127.0.0.1:7013 for it"));
-    w.answers[1].facts.moved = 3; /* The same mismatch again. */
+    report_set_elsewhere(&w.answers[1].report, 3, address_of(7013)); /* The same mismatch again. */
     judge(&w);
     assert_int_equal(w.health.note_count, 1);
     w.config.nodes[2].host[0] = 'd'; /* A host name, which is resolved again: waiting may help. */
@@ -431,7 +430,8 @@ static void wrong_address_in_a_followers_file_is_named_while_the_leader_serves(v
     assert_false(w.health.healthy);
     assert_false(w.health.mismatch);
     w = addressed();
-    w.answers[0].facts.addresses[2] = (struct nic_address){0}; /* A node of an older version. */
+    report_set_address(&w.answers[0].report, 3,
+                       (struct nic_address){0}); /* A node of an older version. */
     judge(&w);
     assert_true(w.health.healthy);
 }
@@ -440,7 +440,7 @@ static void wrong_address_in_this_file_explains_a_silent_node(void **state)
 {
     (void)state;
     struct world w = addressed();
-    w.answers[2] = (struct query_answer){0};
+    w.answers[2] = (struct node_answer){0};
     judge(&w);
     assert_false(w.health.mismatch);
     w.config.nodes[2].address = address_of(7013);
@@ -476,12 +476,12 @@ static void voter_that_answers_but_does_not_follow_is_named(void **state)
     assert_int_equal(w.health.leader, 2);
     assert_true(has_note(&w, "node 3 believes that it leads, in the older term 4"));
     w.answers[2].status = w.answers[0].status;
-    w.answers[1].facts = (struct query_facts){.known = true, .unheard = 1u << 3};
+    set_fact(&w.answers[1], REPORT_peers_unheard, 1u << 3);
     judge(&w);
     assert_int_equal(w.health.note_count, 1);
     assert_true(has_note(&w, "node 3 follows, but its answers do not reach node 2, the leader"));
-    w.answers[0].facts = w.answers[1].facts; /* A follower's report does not count. */
-    w.answers[1].facts.unheard = 0;
+    w.answers[0].report = w.answers[1].report; /* A follower's report does not count. */
+    set_fact(&w.answers[1], REPORT_peers_unheard, 0);
     judge(&w);
     assert_true(w.health.healthy);
 }
@@ -495,7 +495,7 @@ static void voter_that_lags_is_named_with_its_commit_index(void **state)
     w.answers[2].status.commit_index = 17;
     judge(&w);
     assert_true(w.health.healthy); /* It may have answered before the others. */
-    w.answers[2].lags = true;
+    w.answers[2].tests.lags = true;
     judge(&w);
     assert_true(w.health.available);
     assert_false(w.health.healthy);
@@ -534,27 +534,26 @@ static void fullest_log_without_retention_is_a_warning_from_80_percent_on(void *
     (void)state;
     struct world w = sound();
     char line[HEALTH_LINE_BYTES];
-    w.answers[0].facts =
-        (struct query_facts){.known = true, .log_room_bytes = 1000, .log_used_bytes = 799};
+    set_log(&w.answers[0], 1000, 799);
     judge(&w);
     assert_int_equal(w.health.warning_count, 0);
-    w.answers[2].facts =
-        (struct query_facts){.known = true, .log_room_bytes = 1000, .log_used_bytes = 910};
-    w.answers[0].facts.log_used_bytes = 800;
+    set_log(&w.answers[2], 1000, 910);
+    set_fact(&w.answers[0], REPORT_log_used_bytes, 800);
     judge(&w);
     assert_true(w.health.healthy);
     assert_non_null(strstr(health_line(&w.health, line),
                            "in term 5; the log of node 3 is 91 % full: set `retention`"));
     struct world aged = w;
     for (uint32_t i = 0; i < 3; i++) {
-        aged.answers[i].facts.age_ns = aged.answers[i].facts.file_age_ns = RETENTION_AGE_NS_MIN;
+        set_fact(&aged.answers[i], REPORT_log_age_in_force, RETENTION_AGE_NS_MIN);
+        set_fact(&aged.answers[i], REPORT_log_age_ns, RETENTION_AGE_NS_MIN);
     }
     judge(&aged);
     assert_non_null(strstr(health_line(&aged.health, line), "shorten `retention_age`"));
-    w.answers[2].facts.retention_bytes = 500;
+    set_fact(&w.answers[2], REPORT_log_retention_in_force, 500);
     judge(&w);
-    assert_non_null(strstr(w.health.warnings[0], "node 1 is 80 % full"));
-    w.answers[0].facts.retention_bytes = 500;
+    assert_non_null(strstr(w.health.warnings[0].text, "node 1 is 80 % full"));
+    set_fact(&w.answers[0], REPORT_log_retention_in_force, 500);
     judge(&w);
     assert_int_equal(w.health.warning_count, 0);
 }
@@ -566,7 +565,7 @@ static void session_names_are_a_warning_when_they_run_out(void **state)
     struct world w = sound();
     char line[HEALTH_LINE_BYTES];
     w.answers[0].names = w.answers[0].names_max = 256;
-    w.answers[1].level = 1;
+    set_fact(&w.answers[1], REPORT_level, 1);
     w.answers[1].names = 255;
     w.answers[1].names_max = 256;
     judge(&w);
@@ -576,14 +575,13 @@ static void session_names_are_a_warning_when_they_run_out(void **state)
     assert_true(w.health.healthy);
     assert_non_null(
         strstr(health_line(&w.health, line), "remembers 256 session names and forgets"));
-    w.answers[1].level = 2;
+    set_fact(&w.answers[1], REPORT_level, 2);
     w.answers[1].names_max = 10000;
     w.answers[1].names = 7999;
     judge(&w);
     assert_int_equal(w.health.warning_count, 0);
     w.answers[1].names = 8000;
-    w.answers[2].facts =
-        (struct query_facts){.known = true, .log_room_bytes = 1000, .log_used_bytes = 910};
+    set_log(&w.answers[2], 1000, 910);
     judge(&w);
     assert_true(w.health.healthy);
     health_line(&w.health, line);
@@ -595,7 +593,7 @@ static void leader_that_does_not_answer_does_not_count(void **state)
 {
     (void)state;
     struct world w = sound();
-    w.answers[1] = (struct query_answer){0};
+    w.answers[1] = (struct node_answer){0};
     judge(&w);
     assert_int_equal(w.health.leader, 0);
     assert_int_equal(w.health.term, 5);

@@ -1,24 +1,25 @@
 /* test_health_members.c: the health of a cluster whose replicated configuration decides. */
-#include "engine/tools/cluster/health.h"
+#include "engine/tools/health/health.h"
 
+#include "tests/support/answers.h"
 #include "tests/support/cmocka.h"
 
 #include <string.h>
 
 static struct config config;
-static struct query_answer answers[NODES_MAX];
+static struct node_answer answers[NODES_MAX];
 static struct health health;
 
 /* Three sound voters, led by node 1, and further sound nodes that are `others`. */
-static void begin(uint32_t node_count, enum query_member others)
+static void begin(uint32_t node_count, enum answer_member others)
 {
     config = (struct config){.node_count = node_count};
     for (uint32_t i = 0; i < node_count; i++) {
         config.nodes[i].id = (uint8_t)(i + 1);
         config.nodes[i].given = 1;
-        answers[i] = (struct query_answer){
+        answers[i] = (struct node_answer){
             .reachable = true,
-            .member = i < 3 ? QUERY_VOTER : others,
+            .member = i < 3 ? ANSWER_VOTER : others,
             .status = {.role = i == 0 ? WIRE_LEADER : WIRE_FOLLOWER,
                        .leader = 1,
                        .durable = true,
@@ -37,7 +38,7 @@ static void assert_healthy_with_warning(const char *part)
     assert_false(health.mismatch);
     assert_int_equal(health.node_count, 3);
     assert_int_equal(health.warning_count, 1);
-    assert_non_null(strstr(health.warnings[0], part));
+    assert_non_null(strstr(health.warnings[0].text, part));
 }
 
 static void assert_available_with_note(const char *part)
@@ -46,13 +47,13 @@ static void assert_available_with_note(const char *part)
     assert_true(health.available);
     assert_false(health.healthy);
     assert_int_equal(health.note_count, 1);
-    assert_non_null(strstr(health.notes[0], part));
+    assert_non_null(strstr(health.notes[0].text, part));
 }
 
 static void learner_is_a_warning_and_a_silent_one_a_note(void **state)
 {
     (void)state;
-    begin(4, QUERY_LEARNER);
+    begin(4, ANSWER_LEARNER);
     assert_healthy_with_warning("a learner does not vote: node 4");
     answers[3].reachable = false;
     assert_available_with_note("thole member remove 4");
@@ -62,7 +63,7 @@ static void learner_is_a_warning_and_a_silent_one_a_note(void **state)
 static void node_of_the_file_that_is_no_member_is_only_a_warning(void **state)
 {
     (void)state;
-    begin(4, QUERY_OUTSIDER);
+    begin(4, ANSWER_OUTSIDER);
     answers[3].status.role = WIRE_CANDIDATE;
     answers[3].status.term = 9;
     assert_healthy_with_warning("not a member of the cluster: node 4");
@@ -74,10 +75,10 @@ static void node_of_the_file_that_is_no_member_is_only_a_warning(void **state)
 static void stray_is_a_note_and_never_the_leader(void **state)
 {
     (void)state;
-    const enum query_stray strays[] = {QUERY_OTHER_LOG, QUERY_OUTDATED_LEADER};
+    const enum answer_stray strays[] = {ANSWER_OTHER_LOG, ANSWER_OUTDATED_LEADER};
     for (uint32_t place = 2; place <= 3; place++) { /* A voter, and a node that is no member. */
         for (uint32_t i = 0; i < sizeof strays / sizeof strays[0]; i++) {
-            begin(4, QUERY_OUTSIDER);
+            begin(4, ANSWER_OUTSIDER);
             answers[place].stray = strays[i];
             answers[place].status.role = WIRE_LEADER;
             answers[place].status.term = 9;
@@ -90,10 +91,10 @@ static void stray_is_a_note_and_never_the_leader(void **state)
 static void learner_that_lags_is_a_note_unless_it_advances(void **state)
 {
     (void)state;
-    begin(4, QUERY_LEARNER);
-    answers[3].lags = true;
+    begin(4, ANSWER_LEARNER);
+    answers[3].tests.lags = true;
     assert_available_with_note("node 4");
-    answers[3].advances = true;
+    answers[3].tests.advances = true;
     assert_healthy_with_warning("node 4");
     answers[0].status.strangers = 1u << 4;
     assert_available_with_note("thole member remove 4");
@@ -102,31 +103,31 @@ static void learner_that_lags_is_a_note_unless_it_advances(void **state)
 static void lag_that_persists_is_one_warning_or_part_of_a_note(void **state)
 {
     (void)state;
-    begin(3, QUERY_VOTER);
-    answers[1].trend = answers[2].trend = LAG_PERSISTS;
-    answers[1].lag_entries = 900;
-    answers[2].lag_entries = 15000;
+    begin(3, ANSWER_VOTER);
+    answers[1].tests.trend = answers[2].tests.trend = LAG_PERSISTS;
+    answers[1].tests.lag_entries = 900;
+    answers[2].tests.lag_entries = 15000;
     assert_healthy_with_warning("nodes 2, 3 does not shrink: node 3 lacks 15000");
-    answers[1].trend = LAG_PASSES;
-    answers[2].lags = true;
+    answers[1].tests.trend = LAG_PASSES;
+    answers[2].tests.lags = true;
     assert_available_with_note("does not shrink");
     assert_int_equal(health.warning_count, 0);
 
-    begin(NODES_MAX, QUERY_LEARNER);
+    begin(NODES_MAX, ANSWER_LEARNER);
     for (uint32_t i = 3; i < NODES_MAX; i++) {
-        answers[i].lags = answers[i].advances = true;
-        answers[i].trend = LAG_PERSISTS;
-        answers[i].lag_entries = UINT64_MAX;
+        answers[i].tests.lags = answers[i].tests.advances = true;
+        answers[i].tests.trend = LAG_PERSISTS;
+        answers[i].tests.lag_entries = UINT64_MAX;
     }
     health_judge(&health, &config, answers);
     assert_true(health.healthy);
-    assert_non_null(strstr(health.warnings[0], "`catchup` in [raft]")); /* Its end fits. */
+    assert_non_null(strstr(health.warnings[0].text, "`catchup` in [raft]")); /* Its end fits. */
 }
 
 static void member_that_the_file_lacks_or_misplaces_is_only_a_warning(void **state)
 {
     (void)state;
-    begin(3, QUERY_VOTER);
+    begin(3, ANSWER_VOTER);
     config.nodes[2].is_learned = true;
     assert_healthy_with_warning("an outdated address for node 3");
     config.nodes[2].given = 0;
@@ -136,7 +137,7 @@ static void member_that_the_file_lacks_or_misplaces_is_only_a_warning(void **sta
 static void follower_with_an_older_configuration_is_no_mismatch(void **state)
 {
     (void)state;
-    begin(3, QUERY_VOTER);
+    begin(3, ANSWER_VOTER);
     answers[2].status.voters = 0x1e;
     health_judge(&health, &config, answers);
     assert_true(health.healthy);
@@ -146,7 +147,7 @@ static void follower_with_an_older_configuration_is_no_mismatch(void **state)
 static void voter_with_another_store_is_named_with_the_replacement(void **state)
 {
     (void)state;
-    begin(3, QUERY_VOTER);
+    begin(3, ANSWER_VOTER);
     answers[0].status.strangers = 1u << 3;
     assert_available_with_note("thole member replace");
 }
@@ -154,22 +155,23 @@ static void voter_with_another_store_is_named_with_the_replacement(void **state)
 static void member_that_sends_from_another_address_is_named_with_the_move(void **state)
 {
     (void)state;
-    begin(3, QUERY_VOTER);
-    answers[0].facts = (struct query_facts){.unheard = 1u << 3, .moved = 3, .moved_to = "h:1"};
+    begin(3, ANSWER_VOTER);
+    set_fact(&answers[0], REPORT_peers_unheard, 1u << 3);
+    report_set_elsewhere(&answers[0].report, 3, (struct nic_address){0x0a000001, 1});
     health_judge(&health, &config, answers);
     assert_true(health.mismatch);
     assert_false(health.healthy);
-    assert_non_null(strstr(health.notes[0], "thole member move 3=h:1"));
+    assert_non_null(strstr(health.notes[0].text, "thole member move 3=10.0.0.1:1"));
 }
 
 static void reader_that_a_trim_passes_is_a_warning(void **state)
 {
     (void)state;
-    begin(3, QUERY_VOTER);
-    answers[0].threatened = (struct query_late_readers){1, {5, "a\nb"}};
+    begin(3, ANSWER_VOTER);
+    answers[0].threatened = (struct late_readers){1, {5, "a\nb"}};
     assert_healthy_with_warning("will soon pass reader `a?b` at offset 5");
     answers[0].threatened.count = 0;
-    answers[0].passed = (struct query_late_readers){2, {5, "a"}};
+    answers[0].passed = (struct late_readers){2, {5, "a"}};
     assert_healthy_with_warning("has passed 2 readers");
 }
 
@@ -177,15 +179,15 @@ static void all_warnings_at_once_fit_into_the_line(void **state)
 {
     (void)state;
     char line[HEALTH_LINE_BYTES];
-    begin(NODES_MAX, QUERY_LEARNER);
-    answers[NODES_MAX - 1].member = QUERY_OUTSIDER;
+    begin(NODES_MAX, ANSWER_LEARNER);
+    answers[NODES_MAX - 1].member = ANSWER_OUTSIDER;
     config.nodes[4].is_learned = true;
-    answers[0].passed = (struct query_late_readers){1, {5, "a"}};
-    answers[0].threatened = (struct query_late_readers){1, {9, "b"}};
+    answers[0].passed = (struct late_readers){1, {5, "a"}};
+    answers[0].threatened = (struct late_readers){1, {9, "b"}};
     health_judge(&health, &config, answers);
     assert_true(health.healthy);
     assert_int_equal(health.warning_count, 5);
-    assert_non_null(strstr(health_line(&health, line), health.warnings[4]));
+    assert_non_null(strstr(health_line(&health, line), health.warnings[4].text));
 }
 
 int main(void)

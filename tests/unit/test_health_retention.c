@@ -1,7 +1,8 @@
 /* test_health_retention.c: which differences of retentions and sizes would delete records. */
 #include "engine/base/level.h"
 #include "engine/raft/quorum.h"
-#include "engine/tools/cluster/health_retention.h"
+#include "engine/tools/health/health_retention.h"
+#include "tests/support/answers.h"
 #include "tests/support/cmocka.h"
 #include "tests/support/settings.h"
 
@@ -10,7 +11,7 @@
 #define MIB    (1ull << 20)
 #define VOTERS 0x0eu /* Nodes 1 to 3. Node 1 leads, and node 4 is a learner. */
 
-static struct query_facts facts[5];
+static struct node_answer answers[5];
 static char text[HEALTH_NOTE_BYTES];
 
 /* The logs have 32 MiB, of which 16 MiB are used. */
@@ -19,14 +20,14 @@ static struct retention_survey survey_of(uint32_t level, uint64_t retention_byte
     struct retention_survey survey = {
         .leader = 1, .level = level, .voters = VOTERS, .known = VOTERS | set_of(4)};
     for (uint32_t id = 1; id <= 4; id++) {
-        facts[id] = (struct query_facts){.known = true,
-                                         .log_room_bytes = 31 * MIB,
-                                         .log_used_bytes = 16 * MIB,
-                                         .ring_bytes = 32 * MIB,
-                                         .segment_bytes = MIB,
-                                         .retention_bytes = retention_bytes,
-                                         .file_retention_bytes = retention_bytes};
-        survey.facts[id] = &facts[id];
+        answers[id] = (struct node_answer){0};
+        set_fact(&answers[id], REPORT_log_room_bytes, 31 * MIB);
+        set_fact(&answers[id], REPORT_log_used_bytes, 16 * MIB);
+        set_fact(&answers[id], REPORT_log_ring_bytes, 32 * MIB);
+        set_fact(&answers[id], REPORT_log_segment_bytes, MIB);
+        set_fact(&answers[id], REPORT_log_retention_in_force, retention_bytes);
+        set_fact(&answers[id], REPORT_log_retention_bytes, retention_bytes);
+        survey.answers[id] = &answers[id];
     }
     return survey;
 }
@@ -36,10 +37,10 @@ static void difference_is_named_with_what_the_shortest_retention_deletes(void **
     (void)state;
     struct retention_survey survey = survey_of(LEVEL_RETENTION, 24 * MIB);
     assert_false(retention_differs(&survey, survey.known, text));
-    facts[2].file_retention_bytes = 0;
+    set_fact(&answers[2], REPORT_log_retention_bytes, 0);
     assert_true(retention_differs(&survey, survey.known, text));
     assert_non_null(strstr(text, "fill"));
-    facts[4].file_retention_bytes = 2 * MIB;
+    set_fact(&answers[4], REPORT_log_retention_bytes, 2 * MIB);
     assert_true(retention_differs(&survey, survey.known, text));
     assert_non_null(strstr(text, "nodes 2, 4"));
     assert_non_null(strstr(text, "oldest 14"));
@@ -50,14 +51,14 @@ static void small_voter_forces_a_trim_only_with_a_retention_and_records_beyond_i
 {
     (void)state;
     struct retention_survey survey = survey_of(LEVEL_RETENTION, 24 * MIB);
-    facts[4].ring_bytes = 18 * MIB;
+    set_fact(&answers[4], REPORT_log_ring_bytes, 18 * MIB);
     assert_true(retention_exceeds_log(&survey, survey.known, text));
     assert_false(retention_forces_trim(&survey, VOTERS | set_of(4), text));
-    facts[4].segment_bytes = 2 * MIB;
+    set_fact(&answers[4], REPORT_log_segment_bytes, 2 * MIB);
     assert_true(retention_forces_trim(&survey, VOTERS | set_of(4), text));
     assert_false(retention_forces_trim(&survey, VOTERS & ~set_of(3), text));
     survey = survey_of(LEVEL_RETENTION, 0);
-    facts[4].ring_bytes = 8 * MIB;
+    set_fact(&answers[4], REPORT_log_ring_bytes, 8 * MIB);
     assert_false(retention_exceeds_log(&survey, survey.known, text));
     assert_false(retention_forces_trim(&survey, VOTERS | set_of(4), text));
 }
@@ -67,10 +68,10 @@ static void short_retention_of_a_new_voter_forces_a_trim_only_below_its_level(vo
     (void)state;
     for (uint32_t level = LEVEL_MEMBERS; level <= LEVEL_RETENTION; level++) {
         struct retention_survey survey = survey_of(level, 0);
-        facts[4].file_retention_bytes = 2 * MIB;
+        set_fact(&answers[4], REPORT_log_retention_bytes, 2 * MIB);
         assert_int_equal(retention_forces_trim(&survey, VOTERS | set_of(4), text),
                          level < LEVEL_RETENTION);
-        facts[4].file_retention_bytes = 16 * MIB;
+        set_fact(&answers[4], REPORT_log_retention_bytes, 16 * MIB);
         assert_false(retention_forces_trim(&survey, VOTERS | set_of(4), text));
     }
 }
@@ -80,14 +81,14 @@ static void removal_of_the_last_voter_that_keeps_more_forces_a_trim(void **state
     (void)state;
     for (uint32_t level = LEVEL_MEMBERS; level <= LEVEL_RETENTION; level++) {
         struct retention_survey survey = survey_of(level, 0);
-        facts[2].file_retention_bytes = 2 * MIB;
-        facts[3].file_retention_bytes = 2 * MIB;
+        set_fact(&answers[2], REPORT_log_retention_bytes, 2 * MIB);
+        set_fact(&answers[3], REPORT_log_retention_bytes, 2 * MIB);
         assert_false(retention_forces_trim(&survey, VOTERS & ~set_of(3), text));
         assert_true(retention_forces_trim(&survey, VOTERS & ~set_of(1), text));
     }
     struct retention_survey survey = survey_of(LEVEL_RETENTION, 0);
-    facts[1].file_retention_bytes = 2 * MIB;
-    facts[2].file_retention_bytes = 2 * MIB;
+    set_fact(&answers[1], REPORT_log_retention_bytes, 2 * MIB);
+    set_fact(&answers[2], REPORT_log_retention_bytes, 2 * MIB);
     survey.known = set_of(1) | set_of(2); /* Node 3 is down. */
     assert_true(retention_forces_trim(&survey, VOTERS & ~set_of(3), text));
     assert_false(retention_forces_trim(&survey, VOTERS | set_of(4), text));
@@ -97,11 +98,11 @@ static void departure_of_the_last_voter_without_an_age_forces_a_trim(void **stat
 {
     (void)state;
     struct retention_survey survey = survey_of(LEVEL_TIME, 0);
-    facts[1].file_age_ns = RETENTION_AGE_NS_MIN;
+    set_fact(&answers[1], REPORT_log_age_ns, RETENTION_AGE_NS_MIN);
     assert_false(retention_forces_trim(&survey, 0x6, text));
-    facts[2].file_age_ns = RETENTION_AGE_NS_MIN;
+    set_fact(&answers[2], REPORT_log_age_ns, RETENTION_AGE_NS_MIN);
     assert_true(retention_forces_trim(&survey, 0x6, text));
-    facts[1].age_ns = RETENTION_AGE_NS_MIN;
+    set_fact(&answers[1], REPORT_log_age_in_force, RETENTION_AGE_NS_MIN);
     assert_false(retention_forces_trim(&survey, 0x6, text));
 }
 

@@ -1,7 +1,7 @@
 /* client.h: exchanges frames with the nodes of a cluster, and presumes which of them leads.
  *
  * The client validates replies and passes them to its listeners. It repeats only its own requests:
- * writer.h appends records through it, and fetch.h reads them.
+ * writer.h appends records through it, fetch.h reads them, and ask.h makes all other requests.
  *
  * The client uses only its port: no clock, no allocation after client_init(), and no random numbers
  * except those from its seed. One thread at a time may use it. It must not know replicas, disks or
@@ -38,6 +38,8 @@ struct client_config {
     bool watches_log;
     bool follows_members; /* With watches_log: learn further members, and their addresses. */
     bool negotiates;      /* Use the frames of LEVEL_CLIENTS with nodes that know them. */
+    /* Spend a round trip so that a node of version 0.1.0 gets no frame that it counts as a drop. */
+    bool asks_version_first;
 };
 
 /* A record to append. */
@@ -77,7 +79,8 @@ struct client_read {
 /* clang-format off */
 #define CLIENT_COUNTERS(X) \
     X(replies_unasked) X(leader_changes) X(reads_sent) X(reads_answered) X(reads_unanswered) \
-    X(reads_late) X(replies_unproven) X(posts) X(successors)
+    X(reads_late) X(replies_unproven) X(replies_privileged) X(posts) X(successors) \
+    X(processes_met)
 /* clang-format on */
 COUNTERS_DECLARE(client, CLIENT_COUNTERS);
 
@@ -145,19 +148,21 @@ bool client_is_unanswered(const struct client *client);
 MUST_USE bool client_await_leader(struct client *client, uint64_t now_ns);
 uint64_t client_ready_ns(const struct client *client);
 
+/* Whether group_check.h forbids appends, reads and requests to the leader for now. */
+bool client_is_held(const struct client *client);
+
 /* Whether the presumed leader was heard within IDENTITY_WINDOW_NS, so that it still serves this
  * log. If not, client_request_leader_status() requests a reply. */
 bool client_heard_leader(const struct client *client, uint64_t now_ns);
 void client_request_leader_status(struct client *client);
 
-/* ---- For the modules that use this client: writer.h and survey.h. ---- */
+/* ---- For the modules that use this client, such as writer.h. ---- */
 
 /* Called with a validated frame. Its payload is valid only during the call. */
 typedef void (*client_listener)(void *context, const struct wire_frame *frame, uint64_t now_ns);
 
-/* Let client_poll() call `receive` for every OPEN_REPLY, STATUS_REPLY, TRANSFER_REPLY,
- * SESSIONS_REPLY, POSITION_REPLY or REPLY. Each kind has one listener;
- * NULL removes it. */
+/* Let client_poll() call `receive` for every REPLY, RECEIPT, OPEN_REPLY or SESSIONS_REPLY that is
+ * not for an ask. Each kind has one listener; NULL removes it. */
 void client_listen(struct client *client,
                    enum wire_kind kind,
                    client_listener receive,
@@ -174,7 +179,7 @@ uint64_t client_proof(const struct client *client, uint8_t node);
  * ask it again. What is known of it counts until it answers. */
 void client_recheck_version(struct client *client, uint8_t node);
 
-const struct nic *client_nic(const struct client *client);
+struct nic *client_nic(const struct client *client);
 
 /* Use a layer that has been put around the client's port. */
 void client_set_nic(struct client *client, struct nic *nic);
@@ -188,7 +193,10 @@ void client_flush(struct client *client);
 /* Whether the node is known to accept the frames of LEVEL_CLIENTS. */
 bool client_node_is_current(const struct client *client, uint8_t node);
 
-/* Whether it is known not to accept them, or the client does not negotiate. */
+/* False if the node is known not to answer MEMBERS. */
+bool client_node_lists_members(const struct client *client, uint8_t node);
+
+/* Whether it is known not to accept those of LEVEL_CLIENTS, or the client does not negotiate. */
 bool client_node_is_older(const struct client *client, uint8_t node);
 
 /* The same for a node, or for the presumed leader if `node` is 0. If that is not known yet, ask the

@@ -1,6 +1,4 @@
-/* client_internal.h: the state of a client, for client.c, which sends frames and receives replies,
- * for client_leader.c, which presumes a leader, for client_log.c, which knows which log the nodes
- * serve, and for client_members.c, which knows the members. No other file includes it. */
+/* client_internal.h: the state of a client, for the files of this folder alone. */
 #ifndef ENGINE_CLIENT_PROTOCOL_CLIENT_INTERNAL_H
 #define ENGINE_CLIENT_PROTOCOL_CLIENT_INTERNAL_H
 
@@ -31,6 +29,7 @@ struct listener {
 
 /* What nodes have reported about the members. */
 struct known_members {
+    uint32_t log;   /* client_log_number() when the list came. */
     uint32_t level; /* The feature level of the newest committed list. */
     raft_set learners;
     raft_set retired; /* Nodes of the client that the list lacks. */
@@ -81,6 +80,13 @@ struct node_version {
     bool lacks_members; /* It does not answer MEMBERS. */
 };
 
+/* The asks have a range of tokens to themselves, so that even their late replies are recognized. */
+struct pending_asks {
+    struct ask *first;
+    uint64_t first_token;
+    uint64_t token_count;
+};
+
 struct client {
     struct client_config config;
     struct wire_self self;
@@ -88,6 +94,9 @@ struct client {
     uint32_t part_bytes; /* See client_request_bytes(). */
     uint64_t next_token;
     uint32_t leader_slot; /* The presumed leader's slot in config.nodes. */
+    bool checks_groups;   /* Each new process of a node sets `is_held`. */
+    bool is_held;
+    struct pending_asks asks;
     struct log_identity log;
     struct claim_requests claims;
     struct leader_news news;
@@ -110,6 +119,10 @@ void client_queue(struct client *client, struct wire_frame *frame, uint32_t slot
 
 /* The same, to another address than the node's. */
 void client_queue_at(struct client *client, struct wire_frame *frame, struct client_node node);
+
+/* ---- ask.c ---- */
+
+void asks_receive(struct client *client, const struct wire_frame *reply, uint64_t now_ns);
 
 /* ---- client_leader.c ---- */
 
@@ -149,6 +162,9 @@ void client_request_claim(struct client *client, uint32_t slot, uint64_t now_ns)
 
 /* The leader is not known: ask all nodes, unless that was just done. */
 void client_search(struct client *client, uint64_t now_ns);
+
+/* Ask these nodes now, unless a request to them is under way. */
+void client_renew_claims(struct client *client, raft_set nodes, uint64_t now_ns);
 
 /* Ask the leader from time to time, so that the client still knows a member when all nodes of its
  * file are gone. */

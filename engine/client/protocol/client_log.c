@@ -43,6 +43,9 @@ void client_request_claim(struct client *client, uint32_t slot, uint64_t now_ns)
     const struct node_version *version = &client->versions[slot];
     if (version->lacks_members) {
         client_request_status(client, slot);
+    } else if (client->config.asks_version_first && !version->is_known &&
+               !set_has(client->claims.pending, node.id)) {
+        client_request_version(client, slot, now_ns);
     } else {
         client_request_members(client, node, CLAIM_TOKEN);
         if (!version->is_known || set_has(client->claims.pending, node.id)) {
@@ -73,6 +76,16 @@ void client_search(struct client *client, uint64_t now_ns)
         client_request_claim(client, slot, now_ns);
     }
     client_members_probe(client);
+    client_flush(client);
+}
+
+void client_renew_claims(struct client *client, raft_set nodes, uint64_t now_ns)
+{
+    client_search(client, now_ns);
+    nodes &= client->config.watches_log ? ~client->claims.pending : 0;
+    for (; nodes != 0; nodes &= nodes - 1) {
+        client_request_claim(client, client_slot(client, set_first(nodes)), now_ns);
+    }
     client_flush(client);
 }
 
@@ -126,8 +139,16 @@ static uint64_t claim_probe_ns(const struct client *client)
                : UINT64_MAX;
 }
 
+bool client_is_held(const struct client *client)
+{
+    return client->is_held;
+}
+
 uint64_t client_ready_ns(const struct client *client)
 {
+    if (UNLIKELY(client->is_held)) {
+        return UINT64_MAX;
+    }
     if (LIKELY(set_has(client->log.current, client_leader(client))) ||
         !client->config.watches_log) {
         return 0;
@@ -141,6 +162,9 @@ bool client_await_leader(struct client *client, uint64_t now_ns)
 {
     if (LIKELY(client_ready_ns(client) == 0)) {
         return true;
+    }
+    if (client->is_held) {
+        return false;
     }
     bool is_round_over = now_ns >= client->claims.search_ns;
     inquire(client, client->leader_slot, now_ns);
@@ -211,6 +235,10 @@ client_identify_log(struct client *client, const struct wire_frame *frame, uint6
             log_identity_status(&client->log, sender, &frame->status_reply);
             client_note_claim(client, slot, now_ns);
         }
+    } else if (UNLIKELY(frame->header.kind == WIRE_STATS_REPLY) &&
+               client->config.asks_version_first && set_has(client->claims.pending, sender.node)) {
+        client_request_members(client, client->config.nodes[slot], CLAIM_TOKEN);
+        client_flush(client);
     }
     enum log_standing standing = log_identity_check(&client->log, sender);
     if (UNLIKELY(is_replaced(client, sender)) && standing != LOG_OTHER) {

@@ -105,6 +105,7 @@ static void accept_list(struct client *client, const struct log_report *report)
     const struct wire_members_reply *list = report->reply;
     client->members.level = list->committed ? list->level : client->members.level;
     client->members.learners = list->learners;
+    client->members.log = client->log.number;
     if (!client->config.follows_members) {
         return;
     }

@@ -7,6 +7,7 @@
 #include "engine/client/protocol/client_internal.h"
 
 #include "engine/base/level.h"
+#include "engine/wire/report.h"
 
 void client_request_version(struct client *client, uint32_t slot, uint64_t now_ns)
 {
@@ -24,6 +25,12 @@ bool client_node_is_current(const struct client *client, uint8_t node)
 {
     uint32_t slot = client_slot(client, node);
     return slot < client->config.node_count && client->versions[slot].is_current;
+}
+
+bool client_node_lists_members(const struct client *client, uint8_t node)
+{
+    ASSERT(client_has_node(client, node));
+    return !client->versions[client_slot(client, node)].lacks_members;
 }
 
 bool client_node_is_older(const struct client *client, uint8_t node)
@@ -83,6 +90,14 @@ static void note_admission(struct node_version *version, const struct wire_frame
     }
 }
 
+/* Every version that has feature levels reports this in its first reply. */
+__attribute__((cold, noinline)) static uint64_t read_level_known(const struct wire_frame *reply)
+{
+    struct report report = {0};
+    report_receive(&report, reply, NULL);
+    return report_number_or(&report, REPORT_level_known, LEVEL_FIRST);
+}
+
 void client_versions_receive(struct client *client, const struct wire_frame *frame, uint64_t now_ns)
 {
     const struct wire_header *header = &frame->header;
@@ -104,13 +119,12 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
                                          .incarnation = header->from_incarnation,
                                          .since_ns = now_ns,
                                          .request_ns = version->is_known ? 0 : version->request_ns};
+        client->counters.processes_met++;
+        client->is_held |= client->checks_groups;
     }
     note_admission(version, frame);
     if (header->kind == WIRE_STATS_REPLY) {
-        struct wire_item item;
-        bool has_level =
-            wire_item_find(frame->payload, frame->payload_bytes, LEVEL_KNOWN_FACT, &item);
-        uint64_t level = has_level ? item.value : LEVEL_FIRST;
+        uint64_t level = read_level_known(frame);
         version->is_known = true;
         version->needs_recheck = false;
         version->is_current = level >= LEVEL_CLIENTS && client->config.negotiates;

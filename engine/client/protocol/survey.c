@@ -1,74 +1,194 @@
 /* survey.c: see survey.h. */
 #include "engine/client/protocol/survey.h"
 
-#include <string.h>
+#include "engine/client/protocol/client_internal.h"
 
-static void receive_reply(void *context, const struct wire_frame *frame, uint64_t now_ns)
+void survey_begin(struct survey *survey, struct survey_config config)
 {
-    struct survey *survey = context;
-    (void)now_ns;
-    if (survey->missing > 0 && frame->header.token == survey->token) {
-        survey->answers[frame->header.from] =
-            (struct survey_answer){.reachable = true, .status = frame->status_reply};
+    ASSERT(config.timeout_ns <= INT64_MAX);
+    survey_cancel(survey);
+    *survey = (struct survey){.is_active = true, .config = config};
+}
+
+void survey_cancel(struct survey *survey)
+{
+    for (uint32_t i = 0; i < survey->count; i++) {
+        ask_cancel(&survey->answers[i].ask);
     }
+    survey->is_active = false;
 }
 
-void survey_init(struct survey *survey, struct client *client)
-{
-    *survey = (struct survey){.client = client};
-    client_listen(client, WIRE_STATUS_REPLY, receive_reply, survey);
-}
+/* ---- Answers. ---- */
 
-static void count_missing(struct survey *survey)
+static uint32_t slot_of(const struct survey *survey, uint8_t node)
 {
-    survey->node_count = client_members(survey->client, survey->nodes);
-    survey->missing = 0;
-    for (uint32_t i = 0; i < survey->node_count; i++) {
-        survey->missing += !survey->answers[survey->nodes[i].id].reachable;
+    uint32_t slot = 0;
+    while (slot < survey->count && survey->answers[slot].ask.target.node.id != node) {
+        slot++;
     }
+    return slot;
 }
 
-void survey_begin(struct survey *survey, uint64_t now_ns)
+const struct survey_answer *survey_answer_of(const struct survey *survey, uint8_t node)
 {
-    memset(survey->answers, 0, sizeof survey->answers);
-    count_missing(survey);
-    survey->token = client_new_token(survey->client);
-    survey->request_ns = now_ns;
-    survey->has_sent = false;
+    static const struct survey_answer none;
+    uint32_t slot = slot_of(survey, node);
+    return slot < survey->count ? &survey->answers[slot] : &none;
+}
+
+static bool has_claim(const struct client *client, struct log_sender sender)
+{
+    const struct log_claim *claim = &client->log.claims[sender.node];
+    return claim->store == sender.store && claim->incarnation == sender.incarnation;
+}
+
+enum log_standing survey_standing(const struct survey *survey, const struct survey_answer *answer)
+{
+    const struct client *client = survey->config.client;
+    return has_claim(client, answer->sender)
+               ? log_identity_standing(&client->log, answer->sender.node)
+               : LOG_UNKNOWN;
+}
+
+static enum ask_progress receive_status(struct ask *ask, const struct wire_frame *reply)
+{
+    struct survey_answer *answer = ask->answer;
+    answer->sender = log_sender_of(&reply->header);
+    answer->status = reply->status_reply;
+    return ASK_COMPLETE;
+}
+
+/* ---- Requests. ---- */
+
+/* Go on for at least this long, if answers are missing. */
+static void prolong(struct survey *survey, uint64_t by_ns)
+{
+    uint64_t most_ns = survey->config.timeout_ns + SURVEY_EXTRA_NS;
+    uint64_t end_ns = survey->clock.waited_ns + by_ns;
+    end_ns = end_ns < most_ns ? end_ns : most_ns;
+    survey->end_ns = end_ns > survey->end_ns ? end_ns : survey->end_ns;
+}
+
+static bool is_wanted(const struct survey *survey, uint8_t node)
+{
+    const struct client *client = survey->config.client;
+    return client_is_member(client, node) ||
+           (survey->config.asks_outsiders && set_has(client->log.listed, node));
+}
+
+/* Ask the nodes that were not asked at their present addresses. Returns how many. */
+static uint32_t ask_new_nodes(struct survey *survey, uint64_t now_ns)
+{
+    struct client *client = survey->config.client;
+    raft_set asked = 0;
+    for (uint32_t i = 0; i < client->config.node_count; i++) {
+        const struct client_node node = client->config.nodes[i];
+        uint32_t slot = slot_of(survey, node.id);
+        if (slot == SURVEY_NODES_MAX || !is_wanted(survey, node.id)) {
+            continue;
+        }
+        struct survey_answer *answer = &survey->answers[slot];
+        if (slot == survey->count ||
+            !nic_address_equal(answer->ask.target.node.address, node.address)) {
+            survey->count += slot == survey->count;
+            ask_cancel(&answer->ask);
+            *answer = (struct survey_answer){0};
+            ask_begin(&answer->ask, (struct ask_target){client, node, UINT64_MAX},
+                      &(struct wire_frame){.header.kind = WIRE_STATUS}, receive_status, answer);
+            asked |= set_of(node.id);
+        }
+    }
+    if (asked != 0) {
+        survey->claimed &= ~asked;
+        client_renew_claims(client, asked, now_ns);
+        prolong(survey, survey->config.timeout_ns);
+    }
+    if ((client->log.elsewhere & ~survey->elsewhere) != 0) {
+        survey->elsewhere |= client->log.elsewhere;
+        prolong(survey, survey->config.timeout_ns + MEMBERS_SEARCH_NS);
+    }
+    return set_count(asked);
+}
+
+/* ---- The end. ---- */
+
+struct progress {
+    bool is_complete;
+    bool is_denied;
+    raft_set answered;
+    raft_set refusing;
+    raft_set doubtful; /* Their claims do not show that they have the newest members. */
+};
+
+static struct progress find_progress(const struct survey *survey)
+{
+    const struct client *client = survey->config.client;
+    struct progress progress = {.is_complete = true};
+    for (uint32_t i = 0; i < survey->count; i++) {
+        const struct survey_answer *answer = &survey->answers[i];
+        uint8_t node = answer->ask.target.node.id;
+        enum log_standing standing = survey_standing(survey, answer);
+        raft_set answered = answer->ask.state == ASK_ANSWERED ? set_of(node) : 0;
+        bool is_sought = set_has(client->log.elsewhere, node) &&
+                         !log_identity_names(&client->log, node, answer->sender.store);
+        progress.is_complete &=
+            ((answered & survey->claimed) != 0 && !is_sought) || !is_wanted(survey, node);
+        progress.is_denied |= answer->ask.state == ASK_DENIED;
+        progress.answered |= answered;
+        progress.refusing |= answer->ask.is_refused ? set_of(node) : 0;
+        progress.doubtful |= standing == LOG_UNKNOWN || standing == LOG_OUTDATED ? answered : 0;
+    }
+    return progress;
+}
+
+/* The nodes answer one after the other. So a leader may seem outdated because of a change that was
+ * committed just then, and a list of members may have come before the choice of its log. */
+static bool needs_recheck(const struct survey *survey, const struct progress *progress)
+{
+    const struct client *client = survey->config.client;
+    return !survey->has_rechecked && client->log.number != 0 &&
+           (progress->doubtful != 0 || client->members.log != client->log.number);
 }
 
 uint32_t survey_poll(struct survey *survey, uint64_t now_ns)
 {
-    if (survey->missing > 0) {
-        count_missing(survey);
-    }
-    if (survey->missing == 0 || now_ns < survey->request_ns) {
+    if (LIKELY(!survey->is_active)) {
         return 0;
     }
-    for (uint32_t i = 0; i < survey->node_count; i++) {
-        if (!survey->answers[survey->nodes[i].id].reachable) {
-            struct wire_frame frame = {.header = {.kind = WIRE_STATUS, .token = survey->token}};
-            (void)client_post(survey->client, &frame, survey->nodes[i].id);
-        }
+    struct client *client = survey->config.client;
+    if (survey->clock.polled_ns == 0) {
+        wait_limit_begin(&survey->clock, ASK_TIMEOUT_NS, now_ns);
     }
-    client_flush(survey->client);
-    if (!survey->has_sent) {
-        survey->has_sent = true;
-        survey->probes = probes_begin(now_ns);
-    } else if (survey->probes.left > 0) {
-        probes_sent(&survey->probes, now_ns);
+    wait_limit_poll(&survey->clock, now_ns);
+    uint32_t work = ask_new_nodes(survey, now_ns);
+    survey->claimed |= ~client->claims.pending;
+    client_search(client, now_ns);
+    struct progress progress = find_progress(survey);
+    /* Only lasting refusals deny a key. */
+    if (log_identity_is_deciding(&client->log) ||
+        (progress.answered == 0 && progress.refusing != 0)) {
+        progress.is_complete = false;
+        prolong(survey, MEMBERS_SEARCH_NS);
     }
-    uint64_t probe_ns = probes_due_ns(&survey->probes, &(struct round_trip){0});
-    survey->request_ns = probe_ns != UINT64_MAX ? probe_ns : now_ns + SURVEY_RESEND_NS;
-    return 1;
+    if (!progress.is_complete && !progress.is_denied && survey->clock.waited_ns < survey->end_ns) {
+        return work;
+    }
+    if (needs_recheck(survey, &progress)) {
+        survey->has_rechecked = true;
+        survey->claimed &= ~progress.answered;
+        client_renew_claims(client, progress.answered, now_ns);
+        prolong(survey, MEMBERS_SEARCH_NS);
+    } else {
+        survey_cancel(survey);
+    }
+    return work + 1;
 }
 
 uint64_t survey_deadline_ns(const struct survey *survey)
 {
-    return survey->missing == 0 ? UINT64_MAX : survey->request_ns;
-}
-
-void survey_end(struct survey *survey)
-{
-    survey->missing = 0;
+    if (LIKELY(!survey->is_active)) {
+        return UINT64_MAX;
+    }
+    const struct wait_limit *clock = &survey->clock;
+    return clock->polled_ns == 0 ? 0 : wait_limit_deadline_ns(clock, clock->waited_ns);
 }

@@ -1,46 +1,60 @@
-/* survey.h: requests the status of all members at the same time.
+/* survey.h: gets the status of all nodes, while the client renews their claims to a log.
  *
- * It repeats the requests of nodes that have not replied. The caller decides how long to wait, and
- * what the replies mean.
+ * A survey also asks the members that the client learns meanwhile, and those that it finds at
+ * another address. Afterwards client_log() says which of the nodes serve the log in use. The caller
+ * decides what the answers mean.
  */
 #ifndef ENGINE_CLIENT_PROTOCOL_SURVEY_H
 #define ENGINE_CLIENT_PROTOCOL_SURVEY_H
 
-#include "engine/client/protocol/client.h"
+#include "engine/client/protocol/ask.h"
 
-#define SURVEY_RESEND_NS 100000000u
+#define SURVEY_NODES_MAX (2u * NODES_MAX) /* Those of the file, and the members. */
+
+/* How far a survey outlasts its timeout at most, for new members or the choice of a log. */
+#define SURVEY_EXTRA_NS (3ull * IDENTITY_PATIENCE_NS)
 
 struct survey_answer {
-    bool reachable; /* The node has replied, with this status. */
+    struct ask ask; /* Its target is the node. The rest is valid if it is ASK_ANSWERED. */
+    struct log_sender sender;
     struct wire_status_reply status;
 };
 
-struct survey {
+struct survey_config {
     struct client *client;
-    uint32_t node_count;
-    struct client_node nodes[NODES_MAX]; /* From client_members(); they may change meanwhile. */
-    struct survey_answer answers[NODE_ID_MAX + 1]; /* By node id. */
-    uint32_t missing; /* Nodes that have not replied; 0: no survey runs. */
-    uint64_t token;   /* Of this survey. Older replies do not count. */
-    bool has_sent;
-    struct probes probes;
-    uint64_t request_ns; /* When to send the next requests. */
+    uint64_t timeout_ns; /* For a node that does not answer. At most INT64_MAX. */
+    bool asks_outsiders; /* Also the nodes of the file that are no members. */
 };
 
-/* The survey becomes the client's listener for STATUS_REPLY. */
-void survey_init(struct survey *survey, struct client *client);
+/* It begins as zeros, and must not move while it is active. */
+struct survey {
+    bool is_active;
+    struct survey_config config;
+    uint32_t count;
+    struct survey_answer answers[SURVEY_NODES_MAX];
+    raft_set claimed;   /* Nodes that have renewed their claims. */
+    raft_set elsewhere; /* Members that were sought at another address. */
+    bool has_rechecked;
+    struct wait_limit clock;
+    uint64_t end_ns; /* On that clock. */
+};
 
-/* Start a new survey. The next survey_poll() sends the requests. */
-void survey_begin(struct survey *survey, uint64_t now_ns);
+/* Begin a survey, in place of any earlier one. The next survey_poll() sends the requests. */
+void survey_begin(struct survey *survey, struct survey_config config);
 
-/* Send the requests that are due. The caller also calls client_poll(), which receives the replies.
- * Returns 1 if it sent requests, else 0. */
+/* Call this between client_poll() and asks_poll(). Returns the amount of work. */
 uint32_t survey_poll(struct survey *survey, uint64_t now_ns);
 
 /* When to call survey_poll() at the latest. */
 uint64_t survey_deadline_ns(const struct survey *survey);
 
-/* End the survey. Nodes that have not replied stay unreachable. */
-void survey_end(struct survey *survey);
+/* End the survey. The answers that have arrived stay. */
+void survey_cancel(struct survey *survey);
+
+/* The answer of this node. That of a node that was not asked is ASK_IDLE. */
+const struct survey_answer *survey_answer_of(const struct survey *survey, uint8_t node);
+
+/* The standing of the very process that has given this answer. */
+enum log_standing survey_standing(const struct survey *survey, const struct survey_answer *answer);
 
 #endif

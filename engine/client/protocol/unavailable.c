@@ -158,9 +158,11 @@ void unavailable_explain(const struct config *config,
     } else if (unavailable->any_reply) {
         explain_leader(config, unavailable, file, fault);
     } else {
-        fault_set(fault, FAULT_UNAVAILABLE,
-                  "no answer from %s for %s: nothing runs there, or not with this [cluster] id%s. "
-                  "Start a node with `thole start -c %.100s --node N`",
-                  addresses, waited, unavailable->has_key ? ", or without keys" : "", file);
+        fault_set(
+            fault, FAULT_UNAVAILABLE,
+            "no answer from %s for %s: nothing runs there, or not with this [cluster] id%s%s. "
+            "Start a node with `thole start -c %.100s --node N`",
+            addresses, waited, unavailable->has_key ? ", or without keys" : "",
+            unavailable->is_by_key ? ", or with fewer groups" : "", file);
     }
 }

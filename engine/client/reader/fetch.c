@@ -518,7 +518,7 @@ uint32_t fetch_poll(struct fetch *fetch, uint64_t now_ns)
     }
     work += fetch->stream.node != 0 ? poll_stream(fetch) : 0;
     if (fetch->stream.node != 0 || fetch->read_pending || fetch_is_done(fetch) ||
-        now_ns < fetch->next_read_ns ||
+        now_ns < fetch->next_read_ns || client_is_held(fetch->client) ||
         (fetch_reads_leader(fetch) && !client_await_leader(fetch->client, now_ns))) {
         return work;
     }
@@ -541,7 +541,8 @@ uint32_t fetch_poll(struct fetch *fetch, uint64_t now_ns)
 static uint64_t next_poll_ns(const struct fetch *fetch)
 {
     if (fetch->stream.node == 0) {
-        uint64_t ready_ns = fetch_reads_leader(fetch) ? client_ready_ns(fetch->client) : 0;
+        bool may_wait = fetch_reads_leader(fetch) || client_is_held(fetch->client);
+        uint64_t ready_ns = may_wait ? client_ready_ns(fetch->client) : 0;
         return fetch->read_pending              ? client_deadline_ns(fetch->client)
                : ready_ns > fetch->next_read_ns ? ready_ns
                                                 : fetch->next_read_ns;

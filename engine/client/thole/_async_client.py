@@ -41,12 +41,13 @@ class AsyncClient:
     def __init__(self, config: Optional[ConfigPath] = None, *, addresses: Optional[str] = None,
                  cluster: int = 0, session: Optional[str] = None, memory_bytes: int = 0,
                  timeout: float = 0.0, records_max: int = 0, group: int = 0,
-                 key: Optional[Key] = None, net: Optional[str] = None) -> None:
+                 key: Optional[Key] = None, net: Optional[str] = None,
+                 group_count: int = 0) -> None:
         if config is not None:  # Reads open it later, perhaps in another working folder.
             config = os.path.join(os.getcwd(), os.fsdecode(config))
         self._settings = Settings(
             config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key,
-            net)
+            net, group_count)
         self._loop: Optional[asyncio.AbstractEventLoop] = None
         self._driver: Optional[Driver] = None
         self._for_reads = Spares(self._settings)

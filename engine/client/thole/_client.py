@@ -8,7 +8,8 @@ from types import TracebackType
 from typing import Iterable, Optional, Type, Union
 
 from . import _native, _requests
-from ._connection import SHARED_WAIT_MS, WAIT_MS, Append, ConfigPath, Connection, Key, Settings
+from ._connection import (SHARED_WAIT_MS, WAIT_MS, Append, ConfigPath, Connection, GroupOfKey, Key,
+                          Settings)
 from ._native import library
 from ._reads import Batches, Reader, Records
 from ._requests import SESSION_WAIT_S, Limit
@@ -27,7 +28,7 @@ def group_of_key(key: Union[str, bytes], group_count: int) -> int:
     if not 1 <= group_count <= GROUPS_MAX:
         raise ValueError(f"group_count is {group_count}, but must be 1 to {GROUPS_MAX}")
     data = key.encode() if isinstance(key, str) else memoryview(key).tobytes()
-    return int(library.thole_group_of_key(data, len(data), group_count))
+    return GroupOfKey(library.thole_group_of_key(data, len(data), group_count))
 
 
 class Lock:
@@ -53,15 +54,19 @@ class Client:
     """A client of a cluster. Give either the path of its configuration, or its id as `cluster` and
     its `addresses`, "IP:PORT,IP:PORT,...". `group` chooses one of several Raft groups. `key` is a
     line of `thole key new`, and replaces the key file of THOLE_KEYS or of the configuration.
-    `net` chooses the network port in place of THOLE_NET, for example "memif:/run/thole/link"."""
+    `net` chooses the network port in place of THOLE_NET, for example "memif:/run/thole/link".
+
+    With a `group` from group_of_key(), all calls fail if the cluster has another number of groups
+    than the file, or than `group_count` if that is given."""
 
     def __init__(self, config: Optional[ConfigPath] = None, *, addresses: Optional[str] = None,
                  cluster: int = 0, session: Optional[str] = None, memory_bytes: int = 0,
                  timeout: float = 0.0, records_max: int = 0, group: int = 0,
-                 key: Optional[Key] = None, net: Optional[str] = None) -> None:
+                 key: Optional[Key] = None, net: Optional[str] = None,
+                 group_count: int = 0) -> None:
         self._connection = Connection(Settings(
             config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key,
-            net))
+            net, group_count))
         self._reader = Reader(self._connection)
         self._locker: Optional[threading.Thread] = None  # From lock() to unlock().
 

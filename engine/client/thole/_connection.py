@@ -45,6 +45,10 @@ def _count_fork() -> None:
 os.register_at_fork(after_in_child=_count_fork)
 
 
+class GroupOfKey(int):
+    """A result of group_of_key(). A client that gets it checks the number of groups in its file."""
+
+
 class Settings(NamedTuple):
     """The arguments of Client()."""
 
@@ -58,6 +62,7 @@ class Settings(NamedTuple):
     group: int
     key: Optional[Key]
     net: Optional[str]
+    group_count: int
 
     def open(self) -> _native.Handle:
         if not 0 <= self.group < GROUPS_MAX:
@@ -66,6 +71,9 @@ class Settings(NamedTuple):
         net = None if self.net is None else os.fsencode(self.net)
         if net is not None and b"\0" in net:
             raise Error(errno.EINVAL, f"net: {self.net!r} contains a null character")
+        if not 0 <= self.group_count <= GROUPS_MAX:
+            raise Error(errno.EINVAL, f"group_count is {self.group_count}, not 1 to {GROUPS_MAX}")
+        checks_file = isinstance(self.group, GroupOfKey) and self.config is not None
         settings = _native.Settings(
             size=ctypes.sizeof(_native.Settings),
             config_path=None if self.config is None else os.fsencode(self.config),
@@ -73,7 +81,8 @@ class Settings(NamedTuple):
             cluster=self.cluster, session=None if self.session is None else name_of(self.session),
             memory_bytes=self.memory_bytes, timeout_ns=int(self.timeout * 1e9),
             records_max=self.records_max, group=self.group,
-            key=None if self.key is None else os.fsencode(self.key), net=net)
+            key=None if self.key is None else os.fsencode(self.key), net=net,
+            group_count=self.group_count or (_native.GROUPS_OF_FILE if checks_file else 0))
         error = _native.Error()
         handle: _native.Handle = library.thole_client_open(ctypes.byref(settings),
                                                            ctypes.byref(error))

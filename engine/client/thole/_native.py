@@ -23,6 +23,8 @@ class Options(ctypes.Structure):
                 ("records_max", ctypes.c_uint32), ("on_completion", ctypes.c_void_p),
                 ("context", ctypes.c_void_p)]
 
+GROUPS_OF_FILE = 0xffffffff
+
 
 class Settings(ctypes.Structure):
     _fields_ = [("size", ctypes.c_size_t), ("config_path", ctypes.c_char_p),
@@ -30,7 +32,8 @@ class Settings(ctypes.Structure):
                 ("session", ctypes.c_char_p), ("memory_bytes", ctypes.c_uint64),
                 ("timeout_ns", ctypes.c_uint64), ("records_max", ctypes.c_uint32),
                 ("group", ctypes.c_uint32), ("on_completion", ctypes.c_void_p),
-                ("context", ctypes.c_void_p), ("key", ctypes.c_char_p), ("net", ctypes.c_char_p)]
+                ("context", ctypes.c_void_p), ("key", ctypes.c_char_p), ("net", ctypes.c_char_p),
+                ("group_count", ctypes.c_uint64)]
 
 
 class Error(ctypes.Structure):

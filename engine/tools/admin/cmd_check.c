@@ -1,17 +1,21 @@
 /* cmd_check.c: `thole check`: the health of a cluster as one line and an exit code, for monitoring
  * and for scripts that wait. */
-#include "engine/tools/cluster/cluster_query.h"
+#include "engine/base/clock.h"
+#include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/cluster/group_agreement.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
 
 #include <stdio.h>
 
+#define PAUSE_NS 50000000u /* Between two examinations. */
+
 struct check {
     struct cluster_flags flags;
-    uint64_t wait_ns;   /* 0: query once. */
-    uint64_t agreed_ns; /* The last time at which the nodes' files did not contradict each other. */
-    bool files_contradict;
+    uint64_t wait_ns; /* 0: query once. */
+    /* By group: the last time at which the nodes' files did not contradict each other. */
+    uint64_t agreed_ns[GROUPS_MAX];
+    bool files_contradict[GROUPS_MAX];
 };
 
 static const struct option_row check_options[] = {
@@ -22,43 +26,56 @@ static const struct option_row check_options[] = {
     {0},
 };
 
-/* Whether the nodes' configuration files contradict each other now. A node reports a contradiction
- * for a while after the file was corrected, so one counts only when it lasts longer than that. */
-static bool files_contradict(struct cluster_query *cluster, void *context)
+/* A node reports a contradiction between the files for a while after one was corrected. So it ends
+ * the wait only when it lasts longer than that. */
+static bool is_worth_waiting(struct check *check, struct cluster_view *cluster)
 {
-    struct check *check = context;
-    uint64_t now_ns = query_waited_ns(&cluster->query);
-    check->agreed_ns = cluster->health.mismatch ? check->agreed_ns : now_ns;
-    check->files_contradict =
-        check->wait_ns > 0 && now_ns - check->agreed_ns > 3 * cluster->config.election_max_ns;
-    return check->files_contradict;
+    uint64_t now_ns = cluster_waited_ns(cluster);
+    uint64_t *agreed_ns = &check->agreed_ns[cluster->group];
+    *agreed_ns = cluster->health.mismatch ? *agreed_ns : now_ns;
+    bool contradict =
+        check->wait_ns > 0 && now_ns - *agreed_ns > 3 * cluster->config.election_max_ns;
+    check->files_contradict[cluster->group] = contradict;
+    return !cluster->health.healthy && !contradict && cluster->denied.code == 0 &&
+           now_ns < check->wait_ns;
 }
 
-static bool wait_healthy(struct cluster_query *cluster, void *context)
+static int wait_healthy(const struct cluster_set *groups, void *context, struct fault *fault)
 {
-    struct check *check = context;
-    const struct health_wait wait = {
-        .timeout_ns = check->wait_ns, .examines = true, .ends = files_contradict, .context = check};
-    check->agreed_ns = query_waited_ns(&cluster->query);
-    (void)cluster_wait_healthy(cluster, &wait);
-    cluster_query_trends(cluster);
-    group_agreement_judge(cluster);
-    return true;
+    struct cluster_set unhealthy = *groups;
+    while (unhealthy.count > 0) {
+        const struct cluster_set examined = unhealthy;
+        cluster_set_look(&examined, plan_examination);
+        unhealthy.count = 0;
+        for (uint32_t i = 0; i < examined.count; i++) {
+            if (is_worth_waiting(context, examined.views[i])) {
+                unhealthy.views[unhealthy.count++] = examined.views[i];
+            }
+        }
+        if (unhealthy.count > 0 && cluster_set_follow_hosts(groups, fault) != 0) {
+            return fault->code;
+        }
+        clock_sleep_ns(unhealthy.count > 0 ? PAUSE_NS : 0);
+    }
+    cluster_set_look(groups, plan_trends);
+    group_agreement_judge(groups);
+    return 0;
 }
 
-static int print_verdict(struct cluster_query *cluster, void *context)
+static int print_verdict(struct cluster_view *cluster, void *context)
 {
     const struct check *check = context;
     char line[HEALTH_LINE_BYTES];
     puts(health_line(&cluster->health, line));
-    return cluster->health.healthy ? 0 : check->files_contradict ? FAULT_USAGE : FAULT_FAILED;
+    return cluster->health.healthy                   ? 0
+           : check->files_contradict[cluster->group] ? FAULT_USAGE
+                                                     : FAULT_FAILED;
 }
 
 static int check_run(void *arguments)
 {
     struct check *check = arguments;
-    check->flags.follows = check->wait_ns > 0;
-    return cluster_run(&check->flags, wait_healthy, print_verdict, check);
+    return cluster_run(&check->flags, NULL, print_verdict, check);
 }
 
 const struct command command_check = {
@@ -75,6 +92,6 @@ const struct command command_check = {
             "cannot end.\n\n"
             "Examples:\n  thole check -c cluster.ini\n  thole check -c cluster.ini --wait 30s",
     .options = check_options,
-    .arguments = &(struct check){.flags.all_groups = true},
+    .arguments = &(struct check){.flags.look = wait_healthy},
     .run = check_run,
 };

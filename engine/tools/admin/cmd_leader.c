@@ -8,11 +8,12 @@
 #include "engine/base/fitness.h"
 #include "engine/base/level.h"
 #include "engine/base/text/units.h"
-#include "engine/tools/cluster/cluster_query.h"
-#include "engine/tools/cluster/health_retention.h"
+#include "engine/tools/cluster/cluster_command.h"
+#include "engine/tools/cluster/group_agreement.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
+#include "engine/tools/health/health_retention.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -55,10 +56,11 @@ static const struct option_row transfer_options[] = {
 };
 
 /* `waited` ends the first part of the text: "" or " (waited 10 s)". */
-static void fault_no_leader(struct cluster_query *cluster, const char *waited)
+static void fault_no_leader(struct cluster_view *cluster, const char *waited)
 {
     const struct health *health = &cluster->health;
     const char *path = cluster->path;
+    char names[HEALTH_NAMES_BYTES];
     if (health->reachable_count == 0) {
         fault_set(&cluster->fault, FAULT_UNAVAILABLE,
                   "no node of %.200s answers%s: none runs, or the nodes have another [cluster] id. "
@@ -72,7 +74,7 @@ static void fault_no_leader(struct cluster_query *cluster, const char *waited)
     } else if (health->silent_leader != 0) {
         fault_set(&cluster->fault, FAULT_UNAVAILABLE,
                   "no leader answers%s: " HEALTH_SILENT_LEADER ". See `thole status -c %.100s`",
-                  waited, health->silent_leader, path);
+                  waited, health_name_nodes(health->naming, names), health->silent_leader, path);
     } else {
         fault_set(&cluster->fault, FAULT_UNAVAILABLE,
                   "there is no leader%s: %u of %u nodes answer, and a majority of the voters must "
@@ -81,17 +83,16 @@ static void fault_no_leader(struct cluster_query *cluster, const char *waited)
     }
 }
 
-static bool find_leader(struct cluster_query *cluster, void *context)
+static bool find_leader(struct cluster_view *cluster, void *context)
 {
     (void)context;
-    cluster_query_status(cluster, QUERY_TIMEOUT_NS);
     if (cluster->health.leader == 0) {
         fault_no_leader(cluster, "");
     }
     return true;
 }
 
-static int print_leader(struct cluster_query *cluster, void *context)
+static int print_leader(struct cluster_view *cluster, void *context)
 {
     const struct cluster_flags *flags = context;
     const struct health *health = &cluster->health;
@@ -116,7 +117,7 @@ static int show_run(void *flags)
 
 /* Evaluate the leader's answer. Neither `target` nor a fault is set when the request is worth
  * repeating. */
-static void handle_reply(struct cluster_query *cluster,
+static void handle_reply(struct cluster_view *cluster,
                          struct transfer *transfer,
                          const struct wire_transfer_reply *reply)
 {
@@ -168,14 +169,14 @@ static void handle_reply(struct cluster_query *cluster,
 }
 
 /* Below LEVEL_RETENTION the new leader trims by its own file. */
-static void warn_retention(struct cluster_query *cluster)
+static void warn_retention(struct cluster_view *cluster)
 {
     struct retention_survey survey;
     char text[HEALTH_NOTE_BYTES];
     if (cluster->members.reply.level >= LEVEL_RETENTION) {
         return;
     }
-    cluster_query_facts(cluster);
+    cluster_look(cluster, plan_facts);
     if (retention_survey_collect(&survey, &cluster->config, cluster->answers,
                                  cluster->health.leader) &&
         retention_differs(&survey, survey.voters, text)) {
@@ -184,7 +185,7 @@ static void warn_retention(struct cluster_query *cluster)
 }
 
 /* Ask the current leader for the transfer, unless the wanted node leads. */
-static void request_transfer(struct cluster_query *cluster, struct transfer *transfer)
+static void request_transfer(struct cluster_view *cluster, struct transfer *transfer)
 {
     const struct health *health = &cluster->health;
     uint8_t to = transfer->to;
@@ -202,13 +203,13 @@ static void request_transfer(struct cluster_query *cluster, struct transfer *tra
     transfer->from = health->leader;
     transfer->term = health->term;
     struct wire_frame frame = {.header.kind = WIRE_TRANSFER, .transfer.to = to};
-    if (query_exchange(&cluster->query, health->leader, TRANSFER_QUERY_NS, &frame)) {
+    if (cluster_exchange(cluster, health->leader, TRANSFER_QUERY_NS, &frame)) {
         handle_reply(cluster, transfer, &frame.transfer_reply);
     }
 }
 
 /* A transfer is under way: find out whether it has ended, and how. */
-static void check_transfer(struct cluster_query *cluster, struct transfer *transfer)
+static void check_transfer(struct cluster_view *cluster, struct transfer *transfer)
 {
     const struct health *health = &cluster->health;
     const char *path = cluster->path;
@@ -232,10 +233,10 @@ static void check_transfer(struct cluster_query *cluster, struct transfer *trans
 
 /* The leader has waited for the target in vain. */
 static void
-fault_not_ready(struct cluster_query *cluster, const struct transfer *transfer, const char *waited)
+fault_not_ready(struct cluster_view *cluster, const struct transfer *transfer, const char *waited)
 {
-    const struct query_answer *answer =
-        query_answer_of(&cluster->config, cluster->answers, transfer->to);
+    const struct node_answer *answer =
+        answers_find(&cluster->config, cluster->answers, transfer->to);
     char why[40] = "no other voter has caught up";
     if (transfer->to != 0) {
         (void)snprintf(why, sizeof why, "node %u %s", transfer->to,
@@ -248,7 +249,7 @@ fault_not_ready(struct cluster_query *cluster, const struct transfer *transfer, 
               transfer->from, why, waited, cluster->path);
 }
 
-static void fault_timeout(struct cluster_query *cluster, const struct transfer *transfer)
+static void fault_timeout(struct cluster_view *cluster, const struct transfer *transfer)
 {
     char duration[UNITS_TEXT_BYTES];
     char waited[UNITS_TEXT_BYTES + 16];
@@ -269,7 +270,7 @@ static void fault_timeout(struct cluster_query *cluster, const struct transfer *
 }
 
 /* The status of the nodes shows how a transfer ends, so every attempt needs a new one. */
-static enum attempt try_transfer(struct cluster_query *cluster, uint8_t leader, void *context)
+static bool try_transfer(struct cluster_view *cluster, uint8_t leader, void *context)
 {
     struct transfer *transfer = context;
     ASSERT(leader == cluster->health.leader);
@@ -278,35 +279,35 @@ static enum attempt try_transfer(struct cluster_query *cluster, uint8_t leader, 
     } else {
         check_transfer(cluster, transfer);
     }
-    return transfer->ended || cluster->fault.code != 0 ? ATTEMPT_FINAL : ATTEMPT_RETRY;
+    return transfer->ended || cluster->fault.code != 0;
 }
 
 /* The leader keeps the last request for an election timeout, so the transfer may still take place.
  */
-static enum attempt watch_transfer(struct cluster_query *cluster, uint8_t leader, void *context)
+static bool watch_transfer(struct cluster_view *cluster, uint8_t leader, void *context)
 {
     struct transfer *transfer = context;
     transfer->ended = cluster->health.term > transfer->term && leader != transfer->from &&
                       (transfer->to == 0 || transfer->to == leader);
     transfer->transferred = transfer->ended;
-    return transfer->ended ? ATTEMPT_FINAL : ATTEMPT_RETRY;
+    return transfer->ended;
 }
 
 /* With --json a transfer that has failed has a result too: the node that leads. */
-static bool transfer_leadership(struct cluster_query *cluster, void *context)
+static bool transfer_leadership(struct cluster_view *cluster, void *context)
 {
     struct transfer *transfer = context;
     cluster->status_timeout_ns = TRANSFER_QUERY_NS;
     uint64_t watch_ns = 2 * cluster->config.election_max_ns;
-    if (!cluster_ask_leader(cluster, transfer->timeout_ns, try_transfer, transfer) &&
+    if (!cluster_try_leader(cluster, transfer->timeout_ns, try_transfer, transfer) &&
         !(transfer->is_waiting &&
-          cluster_ask_leader(cluster, watch_ns, watch_transfer, transfer))) {
+          cluster_try_leader(cluster, watch_ns, watch_transfer, transfer))) {
         fault_timeout(cluster, transfer);
     }
     return cluster->health.leader != 0 && (transfer->ended || transfer->flags.json);
 }
 
-static int print_transfer(struct cluster_query *cluster, void *context)
+static int print_transfer(struct cluster_view *cluster, void *context)
 {
     const struct transfer *transfer = context;
     const struct health *health = &cluster->health;
@@ -329,31 +330,39 @@ static int transfer_run(void *arguments)
 }
 
 /* Group G belongs to voter G mod count, in the order of the ids. */
-static const struct query_answer *find_owner(const struct cluster_query *cluster, uint8_t *owner)
+static const struct node_answer *find_owner(const struct cluster_view *cluster, uint8_t *owner)
 {
-    raft_set voters = query_select(&cluster->config, cluster->answers, query_counts_as_voter);
+    raft_set voters = answers_select(&cluster->config, cluster->answers, answer_counts_as_voter);
     ASSERT(voters != 0);
     for (uint32_t before = groups_current() % set_count(voters); before > 0; before--) {
         voters &= voters - 1;
     }
     *owner = (uint8_t)__builtin_ctzll(voters);
-    return query_answer_of(&cluster->config, cluster->answers, *owner);
+    return answers_find(&cluster->config, cluster->answers, *owner);
+}
+
+static int examine_groups(const struct cluster_set *groups, void *context, struct fault *fault)
+{
+    (void)context;
+    cluster_set_look(groups, plan_examination);
+    return group_agreement_check(groups->views[0], fault);
 }
 
 /* A group does not wait for a voter that has problems. */
-static bool transfer_to_owner(struct cluster_query *cluster, void *context)
+static bool transfer_to_owner(struct cluster_view *cluster, void *context)
 {
     struct transfer *transfer = context;
     const struct health *health = &cluster->health;
-    cluster_query_examine(cluster);
+    *transfer = (struct transfer){.flags = transfer->flags, .timeout_ns = transfer->timeout_ns};
     if (health->leader == 0) {
         fault_no_leader(cluster, "");
         return false;
     }
-    const struct query_answer *owner = find_owner(cluster, &transfer->to);
+    const struct node_answer *owner = find_owner(cluster, &transfer->to);
     if (transfer->to != health->leader &&
-        (!owner->reachable || owner->lacks_facts || owner->lags || owner->status.faulty ||
-         owner->status.leader != health->leader || owner->facts.fitness != FITNESS_FIT)) {
+        (!owner->reachable || owner->lacks_facts || owner->tests.lags || owner->status.faulty ||
+         owner->status.leader != health->leader ||
+         answer_exceeds(owner, REPORT_unfit, FITNESS_FIT))) {
         fault_set(&cluster->fault, FAULT_FAILED,
                   "node %u remains the leader, because node %u does not work or has not caught up: "
                   "see `thole status -c %.100s`, then repeat this command",
@@ -376,7 +385,7 @@ const struct command command_leader_show = {
     .help = "Show which node is the leader, and its term. Exits with 4 when there is no leader."
             "\vExample:\n  thole leader show -c cluster.ini",
     .options = show_options,
-    .arguments = &(struct cluster_flags){.all_groups = true},
+    .arguments = &(struct cluster_flags){.look = cluster_look_at_members},
     .run = show_run,
 };
 
@@ -409,6 +418,7 @@ const struct command command_leader_spread = {
             "has no leader, or a transfer did not end within --timeout.\n\n"
             "Example:\n  thole leader spread -c cluster.ini",
     .options = spread_options,
-    .arguments = &(struct transfer){.flags.all_groups = true, .timeout_ns = TRANSFER_TIMEOUT_NS},
+    .arguments =
+        &(struct transfer){.flags.look = examine_groups, .timeout_ns = TRANSFER_TIMEOUT_NS},
     .run = spread_run,
 };

@@ -5,6 +5,7 @@
 #include "engine/base/text/units.h"
 #include "engine/config/host_names.h"
 #include "engine/tools/admin/member_steps.h"
+#include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/cluster/group_agreement.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
@@ -23,8 +24,7 @@ struct member_command {
     struct member_steps steps;
     bool (*act)(struct member_steps *steps); /* False: the fault is set. */
     enum raft_change_kind kind;              /* Of all commands but the list. */
-    bool has_group_port; /* The address in `steps` is no longer the typed one. */
-    bool *is_done; /* Shared, by group: an earlier run has made the change. NULL: one group. */
+    bool is_done[GROUPS_MAX];                /* By group: an earlier run has made the change. */
 };
 
 /* ---- Arguments. ---- */
@@ -124,22 +124,23 @@ static const char *role_of(const struct wire_members_reply *members, uint8_t id)
 }
 
 /* As typed; else as the node that reported the members knows it. */
-static void find_address(struct cluster_query *cluster,
+static void find_address(struct cluster_view *cluster,
                          const struct wire_member *member,
                          char text[MEMBER_ADDRESS_BYTES])
 {
-    struct query_members one;
-    if (query_members(&cluster->query, cluster->members.from, member->id, QUERY_TIMEOUT_NS, &one) &&
-        one.address[0] != '\0') {
+    struct member_list one;
+    ask_members(cluster->asks, cluster_target(cluster, cluster->members.from, ASK_TIMEOUT_NS),
+                member->id, &one);
+    if (cluster_await(cluster) && one.address[0] != '\0') {
         memcpy(text, one.address, MEMBER_ADDRESS_BYTES);
     } else {
         (void)nic_address_text(wire_member_address(member), text);
     }
 }
 
-static json_t *members_json(struct cluster_query *cluster)
+static json_t *members_json(struct cluster_view *cluster)
 {
-    const struct query_members *view = &cluster->members;
+    const struct member_list *view = &cluster->members;
     bool leads = view->reply.leader == view->from;
     json_t *list = json_array();
     for (uint32_t i = 0; i < view->reply.count; i++) {
@@ -165,16 +166,15 @@ static json_t *members_json(struct cluster_query *cluster)
 }
 
 /* The leader notices only after an election timeout that a member has stopped. */
-static bool answers_here(const struct cluster_query *cluster, const struct wire_member *member)
+static bool answers_here(const struct cluster_view *cluster, const struct wire_member *member)
 {
-    const struct query_answer *answer =
-        query_answer_of(&cluster->config, cluster->answers, member->id);
+    const struct node_answer *answer = answers_find(&cluster->config, cluster->answers, member->id);
     return answer != NULL && answer->reachable && answer->store == member->store;
 }
 
-static void print_table(struct cluster_query *cluster)
+static void print_table(struct cluster_view *cluster)
 {
-    const struct query_members *view = &cluster->members;
+    const struct member_list *view = &cluster->members;
     bool leads = view->reply.leader == view->from;
     puts("node  role     address                state");
     for (uint32_t i = 0; i < view->reply.count; i++) {
@@ -204,7 +204,6 @@ static void print_table(struct cluster_query *cluster)
 
 static bool list(struct member_steps *steps)
 {
-    cluster_query_status(steps->cluster, QUERY_TIMEOUT_NS);
     steps->has_changed = true; /* A fault need not say that nothing was changed. */
     return steps->cluster->members.reply.count > 0 || member_find_leader(steps);
 }
@@ -271,7 +270,7 @@ static bool derive_address(struct member_steps *steps)
 /* Refuse an address at which one group would get the port of another member's other group. */
 static bool check_ports(struct member_steps *steps)
 {
-    const struct query_members *view = &steps->cluster->members;
+    const struct member_list *view = &steps->cluster->members;
     for (uint32_t i = 0; i < view->reply.count && steps->text[0] != '\0'; i++) {
         const struct wire_member *member = &view->list[i];
         struct nic_address other = wire_member_address(member);
@@ -291,21 +290,21 @@ static bool check_ports(struct member_steps *steps)
 }
 
 /* False: the fault is set. */
-static bool begin(struct cluster_query *cluster, struct member_command *command)
+static bool begin(struct cluster_view *cluster, struct member_steps *steps)
 {
-    command->steps.cluster = cluster;
-    cluster->status_timeout_ns = QUERY_RESEND_NS; /* The node to remove is often dead. */
-    command->has_group_port = command->has_group_port || derive_address(&command->steps);
-    return command->has_group_port;
+    steps->cluster = cluster;
+    cluster->status_timeout_ns = ASK_RESEND_NS; /* The node to remove is often dead. */
+    return derive_address(steps);
 }
 
 /* What is checked in every group before any changes. A replacement finds its own next step. */
-static bool survey(struct cluster_query *cluster, void *context)
+static bool survey(struct cluster_view *cluster, void *context)
 {
     struct member_command *command = context;
-    struct member_steps *steps = &command->steps;
+    struct member_steps own = command->steps;
+    struct member_steps *steps = &own;
     const struct raft_change change = {command->kind, steps->node};
-    if (!begin(cluster, command) || !member_find_leader(steps) || !check_ports(steps) ||
+    if (!begin(cluster, steps) || !member_find_leader(steps) || !check_ports(steps) ||
         !group_agreement_covers(cluster) || !member_find_leader(steps)) {
         return false;
     }
@@ -319,13 +318,14 @@ static bool survey(struct cluster_query *cluster, void *context)
     return true;
 }
 
-static bool act_on_members(struct cluster_query *cluster, void *context)
+static bool act_on_members(struct cluster_view *cluster, void *context)
 {
     struct member_command *command = context;
-    struct member_steps *steps = &command->steps;
-    bool is_done = command->is_done != NULL && command->is_done[groups_current()];
-    bool is_unchecked = command->act != list && command->is_done == NULL;
-    if (!begin(cluster, command) ||
+    struct member_steps own = command->steps;
+    struct member_steps *steps = &own;
+    bool is_done = command->is_done[groups_current()];
+    bool is_unchecked = command->act != list && groups_file()->group_count == 1;
+    if (!begin(cluster, steps) ||
         (is_unchecked && (!member_find_leader(steps) || !group_agreement_covers(cluster)))) {
         return false;
     }
@@ -339,7 +339,7 @@ static bool act_on_members(struct cluster_query *cluster, void *context)
     return true;
 }
 
-static int print_nothing(struct cluster_query *cluster, void *context)
+static int print_nothing(struct cluster_view *cluster, void *context)
 {
     (void)cluster;
     (void)context;
@@ -348,17 +348,17 @@ static int print_nothing(struct cluster_query *cluster, void *context)
 
 /* The nodes' answers are from before the change, so they lack a new member. While no leader reports
  * the change again, the list of the leader that has confirmed it stays. */
-static void refresh_states(struct cluster_query *cluster)
+static void refresh_states(struct cluster_view *cluster)
 {
-    const struct query_members confirmed = cluster->members;
-    const struct query_members *view = &cluster->members;
-    cluster_query_status(cluster, cluster->status_timeout_ns);
+    const struct member_list confirmed = cluster->members;
+    const struct member_list *view = &cluster->members;
+    cluster_look(cluster, plan_status);
     if (view->reply.leader != view->from || view->reply.index < confirmed.reply.index) {
         cluster->members = confirmed;
     }
 }
 
-static int print_members(struct cluster_query *cluster, void *context)
+static int print_members(struct cluster_view *cluster, void *context)
 {
     const struct member_command *command = context;
     if (command->flags.json) {
@@ -377,13 +377,17 @@ static int run_group(void *arguments)
     return cluster_run(&command->flags, act_on_members, print_members, command);
 }
 
+static int survey_group(void *arguments)
+{
+    struct member_command *command = arguments;
+    return cluster_run(&command->flags, survey, print_nothing, command);
+}
+
 /* A change that all groups have already is refused by the first, as if it were the only one. */
 static int survey_groups(struct member_command *command)
 {
-    struct cluster_flags all = command->flags;
-    all.all_groups = true;
-    command->is_done = groups_share(GROUPS_MAX * sizeof(bool));
-    int code = cluster_run(&all, survey, print_nothing, command);
+    int code = groups_each(&(struct groups_job){groups_covered(), GROUPS_UNTIL_FAILURE,
+                                                command->flags.json, survey_group, command});
     if (memchr(command->is_done, false, groups_covered()) == NULL) {
         command->is_done[0] = false;
     }
@@ -422,7 +426,7 @@ const struct command command_member_list = {
             "each lacks. The file needs to list only one node that answers. Exits with 4 if none "
             "does.\vExample:\n  thole member list -c cluster.ini",
     .options = list_options,
-    .arguments = &(struct member_command){.act = list, .flags.all_groups = true},
+    .arguments = &(struct member_command){.act = list, .flags.look = cluster_look_at_members},
     .run = run_group,
 };
 

@@ -1,7 +1,7 @@
 /* cmd_net_stat.c: `thole net stat`: the counters of running nodes, of their ports, codecs and
  * replicas, with every drop by its reason. */
 #include "engine/client/protocol/unavailable.h"
-#include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
@@ -19,7 +19,7 @@ struct net_stat {
     uint8_t node; /* 0: all. */
     bool all;
     raft_set queried;
-    struct query_stats answers[NODES_MAX]; /* Of config.nodes[i]; empty if it is not queried. */
+    struct whole_report answers[NODES_MAX]; /* Of config.nodes[i]; empty if it is not queried. */
 };
 
 static const struct option_row stat_options[] = {
@@ -36,14 +36,15 @@ static const struct option_row stat_options[] = {
 };
 
 /* The first call learns the members, and chooses the nodes. */
-static bool get_counters(struct cluster_query *cluster, void *context)
+static bool get_counters(struct cluster_view *cluster, void *context)
 {
     struct net_stat *stat = context;
     const struct config *config = &cluster->config;
     if (stat->queried == 0) {
-        cluster_query_status(cluster, QUERY_RESEND_NS);
+        cluster->status_timeout_ns = ASK_RESEND_NS;
+        cluster_look(cluster, plan_status);
         for (uint32_t i = 0; i < config->node_count; i++) {
-            bool is_member = cluster->answers[i].member != QUERY_OUTSIDER;
+            bool is_member = cluster->answers[i].member != ANSWER_OUTSIDER;
             bool wanted = stat->node == 0 ? is_member : stat->node == config->nodes[i].id;
             stat->queried |= wanted ? set_of(config->nodes[i].id) : 0;
         }
@@ -51,7 +52,7 @@ static bool get_counters(struct cluster_query *cluster, void *context)
     if (stat->queried == 0 && config_node_of(config, stat->node, &cluster->fault) == NULL) {
         return false;
     }
-    query_stats(&cluster->query, stat->queried, QUERY_TIMEOUT_NS, stat->answers);
+    cluster_get_reports(cluster, stat->queried, stat->answers);
     return true;
 }
 
@@ -61,19 +62,21 @@ static bool get_counters(struct cluster_query *cluster, void *context)
 static bool is_printed(const struct net_stat *stat, uint32_t column, const char *name)
 {
     for (uint32_t i = 0; i < column; i++) {
-        if (query_find_item(&stat->answers[i], name) != NULL) {
+        if (report_list_find(&stat->answers[i].list, name) != NULL) {
             return true;
         }
     }
     return false;
 }
 
-static void
-print_line(const struct net_stat *stat, const struct config *config, const struct query_item *item)
+static void print_line(const struct net_stat *stat,
+                       const struct config *config,
+                       const struct report_list_item *item)
 {
     bool any = item->kind == WIRE_ITEM_FACT || stat->all;
     for (uint32_t i = 0; i < config->node_count; i++) {
-        any = any || query_item_value(&stat->answers[i], item->name, 0) != 0;
+        const struct report_list_item *own = report_list_find(&stat->answers[i].list, item->name);
+        any = any || (own != NULL && own->value != 0);
     }
     if (!any) {
         return;
@@ -83,7 +86,7 @@ print_line(const struct net_stat *stat, const struct config *config, const struc
         if (!set_has(stat->queried, config->nodes[i].id)) {
             continue;
         }
-        const struct query_item *own = query_find_item(&stat->answers[i], item->name);
+        const struct report_list_item *own = report_list_find(&stat->answers[i].list, item->name);
         if (own == NULL || own->text[0] != '\0') {
             printf(" %*s", STAT_VALUE_WIDTH, own == NULL ? "-" : own->text);
         } else {
@@ -103,13 +106,14 @@ static void print_kind(const struct net_stat *stat,
         char node[16];
         (void)snprintf(node, sizeof node, "node %u", config->nodes[i].id);
         if (set_has(stat->queried, config->nodes[i].id)) {
-            printf(" %*s", STAT_VALUE_WIDTH, stat->answers[i].reachable ? node : "no answer");
+            printf(" %*s", STAT_VALUE_WIDTH,
+                   stat->answers[i].report.is_complete ? node : "no answer");
         }
     }
     printf("\n");
     for (uint32_t i = 0; i < config->node_count; i++) {
-        for (uint32_t k = 0; k < stat->answers[i].count; k++) {
-            const struct query_item *item = &stat->answers[i].items[k];
+        for (uint32_t k = 0; k < stat->answers[i].list.count; k++) {
+            const struct report_list_item *item = &stat->answers[i].list.items[k];
             if (item->kind == kind && !is_printed(stat, i, item->name)) {
                 print_line(stat, config, item);
             }
@@ -119,11 +123,11 @@ static void print_kind(const struct net_stat *stat,
 
 /* ---- JSON. ---- */
 
-static json_t *items_object(const struct query_stats *answer, enum wire_item_kind kind)
+static json_t *items_object(const struct whole_report *answer, enum wire_item_kind kind)
 {
     json_t *object = json_object();
-    for (uint32_t i = 0; i < answer->count; i++) {
-        const struct query_item *item = &answer->items[i];
+    for (uint32_t i = 0; i < answer->list.count; i++) {
+        const struct report_list_item *item = &answer->list.items[i];
         if (item->kind == kind) {
             json_t *value =
                 item->text[0] != '\0' ? json_string(item->text) : payload_number(item->value);
@@ -133,16 +137,16 @@ static json_t *items_object(const struct query_stats *answer, enum wire_item_kin
     return object;
 }
 
-static json_t *node_object(const struct config_node *node, const struct query_stats *answer)
+static json_t *node_object(const struct config_node *node, const struct whole_report *answer)
 {
-    if (!answer->reachable) {
+    if (!answer->report.is_complete) {
         return json_pack("{s:i, s:b, s:n, s:n, s:n, s:n, s:n}", "id", (int)node->id, "reachable", 0,
                          "incarnation", "boot", "facts", "counters", "drops");
     }
     json_t *object = payload_object((struct payload_member[]){
         {"id", payload_number(node->id)},
         {"reachable", json_true()},
-        {"boot", payload_number(answer->incarnation)},
+        {"boot", payload_number(answer->report.incarnation)},
         {"facts", items_object(answer, WIRE_ITEM_FACT)},
         {"counters", items_object(answer, WIRE_ITEM_COUNTER)},
         {"drops", items_object(answer, WIRE_ITEM_DROP)},
@@ -164,13 +168,13 @@ static int print_json(const struct net_stat *stat, const struct config *config)
         JSON_COMPACT);
 }
 
-static int print_counters(struct cluster_query *cluster, void *context)
+static int print_counters(struct cluster_view *cluster, void *context)
 {
     const struct net_stat *stat = context;
     const struct config *config = &cluster->config;
     raft_set answered = 0;
     for (uint32_t i = 0; i < config->node_count; i++) {
-        answered |= stat->answers[i].reachable ? set_of(config->nodes[i].id) : 0;
+        answered |= stat->answers[i].report.is_complete ? set_of(config->nodes[i].id) : 0;
     }
     if (!stat->flags.json) {
         print_kind(stat, config, WIRE_ITEM_FACT, "PORT");
@@ -181,7 +185,7 @@ static int print_counters(struct cluster_query *cluster, void *context)
     }
     if (answered == 0) {
         struct fault fault = {0}; /* Not that of the cluster: --watch goes on. */
-        struct unavailable unavailable = {.waited_ns = QUERY_TIMEOUT_NS, .node = stat->node};
+        struct unavailable unavailable = {.waited_ns = ASK_TIMEOUT_NS, .node = stat->node};
         unavailable_explain(config, cluster->path, &unavailable, &fault);
         return command_fail(&fault);
     }

@@ -1,6 +1,5 @@
 /* cmd_status.c: `thole status`: the status of every node, and the health of the cluster. */
-#include "engine/tools/cluster/cluster_query.h"
-#include "engine/tools/cluster/group_agreement.h"
+#include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/cluster/status_print.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
@@ -16,16 +15,7 @@ static const struct option_row status_options[] = {
     {0},
 };
 
-static bool examine(struct cluster_query *cluster, void *context)
-{
-    (void)context;
-    cluster_query_examine(cluster);
-    cluster_query_trends(cluster);
-    group_agreement_judge(cluster);
-    return true;
-}
-
-static int print_status(struct cluster_query *cluster, void *context)
+static int print_status(struct cluster_view *cluster, void *context)
 {
     const struct cluster_flags *flags = context;
     int code = 0;
@@ -41,7 +31,7 @@ static int print_status(struct cluster_query *cluster, void *context)
 
 static int status_run(void *flags)
 {
-    return cluster_run(flags, examine, print_status, flags);
+    return cluster_run(flags, NULL, print_status, flags);
 }
 
 const struct command command_status = {
@@ -54,6 +44,6 @@ const struct command command_status = {
             "otherwise with 1. The reasons are below the table, or with --json on stderr."
             "\vExample:\n  thole status -c cluster.ini",
     .options = status_options,
-    .arguments = &(struct cluster_flags){.all_groups = true},
+    .arguments = &(struct cluster_flags){.look = cluster_look_at_health},
     .run = status_run,
 };

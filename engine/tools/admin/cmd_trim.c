@@ -7,7 +7,7 @@
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
 #include "engine/client/thole_embed.h"
-#include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
@@ -22,7 +22,6 @@ struct trim {
     struct cluster_flags flags;
     bool force;
     struct wire_trim request;
-    bool readers_are_checked;
     struct wire_trim_reply reply; /* The leader's last one. */
 };
 
@@ -36,13 +35,13 @@ static const struct option_row trim_options[] = {
     {0},
 };
 
-static void fault_beyond_end(struct cluster_query *cluster, uint64_t end_offset)
+static void fault_beyond_end(struct cluster_view *cluster, uint64_t end_offset)
 {
     fault_set(&cluster->fault, FAULT_FAILED, "nothing was trimmed: the log ends at offset %" PRIu64,
               end_offset);
 }
 
-static void fault_old_level(struct cluster_query *cluster)
+static void fault_old_level(struct cluster_view *cluster)
 {
     fault_set(&cluster->fault, FAULT_FAILED,
               "nothing was trimmed: a trim by command needs feature level %u. Raise it with `thole "
@@ -51,13 +50,13 @@ static void fault_old_level(struct cluster_query *cluster)
 }
 
 /* If readers still need records below the offset, set the fault, or with --force only warn. */
-static void protect_readers(struct cluster_query *cluster,
+static void protect_readers(struct cluster_view *cluster,
                             const struct trim *trim,
-                            const struct query_positions *positions)
+                            const struct position_list *positions)
 {
     uint64_t before = trim->request.before;
     /* From offset 0 on: a reader below the log start has missed records, but needs all the rest. */
-    const struct query_late_readers late = query_find_late(positions, 0, before);
+    const struct late_readers late = health_find_late(positions, 0, before);
     char readers[HEALTH_READERS_BYTES];
     if (late.count == 0 || before <= positions->reply.start_offset) {
         return;
@@ -76,72 +75,38 @@ static void protect_readers(struct cluster_query *cluster,
     }
 }
 
-/* Get the positions of readers, and protect them. False: the leader has not listed them yet. */
-static bool check_readers(struct cluster_query *cluster, uint8_t leader, const struct trim *trim)
+/* Get the positions of readers, and protect them. False: no leader has listed them. */
+static bool check_readers(struct cluster_view *cluster, const struct trim *trim)
 {
-    const struct query_members *members = &cluster->members;
-    if (members->from == leader && members->reply.count > 0 &&
-        members->reply.level < LEVEL_MEMBERS) {
-        return true; /* Below this feature level readers cannot store positions. */
-    }
-    struct query_positions positions;
-    const struct wire_position list = {.action = WIRE_POSITION_LIST};
-    if (query_positions(&cluster->query, leader, list, QUERY_TIMEOUT_NS, &positions) &&
-        positions.reply.outcome == WIRE_POSITION_DONE) {
-        protect_readers(cluster, trim, &positions);
+    struct position_list *positions = &cluster->positions;
+    uint64_t timeout_ns = trim->force ? READERS_WAIT_NS : TRIM_TIMEOUT_S * CLOCK_NS_PER_S;
+    ask_positions(cluster->asks, cluster_target(cluster, 0, timeout_ns),
+                  (struct wire_position){.action = WIRE_POSITION_LIST}, positions);
+    if (cluster_await(cluster) && (positions->reply.outcome == WIRE_POSITION_DONE ||
+                                   positions->reply.outcome == WIRE_POSITION_OLD_LEVEL)) {
+        protect_readers(cluster, trim, positions);
         return true;
     }
-    /* A leader of 0.2.0 lists no readers while it has no room for its first entry. */
-    return trim->force && query_waited_ns(&cluster->query) > READERS_WAIT_NS;
-}
-
-/* One attempt. cluster_ask_leader() finds the leader, pauses, repeats and keeps the deadline. */
-static enum attempt try_trim(struct cluster_query *cluster, uint8_t leader, void *context)
-{
-    struct trim *trim = context;
-    trim->readers_are_checked = trim->readers_are_checked || check_readers(cluster, leader, trim);
-    if (cluster->fault.code != 0) {
-        return ATTEMPT_FINAL;
-    }
-    struct wire_frame frame = {.header.kind = WIRE_TRIM, .trim = trim->request};
-    if (!trim->readers_are_checked ||
-        !query_exchange(&cluster->query, leader, QUERY_TIMEOUT_NS, &frame)) {
-        return ATTEMPT_RETRY;
-    }
-    trim->reply = frame.trim_reply; /* The reply has replaced the request in `frame`. */
-    switch (trim->reply.outcome) {
-    case WIRE_TRIM_NOT_LEADER:
-        return ATTEMPT_RETRY;
-    case WIRE_TRIM_UNDER_WAY:
-        return ATTEMPT_PENDING;
-    case WIRE_TRIM_OLD_LEVEL:
-        fault_old_level(cluster);
-        return ATTEMPT_FINAL;
-    case WIRE_TRIM_BEYOND_END:
-        fault_beyond_end(cluster, trim->reply.end_offset);
-        return ATTEMPT_FINAL;
-    default:
-        return ATTEMPT_FINAL;
-    }
+    return trim->force; /* A leader of 0.2.0 lists none while it has no room for its first entry. */
 }
 
 /* Warn about voters whose logs are too small for the records that the leader still has. A leader
  * with a retention trims further by itself. */
-static void warn_still_full(struct cluster_query *cluster)
+static void warn_still_full(struct cluster_view *cluster)
 {
     uint64_t used_bytes = 0;
     raft_set too_small = 0;
     char names[HEALTH_NAMES_BYTES];
-    cluster_query_facts(cluster); /* Each node reports the size and the use of its log. */
-    const struct query_answer *leader =
-        query_answer_of(&cluster->config, cluster->answers, cluster->health.leader);
-    if (leader != NULL && leader->facts.retention_bytes == 0) {
-        used_bytes = leader->facts.log_used_bytes;
+    cluster_look(cluster, plan_facts); /* Each node reports the size and the use of its log. */
+    const struct node_answer *leader =
+        answers_find(&cluster->config, cluster->answers, cluster->health.leader);
+    if (leader != NULL && answer_describes_log(leader) && answer_retention_bytes(leader) == 0) {
+        used_bytes = answer_number(leader, REPORT_log_used_bytes);
     }
     for (uint32_t i = 0; i < cluster->config.node_count; i++) {
-        const struct query_answer *node = &cluster->answers[i];
-        if (node->member == QUERY_VOTER && node->facts.known &&
-            node->facts.log_room_bytes < used_bytes) {
+        const struct node_answer *node = &cluster->answers[i];
+        if (node->member == ANSWER_VOTER && answer_describes_log(node) &&
+            answer_number(node, REPORT_log_room_bytes) < used_bytes) {
             too_small |= set_of(cluster->config.nodes[i].id);
         }
     }
@@ -151,7 +116,7 @@ static void warn_still_full(struct cluster_query *cluster)
     }
 }
 
-static void fault_timeout(struct cluster_query *cluster)
+static void fault_timeout(struct cluster_view *cluster)
 {
     char line[HEALTH_LINE_BYTES];
     if (cluster_is_below_level(cluster, LEVEL_SNAPSHOTS)) {
@@ -166,17 +131,32 @@ static void fault_timeout(struct cluster_query *cluster)
 }
 
 /* Returns whether the log is trimmed; if not, the fault says why. */
-static bool trim_log(struct cluster_query *cluster, void *trim)
+static bool trim_log(struct cluster_view *cluster, void *context)
 {
-    if (!cluster_ask_leader(cluster, TRIM_TIMEOUT_S * CLOCK_NS_PER_S, try_trim, trim)) {
+    struct trim *trim = context;
+    struct wire_frame frame = {.header.kind = WIRE_TRIM, .trim = trim->request};
+    bool has_readers = check_readers(cluster, trim);
+    if (cluster->fault.code != 0) {
+        return false;
+    }
+    /* The client finds the leader, and repeats the request until the trim is done or refused. */
+    if (!has_readers || !cluster_exchange(cluster, 0, TRIM_TIMEOUT_S * CLOCK_NS_PER_S, &frame)) {
         fault_timeout(cluster);
-    } else if (cluster->fault.code == 0) {
+        return false;
+    }
+    trim->reply = frame.trim_reply; /* The reply has replaced the request in `frame`. */
+    if (trim->reply.outcome == WIRE_TRIM_OLD_LEVEL) {
+        fault_old_level(cluster);
+    } else if (trim->reply.outcome == WIRE_TRIM_BEYOND_END) {
+        fault_beyond_end(cluster, trim->reply.end_offset);
+    } else {
+        cluster_look(cluster, plan_status);
         warn_still_full(cluster);
     }
     return cluster->fault.code == 0;
 }
 
-static int print_log_start(struct cluster_query *cluster, void *context)
+static int print_log_start(struct cluster_view *cluster, void *context)
 {
     (void)cluster;
     const struct trim *trim = context;

@@ -8,13 +8,13 @@
  */
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
-#include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/cluster/group_agreement.h"
-#include "engine/tools/cluster/health_retention.h"
 #include "engine/tools/cluster/status_print.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
+#include "engine/tools/health/health_retention.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -23,8 +23,7 @@
 
 struct upgrade {
     struct cluster_flags flags;
-    bool confirmed;  /* By --yes. */
-    bool *was_asked; /* Shared by the groups: the user has confirmed it for a lower one. */
+    bool confirmed;              /* By --yes, or for a lower group. */
     struct wire_upgrade request; /* With level 0 it only asks whether the level can be raised. */
     struct wire_upgrade_reply reply; /* The latest; level 0: none was received. */
     bool raised;                     /* By this command. */
@@ -50,14 +49,14 @@ static const struct option_row upgrade_options[] = {
 };
 
 /* No reply was received. */
-static void fault_no_answer(struct cluster_query *cluster)
+static void fault_no_answer(struct cluster_view *cluster)
 {
     const struct health *health = &cluster->health;
     char line[HEALTH_LINE_BYTES];
     if (health->leader == 0) {
         fault_set(&cluster->fault, FAULT_UNAVAILABLE,
-                  "the feature level is unchanged, because there is no leader: %.300s",
-                  health_line(health, line));
+                  "the feature level is unchanged, because %s: %.300s",
+                  health_name_no_leader(health), health_line(health, line));
         return;
     }
     fault_set(&cluster->fault, FAULT_FAILED,
@@ -85,7 +84,7 @@ static const char *removal_refusal(const struct upgrade *upgrade)
 }
 
 /* The reply says why the level is not raised. */
-static void fault_refused(struct cluster_query *cluster, const struct upgrade *upgrade)
+static void fault_refused(struct cluster_view *cluster, const struct upgrade *upgrade)
 {
     const struct wire_upgrade_reply *reply = &upgrade->reply;
     struct fault *fault = &cluster->fault;
@@ -131,11 +130,11 @@ static void fault_refused(struct cluster_query *cluster, const struct upgrade *u
 }
 
 /* Set the fault if the voters' retentions differ. A leader of this version is busy meanwhile. */
-static void check_retentions(struct cluster_query *cluster, const struct upgrade *upgrade)
+static void check_retentions(struct cluster_view *cluster, const struct upgrade *upgrade)
 {
     struct retention_survey survey;
     char text[HEALTH_NOTE_BYTES];
-    cluster_query_facts(cluster);
+    cluster_look(cluster, plan_facts);
     if (retention_survey_collect(&survey, &cluster->config, cluster->answers,
                                  cluster->health.leader) &&
         retention_differs(&survey, survey.voters & ~(1ull << upgrade->request.remove), text)) {
@@ -144,12 +143,12 @@ static void check_retentions(struct cluster_query *cluster, const struct upgrade
     }
 }
 
-static enum attempt try_upgrade(struct cluster_query *cluster, uint8_t leader, void *context)
+static bool try_upgrade(struct cluster_view *cluster, uint8_t leader, void *context)
 {
     struct upgrade *upgrade = context;
     struct wire_frame frame = {.header.kind = WIRE_UPGRADE, .upgrade = upgrade->request};
-    if (!query_exchange(&cluster->query, leader, QUERY_TIMEOUT_NS, &frame)) {
-        return ATTEMPT_RETRY;
+    if (!cluster_exchange(cluster, leader, ASK_TIMEOUT_NS, &frame)) {
+        return false;
     }
     upgrade->reply = frame.upgrade_reply;
     uint8_t outcome = upgrade->reply.outcome;
@@ -160,16 +159,16 @@ static enum attempt try_upgrade(struct cluster_query *cluster, uint8_t leader, v
         check_retentions(cluster, upgrade);
     }
     bool is_accepted = outcome == WIRE_UPGRADE_DONE || outcome == WIRE_UPGRADE_POSSIBLE;
-    return is_accepted || cluster->fault.code != 0 ? ATTEMPT_FINAL : ATTEMPT_RETRY;
+    return is_accepted || cluster->fault.code != 0;
 }
 
 /* Ask the leader to raise the level to `level`, or with 0 only whether it can be raised. Returns
  * whether the answer is yes; otherwise the fault is set. */
-static bool request_level(struct cluster_query *cluster, struct upgrade *upgrade, uint32_t level)
+static bool request_level(struct cluster_view *cluster, struct upgrade *upgrade, uint32_t level)
 {
     upgrade->request.level = level;
     upgrade->reply = (struct wire_upgrade_reply){0};
-    if (cluster_ask_leader(cluster, UPGRADE_TIMEOUT_S * CLOCK_NS_PER_S, try_upgrade, upgrade)) {
+    if (cluster_try_leader(cluster, UPGRADE_TIMEOUT_S * CLOCK_NS_PER_S, try_upgrade, upgrade)) {
         return cluster->fault.code == 0;
     }
     if (upgrade->reply.level == 0) {
@@ -181,10 +180,10 @@ static bool request_level(struct cluster_query *cluster, struct upgrade *upgrade
 }
 
 /* Ask the user for a confirmation, unless --yes gave it. False: the fault is set. */
-static bool confirm(struct cluster_query *cluster, const struct upgrade *upgrade)
+static bool confirm(struct cluster_view *cluster, struct upgrade *upgrade)
 {
     const struct wire_upgrade_reply *reply = &upgrade->reply;
-    if (upgrade->confirmed || *upgrade->was_asked) {
+    if (upgrade->confirmed) {
         return true;
     }
     if (upgrade->request.remove != 0) {
@@ -206,7 +205,7 @@ static bool confirm(struct cluster_query *cluster, const struct upgrade *upgrade
             "of\nthis cluster afterwards nor join it.\n"
             "Raise it to level %u%s? [y/N] ",
             reply->level, reply->wanted, reply->wanted, reply->wanted,
-            groups_is_child() ? ", in all groups" : "");
+            groups_is_one_of_many() ? ", in all groups" : "");
     int answer = getchar();
     for (int rest = answer; rest != '\n' && rest != EOF;) {
         rest = getchar();
@@ -216,13 +215,14 @@ static bool confirm(struct cluster_query *cluster, const struct upgrade *upgrade
                   reply->level);
         return false;
     }
-    *upgrade->was_asked = true;
+    upgrade->confirmed = true;
     return true;
 }
 
-static bool raise_level(struct cluster_query *cluster, void *context)
+static bool raise_level(struct cluster_view *cluster, void *context)
 {
     struct upgrade *upgrade = context;
+    upgrade->raised = false;
     if (request_level(cluster, upgrade, 0) && upgrade->reply.outcome == WIRE_UPGRADE_POSSIBLE &&
         confirm(cluster, upgrade)) {
         upgrade->raised = request_level(cluster, upgrade, upgrade->reply.wanted);
@@ -230,7 +230,7 @@ static bool raise_level(struct cluster_query *cluster, void *context)
     return cluster->fault.code == 0 || (upgrade->flags.json && upgrade->reply.level != 0);
 }
 
-static int print_level(struct cluster_query *cluster, void *context)
+static int print_level(struct cluster_view *cluster, void *context)
 {
     const struct upgrade *upgrade = context;
     const struct wire_upgrade_reply *reply = &upgrade->reply;
@@ -248,7 +248,7 @@ static int print_level(struct cluster_query *cluster, void *context)
     uint8_t removed = upgrade->request.remove;
     printf("the cluster is at feature level %u%s\n", reply->level,
            upgrade->raised ? "" : " already");
-    if (set_has(query_all_nodes(&cluster->config), removed)) {
+    if (set_has(answers_all_nodes(&cluster->config), removed)) {
         printf("node %u is not a member: stop it, and delete [node %u] from every configuration "
                "file\n",
                removed, removed);
@@ -269,7 +269,6 @@ static int upgrade_run(void *arguments)
     if (group_agreement_load(upgrade->flags.path, &fault) != 0) {
         return command_fail(&fault);
     }
-    upgrade->was_asked = groups_share(sizeof *upgrade->was_asked);
     return groups_each(&(struct groups_job){groups_covered(), GROUPS_UNTIL_FAILURE,
                                             upgrade->flags.json, upgrade_group, upgrade});
 }

@@ -34,7 +34,7 @@ void member_fault_old_level(struct member_steps *steps)
 
 void member_fault_no_leader(struct member_steps *steps)
 {
-    struct cluster_query *cluster = steps->cluster;
+    struct cluster_view *cluster = steps->cluster;
     const struct health *health = &cluster->health;
     char line[HEALTH_LINE_BYTES];
     if (cluster_is_below_level(cluster, LEVEL_MEMBERS) && health->leader != 0) {
@@ -74,7 +74,7 @@ static const char *lag_remedy(const struct member_steps *steps, const struct wir
 
 static void refuse_lagging(struct member_steps *steps, uint8_t node)
 {
-    const struct wire_member *learner = member_view_find(&steps->cluster->members, node);
+    const struct wire_member *learner = member_list_find(&steps->cluster->members, node);
     char size[UNITS_TEXT_BYTES];
     if (learner == NULL) {
         refuse(steps, FAULT_FAILED, "node %u has not caught up: see `thole member list`", node);
@@ -89,14 +89,15 @@ static void refuse_lagging(struct member_steps *steps, uint8_t node)
 /* False: the leader names voters for another reason than that they cannot lead. */
 static bool refuse_no_successor(struct member_steps *steps, raft_set voters)
 {
-    struct cluster_query *cluster = steps->cluster;
-    cluster_query_examine(cluster);
+    struct cluster_view *cluster = steps->cluster;
+    cluster_look(cluster, plan_examination);
     for (uint32_t i = 0; i < cluster->config.node_count; i++) {
         uint8_t id = cluster->config.nodes[i].id;
-        uint64_t fitness = cluster->answers[i].facts.fitness;
-        if (set_has(voters, id) && cluster->answers[i].reachable && fitness != FITNESS_FIT) {
+        const struct node_answer *answer = &cluster->answers[i];
+        if (set_has(voters, id) && answer->reachable &&
+            answer_exceeds(answer, REPORT_unfit, FITNESS_FIT)) {
             refuse(steps, FAULT_FAILED, "none of the new voters could lead. Node %u cannot: %s", id,
-                   health_explain_fitness(fitness));
+                   health_explain_fitness(answer_number(answer, REPORT_unfit)));
             return true;
         }
     }
@@ -107,7 +108,7 @@ static bool refuse_no_successor(struct member_steps *steps, raft_set voters)
 static bool
 lacks_successor(const struct member_steps *steps, const struct raft_change *change, raft_set named)
 {
-    const struct query_members *view = &steps->cluster->members;
+    const struct member_list *view = &steps->cluster->members;
     uint8_t leaving = change->kind == RAFT_REMOVE ? change->node : change->old;
     return leaving == view->from && (view->reply.voters & ~(1ull << leaving) & ~named) == 0;
 }
@@ -116,7 +117,7 @@ lacks_successor(const struct member_steps *steps, const struct raft_change *chan
 static void refuse_no_quorum(struct member_steps *steps, raft_set idle)
 {
     char names[HEALTH_NAMES_BYTES];
-    raft_set lagging = idle & member_view_working(&steps->cluster->members);
+    raft_set lagging = idle & member_list_working(&steps->cluster->members);
     if (lagging != 0) {
         refuse(steps, FAULT_FAILED,
                "commits would stop, because the new quorum has not caught up: it needs %s. Repeat "

@@ -6,16 +6,15 @@
 #include "engine/tools/admin/member_steps.h"
 
 #include "engine/base/level.h"
-#include "engine/log/configuration.h"
 
 #include <stdio.h>
 #include <string.h>
 
 static bool wait_for_node(struct member_steps *steps)
 {
-    uint64_t end_ns = query_waited_ns(&steps->cluster->query) + steps->wait_ns;
+    uint64_t end_ns = cluster_waited_ns(steps->cluster) + steps->wait_ns;
     for (uint32_t round = 0; member_examine_node(steps) && steps->store == 0; round++) {
-        if (query_waited_ns(&steps->cluster->query) >= end_ns) {
+        if (cluster_waited_ns(steps->cluster) >= end_ns) {
             fault_set(
                 &steps->cluster->fault, FAULT_UNAVAILABLE,
                 "nothing was changed: node %u does not answer at %s. Run `thole format --node "
@@ -30,7 +29,7 @@ static bool wait_for_node(struct member_steps *steps)
     return steps->cluster->fault.code == 0;
 }
 
-static bool is_learner(const struct query_members *view, uint8_t id)
+static bool is_learner(const struct member_list *view, uint8_t id)
 {
     return set_has(view->reply.learners, id);
 }
@@ -52,7 +51,7 @@ static bool undo_learner(struct member_steps *steps)
 /* An earlier run may have added the node already. */
 static bool is_added(const struct member_steps *steps, uint8_t old)
 {
-    const struct wire_member *member = member_view_find(&steps->cluster->members, steps->node);
+    const struct wire_member *member = member_list_find(&steps->cluster->members, steps->node);
     return member != NULL && strcmp(steps->cluster->members.address, steps->text) == 0 &&
            (member->store == steps->store || (member->store == 0 && old != steps->node));
 }
@@ -60,23 +59,22 @@ static bool is_added(const struct member_steps *steps, uint8_t old)
 /* Set `stays_learner` if the old node is a learner, or was one before an earlier run removed it. */
 static bool find_role(struct member_steps *steps, uint8_t old, bool *stays_learner)
 {
-    static struct query_stats stats[NODES_MAX]; /* Large. */
-    struct cluster_query *cluster = steps->cluster;
-    bool is_member = member_view_find(&cluster->members, old) != NULL;
+    struct report report;
+    struct cluster_view *cluster = steps->cluster;
+    bool is_member = member_list_find(&cluster->members, old) != NULL;
     *stays_learner = is_learner(&cluster->members, old);
     if (is_member && !(*stays_learner && old == steps->node && is_added(steps, old))) {
         return true;
     }
-    uint32_t leader = query_index_of(&cluster->config, cluster->members.from);
-    ASSERT(leader < cluster->config.node_count);
-    query_stats(&cluster->query, 1ull << cluster->members.from, QUERY_TIMEOUT_NS, stats);
-    if (!stats[leader].reachable) {
+    ask_report(cluster->asks, cluster_target(cluster, cluster->members.from, ASK_TIMEOUT_NS),
+               REPORT_FACTS, &report);
+    if (!cluster_await(cluster)) {
         member_fault_no_leader(steps);
         return false;
     }
     /* A leader of version 0.2.0 reports neither. Then no learner is promoted on a guess. */
-    raft_set left_voters = query_item_value(&stats[leader], CONFIGURATION_LEFT_VOTERS_FACT, 0);
-    raft_set left_learners = query_item_value(&stats[leader], CONFIGURATION_LEFT_LEARNERS_FACT, 0);
+    raft_set left_voters = report_number(&report, REPORT_left_voters);
+    raft_set left_learners = report_number(&report, REPORT_left_learners);
     *stays_learner = is_member ? !set_has(left_voters, old) : set_has(left_learners, old);
     return true;
 }
@@ -84,9 +82,9 @@ static bool find_role(struct member_steps *steps, uint8_t old, bool *stays_learn
 /* Refuse before the first step what a later one would refuse. */
 static bool check_replacement(struct member_steps *steps, uint8_t old, bool stays_learner)
 {
-    const struct query_members *view = &steps->cluster->members;
+    const struct member_list *view = &steps->cluster->members;
     const struct raft_change change = {RAFT_REPLACE, steps->node, old};
-    bool is_member = member_view_find(view, steps->node) != NULL;
+    bool is_member = member_list_find(view, steps->node) != NULL;
     bool is_other = old != steps->node;
     bool old_votes = set_has(view->reply.voters, old);
     bool new_votes = set_has(view->reply.voters, steps->node);
@@ -116,7 +114,7 @@ static bool check_replacement(struct member_steps *steps, uint8_t old, bool stay
 /* Two members cannot have one id or one address, so the old one then leaves first. */
 static bool make_room(struct member_steps *steps, uint8_t old)
 {
-    const struct wire_member *member = member_view_find(&steps->cluster->members, old);
+    const struct wire_member *member = member_list_find(&steps->cluster->members, old);
     if (member == NULL ||
         (old != steps->node && !nic_address_equal(wire_member_address(member), steps->address))) {
         return true;
@@ -189,7 +187,7 @@ bool member_replace(struct member_steps *steps)
     if (!stays_learner && member_check_trim(steps, &whole) == MEMBER_TRIM_FORCED) {
         return false;
     }
-    if (old != steps->node && member_view_find(&steps->cluster->members, old) == NULL) {
+    if (old != steps->node && member_list_find(&steps->cluster->members, old) == NULL) {
         fprintf(stderr, "node %u is not a member, so no node is removed\n", old);
     }
     if (!is_added(steps, old)) {

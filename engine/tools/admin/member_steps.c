@@ -4,6 +4,7 @@
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
 #include "engine/base/text/units.h"
+#include "engine/keys/denial.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -15,61 +16,63 @@
 
 static uint64_t waited_ns(struct member_steps *steps)
 {
-    return query_waited_ns(&steps->cluster->query);
+    return cluster_waited_ns(steps->cluster);
 }
 
 /* Versions that cannot list the members get no request, because they would not answer. */
-static enum attempt get_members(struct cluster_query *cluster, uint8_t leader, void *context)
+static bool get_members(struct cluster_view *cluster, uint8_t leader, void *context)
 {
     const struct member_steps *steps = context;
-    struct query_members *view = &cluster->members;
-    bool leads = view->from == leader && view->reply.leader == leader &&
-                 query_members(&cluster->query, leader, steps->node, STEP_QUERY_NS, view) &&
-                 view->reply.leader == leader && view->reply.bootstrapped;
-    return leads ? ATTEMPT_FINAL : ATTEMPT_RETRY;
+    struct member_list *view = &cluster->members;
+    if (view->from != leader || view->reply.leader != leader) {
+        return false;
+    }
+    ask_members(cluster->asks, cluster_target(cluster, leader, STEP_QUERY_NS), steps->node, view);
+    return cluster_await(cluster) && view->reply.leader == leader && view->reply.bootstrapped;
 }
 
 bool member_find_leader(struct member_steps *steps)
 {
     uint64_t limit_ns = STEP_LEADER_NS + 4 * steps->cluster->config.election_max_ns;
-    if (!cluster_ask_leader(steps->cluster, limit_ns, get_members, steps)) {
+    if (!cluster_try_leader(steps->cluster, limit_ns, get_members, steps)) {
         member_fault_no_leader(steps);
         return false;
     }
     return true;
 }
 
+/* Get the newest level that the node knows; 0: it does not answer, or the fault is set. */
+static uint64_t ask_level_known(struct cluster_view *cluster, struct ask_target node)
+{
+    struct report report;
+    ask_report(cluster->asks, node, REPORT_FACTS, &report);
+    if (!cluster_await(cluster) && cluster->asks[0].is_refused) {
+        node.timeout_ns = DENIAL_NS; /* It may be about to read its key file. */
+        ask_report(cluster->asks, node, REPORT_FACTS, &report);
+    }
+    if (!cluster_await(cluster) && (cluster->asks[0].is_refused || cluster->denied.code != 0)) {
+        fault_set(&cluster->fault, FAULT_DENIED,
+                  "nothing was changed: node %u refuses this command: %s key. Give it the key file "
+                  "of the other nodes",
+                  node.node.id, cluster->has_key ? "unknown" : "missing");
+    }
+    return report.is_complete ? report_number(&report, REPORT_level_known) : 0;
+}
+
 bool member_examine_node(struct member_steps *steps)
 {
-    static struct config config; /* Large. */
-    static struct query_answer answers[NODES_MAX];
-    struct fault *fault = &steps->cluster->fault;
-    struct query_members view = {0};
-    struct query query;
-    config.cluster = steps->cluster->config.cluster;
-    memcpy(config.keys, steps->cluster->config.keys, sizeof config.keys);
-    config.node_count = 1;
-    config.nodes[0] = (struct config_node){.id = steps->node, .address = steps->address};
-    if (query_open(&query, &config, fault) != 0) {
-        return false;
+    struct cluster_view *cluster = steps->cluster;
+    struct fault *fault = &cluster->fault;
+    struct member_list view = {0};
+    const struct ask_target node = {cluster->client, {steps->node, steps->address}, STEP_QUERY_NS};
+    uint64_t known = ask_level_known(cluster, node);
+    uint32_t level = cluster->members.reply.level;
+    if (known >= LEVEL_MEMBERS) {
+        ask_members(cluster->asks, node, 0, &view);
+        (void)cluster_await(cluster);
     }
-    query_status(&query, STEP_QUERY_NS, answers);
-    bool replied =
-        answers[0].reachable && query_members(&query, steps->node, 0, QUERY_TIMEOUT_NS, &view);
-    bool is_old = answers[0].reachable && !replied &&
-                  query_status_again(&query, 1ull << steps->node, STEP_QUERY_NS, answers) != 0;
-    uint64_t levels[NODES_MAX];
-    query_levels_known(&query, replied ? set_of(steps->node) : 0, levels);
-    uint64_t known = levels[0];
-    uint32_t level = steps->cluster->members.reply.level;
-    query_close(&query);
-    if (query.denied.code != 0) {
-        fault_set(fault, FAULT_DENIED, "nothing was changed: node %u refuses this command: %s",
-                  steps->node, query.denied.text);
-        return false;
-    }
-    steps->store = known != 0 ? answers[0].store : 0;
-    if (is_old || (known != 0 && known < level)) {
+    steps->store = view.sender.store;
+    if (known != 0 && (known < level || known < LEVEL_MEMBERS)) {
         fault_set(fault, FAULT_FAILED,
                   "nothing was changed: node %u at %s runs a version that does not know feature "
                   "level %u: install a newer one there",
@@ -89,8 +92,8 @@ bool member_examine_node(struct member_steps *steps)
 
 bool member_has_effect(const struct member_steps *steps, const struct raft_change *change)
 {
-    const struct query_members *view = &steps->cluster->members;
-    bool is_member = member_view_find(view, change->node) != NULL;
+    const struct member_list *view = &steps->cluster->members;
+    bool is_member = member_list_find(view, change->node) != NULL;
     bool votes = set_has(view->reply.voters, change->node);
     switch (change->kind) {
     case RAFT_PROMOTE:
@@ -138,7 +141,7 @@ static uint64_t patience_ns(const struct member_steps *steps, uint8_t outcome)
 /* A learner that gains on the leader gets more time. */
 static void watch_learner(struct member_steps *steps, struct change_state *state)
 {
-    const struct wire_member *learner = member_view_find(&steps->cluster->members, steps->node);
+    const struct wire_member *learner = member_list_find(&steps->cluster->members, steps->node);
     uint64_t now_ns = waited_ns(steps);
     char size[UNITS_TEXT_BYTES];
     if (learner == NULL || steps->wait_ns == 0) {
@@ -168,14 +171,14 @@ static bool is_promotable(const struct member_steps *steps, const struct raft_ch
 static struct wire_change_reply send_change(struct member_steps *steps,
                                             const struct wire_change *request)
 {
-    struct cluster_query *cluster = steps->cluster;
+    struct cluster_view *cluster = steps->cluster;
     struct wire_frame frame = {
         .header.kind = WIRE_CHANGE,
         .change = *request,
         .payload = (const uint8_t *)steps->text,
         .payload_bytes = request->address.port != 0 ? (uint32_t)strlen(steps->text) : 0,
     };
-    bool replied = query_exchange(&cluster->query, cluster->members.from, QUERY_TIMEOUT_NS, &frame);
+    bool replied = cluster_exchange(cluster, cluster->members.from, ASK_TIMEOUT_NS, &frame);
     return replied ? frame.change_reply : (struct wire_change_reply){WIRE_CHANGE_STALE};
 }
 
@@ -235,7 +238,7 @@ bool member_change(struct member_steps *steps,
     for (;;) {
         uint64_t now_ns = waited_ns(steps);
         uint64_t left_ns = end_ns > now_ns ? end_ns - now_ns : 0;
-        if (state.is_sent ? !cluster_ask_leader(steps->cluster, left_ns, get_members, steps)
+        if (state.is_sent ? !cluster_try_leader(steps->cluster, left_ns, get_members, steps)
                           : !member_find_leader(steps)) {
             return state.is_sent && fail_unconfirmed(steps);
         }
@@ -262,12 +265,10 @@ bool member_change(struct member_steps *steps,
 /* The commit index of the leader; 0: it does not answer. */
 static uint64_t ask_commit_index(struct member_steps *steps)
 {
-    struct cluster_query *cluster = steps->cluster;
-    uint8_t leader = cluster->members.from;
-    bool replied =
-        query_status_again(&cluster->query, 1ull << leader, STEP_QUERY_NS, cluster->answers) != 0;
-    const struct query_answer *answer = query_answer_of(&cluster->config, cluster->answers, leader);
-    return replied && answer != NULL ? answer->status.commit_index : 0;
+    struct cluster_view *cluster = steps->cluster;
+    struct wire_frame frame = {.header.kind = WIRE_STATUS};
+    bool replied = cluster_exchange(cluster, cluster->members.from, STEP_QUERY_NS, &frame);
+    return replied ? frame.status_reply.commit_index : 0;
 }
 
 /* Under load a learner always lacks the newest entries, so the goal is fixed at the beginning. */
@@ -284,7 +285,7 @@ bool member_await_learner(struct member_steps *steps)
         if (!member_find_leader(steps)) {
             return false;
         }
-        const struct wire_member *learner = member_view_find(&steps->cluster->members, steps->node);
+        const struct wire_member *learner = member_list_find(&steps->cluster->members, steps->node);
         if (learner != NULL && learner->is_working && goal_index != 0 &&
             commit_index >= goal_index + learner->missing_entries) {
             return true;

@@ -7,10 +7,10 @@
 #ifndef ENGINE_TOOLS_ADMIN_MEMBER_STEPS_H
 #define ENGINE_TOOLS_ADMIN_MEMBER_STEPS_H
 
-#include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/cluster.h"
 
 struct member_steps {
-    struct cluster_query *cluster;   /* Its `members` are those that the leader reported last. */
+    struct cluster_view *cluster;    /* Its `members` are those that the leader reported last. */
     uint8_t node;                    /* The node that the command is about. */
     uint8_t old;                     /* The member that it replaces; 0: none. */
     char text[MEMBER_ADDRESS_BYTES]; /* Its address as typed, if the command has one; else "". */

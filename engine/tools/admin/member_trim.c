@@ -5,17 +5,16 @@
  */
 #include "engine/tools/admin/member_steps.h"
 
-#include "engine/tools/cluster/examine.h"
-#include "engine/tools/cluster/health_retention.h"
+#include "engine/tools/health/health_retention.h"
 
 #include <stdio.h>
 #include <string.h>
 
 /* The address at which the command has reached a member, or else the one that the leader uses. */
-static struct nic_address address_of(const struct cluster_query *cluster,
+static struct nic_address address_of(const struct cluster_view *cluster,
                                      const struct wire_member *member)
 {
-    uint32_t i = query_index_of(&cluster->config, member->id);
+    uint32_t i = answers_slot_of(&cluster->config, member->id);
     bool is_reached = i < cluster->config.node_count && cluster->answers[i].reachable;
     return is_reached ? cluster->config.nodes[i].address : wire_member_address(member);
 }
@@ -24,12 +23,8 @@ static struct nic_address address_of(const struct cluster_query *cluster,
 static bool survey_members(struct member_steps *steps, struct retention_survey *survey)
 {
     static struct config config; /* Large. */
-    static struct query_answer answers[NODES_MAX];
-    const struct query_members *view = &steps->cluster->members;
-    struct fault fault = {0};
-    struct query query;
-    config.cluster = steps->cluster->config.cluster;
-    memcpy(config.keys, steps->cluster->config.keys, sizeof config.keys);
+    static struct node_answer answers[NODES_MAX];
+    const struct member_list *view = &steps->cluster->members;
     config.node_count = 0;
     if (steps->store != 0) {
         config.nodes[config.node_count++] =
@@ -43,24 +38,16 @@ static bool survey_members(struct member_steps *steps, struct retention_survey *
         }
     }
     memset(answers, 0, sizeof answers);
-    if (config.node_count == 0 || query_open(&query, &config, &fault) != 0) {
-        return false;
+    for (uint32_t i = 0; i < config.node_count; i++) {
+        const struct ask_target target = {
+            steps->cluster->client, {config.nodes[i].id, config.nodes[i].address}, ASK_TIMEOUT_NS};
+        ask_report(&steps->cluster->asks[i], target, REPORT_FACTS, &answers[i].report);
     }
-    examine_facts(&query, query_all_nodes(&config), answers);
-    query_close(&query);
+    (void)cluster_await(steps->cluster);
     bool has_leader = retention_survey_collect(survey, &config, answers, view->from);
     survey->voters = view->reply.voters;
     survey->level = view->reply.level;
     return has_leader;
-}
-
-static raft_set working_members(const struct query_members *view)
-{
-    raft_set nodes = 0;
-    for (uint32_t i = 0; i < view->reply.count; i++) {
-        nodes |= view->list[i].is_working ? set_of(view->list[i].id) : 0;
-    }
-    return nodes;
 }
 
 enum member_trim member_check_trim(struct member_steps *steps, const struct raft_change *change)
@@ -83,7 +70,7 @@ enum member_trim member_check_trim(struct member_steps *steps, const struct raft
     /* If no remaining voter works, the leader refuses the change. */
     raft_set remaining = (voters & ~leaving) | joining;
     if ((remaining & survey.known) == 0 &&
-        (remaining & working_members(&steps->cluster->members)) != 0) {
+        (remaining & member_list_working(&steps->cluster->members)) != 0) {
         fault_set(
             &steps->cluster->fault, FAULT_FAILED,
             "%sno remaining voter has reported its retention, so the change might delete "
@@ -124,6 +111,6 @@ void member_warn_retention(struct member_steps *steps)
         health_warn_retention(&health, &survey);
     }
     for (uint32_t i = 0; i < health.warning_count; i++) {
-        fprintf(stderr, "warning: %s\n", health.warnings[i]);
+        fprintf(stderr, "warning: %s\n", health.warnings[i].text);
     }
 }

@@ -52,7 +52,10 @@ static int back_up_group(void *context)
     return job->run(job->flags);
 }
 
-int backup_each_group(struct backup_flags *flags, uint32_t count, int (*run)(void *))
+int backup_each_group(struct backup_flags *flags,
+                      size_t command_bytes,
+                      uint32_t count,
+                      int (*run)(void *))
 {
     struct backup_job job = {flags, run};
     struct fault fault = {0};
@@ -63,8 +66,8 @@ int backup_each_group(struct backup_flags *flags, uint32_t count, int (*run)(voi
                       count, count - 1);
         return command_fail(&fault);
     }
-    return groups_each(
-        &(struct groups_job){count, GROUPS_IN_TURN, flags->json, back_up_group, &job});
+    return groups_each(&(struct groups_job){count, GROUPS_IN_TURN, flags->json, back_up_group, &job,
+                                            flags, command_bytes});
 }
 
 static void write_fault(const struct backup_output *output, int error, struct fault *fault)

@@ -26,7 +26,10 @@ int backup_check_flags(void *arguments, struct fault *fault);
 
 /* Run such a command for `count` groups. With several, flags->path becomes FILE.G for group G.
  * `run` gets `flags`. Returns the exit code. */
-MUST_USE int backup_each_group(struct backup_flags *flags, uint32_t count, int (*run)(void *));
+MUST_USE int backup_each_group(struct backup_flags *flags,
+                               size_t command_bytes,
+                               uint32_t count,
+                               int (*run)(void *));
 
 struct backup_output {
     const char *path; /* "-": stdout. */

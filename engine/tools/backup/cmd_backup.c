@@ -8,7 +8,7 @@
  * not return them, so the command reports how many it left out.
  */
 #include "engine/tools/backup/backup_output.h"
-#include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/cluster.h"
 #include "engine/tools/cluster/group_agreement.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
@@ -49,15 +49,15 @@ static const struct option_row backup_options[] = {
 };
 
 /* Without a list of members, every node of the file that serves the log counts. */
-static bool has_member_log(const struct cluster_query *cluster, uint32_t i)
+static bool has_member_log(const struct cluster_view *cluster, uint32_t i)
 {
-    const struct query_answer *answer = &cluster->answers[i];
+    const struct node_answer *answer = &cluster->answers[i];
     const struct wire_member *member =
-        member_view_find(&cluster->members, cluster->config.nodes[i].id);
-    if (answer->stray != QUERY_NO_STRAY || answer->status.diverged) {
+        member_list_find(&cluster->members, cluster->config.nodes[i].id);
+    if (answer->stray != ANSWER_NO_STRAY || answer->status.diverged) {
         return false;
     }
-    return answer->member == QUERY_UNDECIDED ||
+    return answer->member == ANSWER_UNDECIDED ||
            (member != NULL && (member->store == 0 || member->store == answer->store));
 }
 
@@ -66,15 +66,16 @@ static bool has_member_log(const struct cluster_query *cluster, uint32_t i)
  * that of a member. Returns the code of the fault. */
 static int check_source(struct backup *backup, struct fault *fault)
 {
-    static struct cluster_query cluster; /* Large. */
+    static struct cluster_view cluster; /* Large, like the next. */
+    static struct config config;
     uint8_t node = backup->reader.read.node;
     const struct wire_status_reply *outsider = NULL;
-    if (groups_config(backup->reader.path, &cluster.config, fault) != 0 ||
-        query_open(&cluster.query, &cluster.config, fault) != 0) {
+    if (groups_config(backup->reader.path, &config, fault) != 0 ||
+        cluster_open(&cluster, &config, backup->reader.path, fault) != 0) {
         return fault->code;
     }
-    cluster_query_status(&cluster, QUERY_TIMEOUT_NS);
-    query_close(&cluster.query);
+    cluster_look(&cluster, plan_status);
+    cluster_close(&cluster);
     for (uint32_t i = 0; i < cluster.config.node_count; i++) {
         const struct wire_status_reply *status = &cluster.answers[i].status;
         uint8_t id = cluster.config.nodes[i].id;
@@ -129,24 +130,17 @@ static bool write_record(void *context, const struct thole_record *record)
  * leader. With a leader they are about to be committed, and nothing is reported. */
 static void count_left_out(struct backup *backup)
 {
-    static struct query_answer answers[NODES_MAX];
-    static struct config config; /* Of this node alone: the file may lack it. */
-    struct query query;
-    struct fault none = {0};
+    struct client *client = thole_core(backup->reader.client);
     uint8_t node = backup->fetch->view.node;
-    config.cluster = backup->config->cluster;
-    memcpy(config.keys, backup->config->keys, sizeof config.keys);
-    config.node_count = 1;
-    config.nodes[0].id = node;
-    config.nodes[0].address = client_address(thole_core(backup->reader.client), node);
-    if (query_open(&query, &config, &none) != 0) {
-        return; /* Reported like a node that does not answer. */
-    }
-    query_status(&query, QUERY_TIMEOUT_NS, answers);
-    query_close(&query);
-    const struct wire_status_reply *status = &answers[0].status;
-    backup->left_out_known = answers[0].reachable;
-    backup->lacks_leader = answers[0].reachable && status->leader == 0;
+    struct wire_frame frame = {.header.kind = WIRE_STATUS};
+    struct ask ask = {0};
+    ask_exchange(&ask,
+                 (struct ask_target){client, {node, client_address(client, node)}, ASK_TIMEOUT_NS},
+                 &frame);
+    const struct wire_status_reply *status = &frame.status_reply;
+    backup->left_out_known =
+        thole_await(backup->reader.client, &ask) == 0 && ask.state == ASK_ANSWERED;
+    backup->lacks_leader = backup->left_out_known && status->leader == 0;
     if (backup->lacks_leader && status->durable_index > status->commit_index) {
         backup->left_out_count = status->durable_index - status->commit_index;
     }
@@ -199,7 +193,7 @@ static void report_left_out(const struct backup *backup)
 {
     const struct config *config = backup->config;
     uint8_t node = backup->fetch->view.node;
-    uint32_t i = query_index_of(config, node);
+    uint32_t i = answers_slot_of(config, node);
     const char *data = i < config->node_count ? config->nodes[i].data : "";
     if (!backup->left_out_known) {
         fprintf(stderr,
@@ -285,7 +279,7 @@ static int backup_run(void *arguments)
     if (group_agreement_load(backup->reader.path, &fault) != 0) {
         return command_fail(&fault);
     }
-    return backup_each_group(&backup->flags, groups_covered(), back_up_group);
+    return backup_each_group(&backup->flags, sizeof *backup, groups_covered(), back_up_group);
 }
 
 const struct command command_backup = {

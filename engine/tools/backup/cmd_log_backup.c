@@ -76,7 +76,8 @@ static int back_up_group(void *arguments)
 static int log_backup_run(void *arguments)
 {
     struct log_backup *backup = arguments;
-    return backup_each_group(&backup->flags, group_logs_count(backup->data), back_up_group);
+    return backup_each_group(&backup->flags, sizeof *backup, group_logs_count(backup->data),
+                             back_up_group);
 }
 
 const struct command command_log_backup = {

@@ -156,7 +156,7 @@ static void print_next_steps(const struct recover_command *command, FILE *out)
             arguments->path);
     if (arguments->node != 0 && command->config.node_count > 1) {
         fprintf(out, "Copy %s and %s%s to the other machines, and create their logs:\n",
-                arguments->path, command->output, groups_is_child() ? ".*" : "");
+                arguments->path, command->output, groups_is_one_of_many() ? ".*" : "");
         for (uint32_t i = 0; i < command->config.node_count; i++) {
             uint8_t node = command->config.nodes[i].id;
             if (node != arguments->node) {
@@ -183,7 +183,7 @@ static int recover_group(void *arguments)
     }
     FILE *out = command->arguments.json ? stderr : stdout;
     print_losses(command, out);
-    if (!groups_is_child() || groups_current() + 1 == groups_covered()) {
+    if (!groups_is_one_of_many() || groups_current() + 1 == groups_covered()) {
         print_next_steps(command, out);
     }
     if (!command->arguments.json) {
@@ -214,8 +214,8 @@ static int recover_run(void *arguments)
         return command_fail(&fault);
     }
     command->output = command->arguments.backup_path;
-    return restore_groups(
-        &(struct restore_job){&command->arguments, copy_survivor, recover_group, command});
+    return restore_groups(&(struct restore_job){&command->arguments, copy_survivor, recover_group,
+                                                command, sizeof *command});
 }
 
 const struct command command_recover = {

@@ -36,7 +36,8 @@ static int restore_group(void *context)
 
 static int restore_run(void *arguments)
 {
-    return restore_groups(&(struct restore_job){arguments, NULL, restore_group, arguments});
+    return restore_groups(&(struct restore_job){arguments, NULL, restore_group, arguments,
+                                                sizeof(struct restore_arguments)});
 }
 
 const struct command command_restore = {

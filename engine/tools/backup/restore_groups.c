@@ -16,8 +16,8 @@ struct checked_group {
 
 struct restore_set {
     const struct restore_job *job;
-    uint64_t number;               /* Of every group's restore id. */
-    struct checked_group *checked; /* By group; shared. */
+    uint64_t number; /* Of every group's restore id. */
+    struct checked_group checked[GROUPS_MAX];
 };
 
 static struct restore_arguments *enter_group(const struct restore_set *set)
@@ -32,7 +32,7 @@ static int check_group(void *context)
 {
     static struct config config; /* Large, like the next. */
     static struct restore restore;
-    const struct restore_set *set = context;
+    struct restore_set *set = context;
     const struct restore_job *job = set->job;
     const struct restore_arguments *arguments = enter_group(set);
     struct fault fault = {0};
@@ -144,10 +144,10 @@ int restore_groups(const struct restore_job *job)
     struct restore_set set = {
         .job = job,
         .number = arguments->id.number != 0 ? arguments->id.number : random_id(),
-        .checked = groups_share(GROUPS_MAX * sizeof(struct checked_group)),
     };
-    struct groups_job each = {groups_covered(), GROUPS_UNTIL_FAILURE, arguments->json, check_group,
-                              &set};
+    struct groups_job each = {
+        groups_covered(), GROUPS_UNTIL_FAILURE, arguments->json, check_group, &set,
+        job->context,     job->context_bytes};
     int code = groups_each(&each);
     if (code == 0 && join_groups(&set, each.count, &fault) != 0) {
         code = command_fail(&fault);

@@ -9,11 +9,12 @@
 #include "engine/tools/backup/restore_nodes.h"
 
 struct restore_job {
-    struct restore_arguments *arguments; /* In a child its backup and id are those of the group. */
+    struct restore_arguments *arguments; /* In `context`. Its backup and id become the group's. */
     /* Optional: create the group's backup, before it is checked. Returns the code of the fault. */
     int (*prepare)(void *context, struct fault *fault);
     int (*run)(void *context); /* The whole command for one group. Returns its exit code. */
     void *context;
+    size_t context_bytes;
 };
 
 /* Returns the exit code of the command. */

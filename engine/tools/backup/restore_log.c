@@ -220,10 +220,10 @@ int restore_check(struct restore *restore,
                   const char *backup_path,
                   struct fault *fault)
 {
+    memset(restore, 0, sizeof *restore);
     restore->config = config;
     restore->path = path;
     restore->backup_path = backup_path;
-    restore->configuration = (struct raft_configuration){0};
     struct packer packer = {0};
     if (pack(restore, &packer, fault) != 0) {
         return fault->code;

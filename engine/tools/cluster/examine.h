@@ -1,11 +1,9 @@
-/* examine.h: collects everything that `thole status` and `thole check` need before health.h judges
- * it: the nodes' status, what they report about their logs and peers, which nodes lag behind the
- * leader, and why a node does not answer.
- */
+/* examine.h: the steps that fill a view (view.h), and the usual plans. In a healthy cluster each
+ * step takes a few round trips at most. health.h judges what they find. */
 #ifndef ENGINE_TOOLS_CLUSTER_EXAMINE_H
 #define ENGINE_TOOLS_CLUSTER_EXAMINE_H
 
-#include "engine/tools/cluster/query.h"
+#include "engine/tools/cluster/view.h"
 
 /* A node lags if it still lacks, this long after the leader answered, what was committed then. A
  * node that keeps up learns of it by the next heartbeat or entry; one that catches up does not. */
@@ -15,18 +13,50 @@
 #define EXAMINE_ELECTIONS 3u
 #define EXAMINE_SETTLE_NS 1000000000u
 
-/* Complete the answers of query_status() and member_view_learn(). Takes a few round trips if the
- * cluster is healthy, else up to EXAMINE_SETTLE_NS and EXAMINE_LAG_NS more. */
-void examine_cluster(struct query *query, struct query_answer answers[NODES_MAX]);
+#define EXAMINE_AGAIN_NS 200000000u /* The timeout for a node that has just answered. */
+#define EXAMINE_PAUSE_NS 10000000u  /* Before a node is asked again. */
 
-/* Afterwards, find out whether the followers that lack many entries gain on this leader. Sends
- * nothing if all keep up, and takes LAG_PERIODS periods for a lag that persists. */
-void examine_trends(struct query *query, uint8_t leader, struct query_answer *answers);
+/* ---- First steps, which replace all answers. ---- */
 
-/* Only the facts and the feature levels of these nodes. */
-void examine_facts(struct query *query, raft_set nodes, struct query_answer *answers);
+/* Get the status of the configuration's nodes, and learn no members. */
+view_step examine_listed;
 
-/* Only the paths that lose full frames. It needs the feature levels. */
-void examine_paths(struct query *query, struct query_answer *answers);
+/* Get the status of the file's nodes and of all members, find the strays, and list the members. */
+view_step examine_members;
+
+/* ---- Steps that add to the answers. ---- */
+
+view_step examine_election;  /* Give one that is under way time to end. */
+view_step examine_facts;     /* The reports of the nodes that answer. */
+view_step examine_unheard;   /* Give a leader time to hear a node that has just started. */
+view_step examine_names;     /* Of sessions. */
+view_step examine_readers;   /* Their positions. */
+view_step examine_addresses; /* Of the members in the replicated configuration. */
+view_step examine_displaced; /* What runs at the file's address of a member that has moved. */
+
+/* Why a node does not answer. Only this step uses the kernel, and it changes no finding's name. */
+view_step examine_silent;
+view_step examine_starting; /* Ask those again that may have started meanwhile. */
+
+/* ---- Tests, which fill answer->tests. A fault makes them take seconds. ---- */
+
+view_step examine_paths_begin;
+view_step examine_full_frames;  /* Between this machine and each node, like the next. */
+view_step examine_large_frames; /* Those that this machine's MTU allows. */
+view_step examine_paths_end;    /* Wait until the nodes have tested their peers. */
+view_step examine_unreached;
+view_step examine_lags;
+view_step examine_trends_begin; /* Whether the nodes that lack many entries gain on the leader. */
+view_step examine_trends;
+view_step examine_trends_end;
+
+/* ---- Plans. `check`, `status` and the metrics all run these three lists. ---- */
+
+#define EXAMINE_DETAILS                                                                            \
+    examine_facts, examine_names, examine_readers, examine_addresses, examine_displaced
+#define EXAMINE_TESTS                                                                              \
+    examine_paths_begin, examine_full_frames, examine_large_frames, examine_paths_end,             \
+        examine_unreached, examine_lags
+#define EXAMINE_TRENDS examine_trends_begin, examine_trends, examine_trends_end
 
 #endif

@@ -1,93 +1,156 @@
-/* examine_paths.c: find paths that carry small frames but not full ones: between this machine and
- * each node, and from the leader to each member. See examine.h.
+/* examine_paths.c: the steps that test paths: between this machine and each node, and between the
+ * nodes. See examine.h. view->tested has the nodes that answer PATH, which 0.3.0 has introduced.
  */
 #include "engine/tools/cluster/examine.h"
 
-#include "engine/base/clock.h"
 #include "engine/base/level.h"
 
-#define LOST_ROUNDS 3u /* Each sends five frames. */
-#define PAUSE_NS    1000000
-#define TEST_NS     (2ull * PATH_PAIRS_MAX * STREAM_PROBE_MIN_NS) /* To wait for a leader's test. */
+#define LOST_ROUNDS 3u /* Each sends several frames. */
+#define PAUSE_NS    1000000u
+#define TEST_NS     3000000000u /* To wait for the nodes' own tests. */
 
-static uint32_t smaller_of(uint32_t a, uint32_t b)
+static void ask_path(struct cluster_view *view, uint32_t slot, bool begins, uint32_t bytes)
 {
-    return a < b ? a : b;
-}
-
-/* Send a PATH of at least `bytes`. Versions before 0.3.0 never reply. */
-static bool ask_path(
-    struct query *query, uint8_t node, bool begins, uint32_t bytes, struct wire_path_reply *reply)
-{
-    struct wire_frame frame = {.header.kind = WIRE_PATH, .path.begins = begins};
-    wire_pad(&frame, bytes);
-    bool replied = query_exchange(query, node, QUERY_TIMEOUT_NS, &frame);
-    *reply = frame.path_reply;
-    return replied;
-}
-
-/* A lost frame counts only if the node answers a small one afterwards. */
-static bool loses_frames(struct query *query, uint8_t node, uint32_t bytes)
-{
-    struct wire_path_reply reply;
-    for (uint32_t i = 0; i < LOST_ROUNDS; i++) {
-        if (ask_path(query, node, false, bytes, &reply) ||
-            !ask_path(query, node, false, 0, &reply)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* A client sends frames as large as its own MTU allows. */
-static void
-test_own_path(struct query *query, uint8_t node, uint32_t port_bytes, struct query_answer *answer)
-{
-    uint32_t own_bytes = query->nic->frame_bytes_max;
-    uint32_t full_bytes = smaller_of(FRAME_BYTES_USUAL, smaller_of(port_bytes, own_bytes));
-    answer->is_lossy = loses_frames(query, node, full_bytes);
-    answer->is_narrow = !answer->is_lossy && own_bytes > full_bytes &&
-                        (own_bytes > port_bytes || loses_frames(query, node, own_bytes));
+    struct wire_frame *frame = &view->notes[slot].frame;
+    *frame = (struct wire_frame){.header.kind = WIRE_PATH, .path.begins = begins};
+    wire_pad(frame, bytes);
+    ask_exchange(&view->asks[slot], view_target(view, slot, ASK_TIMEOUT_NS), frame);
 }
 
 /* The reply with the levels is large, so a lossy path may hide that a node knows PATH. */
-static bool may_answer(const struct query_answer *answer)
+static bool may_answer(const struct node_answer *answer)
 {
-    return answer->reachable && !answer->status.faulty && answer->stray == QUERY_NO_STRAY &&
-           (answer->level_known == 0 || answer->level_known > LEVEL_MEMBERS);
+    uint32_t known = answer_level(answer, REPORT_level_known);
+    return answer->reachable && !answer->status.faulty && answer->stray == ANSWER_NO_STRAY &&
+           (known == 0 || known > LEVEL_MEMBERS);
 }
 
-/* Returns false if the node has stopped answering PATH. */
-static bool
-test_paths(struct query *query, uint8_t node, raft_set reachable, struct query_answer *answer)
+bool examine_paths_begin(struct cluster_view *view)
 {
-    struct wire_path_reply reply;
-    if (!ask_path(query, node, true, 0, &reply)) {
-        return false;
-    }
-    test_own_path(query, node, reply.frame_bytes, answer);
-    uint64_t end_ns = query_waited_ns(query) + TEST_NS;
-    while (ask_path(query, node, false, 0, &reply)) {
-        if ((reply.testing & reachable) == 0 || query_waited_ns(query) >= end_ns) {
-            answer->lossy_peers = reply.lossy;
-            answer->narrow_peers = reply.narrow;
-            return true;
+    view->tested = view->round == 0 ? view_select(view, may_answer) : view_answered(view);
+    for (uint32_t i = 0; i < view->config.node_count; i++) {
+        if (view_has(view, view->tested, i) && view->round == 0) {
+            ask_path(view, i, true, 0);
+        } else if (view_has(view, view->tested, i)) {
+            view->notes[i].port_bytes = view->notes[i].frame.path_reply.frame_bytes;
         }
-        clock_sleep_ns(PAUSE_NS);
+    }
+    return view->round > 0;
+}
+
+/* ---- Between this machine and the nodes. ---- */
+
+/* The largest frame up to `bytes` that both ports accept. */
+static uint32_t common_bytes(const struct cluster_view *view, uint32_t slot, uint32_t bytes)
+{
+    uint32_t own_bytes = client_nic(view->client)->frame_bytes_max;
+    bytes = own_bytes < bytes ? own_bytes : bytes;
+    return view->notes[slot].port_bytes < bytes ? view->notes[slot].port_bytes : bytes;
+}
+
+/* Reduce the suspects to those that lose such frames. A lost one counts only if the node answers a
+ * small one afterwards. Returns whether that is done. */
+static bool find_losing(struct cluster_view *view, uint32_t bytes)
+{
+    bool sends_small = view->round % 2 == 1;
+    if (view->round > 0) {
+        view->suspects &= sends_small ? ~view_answered(view) : view_answered(view);
+    }
+    if (view->suspects == 0 || view->round == 2 * LOST_ROUNDS) {
+        return true;
+    }
+    for (uint32_t i = 0; i < view->config.node_count; i++) {
+        if (view_has(view, view->suspects, i)) {
+            ask_path(view, i, false, sends_small ? 0 : common_bytes(view, i, bytes));
+        }
     }
     return false;
 }
 
-/* A large reply can silence a node: a packet socket repeats for ever what a veth refuses. */
-void examine_paths(struct query *query, struct query_answer *answers)
+bool examine_full_frames(struct cluster_view *view)
 {
-    const struct config *config = query->config;
-    raft_set reachable = query_select(config, answers, query_is_reachable);
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        uint8_t node = config->nodes[i].id;
-        if (may_answer(&answers[i]) && !test_paths(query, node, reachable, &answers[i])) {
-            answers[i].reachable =
-                query_status_again(query, 1ull << node, QUERY_TIMEOUT_NS, answers) != 0;
+    view->suspects = view->round == 0 ? view->tested : view->suspects;
+    bool is_done = find_losing(view, FRAME_BYTES_USUAL);
+    for (uint32_t i = 0; i < view->config.node_count && is_done; i++) {
+        view->answers[i].tests.is_lossy = view_has(view, view->suspects, i);
+    }
+    return is_done;
+}
+
+/* A client sends frames as large as its own MTU allows. */
+bool examine_large_frames(struct cluster_view *view)
+{
+    uint32_t own_bytes = client_nic(view->client)->frame_bytes_max;
+    view->suspects = view->round == 0 ? 0 : view->suspects;
+    for (uint32_t i = 0; i < view->config.node_count && view->round == 0; i++) {
+        struct answer_tests *tests = &view->answers[i].tests;
+        if (view_has(view, view->tested, i) && !tests->is_lossy) {
+            tests->is_narrow = own_bytes > view->notes[i].port_bytes;
+            bool is_untried = !tests->is_narrow && own_bytes > FRAME_BYTES_USUAL;
+            view->suspects |= is_untried ? view_node(view, i) : 0;
         }
     }
+    bool is_done = find_losing(view, own_bytes);
+    for (uint32_t i = 0; i < view->config.node_count && is_done; i++) {
+        view->answers[i].tests.is_narrow |= view_has(view, view->suspects, i);
+    }
+    return is_done;
+}
+
+/* ---- Between the nodes. ---- */
+
+static void note_results(struct cluster_view *view)
+{
+    raft_set awaited = view_step_ns(view) < TEST_NS ? view_select(view, answer_is_of_member) : 0;
+    view->tested &= ~view->suspects | view_answered(view);
+    view->suspects &= view->tested;
+    for (uint32_t i = 0; i < view->config.node_count; i++) {
+        const struct wire_path_reply *reply = &view->notes[i].frame.path_reply;
+        if (view_has(view, view->suspects, i) && (reply->testing & awaited) == 0) {
+            view->answers[i].tests.lossy_peers = reply->lossy;
+            view->answers[i].tests.narrow_peers = reply->narrow;
+            view->suspects &= ~view_node(view, i);
+        }
+    }
+}
+
+bool examine_paths_end(struct cluster_view *view)
+{
+    if (view->round == 0) {
+        view->suspects = view->tested;
+    } else {
+        note_results(view);
+    }
+    if (view->suspects == 0) {
+        /* A large reply can silence a node: a packet socket repeats for ever what a veth refuses.
+         */
+        view_ask_status(view, view_select(view, may_answer) & ~view->tested, ASK_TIMEOUT_NS);
+        return true;
+    }
+    view_pause(view, (uint64_t)view->round * PAUSE_NS);
+    for (uint32_t i = 0; i < view->config.node_count; i++) {
+        if (view_has(view, view->suspects, i)) {
+            ask_path(view, i, false, 0);
+        }
+    }
+    return false;
+}
+
+bool examine_unreached(struct cluster_view *view)
+{
+    for (uint32_t i = 0; i < view->config.node_count; i++) {
+        struct node_answer *answer = &view->answers[i];
+        struct report *report = &view->notes[i].report;
+        if (!view_has(view, view->tested, i) || !answer_has(answer, REPORT_peers_unreached)) {
+            continue;
+        }
+        if (view->round == 0) {
+            ask_report(&view->asks[i], view_target(view, i, ASK_TIMEOUT_NS), REPORT_FACTS, report);
+        } else if (report->is_complete) {
+            answer->tests.unreached_peers = report_number(report, REPORT_peers_unreached);
+        } else {
+            answer->lacks_facts = true;
+        }
+    }
+    return view->round > 0;
 }

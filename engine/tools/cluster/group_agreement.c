@@ -1,7 +1,6 @@
 /* group_agreement.c: see group_agreement.h. */
 #include "engine/tools/cluster/group_agreement.h"
 
-#include "engine/tools/cluster/health_rules.h"
 #include "engine/tools/common/groups.h"
 
 #include <stdio.h>
@@ -10,181 +9,190 @@
     "the nodes run %u groups, and this file covers one: use the nodes' file to see, upgrade and "  \
     "back up all"
 
-struct group_members {
-    bool is_known;
-    uint32_t group;
-    raft_set voters;
-    raft_set learners;
-    struct nic_address addresses[NODE_ID_MAX + 1]; /* As in group 0; port 0: not known. */
-};
-
-/* Both are those of the lowest group that has reported them. */
-struct first_reports {
-    struct group_members members;
-    uint32_t level; /* 0: not known. */
-    uint32_t level_group;
-};
-
-static struct first_reports *reports; /* Shared. */
-
-void group_agreement_init(void)
+struct group_tally group_agreement_tally(const struct cluster_view *cluster)
 {
-    reports = reports != NULL ? reports : groups_share(sizeof *reports);
-    *reports = (struct first_reports){0};
-}
-
-/* The most groups that a node runs; 0: none has reported any. */
-static uint32_t most_groups(const struct cluster_query *cluster)
-{
-    uint32_t most = 0;
+    struct group_tally tally = {0};
     for (uint32_t i = 0; i < cluster->config.node_count; i++) {
-        const struct query_answer *answer = &cluster->answers[i];
-        if (answer->reachable && answer->facts.group_count > most) {
-            most = answer->facts.group_count;
+        if (answer_is_of_member(&cluster->answers[i])) {
+            group_tally_add(&tally, &cluster->answers[i].report);
         }
     }
-    return most;
+    return tally;
 }
 
-/* A file with one group may be that of `thole config --group`, so it only gets a warning. */
-static void judge_count(struct cluster_query *cluster)
+/* ---- Findings. ---- */
+
+static void judge_count(struct cluster_view *cluster)
 {
     uint32_t own = groups_file()->group_count;
-    uint32_t expected = own > 1 ? own : most_groups(cluster);
+    uint32_t expected = own > 1 ? own : group_agreement_tally(cluster).most;
     raft_set differing = 0;
     char names[HEALTH_NAMES_BYTES];
     for (uint32_t i = 0; i < cluster->config.node_count; i++) {
-        const struct query_answer *answer = &cluster->answers[i];
-        uint32_t count = answer->facts.group_count;
-        if (answer->reachable && answer->member != QUERY_OUTSIDER && count != 0 &&
-            count != expected) {
-            differing |= set_of(cluster->config.nodes[i].id);
+        const struct node_answer *answer = &cluster->answers[i];
+        if (answer_is_of_member(answer) && answer->report.is_complete &&
+            answer_number(answer, REPORT_groups) != expected) {
+            differing |= view_node(cluster, i);
         }
     }
     if (differing != 0) {
-        health_note(&cluster->health,
-                    "the files disagree: %s has `groups = %u`, unlike that of %s. Give all files "
-                    "the same number, and restart the nodes whose file changes",
-                    own > 1 ? "this one" : "another node's", expected,
-                    health_name_nodes(differing, names));
-    } else if (expected > own && cluster->health.warning_count < HEALTH_WARNINGS_MAX) {
-        health_warn(&cluster->health, COVERS_ONE, expected);
+        health_add(&cluster->health, FINDING_group_counts_differ,
+                   "the files disagree: %s has `groups = %u`, unlike that of %s. Give all files "
+                   "the same number, and restart the nodes whose file changes",
+                   own > 1 ? "this one" : "another node's", expected,
+                   health_name_nodes(differing, names));
+    } else if (expected > own) {
+        health_add(&cluster->health, FINDING_file_covers_one_group, COVERS_ONE, expected);
     }
 }
 
-static void judge_members(struct cluster_query *cluster)
+/* The address of a member as in group 0; port 0: not known. */
+static struct nic_address base_address(const struct cluster_view *cluster, uint8_t node)
 {
-    const struct wire_members_reply *reply = &cluster->members.reply;
-    struct group_members own = {true, groups_current(), reply->voters, reply->learners};
-    if (!cluster->health.has_members) {
-        return;
-    }
-    for (uint32_t i = 0; i < cluster->config.node_count; i++) {
-        struct nic_address address = cluster->answers[i].member_address;
-        address.port =
-            (uint16_t)(address.port != 0 ? address.port - own.group * GROUP_PORT_STEP : 0);
-        own.addresses[cluster->config.nodes[i].id] = address;
-    }
-    struct group_members *first = &reports->members;
-    *first = first->is_known ? *first : own;
-    raft_set differing = (own.voters ^ first->voters) | (own.learners ^ first->learners);
+    const struct node_answer *answer = answers_find(&cluster->config, cluster->answers, node);
+    struct nic_address address = answer != NULL ? answer->member_address : (struct nic_address){0};
+    address.port =
+        (uint16_t)(address.port != 0 ? address.port - cluster->group * GROUP_PORT_STEP : 0);
+    return address;
+}
+
+static void judge_members(struct cluster_view *cluster, const struct cluster_view *first)
+{
+    const struct wire_members_reply *own = &cluster->members.reply;
+    const struct wire_members_reply *other = &first->members.reply;
+    raft_set differing = (own->voters ^ other->voters) | (own->learners ^ other->learners);
     for (uint8_t id = 1; id <= NODE_ID_MAX; id++) {
-        if (own.addresses[id].port != 0 && first->addresses[id].port != 0 &&
-            !nic_address_equal(own.addresses[id], first->addresses[id])) {
-            differing |= set_of(id);
-        }
+        const struct nic_address here = base_address(cluster, id);
+        const struct nic_address there = base_address(first, id);
+        differing |=
+            here.port != 0 && there.port != 0 && !nic_address_equal(here, there) ? set_of(id) : 0;
     }
     char names[HEALTH_NAMES_BYTES];
     if (differing != 0) {
-        health_note(&cluster->health,
-                    "the members differ from those of group %u in %s: see `thole member list`, "
-                    "and repeat the `thole member` command that was interrupted",
-                    first->group, health_name_nodes(differing, names));
+        health_add(&cluster->health, FINDING_group_members_differ,
+                   "the members differ from those of group %u in %s: see `thole member list`, "
+                   "and repeat the `thole member` command that was interrupted",
+                   first->group, health_name_nodes(differing, names));
     }
 }
 
 /* A new group begins at level 1 if a node did not run at its first start. */
-static void judge_level(struct health *health)
+static void judge_level(struct health *health, const struct cluster_view *first)
 {
-    if (reports->level == 0) {
-        reports->level = health->level;
-        reports->level_group = groups_current();
-    }
-    if (health->level != 0 && health->level != reports->level &&
-        health->warning_count < HEALTH_WARNINGS_MAX) {
-        health_warn(health,
-                    "this group is at feature level %u, and group %u at level %u: run `thole "
-                    "upgrade`",
-                    health->level, reports->level_group, reports->level);
+    if (health->level != first->health.level) {
+        health_add(health, FINDING_group_levels_differ,
+                   "this group is at feature level %u, and group %u at level %u: run `thole "
+                   "upgrade`",
+                   health->level, first->group, first->health.level);
     }
 }
 
-void group_agreement_judge(struct cluster_query *cluster)
+void group_agreement_judge(const struct cluster_set *groups)
 {
-    if (groups_has_choice() || cluster->health.note_count + 2 > HEALTH_NOTES_MAX) {
-        return;
+    const struct cluster_view *with_members = NULL;
+    const struct cluster_view *with_level = NULL;
+    for (uint32_t i = 0; i < groups->count && !groups_has_choice(); i++) {
+        struct cluster_view *cluster = groups->views[i];
+        judge_count(cluster);
+        if (cluster->health.has_members) {
+            with_members = with_members != NULL ? with_members : cluster;
+            judge_members(cluster, with_members);
+        }
+        if (cluster->health.level != 0) {
+            with_level = with_level != NULL ? with_level : cluster;
+            judge_level(&cluster->health, with_level);
+        }
     }
-    judge_count(cluster);
-    if (groups_is_child()) {
-        groups_wait_turn();
-        judge_members(cluster);
-        judge_level(&cluster->health);
+}
+
+/* ---- Refusals. ---- */
+
+static int refuse(const struct cluster_view *cluster, bool tolerates_one, struct fault *fault)
+{
+    const struct group_tally tally = group_agreement_tally(cluster);
+    struct fault cause = {0};
+    if (tolerates_one && groups_file()->group_count == 1) {
+        fprintf(stderr, "thole: " COVERS_ONE "\n", tally.most);
+        return 0;
     }
-    cluster->health.healthy = cluster->health.healthy && cluster->health.note_count == 0;
+    group_tally_explain(&tally, groups_file()->group_count, cluster->path, &cause);
+    return fault_set(fault, cause.code, "nothing was done: %.400s", cause.text);
 }
 
-static bool has_reported(const struct query_answer *answer)
+int group_agreement_check(const struct cluster_view *cluster, struct fault *fault)
 {
-    return answer->reachable && !answer->lacks_facts;
+    const struct group_tally tally = group_agreement_tally(cluster);
+    bool agrees = tally.node_count == 0 || group_tally_allows(&tally, groups_file()->group_count);
+    return agrees || groups_has_choice() ? 0 : refuse(cluster, true, fault);
 }
 
-/* Returns whether any node has reported its facts. */
-static bool ask_nodes(struct cluster_query *cluster, uint64_t timeout_ns)
+/* The most groups that a node runs; 0: none has reported them. The first attempt is short, because
+ * a dead node must not delay the command. */
+static uint32_t ask_nodes(struct cluster_view *cluster)
 {
-    cluster_query_status(cluster, timeout_ns);
-    cluster_query_facts(cluster);
-    return query_select(&cluster->config, cluster->answers, has_reported) != 0;
+    static view_step *const plan[] = {examine_members, examine_facts, NULL};
+    cluster->status_timeout_ns = ASK_RESEND_NS;
+    cluster_look(cluster, plan);
+    if (group_agreement_tally(cluster).most == 0) {
+        cluster->status_timeout_ns = ASK_TIMEOUT_NS;
+        cluster_look(cluster, plan);
+    }
+    return group_agreement_tally(cluster).most;
 }
 
-bool group_agreement_covers(struct cluster_query *cluster)
+bool group_agreement_covers(struct cluster_view *cluster)
 {
-    /* The first attempt is short, because a dead node must not delay the command. */
-    if (!ask_nodes(cluster, QUERY_RESEND_NS) && !ask_nodes(cluster, QUERY_TIMEOUT_NS)) {
+    uint32_t most = ask_nodes(cluster);
+    uint32_t own = groups_file()->group_count;
+    if (most == 0) {
         fault_set(&cluster->fault, FAULT_UNAVAILABLE,
                   "nothing was done: no node has reported how many groups it runs: see `thole "
                   "status -c %.200s`, then repeat this command",
                   cluster->path);
-        return false;
-    }
-    uint32_t most = most_groups(cluster);
-    if (most > groups_file()->group_count) {
-        fault_set(&cluster->fault, FAULT_USAGE,
-                  "nothing was done: a node runs %u groups, and %.200s has fewer: set `groups = "
-                  "%u` in its [cluster]",
-                  most, cluster->path, most);
+    } else if (most > own || (most < own && !groups_has_choice())) {
+        (void)refuse(cluster, false, &cluster->fault);
     }
     return cluster->fault.code == 0;
 }
 
+/* Every cluster has group 0. Returns NULL with the fault set. */
+static struct cluster_view *open_first_group(const char *path, struct fault *fault)
+{
+    static struct cluster_view cluster; /* Large, like the next. */
+    static struct config config;
+    config_group(groups_file(), 0, &config);
+    return cluster_open(&cluster, &config, path, fault) == 0 ? &cluster : NULL;
+}
+
 int group_agreement_load(const char *path, struct fault *fault)
 {
-    static struct cluster_query cluster; /* Large. */
-    if (groups_load(path, fault) != 0 || groups_has_choice()) {
+    bool asks = groups_load(path, fault) == 0 && !groups_has_choice();
+    struct cluster_view *cluster = asks ? open_first_group(path, fault) : NULL;
+    if (cluster == NULL) {
         return fault->code;
     }
-    cluster.path = path;
-    config_group(groups_file(), 0, &cluster.config);
-    if (cluster_query_init(&cluster, &cluster.config, fault) != 0) {
-        return fault->code;
-    }
-    bool covers = group_agreement_covers(&cluster);
-    query_close(&cluster.query);
-    if (cluster.fault.code == FAULT_UNAVAILABLE) {
+    uint32_t most = ask_nodes(cluster);
+    cluster_close(cluster);
+    *fault = cluster->denied;
+    if (most == 0 && fault->code == 0) {
         fprintf(stderr, "warning: no node has reported its groups, so this file may lack some\n");
-    } else if (!covers && groups_file()->group_count == 1) {
-        fprintf(stderr, "thole: " COVERS_ONE "\n", most_groups(&cluster));
-    } else {
-        *fault = cluster.fault;
     }
+    return most == 0 || most == groups_file()->group_count ? (int)fault->code
+                                                           : refuse(cluster, true, fault);
+}
+
+int group_agreement_check_key(const char *path, struct fault *fault)
+{
+    struct cluster_view *cluster =
+        groups_by_key().count != 0 ? open_first_group(path, fault) : NULL;
+    if (cluster == NULL) {
+        return fault->code;
+    }
+    while (client_is_held(cluster->client) && cluster->denied.code == 0 &&
+           cluster_waited_ns(cluster) < 2ull * ASK_TIMEOUT_NS) {
+        cluster_set_poll(&(struct cluster_set){1, {cluster}}, UINT64_MAX);
+    }
+    cluster_close(cluster);
+    *fault = cluster->denied;
     return fault->code;
 }

@@ -110,7 +110,7 @@ uint32_t group_logs_count(const char *data)
 const char *group_logs_enter(const char *data)
 {
     static char folder[CONFIG_PATH_BYTES];
-    if (!groups_is_child() || groups_current() == 0) {
+    if (!groups_is_one_of_many() || groups_current() == 0) {
         return data;
     }
     /* No group has a path that is too long, and none has the empty one. */

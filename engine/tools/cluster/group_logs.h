@@ -21,7 +21,7 @@ MUST_USE int group_logs_check_order(const char *data, struct fault *fault);
 /* How many groups DATA holds logs for: one more than the last of them, and at least 1. */
 uint32_t group_logs_count(const char *data);
 
-/* Returns `data`, or in a child of groups_each() the folder or device of its group. */
+/* Returns `data`, or during groups_each() the folder or device of its group. */
 const char *group_logs_enter(const char *data);
 
 #endif

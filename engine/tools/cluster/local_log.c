@@ -37,7 +37,7 @@ static bool is_log_of(const struct config *config,
            superblock->node == node->id;
 }
 
-void local_log_find_processes(const struct config *config, struct query_answer answers[NODES_MAX])
+void local_log_find_processes(const struct config *config, struct node_answer answers[NODES_MAX])
 {
     ASSERT(config->node_count <= NODES_MAX);
     for (uint32_t i = 0; i < config->node_count; i++) {

@@ -6,7 +6,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/config/config.h"
-#include "engine/tools/cluster/query.h"
+#include "engine/tools/health/answer.h"
 #include "storage/layout/superblock.h"
 
 #include <stdbool.h>
@@ -21,6 +21,6 @@ uint64_t local_log_unused_store(const struct config *config, const struct config
 
 /* For every node that did not answer, find the process that has its log open. The log of another
  * node or cluster at the same path does not count: the node runs on another machine then. */
-void local_log_find_processes(const struct config *config, struct query_answer answers[NODES_MAX]);
+void local_log_find_processes(const struct config *config, struct node_answer answers[NODES_MAX]);
 
 #endif

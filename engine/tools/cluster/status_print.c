@@ -15,13 +15,13 @@ static const char *address_text(struct nic_address address, char text[NIC_ADDRES
 
 /* The slots in config->nodes to show, ascending by id: those of the file, and all members. */
 static uint32_t sort_nodes(const struct config *config,
-                           const struct query_answer *answers,
+                           const struct node_answer *answers,
                            uint32_t slots[NODES_MAX])
 {
     uint32_t count = 0;
     for (uint8_t id = 1; id <= NODE_ID_MAX; id++) {
         for (uint32_t i = 0; i < config->node_count; i++) {
-            bool has_left = config->nodes[i].given == 0 && answers[i].member == QUERY_OUTSIDER;
+            bool has_left = config->nodes[i].given == 0 && answers[i].member == ANSWER_OUTSIDER;
             if (config->nodes[i].id == id && !has_left) {
                 slots[count++] = i;
             }
@@ -31,26 +31,26 @@ static uint32_t sort_nodes(const struct config *config,
 }
 
 static void print_node(const struct config_node *node,
-                       const struct query_answer *answer,
+                       const struct node_answer *answer,
                        const struct health *health,
                        bool narrow)
 {
     bool behind = set_has(health->behind, node->id);
     char text[NIC_ADDRESS_BYTES];
     const char *address = address_text(node->address, text);
-    if (!answer->reachable || answer->member == QUERY_OUTSIDER) {
+    if (!answer->reachable || answer->member == ANSWER_OUTSIDER) {
         printf("%4u  %-21s  %s\n", node->id, address,
-               answer->member == QUERY_OUTSIDER ? "not a member" : "no answer");
+               answer->member == ANSWER_OUTSIDER ? "not a member" : "no answer");
         return;
     }
-    if (answer->stray == QUERY_OTHER_LOG) {
+    if (answer->stray == ANSWER_OTHER_LOG) {
         printf("%4u  %-21s  serves another log\n", node->id, address);
         return;
     }
     const struct wire_status_reply *status = &answer->status;
     char used[8] = "-";
-    if (answer->facts.known) {
-        (void)snprintf(used, sizeof used, "%u %%", query_full_percent(&answer->facts));
+    if (answer_describes_log(answer)) {
+        (void)snprintf(used, sizeof used, "%u %%", answer_full_percent(answer));
     }
     const char *role = status->faulty ? "faulty" : wire_role_name((enum wire_role)status->role);
     printf("%4u  %-21s  %-9s %6" PRIu64 " %10" PRIu64, node->id, address, role, status->term,
@@ -65,22 +65,23 @@ static void print_node(const struct config_node *node,
     }
     printf("%s%s%s%s%s%s%s\n", status->slowed ? "  SLOW DISK" : "",
            status->posix ? "  DEGRADED: no io_uring" : "", behind ? "  behind" : "",
-           answer->lags && !behind ? "  lags" : "", status->has_threshold ? "  vote threshold" : "",
-           status->full ? "  full" : "", set_has(health->diverged, node->id) ? "  diverged" : "");
+           answer->tests.lags && !behind ? "  lags" : "",
+           status->has_threshold ? "  vote threshold" : "", status->full ? "  full" : "",
+           set_has(health->diverged, node->id) ? "  diverged" : "");
 }
 
 void status_print_notes(const struct health *health, FILE *out)
 {
     for (uint32_t i = 0; i < health->note_count; i++) {
-        fprintf(out, "%s\n", health->notes[i]);
+        fprintf(out, "%s\n", health->notes[i].text);
     }
     for (uint32_t i = 0; i < health->warning_count; i++) {
-        fprintf(out, "%s\n", health->warnings[i]);
+        fprintf(out, "%s\n", health->warnings[i].text);
     }
 }
 
 void status_print_table(const struct config *config,
-                        const struct query_answer *answers,
+                        const struct node_answer *answers,
                         const struct health *health)
 {
     printf("cluster %016" PRIx64 ": %s, ", config->cluster,
@@ -90,7 +91,9 @@ void status_print_table(const struct config *config,
     if (health->leader != 0) {
         printf("node %u leads in term %" PRIu64, health->leader, health->term);
     } else {
-        printf(health->reachable_count == 0 ? "no node answers" : "no leader");
+        printf(health->reachable_count == 0 ? "no node answers"
+               : health->naming != 0        ? "no leader answers"
+                                            : "no leader");
     }
     if (health->level != 0) {
         printf(", feature level %u", health->level);
@@ -113,14 +116,19 @@ static json_t *boolean_if(bool known, bool value)
     return known ? json_boolean(value) : json_null();
 }
 
+static json_t *fact_or_null(const struct node_answer *answer, enum report_item item)
+{
+    return answer_has(answer, item) ? payload_number(answer_number(answer, item)) : json_null();
+}
+
 /* What a node has not reported is null. */
 static json_t *node_object(const struct config_node *node,
-                           const struct query_answer *answer,
+                           const struct node_answer *answer,
                            const struct health *health)
 {
     char address[NIC_ADDRESS_BYTES];
     const struct wire_status_reply *status = &answer->status;
-    const struct query_facts *facts = &answer->facts;
+    uint32_t level_known = answer_level(answer, REPORT_level_known);
     bool known = answer->reachable;
     const char *role = wire_role_name((enum wire_role)status->role);
     const char *durability = status->durable ? "dsync" : "memory";
@@ -134,8 +142,8 @@ static json_t *node_object(const struct config_node *node,
         {"durable_index", payload_number_if(known, status->durable_index)},
         {"log_start_offset", payload_number_if(known, status->start_offset)},
         {"log_end_offset", payload_number_if(known, status->end_offset)},
-        {"log_room_bytes", payload_number_if(facts->known, facts->log_room_bytes)},
-        {"log_used_bytes", payload_number_if(facts->known, facts->log_used_bytes)},
+        {"log_room_bytes", fact_or_null(answer, REPORT_log_room_bytes)},
+        {"log_used_bytes", fact_or_null(answer, REPORT_log_used_bytes)},
         {"durability", payload_string(known ? durability : NULL)},
         {"slow_disk", boolean_if(known, status->slowed)},
         {"posix_disk", boolean_if(known, status->posix)},
@@ -145,11 +153,12 @@ static json_t *node_object(const struct config_node *node,
         {"unmended", boolean_if(known, status->unrepaired)},
         {"full", boolean_if(known, status->full)},
         {"diverged", boolean_if(known, set_has(health->diverged, node->id))},
-        {"lags", boolean_if(known, answer->lags)},
-        {"lag_persists",
-         boolean_if(known && answer->trend != LAG_UNKNOWN, answer->trend == LAG_PERSISTS)},
-        {"level_known", payload_number_if(answer->level_known != 0, answer->level_known)},
-        {"member", boolean_if(answer->member != QUERY_UNDECIDED, answer->member != QUERY_OUTSIDER)},
+        {"lags", boolean_if(known, answer->tests.lags)},
+        {"lag_persists", boolean_if(known && answer->tests.trend != LAG_UNKNOWN,
+                                    answer->tests.trend == LAG_PERSISTS)},
+        {"level_known", payload_number_if(level_known != 0, level_known)},
+        {"member",
+         boolean_if(answer->member != ANSWER_UNDECIDED, answer->member != ANSWER_OUTSIDER)},
         {0},
     });
     payload_add_name(object, "bounded", "has_vote_threshold");
@@ -165,8 +174,22 @@ json_t *status_node_list(raft_set nodes)
     return list;
 }
 
+static json_t *finding_list(const struct health *health)
+{
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < health->note_count + health->warning_count; i++) {
+        const struct health_note *note =
+            i < health->note_count ? &health->notes[i] : &health->warnings[i - health->note_count];
+        json_array_append_new(list,
+                              json_pack("{s:s, s:s, s:o}", "name", finding_rows[note->finding].name,
+                                        "severity", finding_severity_name(note->finding), "text",
+                                        payload_string(note->text)));
+    }
+    return list;
+}
+
 json_t *status_object(const struct config *config,
-                      const struct query_answer *answers,
+                      const struct node_answer *answers,
                       const struct health *health)
 {
     json_t *nodes = json_array();
@@ -183,6 +206,7 @@ json_t *status_object(const struct config *config,
         {"available", json_boolean(health->available)},
         {"healthy", json_boolean(health->healthy)},
         {"nodes", nodes},
+        {"findings", finding_list(health)},
         {0},
     });
 }

@@ -5,15 +5,15 @@
 #ifndef ENGINE_TOOLS_CLUSTER_STATUS_PRINT_H
 #define ENGINE_TOOLS_CLUSTER_STATUS_PRINT_H
 
-#include "engine/tools/cluster/health.h"
-#include "engine/tools/cluster/query.h"
+#include "engine/tools/health/answer.h"
+#include "engine/tools/health/health.h"
 
 #include <jansson.h>
 #include <stdio.h>
 
 /* Print the table to stdout, and below it the notes. answers[i] belongs to config->nodes[i]. */
 void status_print_table(const struct config *config,
-                        const struct query_answer *answers,
+                        const struct node_answer *answers,
                         const struct health *health);
 
 /* Print the notes and warnings, one line each. */
@@ -21,7 +21,7 @@ void status_print_notes(const struct health *health, FILE *out);
 
 /* Returns the object, which the caller owns, or NULL without memory. */
 json_t *status_object(const struct config *config,
-                      const struct query_answer *answers,
+                      const struct node_answer *answers,
                       const struct health *health);
 
 /* Returns the ids of these nodes as a list. */

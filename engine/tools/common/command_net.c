@@ -2,9 +2,7 @@
 #include "engine/tools/common/command_net.h"
 
 #include "engine/wire/wire.h"
-#include "net/dpdk/client/shared_port.h"
 
-#include <errno.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
@@ -41,31 +39,24 @@ bool command_net_is_socket(void)
     return find_port(&port, &ignored) == 0 && port.spec.kind == NIC_UDP;
 }
 
+int command_net_find(struct client_port_config *port, struct fault *fault)
+{
+    static _Atomic uint32_t open_count;
+    int result = find_port(port, fault);
+    port->queue = result != 0 || port->queue_count == 0 ? 0 : open_count++ % port->queue_count;
+    return result;
+}
+
 int command_net_open(struct nic **nic, const struct config *cluster, struct fault *fault)
 {
-    static _Atomic uint32_t open_count; /* The channels use the port's queues in turn. */
     struct client_port_config port;
-    int result = find_port(&port, fault);
+    int result = command_net_find(&port, fault);
     if (result != 0) {
         return result;
     }
     port.frame_bytes_min = WIRE_HEAD_BYTES_MAX + FRAGMENT_BYTES_MIN;
-    port.queue = port.queue_count == 0 ? 0 : open_count++ % port.queue_count;
     for (port.peer_count = 0; port.peer_count < cluster->node_count; port.peer_count++) {
         port.peers[port.peer_count] = cluster->nodes[port.peer_count].address;
     }
-    return command_net_open_port(nic, &port, fault);
-}
-
-int command_net_open_port(struct nic **nic,
-                          const struct client_port_config *port,
-                          struct fault *fault)
-{
-    if (shared_port_is_inherited()) {
-        fault_set(fault, FAULT_USAGE,
-                  "on the DPDK port of " CLIENT_PORT_VARIABLE " this command works on one group at "
-                  "a time. Add --group G, or unset the variable");
-        return -ENOTSUP;
-    }
-    return shared_port_open(nic, port, fault);
+    return shared_port_open(nic, &port, fault);
 }

@@ -4,7 +4,7 @@
 #define ENGINE_TOOLS_COMMON_COMMAND_NET_H
 
 #include "engine/config/config.h"
-#include "net/client_port.h"
+#include "net/dpdk/client/shared_port.h"
 
 /* For a command that chooses its ports itself: unset the variable, and say so if it was set. */
 void command_net_ignore_variable(const char *command_name);
@@ -12,14 +12,14 @@ void command_net_ignore_variable(const char *command_name);
 /* Use this DPDK port from now on. Call it before any thread starts. */
 void command_net_choose(const struct client_port_config *port);
 
-/* False also for a wrong variable, which command_net_open() then explains. */
+/* False also for a wrong variable, which command_net_find() then explains. */
 bool command_net_is_socket(void);
 
-/* Otherwise, open a channel of the DPDK port. Returns 0, or -errno with `fault` set. */
-MUST_USE int command_net_open(struct nic **nic, const struct config *cluster, struct fault *fault);
+/* The port for a new client. Those on a DPDK port use its queues in turn. Returns 0, or -errno with
+ * `fault` set. */
+MUST_USE int command_net_find(struct client_port_config *port, struct fault *fault);
 
-/* The client_port_opener of a command. */
-MUST_USE int
-command_net_open_port(struct nic **nic, const struct client_port_config *port, struct fault *fault);
+/* If it is no socket, open a channel of the DPDK port. Returns 0, or -errno with `fault` set. */
+MUST_USE int command_net_open(struct nic **nic, const struct config *cluster, struct fault *fault);
 
 #endif

@@ -2,14 +2,15 @@
  *
  * A command is written for one group, whose configuration it gets from groups_config(). The group
  * is the one that --group or --group-by chooses, or the only one of the file. A command that covers
- * all groups passes itself to groups_each(), which runs it in a child process for each group, and
- * labels the child's output. With one group there is no child and no label.
+ * all groups passes itself to groups_each(), which runs it for one group after the other, and
+ * labels its output. With one group there is no label.
  *
  * Must not know what a command does.
  */
 #ifndef ENGINE_TOOLS_COMMON_GROUPS_H
 #define ENGINE_TOOLS_COMMON_GROUPS_H
 
+#include "engine/client/protocol/group_check.h"
 #include "engine/config/group.h"
 #include "engine/tools/common/option.h"
 
@@ -31,11 +32,17 @@ MUST_USE int groups_load(const char *path, struct fault *fault);
 /* The file that groups_load() has read, with all its groups. */
 const struct config *groups_file(void);
 
-/* Resolve its host names again. A command that runs for long calls this. */
-void groups_resolve_hosts(void);
+/* For a command that runs for long: use this file from now on. */
+void groups_replace_file(const struct config *file);
 
-/* Like groups_load(), and get the configuration of the current group. Refuses a file with several
- * groups, unless one is chosen or this is a child of groups_each(). */
+/* What a client must check if --group-by has chosen the group. */
+struct group_choice groups_by_key(void);
+
+/* Refuse a file with several groups, unless one is chosen or groups_each() runs. Returns the code
+ * of the fault. */
+MUST_USE int groups_require_one(struct fault *fault);
+
+/* groups_load() and groups_require_one(), and get the configuration of the current group. */
 MUST_USE int groups_config(const char *path, struct config *config, struct fault *fault);
 
 /* The current group. */
@@ -47,7 +54,6 @@ uint32_t groups_current(void);
 uint32_t groups_covered(void);
 
 enum groups_order {
-    GROUPS_AT_ONCE,       /* The output still appears in the order of the groups. */
     GROUPS_IN_TURN,       /* One after the other. */
     GROUPS_UNTIL_FAILURE, /* Likewise, but none after one that has failed. */
 };
@@ -58,21 +64,18 @@ struct groups_job {
     bool json; /* Each object gets a line and the member `group`. Other lines get "group G: ". */
     int (*run)(void *context); /* Returns an exit code. */
     void *context;
+    /* Optional: what `run` changes. Each group finds it as it was before the first. */
+    void *state;
+    size_t state_bytes;
 };
 
 /* Run the job for each group. Returns the highest exit code. */
 MUST_USE int groups_each(const struct groups_job *job);
 
-/* Whether this process runs one of several groups for groups_each(). */
-bool groups_is_child(void);
+/* Whether groups_each() is running one of several groups. */
+bool groups_is_one_of_many(void);
 
-/* In a child, wait until those of the lower groups have ended. Printing waits likewise. */
-void groups_wait_turn(void);
-
-/* Zeroed memory that this process shares with its later children, until it ends. */
-void *groups_share(size_t bytes);
-
-/* Returns the name of the current group's file: `name`, or in a child `name`.G in `buffer`. */
+/* Returns the name of the current group's file: `name`, or with several `name`.G in `buffer`. */
 const char *groups_file_name(const char *name, char buffer[PATH_MAX + 8]);
 
 #endif

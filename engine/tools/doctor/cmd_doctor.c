@@ -252,7 +252,7 @@ static int doctor_run(void *arguments)
         return FAULT_FAILED; /* Like a row that is an error. */
     }
     return groups_each(&(struct groups_job){groups_covered(), GROUPS_IN_TURN, doctor->json,
-                                            examine_group, doctor});
+                                            examine_group, doctor, doctor, sizeof *doctor});
 }
 
 const struct command command_doctor = {

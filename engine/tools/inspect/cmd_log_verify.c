@@ -211,7 +211,8 @@ static int verify_run(void *arguments)
 {
     const struct offline_options *options = arguments;
     return groups_each(&(struct groups_job){group_logs_count(options->data), GROUPS_IN_TURN,
-                                            options->json, verify_group, arguments});
+                                            options->json, verify_group, arguments, arguments,
+                                            sizeof(struct verify)});
 }
 
 const struct command command_log_verify = {

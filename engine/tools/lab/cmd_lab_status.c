@@ -1,7 +1,6 @@
 /* cmd_lab_status.c: `thole lab status`: show a lab's nodes, its active faults, and the cluster as
  * its clients see it. */
-#include "engine/tools/cluster/cluster_query.h"
-#include "engine/tools/cluster/group_agreement.h"
+#include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/cluster/status_print.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
@@ -141,20 +140,18 @@ static json_t *hosts_array(const struct lab *lab)
     return hosts;
 }
 
-/* Releases `faults`. */
-static int print_json(const struct lab *lab, json_t *faults, const struct cluster_query *cluster)
+/* Releases `faults`. `cluster` is NULL in a lab without nodes. */
+static int print_json(const struct lab *lab, json_t *faults, const struct cluster_view *cluster)
 {
-    json_t *status = lab->node_count > 0
+    json_t *status = cluster != NULL
                          ? status_object(&cluster->config, cluster->answers, &cluster->health)
                          : json_null();
-    int code = payload_print_json(
+    return payload_print_json(
         json_pack("{s:s, s:s, s:b, s:I, s:o, s:o, s:o, s:o}", "dir", lab->dir, "net", lab->spec,
                   "user_namespace", (int)lab->user_namespace, "keeper", (json_int_t)lab->keeper.pid,
                   "hosts", hosts_array(lab), "nodes", nodes_array(lab), "faults", faults, "cluster",
                   status),
         JSON_COMPACT);
-    status_print_notes(&cluster->health, stderr);
-    return code;
 }
 
 /* ---- The command. ---- */
@@ -167,23 +164,17 @@ struct lab_view {
 };
 
 /* Print one group as the clients see it. In JSON each group's object describes the whole lab. */
-static int print_group(void *context)
+static int print_group(struct cluster_view *cluster, void *context)
 {
-    static struct cluster_query cluster; /* Large. */
     const struct lab_view *view = context;
-    bool has_nodes = view->lab.node_count > 0;
-    int code = has_nodes ? cluster_query_open(&cluster, view->path, false) : 0;
-    if (has_nodes && code == 0) {
-        cluster_query_examine(&cluster);
-        group_agreement_judge(&cluster);
-        code = cluster_query_close(&cluster, 0);
+    int code = 0;
+    if (view->json) {
+        code = print_json(&view->lab, json_incref(view->faults), cluster);
+        status_print_notes(&cluster->health, stderr);
+    } else {
+        status_print_table(&cluster->config, cluster->answers, &cluster->health);
     }
-    if (code == 0 && view->json) {
-        code = print_json(&view->lab, json_incref(view->faults), &cluster);
-    } else if (code == 0 && has_nodes) {
-        status_print_table(&cluster.config, cluster.answers, &cluster.health);
-    }
-    return code == 0 && has_nodes && !cluster.health.healthy ? FAULT_FAILED : code;
+    return code == 0 && !cluster->health.healthy ? FAULT_FAILED : code;
 }
 
 /* Enter the clients' host, and read the configuration. Returns the code of the fault. */
@@ -219,9 +210,10 @@ static int status_run(void *context)
         print_nodes(lab);
         print_faults(view.faults);
     }
-    group_agreement_init();
-    int code = groups_each(&(struct groups_job){lab->node_count > 0 ? groups_covered() : 1,
-                                                GROUPS_AT_ONCE, view.json, print_group, &view});
+    const struct cluster_flags flags = {view.path, view.json, .look = cluster_look_at_health};
+    int code = lab->node_count > 0 ? cluster_run(&flags, NULL, print_group, &view)
+               : view.json         ? print_json(lab, json_incref(view.faults), NULL)
+                                   : 0;
     json_decref(view.faults);
     return code;
 }

@@ -5,7 +5,7 @@
 #include "engine/base/clock.h"
 #include "engine/keys/key_file.h"
 #include "engine/os/file.h"
-#include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/cluster.h"
 #include "engine/tools/common/create_log.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/lab/host.h"
@@ -255,18 +255,18 @@ int nodes_start(struct lab *lab, uint32_t number, struct fault *fault)
 static int wait_until_healthy(const struct config *file, uint32_t group, struct fault *fault)
 {
     static struct config config; /* Large, like the next. */
-    static struct cluster_query cluster;
+    static struct cluster_view cluster;
     char line[HEALTH_LINE_BYTES];
     char label[24] = "";
     if (file->group_count > 1) {
         (void)snprintf(label, sizeof label, "group %u: ", group);
     }
     config_group(file, group, &config);
-    if (cluster_query_init(&cluster, &config, fault) != 0) {
+    if (cluster_open(&cluster, &config, NULL, fault) != 0) {
         return fault->code;
     }
     cluster_wait_healthy(&cluster, &(struct health_wait){.timeout_ns = START_TIMEOUT_NS});
-    query_close(&cluster.query);
+    cluster_close(&cluster);
     health_line(&cluster.health, line);
     if (!cluster.health.healthy) {
         return fault_set(fault, FAULT_UNAVAILABLE,

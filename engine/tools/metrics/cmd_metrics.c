@@ -2,7 +2,7 @@
 #include "engine/base/clock.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
-#include "engine/tools/metrics/collectors.h"
+#include "engine/tools/metrics/collector.h"
 #include "engine/tools/metrics/exposition.h"
 #include "engine/tools/metrics/http.h"
 
@@ -17,7 +17,7 @@ struct metrics {
     bool listens;
     struct http_address address;
 
-    struct collectors collectors;
+    struct collector collector;
     struct http_text text; /* Of the last collection. */
     uint64_t stale_ns;     /* When that is too old. */
     bool was_unanswered;
@@ -43,7 +43,7 @@ static struct http_text get_metrics(void *context, struct fault *fault)
     free(metrics->text.data);
     FILE *out = open_memstream(&metrics->text.data, &metrics->text.bytes);
     ASSERT(out != NULL);
-    bool is_unanswered = collectors_print(&metrics->collectors, out, fault) == FAULT_UNAVAILABLE;
+    bool is_unanswered = collector_print(&metrics->collector, out, fault) == FAULT_UNAVAILABLE;
     (void)fclose(out);
     if (is_unanswered && !metrics->was_unanswered) {
         (void)command_fail(fault);
@@ -56,9 +56,17 @@ static struct http_text get_metrics(void *context, struct fault *fault)
     return metrics->text;
 }
 
+static bool run_tests(void *context)
+{
+    struct metrics *metrics = context;
+    return collector_run_tests(&metrics->collector);
+}
+
 static int serve(struct metrics *metrics, struct fault *fault)
 {
-    const struct http_page page = {"/metrics", EXPOSITION_CONTENT_TYPE, get_metrics, metrics};
+    const struct http_page page = {"/metrics", EXPOSITION_CONTENT_TYPE, get_metrics, run_tests,
+                                   metrics};
+    metrics->collector.follows = true;
     (void)get_metrics(metrics, fault); /* A wrong --node ends the command now. */
     return fault->code != 0 ? fault->code : http_serve(&metrics->address, &page, fault);
 }
@@ -67,12 +75,12 @@ static int metrics_run(void *arguments)
 {
     struct metrics *metrics = arguments;
     struct fault fault = {0};
-    int code = collectors_start(&metrics->collectors, metrics->path, metrics->node, &fault);
+    int code = collector_open(&metrics->collector, metrics->path, metrics->node, &fault);
     if (code == 0) {
         code = metrics->listens ? serve(metrics, &fault)
-                                : collectors_print(&metrics->collectors, stdout, &fault);
+                                : collector_print(&metrics->collector, stdout, &fault);
     }
-    collectors_stop(&metrics->collectors);
+    collector_close(&metrics->collector);
     return code != 0 ? command_fail(&fault) : 0;
 }
 

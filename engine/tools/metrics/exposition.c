@@ -93,19 +93,6 @@ void series_add_ratio(const struct series *series, struct metric metric, double 
     add_line(series, metric, text);
 }
 
-void exposition_merge(json_t *exposition, const char *text)
-{
-    while (*text != '\0') {
-        char head[HEAD_BYTES];
-        const char *lines = strstr(text, "\nthole_") + 1;
-        const char *next = strstr(lines, "\n#");
-        const char *end = next == NULL ? lines + strlen(lines) : next + 1;
-        (void)snprintf(head, sizeof head, "%.*s", (int)(lines - text), text);
-        add_lines(exposition, head, lines, (size_t)(end - lines));
-        text = end;
-    }
-}
-
 void exposition_print(json_t *exposition, FILE *out)
 {
     for (void *at = json_object_iter(exposition); at != NULL;

@@ -41,9 +41,6 @@ void series_add(const struct series *series, struct metric metric, uint64_t valu
 void series_add_ns(const struct series *series, struct metric metric, uint64_t time_ns);
 void series_add_ratio(const struct series *series, struct metric metric, double ratio);
 
-/* Add the samples of a text that exposition_print() has written. */
-void exposition_merge(json_t *exposition, const char *text);
-
 void exposition_print(json_t *exposition, FILE *out);
 
 #endif

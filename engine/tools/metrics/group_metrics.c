@@ -2,15 +2,13 @@
 #include "engine/tools/metrics/group_metrics.h"
 
 #include "engine/base/fitness.h"
-#include "engine/base/level.h"
-#include "engine/client/protocol/unavailable.h"
-#include "engine/tools/metrics/stats_metrics.h"
+#include "engine/tools/metrics/report_metrics.h"
 #include "engine/wire/stats_latency.h"
 
 static const struct {
     uint8_t number;
     struct metric metric;
-} histograms[] = {
+} histograms[GROUP_HISTOGRAMS] = {
     {STATS_LATENCY_COMMIT,
      {"commit_duration_seconds", "On the leader: from an entry's first record to its reply.",
       METRIC_HISTOGRAM}},
@@ -37,11 +35,11 @@ static uint64_t lag(uint64_t end, uint64_t reached)
 
 static void add_cluster(const struct series *group,
                         const struct health *health,
-                        const struct query_answer *leader)
+                        const struct node_answer *leader)
 {
-    gauge(group, "cluster_available", "Whether a leader accepts appends.", health->available);
-    gauge(group, "cluster_healthy", "Whether the answers of the nodes show no fault.",
-          health->healthy);
+    gauge(group, "cluster_available", "Whether a leader accepts appends and commits them.",
+          health->available);
+    gauge(group, "cluster_healthy", "Whether `thole check` finds no failure.", health->healthy);
     gauge(group, "cluster_warnings", "Conditions that will make the cluster unhealthy.",
           health->warning_count);
     gauge(group, "cluster_leader", "The id of the node that leads; 0: none.", health->leader);
@@ -58,34 +56,38 @@ static void add_cluster(const struct series *group,
     }
 }
 
-static void add_readers(struct cluster_query *cluster, const struct series *group)
+static void add_findings(const struct series *group, const struct health *health)
 {
-    struct query_positions positions;
-    const struct wire_position request = {.action = WIRE_POSITION_LIST};
-    if (!query_positions(&cluster->query, cluster->health.leader, request, QUERY_TIMEOUT_NS,
-                         &positions)) {
-        return;
+    for (enum finding finding = 0; finding < FINDINGS; finding++) {
+        struct series named = series_with(group, "finding", finding_rows[finding].name);
+        struct series rated = series_with(&named, "kind", finding_severity_name(finding));
+        gauge(&rated, "finding", "Whether `thole check` has this failure or warning.",
+              health->found[finding]);
     }
-    for (uint32_t i = 0; i < positions.count; i++) {
-        const struct reader_position *position = &positions.readers[i];
+}
+
+static void add_readers(const struct series *group, const struct position_list *positions)
+{
+    for (uint32_t i = 0; i < positions->count; i++) {
+        const struct reader_position *position = &positions->readers[i];
         char name[READER_NAME_MAX + 1] = "";
         memcpy(name, position->name, READER_NAME_MAX);
         struct series reader = series_with(group, "reader", name);
         gauge(&reader, "reader_offset", "The stored position of a named reader.", position->offset);
         gauge(&reader, "reader_lag_records", "Committed records behind the reader's position.",
-              lag(positions.reply.end_offset, position->offset));
+              lag(positions->reply.end_offset, position->offset));
         gauge(
             &reader, "reader_threatened_records",
             "Records that the reader needs, and that the retention will soon trim or has trimmed.",
-            lag(positions.reply.threatened_offset, position->offset));
+            lag(positions->reply.threatened_offset, position->offset));
         gauge(&reader, "reader_trimmed_records", "Records that the reader needs, but are trimmed.",
-              lag(positions.reply.start_offset, position->offset));
+              lag(positions->reply.start_offset, position->offset));
     }
 }
 
 /* ---- Its nodes. ---- */
 
-static void add_faults(const struct series *node, const struct query_answer *answer)
+static void add_faults(const struct series *node, const struct node_answer *answer)
 {
     const struct wire_status_reply *status = &answer->status;
     const struct {
@@ -97,9 +99,8 @@ static void add_faults(const struct series *node, const struct query_answer *ans
         {"log_damaged", status->faulty || status->unrepaired},
         {"log_end_lost", status->has_threshold},
         {"log_diverged", status->diverged},
-        {"stray", answer->stray != QUERY_NO_STRAY},
-        {"cannot_lead", answer->facts.known && answer->facts.fitness != FITNESS_FIT,
-         answer->lacks_facts},
+        {"stray", answer->stray != ANSWER_NO_STRAY},
+        {"cannot_lead", answer_exceeds(answer, REPORT_unfit, FITNESS_FIT), answer->lacks_facts},
     };
     for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++) {
         struct series fault = series_with(node, "fault", faults[i].name);
@@ -110,8 +111,8 @@ static void add_faults(const struct series *node, const struct query_answer *ans
 }
 
 static void add_status(const struct series *node,
-                       const struct query_answer *answer,
-                       const struct query_answer *leader)
+                       const struct node_answer *answer,
+                       const struct node_answer *leader)
 {
     const struct wire_status_reply *status = &answer->status;
     gauge(node, "node_is_leader", "Whether the node is the leader.", answer == leader);
@@ -119,7 +120,7 @@ static void add_status(const struct series *node,
     gauge(node, "node_commit_index", "The last entry that the node knows to be committed.",
           status->commit_index);
     gauge(node, "node_durable_index", "The last entry on the node's disk.", status->durable_index);
-    if (leader != NULL && answer->stray == QUERY_NO_STRAY) {
+    if (leader != NULL && answer->stray == ANSWER_NO_STRAY) {
         gauge(node, "node_lag_entries", "Committed entries that the node's disk lacks.",
               lag(leader->status.commit_index, status->durable_index));
         gauge(node, "node_lag_records", "Committed records that the node does not serve yet.",
@@ -128,10 +129,11 @@ static void add_status(const struct series *node,
     add_faults(node, answer);
     gauge(node, "log_start_offset", "The first record that is not trimmed.", status->start_offset);
     gauge(node, "log_end_offset", "The end of the committed records.", status->end_offset);
-    if (answer->facts.log_room_bytes != 0) {
-        series_add_ratio(
-            node, (struct metric){"log_fill_ratio", "The used part of the log's room."},
-            (double)answer->facts.log_used_bytes / (double)answer->facts.log_room_bytes);
+    if (answer_exceeds(answer, REPORT_log_room_bytes, 0)) {
+        series_add_ratio(node,
+                         (struct metric){"log_fill_ratio", "The used part of the log's room."},
+                         (double)answer_number(answer, REPORT_log_used_bytes) /
+                             (double)answer_number(answer, REPORT_log_room_bytes));
     }
 }
 
@@ -142,79 +144,93 @@ static struct series series_of(const struct series *group, const struct config_n
 
 static void add_node(const struct series *group,
                      const struct config_node *node,
-                     const struct query_answer *answer,
-                     const struct query_answer *leader)
+                     const struct node_answer *answer,
+                     const struct node_answer *leader)
 {
     char address[NIC_ADDRESS_BYTES];
     struct series own = series_of(group, node);
     struct series placed = series_with(&own, "address", nic_address_text(node->address, address));
     gauge(&placed, "node_info", "The address at which the node was asked; always 1.", 1);
     gauge(&own, "node_up", "Whether the node answers.", answer->reachable);
-    gauge(&own, "node_is_voter", "Whether the node is a voter.", query_counts_as_voter(answer));
+    gauge(&own, "node_is_voter", "Whether the node is a voter.", answer_counts_as_voter(answer));
     if (answer->reachable) {
         add_status(&own, answer, leader);
     }
 }
 
-static void add_stats(struct cluster_query *cluster, raft_set nodes, const struct series *group)
+static void
+add_figures(const struct series *node, const struct group_figures *figures, uint32_t slot)
 {
-    static struct query_stats stats[NODES_MAX]; /* Large, like the next. */
-    static struct query_stats items[NODES_MAX];
-    const struct config *config = &cluster->config;
-    query_stats(&cluster->query, nodes, QUERY_TIMEOUT_NS, stats);
-    for (uint32_t i = 0; i < config->node_count; i++) {
-        if (stats[i].reachable) {
-            struct series node = series_of(group, &config->nodes[i]);
-            stats_metrics_add(&node, &stats[i]);
-        }
+    const struct whole_report *whole = &figures->reports[slot];
+    if (whole->report.is_complete) {
+        report_metrics_add(node, &whole->report, &whole->list);
     }
-    for (size_t k = 0; k < sizeof histograms / sizeof histograms[0]; k++) {
-        raft_set having = 0;
-        for (uint32_t i = 0; i < config->node_count; i++) {
-            bool has = query_item_value(&stats[i], "histograms", 0) >= histograms[k].number;
-            having |= has && stats[i].reachable ? set_of(config->nodes[i].id) : 0;
-        }
-        query_histogram(&cluster->query, having, histograms[k].number, items);
-        for (uint32_t i = 0; i < config->node_count; i++) {
-            if (items[i].reachable) {
-                struct series node = series_of(group, &config->nodes[i]);
-                stats_metrics_add_histogram(&node, histograms[k].metric, &items[i]);
-            }
+    for (uint32_t k = 0; k < GROUP_HISTOGRAMS; k++) {
+        if (figures->histograms[slot][k].is_complete) {
+            report_metrics_add_histogram(node, histograms[k].metric,
+                                         &figures->histograms[slot][k].latency);
         }
     }
 }
 
-void group_metrics_collect(struct cluster_query *cluster,
-                           uint8_t only,
-                           const struct series *group,
-                           struct fault *fault)
+void group_metrics_add(const struct cluster_view *cluster,
+                       const struct group_figures *figures,
+                       const struct series *group)
 {
     const struct config *config = &cluster->config;
-    cluster_query_status(cluster, QUERY_TIMEOUT_NS);
-    cluster_query_facts(cluster);
-    health_judge(&cluster->health, config, cluster->answers);
-    raft_set reachable = query_select(config, cluster->answers, query_is_reachable);
-    if (only != 0 && reachable != 0 && config_node_of(config, only, fault) == NULL) {
-        return;
-    }
-    const struct query_answer *leader =
-        query_answer_of(config, cluster->answers, cluster->health.leader);
+    const struct node_answer *leader =
+        answers_find(config, cluster->answers, cluster->health.leader);
     add_cluster(group, &cluster->health, leader);
-    if (leader != NULL && leader->level >= LEVEL_MEMBERS) {
-        add_readers(cluster, group);
-    }
-    raft_set shown = 0;
+    add_findings(group, &cluster->health);
+    add_readers(group, &cluster->positions);
     for (uint32_t i = 0; i < config->node_count; i++) {
-        const struct query_answer *answer = &cluster->answers[i];
-        if (only == 0 ? answer->member != QUERY_OUTSIDER : only == config->nodes[i].id) {
-            shown |= set_of(config->nodes[i].id);
+        const struct node_answer *answer = &cluster->answers[i];
+        struct series member = series_with_number(group, "member", config->nodes[i].id);
+        struct series node = series_of(group, &config->nodes[i]);
+        if (answer->member != ANSWER_OUTSIDER) {
+            gauge(&member, "cluster_member_up", "Whether the member answers; also with --node.",
+                  answer->reachable);
+        }
+        if (view_has(cluster, figures->shown, i)) {
             add_node(group, &config->nodes[i], answer, leader);
+            add_figures(&node, figures, i);
         }
     }
-    add_stats(cluster, shown & reachable, group);
-    if ((shown & reachable) == 0) {
-        const struct unavailable unavailable = {.waited_ns = QUERY_TIMEOUT_NS,
-                                                .node = shown != 0 ? only : 0};
-        unavailable_explain(config, cluster->path, &unavailable, fault);
+}
+
+/* ---- Requests. ---- */
+
+void group_metrics_ask_reports(struct cluster_view *cluster,
+                               uint8_t only,
+                               struct group_figures *figures)
+{
+    figures->shown = 0;
+    for (uint32_t i = 0; i < cluster->config.node_count; i++) {
+        const struct node_answer *answer = &cluster->answers[i];
+        bool is_shown =
+            only == 0 ? answer->member != ANSWER_OUTSIDER : only == cluster->config.nodes[i].id;
+        figures->shown |= is_shown ? view_node(cluster, i) : 0;
+        figures->reports[i].report = (struct report){0};
+        if (is_shown && answer->report.is_complete) {
+            ask_whole_report(&cluster->asks[i], view_target(cluster, i, ASK_TIMEOUT_NS),
+                             &figures->reports[i]);
+        }
+    }
+}
+
+void group_metrics_ask_histogram(struct cluster_view *cluster,
+                                 uint32_t which,
+                                 struct group_figures *figures)
+{
+    uint8_t number = histograms[which].number;
+    for (uint32_t i = 0; i < cluster->config.node_count; i++) {
+        const struct report *report = &figures->reports[i].report;
+        struct stats_histogram *own = figures->histograms[i];
+        bool answers = which == 0 ? report->is_complete : own[which - 1].is_complete;
+        own[which].is_complete = false;
+        if (answers && report_number(report, REPORT_histograms) >= number) {
+            ask_histogram(&cluster->asks[i], view_target(cluster, i, ASK_TIMEOUT_NS), number,
+                          &own[which]);
+        }
     }
 }

@@ -1,20 +1,35 @@
-/* group_metrics.h: asks the nodes of one Raft group for their figures, and names these as metrics.
+/* group_metrics.h: names the figures of one Raft group as metrics.
  *
- * It sends only requests that a reader's key allows, and none that a node's version does not know.
  * What a node has not reported is left out, and never reported as 0. docs/operating/metrics.md
  * lists the metrics.
  */
 #ifndef ENGINE_TOOLS_METRICS_GROUP_METRICS_H
 #define ENGINE_TOOLS_METRICS_GROUP_METRICS_H
 
-#include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/cluster.h"
 #include "engine/tools/metrics/exposition.h"
 
-/* Add the metrics of the group, and those of its members or of the node `only`, unless that is 0.
- * Sets the fault if none of these nodes answers, or if there is no such node. */
-void group_metrics_collect(struct cluster_query *cluster,
-                           uint8_t only,
-                           const struct series *group,
-                           struct fault *fault);
+#define GROUP_HISTOGRAMS 3u
+
+/* What is asked beyond a view, in the order of its answers. Large. */
+struct group_figures {
+    raft_set shown; /* The nodes that get metrics of their own. */
+    struct whole_report reports[NODES_MAX];
+    struct stats_histogram histograms[NODES_MAX][GROUP_HISTOGRAMS];
+};
+
+/* Begin the asks for the reports of all members, or of the node `only` unless that is 0. */
+void group_metrics_ask_reports(struct cluster_view *cluster,
+                               uint8_t only,
+                               struct group_figures *figures);
+
+/* After these have ended, the same for each of the histograms. */
+void group_metrics_ask_histogram(struct cluster_view *cluster,
+                                 uint32_t which,
+                                 struct group_figures *figures);
+
+void group_metrics_add(const struct cluster_view *cluster,
+                       const struct group_figures *figures,
+                       const struct series *group);
 
 #endif

@@ -219,7 +219,7 @@ int http_serve(const struct http_address *address,
     }
     print_url(fd, page->path);
     while (fault->code == 0) {
-        if (server.run(daemon, -1) != MHD_YES) {
+        if (server.run(daemon, page->work(page->context) ? 0 : -1) != MHD_YES) {
             fault_set(fault, FAULT_INTERNAL, "libmicrohttpd has failed: %s", strerror(errno));
         }
     }

@@ -30,6 +30,8 @@ struct http_page {
     const char *content_type;
     /* Returns the text, which stays the callee's. Setting the fault ends the server. */
     struct http_text (*get)(void *context, struct fault *fault);
+    /* Called between requests, for work of some milliseconds. Returns whether there is more. */
+    bool (*work)(void *context);
     void *context;
 };
 

@@ -4,6 +4,7 @@
  * than the end of the lease.
  */
 #include "engine/client/thole_embed.h"
+#include "engine/tools/cluster/group_agreement.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/command_net.h"
 #include "engine/tools/common/groups.h"
@@ -205,10 +206,14 @@ static int lock_run(void *arguments)
     static struct config config;
     struct lock_command *command = arguments;
     struct fault fault = {0};
-    const struct thole_setup setup = {.config = &config, .open_dpdk = command_net_open_port};
     command->relay = &relay;
     if (groups_config(command->options.config_path, &config, &fault) != 0 ||
-        thole_open_with(&command->options, &setup, &command->client, &fault) != 0) {
+        group_agreement_check_key(command->options.config_path, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    const struct thole_setup setup = {
+        .config = &config, .by_key = groups_by_key(), .open_dpdk = shared_port_open};
+    if (thole_open_with(&command->options, &setup, &command->client, &fault) != 0) {
         return command_fail(&fault);
     }
     if (acquire(command, &fault) == 0) {

@@ -1,7 +1,7 @@
 /* cmd_position.c: `thole position`: list, store and remove the positions of readers. */
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
-#include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
@@ -17,7 +17,7 @@ struct position {
     bool stores;      /* OFFSET is given. */
     bool forget;
     struct wire_position request;
-    struct query_positions answer;
+    struct position_list answer;
 };
 
 static const struct option_row position_options[] = {
@@ -43,14 +43,14 @@ static int position_check(void *arguments, struct fault *fault)
 
 /* ---- The request. ---- */
 
-static void fault_old_level(struct cluster_query *cluster)
+static void fault_old_level(struct cluster_view *cluster)
 {
     fault_set(&cluster->fault, FAULT_FAILED,
               "positions of readers need feature level %u: raise it with `thole upgrade -c %.100s`",
               LEVEL_MEMBERS, cluster->path);
 }
 
-static void fault_timeout(struct cluster_query *cluster)
+static void fault_timeout(struct cluster_view *cluster)
 {
     char line[HEALTH_LINE_BYTES];
     if (cluster_is_below_level(cluster, LEVEL_MEMBERS)) {
@@ -62,7 +62,7 @@ static void fault_timeout(struct cluster_query *cluster)
               POSITION_TIMEOUT_S, health_line(&cluster->health, line));
 }
 
-static void fault_refused(struct cluster_query *cluster, const struct wire_position_reply *reply)
+static void fault_refused(struct cluster_view *cluster, const struct wire_position_reply *reply)
 {
     if (reply->outcome == WIRE_POSITION_OLD_LEVEL) {
         fault_old_level(cluster);
@@ -80,42 +80,24 @@ static void fault_refused(struct cluster_query *cluster, const struct wire_posit
     }
 }
 
-static enum attempt try_request(struct cluster_query *cluster, uint8_t leader, void *context)
-{
-    struct position *position = context;
-    const struct wire_position_reply *reply = &position->answer.reply;
-    if (!query_positions(&cluster->query, leader, position->request, QUERY_TIMEOUT_NS,
-                         &position->answer) ||
-        reply->outcome == WIRE_POSITION_NOT_LEADER) {
-        return ATTEMPT_RETRY;
-    }
-    return reply->outcome == WIRE_POSITION_UNDER_WAY ? ATTEMPT_PENDING : ATTEMPT_FINAL;
-}
-
-/* Get the leader's answer, and reduce it to the reader NAME if one is given. False: the fault is
- * set. */
+/* Get the leader's answer. False: the fault is set. */
 static bool
-request(struct cluster_query *cluster, struct position *position, enum wire_position_action action)
+request(struct cluster_view *cluster, struct position *position, enum wire_position_action action)
 {
-    struct query_positions *answer = &position->answer;
     position->request.action = (uint8_t)action;
-    if (!cluster_ask_leader(cluster, POSITION_TIMEOUT_S * CLOCK_NS_PER_S, try_request, position)) {
+    ask_positions(cluster->asks, cluster_target(cluster, 0, POSITION_TIMEOUT_S * CLOCK_NS_PER_S),
+                  position->request, &position->answer);
+    if (!cluster_await(cluster)) {
         fault_timeout(cluster);
-        return false;
     }
-    if (position->name != NULL) {
-        answer->count = answer->count > 0 &&
-                        reader_compare(&answer->readers[0], &position->request.reader) == 0;
-    }
-    return true;
+    return cluster->fault.code == 0;
 }
 
 /* Returns whether there is a result; if not, the fault says why. */
-static bool ask_cluster(struct cluster_query *cluster, void *context)
+static bool ask_cluster(struct cluster_view *cluster, void *context)
 {
     struct position *position = context;
-    const struct query_positions *answer = &position->answer;
-    cluster->status_timeout_ns = QUERY_RESEND_NS;
+    const struct position_list *answer = &position->answer;
     if (!request(cluster, position, position->stores ? WIRE_POSITION_SET : WIRE_POSITION_LIST)) {
         return false;
     }
@@ -138,7 +120,7 @@ static bool ask_cluster(struct cluster_query *cluster, void *context)
 
 /* ---- The result. ---- */
 
-static void print_table(const struct query_positions *answer)
+static void print_table(const struct position_list *answer)
 {
     printf("%12s %12s  name\n", "offset", "unread");
     for (uint32_t i = 0; i < answer->count; i++) {
@@ -153,7 +135,7 @@ static void print_table(const struct query_positions *answer)
 /* Say when the stored position may not be what the operator meant. */
 static void note_stored(const struct position *position)
 {
-    const struct query_positions *answer = &position->answer;
+    const struct position_list *answer = &position->answer;
     uint64_t stored = answer->readers[0].offset;
     if (stored > position->request.reader.offset) {
         fprintf(stderr, "the position stays at %" PRIu64 ": to lower it, --forget it first\n",
@@ -164,11 +146,11 @@ static void note_stored(const struct position *position)
     }
 }
 
-static int print_result(struct cluster_query *cluster, void *context)
+static int print_result(struct cluster_view *cluster, void *context)
 {
     (void)cluster;
     const struct position *position = context;
-    const struct query_positions *answer = &position->answer;
+    const struct position_list *answer = &position->answer;
     if (position->stores) {
         note_stored(position);
     }

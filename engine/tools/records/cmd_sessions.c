@@ -7,7 +7,7 @@
 #include "engine/base/clock.h"
 #include "engine/base/level.h"
 #include "engine/client/lock/lock.h"
-#include "engine/tools/cluster/cluster_query.h"
+#include "engine/tools/cluster/cluster_command.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
@@ -22,9 +22,9 @@ _Static_assert(SESSION_NAME_MAX <= PAYLOAD_NAME_MAX, "a name can be printed");
 
 /* A pass over all sessions. It begins as zeros. */
 struct listing {
-    struct query_sessions page; /* The latest one. */
-    uint32_t next;              /* Within the page. */
-    uint64_t after;             /* The id of the session that was returned last. */
+    struct session_page page; /* The latest one. */
+    uint32_t next;            /* Within the page. */
+    uint64_t after;           /* The id of the session that was returned last. */
 };
 
 struct sessions {
@@ -49,12 +49,13 @@ static const struct option_row sessions_options[] = {
 
 /* ---- The pages of the leader. ---- */
 
-static void fault_no_answer(struct cluster_query *cluster)
+static void fault_no_answer(struct cluster_view *cluster)
 {
     const struct health *health = &cluster->health;
     char line[HEALTH_LINE_BYTES];
+    cluster_look(cluster, plan_status);
     if (health->leader == 0) {
-        fault_set(&cluster->fault, FAULT_UNAVAILABLE, "there is no leader: %.300s",
+        fault_set(&cluster->fault, FAULT_UNAVAILABLE, "%s: %.300s", health_name_no_leader(health),
                   health_line(health, line));
         return;
     }
@@ -64,21 +65,15 @@ static void fault_no_answer(struct cluster_query *cluster)
               health->leader, SESSIONS_TIMEOUT_S, cluster->path);
 }
 
-static enum attempt try_page(struct cluster_query *cluster, uint8_t leader, void *context)
-{
-    struct listing *listing = context;
-    bool is_answered =
-        query_sessions(&cluster->query, leader, listing->after, QUERY_TIMEOUT_NS, &listing->page);
-    return is_answered && listing->page.reply.leads ? ATTEMPT_FINAL : ATTEMPT_RETRY;
-}
-
 /* Returns NULL after the last session, or with the fault set. */
-static const struct wire_session *next_session(struct cluster_query *cluster,
+static const struct wire_session *next_session(struct cluster_view *cluster,
                                                struct listing *listing)
 {
     if (listing->next == listing->page.reply.count) {
         listing->next = 0;
-        if (!cluster_ask_leader(cluster, SESSIONS_TIMEOUT_S * CLOCK_NS_PER_S, try_page, listing)) {
+        ask_sessions(cluster->asks, cluster_target(cluster, 0, SESSIONS_TIMEOUT_S * CLOCK_NS_PER_S),
+                     listing->after, &listing->page);
+        if (!cluster_await(cluster)) {
             fault_no_answer(cluster);
             return NULL;
         }
@@ -116,7 +111,7 @@ static void print_session(const struct wire_session *session)
 }
 
 /* Print all sessions, or with --json collect them. False: the fault is set. */
-static bool list_sessions(struct cluster_query *cluster, void *context)
+static bool list_sessions(struct cluster_view *cluster, void *context)
 {
     struct sessions *command = context;
     const struct wire_session *session = next_session(cluster, &command->listing);
@@ -137,7 +132,7 @@ static bool list_sessions(struct cluster_query *cluster, void *context)
     return cluster->fault.code == 0;
 }
 
-static int print_summary(struct cluster_query *cluster, void *context)
+static int print_summary(struct cluster_view *cluster, void *context)
 {
     (void)cluster;
     const struct sessions *command = context;
@@ -160,7 +155,7 @@ static int print_summary(struct cluster_query *cluster, void *context)
 
 /* Returns NULL if there is no session of this name, or with the fault set. */
 static const struct wire_session *
-find_named(struct cluster_query *cluster, struct listing *listing, const char *name)
+find_named(struct cluster_view *cluster, struct listing *listing, const char *name)
 {
     const struct wire_session *session = NULL;
     do {
@@ -171,7 +166,7 @@ find_named(struct cluster_query *cluster, struct listing *listing, const char *n
 }
 
 /* Whether the session to end is one of the two of a lock that has a holder. */
-static bool is_of_held_lock(struct cluster_query *cluster, const struct sessions *command)
+static bool is_of_held_lock(struct cluster_view *cluster, const struct sessions *command)
 {
     bool is_lock = strncmp(command->end, LOCK_PREFIX, strlen(LOCK_PREFIX)) == 0;
     if (!is_lock && strncmp(command->end, LOCK_LEASE_PREFIX, strlen(LOCK_LEASE_PREFIX)) != 0) {
@@ -186,7 +181,7 @@ static bool is_of_held_lock(struct cluster_query *cluster, const struct sessions
 }
 
 /* Find the session to end, and check that it may end. False: the fault is set. */
-static bool find_session(struct cluster_query *cluster, struct sessions *command)
+static bool find_session(struct cluster_view *cluster, struct sessions *command)
 {
     struct fault *fault = &cluster->fault;
     command->found = find_named(cluster, &command->listing, command->end);
@@ -213,30 +208,22 @@ static bool find_session(struct cluster_query *cluster, struct sessions *command
     return fault->code == 0;
 }
 
-static enum attempt try_end(struct cluster_query *cluster, uint8_t leader, void *context)
+/* Returns whether the session has ended; if not, the fault says why. */
+static bool end_session(struct cluster_view *cluster, void *context)
 {
-    const struct sessions *command = context;
-    struct wire_frame frame = {.header.kind = WIRE_END, .end.session = command->found->session};
-    if (!query_exchange(&cluster->query, leader, QUERY_TIMEOUT_NS, &frame)) {
-        return ATTEMPT_RETRY;
+    struct sessions *command = context;
+    if (!find_session(cluster, command)) {
+        return cluster->fault.code == 0;
     }
-    const struct wire_open_reply reply = frame.open_reply;
-    if (reply.status == WIRE_FULL) {
+    struct wire_frame frame = {.header.kind = WIRE_END, .end.session = command->found->session};
+    bool is_answered = cluster_exchange(cluster, 0, SESSIONS_TIMEOUT_S * CLOCK_NS_PER_S, &frame);
+    uint8_t status = frame.open_reply.status;
+    /* Fenced: an earlier copy of the request, or another operator, has ended it. */
+    if (is_answered && status == WIRE_FULL) {
         fault_set(&cluster->fault, FAULT_FAILED,
                   "the log is full, so the end of a session cannot be appended: set `retention` in "
                   "[storage], so that old records are trimmed, or use `thole trim`");
-        return ATTEMPT_FINAL;
-    }
-    /* Fenced: an earlier copy of the request, or another operator, has ended it. */
-    return reply.status == WIRE_OK || reply.status == WIRE_FENCED ? ATTEMPT_FINAL : ATTEMPT_RETRY;
-}
-
-/* Returns whether the session has ended; if not, the fault says why. */
-static bool end_session(struct cluster_query *cluster, void *context)
-{
-    struct sessions *command = context;
-    if (find_session(cluster, command) &&
-        !cluster_ask_leader(cluster, SESSIONS_TIMEOUT_S * CLOCK_NS_PER_S, try_end, command)) {
+    } else if (!is_answered || (status != WIRE_OK && status != WIRE_FENCED)) {
         fault_set(&cluster->fault, FAULT_UNAVAILABLE,
                   "the end of session %s was not confirmed within %u s, but the session may still "
                   "end: see `thole status -c %.100s`, then repeat this command",
@@ -245,7 +232,7 @@ static bool end_session(struct cluster_query *cluster, void *context)
     return cluster->fault.code == 0;
 }
 
-static int print_end(struct cluster_query *cluster, void *context)
+static int print_end(struct cluster_view *cluster, void *context)
 {
     (void)cluster;
     const struct sessions *command = context;

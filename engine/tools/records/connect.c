@@ -3,7 +3,11 @@
 
 #include "engine/base/clock.h"
 #include "engine/config/host_watch.h"
+#include "engine/tools/cluster/group_agreement.h"
 #include "engine/tools/common/command_net.h"
+#include "engine/tools/common/groups.h"
+
+#include <errno.h>
 
 int connect_open(const struct thole_options *options,
                  const struct thole_setup *setup,
@@ -11,7 +15,11 @@ int connect_open(const struct thole_options *options,
                  struct fault *fault)
 {
     struct thole_setup linked = *setup;
-    linked.open_dpdk = command_net_open_port;
+    linked.open_dpdk = shared_port_open;
+    linked.by_key = groups_by_key();
+    if (group_agreement_check_key(options->config_path, fault) != 0) {
+        return -EINVAL;
+    }
     int result = thole_open_with(options, &linked, client, fault);
     if (result != 0) {
         return result;

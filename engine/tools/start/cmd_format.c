@@ -66,7 +66,8 @@ find_node(const struct format *format, struct config *config, struct fault *faul
 /* With several groups only the missing logs are created. */
 static bool is_kept(const struct format *format, const struct config *config)
 {
-    return format->keeps && groups_is_child() && group_logs_has(config, (uint8_t)format->node);
+    return format->keeps && groups_is_one_of_many() &&
+           group_logs_has(config, (uint8_t)format->node);
 }
 
 /* Refuse what format_group() would refuse. Writes nothing. */

@@ -1,18 +1,20 @@
 /* health.h: judges the nodes' answers: is the cluster healthy, and if not, why, in the sentences
- * that `thole status` and `thole check` print. Pure: it asks no node itself.
+ * that `thole status` and `thole check` print and by the names that the metrics have. Pure: it asks
+ * no node itself.
  */
-#ifndef ENGINE_TOOLS_CLUSTER_HEALTH_H
-#define ENGINE_TOOLS_CLUSTER_HEALTH_H
+#ifndef ENGINE_TOOLS_HEALTH_HEALTH_H
+#define ENGINE_TOOLS_HEALTH_HEALTH_H
 
 #include "engine/config/config.h"
-#include "engine/tools/cluster/query.h"
+#include "engine/tools/health/answer.h"
+#include "engine/tools/health/findings.h"
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#define HEALTH_NOTES_MAX    178u
+#define HEALTH_NOTES_MAX    (13u * NODES_MAX + 24u)
 #define HEALTH_NOTE_BYTES   320u
-#define HEALTH_WARNINGS_MAX 21u
+#define HEALTH_WARNINGS_MAX 32u
 
 /* A process younger than this may still be reading its log; it answers after that. */
 #define HEALTH_START_S 60u
@@ -23,20 +25,33 @@
 /* ... and about the number of session names. */
 #define HEALTH_NAMES_PERCENT 80u
 
+/* Entries that have waited so long, and for `disk_stall` and an election, do not commit. */
+#define HEALTH_STALL_NS 2000000000u
+
+/* Warn for so long about a disk on which damage was found. */
+#define HEALTH_DAMAGE_NS 3600000000000ull
+
+/* With the nodes that name a leader, and that leader. */
 #define HEALTH_SILENT_LEADER                                                                       \
-    "other nodes follow node %u, which has just failed or cannot be reached from here"
+    "the leader according to %s is node %u, which has just failed or cannot be reached from here"
+
+struct health_note {
+    enum finding finding;
+    char text[HEALTH_NOTE_BYTES];
+};
 
 struct health {
     uint8_t leader; /* The node that reports itself as the leader of the highest term; 0: none. */
     uint8_t unknown_leader; /* With `leader` 0: the node that others follow, and that the
                                 configuration file does not list; 0: none. */
     uint8_t silent_leader;  /* The same for a listed node that does not answer. */
+    raft_set naming;        /* The nodes that name either of these two. */
     uint64_t term;          /* Of the leader, else the highest one reported. */
     uint32_t level;         /* The feature level in force; 0: no node reported it. */
     bool has_members; /* The replicated configuration decides; the counts are of its voters. */
     uint32_t node_count;
     uint32_t reachable_count;
-    bool available;      /* The leader accepts appends. It steps down when it loses its quorum. */
+    bool available;      /* The leader accepts appends, and has not reported that none commit. */
     bool healthy;        /* Available, and no notes. */
     bool mismatch;       /* Configuration files contradict each other. The cluster stays unhealthy
                             until one is corrected and its node restarted. */
@@ -46,19 +61,30 @@ struct health {
     raft_set diverged;   /* Nodes that have committed entries which the leader lacks. */
     uint32_t note_count; /* Reasons why the cluster is not healthy, causes before effects. */
     uint32_t implied_count; /* Notes that only state an effect of another note. */
-    char notes[HEALTH_NOTES_MAX][HEALTH_NOTE_BYTES];
+    struct health_note notes[HEALTH_NOTES_MAX];
     uint32_t warning_count; /* What will make the cluster unhealthy if nothing is done. */
-    char warnings[HEALTH_WARNINGS_MAX][HEALTH_NOTE_BYTES];
+    struct health_note warnings[HEALTH_WARNINGS_MAX];
+    bool found[FINDINGS];
 };
 
 /* Judge the answers; answers[i] belongs to config->nodes[i]. */
 void health_judge(struct health *health,
                   const struct config *config,
-                  const struct query_answer *answers);
+                  const struct node_answer *answers);
+
+/* For a cluster in which no node that answers leads. */
+static inline const char *health_name_no_leader(const struct health *health)
+{
+    return health->naming != 0 ? "no leader answers" : "there is no leader";
+}
+
+/* Add a note or a warning, by the finding's severity. */
+void health_add(struct health *health, enum finding finding, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 
 /* The nodes that report a disk slowed on request, or one without io_uring. */
-raft_set health_slowed(const struct config *config, const struct query_answer *answers);
-raft_set health_posix(const struct config *config, const struct query_answer *answers);
+raft_set health_slowed(const struct config *config, const struct node_answer *answers);
+raft_set health_posix(const struct config *config, const struct node_answer *answers);
 
 /* Print "node 2" or "nodes 2, 3" into `text`, and return it. */
 #define HEALTH_NAMES_BYTES 96u
@@ -67,10 +93,13 @@ const char *health_name_nodes(raft_set nodes, char text[HEALTH_NAMES_BYTES]);
 /* Why a node with this enum fitness must not lead, and what helps. */
 const char *health_explain_fitness(uint64_t fitness);
 
+/* Those of the readers whose positions are from `from` on and below `end`. */
+struct late_readers
+health_find_late(const struct position_list *positions, uint64_t from, uint64_t end);
+
 /* Print "reader `a`, at offset 5", or "3 readers, the last of them `a` at offset 5". */
 #define HEALTH_READERS_BYTES 128u
-const char *health_name_readers(const struct query_late_readers *late,
-                                char text[HEALTH_READERS_BYTES]);
+const char *health_name_readers(const struct late_readers *late, char text[HEALTH_READERS_BYTES]);
 
 /* Print the verdict and its first reason as one line without newline, and return it. */
 #define HEALTH_LINE_BYTES (512u + HEALTH_WARNINGS_MAX * HEALTH_NOTE_BYTES)

@@ -3,8 +3,8 @@
  * A lag jumps with every write and every pause of a machine. So the samples form periods, and only
  * the smallest lag of each period counts. Pure: it asks no node itself.
  */
-#ifndef ENGINE_TOOLS_CLUSTER_LAG_TREND_H
-#define ENGINE_TOOLS_CLUSTER_LAG_TREND_H
+#ifndef ENGINE_TOOLS_HEALTH_LAG_TREND_H
+#define ENGINE_TOOLS_HEALTH_LAG_TREND_H
 
 #include "engine/base/limits.h"
 

@@ -1,6 +1,6 @@
 /* health_members.c: finds nodes that are no part of the cluster: they list other members, have a
  * new log, do not follow the leader, or lag behind it. See health_rules.h. */
-#include "engine/tools/cluster/health_rules.h"
+#include "engine/tools/health/health_rules.h"
 
 #include "engine/base/assert.h"
 #include "engine/base/level.h"
@@ -16,8 +16,8 @@ void health_note_strays(struct health *health, const struct health_nodes *nodes)
     char others[HEALTH_NAMES_BYTES];
     for (uint32_t i = 0; i < nodes->count; i++) {
         if (set_has(nodes->conflicting, nodes->ids[i])) {
-            health_note(
-                health,
+            health_add(
+                health, FINDING_logs_conflict,
                 "two logs: that of %s is not that of %s, and neither has a majority of this "
                 "file's nodes, so clients use none. Start the nodes that are missing. Format "
                 "nothing before you have compared the logs with `thole log diff`",
@@ -27,19 +27,18 @@ void health_note_strays(struct health *health, const struct health_nodes *nodes)
         }
     }
     if (nodes->other_log != 0) {
-        health_note(health,
-                    "two logs: another log than the cluster's is served at this file's address of "
-                    "%s. Stop what runs there. Clients may have appended to it, so save it with "
-                    "`thole log backup` before you format it with a file that lists a member",
-                    health_name_nodes(nodes->other_log, names));
+        health_add(health, FINDING_other_log,
+                   "two logs: another log than the cluster's is served at this file's address of "
+                   "%s. Stop what runs there. Clients may have appended to it, so save it with "
+                   "`thole log backup` before you format it with a file that lists a member",
+                   health_name_nodes(nodes->other_log, names));
     }
     if (nodes->outdated_leaders != 0) {
-        health_note(
-            health,
-            "a second leader: %s leads with members that the cluster has changed since (its "
-            "disk is an old copy, or it is cut off). Stop it, and compare its log with that "
-            "of a member with `thole log diff`",
-            health_name_nodes(nodes->outdated_leaders, names));
+        health_add(health, FINDING_second_leader,
+                   "a second leader: %s leads with members that the cluster has changed since (its "
+                   "disk is an old copy, or it is cut off). Stop it, and compare its log with that "
+                   "of a member with `thole log diff`",
+                   health_name_nodes(nodes->outdated_leaders, names));
     }
 }
 
@@ -74,10 +73,10 @@ static void note_other_members(struct health *health,
     char usual[HEALTH_NAMES_BYTES];
     health->mismatch = true;
     if (status->bootstrapped && status->voters == (members | 1ull << id)) {
-        health_note(health,
-                    "node %u is not a member for the other nodes: if it was removed, stop it and "
-                    "delete [node %u] from every configuration file",
-                    id, id);
+        health_add(health, FINDING_members_differ,
+                   "node %u is not a member for the other nodes: if it was removed, stop it and "
+                   "delete [node %u] from every configuration file",
+                   id, id);
         return;
     }
     const char *remedy = "correct its configuration file and restart it";
@@ -87,8 +86,9 @@ static void note_other_members(struct health *health,
         remedy = "its log was started with another file; save it with `thole backup`, and format "
                  "it anew";
     }
-    health_note(health, "node %u has other members (%s) than the other nodes (%s): %s", id,
-                health_name_nodes(status->voters, own), health_name_nodes(members, usual), remedy);
+    health_add(health, FINDING_members_differ,
+               "node %u has other members (%s) than the other nodes (%s): %s", id,
+               health_name_nodes(status->voters, own), health_name_nodes(members, usual), remedy);
 }
 
 void health_note_mismatch(struct health *health, const struct health_nodes *nodes)
@@ -107,9 +107,9 @@ void health_note_mismatch(struct health *health, const struct health_nodes *node
     }
     if ((members & ~listed) != 0) {
         health->mismatch = true;
-        health_note(health,
-                    "this file has no address for %s of the cluster: add the [node] section",
-                    health_name_nodes(members & ~listed, names));
+        health_add(health, FINDING_members_differ,
+                   "this file has no address for %s of the cluster: add the [node] section",
+                   health_name_nodes(members & ~listed, names));
     }
     if (members != 0 && (listed & ~members) != 0) {
         bool is_silent = (listed & ~members & ~nodes->reachable) != 0;
@@ -118,8 +118,9 @@ void health_note_mismatch(struct health *health, const struct health_nodes *node
                              : health->level >= LEVEL_MEMBERS ? ". `thole member add` adds a node"
                                                               : "";
         health->mismatch = true;
-        health_note(health, "in this file, but not a member of the cluster: %s%s",
-                    health_name_nodes(listed & ~members, names), remedy);
+        health_add(health, FINDING_members_differ,
+                   "in this file, but not a member of the cluster: %s%s",
+                   health_name_nodes(listed & ~members, names), remedy);
     }
     /* Nodes that this file does not list, but that treat one of its nodes as a member. */
     for (uint32_t i = 0; i < nodes->count; i++) {
@@ -127,10 +128,10 @@ void health_note_mismatch(struct health *health, const struct health_nodes *node
         raft_set others = status->strangers & ~status->voters & ~members & ~listed;
         if (nodes->answers[i].reachable && others != 0) {
             health->mismatch = true;
-            health_note(health,
-                        "the members differ: node %u is a member for %s, which this file does not "
-                        "list",
-                        nodes->ids[i], health_name_nodes(others, names));
+            health_add(health, FINDING_members_differ,
+                       "the members differ: node %u is a member for %s, which this file does not "
+                       "list",
+                       nodes->ids[i], health_name_nodes(others, names));
             break;
         }
     }
@@ -150,17 +151,18 @@ static void warn_file(struct health *health, const struct health_nodes *nodes, r
         outsiders &= node->is_learned && node->given == 0 ? ~(1ull << node->id) : ~0ull;
     }
     if ((unlisted | moved) != 0) {
-        health_warn(health, "this file has %s for %s of the cluster: see `thole member list`",
-                    moved == 0      ? "no address"
-                    : unlisted == 0 ? "an outdated address"
-                                    : "no address, or an outdated one,",
-                    health_name_nodes(unlisted | moved, names));
+        health_add(health, FINDING_file_outdated,
+                   "this file has %s for %s of the cluster: see `thole member list`",
+                   moved == 0      ? "no address"
+                   : unlisted == 0 ? "an outdated address"
+                                   : "no address, or an outdated one,",
+                   health_name_nodes(unlisted | moved, names));
     }
     if (outsiders != 0) {
-        health_warn(health,
-                    "in this file, but not a member of the cluster: %s. `thole member add` adds a "
-                    "node",
-                    health_name_nodes(outsiders, names));
+        health_add(health, FINDING_file_outdated,
+                   "in this file, but not a member of the cluster: %s. `thole member add` adds a "
+                   "node",
+                   health_name_nodes(outsiders, names));
     }
 }
 
@@ -175,11 +177,11 @@ static void warn_elsewhere(struct health *health, const struct health_nodes *nod
             !nic_address_equal(replicated, node->address)) {
             char here[NIC_ADDRESS_BYTES];
             char there[NIC_ADDRESS_BYTES];
-            health_warn(health,
-                        "node %u answers at %s, but the cluster has %s for it: restart it there, "
-                        "or use `thole member move`",
-                        node->id, nic_address_text(node->address, here),
-                        nic_address_text(replicated, there));
+            health_add(health, FINDING_member_elsewhere,
+                       "node %u answers at %s, but the cluster has %s for it: restart it there, "
+                       "or use `thole member move`",
+                       node->id, nic_address_text(node->address, here),
+                       nic_address_text(replicated, there));
             return;
         }
     }
@@ -188,19 +190,19 @@ static void warn_elsewhere(struct health *health, const struct health_nodes *nod
 /* A learner that catches up lacks records, too, but it advances. */
 static void note_learner(struct health *health,
                          uint8_t id,
-                         const struct query_answer *learner,
+                         const struct node_answer *learner,
                          const struct wire_status_reply *leader)
 {
     if (set_has(leader->strangers, id)) {
-        health_note(health,
-                    "node %u, a learner, gets no records: its log has another store id than the "
-                    "cluster expects. Run `thole member remove %u`, and add it again",
-                    id, id);
-    } else if (learner->status.leader == 0 || (learner->lags && !learner->advances)) {
-        health_note(health,
-                    "node %u, a learner, gets no records: it has %" PRIu64 " of %" PRIu64
-                    " committed entries. Check its disk, its `size`, and the network from node %u",
-                    id, learner->status.commit_index, leader->commit_index, health->leader);
+        health_add(health, FINDING_store_differs,
+                   "node %u, a learner, gets no records: its log has another store id than the "
+                   "cluster expects. Run `thole member remove %u`, and add it again",
+                   id, id);
+    } else if (learner->status.leader == 0 || (learner->tests.lags && !learner->tests.advances)) {
+        health_add(health, FINDING_learner_stuck,
+                   "node %u, a learner, gets no records: it has %" PRIu64 " of %" PRIu64
+                   " committed entries. Check its disk, its `size`, and the network from node %u",
+                   id, learner->status.commit_index, leader->commit_index, health->leader);
     }
 }
 
@@ -210,26 +212,27 @@ void health_note_others(struct health *health, const struct health_nodes *nodes)
     raft_set learners = 0;
     raft_set outsiders = 0;
     for (uint32_t i = 0; i < nodes->count; i++) {
-        if (nodes->answers[i].stray != QUERY_NO_STRAY) {
+        if (nodes->answers[i].stray != ANSWER_NO_STRAY) {
             continue;
         }
         uint8_t id = nodes->ids[i];
-        outsiders |= nodes->answers[i].member == QUERY_OUTSIDER ? 1ull << id : 0;
-        if (nodes->answers[i].member == QUERY_LEARNER && nodes->answers[i].reachable) {
+        outsiders |= nodes->answers[i].member == ANSWER_OUTSIDER ? 1ull << id : 0;
+        if (nodes->answers[i].member == ANSWER_LEARNER && nodes->answers[i].reachable) {
             learners |= 1ull << id;
             if (nodes->leader != NULL) {
                 note_learner(health, id, &nodes->answers[i], &nodes->leader->status);
             }
-        } else if (nodes->answers[i].member == QUERY_LEARNER) {
-            health_note(health,
-                        "node %u, a learner, does not answer: start it, or remove it with `thole "
-                        "member remove %u`",
-                        id, id);
+        } else if (nodes->answers[i].member == ANSWER_LEARNER) {
+            health_add(health, FINDING_learner_silent,
+                       "node %u, a learner, does not answer: start it, or remove it with `thole "
+                       "member remove %u`",
+                       id, id);
         }
     }
     if (learners != 0) {
-        health_warn(health, "a learner does not vote: %s. `thole member promote` makes it a voter",
-                    health_name_nodes(learners, names));
+        health_add(health, FINDING_learner_present,
+                   "a learner does not vote: %s. `thole member promote` makes it a voter",
+                   health_name_nodes(learners, names));
     }
     if (health->has_members) {
         warn_file(health, nodes, outsiders);
@@ -249,11 +252,10 @@ void health_note_lost_majority(struct health *health, const struct health_nodes 
     }
     char names[HEALTH_NAMES_BYTES];
     char others[HEALTH_NAMES_BYTES];
-    health_note(health,
-                "the logs of %s are new, but %s served before: the old log has no majority any "
-                "more. Save it with `thole backup --node %d`, and restore it into a new cluster",
-                health_name_nodes(new, names), health_name_nodes(old, others),
-                __builtin_ctzll(old));
+    health_add(health, FINDING_majority_lost,
+               "the logs of %s are new, but %s served before: the old log has no majority any "
+               "more. Save it with `thole backup --node %d`, and restore it into a new cluster",
+               health_name_nodes(new, names), health_name_nodes(old, others), __builtin_ctzll(old));
 }
 
 /* ---- Members that do not follow. ---- */
@@ -264,7 +266,7 @@ void health_note_lost_majority(struct health *health, const struct health_nodes 
 
 /* Whether another note says why the node cannot follow. */
 static bool is_explained(const struct health *health,
-                         const struct query_answer *answer,
+                         const struct node_answer *answer,
                          const struct wire_status_reply *leader,
                          uint8_t id)
 {
@@ -279,32 +281,34 @@ static bool is_explained(const struct health *health,
 /* `unheard`: the node's replies do not reach the leader. */
 static void note_follower(struct health *health,
                           uint32_t id,
-                          const struct query_answer *answer,
+                          const struct node_answer *answer,
                           const struct wire_status_reply *leader,
                           bool unheard)
 {
     const struct wire_status_reply *status = &answer->status;
     if (status->role == WIRE_LEADER) {
-        health_note(health, "node %u believes that it leads, in the older term %" PRIu64, id,
-                    status->term);
+        health_add(health, FINDING_not_following,
+                   "node %u believes that it leads, in the older term %" PRIu64, id, status->term);
     } else if (status->leader == 0) {
-        health_note(health,
-                    "node %u hears no leader: check the network from node %u, the leader, to it",
-                    id, health->leader);
+        health_add(health, FINDING_not_following,
+                   "node %u hears no leader: check the network from node %u, the leader, to it", id,
+                   health->leader);
     } else if (status->leader != health->leader || status->term != leader->term) {
-        health_note(health,
-                    "node %u follows node %u in term %" PRIu64 ", not node %u in term %" PRIu64, id,
-                    status->leader, status->term, health->leader, leader->term);
+        health_add(health, FINDING_not_following,
+                   "node %u follows node %u in term %" PRIu64 ", not node %u in term %" PRIu64, id,
+                   status->leader, status->term, health->leader, leader->term);
     } else if (unheard) {
-        health_note(health,
-                    "node %u follows, but its answers do not reach node %u, the leader: check the "
-                    "network between them",
-                    id, health->leader);
-    } else if (answer->lags) {
-        health_note(
-            health, "node %u lags behind: it has %" PRIu64 " of %" PRIu64 " committed entries%s",
-            id, status->commit_index, leader->commit_index,
-            answer->trend == LAG_PERSISTS ? ", and its lag does not shrink. " LAG_ADVICE : "");
+        health_add(health, FINDING_follower_unheard,
+                   "node %u follows, but its answers do not reach node %u, the leader: check the "
+                   "network between them",
+                   id, health->leader);
+    } else if (answer->tests.lags) {
+        health_add(health, FINDING_follower_lags,
+                   "node %u lags behind: it has %" PRIu64 " of %" PRIu64 " committed entries%s", id,
+                   status->commit_index, leader->commit_index,
+                   answer->tests.trend == LAG_PERSISTS
+                       ? ", and its lag does not shrink. " LAG_ADVICE
+                       : "");
     }
 }
 
@@ -314,7 +318,8 @@ void health_note_followers(struct health *health, const struct health_nodes *nod
         return;
     }
     const struct wire_status_reply *leader = &nodes->leader->status;
-    raft_set unheard = nodes->leader->facts.known ? nodes->leader->facts.unheard : 0;
+    raft_set unheard =
+        nodes->leader->report.is_complete ? answer_number(nodes->leader, REPORT_peers_unheard) : 0;
     for (uint32_t i = 0; i < nodes->count; i++) {
         uint8_t id = nodes->ids[i];
         if (id != health->leader && !is_explained(health, &nodes->answers[i], leader, id)) {
@@ -328,20 +333,22 @@ void health_warn_lag(struct health *health, const struct health_nodes *nodes)
     raft_set lagging = 0;
     uint32_t worst = 0;
     for (uint32_t i = 0; i < nodes->count; i++) {
-        const struct query_answer *answer = &nodes->answers[i];
-        bool has_note = answer->lags && (answer->member != QUERY_LEARNER || !answer->advances);
-        if (answer->trend == LAG_PERSISTS && !has_note) {
-            bool is_worse = lagging == 0 || answer->lag_entries > nodes->answers[worst].lag_entries;
+        const struct node_answer *answer = &nodes->answers[i];
+        bool has_note =
+            answer->tests.lags && (answer->member != ANSWER_LEARNER || !answer->tests.advances);
+        if (answer->tests.trend == LAG_PERSISTS && !has_note) {
+            bool is_worse =
+                lagging == 0 || answer->tests.lag_entries > nodes->answers[worst].tests.lag_entries;
             worst = is_worse ? i : worst;
             lagging |= set_of(nodes->ids[i]);
         }
     }
     if (lagging != 0) {
         char names[HEALTH_NAMES_BYTES];
-        health_warn(health,
-                    "the lag of %s does not shrink: node %u lacks %" PRIu64
-                    " committed entries. " LAG_ADVICE,
-                    health_name_nodes(lagging, names), nodes->ids[worst],
-                    nodes->answers[worst].lag_entries);
+        health_add(health, FINDING_lag_persists,
+                   "the lag of %s does not shrink: node %u lacks %" PRIu64
+                   " committed entries. " LAG_ADVICE,
+                   health_name_nodes(lagging, names), nodes->ids[worst],
+                   nodes->answers[worst].tests.lag_entries);
     }
 }

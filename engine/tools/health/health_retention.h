@@ -1,23 +1,23 @@
 /* health_retention.h: compares the retentions and log sizes that the nodes report, and says what a
  * difference would delete. Pure, like health.h. The amounts are estimates in whole segments.
  */
-#ifndef ENGINE_TOOLS_CLUSTER_HEALTH_RETENTION_H
-#define ENGINE_TOOLS_CLUSTER_HEALTH_RETENTION_H
+#ifndef ENGINE_TOOLS_HEALTH_HEALTH_RETENTION_H
+#define ENGINE_TOOLS_HEALTH_HEALTH_RETENTION_H
 
-#include "engine/tools/cluster/health.h"
+#include "engine/tools/health/health.h"
 
 struct retention_survey {
     uint8_t leader; /* Its facts are known. */
     uint32_t level;
     raft_set voters;
-    raft_set known;                                   /* The members that have reported, ... */
-    const struct query_facts *facts[NODE_ID_MAX + 1]; /* ... by id. Borrowed. */
+    raft_set known;                                     /* The members that have reported, ... */
+    const struct node_answer *answers[NODE_ID_MAX + 1]; /* ... by id. Borrowed. */
 };
 
 /* Collect the facts of the members. False: there is no leader, or it has reported none. */
 MUST_USE bool retention_survey_collect(struct retention_survey *survey,
                                        const struct config *config,
-                                       const struct query_answer *answers,
+                                       const struct node_answer *answers,
                                        uint8_t leader);
 
 /* Each of these returns whether it is so, and then writes a sentence without a full stop. */

@@ -1,16 +1,16 @@
 /* health_rules.h: the rules of health_judge() that have files of their own, and what they judge. */
-#ifndef ENGINE_TOOLS_CLUSTER_HEALTH_RULES_H
-#define ENGINE_TOOLS_CLUSTER_HEALTH_RULES_H
+#ifndef ENGINE_TOOLS_HEALTH_HEALTH_RULES_H
+#define ENGINE_TOOLS_HEALTH_HEALTH_RULES_H
 
-#include "engine/tools/cluster/health.h"
+#include "engine/tools/health/health.h"
 
 /* The answers of all nodes of the configuration, or only of the voters. */
 struct health_nodes {
     const struct config *config;
-    const struct query_answer *answers; /* answers[i] is of config->nodes[i], ... */
-    uint8_t ids[NODES_MAX];             /* ... whose id this is. */
+    const struct node_answer *answers; /* answers[i] is of config->nodes[i], ... */
+    uint8_t ids[NODES_MAX];            /* ... whose id this is. */
     uint32_t count;
-    const struct query_answer *leader; /* NULL: there is none. */
+    const struct node_answer *leader; /* NULL: there is none. */
     raft_set all;
     raft_set strays;
     raft_set with_process; /* They did not answer, but their processes run on this machine. */
@@ -21,19 +21,17 @@ struct health_nodes {
     raft_set bootstrapped; /* Their logs have a committed entry. */
     raft_set lost_entries; /* Their logs are damaged, or have lost their ends. */
     raft_set cannot_lead;
-    raft_set lossy; /* See is_lossy and is_narrow in struct query_answer. */
+    raft_set lossy; /* See is_lossy and is_narrow in struct answer_tests. */
     raft_set narrow;
 };
 
+static inline bool health_has_age(const struct health_nodes *nodes)
+{
+    return nodes->leader != NULL && answer_exceeds(nodes->leader, REPORT_log_age_in_force, 0);
+}
+
 /* A rule adds its notes and warnings to `health`. */
 typedef void health_rule(struct health *health, const struct health_nodes *nodes);
-
-/* Add one reason why the cluster is not healthy. */
-void health_note(struct health *health, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-
-void health_warn(struct health *health, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
 
 /* ---- health_members.c ---- */
 
@@ -66,10 +64,23 @@ health_rule health_note_addresses;
  * they come from an unknown address. */
 health_rule health_note_moved_member;
 
+/* ---- health_paths.c ---- */
+
+/* Note paths that lose full frames, and members that do not reach each other. */
+health_rule health_note_paths;
+
 /* ---- health_keys.c ---- */
 
 /* Warn if the nodes differ in keys or modes, refuse their key file, or accept plain frames. */
 health_rule health_warn_keys;
+
+/* ---- health_log.c ---- */
+
+/* Warn about a log that fills, about session names, and about readers. */
+health_rule health_warn_log;
+
+/* Warn about disks that have had damage, or are not searched for it. */
+health_rule health_warn_disks;
 
 /* ---- health_time.c ---- */
 

@@ -5,7 +5,7 @@
  * followers have for each other therefore shows when the leader fails, and then no majority can
  * elect another one.
  */
-#include "engine/tools/cluster/health_rules.h"
+#include "engine/tools/health/health_rules.h"
 
 /* Whether both addresses are known, and are not the same. */
 static bool differ(struct nic_address one, struct nic_address other)
@@ -25,11 +25,11 @@ static bool
 note_wrong_elsewhere(struct health *health, const struct health_nodes *nodes, uint32_t slot)
 {
     const struct config_node *node = &nodes->config->nodes[slot];
-    struct nic_address own = nodes->answers[slot].facts.addresses[slot];
+    struct nic_address own = report_address(&nodes->answers[slot].report, node->id);
     struct nic_address wrong = {0};
     raft_set others = 0;
     for (uint32_t i = 0; i < nodes->count; i++) {
-        struct nic_address used = nodes->answers[i].facts.addresses[slot];
+        struct nic_address used = report_address(&nodes->answers[i].report, node->id);
         if (nodes->answers[i].reachable && differ(own, used)) {
             others |= set_of(nodes->ids[i]);
             wrong = used;
@@ -42,11 +42,11 @@ note_wrong_elsewhere(struct health *health, const struct health_nodes *nodes, ui
     char own_text[NIC_ADDRESS_BYTES];
     char wrong_text[NIC_ADDRESS_BYTES];
     set_mismatch(health, node);
-    health_note(health,
-                "the addresses differ: node %u sends from %s, but the file of %s has %s for it: "
-                "correct the wrong file, and restart its node",
-                node->id, nic_address_text(own, own_text), health_name_nodes(others, names),
-                nic_address_text(wrong, wrong_text));
+    health_add(health, FINDING_addresses_differ,
+               "the addresses differ: node %u sends from %s, but the file of %s has %s for it: "
+               "correct the wrong file, and restart its node",
+               node->id, nic_address_text(own, own_text), health_name_nodes(others, names),
+               nic_address_text(wrong, wrong_text));
     return true;
 }
 
@@ -55,17 +55,18 @@ note_wrong_elsewhere(struct health *health, const struct health_nodes *nodes, ui
 static bool note_wrong_here(struct health *health, const struct health_nodes *nodes, uint32_t slot)
 {
     const struct config_node *node = &nodes->config->nodes[slot];
-    if (nodes->leader == NULL || !differ(node->address, nodes->leader->facts.addresses[slot])) {
+    if (nodes->leader == NULL ||
+        !differ(node->address, report_address(&nodes->leader->report, node->id))) {
         return false;
     }
     char here[NIC_ADDRESS_BYTES];
     char there[NIC_ADDRESS_BYTES];
     set_mismatch(health, node);
-    health_note(health,
-                "the addresses differ: this file has %s for node %u, but the file of node "
-                "%u, the leader, has %s: correct the wrong one",
-                nic_address_text(node->address, here), node->id, health->leader,
-                nic_address_text(nodes->leader->facts.addresses[slot], there));
+    health_add(health, FINDING_addresses_differ,
+               "the addresses differ: this file has %s for node %u, but the file of node "
+               "%u, the leader, has %s: correct the wrong one",
+               nic_address_text(node->address, here), node->id, health->leader,
+               nic_address_text(report_address(&nodes->leader->report, node->id), there));
     health->implied_count++; /* The note that the node does not answer. */
     return true;
 }
@@ -74,13 +75,15 @@ static bool note_wrong_here(struct health *health, const struct health_nodes *no
 static void note_moved(struct health *health, const struct health_nodes *nodes, raft_set noted)
 {
     for (uint32_t i = 0; i < nodes->count; i++) {
-        const struct query_facts *facts = &nodes->answers[i].facts;
-        if (facts->known && facts->moved != 0 && !set_has(noted, facts->moved)) {
+        struct nic_address from;
+        char text[NIC_ADDRESS_BYTES];
+        uint8_t moved = report_elsewhere(&nodes->answers[i].report, &from);
+        if (moved != 0 && !set_has(noted, moved)) {
             health->mismatch = true;
-            health_note(health,
-                        "the addresses differ: node %u sends from %s, but the file of node %u has "
-                        "another address for it",
-                        facts->moved, facts->moved_to, nodes->ids[i]);
+            health_add(health, FINDING_addresses_differ,
+                       "the addresses differ: node %u sends from %s, but the file of node %u has "
+                       "another address for it",
+                       moved, nic_address_text(from, text), nodes->ids[i]);
             return;
         }
     }
@@ -99,13 +102,19 @@ void health_note_addresses(struct health *health, const struct health_nodes *nod
 
 void health_note_moved_member(struct health *health, const struct health_nodes *nodes)
 {
-    const struct query_facts *facts = nodes->leader != NULL ? &nodes->leader->facts : NULL;
-    if (facts != NULL && facts->moved != 0 && set_has(facts->unheard, facts->moved)) {
+    if (nodes->leader == NULL || !nodes->leader->report.is_complete) {
+        return;
+    }
+    struct nic_address from;
+    char text[NIC_ADDRESS_BYTES];
+    uint8_t moved = report_elsewhere(&nodes->leader->report, &from);
+    if (moved != 0 && set_has(answer_number(nodes->leader, REPORT_peers_unheard), moved)) {
+        (void)nic_address_text(from, text);
         health->mismatch = true;
-        health_note(health,
-                    "the addresses differ: node %u sends from %s, but the cluster has another "
-                    "address for it. Run `thole member move %u=%s`, or correct its file and "
-                    "restart it",
-                    facts->moved, facts->moved_to, facts->moved, facts->moved_to);
+        health_add(health, FINDING_addresses_differ,
+                   "the addresses differ: node %u sends from %s, but the cluster has another "
+                   "address for it. Run `thole member move %u=%s`, or correct its file and "
+                   "restart it",
+                   moved, text, moved, text);
     }
 }

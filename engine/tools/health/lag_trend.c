@@ -1,5 +1,5 @@
 /* lag_trend.c: see lag_trend.h. */
-#include "engine/tools/cluster/lag_trend.h"
+#include "engine/tools/health/lag_trend.h"
 
 #include "engine/base/assert.h"
 

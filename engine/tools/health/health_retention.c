@@ -1,9 +1,9 @@
 /* health_retention.c: see health_retention.h. */
-#include "engine/tools/cluster/health_retention.h"
+#include "engine/tools/health/health_retention.h"
 
 #include "engine/base/level.h"
 #include "engine/base/text/units.h"
-#include "engine/tools/cluster/health_rules.h"
+#include "engine/tools/health/health_rules.h"
 
 #include <stdio.h>
 
@@ -19,20 +19,25 @@ struct limit {
 
 bool retention_survey_collect(struct retention_survey *survey,
                               const struct config *config,
-                              const struct query_answer *answers,
+                              const struct node_answer *answers,
                               uint8_t leader)
 {
     *survey = (struct retention_survey){.leader = leader};
     for (uint32_t i = 0; i < config->node_count; i++) {
-        const struct query_answer *answer = &answers[i];
+        const struct node_answer *answer = &answers[i];
         uint8_t id = config->nodes[i].id;
-        bool is_member = answer->member != QUERY_OUTSIDER && answer->stray == QUERY_NO_STRAY;
-        survey->voters |= query_counts_as_voter(answer) ? 1ull << id : 0;
-        survey->known |= answer->facts.known && is_member ? 1ull << id : 0;
-        survey->facts[id] = &answer->facts;
-        survey->level = id == leader ? answer->level : survey->level;
+        bool is_member = answer->member != ANSWER_OUTSIDER && answer->stray == ANSWER_NO_STRAY;
+        survey->voters |= answer_counts_as_voter(answer) ? 1ull << id : 0;
+        survey->known |= answer_describes_log(answer) && is_member ? 1ull << id : 0;
+        survey->answers[id] = answer;
+        survey->level = id == leader ? answer_level(answer, REPORT_level) : survey->level;
     }
     return leader != 0 && set_has(survey->known, leader);
+}
+
+static uint64_t fact(const struct retention_survey *survey, uint8_t node, enum report_item item)
+{
+    return answer_number(survey->answers[node], item);
 }
 
 static uint64_t kept_by(uint64_t retention_bytes)
@@ -42,14 +47,15 @@ static uint64_t kept_by(uint64_t retention_bytes)
 
 static struct limit in_force(const struct retention_survey *survey)
 {
-    return (struct limit){kept_by(survey->facts[survey->leader]->retention_bytes), survey->leader};
+    return (struct limit){kept_by(answer_retention_bytes(survey->answers[survey->leader])),
+                          survey->leader};
 }
 
 static struct limit shortest_retention(const struct retention_survey *survey, raft_set nodes)
 {
     struct limit least = {KEEPS_ALL};
     for (raft_set rest = nodes & survey->known; rest != 0; rest &= rest - 1) {
-        uint64_t bytes = kept_by(survey->facts[set_first(rest)]->file_retention_bytes);
+        uint64_t bytes = kept_by(fact(survey, set_first(rest), REPORT_log_retention_bytes));
         if (least.node == 0 || bytes < least.bytes) {
             least = (struct limit){bytes, set_first(rest)};
         }
@@ -62,7 +68,7 @@ static raft_set find_others(const struct retention_survey *survey, raft_set node
 {
     raft_set others = 0;
     for (raft_set rest = nodes & survey->known; rest != 0; rest &= rest - 1) {
-        bool differs = kept_by(survey->facts[set_first(rest)]->file_retention_bytes) != bytes;
+        bool differs = kept_by(fact(survey, set_first(rest), REPORT_log_retention_bytes)) != bytes;
         others |= differs ? 1ull << set_first(rest) : 0;
     }
     return others;
@@ -73,18 +79,20 @@ static raft_set find_others(const struct retention_survey *survey, raft_set node
 static struct limit
 limit_by_size(const struct retention_survey *survey, raft_set nodes, struct limit limit)
 {
-    const struct query_facts *leader = survey->facts[survey->leader];
-    if (limit.bytes == KEEPS_ALL || leader->ring_bytes < leader->log_room_bytes) {
+    uint64_t ring_bytes = fact(survey, survey->leader, REPORT_log_ring_bytes);
+    uint64_t room_bytes = fact(survey, survey->leader, REPORT_log_room_bytes);
+    uint64_t segment_bytes = fact(survey, survey->leader, REPORT_log_segment_bytes);
+    if (limit.bytes == KEEPS_ALL || ring_bytes < room_bytes) {
         return limit;
     }
     for (raft_set rest = nodes & survey->known; rest != 0; rest &= rest - 1) {
-        const struct query_facts *facts = survey->facts[set_first(rest)];
+        uint64_t own_ring_bytes = fact(survey, set_first(rest), REPORT_log_ring_bytes);
+        uint64_t own_segment_bytes = fact(survey, set_first(rest), REPORT_log_segment_bytes);
         uint64_t free_bytes =
-            leader->ring_bytes - leader->log_room_bytes +
-            (facts->segment_bytes > leader->segment_bytes ? facts->segment_bytes
-                                                          : leader->segment_bytes);
-        uint64_t bytes = facts->ring_bytes > free_bytes ? facts->ring_bytes - free_bytes : 0;
-        if (facts->ring_bytes != 0 && bytes < limit.bytes) {
+            ring_bytes - room_bytes +
+            (own_segment_bytes > segment_bytes ? own_segment_bytes : segment_bytes);
+        uint64_t bytes = own_ring_bytes > free_bytes ? own_ring_bytes - free_bytes : 0;
+        if (own_ring_bytes != 0 && bytes < limit.bytes) {
             limit = (struct limit){bytes, set_first(rest), true};
         }
     }
@@ -94,13 +102,13 @@ limit_by_size(const struct retention_survey *survey, raft_set nodes, struct limi
 /* A retention keeps at least its bytes, and a small log at most what it has room for. */
 static uint64_t deleted_bytes(const struct retention_survey *survey, struct limit limit)
 {
-    const struct query_facts *leader = survey->facts[survey->leader];
-    uint64_t used_bytes = leader->log_used_bytes;
-    uint64_t unit_bytes = survey->facts[limit.node]->segment_bytes;
+    uint64_t segment_bytes = fact(survey, survey->leader, REPORT_log_segment_bytes);
+    uint64_t used_bytes = fact(survey, survey->leader, REPORT_log_used_bytes);
+    uint64_t unit_bytes = fact(survey, limit.node, REPORT_log_segment_bytes);
     if (used_bytes <= limit.bytes) {
         return 0;
     }
-    unit_bytes = leader->segment_bytes < unit_bytes ? leader->segment_bytes : unit_bytes;
+    unit_bytes = segment_bytes < unit_bytes ? segment_bytes : unit_bytes;
     unit_bytes = unit_bytes != 0 ? unit_bytes : PAGE_BYTES;
     uint64_t bytes = used_bytes - limit.bytes + (limit.is_size ? unit_bytes - 1 : 0);
     return (bytes < used_bytes ? bytes : used_bytes) / unit_bytes * unit_bytes;
@@ -120,7 +128,7 @@ name_loss(const struct retention_survey *survey, struct limit limit, char text[P
     }
     (void)snprintf(text, PHRASE_BYTES, "delete the oldest %.12s of %.12s",
                    units_format_size(bytes, deleted),
-                   units_format_size(survey->facts[survey->leader]->log_used_bytes, used));
+                   units_format_size(fact(survey, survey->leader, REPORT_log_used_bytes), used));
     return text;
 }
 
@@ -197,18 +205,17 @@ static bool
 forces_age(const struct retention_survey *survey, raft_set voters, char text[HEALTH_NOTE_BYTES])
 {
     char age[UNITS_TEXT_BYTES];
-    const struct query_facts *leader = survey->facts[survey->leader];
     raft_set known = voters & survey->known;
     if (survey->level < LEVEL_TIME || (survey->voters & ~voters) == 0 || known == 0) {
         return false;
     }
-    uint64_t age_ns = survey->facts[set_first(known)]->file_age_ns;
+    uint64_t age_ns = fact(survey, set_first(known), REPORT_log_age_ns);
     for (raft_set rest = known; rest != 0; rest &= rest - 1) {
-        if (survey->facts[set_first(rest)]->file_age_ns != age_ns) {
+        if (fact(survey, set_first(rest), REPORT_log_age_ns) != age_ns) {
             return false;
         }
     }
-    if (kept_by(age_ns) >= kept_by(leader->age_ns)) {
+    if (kept_by(age_ns) >= kept_by(fact(survey, survey->leader, REPORT_log_age_in_force))) {
         return false;
     }
     (void)snprintf(text, HEALTH_NOTE_BYTES,
@@ -261,8 +268,8 @@ bool retention_outgrows_log(const struct retention_survey *survey,
 {
     char ring[UNITS_TEXT_BYTES];
     char used[UNITS_TEXT_BYTES];
-    uint64_t used_bytes = survey->facts[survey->leader]->log_used_bytes;
-    uint64_t ring_bytes = survey->facts[node]->ring_bytes;
+    uint64_t used_bytes = fact(survey, survey->leader, REPORT_log_used_bytes);
+    uint64_t ring_bytes = fact(survey, node, REPORT_log_ring_bytes);
     if (in_force(survey).bytes != KEEPS_ALL || ring_bytes == 0 || ring_bytes >= used_bytes) {
         return false;
     }
@@ -277,9 +284,9 @@ void health_warn_retention(struct health *health, const struct retention_survey 
 {
     char text[HEALTH_NOTE_BYTES];
     if (retention_differs(survey, survey->known, text)) {
-        health_warn(health, "%s", text);
+        health_add(health, FINDING_retention_differs, "%s", text);
     }
     if (retention_exceeds_log(survey, survey->known, text)) {
-        health_warn(health, "%s", text);
+        health_add(health, FINDING_retention_exceeds_log, "%s", text);
     }
 }

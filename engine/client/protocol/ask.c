@@ -1,0 +1,221 @@
+/* ask.c: see ask.h. Each page and each new attempt has a token of its own. */
+#include "engine/client/protocol/ask.h"
+
+#include "engine/client/protocol/client_internal.h"
+#include "engine/keys/denial.h"
+
+#define PAGES_MAX 1024u /* No correct node has a longer answer. */
+
+static bool is_for_leader(const struct ask *ask)
+{
+    return ask->target.node.id == 0;
+}
+
+/* Send the request anew from `at_ns` on. Replies to earlier copies no longer count. */
+static void renew(struct ask *ask, uint64_t at_ns)
+{
+    struct pending_asks *asks = &ask->target.client->asks;
+    ask->request.header.token = asks->first_token + asks->token_count++;
+    ask->sent_to = 0;
+    ask->send_ns = at_ns;
+}
+
+static void finish(struct ask *ask, enum ask_state state)
+{
+    struct ask **link = &ask->target.client->asks.first;
+    while (*link != ask) {
+        link = &(*link)->next;
+    }
+    *link = ask->next;
+    ask->state = state;
+}
+
+void ask_begin(struct ask *ask,
+               struct ask_target target,
+               const struct wire_frame *request,
+               enum ask_progress (*receive)(struct ask *ask, const struct wire_frame *reply),
+               void *answer)
+{
+    ASSERT(ask->state != ASK_PENDING);
+    uint8_t head[WIRE_HEAD_BYTES_MAX];
+    *ask = (struct ask){
+        .state = ASK_PENDING,
+        .request = *request,
+        .answer = answer,
+        .target = target,
+        .receive = receive,
+        .next = target.client->asks.first,
+        .is_privileged = wire_role_of(head, wire_encode(request, head)) > NIC_ROLE_READER,
+    };
+    ask->request.goes_alone = true; /* A path that loses runs of frames must not hide a node. */
+    target.client->asks.first = ask;
+    renew(ask, target.from_ns);
+}
+
+void ask_cancel(struct ask *ask)
+{
+    if (ask->state == ASK_PENDING) {
+        finish(ask, ASK_IDLE);
+    }
+}
+
+/* ---- Sending. ---- */
+
+static void send_request(struct ask *ask, struct client_node node, uint64_t now_ns)
+{
+    struct client *client = ask->target.client;
+    client_queue_at(client, &ask->request, node);
+    if (ask->sent_to != node.id) {
+        /* A request that changes something is seldom, and not worth early copies. */
+        ask->probes = ask->is_privileged ? (struct probes){0} : probes_begin(now_ns);
+    } else if (ask->probes.left > 0 && is_for_leader(ask)) {
+        client_note_probe(client, &ask->probes, now_ns);
+    } else if (ask->probes.left > 0) {
+        probes_sent(&ask->probes, now_ns);
+    }
+    uint64_t probe_ns = probes_due_ns(&ask->probes, &(struct round_trip){0});
+    ask->sent_to = node.id;
+    ask->send_ns = probe_ns != UINT64_MAX ? probe_ns : now_ns + ASK_RESEND_NS;
+}
+
+static uint32_t send_to_leader(struct ask *ask, uint64_t now_ns)
+{
+    struct client *client = ask->target.client;
+    if (ask->sent_to != 0 && ask->probes.left == 0) {
+        client_leader_timed_out(client, ask->sent_to, now_ns);
+        ask->sent_to = 0;
+    }
+    if (!client_await_leader(client, now_ns)) {
+        return 0;
+    }
+    send_request(ask, client->config.nodes[client->leader_slot], now_ns);
+    return 1;
+}
+
+static uint32_t poll_ask(struct ask *ask, uint64_t now_ns)
+{
+    if (ask->limit.polled_ns == 0) {
+        wait_limit_begin(&ask->limit, ask->target.timeout_ns, now_ns);
+    }
+    wait_limit_poll(&ask->limit, now_ns);
+    uint32_t work = now_ns >= ask->send_ns;
+    if (work > 0 && is_for_leader(ask)) {
+        work = send_to_leader(ask, now_ns);
+    } else if (work > 0) {
+        send_request(ask, ask->target.node, now_ns);
+    }
+    if (wait_limit_is_over(&ask->limit, 0) ||
+        (is_for_leader(ask) && client_has_conflict(ask->target.client))) {
+        finish(ask, ASK_TIMED_OUT);
+        work++;
+    }
+    return work;
+}
+
+uint32_t asks_poll(struct client *client, uint64_t now_ns)
+{
+    uint32_t work = 0;
+    for (struct ask *ask = client->asks.first; UNLIKELY(ask != NULL); ask = ask->next) {
+        work += poll_ask(ask, now_ns);
+    }
+    if (work > 0) {
+        client_flush(client);
+    }
+    return work;
+}
+
+uint64_t asks_deadline_ns(const struct client *client)
+{
+    uint64_t due_ns = UINT64_MAX;
+    for (const struct ask *ask = client->asks.first; UNLIKELY(ask != NULL); ask = ask->next) {
+        uint64_t ready_ns = is_for_leader(ask) ? client_ready_ns(client) : 0;
+        uint64_t send_ns = ask->send_ns > ready_ns ? ask->send_ns : ready_ns;
+        uint64_t limit_ns = ask->limit.polled_ns == 0 ? 0 : wait_limit_deadline_ns(&ask->limit, 0);
+        due_ns = send_ns < due_ns ? send_ns : due_ns;
+        due_ns = limit_ns < due_ns ? limit_ns : due_ns;
+    }
+    return due_ns;
+}
+
+/* ---- Receiving. ---- */
+
+static bool is_reply_to(const struct ask *ask, const struct wire_header *reply)
+{
+    const struct wire_header *request = &ask->request.header;
+    return reply->token == request->token && reply->kind == wire_reply_kind(request->kind) &&
+           (is_for_leader(ask) || reply->from == ask->target.node.id);
+}
+
+static void accept_reply(struct ask *ask, const struct wire_frame *reply, uint64_t now_ns)
+{
+    struct client *client = ask->target.client;
+    enum ask_progress progress = ask->receive(ask, reply);
+    ask->has_reply = true;
+    client->counters.replies_privileged += ask->is_privileged;
+    if (progress == ASK_NEXT_PAGE) {
+        wait_limit_begin(&ask->limit, ask->target.timeout_ns, now_ns);
+        renew(ask, now_ns);
+        if (++ask->page_count == PAGES_MAX) {
+            finish(ask, ASK_TIMED_OUT);
+        }
+    } else if (progress == ASK_COMPLETE || !is_for_leader(ask)) {
+        finish(ask, ASK_ANSWERED);
+    } else if (progress == ASK_UNDER_WAY) {
+        renew(ask, now_ns + ASK_COMMIT_NS);
+    } else {
+        bool is_named = client_follow_hint(client, reply->header.from, ask->leader, now_ns);
+        renew(ask, is_named ? now_ns : now_ns + ASK_ELECTION_NS);
+    }
+}
+
+void asks_receive(struct client *client, const struct wire_frame *reply, uint64_t now_ns)
+{
+    struct ask *ask = client->asks.first;
+    while (ask != NULL && !is_reply_to(ask, &reply->header)) {
+        ask = ask->next;
+    }
+    if (ask == NULL) {
+        client->counters.replies_unasked++;
+    } else if (is_for_leader(ask) && client_identify_log(client, reply, now_ns) != LOG_CURRENT) {
+        client->counters.replies_unproven++;
+    } else {
+        accept_reply(ask, reply, now_ns);
+    }
+}
+
+/* ---- Refused keys. ---- */
+
+bool asks_are_privileged(const struct client *client)
+{
+    const struct ask *ask = client->asks.first;
+    while (ask != NULL && !ask->is_privileged) {
+        ask = ask->next;
+    }
+    return ask != NULL;
+}
+
+void asks_note_refusal(struct client *client, struct nic_address node)
+{
+    for (struct ask *ask = client->asks.first; ask != NULL; ask = ask->next) {
+        if (ask->is_refused || node.port == 0 ||
+            !nic_address_equal(node, ask->target.node.address)) {
+            continue;
+        }
+        ask->is_refused = true;
+        if (ask->is_privileged && ask->limit.limit_ns < DENIAL_GAP_NS) {
+            ask->limit.limit_ns += DENIAL_GAP_NS;
+        }
+    }
+}
+
+uint32_t asks_deny(struct client *client, bool all)
+{
+    uint32_t count = 0;
+    for (struct ask *ask = client->asks.first; ask != NULL; ask = ask->next) {
+        if (all || ask->is_privileged) {
+            finish(ask, ASK_DENIED);
+            count++;
+        }
+    }
+    return count;
+}

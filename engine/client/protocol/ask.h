@@ -1,0 +1,93 @@
+/* ask.h: a request that is neither an append nor a read, such as STATUS or TRIM.
+ *
+ * An ask begins without waiting, and repeats its request until the answer is complete or its time
+ * is over. So a request may arrive twice, and may take effect without an answer. A client can have
+ * any number of asks. After an ask has ended or was cancelled, it sends nothing and writes nothing.
+ *
+ * Must not know what a reply means: answers.h has the asks for each kind of request.
+ */
+#ifndef ENGINE_CLIENT_PROTOCOL_ASK_H
+#define ENGINE_CLIENT_PROTOCOL_ASK_H
+
+#include "engine/client/protocol/client.h"
+#include "engine/client/protocol/wait_limit.h"
+
+#define ASK_RESEND_NS   100000000u /* Then a silent leader is replaced by the next node. */
+#define ASK_TIMEOUT_NS  500000000u /* The usual time after which a node counts as silent. */
+#define ASK_COMMIT_NS   1000000u   /* Between two requests to a leader that works on them. */
+#define ASK_ELECTION_NS 20000000u  /* Between two requests while no leader is known. */
+
+struct ask_target {
+    struct client *client;
+    /* With id 0, the leader of the log in use. Any other node is heard whatever log it serves, and
+     * the client concludes nothing from its replies. */
+    struct client_node node;
+    uint64_t timeout_ns; /* For each page of the answer; UINT64_MAX: none. */
+    uint64_t from_ns;    /* Optional: nothing is sent before this time. */
+};
+
+enum ask_state {
+    ASK_IDLE, /* It has not begun, or was cancelled. */
+    ASK_PENDING,
+    ASK_ANSWERED,
+    ASK_TIMED_OUT, /* Also if there is no leader to ask, because the nodes serve different logs. */
+    ASK_DENIED,
+};
+
+/* What a reply means for its ask. An ask of a certain node takes the last two as its answer. */
+enum ask_progress {
+    ASK_COMPLETE,
+    ASK_NEXT_PAGE, /* The receiver has changed ask->request. */
+    ASK_UNDER_WAY,
+    ASK_NOT_LEADER, /* The receiver has set ask->leader. */
+};
+
+/* It begins as zeros, and must not move while it is pending. */
+struct ask {
+    enum ask_state state;
+    bool has_reply;  /* Any, also one that has not completed the answer. */
+    bool is_refused; /* The node has refused the client's key. */
+    uint8_t leader;  /* The one that a reply names, or 0. */
+    struct wire_frame request;
+    void *answer;
+
+    struct ask_target target;
+    enum ask_progress (*receive)(struct ask *ask, const struct wire_frame *reply);
+    struct ask *next;   /* Of the client's pending asks. */
+    bool is_privileged; /* The role reader does not allow it. */
+    uint8_t sent_to;    /* 0: the request has yet to be sent. */
+    uint32_t page_count;
+    uint64_t send_ns;
+    struct probes probes;
+    struct wait_limit limit;
+};
+
+/* Begin an ask that is not pending. The caller sets the request's kind, fixed part and payload.
+ * That payload and `answer` are borrowed until the ask ends. The next asks_poll() sends. `receive`
+ * stores each reply in ask->answer; it must neither begin nor cancel an ask. */
+void ask_begin(struct ask *ask,
+               struct ask_target target,
+               const struct wire_frame *request,
+               enum ask_progress (*receive)(struct ask *ask, const struct wire_frame *reply),
+               void *answer);
+
+/* Does nothing unless the ask is pending. */
+void ask_cancel(struct ask *ask);
+
+/* ---- All asks of a client. client_poll() receives their replies. ---- */
+
+/* Send what is due, and end the asks whose time is over. Returns the amount of work. */
+uint32_t asks_poll(struct client *client, uint64_t now_ns);
+
+/* When to call asks_poll() at the latest. */
+uint64_t asks_deadline_ns(const struct client *client);
+
+bool asks_are_privileged(const struct client *client); /* Whether any is. */
+
+/* The node at this address has refused the key. A privileged ask then lasts until that is final. */
+void asks_note_refusal(struct client *client, struct nic_address node);
+
+/* End all asks with ASK_DENIED, or only the privileged ones. Returns how many. */
+uint32_t asks_deny(struct client *client, bool all);
+
+#endif

@@ -1,0 +1,140 @@
+/* group_check.c: see group_check.h. */
+#include "engine/client/protocol/group_check.h"
+
+#include "engine/client/protocol/client_internal.h"
+#include "engine/config/config.h"
+
+_Static_assert(GROUPS_MAX <= 64, "each number has a bit");
+
+static uint32_t reported_count(const struct report *report, enum report_item item)
+{
+    uint64_t count = report_number(report, item);
+    return count < 1 ? 1 : count > GROUPS_MAX ? GROUPS_MAX : (uint32_t)count;
+}
+
+void group_tally_add(struct group_tally *tally, const struct report *report)
+{
+    if (report->is_complete) {
+        uint32_t count = reported_count(report, REPORT_groups);
+        uint32_t begun = reported_count(report, REPORT_groups_begun);
+        tally->node_count++;
+        tally->counts |= 1ull << (count - 1);
+        tally->most = count > tally->most ? count : tally->most;
+        tally->begun = begun > tally->begun ? begun : tally->begun;
+    }
+}
+
+bool group_tally_allows(const struct group_tally *tally, uint32_t count)
+{
+    ASSERT(count >= 1 && count <= GROUPS_MAX);
+    return (tally->counts >> (count - 1) & 1) != 0 && tally->begun <= count;
+}
+
+void group_tally_explain(const struct group_tally *tally,
+                         uint32_t count,
+                         const char *path,
+                         struct fault *fault)
+{
+    fault_set(fault, FAULT_USAGE,
+              "the cluster runs %u group%s, but %.200s has %u: set `%s = %u`%s%s", tally->most,
+              tally->most == 1 ? "" : "s", path != NULL ? path : "this client", count,
+              path != NULL ? "groups" : "group_count", tally->most,
+              path != NULL ? " in its [cluster]" : ", and choose the group anew",
+              count > tally->most ? ", or add the groups to the nodes first" : "");
+}
+
+/* ---- The check of a client. ---- */
+
+void group_check_init(struct group_check *check, struct client *client, struct group_choice choice)
+{
+    check->client = client;
+    check->choice = choice;
+    client->checks_groups = true;
+    client->is_held = true;
+}
+
+static void end_round(struct group_check *check)
+{
+    for (; check->node_count > 0; check->node_count--) {
+        ask_cancel(&check->asks[check->node_count - 1]);
+    }
+}
+
+static void begin_round(struct group_check *check)
+{
+    struct client *client = check->client;
+    struct client_node nodes[NODES_MAX];
+    end_round(check);
+    client->is_held = true;
+    check->again_ns = UINT64_MAX;
+    check->tally = (struct group_tally){0};
+    check->process_count = client->counters.processes_met;
+    check->node_count = client_members(client, nodes);
+    for (uint32_t i = 0; i < check->node_count; i++) {
+        ask_report(&check->asks[i], (struct ask_target){client, nodes[i], ASK_TIMEOUT_NS},
+                   REPORT_FACTS, &check->reports[i]);
+    }
+}
+
+/* Add up the reports. Returns whether all asks have ended. */
+static bool count_reports(const struct group_check *check, struct group_tally *tally)
+{
+    bool is_over = true;
+    *tally = (struct group_tally){0};
+    for (uint32_t i = 0; i < check->node_count; i++) {
+        uint8_t node = check->asks[i].target.node.id;
+        is_over = is_over && check->asks[i].state != ASK_PENDING;
+        if (log_identity_standing(&check->client->log, node) != LOG_OTHER) {
+            group_tally_add(tally, &check->reports[i]);
+        }
+    }
+    return is_over;
+}
+
+/* A majority suffices, so a dead node delays nothing. A minority stops no running client. */
+static uint32_t judge_round(struct group_check *check, uint64_t now_ns)
+{
+    struct client *client = check->client;
+    const struct group_tally *tally = &check->tally;
+    bool was_held = client->is_held;
+    bool is_over = count_reports(check, &check->tally);
+    bool is_majority =
+        2 * tally->node_count + set_count(client->members.learners) > check->node_count;
+    bool keeps_group = check->was_confirmed && tally->most >= check->choice.count &&
+                       tally->most <= check->choice.count_max;
+    bool holds = keeps_group || group_tally_allows(tally, check->choice.count);
+    client->is_held = !holds || !(is_majority || is_over);
+    check->is_refused =
+        !holds && is_over && tally->node_count > 0 && (is_majority || !check->was_confirmed);
+    check->was_confirmed |= !client->is_held;
+    bool is_growing = !keeps_group && tally->most > check->choice.count;
+    if ((client->is_held ? is_over : is_growing) && check->again_ns == UINT64_MAX) {
+        check->again_ns = now_ns + (client->is_held ? ASK_ELECTION_NS : ASK_RESEND_NS);
+    }
+    if (is_over) {
+        end_round(check);
+    }
+    return is_over || was_held != client->is_held;
+}
+
+uint32_t group_check_poll(struct group_check *check, uint64_t now_ns)
+{
+    if (check->is_refused) {
+        return 0;
+    }
+    if (now_ns >= check->again_ns ||
+        check->process_count != check->client->counters.processes_met) {
+        begin_round(check);
+        return 1;
+    }
+    return check->node_count > 0 ? judge_round(check, now_ns) : 0;
+}
+
+uint64_t group_check_deadline_ns(const struct group_check *check)
+{
+    struct group_tally tally;
+    bool has_news = check->process_count != check->client->counters.processes_met ||
+                    (check->node_count > 0 &&
+                     (count_reports(check, &tally) || tally.node_count != check->tally.node_count));
+    return check->is_refused ? UINT64_MAX : has_news ? 0 : check->again_ns;
+}

@@ -1,0 +1,65 @@
+/* group_check.h: holds back a client whose group was chosen by a key, until the nodes confirm the
+ * number of groups from which it was chosen.
+ *
+ * While groups are added, the nodes differ in that number. A number holds if some node runs so many
+ * groups, and no node has seen a further group begin. A key either stays in its group or moves to a
+ * new one, so all numbers that hold lead to the same group, or to one that does not serve yet.
+ *
+ * Growth restarts every node. So the client checks again when it meets a new process, and regularly
+ * while the nodes differ. A refusal is final.
+ */
+#ifndef ENGINE_CLIENT_PROTOCOL_GROUP_CHECK_H
+#define ENGINE_CLIENT_PROTOCOL_GROUP_CHECK_H
+
+#include "engine/base/fault.h"
+#include "engine/client/protocol/answers.h"
+
+/* What some nodes have reported about their groups. It begins as zeros. */
+struct group_tally {
+    uint32_t node_count;
+    uint64_t counts; /* Bit N - 1: a node runs N groups. */
+    uint32_t most;   /* That a node runs. */
+    uint32_t begun;  /* One more than the highest group that has begun its log. */
+};
+
+/* Does nothing for a report that is not complete. */
+void group_tally_add(struct group_tally *tally, const struct report *report);
+
+bool group_tally_allows(const struct group_tally *tally, uint32_t count);
+
+/* Set FAULT_USAGE for a number that is not allowed. `path` is that of its file, or NULL. */
+void group_tally_explain(const struct group_tally *tally,
+                         uint32_t count,
+                         const char *path,
+                         struct fault *fault);
+
+struct group_choice {
+    uint32_t count; /* The number of groups; 0: the group was not chosen by a key. */
+    /* Optional: the key has its group also with up to so many groups. A client that was confirmed
+     * once goes on then. */
+    uint32_t count_max;
+};
+
+struct group_check {
+    struct client *client;
+    struct group_choice choice;
+    bool was_confirmed;
+    bool is_refused;
+    struct group_tally tally; /* Of the latest round. */
+    uint64_t process_count;   /* The client's counter at its beginning. */
+    uint64_t again_ns;        /* When the next round is due. */
+    uint32_t node_count;      /* 0: no round is under way. */
+    struct ask asks[NODES_MAX];
+    struct report reports[NODES_MAX];
+};
+
+/* `check` is zeroed, and must not move afterwards. */
+void group_check_init(struct group_check *check, struct client *client, struct group_choice choice);
+
+/* Call this before everything that sends. Returns the amount of work. */
+uint32_t group_check_poll(struct group_check *check, uint64_t now_ns);
+
+/* When to call group_check_poll() at the latest. */
+uint64_t group_check_deadline_ns(const struct group_check *check);
+
+#endif

@@ -1,0 +1,155 @@
+/* health_log.c: warnings about the room in the log, its readers, and the disks below it. See
+ * health_rules.h. */
+#include "engine/tools/health/health_rules.h"
+
+#include "engine/base/level.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+struct late_readers
+health_find_late(const struct position_list *positions, uint64_t from, uint64_t end)
+{
+    struct late_readers late = {0};
+    for (uint32_t i = 0; i < positions->count; i++) {
+        const struct reader_position *reader = &positions->readers[i];
+        if (reader->offset >= from && reader->offset < end &&
+            (late.count++ == 0 || reader->offset < late.lowest.offset)) {
+            late.lowest = *reader;
+        }
+    }
+    return late;
+}
+
+const char *health_name_readers(const struct late_readers *late, char text[HEALTH_READERS_BYTES])
+{
+    char name[READER_NAME_MAX + 1] = "";
+    for (uint32_t i = 0; i < reader_name_bytes(&late->lowest); i++) {
+        uint8_t byte = late->lowest.name[i];
+        name[i] = (char)(byte < ' ' || byte > '~' ? '?' : byte);
+    }
+    int at = late->count == 1 ? snprintf(text, HEALTH_READERS_BYTES, "reader")
+                              : snprintf(text, HEALTH_READERS_BYTES, "%u readers, the last of them",
+                                         late->count);
+    (void)snprintf(text + at, HEALTH_READERS_BYTES - (uint32_t)at, " `%s` at offset %llu", name,
+                   (unsigned long long)late->lowest.offset);
+    return text;
+}
+
+/* Warn about the fullest log, from HEALTH_FULL_PERCENT on. */
+static void warn_full(struct health *health, const struct health_nodes *nodes)
+{
+    uint32_t fullest = 0;
+    uint8_t node = 0;
+    bool refuses = nodes->leader != NULL && nodes->leader->status.full;
+    for (uint32_t i = 0; !refuses && i < nodes->count; i++) {
+        const struct node_answer *answer = &nodes->answers[i];
+        uint32_t percent = answer_describes_log(answer) ? answer_full_percent(answer) : 0;
+        if (percent >= HEALTH_FULL_PERCENT && percent > fullest &&
+            answer_retention_bytes(answer) == 0) {
+            fullest = percent;
+            node = nodes->ids[i];
+        }
+    }
+    if (fullest > 0) {
+        health_add(health, FINDING_log_filling,
+                   "the log of node %u is %u %% full: %s in [storage] before appends are refused",
+                   node, fullest,
+                   health_has_age(nodes)
+                       ? "replace it with a larger one, or shorten `retention_age`"
+                       : "set `retention`");
+    }
+}
+
+/* Warn from HEALTH_NAMES_PERCENT on about session names that the cluster will forget or refuse. */
+static void warn_names(struct health *health, const struct node_answer *leader)
+{
+    uint64_t names = leader->names;
+    if (leader->names_max == 0 ||
+        names * 100 < (uint64_t)leader->names_max * HEALTH_NAMES_PERCENT) {
+        return;
+    }
+    if (answer_level(leader, REPORT_level) >= LEVEL_SESSIONS) {
+        health_add(health, FINDING_session_names_scarce,
+                   "the cluster remembers %u of %u session names, and refuses new ones when "
+                   "all are taken: end unused ones with `thole sessions --end NAME`",
+                   leader->names, leader->names_max);
+    } else if (leader->names == leader->names_max) {
+        health_add(health, FINDING_session_names_scarce,
+                   "the cluster remembers %u session names and forgets one for each new one; "
+                   "lines repeated under a forgotten name are appended again. `thole upgrade` "
+                   "ends that",
+                   leader->names_max);
+    }
+}
+
+/* Warn about readers whose records are trimmed, or soon will be. */
+static void warn_readers(struct health *health, const struct node_answer *leader)
+{
+    char readers[HEALTH_READERS_BYTES];
+    if (leader->passed.count > 0) {
+        health_add(health, FINDING_reader_passed,
+                   "a trim has passed %s: the log begins at offset %" PRIu64
+                   ". `thole position NAME --forget` removes a position",
+                   health_name_readers(&leader->passed, readers), leader->status.start_offset);
+    }
+    if (leader->threatened.count > 0) {
+        health_add(health, FINDING_reader_threatened,
+                   "a trim will soon pass %s: let it read on, or raise `retention` in [storage]",
+                   health_name_readers(&leader->threatened, readers));
+    }
+}
+
+void health_warn_log(struct health *health, const struct health_nodes *nodes)
+{
+    warn_full(health, nodes);
+    if (nodes->leader == NULL) {
+        return;
+    }
+    warn_names(health, nodes->leader);
+    warn_readers(health, nodes->leader);
+    if (nodes->leader->lacks_lists) {
+        health_add(health, FINDING_lists_missing,
+                   "session names and readers were not checked, because replies of node %u are "
+                   "missing: repeat this command",
+                   health->leader);
+    }
+}
+
+/* ---- Disks. ---- */
+
+static bool has_scrub_off(const struct node_answer *answer)
+{
+    return answer->reachable && answer_exceeds(answer, REPORT_scrub_off, 0);
+}
+
+static void warn_scrub_off(struct health *health, const struct health_nodes *nodes)
+{
+    raft_set off = answers_select(nodes->config, nodes->answers, has_scrub_off);
+    if (off != 0) {
+        char names[HEALTH_NAMES_BYTES];
+        health_add(health, FINDING_scrub_off,
+                   "`scrub = 0` is set on %s: damage to old records can stay unnoticed until they "
+                   "are read, also after a restart. Remove that line from [raft]",
+                   health_name_nodes(off, names));
+    }
+}
+
+static bool has_found_damage(const struct node_answer *answer)
+{
+    return answer_is_of_member(answer) && answer_has(answer, REPORT_damage_age_ns) &&
+           answer_number(answer, REPORT_damage_age_ns) < HEALTH_DAMAGE_NS;
+}
+
+void health_warn_disks(struct health *health, const struct health_nodes *nodes)
+{
+    char names[HEALTH_NAMES_BYTES];
+    raft_set damaged = answers_select(nodes->config, nodes->answers, has_found_damage);
+    warn_scrub_off(health, nodes);
+    if (damaged != 0) {
+        health_add(health, FINDING_damage_found,
+                   "damage was found on the disk of %s within the last hour: check the disk, and "
+                   "replace it if that recurs",
+                   health_name_nodes(damaged, names));
+    }
+}

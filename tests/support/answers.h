@@ -1,0 +1,20 @@
+/* answers.h: fills the reports of nodes, for the tests of health. */
+#ifndef TESTS_SUPPORT_ANSWERS_H
+#define TESTS_SUPPORT_ANSWERS_H
+
+#include "engine/tools/health/answer.h"
+
+/* Facts that are not set count as absent from then on. */
+static inline void set_fact(struct node_answer *answer, enum report_item item, uint64_t number)
+{
+    answer->report.is_complete = answer->report.has_facts = true;
+    report_set(&answer->report, item, number);
+}
+
+static inline void set_log(struct node_answer *answer, uint64_t room_bytes, uint64_t used_bytes)
+{
+    set_fact(answer, REPORT_log_room_bytes, room_bytes);
+    set_fact(answer, REPORT_log_used_bytes, used_bytes);
+}
+
+#endif
