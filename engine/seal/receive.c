@@ -56,7 +56,6 @@ static enum nic_role receive_sealed(struct seal *seal,
     }
     replay_accept(&link->window, prefix.counter);
     link_note_heard(seal, link);
-    seal->key_used_ns[link->key] = seal->now_ns;
     link->encrypts |= prefix.form == WIRE_ENCRYPTED; /* The sender's file has changed. */
     if (UNLIKELY(link->state == LINK_UNPROVEN)) {
         link_enter(seal, link, LINK_PROVEN);
@@ -68,6 +67,7 @@ static enum nic_role receive_sealed(struct seal *seal,
         seal->refusal.cause != SEAL_ROLE_TOO_LOW) {
         seal->refusal = (struct seal_refusal){0};
     }
+    seal->key_used_ns[link->key] = seal->now_ns;
     seal->counters.rx_sealed++;
     return link->role;
 }
