@@ -146,8 +146,14 @@ static struct replica_host open_stats(struct node *node)
         .loop = &node->loop,
         .disk = node->disk,
         .replica = &node->replica,
+        .begun_count = node->begun_count,
     };
-    return node_stats_init(&node->stats, &stats);
+    const struct replica_host host = node_stats_init(&node->stats, &stats);
+    node_port_describe(node, &node->stats.report);
+    if (config->file->group_count > 1) {
+        report_set(&node->stats.report, REPORT_group, config->group);
+    }
+    return host;
 }
 
 /* On the loop's thread: the kernel takes the pages from the NUMA node of its CPU. A node with one
@@ -258,7 +264,6 @@ void node_run(struct node *node)
     add_address_texts(node, &replica);
     replica.group_count = node->config.file->group_count;
     replica.host = open_stats(node);
-    node_port_describe(node, &node->stats.report);
     replica.iterations = &node->loop.usage.iterations;
     replica.wall_clock = (struct replica_wall_clock){wall_offset_ns, node};
     node->replica = replica_create(&node->mem, &replica, node->keyed.nic, node->disk);

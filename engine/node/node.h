@@ -57,6 +57,8 @@ struct node_config {
 struct node {
     _Alignas(PAGE_BYTES) struct node_config config; /* No two groups share a page. */
     uint32_t loop_count;                            /* The groups that this process runs. */
+    _Atomic uint32_t *begun_count;                  /* Of struct node_groups. */
+    bool has_begun;                                 /* This group counts there. */
     struct mem mem;
     struct nic *nic;
     struct watched_port keyed; /* The same with its keys, as the replica uses it. */

@@ -17,6 +17,7 @@ static int create_threads(struct node_groups *groups,
     int result = 0;
     for (uint32_t i = 0; i < groups->count && result == 0; i++) {
         *failed = &groups->nodes[i];
+        groups->nodes[i].begun_count = &groups->begun_count;
         result = node_create(&groups->nodes[i], &configs[i], groups->count, fault);
     }
     return result;

@@ -11,6 +11,7 @@
 
 struct node_groups {
     uint32_t count;
+    _Atomic uint32_t begun_count; /* One more than the highest group that is bootstrapped. */
     struct node nodes[GROUPS_MAX];
 };
 

@@ -34,6 +34,16 @@ static void call_look(const struct node *node)
     }
 }
 
+/* The loop repeats only when another group has raised the number, which each does once. */
+static void note_begun(struct node *node)
+{
+    uint32_t own = node->config.group + 1;
+    uint32_t count = 0;
+    while (count < own && !atomic_compare_exchange_strong(node->begun_count, &count, own)) {
+    }
+    node->has_begun = true;
+}
+
 /* ---- When the log was opened. ---- */
 
 /* A log keeps the size and the segments with which it was formatted. */
@@ -80,6 +90,9 @@ static void report_members(const struct node *node)
 void node_report_open(struct node *node, uint64_t now_ns)
 {
     report_geometry(node);
+    if (replica_found(node->replica)->hard.bootstrapped) {
+        note_begun(node);
+    }
     struct replica_repair repair;
     replica_repair_progress(node->replica, &repair);
     if (repair.active) {
@@ -305,6 +318,9 @@ void node_report_poll(struct node *node, uint64_t now_ns, uint32_t work)
     watch_missing(node, now_ns);
     struct replica_status status;
     replica_status(node->replica, &status);
+    if (UNLIKELY(!node->has_begun) && status.commit_index > 0) {
+        note_begun(node);
+    }
     watch_snapshots(node, &status);
     watch_membership(node, &status);
     if (UNLIKELY(status.vote_threshold.index != 0) && !node->has_threshold) {

@@ -9,6 +9,7 @@
 #include "engine/os/host.h"
 #include "storage/kernel/disk_survey.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -45,6 +46,8 @@ static uint64_t number_of(void *context, enum report_item item)
     const struct node_stats_config *config = &stats->config;
     uint64_t flushes = 0;
     switch (item) {
+    case REPORT_groups_begun:
+        return atomic_load(config->begun_count);
     case REPORT_host_clock_ns:
         return time_on(CLOCK_REALTIME);
     case REPORT_program_cpu_ns:
@@ -104,7 +107,9 @@ struct replica_host node_stats_init(struct node_stats *stats,
     report_set(report, REPORT_host_cpus, host.cpu_count);
     report_set(report, REPORT_host_id, read_host_id());
     report_set(report, REPORT_histograms, REPLICA_HISTOGRAM_LAST);
+    report_set(report, REPORT_program_start_ns, time_on(CLOCK_REALTIME));
     /* number_of() supplies these. */
+    report_set(report, REPORT_groups_begun, 0);
     report_set(report, REPORT_host_clock_ns, 0);
     for (uint32_t item = REPORT_program_cpu_ns; item < REPORT_MAIN_END; item++) {
         report_set(report, item, 0);

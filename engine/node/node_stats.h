@@ -22,6 +22,7 @@ struct node_stats_config {
     const struct poll_loop *loop;
     const struct disk *disk;
     struct replica *const *replica;
+    const _Atomic uint32_t *begun_count;
 };
 
 struct node_stats {
