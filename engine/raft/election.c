@@ -137,8 +137,16 @@ static void election_pre_campaign(struct raft *r)
     }
 }
 
+/* A node that has known no leader since its start cannot tell a failure from a cluster's start. */
+static bool election_is_failover(const struct raft *r)
+{
+    bool knew_leader = r->leader_heard || r->counters.elections_won > 0;
+    return knew_leader && !r->campaign_for_transfer && r->commit_index > 0;
+}
+
 static void election_win(struct raft *r)
 {
+    r->counters.failovers += election_is_failover(r);
     election_set_role(r, RAFT_LEADER);
     r->leader = r->config.self;
     r->term_leader = r->config.self;

@@ -1,10 +1,12 @@
 """Several groups in one `thole start`: what it runs, what it refuses, and that no group's trouble
 costs another one its leader."""
 import glob
+import json
 import os
 import re
 import resource
 import socket
+import time
 
 import harness
 from harness import cluster, logfile, thole
@@ -39,6 +41,12 @@ class GroupsCase(Records):
         made = self.cluster(count, groups=groups, **more)
         made.format()
         return made
+
+    def items(self, group):
+        """The facts and counters of node 1."""
+        done = thole("net", "stat", "-c", group.path, "--node", "1", "--json")
+        node = json.loads(done.stdout)["nodes"][0]
+        return {**node["facts"], **node["counters"]}
 
     def leadership(self, group):
         found = group.status()
@@ -102,6 +110,31 @@ class Running(GroupsCase):
             made, _ = self.healthy(count=1, groups=groups)
             done = thole("net", "stat", "-c", made.watched.path, "--json")
             self.assertEqual(re.findall(r'"groups": ?(\d+)', done.stdout), ["3"] * (groups > 1))
+
+    @harness.part("commands")
+    def test_every_group_reports_which_groups_have_begun(self):
+        made = self.formatted(2, groups=3)
+        made[1].start()
+        self.assertEqual(self.items(made.group(0))["groups.begun"], 0)
+        made[2].start("--group", "0-1")
+        harness.wait_for(lambda: self.items(made.group(0))["groups.begun"] == 2, "a first commit")
+        self.append(made.group(1), b"a\n")
+        self.assertEqual([node.stop() for node in made.nodes], [0, 0])
+        made[1].start()
+        self.assertEqual([(items["group"], items["groups.begun"])
+                          for items in map(self.items, made.groups)], [(0, 2), (1, 2), (2, 2)])
+
+    @harness.part("commands")
+    def test_a_node_reports_its_start_and_counts_those_of_a_durable_log(self):
+        for made, counts in [(self.formatted(groups=1), [1, 2]),
+                             (self.cluster(count=1, durability="memory"), [None])]:
+            for count in counts:
+                before_ns = time.time_ns()
+                made.start()
+                items = self.items(made)
+                self.assertTrue(before_ns < items["program.start_ns"] < items["host.clock_ns"])
+                self.assertEqual(items.get("program.starts"), count)
+                made.stop()
 
     @harness.part("commands")
     def test_each_group_captures_in_a_file_of_its_own(self):

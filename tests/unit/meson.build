@@ -92,6 +92,7 @@ unit_tests = {
   'replica_pauses': [engine],
   'replica_reads': [engine],
   'replica_recovery': [engine],
+  'replica_report': [engine],
   'replica_retention': [engine],
   'replica_short_polls': [engine],
   'replica_sizes': [engine],

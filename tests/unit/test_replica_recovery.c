@@ -109,6 +109,9 @@ static void a_large_entry_torn_on_two_disks_does_not_exclude_the_third(void **st
     world_restart(w, 0);
     world_run_by(w, 3000, WORLD_MS);
     assert_int_equal(world_leader(w), leader);
+    assert_int_equal(
+        report_state(world_ask_report(w, (leader + 1) % WORLD_NODES), REPORT_damage_age_ns),
+        REPORT_ABSENT);
     append(w, 1, 100);
     world_close(w);
 }
@@ -152,6 +155,8 @@ static void repair_gives_up_an_entry_that_was_never_committed(void **state)
     world_restart(w, 0);
     world_run_by(w, 3000, WORLD_MS);
     assert_int_equal(replica_counters(w->replica[isolated])->mends_given_up, 1);
+    assert_in_range(report_number(world_ask_report(w, isolated), REPORT_damage_age_ns),
+                    3000ull * WORLD_MS, 3001ull * WORLD_MS);
     append(w, 1, 100);
     assert_int_equal(status_of(w, isolated).last_index, status_of(w, world_leader(w)).last_index);
     world_close(w);

@@ -353,10 +353,13 @@ static void damage_that_a_request_finds_is_repaired_before_the_next_pass(void **
     const struct replica_counters *counters = replica_counters(w->replica[node]);
     world_run_by(w, 1000, WORLD_MS);
     assert_int_equal(counters->scrub_bad, 0); /* Nothing has read the page yet. */
+    assert_int_equal(report_state(world_ask_report(w, node), REPORT_damage_age_ns), REPORT_ABSENT);
     request_entry(w, node, leader, &entry);
     world_run_by(w, 1000, WORLD_MS);
     assert_int_equal(counters->scrub_passes, 0);
     assert_int_equal(counters->scrub_bad, 1);
+    assert_in_range(report_number(world_ask_report(w, node), REPORT_damage_age_ns),
+                    500ull * WORLD_MS, 1001ull * WORLD_MS);
     assert_int_equal(counters->entries_mended, 1);
     assert_true(page_equals(w, node, leader, body));
     world_close(w);
@@ -473,6 +476,8 @@ static void a_pass_repairs_a_damaged_copy_of_the_snapshot(void **state)
         assert_memory_equal(page, intact_page, PAGE_BYTES);
         assert_int_equal(counters->states_bad, copy + 1);
         assert_int_equal(counters->states_mended, copy + 1);
+        assert_in_range(report_number(world_ask_report(w, leader), REPORT_damage_age_ns),
+                        1ull * WORLD_MS, 501ull * WORLD_MS);
     }
     overwrite_snapshot(w, leader, 0);
     overwrite_snapshot(w, leader, 1);

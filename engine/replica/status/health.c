@@ -107,3 +107,15 @@ void replica_watch_health(struct replica *r)
         r->failed = wal_failed(r->wal);
     }
 }
+
+/* A read that finds damage passes it to the scrubber. A suspect log may only be torn. */
+void replica_watch_damage(struct replica *r)
+{
+    uint64_t count =
+        r->counters.scrub_bad + r->counters.states_bad + (r->found.kind == RECOVER_DAMAGED);
+    if (count > r->status->damage_count) {
+        r->status->has_found_damage = true;
+        r->status->damage_ns = r->context.now_ns;
+    }
+    r->status->damage_count = count;
+}

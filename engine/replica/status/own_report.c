@@ -34,7 +34,7 @@ static void add_log(const struct replica *r, struct report *report)
     }
 }
 
-static void add_state(const struct replica *r, struct report *report)
+static void add_state(struct replica *r, struct report *report)
 {
     /* After a restart it may be unknown whether the newest configuration is committed. If it names
      * another level, report no level instead of the earlier one. */
@@ -43,6 +43,13 @@ static void add_state(const struct replica *r, struct report *report)
     report_set(report, REPORT_level, is_known ? level : 0);
     report_set(report, REPORT_level_known, replica_level_newest(r));
     report_set(report, REPORT_unfit, r->fitness);
+    report_set(report, REPORT_commit_stalled_ns, replica_commit_stalled_ns(r));
+    if (r->status->has_found_damage) {
+        report_set(report, REPORT_damage_age_ns, r->context.now_ns - r->status->damage_ns);
+    }
+    if (r->disk->durable) {
+        report_set(report, REPORT_program_starts, r->self.incarnation);
+    }
     if (r->config.group_count > 1) {
         report_set(report, REPORT_groups, r->config.group_count);
     }
@@ -125,7 +132,7 @@ static void add_keys(const struct nic *nic, struct report *report)
     add_counters(report, of_seal, seal_counters(nic));
 }
 
-void replica_fill_report(const struct replica *r, struct report *report)
+void replica_fill_report(struct replica *r, struct report *report)
 {
     static const enum report_item of_frames[] = {FRAME_COUNTERS(REPORT_ID) REPORT_ITEMS};
     static const enum report_item of_replica[] = {REPLICA_COUNTERS(REPORT_ID) REPORT_ITEMS};

@@ -19,6 +19,8 @@ const char *const replica_stage_names[STAGE_COUNT] = {
 void replica_stages_reset(struct replica *r)
 {
     memset(r->status->times, 0, sizeof r->status->times);
+    r->status->waiting_index = raft_commit_index(r->raft);
+    r->status->waiting_ns = r->context.now_ns;
     for (uint32_t stage = 0; stage < STAGE_COUNT; stage++) {
         r->status->stage_next[stage] = r->log.last.index + 1;
     }
@@ -80,6 +82,34 @@ void replica_stages_poll(struct replica *r, uint64_t queued_index)
     }
     replica_stage_ended(r, STAGE_SUBMIT, queued_index);
     replica_stage_ended(r, STAGE_REPLY, raft_commit_index(r->raft));
+}
+
+/* 0: the entry is not timed, or has not ended the stage. */
+static uint64_t stage_end_ns(const struct replica *r, enum replica_stage stage, uint64_t index)
+{
+    const struct stage_times *times = &r->status->times[index % STAGE_ENTRIES];
+    return times->index == index ? times->end_ns[stage] : 0;
+}
+
+/* A commit pays nothing for this. So the wait of an entry that is not timed counts from the start
+ * of the leadership, or from the first call that finds it. */
+uint64_t replica_commit_stalled_ns(struct replica *r)
+{
+    struct status_state *status = r->status;
+    if (!r->opened || !r->was_leader || raft_commit_index(r->raft) >= r->log.last.index) {
+        return 0;
+    }
+    uint64_t index = raft_commit_index(r->raft);
+    if (status->waiting_index != index) {
+        uint64_t sealed_ns = stage_end_ns(r, STAGE_RECEIVE, index + 1);
+        uint64_t committed_ns = stage_end_ns(r, STAGE_QUORUM, index);
+        uint64_t since_ns = sealed_ns > committed_ns ? sealed_ns : committed_ns;
+        /* An ACK of this burst may have committed an entry whose time is not noted yet. */
+        bool is_timed = sealed_ns != 0 && status->stage_next[STAGE_QUORUM] > index;
+        status->waiting_index = index;
+        status->waiting_ns = is_timed ? since_ns : r->context.now_ns;
+    }
+    return r->context.now_ns - status->waiting_ns;
 }
 
 void replica_trace_stages(struct replica *r, bool on)

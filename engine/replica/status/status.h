@@ -17,6 +17,8 @@ void replica_health_begin(struct replica *r);
 void replica_expect_poll(struct replica *r, uint64_t due_ns);
 /* Detect lost time and a disk that stalls or has failed. Sets `fitness` and `failed`. */
 void replica_watch_health(struct replica *r);
+/* Note the time if recovery or the scrubber has found further damage. */
+void replica_watch_damage(struct replica *r);
 
 /* answers.c and session_list.c. The first two also work while the log is being repaired. */
 

@@ -35,12 +35,24 @@ struct status_state {
     struct latency commit_latency;
     struct histogram stages[STAGE_COUNT]; /* Only while `tracing`. */
 
+    /* Entries above this commit index have waited at least since then. */
+    uint64_t waiting_index;
+    uint64_t waiting_ns;
+
+    /* Damage. */
+    uint64_t damage_count; /* At the last look. */
+    uint64_t damage_ns;    /* When that number last grew. */
+    bool has_found_damage;
+
     uint8_t stats[STATS_BYTES_MAX]; /* Items of a STATS_REPLY, until the outbox is flushed. */
     struct wire_session sessions_page[WIRE_SESSIONS_MAX]; /* The same for a SESSIONS_REPLY. */
     uint64_t sessions_answered_ns;                        /* When that was sent. */
 };
 
 /* own_report.c: all items of the replica and its host. */
-void replica_fill_report(const struct replica *r, struct report *report);
+void replica_fill_report(struct replica *r, struct report *report);
+
+/* stages.c: for how long a leader's entries have waited without a commit, at least. */
+uint64_t replica_commit_stalled_ns(struct replica *r);
 
 #endif

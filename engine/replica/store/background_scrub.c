@@ -41,6 +41,7 @@ void replica_count_snapshots(struct replica *r)
 {
     r->counters.states_bad = wal_counters(r->wal)->states_bad;
     r->counters.states_mended = wal_counters(r->wal)->states_mended;
+    replica_watch_damage(r);
 }
 
 static void check_snapshot(struct replica *r)

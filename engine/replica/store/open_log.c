@@ -193,6 +193,7 @@ int replica_log_open(struct replica *r, enum wal_accept accept, struct fault *fa
     }
     int result = wal_open(r->wal, accept, &visitor, &r->found, fault);
     replica_members_recovered(r);
+    replica_watch_damage(r);
     if (result != 0) {
         return result;
     }

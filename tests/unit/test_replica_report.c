@@ -1,0 +1,97 @@
+/* test_replica_report.c: what replicas report about their elections and commits. */
+#include "engine/wire/layout.h"
+#include "tests/support/cmocka.h"
+#include "tests/support/replica_world.h"
+
+static uint64_t sum_of(struct world *w, enum report_item item)
+{
+    uint64_t sum = 0;
+    for (uint32_t node = 0; node < WORLD_NODES; node++) {
+        sum += report_number(world_ask_report(w, node), item);
+    }
+    return sum;
+}
+
+static bool
+lose_apart(void *context, struct nic_address from, struct nic_address to, const uint8_t *data)
+{
+    const struct world *w = context;
+    struct nic_address apart = w->net.ports[w->apart].nic.self;
+    return data[offsetof(struct header_layout, kind)] < WIRE_REQUEST &&
+           (nic_address_equal(from, apart) || nic_address_equal(to, apart));
+}
+
+static bool
+lose_entries(void *context, struct nic_address from, struct nic_address to, const uint8_t *data)
+{
+    (void)context;
+    (void)from;
+    (void)to;
+    return data[offsetof(struct header_layout, kind)] == WIRE_ENTRY;
+}
+
+static uint32_t settled_leader(struct world *w)
+{
+    world_run_by(w, 2000, WORLD_MS);
+    return world_wait_leader(w);
+}
+
+static void planned_elections_are_no_failovers(void **state)
+{
+    (void)state;
+    struct world *w = world_open(8192, 0);
+    (void)settled_leader(w);
+    assert_int_equal(sum_of(w, REPORT_raft_failovers), 0);
+    world_restart(w, 0);
+    world_begin_transfer(w, settled_leader(w), RAFT_NO_NODE);
+    replica_stop(w->replica[settled_leader(w)]);
+    (void)settled_leader(w);
+    assert_int_equal(sum_of(w, REPORT_raft_elections_won), 3);
+    assert_int_equal(sum_of(w, REPORT_raft_failovers), 0);
+    assert_int_equal(sum_of(w, REPORT_raft_quorum_lost), 0);
+    world_close(w);
+}
+
+static void isolated_leader_causes_a_lost_quorum_and_a_failover(void **state)
+{
+    (void)state;
+    struct world *w = world_open(8192, 0);
+    w->apart = settled_leader(w);
+    w->net.lose = lose_apart;
+    w->net.context = w;
+    assert_int_not_equal(settled_leader(w), w->apart);
+    assert_int_equal(sum_of(w, REPORT_raft_failovers), 1);
+    assert_int_equal(sum_of(w, REPORT_raft_quorum_lost), 1);
+    world_close(w);
+}
+
+static void leader_reports_for_how_long_nothing_has_committed(void **state)
+{
+    (void)state;
+    struct world *w = world_open(8192, 0);
+    uint32_t leader = settled_leader(w);
+    for (uint32_t i = 0; i < 2; i++) {
+        assert_int_equal(sum_of(w, REPORT_commit_stalled_ns), 0);
+        w->net.lose = lose_entries;
+        world_send_record(w, leader, i, 100);
+        world_run_by(w, 1000, WORLD_MS);
+        assert_in_range(sum_of(w, REPORT_commit_stalled_ns) / WORLD_MS, 990, 1001);
+        w->net.lose = NULL;
+        assert_int_equal(settled_leader(w), leader);
+    }
+    w->net.lose = lose_entries; /* The first entry of a term has no records. */
+    world_begin_transfer(w, leader, RAFT_NO_NODE);
+    world_run_by(w, 1000, WORLD_MS);
+    assert_in_range(sum_of(w, REPORT_commit_stalled_ns) / WORLD_MS, 900, 1001);
+    world_close(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(planned_elections_are_no_failovers),
+        cmocka_unit_test(isolated_leader_causes_a_lost_quorum_and_a_failover),
+        cmocka_unit_test(leader_reports_for_how_long_nothing_has_committed),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
