@@ -263,6 +263,8 @@ void node_run(struct node *node)
     fill_replica_config(&node->config, &replica);
     add_address_texts(node, &replica);
     replica.group_count = node->config.file->group_count;
+    /* A packet socket repeats for ever what a veth refuses. */
+    replica.has_fragile_port = node->config.spec->kind == NIC_AF_PACKET;
     replica.host = open_stats(node);
     replica.iterations = &node->loop.usage.iterations;
     replica.wall_clock = (struct replica_wall_clock){wall_offset_ns, node};

@@ -174,7 +174,8 @@ static void end_test(struct peer_paths *paths, uint8_t peer, bool is_lossy)
 static void receive_status(struct replica *r, uint8_t peer, const struct wire_status_reply *status)
 {
     struct peer_paths *paths = &r->members->paths;
-    if (status->faulty) { /* It answers no PATH while it repairs its log. */
+    bool sends_full = !r->config.has_fragile_port || raft_is_leader(r->raft);
+    if (!sends_full || status->faulty) { /* A peer answers no PATH while it repairs its log. */
         end_test(paths, peer, false);
     } else if (paths->tests[peer].step == PATH_STEP_STATUS) {
         begin_step(r, peer, PATH_STEP_VERSION);
