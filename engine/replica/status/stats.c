@@ -94,9 +94,8 @@ uint32_t stats_write(const struct report *report,
     struct page page = {.out = out, .reply.first = request.first};
     uint32_t end = is_main ? (uint32_t)REPORT_MAIN_END : REPORT_ITEMS;
     for (uint32_t item = is_main ? 0 : REPORT_MAIN_END; item < end; item++) {
-        if (item == REPORT_FIRST_REPLY_END && request.first == 0) {
-            ASSERT(page.reply.count == page.reply.total);
-        }
+        bool must_have_all = item == REPORT_FIRST_REPLY_END && request.first == 0;
+        ASSERT(!must_have_all || page.reply.count == page.reply.total);
         if (item == REPORT_address) {
             add_addresses(&page, report);
         } else if (report->is_present[item] && page_wants_next(&page)) {
