@@ -106,17 +106,3 @@ bool wire_item_next(const uint8_t *items,
     *at += bytes;
     return true;
 }
-
-bool wire_item_find(const uint8_t *items,
-                    uint32_t items_bytes,
-                    const char *name,
-                    struct wire_item *item)
-{
-    uint32_t at = 0;
-    while (at < items_bytes && wire_item_next(items, items_bytes, &at, item)) {
-        if (item->name_bytes == strlen(name) && memcmp(item->name, name, item->name_bytes) == 0) {
-            return true;
-        }
-    }
-    return false;
-}

@@ -574,12 +574,6 @@ uint32_t wire_item_write(const struct wire_item *item, uint8_t *out, uint32_t ro
 MUST_USE bool
 wire_item_next(const uint8_t *items, uint32_t items_bytes, uint32_t *at, struct wire_item *item);
 
-/* Find the item with this name. False: there is none, or what comes before it is wrong. */
-MUST_USE bool wire_item_find(const uint8_t *items,
-                             uint32_t items_bytes,
-                             const char *name,
-                             struct wire_item *item);
-
 /* Session number `at` of a SESSIONS_REPLY, which must have more than `at`. */
 struct wire_session wire_session_at(const struct wire_frame *reply, uint32_t at);
 

@@ -41,6 +41,10 @@ python_tests += {'cluster_catch_up': {'file': files('test_catch_up.py'), 'suite'
 python_tests += {
   'cluster_key_cost': {'file': files('test_key_cost.py'), 'depends': speed_programs, 'suite': ['measure']},
 }
+python_tests += {'cluster_alerts': {'file': files('test_alerts.py'), 'suite': ['tools']}}
+foreach name : ['findings', 'group_count', 'largest']
+  python_tests += {'cluster_' + name: {'file': files('test_' + name + '.py'), 'suite': ['commands', 'asan']}}
+endforeach
 python_tests += {'cluster_lag': {'file': files('test_lag.py'), 'suite': ['faults']}}
 test(
   'lag_trend',

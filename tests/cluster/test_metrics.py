@@ -100,6 +100,11 @@ class Figures(Metrics):
         listed = {"thole_" + name for name in re.findall(r"`(\w+)`", " ".join(rows))}
         self.assertEqual(listed, {name for name, kind in found.types.items()
                                   if kind != "counter" or name in listed})
+        health = read(REPOSITORY, "docs", "operating", "health.md")
+        for kind in "failure", "warning":
+            table = health.split(f"| {kind} | meaning |")[1].split("\n\n")[0]
+            self.assertEqual(set(re.findall(r"^\| `(\w+)`", table, re.M)),
+                             set(found.by("finding", "finding", kind=kind)))
 
     def test_a_drop_counts_once_under_its_reason(self):
         made = self.alone()

@@ -8,7 +8,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: Prometheus gets no metrics of thole, so no other rule can fire.
+          summary: Prometheus gets no metrics from an exporter of thole.
           description: See `systemctl status thole-metrics` and the job "thole" in prometheus.yml.
 
       - alert: TholeUnavailable
@@ -16,16 +16,52 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "No leader of group {{ $labels.group }} accepts appends."
-          description: Start a majority of the voters. `thole status` says which are missing.
+          summary: "No leader of group {{ $labels.group }} commits appends."
+          description: A majority of the voters must run and reach each other. See `thole status`.
 
+      # Every exporter reports all members, so this holds if a machine dies with its own exporter.
       - alert: TholeNodeDown
-        expr: max by (cluster_id, group, node) (thole_node_up) == 0
+        expr: |
+          max by (cluster_id, group, node) (thole_node_up
+            or label_replace(thole_cluster_member_up, "node", "$1", "member", "(.*)")) == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.node }} of group {{ $labels.group }} does not answer."
           description: Start it, or use `thole member replace` if its machine is lost.
+
+      # The counter also has the starts between two scrapes. A node in memory mode lacks it.
+      - alert: TholeNodeRestartsOften
+        expr: |
+          max by (cluster_id, node) (round(increase(thole_node_starts_total[30m]))
+            or changes(thole_node_start_time_seconds[30m])) > 4
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node }} has started {{ $value }} times in 30 minutes."
+          description: Its messages say why it ends. See `journalctl` on its machine.
+
+      # One alert for each finding of `thole check`. The average bridges a scrape that misses it.
+      # Silent members are left to TholeNodeDown, because a rolling restart always has one.
+      - alert: TholeCheckFails
+        expr: |
+          max by (cluster_id, group, finding)
+            (thole_finding{kind="failure", finding!~"(node|learner)_silent"} == 1
+            or avg_over_time(thole_finding{kind="failure", finding!~"(node|learner)_silent"}[2m]) > 0.7)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} is not healthy: {{ $labels.finding }}."
+          description: "`thole status` on the exporter's machine names the nodes and the remedy."
+
+      - alert: TholeCheckWarns
+        expr: |
+          max by (cluster_id, group, finding) (thole_finding{kind="warning"} == 1
+            or avg_over_time(thole_finding{kind="warning"}[2m]) > 0.7)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} needs attention: {{ $labels.finding }}."
+          description: "`thole status` on the exporter's machine names the nodes and the remedy."
 
       - alert: TholeNodeFault
         expr: max by (cluster_id, group, node, fault) (thole_node_fault) == 1
@@ -71,8 +107,14 @@ groups:
           summary: "Node {{ $labels.node }} of group {{ $labels.group }} lacks {{ $value }} entries."
           description: Check its disk and its network, and `catchup` in [raft].
 
+      # Planned transfers are no failovers. A node that crashes loses its count, so the terms count
+      # too, beyond those that two rolling restarts can take.
       - alert: TholeLeaderChangesOften
-        expr: max by (cluster_id, group) (changes(thole_cluster_term[15m])) > 4
+        expr: |
+          round(sum by (cluster_id, group)
+            (max by (cluster_id, group, node) (increase(thole_raft_failovers_total[15m])))) > 4
+          or max by (cluster_id, group) (thole_cluster_term - min_over_time(thole_cluster_term[15m]))
+            > 2 * max by (cluster_id, group) (thole_cluster_voters) + 2
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.group }} had {{ $value }} elections in 15 minutes."

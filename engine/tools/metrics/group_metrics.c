@@ -54,6 +54,10 @@ static void add_cluster(const struct series *group,
         gauge(group, "cluster_log_full", "Whether the leader refuses appends for lack of room.",
               leader->status.full);
     }
+    if (leader != NULL && leader->status.accepts_proposals) {
+        gauge(group, "cluster_log_end_offset", "The end of the committed records, by the leader.",
+              leader->status.end_offset);
+    }
 }
 
 static void add_findings(const struct series *group, const struct health *health)

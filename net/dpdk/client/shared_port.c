@@ -283,14 +283,14 @@ static void port_free_if_unused(struct shared_port *port)
 
 /* ---- Channels ---- */
 
-bool shared_port_is_inherited(void)
+static bool is_inherited(void)
 {
     return owner != 0 && owner != getpid();
 }
 
 static void close_channel(struct nic *nic)
 {
-    if (shared_port_is_inherited()) {
+    if (is_inherited()) {
         return;
     }
     struct shared_port *port = channel_context(nic);
@@ -303,7 +303,7 @@ static void close_channel(struct nic *nic)
 
 int shared_port_open(struct nic **nic, const struct client_port_config *config, struct fault *fault)
 {
-    if (shared_port_is_inherited()) {
+    if (is_inherited()) {
         fault_set(fault, FAULT_USAGE,
                   "this process is a fork of one that has used DPDK, which cannot start again. "
                   "Fork before the first client opens, or start a new program");

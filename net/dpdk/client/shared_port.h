@@ -18,9 +18,6 @@
 MUST_USE int
 shared_port_open(struct nic **nic, const struct client_port_config *config, struct fault *fault);
 
-/* Whether this process is a fork of one that has called that function, which then fails here. */
-bool shared_port_is_inherited(void);
-
 /* Of the port behind such a channel. */
 struct shared_port_facts {
     struct nic_spec spec;
