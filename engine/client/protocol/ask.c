@@ -98,14 +98,14 @@ static uint32_t poll_ask(struct ask *ask, uint64_t now_ns)
         wait_limit_begin(&ask->limit, ask->target.timeout_ns, now_ns);
     }
     wait_limit_poll(&ask->limit, now_ns);
-    uint32_t work = now_ns >= ask->send_ns;
+    bool is_over = wait_limit_is_over(&ask->limit, 0);
+    uint32_t work = now_ns >= ask->send_ns && !is_over;
     if (work > 0 && is_for_leader(ask)) {
         work = send_to_leader(ask, now_ns);
     } else if (work > 0) {
         send_request(ask, ask->target.node, now_ns);
     }
-    if (wait_limit_is_over(&ask->limit, 0) ||
-        (is_for_leader(ask) && client_has_conflict(ask->target.client))) {
+    if (is_over || (is_for_leader(ask) && client_has_conflict(ask->target.client))) {
         finish(ask, ASK_TIMED_OUT);
         work++;
     }
