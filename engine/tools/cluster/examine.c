@@ -104,7 +104,7 @@ bool examine_names(struct cluster_view *view)
     if (view->round == 0) {
         ask_sessions(&view->asks[slot], view_target(view, slot, EXAMINE_AGAIN_NS),
                      WIRE_SESSIONS_NONE, &view->sessions);
-    } else if (view->asks[slot].state == ASK_ANSWERED) {
+    } else if (view->asks[slot].state == ASK_ANSWERED && view->sessions.reply.leads) {
         leader->names = view->sessions.reply.named;
         leader->names_max = view->sessions.reply.max;
     } else {
@@ -125,7 +125,8 @@ bool examine_readers(struct cluster_view *view)
     if (view->round == 0) {
         ask_positions(&view->asks[slot], view_target(view, slot, EXAMINE_AGAIN_NS),
                       (struct wire_position){.action = WIRE_POSITION_LIST}, positions);
-    } else if (view->asks[slot].state == ASK_ANSWERED) {
+    } else if (view->asks[slot].state == ASK_ANSWERED &&
+               positions->reply.outcome == WIRE_POSITION_DONE) {
         uint64_t start_offset = positions->reply.start_offset;
         leader->passed = health_find_late(positions, 0, start_offset);
         leader->threatened =
