@@ -5,7 +5,7 @@
  */
 #include "bench/compare/input.h"
 #include "bench/compare/saved_runs.h"
-#include "bench/run/out_folder.h"
+#include "bench/result/out_folder.h"
 
 #include <math.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #include "bench/compare/saved_runs.h"
 
 #include "bench/compare/input.h"
-#include "bench/run/out_folder.h"
+#include "bench/result/out_folder.h"
 
 #include <errno.h>
 #include <fts.h>

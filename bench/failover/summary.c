@@ -1,8 +1,8 @@
 /* summary.c: see summary.h. */
 #include "bench/failover/summary.h"
 
+#include "bench/ports/ports.h"
 #include "bench/result/statistics.h"
-#include "bench/run/ports.h"
 #include "engine/base/text/units.h"
 #include "engine/tools/common/command.h"
 

@@ -9,9 +9,9 @@
 
 #include "bench/floor/floor_addresses.h"
 #include "bench/floor/floor_nodes.h"
+#include "bench/load/driver.h"
 #include "bench/result/result.h"
-#include "bench/run/cluster_local.h"
-#include "bench/run/driver.h"
+#include "bench/systems/cluster_local.h"
 
 /* Nodes in other processes. */
 struct floor_servers {

@@ -8,7 +8,7 @@
 #define BENCH_FLOOR_FLOOR_SERVER_H
 
 #include "bench/floor/floor.h"
-#include "bench/run/ports.h"
+#include "bench/ports/ports.h"
 
 #define FLOOR_SERVER_FILE_BYTES (16u * 1024u * 1024u)
 

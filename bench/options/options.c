@@ -2,8 +2,8 @@
 #define _GNU_SOURCE /* CPU_SETSIZE */
 #include "bench/options/options.h"
 
-#include "bench/run/cluster_local.h"
-#include "bench/run/out_folder.h"
+#include "bench/result/out_folder.h"
+#include "bench/systems/cluster_local.h"
 #include "engine/base/entry.h"
 #include "engine/tools/common/command.h"
 

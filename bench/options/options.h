@@ -3,10 +3,10 @@
 #define BENCH_OPTIONS_OPTIONS_H
 
 #include "bench/floor/floor_addresses.h"
+#include "bench/options/log_size.h"
+#include "bench/ports/ports.h"
 #include "bench/result/result.h"
-#include "bench/run/cluster_local.h"
-#include "bench/run/log_size.h"
-#include "bench/run/ports.h"
+#include "bench/systems/cluster_local.h"
 #include "bench/workloads/flags.h"
 #include "engine/base/clock.h"
 #include "engine/base/text/units.h"
@@ -71,7 +71,7 @@ struct options {
     uint32_t group;  /* Of --group, or the place of this run among `groups`. */
     bool group_given;
     struct result_generator generator;
-    struct team *team; /* The runs of the other groups (bench/groups/groups.h); NULL: none. */
+    struct team *team; /* The runs of the other groups (bench/run/groups.h); NULL: none. */
 };
 
 #define OPTIONS_DEFAULT                                                                            \
@@ -133,9 +133,9 @@ int options_print(const struct options *options, const char *command, struct res
 void options_judge(const struct options *options, const char *command, struct result *result);
 int options_deliver(const struct options *options, const struct result *result);
 
-/* Carry out a run with replicas in this process (bench/run/run.c), or against the running cluster
- * of the configuration at `path` (bench/run/run_cluster.c). Both print the result and return the
- * exit code. */
+/* Carry out a run with replicas in this process (bench/systems/local.c), or against the running
+ * cluster of the configuration at `path` (bench/systems/running.c). Both print the result and
+ * return the exit code. */
 int options_run(struct options *options, const char *command);
 int options_run_cluster(const struct options *options, const char *path);
 

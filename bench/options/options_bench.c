@@ -1,8 +1,8 @@
 /* options_bench.c: see options_bench.h. */
 #include "bench/options/options_bench.h"
 
-#include "bench/groups/generator.h"
-#include "bench/groups/groups.h"
+#include "bench/options/generator.h"
+#include "bench/run/groups.h"
 #include "bench/workloads/workload.h"
 #include "engine/config/config.h"
 

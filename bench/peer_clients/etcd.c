@@ -6,7 +6,7 @@
 #define _GNU_SOURCE /* environ, htobe64 */
 #include "bench/peer_clients/grpc.h"
 #include "bench/peer_clients/peer_group.h"
-#include "bench/processes/free_ports.h"
+#include "bench/ports/free_ports.h"
 #include "engine/os/file.h"
 
 #include <endian.h>

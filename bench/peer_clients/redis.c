@@ -6,7 +6,7 @@
  * and a pool of connections keeps several batches under way. No record waits for a batch to fill.
  */
 #include "bench/peer_clients/peer_group.h"
-#include "bench/processes/free_ports.h"
+#include "bench/ports/free_ports.h"
 
 #include <hiredis/hiredis.h>
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 /* node_processes.c: see node_processes.h. */
 #include "bench/processes/node_processes.h"
 
-#include "bench/processes/free_ports.h"
+#include "bench/ports/free_ports.h"
 #include "engine/base/text/units.h"
 #include "engine/config/group.h"
 #include "engine/os/file.h"

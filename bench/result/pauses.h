@@ -4,7 +4,7 @@
  * machine, a CPU quota was used up, or another process had the CPU. It takes two findings:
  *
  *     the sender's loop sees a gap between two readings of its clock            pauses_gap()
- *     the watcher (bench/run/watcher.h) sees the reason: its own timer was late,
+ *     the watcher (bench/load/watcher.h) sees the reason: its own timer was late,
  *     or the kernel counted the sender as runnable without a CPU                pauses_sample()
  *
  * A gap without such a reason is the program's own work or a system call, and no pause. The reason

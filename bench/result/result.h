@@ -7,9 +7,9 @@
 #define BENCH_RESULT_RESULT_H
 
 #include "bench/load/load.h"
+#include "bench/result/cost.h"
 #include "bench/result/pauses.h"
 #include "bench/result/result_nodes.h"
-#include "bench/run/cost.h"
 #include "bench/verify/verify.h"
 #include "engine/base/histogram.h"
 #include "engine/os/host.h"

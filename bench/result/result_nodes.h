@@ -4,7 +4,7 @@
 #ifndef BENCH_RESULT_RESULT_NODES_H
 #define BENCH_RESULT_RESULT_NODES_H
 
-#include "bench/run/cost.h"
+#include "bench/result/cost.h"
 #include "engine/wire/report.h"
 #include "net/nic.h"
 

@@ -10,8 +10,8 @@
 #define BENCH_RUN_PHASES_H
 
 #include "bench/floor/floor_run.h"
-#include "bench/groups/team.h"
-#include "bench/run/cost.h"
+#include "bench/result/cost.h"
+#include "bench/run/team.h"
 
 struct phases_config {
     struct driver_config driver;

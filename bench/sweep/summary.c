@@ -4,7 +4,7 @@
  */
 #include "bench/sweep/sweep.h"
 
-#include "bench/run/out_folder.h"
+#include "bench/result/out_folder.h"
 #include "engine/os/file.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/payload.h"

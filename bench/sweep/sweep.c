@@ -1,7 +1,7 @@
 /* sweep.c: see sweep.h. */
 #include "bench/sweep/sweep.h"
 
-#include "bench/run/out_folder.h"
+#include "bench/result/out_folder.h"
 #include "bench/sweep/runner.h"
 #include "engine/base/clock.h"
 #include "engine/tools/common/command.h"

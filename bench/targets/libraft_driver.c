@@ -5,7 +5,7 @@
  * followers, which end with it. The records of one read become one entry, as in thole.
  */
 #define _GNU_SOURCE /* memrchr, rawmemchr, strsep */
-#include "bench/processes/free_ports.h"
+#include "bench/ports/free_ports.h"
 #include "bench/targets/libraft_node.h"
 
 #include <errno.h>

@@ -7,7 +7,7 @@
 #ifndef BENCH_TARGETS_TCP_METER_H
 #define BENCH_TARGETS_TCP_METER_H
 
-#include "bench/run/cost.h"
+#include "bench/result/cost.h"
 #include "bench/targets/target.h"
 
 #define TCP_METER_SOCKETS_MAX 4096u
@@ -29,7 +29,7 @@ struct tcp_meter {
     uint64_t sent_bytes;
 };
 
-/* Begin and end a span, as in bench/run/cost.h. */
+/* Begin and end a span, as in bench/result/cost.h. */
 void tcp_meter_resume(struct tcp_meter *meter, const struct target *target);
 void tcp_meter_stop(struct tcp_meter *meter, const struct target *target);
 

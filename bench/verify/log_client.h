@@ -2,7 +2,7 @@
 #ifndef BENCH_VERIFY_LOG_CLIENT_H
 #define BENCH_VERIFY_LOG_CLIENT_H
 
-#include "bench/run/ports.h"
+#include "bench/ports/ports.h"
 #include "engine/client/reader/fetch.h"
 #include "engine/client/thole_embed.h"
 #include "engine/config/config.h"

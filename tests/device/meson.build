@@ -40,7 +40,7 @@ endforeach
 nic_port = executable(
   'test_nic_port',
   'test_nic_port.c', 'nic_cases.c', 'nic_entries.c', 'nic_queues.c', 'nic_rig.c', 'nic_segment.c',
-  'segment.c', '../../bench/run/veth.c',
+  'segment.c', '../../bench/ports/veth.c',
   include_directories: root, dependencies: [net, engine, dpdk, threads, base, cmocka], override_options: gnu11,
   link_args: '-Wl,--wrap=rte_eth_stats_get',
 )
@@ -57,7 +57,7 @@ endforeach
 test(
   'nic_socket_dead',
   executable(
-    'test_nic_socket_dead', 'test_nic_socket_dead.c', 'segment.c', '../../bench/run/veth.c',
+    'test_nic_socket_dead', 'test_nic_socket_dead.c', 'segment.c', '../../bench/ports/veth.c',
     include_directories: root, dependencies: [net, engine, base, cmocka], override_options: gnu11,
   ),
   suite: ['network', 'asan'], timeout: 120,

@@ -2,7 +2,7 @@
 #define _DEFAULT_SOURCE /* popen */
 #include "tests/device/segment.h"
 
-#include "bench/run/veth.h"
+#include "bench/ports/veth.h"
 
 #include <linux/if_packet.h>
 #include <net/if.h>

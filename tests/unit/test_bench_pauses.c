@@ -1,7 +1,7 @@
 /* test_bench_pauses.c: which gaps are pauses, and the latencies without pauses. */
 #include "bench/load/load.h"
+#include "bench/load/watcher.h"
 #include "bench/result/pauses.h"
-#include "bench/run/watcher.h"
 #include "engine/base/limits.h"
 #include "tests/support/cmocka.h"
 

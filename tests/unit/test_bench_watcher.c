@@ -1,7 +1,7 @@
 /* test_bench_watcher.c: the watcher with real threads. */
 #define _GNU_SOURCE /* CPU sets */
+#include "bench/load/watcher.h"
 #include "bench/result/pauses.h"
-#include "bench/run/watcher.h"
 #include "engine/base/clock.h"
 #include "tests/support/cmocka.h"
 

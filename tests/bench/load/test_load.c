@@ -1,7 +1,7 @@
 /* test_load.c: the schedule of the load, its records under way, and its counts. */
 #include "bench/load/load.h"
 #include "bench/load/turns.h"
-#include "bench/run/log_size.h"
+#include "bench/options/log_size.h"
 #include "tests/support/cmocka.h"
 
 #include <math.h>

@@ -1,5 +1,5 @@
 /* test_cost.c: the meter counts only its spans, and does not guess what it cannot read. */
-#include "bench/run/cost.h"
+#include "bench/result/cost.h"
 #include "tests/support/cmocka.h"
 
 #include <sys/wait.h>

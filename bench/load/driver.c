@@ -1,0 +1,122 @@
+/* driver.c: see driver.h. */
+#include "bench/load/driver.h"
+
+#include "engine/base/clock.h"
+
+#define WATCHER_WAIT_NS 1000000000u /* Longest wait for the watcher's last sample. */
+#define WATCHER_NAP_NS  200000u
+#define WAKE_EARLY_NS   100000u
+
+uint64_t driver_memory_bytes(void)
+{
+    return watcher_memory_bytes() + pauses_memory_bytes();
+}
+
+void driver_init(struct driver *driver, struct mem *mem, const struct driver_config *config)
+{
+    *driver = (struct driver){.config = *config};
+    watcher_init(&driver->watcher, mem);
+    pauses_init(&driver->pauses, mem);
+    driver->pauses.beside_nodes = config->beside_nodes;
+}
+
+int driver_start(struct driver *driver, pid_t replicas, struct fault *fault)
+{
+    const struct driver_config *config = &driver->config;
+    idle_init(&driver->idle, config->idle, NULL, 0,
+              config->exclusive_cpu && idle_thread_has_one_cpu());
+    idle_share_cpu(&driver->idle, config->common_cpu);
+    return watcher_start(&driver->watcher, replicas, fault);
+}
+
+void driver_stop(struct driver *driver)
+{
+    watcher_stop(&driver->watcher);
+}
+
+void driver_wait_for(struct driver *driver, int descriptor)
+{
+    idle_set_fds(&driver->idle, &descriptor, 1);
+    idle_resume(&driver->idle, NULL);
+}
+
+static void collect_samples(struct driver *driver, uint64_t until_ns)
+{
+    struct pauses_sample sample;
+    while (watcher_next(&driver->watcher, until_ns, &sample)) {
+        pauses_sample(&driver->pauses, &sample);
+    }
+}
+
+/* The idle policy may have moved this thread to the replicas' CPU, or back. */
+static void follow_sender(struct driver *driver)
+{
+    bool shares_cpu = driver->config.shares_cpu || idle_is_sharing(&driver->idle);
+    if (shares_cpu != driver->pauses.shared_cpu) {
+        driver->pauses.shared_cpu = shares_cpu;
+        watcher_follow(&driver->watcher);
+    }
+}
+
+/* Report a gap between two iterations that was long, or that delayed the record that was due next.
+ */
+static void watch(struct driver *driver, uint64_t before_ns, uint64_t now_ns)
+{
+    if (now_ns - before_ns >= PAUSES_GAP_MIN_NS) {
+        uint64_t due_ns = load_deadline_ns(driver->load);
+        bool late = due_ns < now_ns && now_ns - due_ns >= PAUSES_GAP_MIN_NS;
+        if (late || now_ns - before_ns >= PAUSES_MIN_NS) {
+            pauses_gap(&driver->pauses, before_ns, now_ns);
+        }
+    }
+    collect_samples(driver, now_ns);
+    follow_sender(driver);
+}
+
+/* The loop polls during the last WAKE_EARLY_NS before its deadline, because a sleep ends later than
+ * asked for and would delay a record. */
+static uint64_t
+wait_for_work(void *context, uint64_t before_ns, uint32_t work, uint64_t deadline_ns)
+{
+    struct driver *driver = context;
+    idle_note_load(&driver->idle, before_ns, driver->load->outstanding);
+    idle_step(&driver->idle, before_ns, work, work > 0, deadline_ns - WAKE_EARLY_NS);
+    uint64_t now_ns = clock_now_ns();
+    watch(driver, before_ns, now_ns);
+    if (driver->ticker != NULL) {
+        ticker_poll(driver->ticker, now_ns);
+    }
+    return now_ns;
+}
+
+/* Wait until the watcher has explained the last gap. */
+static void settle_pauses(struct driver *driver, uint64_t end_ns)
+{
+    uint64_t give_up_ns = clock_now_ns() + WATCHER_WAIT_NS;
+    while (!pauses_are_settled(&driver->pauses) && clock_now_ns() < give_up_ns) {
+        clock_sleep_ns(WATCHER_NAP_NS);
+        collect_samples(driver, UINT64_MAX);
+    }
+    pauses_end(&driver->pauses, end_ns);
+}
+
+int driver_run(struct driver *driver,
+               const struct load_plan *plan,
+               struct ticker *ticker,
+               struct fault *fault)
+{
+    struct load_host host = {driver, driver->config.interrupted, wait_for_work};
+    struct pauses_sample old;
+    while (watcher_next(&driver->watcher, UINT64_MAX, &old)) {
+    }
+    driver->load = plan->load;
+    driver->ticker = ticker;
+    plan->load->pauses = &driver->pauses;
+    follow_sender(driver);
+    driver_wait_for(driver, plan->sender.descriptor);
+    uint64_t now_ns = clock_now_ns();
+    pauses_begin(&driver->pauses, &plan->load->effect, now_ns);
+    int code = load_loop_run(plan, &host, &now_ns, fault);
+    settle_pauses(driver, now_ns);
+    return code;
+}

@@ -1,0 +1,23 @@
+/* log_size.c: see log_size.h. */
+#include "bench/options/log_size.h"
+
+#include "engine/base/entry.h"
+
+#include <math.h>
+
+/* What three durable logs on one disk reach (docs/performance.md), with some room. */
+#define ENTRIES_PER_S 12000.0
+#define BYTES_PER_S   448e6
+
+#define STEP_BYTES (64ull << 20)
+
+uint64_t log_size_for(const struct load_config *load, uint32_t record_bytes, uint64_t free_bytes)
+{
+    double records_per_s = load->closed ? load->outstanding_max * ENTRIES_PER_S : load->rate_per_s;
+    double bytes_per_s = fmin(records_per_s, ENTRIES_PER_S) * PAGE_BYTES +
+                         records_per_s * record_body_bytes(record_bytes);
+    double load_bytes = fmin(bytes_per_s, BYTES_PER_S) * (double)load->duration_ns / 1e9;
+    double bytes = ceil(load_bytes / STEP_BYTES) * STEP_BYTES;
+    bool fits = bytes <= LOG_SIZE_MAX_BYTES && 2 * bytes <= (double)free_bytes;
+    return fits && bytes > LOG_SIZE_MIN_BYTES ? (uint64_t)bytes : LOG_SIZE_MIN_BYTES;
+}

@@ -1,0 +1,22 @@
+/* free_ports.h: ports on 127.0.0.1 for the servers that a run starts. */
+#ifndef BENCH_PORTS_FREE_PORTS_H
+#define BENCH_PORTS_FREE_PORTS_H
+
+#include "engine/base/assert.h"
+#include "engine/base/fault.h"
+
+#include <stdint.h>
+#include <sys/socket.h>
+
+#define FREE_PORTS_MAX 32u
+
+/* Find `count` different ports that are free now, in host byte order. `type` is SOCK_STREAM or
+ * SOCK_DGRAM. Returns 0, or FAULT_ENVIRONMENT with `fault` set. */
+MUST_USE int free_ports_find(int type, uint32_t count, uint16_t *ports, struct fault *fault);
+
+/* Find UDP ports for `count` nodes, such that the ports of all their groups are free and differ.
+ * Returns as above. */
+MUST_USE int
+free_ports_find_nodes(uint32_t count, uint32_t group_count, uint16_t *ports, struct fault *fault);
+
+#endif

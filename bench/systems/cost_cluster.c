@@ -1,0 +1,347 @@
+/* cost_cluster.c: see cost_cluster.h. */
+#include "bench/systems/cost_cluster.h"
+
+#include "engine/base/text/units.h"
+#include "engine/replica/replica.h"
+#include "engine/wire/stats_latency.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define CLOCKS_AGREE_NS 10000000u
+#define BUCKET_PARTS    16u
+
+static const struct cost_count zero = {.known = true};
+
+/* What the nodes have reported at one time, in the order of the configuration. */
+struct cost_sample_of_nodes {
+    struct report stats[NODES_MAX];
+    uint64_t asked_ns; /* On the client's wall clock, as the next. */
+    uint64_t answered_ns;
+    uint64_t client_rx_bytes;
+    uint64_t query_bytes; /* Of the requests for `stats`. */
+    raft_set has_stages;
+    struct latency stages[VOTERS_MAX][STAGE_COUNT];
+};
+
+struct cost_samples {
+    struct cost_sample_of_nodes first; /* At cost_cluster_open(). */
+    struct cost_sample_of_nodes before;
+    struct cost_sample_of_nodes after;
+    struct report latest[NODES_MAX];
+    struct stats_histogram buckets[NODES_MAX];
+    struct cluster_view view;
+    struct histogram stages[STAGE_COUNT];
+};
+
+/* ---- Asking. ---- */
+
+/* The reports of other nodes, and of silent ones, are not complete. */
+static void
+read_reports(struct cost_cluster *cost, raft_set nodes, struct report reports[NODES_MAX])
+{
+    struct cluster_view *view = &cost->samples->view;
+    for (uint32_t i = 0; i < cost->cluster->node_count; i++) {
+        reports[i] = (struct report){0};
+        if (view_has(view, nodes, i)) {
+            ask_report(&view->asks[i], view_target(view, i, ASK_TIMEOUT_NS), REPORT_ALL,
+                       &reports[i]);
+        }
+    }
+    (void)cluster_await(view);
+}
+
+static void read_counters(struct cost_cluster *cost, struct cost_sample_of_nodes *sample)
+{
+    const struct nic *port = nic_device(client_nic(cost->samples->view.client));
+    uint64_t sent_bytes = port->counters.tx_bytes;
+    sample->client_rx_bytes = port_set_rx_bytes(cost->client);
+    sample->asked_ns = cost_clock_ns(CLOCK_REALTIME).value;
+    read_reports(cost, cost->running, sample->stats);
+    sample->answered_ns = cost_clock_ns(CLOCK_REALTIME).value;
+    sample->query_bytes = port->counters.tx_bytes - sent_bytes;
+}
+
+/* Read the stages of the nodes that offer them in `offers`. Older nodes would drop the request. */
+static void read_stages(struct cost_cluster *cost,
+                        const struct report offers[NODES_MAX],
+                        struct cost_sample_of_nodes *sample)
+{
+    const struct config *cluster = cost->cluster;
+    struct cluster_view *view = &cost->samples->view;
+    struct stats_histogram *answers = cost->samples->buckets;
+    sample->has_stages = 0;
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        bool has_stages = report_number_or(&offers[i], REPORT_histograms, 0) >= STAGE_COUNT;
+        sample->has_stages |= has_stages ? set_of(cluster->nodes[i].id) : 0;
+    }
+    for (uint32_t stage = 0; stage < STAGE_COUNT; stage++) {
+        uint8_t number = (uint8_t)(REPLICA_HISTOGRAM_FIRST_STAGE + stage);
+        for (uint32_t i = 0; i < cluster->node_count; i++) {
+            if (view_has(view, sample->has_stages, i)) {
+                ask_histogram(&view->asks[i], view_target(view, i, ASK_TIMEOUT_NS), number,
+                              &answers[i]);
+            }
+        }
+        (void)cluster_await(view);
+        for (uint32_t i = 0; i < cluster->node_count; i++) {
+            if (!answers[i].is_complete || answers[i].incarnation != offers[i].incarnation) {
+                sample->has_stages &= ~view_node(view, i);
+            }
+            sample->stages[i][stage] = answers[i].latency;
+        }
+    }
+}
+
+int cost_cluster_open(struct cost_cluster *cost,
+                      const struct config *cluster,
+                      const struct port_set *client,
+                      struct fault *fault)
+{
+    ASSERT(cluster->node_count <= VOTERS_MAX);
+    *cost = (struct cost_cluster){.cluster = cluster, .client = client};
+    cost->samples = calloc(1, sizeof(*cost->samples));
+    if (cost->samples == NULL) {
+        return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the counters of the nodes");
+    }
+    if (cluster_open(&cost->samples->view, cluster, NULL, fault) != 0) {
+        free(cost->samples);
+        cost->samples = NULL;
+        return fault->code;
+    }
+    cost->running = answers_all_nodes(cluster);
+    read_counters(cost, &cost->samples->first);
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        if (!cost->samples->first.stats[i].is_complete) {
+            cost->running &= ~set_of(cluster->nodes[i].id);
+        }
+    }
+    return 0;
+}
+
+void cost_cluster_close(struct cost_cluster *cost)
+{
+    if (cost->samples != NULL) {
+        cluster_close(&cost->samples->view);
+        free(cost->samples);
+        cost->samples = NULL;
+    }
+}
+
+/* The counters are read next to the load, so that they do not count the requests for stages. */
+void cost_cluster_resume(struct cost_cluster *cost)
+{
+    read_stages(cost, cost->samples->first.stats, &cost->samples->before);
+    read_counters(cost, &cost->samples->before);
+}
+
+void cost_cluster_stop(struct cost_cluster *cost)
+{
+    read_counters(cost, &cost->samples->after);
+    read_stages(cost, cost->samples->after.stats, &cost->samples->after);
+}
+
+/* ---- Growth. ---- */
+
+static bool has_run_on(const struct report *before, const struct report *after)
+{
+    return before->is_complete && after->is_complete && before->incarnation == after->incarnation;
+}
+
+static struct cost_count
+growth(const struct report *before, const struct report *after, enum report_item item)
+{
+    uint64_t from = report_number_or(before, item, UINT64_MAX);
+    uint64_t to = report_number_or(after, item, 0);
+    bool known = has_run_on(before, after) && to >= from;
+    return (struct cost_count){.known = known, .value = known ? to - from : 0};
+}
+
+uint32_t cost_cluster_write_pages(struct cost_cluster *cost, uint8_t node)
+{
+    uint32_t place = answers_slot_of(cost->cluster, node);
+    struct report *now = cost->samples->latest;
+    if (place >= cost->cluster->node_count) {
+        return 0;
+    }
+    read_reports(cost, cost->running & set_of(node), now);
+    const struct report *first = &cost->samples->first.stats[place];
+    uint64_t writes = growth(first, &now[place], REPORT_log_writes).value;
+    uint64_t pages = growth(first, &now[place], REPORT_log_write_pages).value;
+    return writes > 0 ? (uint32_t)((pages + writes / 2) / writes) : 0;
+}
+
+/* ---- The result. ---- */
+
+/* The node read its clock at some time between the first request and the last reply. */
+static void
+compare_clocks(const struct cost_sample_of_nodes *sample, uint32_t place, struct result_node *node)
+{
+    uint64_t clock_ns = report_number_or(&sample->stats[place], REPORT_host_clock_ns, 0);
+    uint64_t error_ns = (sample->answered_ns - sample->asked_ns) / 2 + 1;
+    if (clock_ns != 0 && sample->answered_ns >= sample->asked_ns &&
+        (node->clock_error_ns == 0 || error_ns < node->clock_error_ns)) {
+        node->clock_offset_ns = (int64_t)(clock_ns - sample->asked_ns - error_ns);
+        node->clock_error_ns = error_ns;
+    }
+}
+
+static struct result_node describe_node(const struct cost_cluster *cost, uint32_t place)
+{
+    const struct cost_samples *samples = cost->samples;
+    const struct report *first = &samples->first.stats[place];
+    struct result_node node = {
+        .id = cost->cluster->nodes[place].id,
+        .address = cost->cluster->nodes[place].address,
+        .has_answered = first->is_complete,
+        .host_id = report_number_or(first, REPORT_host_id, 0),
+        .cpu_count = (uint32_t)report_number_or(first, REPORT_host_cpus, 0),
+        .mtu = (uint32_t)report_number_or(first, REPORT_port_mtu, 0),
+    };
+    for (uint32_t i = 0; i < NODE_FACT_COUNT; i++) {
+        const char *text = report_text(first, node_fact_names[i].item);
+        if (strcmp(text, REPORT_NONE) != 0) {
+            (void)snprintf(node.facts[i], sizeof node.facts[i], "%s", text);
+        }
+    }
+    for (uint32_t i = 0; i < NODE_COUNT_COUNT; i++) {
+        node.counts[i] = growth(&samples->before.stats[place], &samples->after.stats[place],
+                                node_count_names[i].item);
+    }
+    compare_clocks(&samples->before, place, &node);
+    compare_clocks(&samples->after, place, &node);
+    return node;
+}
+
+static void say_what_lacks(const struct cost_cluster *cost, uint32_t place, struct result *result)
+{
+    const struct cost_samples *samples = cost->samples;
+    const struct result_node *node = &result->nodes.list[place];
+    uint64_t offset_ns = (uint64_t)llabs(node->clock_offset_ns);
+    char offset[UNITS_TEXT_BYTES];
+    if (!set_has(cost->running, node->id)) {
+        result_lacks(result, "machine and costs of node %u: it did not answer", node->id);
+    } else if (node->facts[NODE_VERSION][0] == '\0') {
+        result_lacks(result,
+                     "machine, CPU time, disk writes, pauses and stages of node %u: its version is "
+                     "too old to report them",
+                     node->id);
+    } else if (!has_run_on(&samples->before.stats[place], &samples->after.stats[place])) {
+        result_lacks(result, "costs of node %u: it stopped or restarted during the run", node->id);
+    }
+    if (offset_ns > node->clock_error_ns + CLOCKS_AGREE_NS) {
+        result_lacks(result,
+                     "a common time with node %u: its clock is %s %s the client's, from which the "
+                     "dates are; latencies do not depend on it",
+                     node->id, units_format_duration(offset_ns, offset),
+                     node->clock_offset_ns > 0 ? "ahead of" : "behind");
+    }
+}
+
+static void
+add_costs(const struct cost_cluster *cost, struct cost_leader leader, struct result *result)
+{
+    const struct cost_samples *samples = cost->samples;
+    struct result_cost *sum = &result->cost;
+    uint32_t follower_count = 0;
+    sum->servers_cpu_ns = sum->follower_cpu_ns = sum->disk_bytes = zero;
+    sum->flushes = result_nodes_flushes(&(const struct result_nodes *){&result->nodes}, 1, 0);
+    sum->wire_bytes = zero;
+    sum->wire_bytes.value = samples->after.client_rx_bytes - samples->before.client_rx_bytes;
+    for (uint32_t i = 0; i < result->nodes.count; i++) {
+        const struct result_node *node = &result->nodes.list[i];
+        if (!set_has(cost->running, node->id)) {
+            continue;
+        }
+        cost_add_growth(&sum->servers_cpu_ns, zero, node->counts[NODE_CPU_NS]);
+        cost_add_growth(&sum->disk_bytes, zero, node->counts[NODE_DISK_BYTES]);
+        cost_add_growth(&sum->wire_bytes, zero, node->counts[NODE_RX_BYTES]);
+        if (node->id != leader.id) {
+            cost_add_growth(&sum->follower_cpu_ns, zero, node->counts[NODE_CPU_NS]);
+            follower_count++;
+        } else if (leader.has_lasted) {
+            sum->leader_cpu_ns = node->counts[NODE_CPU_NS];
+        }
+    }
+    sum->follower_cpu_ns.known &= leader.has_lasted && follower_count > 0;
+    sum->follower_cpu_ns.value /= follower_count > 0 ? follower_count : 1;
+    /* The requests of one query fall into the span. They are no cost of the load. */
+    uint64_t query_bytes = samples->after.query_bytes;
+    sum->wire_bytes.value -=
+        query_bytes < sum->wire_bytes.value ? query_bytes : sum->wire_bytes.value;
+}
+
+static void add_writes(const struct cost_cluster *cost, struct result *result)
+{
+    struct cost_count writes = zero;
+    struct cost_count pages = zero;
+    struct cost_count in_flight = zero;
+    for (uint32_t i = 0; i < cost->cluster->node_count; i++) {
+        const struct report *before = &cost->samples->before.stats[i];
+        const struct report *after = &cost->samples->after.stats[i];
+        if (set_has(cost->running, cost->cluster->nodes[i].id)) {
+            cost_add_growth(&writes, zero, growth(before, after, REPORT_log_writes));
+            cost_add_growth(&pages, zero, growth(before, after, REPORT_log_write_pages));
+            cost_add_growth(&in_flight, zero, growth(before, after, REPORT_log_writes_in_flight));
+        }
+    }
+    result->writes = writes.value;
+    result->write_pages = pages.value;
+    result->writes_in_flight =
+        writes.value > 0 ? (double)in_flight.value / (double)writes.value : 0;
+}
+
+/* Spread the new counts of each bucket evenly over its times. */
+static void
+add_latency(struct histogram *sum, const struct latency *before, const struct latency *after)
+{
+    for (uint32_t i = 0; i < LATENCY_BUCKETS; i++) {
+        uint64_t count =
+            after->counts[i] > before->counts[i] ? after->counts[i] - before->counts[i] : 0;
+        uint64_t from_ns = latency_bucket_ns(i);
+        uint64_t part_ns = (latency_bucket_ns(i + 1) - from_ns) / BUCKET_PARTS;
+        for (uint64_t k = 0, done = 0; k < BUCKET_PARTS; k++) {
+            uint64_t due = (count * (k + 1) + BUCKET_PARTS / 2) / BUCKET_PARTS;
+            histogram_record_many(sum, from_ns + k * part_ns, due - done);
+            done = due;
+        }
+    }
+}
+
+/* Only leaders time commits, so the stages are complete with the nodes that may have led. */
+static void add_stages(struct cost_cluster *cost, struct cost_leader leader, struct result *result)
+{
+    struct cost_samples *samples = cost->samples;
+    raft_set leaders = leader.has_lasted ? set_of(leader.id) : cost->running;
+    for (uint32_t i = 0; i < cost->cluster->node_count; i++) {
+        uint8_t id = cost->cluster->nodes[i].id;
+        if (!set_has(leaders, id)) {
+            continue;
+        }
+        if (!set_has(samples->before.has_stages & samples->after.has_stages, id) ||
+            samples->first.stats[i].incarnation != samples->after.stats[i].incarnation) {
+            result_lacks(result, "the stages of a commit: node %u %s, and did not report them", id,
+                         leader.has_lasted ? "led" : "may have led");
+            return;
+        }
+        for (uint32_t k = 0; k < STAGE_COUNT; k++) {
+            add_latency(&samples->stages[k], &samples->before.stages[i][k],
+                        &samples->after.stages[i][k]);
+        }
+    }
+    result->stages = samples->stages;
+}
+
+void cost_cluster_result(struct cost_cluster *cost,
+                         struct cost_leader leader,
+                         struct result *result)
+{
+    result->nodes.count = cost->cluster->node_count;
+    for (uint32_t i = 0; i < result->nodes.count; i++) {
+        result->nodes.list[i] = describe_node(cost, i);
+        say_what_lacks(cost, i, result);
+    }
+    add_costs(cost, leader, result);
+    add_writes(cost, result);
+    add_stages(cost, leader, result);
+}

@@ -1,0 +1,50 @@
+/* cost_cluster.h: what a load costs the running nodes of a cluster, by their own counters.
+ *
+ * The nodes report counters and histograms in STATS, wherever they run. The cost is their growth
+ * from before the load to after it, so it includes the work for other clients. What a node does not
+ * report both times, in one incarnation, is unknown, and the result says so.
+ */
+#ifndef BENCH_SYSTEMS_COST_CLUSTER_H
+#define BENCH_SYSTEMS_COST_CLUSTER_H
+
+#include "bench/load/port_set.h"
+#include "bench/result/result.h"
+#include "engine/config/config.h"
+#include "engine/tools/cluster/cluster.h"
+
+struct cost_cluster {
+    const struct config *cluster; /* The caller's, as the next. */
+    const struct port_set *client;
+    struct cost_samples *samples; /* NULL: not open. */
+    raft_set running;             /* The nodes that answered at the start. Only they are asked. */
+};
+
+/* Returns 0, or an enum fault_code with `fault` set. */
+MUST_USE int cost_cluster_open(struct cost_cluster *cost,
+                               const struct config *cluster,
+                               const struct port_set *client,
+                               struct fault *fault);
+
+/* The next three query the nodes: call them beside the load. */
+
+/* Return the pages of this node's mean log write since cost_cluster_open(), or 0 if unknown. */
+uint32_t cost_cluster_write_pages(struct cost_cluster *cost, uint8_t node);
+
+/* Begin and end the measured load, once. */
+void cost_cluster_resume(struct cost_cluster *cost);
+void cost_cluster_stop(struct cost_cluster *cost);
+
+struct cost_leader {
+    uint8_t id;      /* At the start. */
+    bool has_lasted; /* It has led during the whole load. */
+};
+
+/* Fill in the nodes, the stages, the writes, all costs but the client's, and what they lack. The
+ * stages live until cost_cluster_close(). */
+void cost_cluster_result(struct cost_cluster *cost,
+                         struct cost_leader leader,
+                         struct result *result);
+
+void cost_cluster_close(struct cost_cluster *cost);
+
+#endif

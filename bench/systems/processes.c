@@ -1,0 +1,88 @@
+/* processes.c: `bench run --processes`: a run against nodes that it starts and stops itself.
+ * Once the nodes serve, the run is that of `bench run -c`. */
+#include "bench/options/options_bench.h"
+
+#include "bench/processes/node_processes.h"
+#include "engine/tools/common/command.h"
+
+#include <string.h>
+
+/* Return the flag that nodes in processes of their own cannot follow, or NULL. */
+static const char *refused_flag(const struct options *options)
+{
+    if (options->net_given != NULL && strcmp(options->net_given, "udp") != 0) {
+        return "a --net other than udp";
+    }
+    return options->eal.count > 0 ? "an argument for DPDK" : NULL;
+}
+
+static int check_options(const struct options *options, struct fault *fault)
+{
+    if (refused_flag(options) != NULL) {
+        return fault_set(
+            fault, FAULT_USAGE, "%s needs replicas in this process: leave it out, or leave out %s",
+            refused_flag(options), options->processes ? "--processes" : "--readers and --catch-up");
+    }
+    uint32_t row_count = options->cpus.count / options->groups;
+    if (row_count > 2 && row_count != options->nodes + 1) {
+        return fault_set(
+            fault, FAULT_USAGE,
+            "--cpu: give one CPU for all nodes or one for each of the %u, and the client's "
+            "last",
+            options->nodes);
+    }
+    return 0;
+}
+
+/* Name CPUs for each node, and the client's last, so that the floor runs where the nodes do. Each
+ * of them has a row of one CPU for each group. */
+static void list_all_cpus(struct options *options)
+{
+    const struct options_cpus given = options->cpus;
+    uint32_t groups = options->groups;
+    if (given.count == 0 || given.count == (options->nodes + 1) * groups) {
+        return;
+    }
+    options->cpus.count = (options->nodes + 1) * groups;
+    for (uint32_t i = 0; i < options->cpus.count; i++) {
+        uint32_t row = i / groups < options->nodes ? 0 : given.count - groups;
+        options->cpus.list[i] = given.list[row + i % groups];
+    }
+}
+
+int processes_run(const struct options *options)
+{
+    static struct node_processes nodes;
+    struct fault fault = {0};
+    struct options run = *options;
+    run.groups = run.groups > 0 ? run.groups : 1;
+    if (check_options(&run, &fault) != 0) {
+        return command_fail(&fault);
+    }
+    list_all_cpus(&run);
+    struct node_processes_config config = {
+        .folder = run.folder,
+        .node_count = run.nodes,
+        .group_count = run.groups,
+        .durable = !run.memory,
+        .log_bytes = run.log_bytes,
+        .retention_bytes = run.retention_bytes,
+        .idle = run.idle,
+        .cpus = run.cpus.count > 0 ? run.cpus.list : NULL,
+        .interrupted = options_catch_interrupts(),
+    };
+    (void)signal(SIGPIPE, SIG_IGN); /* A closed stdout must not prevent the clean-up. */
+    int code = node_processes_open(&nodes, &config, &fault);
+    if (code == 0) {
+        code = options_run_cluster(&run, nodes.path);
+        (void)fflush(stdout);
+        /* The result may be valid without one node, but it is not that of the requested cluster. */
+        if (node_processes_check(&nodes, &fault) != 0) {
+            code = command_fail(&fault);
+        }
+    } else {
+        code = command_fail(&fault);
+    }
+    node_processes_close(&nodes);
+    return code;
+}
