@@ -77,7 +77,8 @@ def row_of(runs: Sequence[Run]) -> Json:
         "settings": config.get("target_settings"),
         "nodes": config.get("nodes"),
         "valid_count": len(valid),
-        **{name: spread_of([value_at(result, *keys) for result in valid])
+        **{name: spread_of([value_at(result, *keys) for result in valid
+                            if keys[0] != "floors_ns" or result.get("floor_valid") is not False])
            for name, keys in FIGURES.items()},
         "durable": all(result["durable"] for result in valid) if valid else None,
         "durability_proved": all(proof.get("proved") for proof in proofs) if valid else None,
@@ -145,7 +146,7 @@ def notes_of(rows: Sequence[Json]) -> list[str]:
     notes = ["Figures are the median (lowest-highest) of the valid runs. CPU: of all servers, "
              "for one record."]
     if any(row["latency_trusted"] is False for row in rows):
-        notes.append("*: in at least one run, the latencies include pauses of the machine.")
+        notes.append("*: in at least one run, the latencies are not trusted; the page says why.")
     for row in {row["system"]: row for row in rows if row["nodes"] is not None}.values():
         name = " ".join(filter(None, [row["system"], row["version"]]))
         nodes = f"{row['nodes']} node{'' if row['nodes'] == 1 else 's'}"

@@ -55,6 +55,11 @@ REPLICA_HEADER = 'engine/replica/replica.h'  # All of these define some of its f
 TOOLS_USE = ['engine/os', 'net', 'storage', 'engine/raft', 'engine/config', 'engine/log',
              'engine/wire', 'engine/identity', 'engine/keys', 'engine/client', 'engine/node']
 COMMANDS_USE = [*TOOLS_USE, 'engine/tools/common', 'engine/tools/health', 'engine/tools/cluster']
+# The folders of the benchmark. Each uses only those before it.
+BENCH_FOLDERS = ['bench', *(f'bench/{name}' for name in (
+    'speed', 'result', 'ports', 'load', 'verify', 'readers', 'floor', 'processes', 'targets',
+    'peer_clients', 'workloads', 'options', 'run', 'systems', 'compare', 'page', 'sweep',
+    'failover', 'commands'))]
 FOLDER_USES = {
     'engine/base': [],
     'engine/os': [],
@@ -88,7 +93,8 @@ FOLDER_USES = {
     'engine/tools/doctor': [*COMMANDS_USE, 'engine/tools/inspect'],
     'engine/tools/lab': COMMANDS_USE,
     'engine/tools/metrics': COMMANDS_USE,
-    'bench': [*COMMANDS_USE, 'engine/replica'],
+    **{folder: [*COMMANDS_USE, 'engine/replica', *BENCH_FOLDERS[:at]]
+       for at, folder in enumerate(BENCH_FOLDERS)},
     'engine/tools': ['engine/tools/common', 'bench'],
     'tests': ['engine', 'net', 'storage', 'bench', 'tests'],
 }
@@ -697,6 +703,7 @@ FAULTS = [
     ('layers', 'engine/replica/space/a.c', '#include "engine/replica/members/a_internal.h"\n'),
     ('layers', 'engine/replica/space/a.c', 'void f(void)\n{\n    replica_poll();\n}\n'),
     ('layers', 'engine/replica/drain.c', 'void replica_drain(void)\n{\n    replica_poll();\n}\n'),
+    ('layers', 'bench/load/a.c', '/* a.c: x. */\n#include "bench/run/run.h"\n'),
     ('layers', 'engine/new/a.c', '/* a.c: a folder without an entry. */\n'),
     ('include-gates', 'storage/s.c', '#include <rte_ethdev.h>\n'),
     ('include-gates', 'net/n.h', '#include <liburing.h>\n'),

@@ -2,6 +2,7 @@
  */
 #include "bench/bench.h"
 #include "bench/options/options_bench.h"
+#include "bench/systems/systems.h"
 #include "bench/workloads/workload.h"
 
 /* No workload follows, so a wrong value is refused at once. */
@@ -19,8 +20,7 @@ static int demo_check(void *options, struct fault *fault)
 
 static int demo_run(void *options)
 {
-    int code = options_prepare(options);
-    return code == 0 ? options_run(options, "demo") : code;
+    return run_execute(&system_local, options, "demo");
 }
 
 const struct command command_demo = {
@@ -49,19 +49,10 @@ static int bench_check(void *arguments, struct fault *fault)
 
 static int bench_run(void *arguments)
 {
-    struct options *options = arguments;
-    int code = options_prepare(options);
-    if (code != 0) {
-        return code;
-    }
-    if (options->target != NULL) {
-        return target_run(options);
-    }
-    if (options_bench_starts_nodes(options)) {
-        return processes_run(options);
-    }
-    return options->config_path != NULL ? options_run_cluster(options, options->config_path)
-                                        : options_run(options, "bench run");
+    const struct options *options = arguments;
+    bool has_nodes = options->config_path != NULL || options_bench_starts_nodes(options);
+    const struct system *of_thole = has_nodes ? &system_nodes : &system_local;
+    return run_execute(options->target != NULL ? &system_other : of_thole, options, "bench run");
 }
 
 const struct command command_bench_run = {

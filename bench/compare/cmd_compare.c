@@ -96,6 +96,10 @@ static struct findings evaluate(const struct compare *compare)
         .condition_count = compare->condition_count,
         .significant = compare->significant,
     };
+    const struct saved_runs *candidate = &compare->comparison.sides[SIDE_B];
+    for (uint32_t i = 0; i < candidate->run_count; i++) {
+        findings.bad_run_count += metrics_show_bad_records(candidate->files[i].object);
+    }
     for (uint32_t i = 0; i < compare->comparison.pair_count; i++) {
         const struct pair *pair = &compare->comparison.pairs[i];
         findings.compared_count += pair_is_compared(pair);
@@ -108,7 +112,8 @@ static struct findings evaluate(const struct compare *compare)
             json_decref(evaluation.why);
         }
     }
-    findings.passed = findings.compared_count > 0 && findings.outcome_counts[OUTCOME_FAILED] == 0 &&
+    findings.passed = findings.bad_run_count == 0 && findings.compared_count > 0 &&
+                      findings.outcome_counts[OUTCOME_FAILED] == 0 &&
                       findings.outcome_counts[OUTCOME_UNKNOWN] == 0;
     return findings;
 }
@@ -149,7 +154,8 @@ const struct command command_compare = {
         "floor_ratio_p99, tail_p50, tail_p99; and per record leader_cpu, follower_cpu, "
         "servers_cpu, client_cpu, disk_bytes, wire_bytes, flushes.\n\n"
         "Exit codes: 0 compared, and no condition fails; 1 a condition fails or cannot be "
-        "evaluated, or no load has valid runs on both sides; 2 A or B cannot be read.\n\n"
+        "evaluated, B lost records, or no load has valid runs on both sides; 2 A or B cannot be "
+        "read.\n\n"
         "Examples:\n"
         "  thole compare before after\n"
         "  thole compare main branch --significant --fail-if 'p99>+10%, throughput<-5%'",

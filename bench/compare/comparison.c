@@ -185,22 +185,47 @@ static bool b_is_invalid_more_often(const struct pair *pair)
 
 /* ---- Notes. ---- */
 
+static bool is_untrusted(const json_t *result)
+{
+    return json_is_false(input_at(result, "latency_trusted"));
+}
+
+static bool is_unverified(const json_t *result)
+{
+    return json_is_null(json_object_get(result, "verify")) ||
+           json_number_value(input_at(result, "verify.unread")) > 0;
+}
+
+static bool is_generator_limited(const json_t *result)
+{
+    return json_is_true(input_at(result, "generator_limited"));
+}
+
 static void note_side(const struct saved_group *group, enum side side, json_t *notes)
 {
-    uint32_t untrusted_count = 0;
-    for (uint32_t i = 0; i < group->run_count; i++) {
-        const struct saved_file *run = &group->runs[i];
-        untrusted_count +=
-            saved_run_is_valid(run) && json_is_false(input_at(run->object, "latency_trusted"));
-    }
+    static const struct {
+        bool (*applies)(const json_t *result);
+        const char *subject;
+        const char *doubt;
+    } doubts[] = {
+        {is_untrusted, "latencies", "are not trusted"},
+        {is_unverified, "records", "were not all verified"},
+        {is_generator_limited, "rate", "is the generator's limit"},
+    };
     if (group->valid_count == 0) {
         json_array_append_new(notes, json_sprintf("%s has no valid run", side_name(side)));
     }
-    if (untrusted_count > 0) {
-        json_array_append_new(
-            notes,
-            json_sprintf("the latencies of %s include pauses of the machine in %u of %u runs",
-                         side_name(side), untrusted_count, group->valid_count));
+    for (size_t k = 0; k < sizeof(doubts) / sizeof(doubts[0]); k++) {
+        uint32_t count = 0;
+        for (uint32_t i = 0; i < group->run_count; i++) {
+            count +=
+                saved_run_is_valid(&group->runs[i]) && doubts[k].applies(group->runs[i].object);
+        }
+        if (count > 0) {
+            json_array_append_new(notes, json_sprintf("the %s of %s %s in %u of %u runs",
+                                                      doubts[k].subject, side_name(side),
+                                                      doubts[k].doubt, count, group->valid_count));
+        }
     }
     saved_group_note_differences(group, side_name(side), notes);
 }

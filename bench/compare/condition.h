@@ -64,6 +64,7 @@ struct findings {
     uint32_t noise_count;                         /* Those of them that failed within the noise. */
     uint32_t compared_count;                      /* Pairs with valid runs on both sides. */
     bool significant;                             /* --significant. */
+    uint32_t bad_run_count; /* Runs of B with bad records, which fail it whatever its figures. */
     bool passed;
 };
 

@@ -13,12 +13,12 @@
 const struct metric metrics[METRIC_COUNT] = {
     {"throughput", "achieved_per_s", METRIC_PER_S},
     {"refused_share", "counts.refused", METRIC_SHARE},
-    {"p50", "latency_ns.response.p50", METRIC_NS},
-    {"p90", "latency_ns.response.p90", METRIC_NS},
-    {"p99", "latency_ns.response.p99", METRIC_NS},
-    {"p99.9", "latency_ns.response.p99_9", METRIC_NS},
-    {"p99.99", "latency_ns.response.p99_99", METRIC_NS},
-    {"max", "latency_ns.response.max", METRIC_NS},
+    {"p50", "latency_ns.response.p50", METRIC_NS, 20},
+    {"p90", "latency_ns.response.p90", METRIC_NS, 100},
+    {"p99", "latency_ns.response.p99", METRIC_NS, 1000},
+    {"p99.9", "latency_ns.response.p99_9", METRIC_NS, 10000},
+    {"p99.99", "latency_ns.response.p99_99", METRIC_NS, 100000},
+    {"max", "latency_ns.response.max", METRIC_NS, 1},
     {"floor_ratio_p50", "ratio_to_floor.p50", METRIC_PLAIN},
     {"floor_ratio_p99", "ratio_to_floor.p99", METRIC_PLAIN},
     {"leader_cpu", "cost_per_record.leader_cpu_ns", METRIC_NS},
@@ -139,4 +139,22 @@ const char *metric_format(const struct metric *metric, double value, char text[M
         (void)snprintf(text, METRIC_TEXT_BYTES, "%.*f%s", decimals, value, unit);
     }
     return text;
+}
+
+const char *metric_key(const struct metric *metric)
+{
+    const char *point = strrchr(metric->keys, '.');
+    return point != NULL ? point + 1 : metric->keys;
+}
+
+bool metrics_show_bad_records(const json_t *result)
+{
+    static const char *const keys[] = {
+        "verify.lost",    "verify.duplicated",  "verify.out_of_order", "verify.damaged",
+        "readers.missed", "readers.duplicated", "readers.out_of_order"};
+    bool has_bad = false;
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+        has_bad = has_bad || json_number_value(input_at(result, keys[i])) > 0;
+    }
+    return has_bad;
 }

@@ -3,10 +3,12 @@
 #define BENCH_COMPARE_METRICS_H
 
 #include <jansson.h>
+#include <stdbool.h>
 #include <stdint.h>
 
-#define METRIC_COUNT      19u
-#define METRIC_TEXT_BYTES 32u
+#define METRIC_COUNT         19u
+#define METRIC_FIRST_LATENCY 2u /* Of the response: p50, up to max. */
+#define METRIC_TEXT_BYTES    32u
 
 enum metric_unit {
     METRIC_PER_S, /* The only unit of which more is better. */
@@ -20,6 +22,7 @@ struct metric {
     const char *name; /* In conditions, tables and JSON. */
     const char *keys; /* Its place in result.json; for a share, an object of counts to add. */
     enum metric_unit unit;
+    uint64_t samples; /* Of a latency of the response: a run with fewer does not report it. */
 };
 
 extern const struct metric metrics[METRIC_COUNT];
@@ -32,5 +35,12 @@ double metric_value(const struct metric *metric, const json_t *result);
 
 /* Write a value with three digits and its unit into `text`, and return it. NAN becomes "-". */
 const char *metric_format(const struct metric *metric, double value, char text[METRIC_TEXT_BYTES]);
+
+/* The last of a metric's keys, such as "p99_9". */
+const char *metric_key(const struct metric *metric);
+
+/* Whether the verifier or a reader found records lost, doubled, out of order or damaged. No
+ * repetition and no objective excuses that. */
+bool metrics_show_bad_records(const json_t *result);
 
 #endif

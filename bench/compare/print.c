@@ -240,7 +240,11 @@ void findings_print(const struct findings *findings)
                findings->noise_count, counts[OUTCOME_FAILED],
                findings->noise_count == 1 ? "is" : "are");
     }
-    if (findings->compared_count == 0) {
+    if (findings->bad_run_count > 0) {
+        printf(
+            "\nRESULT: FAILED: B lost, doubled, reordered or damaged records in %u of its runs\n",
+            findings->bad_run_count);
+    } else if (findings->compared_count == 0) {
         printf("\nRESULT: FAILED: no load has valid runs on both sides\n");
     } else if (findings->condition_count > 0) {
         printf("\nRESULT: %s: %u passed, %u failed, %u not evaluated\n",
@@ -340,9 +344,10 @@ int findings_print_json(const struct findings *findings)
     for (uint32_t i = 0; i < comparison->pair_count; i++) {
         json_array_append_new(pairs, pair_json(findings, &comparison->pairs[i]));
     }
-    json_t *object = json_pack("{s:s, s:b, s:b, s:o, s:o, s:o}", "schema", "thole-compare-1",
-                               "passed", findings->passed, "significant", findings->significant,
-                               "a", side_json(comparison, SIDE_A), "b",
-                               side_json(comparison, SIDE_B), "pairs", pairs);
+    json_t *object =
+        json_pack("{s:s, s:b, s:b, s:o, s:o, s:o, s:i}", "schema", "thole-compare-1", "passed",
+                  findings->passed, "significant", findings->significant, "a",
+                  side_json(comparison, SIDE_A), "b", side_json(comparison, SIDE_B), "pairs", pairs,
+                  "runs_with_bad_records", (int)findings->bad_run_count);
     return payload_print_json(object, JSON_INDENT(2) | JSON_REAL_PRECISION(JSON_DIGITS));
 }

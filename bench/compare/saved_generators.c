@@ -18,6 +18,7 @@
 struct generators {
     struct saved_file *files[SAVED_FILES_MAX];
     uint32_t count;
+    bool has_several_logs; /* They chose different groups with --group. */
 };
 
 static double number_at(const struct saved_file *file, const char *keys)
@@ -81,6 +82,10 @@ static int read_part(const struct saved_file *file, struct result_sum *part, str
     }
     const char *why = json_string_value(input_at(file->object, "floors_why"));
     (void)snprintf(part->result.floors_why, RESULT_TEXT_BYTES, "%s", why != NULL ? why : "");
+    part->result.elections = (uint64_t)fmin(fmax(number_at(file, "elections"), 0), UINT32_MAX);
+    part->result.ended_early = json_is_true(input_at(file->object, "ended_early"));
+    part->result.config.rate_max = json_is_true(input_at(file->object, "config.rate_max"));
+    part->result.window_was_full = json_is_true(input_at(file->object, "generator_limited"));
     part->result.config.closed = input_at(file->object, "offered_per_s") == NULL;
     return code;
 }
@@ -129,7 +134,7 @@ static void judge_starts(const struct generators *set, struct result *result)
 {
     const struct saved_file *first = set->files[0];
     double late_s = range_of(set, "generator.late_ns") / 1e9;
-    double between_count = range_of(set, "generator.first_offset");
+    double between_count = set->has_several_logs ? 0 : range_of(set, "generator.first_offset");
     double own_count =
         (double)result->counts.acked / set->count / fmax(number_at(first, "config.groups"), 1);
     double burst_count = result->config.closed ? number_at(first, "config.outstanding") : 0;
@@ -152,11 +157,27 @@ static void judge_starts(const struct generators *set, struct result *result)
 static json_t *run_json(const struct generators *set, struct result_sum *sum)
 {
     static const char *const keys[] = {
-        "valid",          "invalid_reasons", "offered_per_s",   "achieved_per_s",
-        "latency_ns",     "refused_share",   "backlog_grows",   "latency_trusted",
-        "latency_why",    "pauses",          "floors_ns",       "floors_why",
-        "ratio_to_floor", "counts",          "cost_per_record", "ratio_to_floor_outside_pauses",
+        "valid",
+        "invalid_reasons",
+        "offered_per_s",
+        "achieved_per_s",
+        "latency_ns",
+        "refused_share",
+        "backlog_grows",
+        "latency_trusted",
+        "latency_why",
+        "pauses",
+        "floors_ns",
+        "floors_why",
+        "ratio_to_floor",
+        "counts",
+        "cost_per_record",
+        "ratio_to_floor_outside_pauses",
         "lacks",
+        "floor_valid",
+        "elections",
+        "ended_early",
+        "generator_limited",
     };
     static const char *const verify_keys[] = {"acked",        "lost",    "duplicated",
                                               "out_of_order", "damaged", "unread"};
@@ -166,6 +187,13 @@ static json_t *run_json(const struct generators *set, struct result_sum *sum)
     json_t *generators = json_array();
     for (uint32_t i = 0; i < set->count; i++) {
         json_array_append(generators, set->files[i]->object);
+    }
+    if (set->has_several_logs) { /* Each has seen only the bytes and the roles of its own group. */
+        struct result_cost *cost = &result->cost;
+        cost->disk_bytes.known = cost->wire_bytes.known = false;
+        cost->leader_cpu_ns.known = cost->follower_cpu_ns.known = false;
+    } else {
+        result->elections = (result->elections + set->count - 1) / set->count; /* All saw them. */
     }
     result_sum_finish(sum);
     result->config.command = result->config.arrivals = result->verify_by = "";
@@ -217,18 +245,32 @@ static int add_up(struct saved_runs *saved, const struct generators *set, struct
     return 0;
 }
 
+/* Find the generators that began with that of file `first`, and have the same value at `keys`. */
+static void
+collect(struct saved_runs *saved, uint32_t first, const char *keys, struct generators *set)
+{
+    const struct saved_file *file = &saved->files[first];
+    set->count = 0;
+    set->has_several_logs = false;
+    for (uint32_t i = first; i < saved->file_count && is_generator(file); i++) {
+        struct saved_file *other = &saved->files[i];
+        if (is_generator(other) && have_same(file, other, "generator.start_ms") &&
+            have_same(file, other, keys)) {
+            set->files[set->count++] = other;
+            set->has_several_logs |= !have_same(file, other, "cluster.id");
+        }
+    }
+}
+
 int saved_runs_add_generators(struct saved_runs *saved, struct fault *fault)
 {
     static struct generators set; /* Too large for the stack. */
     for (uint32_t i = 0; i < saved->file_count; i++) {
         const struct saved_file *file = &saved->files[i];
-        set.count = 0;
-        for (uint32_t j = i; j < saved->file_count && is_generator(file); j++) {
-            struct saved_file *other = &saved->files[j];
-            if (is_generator(other) && have_same(file, other, "generator.start_ms") &&
-                have_same(file, other, "cluster.id")) {
-                set.files[set.count++] = other;
-            }
+        collect(saved, i, "cluster.id", &set);
+        if (set.count < number_at(file, "generator.count") &&
+            input_at(file->object, "generator.cluster") != NULL) {
+            collect(saved, i, "generator.cluster", &set);
         }
         qsort(set.files, set.count, sizeof(struct saved_file *), compare_numbers);
         if (set.count > 0 && add_up(saved, &set, fault) != 0) {

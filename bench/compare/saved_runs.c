@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define KIND_COUNT 3u
 
@@ -202,6 +203,15 @@ static void add_unfinished(struct saved_runs *saved, const FTSENT *entry)
     free(folder);
 }
 
+/* Whether a later run has begun in the folder of this result. */
+static bool is_superseded(const FTSENT *entry)
+{
+    char mark[PATH_MAX];
+    (void)snprintf(mark, sizeof(mark), "%.*s" OUT_PARTIAL_NAME,
+                   entry->fts_pathlen - entry->fts_namelen, entry->fts_path);
+    return entry->fts_level > FTS_ROOTLEVEL && access(mark, F_OK) == 0;
+}
+
 static int search(struct saved_runs *saved, FTS *tree, const char *path, struct fault *fault)
 {
     bool found = false;
@@ -224,7 +234,7 @@ static int search(struct saved_runs *saved, FTS *tree, const char *path, struct 
             found = found || saved->accepts_unfinished;
         }
         enum saved_kind kind = SAVED_RESULT;
-        if (!is_wanted(entry, &kind)) {
+        if (!is_wanted(entry, &kind) || (saved->accepts_unfinished && is_superseded(entry))) {
             continue;
         }
         found = true;

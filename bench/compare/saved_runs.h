@@ -51,7 +51,9 @@ struct saved_runs {
     struct saved_group groups[SAVED_FILES_MAX]; /* By ascending load, then by system. */
     uint32_t group_count;
     json_t *unfinished; /* Printable paths of the folders of runs without a result; NULL: none. */
-    bool accepts_unfinished; /* Set by the caller: a folder with only such runs is no error. */
+    /* Set by the caller: a folder with only such runs is no error, and an earlier result does not
+     * stand in for one of them. */
+    bool accepts_unfinished;
 };
 
 /* Add one file, or the results and summaries at any depth below a folder. Returns 0, or

@@ -167,8 +167,10 @@ static void compose(json_t **texts, const json_t *result)
     const char *target = text_at(result, "config.target", "thole");
     texts[TRAIT_TARGET] = json_string(target);
     if (strcmp(target, "thole") == 0) {
-        texts[TRAIT_VERSION] = json_sprintf("%s (%s)", text_at(result, "tool.version", "?"),
-                                            text_at(result, "tool.commit", "?"));
+        const json_t *node = json_array_get(input_at(result, "nodes"), 0);
+        const json_t *program = node != NULL ? node : input_at(result, "tool");
+        texts[TRAIT_VERSION] = json_sprintf("%s (%s)", text_at(program, "version", "?"),
+                                            text_at(program, "commit", "?"));
     }
     double mtu = number_at(result, "config.mtu");
     texts[TRAIT_MTU] = mtu > 0 ? json_sprintf("MTU %.0f", mtu) : json_string("");

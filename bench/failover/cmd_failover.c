@@ -4,13 +4,8 @@
 #include "bench/failover/summary.h"
 #include "bench/options/options.h"
 #include "bench/result/out_folder.h"
-#include "bench/systems/cluster_local.h"
 #include "engine/base/clock.h"
 #include "engine/base/text/units.h"
-#include "engine/os/file.h"
-
-#include <errno.h>
-#include <string.h>
 
 #define OUT_NAME        "failover.json"
 #define NODES_MIN       3u
@@ -136,7 +131,7 @@ static int failover_check(void *arguments, struct fault *fault)
     }
     nodes->log_bytes = nodes->log_bytes != 0 ? nodes->log_bytes : defaults.size_bytes;
     nodes->log_bytes &= ~(uint64_t)(PAGE_BYTES - 1);
-    nodes->retention_bytes = cluster_retention_default(nodes->log_bytes);
+    nodes->retention_bytes = log_size_retention_default(nodes->log_bytes);
     /* A lower limit: each commit also fills up its last page. */
     double load_s = (double)(config->at_ns + 3 * nodes->election_max_ns) / (double)CLOCK_NS_PER_S;
     double bytes = load_s * (double)config->rate_per_s * record_body_bytes(config->record_bytes);
@@ -151,25 +146,6 @@ static int failover_check(void *arguments, struct fault *fault)
 }
 
 /* ---- The run. ---- */
-
-static bool print_json(const struct summary *summary, bool with_timelines, FILE *out)
-{
-    return result_dump(summary_json(summary, with_timelines), JSON_INDENT(2), out) &&
-           fflush(out) == 0;
-}
-
-static int write_out(const struct summary *summary, const char *folder, struct fault *fault)
-{
-    char path[PATH_MAX];
-    (void)snprintf(path, sizeof path, "%s/" OUT_NAME, folder);
-    FILE *file = fopen(path, "we");
-    bool is_printed = file != NULL && print_json(summary, true, file);
-    if (file_close_written(file) != 0 || !is_printed) {
-        return fault_set(fault, FAULT_ENVIRONMENT, "--out: cannot write %.256s/" OUT_NAME ": %s",
-                         folder, strerror(errno));
-    }
-    return 0;
-}
 
 /* The first errors in a log end the run, so that the logs in --dir still contain them. */
 static void run_repetitions(struct failover *run, bool reports, struct summary *summary)
@@ -209,13 +185,15 @@ static int failover_run(void *context)
     int code = summary_code(&summary);
     if (!arguments->json) {
         summary_print_end(&summary, stdout);
-    } else if (!print_json(&summary, false, stdout)) {
+    } else if (!result_dump(summary_json(&summary, false), JSON_INDENT(2), stdout)) {
         code = FAULT_INTERNAL;
     }
     if (summary.failure.code != 0) {
         (void)command_fail(&summary.failure);
     }
-    if (arguments->out != NULL && write_out(&summary, arguments->out, &fault) != 0) {
+    if (arguments->out != NULL &&
+        out_folder_write_summary(arguments->out, OUT_NAME, summary_json(&summary, true),
+                                 summary.failure.code != 0, &fault) != 0) {
         int failed = command_fail(&fault);
         return code != 0 ? code : failed;
     }

@@ -101,7 +101,7 @@ void floor_run_init(struct floor_run *floor,
     floor->client = (struct floor_client){
         .ports = ports,
         .cluster = floor->servers.cluster,
-        .leader = floor->local != NULL ? floor->local->addresses[0].address
+        .leader = floor->local != NULL ? floor->local->addresses[0]
                                        : floor->servers.addresses[floor->servers.leader],
         .load = &floor->load,
         .record_bytes = record_bytes,
@@ -213,7 +213,7 @@ static void measure_part(struct floor_run *floor,
 
 static void measure_parts(struct floor_run *floor, struct driver *driver, uint64_t part_ns)
 {
-    const struct floor_config *local = floor->local != NULL ? &floor->local->floor.config : NULL;
+    const struct floor_config *local = floor->local;
     uint32_t node_count = local != NULL ? local->node_count : floor->servers.count;
     if (local != NULL ? local->durable : floor->servers.durable) {
         struct floor_frame write = {.kind = FLOOR_TIME_WRITE,
@@ -272,9 +272,9 @@ void floor_run_measure(struct floor_run *floor,
     floor->client.write_pages = write_pages < ENTRY_PAGES_MAX ? write_pages : ENTRY_PAGES_MAX;
     driver_wait_for(driver, port_set_descriptor(floor->client.ports));
     if (floor->local != NULL) {
-        cluster_local_run_floor(floor->local);
+        poll_loop_select(floor->loop, floor->loop_set);
         measure(floor, driver, length_ns);
-        cluster_local_pause(floor->local);
+        poll_loop_select(floor->loop, POLL_LOOP_NONE);
         return;
     }
     check_servers(floor, driver);

@@ -11,7 +11,6 @@
 #include "bench/floor/floor_nodes.h"
 #include "bench/load/driver.h"
 #include "bench/result/result.h"
-#include "bench/systems/cluster_local.h"
 
 /* Nodes in other processes. */
 struct floor_servers {
@@ -25,7 +24,10 @@ struct floor_servers {
 
 /* All zero is a run without a floor. */
 struct floor_run {
-    struct cluster_local *local; /* The caller sets it, if that cluster has the floor's nodes. */
+    /* The caller sets these three if the floor's nodes are a set of a loop in this process. */
+    const struct floor_config *local;
+    struct poll_loop *loop;
+    uint32_t loop_set;
     struct floor_servers servers;
     struct floor_nodes nodes;
     char why[RESULT_TEXT_BYTES]; /* Why there are no servers; empty: they answer, or none should. */

@@ -14,6 +14,7 @@
 #define BENCH_LOAD_LOAD_H
 
 #include "bench/load/backlog.h"
+#include "bench/result/counts.h"
 #include "bench/result/intervals.h"
 #include "bench/result/pauses.h"
 #include "engine/base/histogram.h"
@@ -30,8 +31,9 @@
 
 struct load_config {
     bool closed;
-    bool uniform;             /* Open loop: equal gaps instead of Poisson arrivals. */
-    double rate_per_s;        /* Open loop. */
+    bool uniform;      /* Open loop: equal gaps instead of Poisson arrivals. */
+    double rate_per_s; /* Open loop. */
+    double phase;      /* With `uniform`: the part of a gap before the first record, from 0 to 1. */
     uint32_t outstanding_max; /* Records under way at once; in a closed loop, its clients. */
     uint64_t seed;
     uint64_t duration_ns; /* As planned, without the warm-up; 0: keep no intervals. */
@@ -39,17 +41,6 @@ struct load_config {
 
 /* Sends all records [first_sequence, first_sequence + count). */
 typedef void (*load_send)(void *context, uint64_t first_sequence, uint32_t count, uint64_t now_ns);
-
-struct load_counts {
-    uint64_t scheduled; /* Due while the load ran; in a closed loop, sent. */
-    uint64_t sent;
-    uint64_t acked;
-    uint64_t acked_in_run;               /* Those that were acknowledged by the end of the load. */
-    uint64_t refused[WIRE_STATUS_COUNT]; /* By status; [WIRE_OK] stays 0. */
-    uint64_t unanswered;                 /* Sent, and given up. */
-    uint64_t unsent;                     /* Due, and given up before there was room to send them. */
-    uint64_t late;                       /* Answers to records that were not under way. */
-};
 
 /* Up to 64 consecutive records that were due and sent together, as in a closed loop. */
 struct load_span {
@@ -141,6 +132,9 @@ void load_forget(struct load *load);
 /* Take the pauses out of `delay`, and fill `outside`. Once, at the end. */
 void load_remove_pauses(struct load *load);
 
-uint64_t load_refused_count(const struct load_counts *counts);
+/* Fill in the counts, length, histograms, intervals and pauses of a finished load. They live as
+ * long as the load. */
+struct result;
+void load_result(struct load *load, struct result *result);
 
 #endif

@@ -43,6 +43,10 @@ int load_loop_run(const struct load_plan *plan,
         uint32_t sent = sends ? load_step(load, *now_ns, sender->send, sender->context) : 0;
         int polled = sender->poll(sender->context, load, *now_ns, fault);
         if (polled < 0) {
+            /* Answers of this poll may be later than its start. */
+            *now_ns = host->wait(host->context, *now_ns, 1, *now_ns);
+            load_stop(load, *now_ns);
+            load_finish(load, *now_ns);
             return fault->code;
         }
         *now_ns = host->wait(host->context, *now_ns, sent + (uint32_t)polled,

@@ -2,8 +2,6 @@
 #define _GNU_SOURCE /* strptime(), timegm() */
 #include "bench/options/generator.h"
 
-#include "bench/run/team.h"
-
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -83,7 +81,7 @@ int generator_check(const struct options *options, struct fault *fault)
 {
     const struct flags *flags = &options->flags;
     const struct result_generator *generator = &options->generator;
-    uint64_t now_ns = team_date_ns();
+    uint64_t now_ns = clock_wall_ns();
     uint64_t start_ns = generator->start_date_ns;
     if (generator->number > 0 && (start_ns == 0 || options->config_path == NULL)) {
         return flags_refuse(flags, "generator", NULL, fault,

@@ -2,6 +2,7 @@
 #include "bench/options/log_size.h"
 
 #include "engine/base/entry.h"
+#include "storage/layout/segment.h"
 
 #include <math.h>
 
@@ -9,6 +10,7 @@
 #define ENTRIES_PER_S 12000.0
 #define BYTES_PER_S   448e6
 
+#define SEGMENTS   64u /* Of one log, about, unless they would be too small. */
 #define STEP_BYTES (64ull << 20)
 
 uint64_t log_size_for(const struct load_config *load, uint32_t record_bytes, uint64_t free_bytes)
@@ -20,4 +22,28 @@ uint64_t log_size_for(const struct load_config *load, uint32_t record_bytes, uin
     double bytes = ceil(load_bytes / STEP_BYTES) * STEP_BYTES;
     bool fits = bytes <= LOG_SIZE_MAX_BYTES && 2 * bytes <= (double)free_bytes;
     return fits && bytes > LOG_SIZE_MIN_BYTES ? (uint64_t)bytes : LOG_SIZE_MIN_BYTES;
+}
+
+/* Small segments keep a small log close to its retention. */
+uint64_t log_size_segment_bytes(uint64_t log_bytes)
+{
+    uint64_t bytes = SEGMENT_BYTES_DEFAULT;
+    while (bytes > SEGMENT_BYTES_MIN && bytes * SEGMENTS > log_bytes) {
+        bytes /= 2;
+    }
+    return bytes;
+}
+
+uint64_t log_size_retention_max(uint64_t log_bytes)
+{
+    struct geometry geometry;
+    bool fits =
+        geometry_fit(&geometry, log_bytes, log_size_segment_bytes(log_bytes), WRITE_WINDOW_BYTES);
+    return fits ? geometry_retention_max(&geometry) : 0;
+}
+
+uint64_t log_size_retention_default(uint64_t log_bytes)
+{
+    uint64_t max_bytes = log_size_retention_max(log_bytes);
+    return log_bytes / 2 < max_bytes ? log_bytes / 2 : max_bytes;
 }

@@ -16,4 +16,13 @@
  * LOG_SIZE_MAX_BYTES, or more than half of `free_bytes`, the room on the disk for each log. */
 uint64_t log_size_for(const struct load_config *load, uint32_t record_bytes, uint64_t free_bytes);
 
+/* Return the size of the segments of such a log. */
+uint64_t log_size_segment_bytes(uint64_t log_bytes);
+
+/* Return the largest retention for a log of this size, or 0 if the log is too small. */
+uint64_t log_size_retention_max(uint64_t log_bytes);
+
+/* Return half of the log, or that largest retention if it is less. */
+uint64_t log_size_retention_default(uint64_t log_bytes);
+
 #endif

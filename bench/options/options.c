@@ -1,9 +1,7 @@
-/* options.c: the flags of `demo`, which `bench run` has too, and the printing of a result. */
+/* options.c: the flags of `demo`, which `bench run` has too. */
 #define _GNU_SOURCE /* CPU_SETSIZE */
 #include "bench/options/options.h"
 
-#include "bench/result/out_folder.h"
-#include "bench/systems/cluster_local.h"
 #include "engine/base/entry.h"
 #include "engine/tools/common/command.h"
 
@@ -149,9 +147,9 @@ int options_apply(struct options *options, struct fault *fault)
         options->log_bytes = log_size_for(&load, options->size_bytes, free_bytes_of_node(options));
     }
     options->log_bytes &= ~(uint64_t)(PAGE_BYTES - 1);
-    uint64_t retention_max = cluster_retention_max(options->log_bytes);
+    uint64_t retention_max = log_size_retention_max(options->log_bytes);
     if (!options_has(options, "retention")) {
-        options->retention_bytes = cluster_retention_default(options->log_bytes);
+        options->retention_bytes = log_size_retention_default(options->log_bytes);
     }
     if (retention_max > 0 && options->retention_bytes > retention_max) {
         char most[UNITS_TEXT_BYTES];
@@ -176,12 +174,25 @@ int options_check_writer_count(const struct options *options,
         group_count, LOAD_WRITERS_MAX, LOAD_WRITERS_MAX / group_count);
 }
 
+int options_check_cpus(const struct options_cpus *cpus, uint32_t count, struct fault *fault)
+{
+    if (cpus->count % count == 0) {
+        return 0;
+    }
+    return fault_set(fault, FAULT_USAGE,
+                     "--cpu has %u CPU%s for %u groups: give %u in each place where one group "
+                     "takes one, such as 0-%u",
+                     cpus->count, cpus->count == 1 ? "" : "s", count, count, count - 1);
+}
+
 struct load_config options_load(const struct options *options)
 {
+    const struct result_generator *generator = &options->generator;
     bool closed = options->closed || options->rate_per_s == UNITS_RATE_MAX;
     return (struct load_config){
         .closed = closed,
         .uniform = options->uniform,
+        .phase = generator->count > 1 ? (double)(generator->number - 1) / generator->count : 0,
         .rate_per_s = closed ? 0 : (double)options->rate_per_s,
         .outstanding_max = options->closed ? options->clients : options->outstanding,
         .seed = options->seed,
@@ -211,16 +222,7 @@ volatile sig_atomic_t *options_catch_interrupts(void)
 
 /* ---- The result. ---- */
 
-int options_prepare(const struct options *options)
-{
-    struct fault fault = {0};
-    if (options->out != NULL && out_folder_begin(options->out, &fault) != 0) {
-        return command_fail(&fault);
-    }
-    return 0;
-}
-
-void options_judge(const struct options *options, const char *command, struct result *result)
+void options_describe(const struct options *options, const char *command, struct result *result)
 {
     struct result_config *config = &result->config;
     struct load_config load = options_load(options);
@@ -246,27 +248,5 @@ void options_judge(const struct options *options, const char *command, struct re
         config->replicas_cpu = -1;
         config->client_cpu = options_client_cpu(&options->cpus);
     }
-    if (interrupted != 0) {
-        result_invalid(result, "interrupted");
-    }
     result->strict = options->strict;
-    result_judge(result);
-}
-
-int options_deliver(const struct options *options, const struct result *result)
-{
-    struct fault fault = {0};
-    if (options->out != NULL && out_folder_write(options->out, result, &fault) != 0) {
-        return command_fail(&fault);
-    }
-    if (options->json) {
-        return result_print_json(result, stdout);
-    }
-    return result_print_report(result, stdout, command_has_colors(stdout));
-}
-
-int options_print(const struct options *options, const char *command, struct result *result)
-{
-    options_judge(options, command, result);
-    return options_deliver(options, result);
 }

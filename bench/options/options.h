@@ -3,10 +3,10 @@
 #define BENCH_OPTIONS_OPTIONS_H
 
 #include "bench/floor/floor_addresses.h"
+#include "bench/load/record_payload.h"
 #include "bench/options/log_size.h"
 #include "bench/ports/ports.h"
 #include "bench/result/result.h"
-#include "bench/systems/cluster_local.h"
 #include "bench/workloads/flags.h"
 #include "engine/base/clock.h"
 #include "engine/base/text/units.h"
@@ -57,7 +57,6 @@ struct options {
     bool catch_up_reader;    /* A reader begins at the start of the log during the load. */
     const char *slow_disk;   /* As `start --slow-disk`, for one disk at a time; NULL: none. */
     const char *net_given;   /* NULL: --net was not given. */
-    struct ports_spec net;   /* Of a cluster in this process. */
     uint32_t own_ipv4;       /* Of the client on a DPDK port, with -c; 0: not given. */
     /* Of the floor beside a running cluster: */
     struct floor_addresses floor_servers;
@@ -71,7 +70,6 @@ struct options {
     uint32_t group;  /* Of --group, or the place of this run among `groups`. */
     bool group_given;
     struct result_generator generator;
-    struct team *team; /* The runs of the other groups (bench/run/groups.h); NULL: none. */
 };
 
 #define OPTIONS_DEFAULT                                                                            \
@@ -121,22 +119,11 @@ volatile sig_atomic_t *options_catch_interrupts(void);
 
 struct load_config options_load(const struct options *options);
 
-/* Create the folder of --out, so that a run fails before it begins and not after its end. Returns
- * 0, or prints the fault and returns the exit code. */
-MUST_USE int options_prepare(const struct options *options);
+/* Check that --cpu has whole rows: one CPU for each of `count` groups. Returns 0 or FAULT_USAGE. */
+MUST_USE int
+options_check_cpus(const struct options_cpus *cpus, uint32_t count, struct fault *fault);
 
-/* Judge and print the result, and write the files of --out. `command` is the name of the command.
- * Returns the exit code. */
-int options_print(const struct options *options, const char *command, struct result *result);
-
-/* The two halves of that. */
-void options_judge(const struct options *options, const char *command, struct result *result);
-int options_deliver(const struct options *options, const struct result *result);
-
-/* Carry out a run with replicas in this process (bench/systems/local.c), or against the running
- * cluster of the configuration at `path` (bench/systems/running.c). Both print the result and
- * return the exit code. */
-int options_run(struct options *options, const char *command);
-int options_run_cluster(const struct options *options, const char *path);
+/* Fill in what the flags say about a result. `command` is the name of the command. */
+void options_describe(const struct options *options, const char *command, struct result *result);
 
 #endif

@@ -1,8 +1,8 @@
 /* options_bench.c: see options_bench.h. */
 #include "bench/options/options_bench.h"
 
+#include "bench/floor/floor.h"
 #include "bench/options/generator.h"
-#include "bench/run/groups.h"
 #include "bench/workloads/workload.h"
 #include "engine/config/config.h"
 
@@ -316,7 +316,7 @@ static int check_groups(const struct options *options, struct fault *fault)
         return flags_refuse(flags, "group", "groups", fault,
                             "--group measures one group, and --groups several: give one of them");
     }
-    return options->groups > 0 ? groups_check_cpus(&options->cpus, options->groups, fault) : 0;
+    return options->groups > 0 ? options_check_cpus(&options->cpus, options->groups, fault) : 0;
 }
 
 static int check_writers(const struct options *options, struct fault *fault)

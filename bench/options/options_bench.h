@@ -19,14 +19,4 @@ MUST_USE int options_bench_apply(struct options *options, struct fault *fault);
 /* Whether the run starts nodes of thole as processes: on request, or because readers need that. */
 bool options_bench_starts_nodes(const struct options *options);
 
-/* ---- processes_run.c ---- */
-
-/* Carry out the run, print the result, and return the exit code. */
-int processes_run(const struct options *options);
-
-/* ---- target_run.c ---- */
-
-/* Carry out the run against options->target, print the result, and return the exit code. */
-int target_run(const struct options *options);
-
 #endif

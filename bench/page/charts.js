@@ -100,7 +100,8 @@ function percentileCard(groups) {
         points: percentilePoints(group.response, shownResult(group).latency_ns.response),
     }));
     /** @type {Series[]} */
-    const floors = groups.map((group) => {
+    const withFloor = groups.filter((group) => shownResult(group).floor_valid !== false);
+    const floors = withFloor.map((group) => {
         const stated = shownResult(group).floors_ns;
         return {
             name: `${group.system}, floor`, color: colorOf(group.system), stroke: "dashed",

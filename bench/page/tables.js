@@ -152,7 +152,7 @@ function summaryCard(loads) {
         repeated ? "Medians of the repetitions, with their range" : "",
         columns.some((column) => column.head === "CPU")
             ? "CPU and disk: per record, all servers" : "",
-        "Trusted: no pauses of the machine up to p99",
+        "Trusted: enough records, one leader, and no pauses of the machine up to p99",
     ];
     return card("side-by-side", "Summary", `${caption.filter(Boolean).join(". ")}.`,
         element("div.scroll", element("table", element("thead", head), ...bodies)), ...alerts());
@@ -186,6 +186,8 @@ function floorCard(groups) {
     });
     const reasons = groups.filter((group) => shownResult(group).floors_why).map((group) =>
         element("p.caption", `${group.system} has no floor: ${shownResult(group).floors_why}`));
+    reasons.push(...groups.filter((group) => shownResult(group).floor_valid === false).map(
+        (group) => element("p.caption", `${group.system} beat its floor, which is NOT VALID`)));
     const made = card("floor", "Floor and pauses of the machine",
         `${repetitionCaption(groups)}. Floor: a commit's frames and writes without the engine`,
         table(["system", "durable write", "client echo", "peer echo", "floor p50", "floor p99",
@@ -282,7 +284,7 @@ function verdictOf(result) {
     }
     return result.latency_trusted === false
         ? element("span.wraps", element("span.warning", "not trusted"), ` ${result.latency_why}`)
-        : "valid";
+        : result.verify === null || result.verify?.unread ? "valid, not all verified" : "valid";
 }
 
 function runsCard() {

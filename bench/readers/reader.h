@@ -8,6 +8,7 @@
 #ifndef BENCH_READERS_READER_H
 #define BENCH_READERS_READER_H
 
+#include "bench/load/load.h"
 #include "bench/readers/tally.h"
 #include "bench/result/result.h"
 #include "bench/verify/log_client.h"

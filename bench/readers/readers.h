@@ -11,6 +11,7 @@
 
 #include "bench/load/load.h"
 #include "bench/result/result.h"
+#include "bench/verify/verify.h"
 #include "engine/base/fault.h"
 #include "engine/config/config.h"
 

@@ -6,12 +6,15 @@
 
 #include "engine/base/assert.h"
 #include "engine/os/file.h"
+#include "engine/os/process.h"
 #include "storage/kernel/disk_survey.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
+#define DEPTH_MAX     64u /* Of the processes below a server. */
 #define FILE_BYTES    512u
 #define FLUSHES_FIELD 15u /* In a device's statistics, from 0. Linux has it since 5.5. */
 
@@ -69,12 +72,50 @@ static struct cost_count device_flushes(const char *path)
     return number_at(text, FLUSHES_FIELD);
 }
 
+/* Return the place of the nearest server at or above a process, or the number of servers. */
+static uint32_t server_of(const struct cost_meter *meter, pid_t pid)
+{
+    for (uint32_t depth = 0; depth < DEPTH_MAX && pid > 1; depth++) {
+        for (uint32_t i = 0; i < meter->server_count; i++) {
+            if (meter->servers[i] == pid) {
+                return i;
+            }
+        }
+        pid = process_status(pid).parent;
+    }
+    return meter->server_count;
+}
+
+/* The kernel adds the counts of a process that has ended to the parent that waits for it. */
+static void add_descendants(const struct cost_meter *meter, struct cost_sample *sample)
+{
+    uint64_t tick_ns = 1000000000u / (uint64_t)sysconf(_SC_CLK_TCK);
+    struct folder all;
+    folder_open(&all, "/proc");
+    while (folder_next(&all)) {
+        pid_t pid = (pid_t)strtol(all.name, NULL, 10);
+        uint32_t i = server_of(meter, pid);
+        if (i == meter->server_count) {
+            continue;
+        }
+        sample->cpu_ns[i].value += process_status(pid).reaped_ticks * tick_ns;
+        if (pid != meter->servers[i]) {
+            sample->cpu_ns[i].value += process_cpu_ns(pid).value;
+            sample->disk_bytes[i].value += process_disk_bytes(pid).value;
+        }
+    }
+    folder_close(&all);
+}
+
 static struct cost_sample take_sample(const struct cost_meter *meter)
 {
     struct cost_sample sample = {.client_cpu_ns = cost_clock_ns(CLOCK_THREAD_CPUTIME_ID)};
     for (uint32_t i = 0; i < meter->server_count; i++) {
         sample.cpu_ns[i] = process_cpu_ns(meter->servers[i]);
         sample.disk_bytes[i] = process_disk_bytes(meter->servers[i]);
+    }
+    if (meter->server_count > 0 && meter->servers[0] != getpid()) {
+        add_descendants(meter, &sample);
     }
     sample.flushes = device_flushes(meter->device_path);
     return sample;
@@ -112,6 +153,7 @@ void cost_meter_init(struct cost_meter *meter,
 void cost_meter_resume(struct cost_meter *meter)
 {
     meter->resumed = take_sample(meter);
+    meter->resumed.client_cpu_ns = cost_clock_ns(CLOCK_THREAD_CPUTIME_ID); /* Without that work. */
 }
 
 void cost_meter_stop(struct cost_meter *meter)

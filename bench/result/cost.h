@@ -51,7 +51,7 @@ struct cost_meter {
     struct cost_sample sum;
 };
 
-/* Prepare to measure these processes, each with all its threads but without its children, and the
+/* Prepare to measure these processes, each with all its threads and its descendants, and the
  * device below `folder`. A pid of 0 is a server that cannot be seen from here. `folder` may be
  * NULL. Calling it again forgets what was measured. */
 void cost_meter_init(struct cost_meter *meter,

@@ -10,9 +10,10 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
-#define NAME_BYTES_MAX 32u /* Of a file in the folder, with its slash and its terminator. */
+#define NAME_BYTES_MAX 64u /* Of a file in the folder, with its slash and its terminator. */
 #define US_NS          1000.0
 #define RESULT_NAME    "result.json"
 
@@ -124,8 +125,13 @@ static const struct out_file files[] = {
     {"floor.hgrm", has_floor, write_floor},
     {"tail.hgrm", has_tail, write_tail},
     {OUT_GENERATOR_NAME, has_other_generators, write_generator},
-    {OUT_PARTIAL_NAME, NULL, write_result},
+    {RESULT_NAME, NULL, write_result},
 };
+
+static bool is_due(const struct out_file *file, const struct result *result)
+{
+    return file->is_due == NULL || file->is_due(result);
+}
 
 static const char *path_of(const char *folder, const char *name, char path[PATH_MAX])
 {
@@ -167,9 +173,7 @@ static int write_file(const char *path,
         return 0;
     }
     int code = fail(fault, "write", path);
-    if (file->write != write_result) { /* The partial result marks the run as unfinished. */
-        (void)unlink(path);
-    }
+    (void)unlink(path);
     return code;
 }
 
@@ -210,29 +214,82 @@ int out_folder_begin(const char *folder, struct fault *fault)
         return fail(fault, "write", path);
     }
     (void)close(fd);
-    return remove_file(path_of(folder, RESULT_NAME, path), fault);
+    return 0;
+}
+
+static const char *draft_of(const char *folder, const char *name, char path[PATH_MAX])
+{
+    int bytes = snprintf(path, PATH_MAX, "%s/.%s.new", folder, name);
+    ASSERT(bytes < PATH_MAX);
+    return path;
+}
+
+/* Return the folder for a result: OUT_ASIDE_NAME if it would replace a better one. */
+static const char *
+choose_folder(const char *folder, const char *name, bool ended_early, char aside[PATH_MAX])
+{
+    if (!ended_early || access(path_of(folder, name, aside), F_OK) != 0) {
+        return folder;
+    }
+    (void)mkdir(path_of(folder, OUT_ASIDE_NAME, aside), 0777); /* Otherwise the writing fails. */
+    fprintf(stderr, "the earlier result stays; that of this run is in %s\n", aside);
+    return aside;
+}
+
+/* A new file in the folder itself also replaces one that was put aside. */
+static void remove_aside(const char *folder, const char *name)
+{
+    char aside[PATH_MAX];
+    char path[PATH_MAX];
+    (void)unlink(path_of(path_of(folder, OUT_ASIDE_NAME, aside), name, path));
+    (void)rmdir(aside);
 }
 
 int out_folder_write(const char *folder, const struct result *result, struct fault *fault)
 {
-    char result_path[PATH_MAX];
+    const struct out_file *end = files + sizeof(files) / sizeof(files[0]);
+    char aside[PATH_MAX];
+    char draft[PATH_MAX];
     char path[PATH_MAX];
-    if (out_folder_begin(folder, fault) != 0) {
-        return fault->code;
-    }
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
-        const struct out_file *file = &files[i];
-        bool due = file->is_due == NULL || file->is_due(result);
-        (void)path_of(folder, file->name, path);
-        if ((due ? write_file(path, file, result, fault) : remove_file(path, fault)) != 0) {
-            return fault->code;
+    int code = out_folder_begin(folder, fault);
+    folder = choose_folder(folder, RESULT_NAME, result->ended_early, aside);
+    for (const struct out_file *file = files; file < end && code == 0; file++) {
+        if (is_due(file, result)) {
+            code = write_file(draft_of(folder, file->name, draft), file, result, fault);
         }
     }
-    (void)path_of(folder, RESULT_NAME, result_path);
-    if (rename(path_of(folder, OUT_PARTIAL_NAME, path), result_path) != 0) {
-        return fail(fault, "write", result_path);
+    for (const struct out_file *file = files; file < end; file++) {
+        (void)draft_of(folder, file->name, draft);
+        (void)path_of(folder, file->name, path);
+        if (code == 0) {
+            remove_aside(folder, file->name);
+            code = !is_due(file, result)      ? remove_file(path, fault)
+                   : rename(draft, path) != 0 ? fail(fault, "write", path)
+                                              : 0;
+        }
+        (void)unlink(draft);
     }
-    return 0;
+    return code != 0 ? code : remove_file(path_of(folder, OUT_PARTIAL_NAME, path), fault);
+}
+
+int out_folder_write_summary(
+    const char *folder, const char *name, json_t *summary, bool ended_early, struct fault *fault)
+{
+    char aside[PATH_MAX];
+    char draft[PATH_MAX];
+    char path[PATH_MAX];
+    folder = choose_folder(folder, name, ended_early, aside);
+    FILE *out = fopen(draft_of(folder, name, draft), "we");
+    bool is_written = out != NULL && result_dump(json_incref(summary), JSON_INDENT(2), out);
+    json_decref(summary);
+    (void)path_of(folder, name, path);
+    if (file_close_written(out) == 0 && is_written && rename(draft, path) == 0) {
+        remove_aside(folder, name);
+        return 0;
+    }
+    int code = fail(fault, "write", path);
+    (void)unlink(draft);
+    return code;
 }
 
 char *out_folder_text(const char *name, const struct result *result, size_t *bytes)
@@ -243,7 +300,7 @@ char *out_folder_text(const char *name, const struct result *result, size_t *byt
         ASSERT(file < files + sizeof(files) / sizeof(files[0]));
     }
     char *text = NULL;
-    if (file->is_due == NULL || file->is_due(result)) {
+    if (is_due(file, result)) {
         FILE *out = open_memstream(&text, bytes);
         bool is_written = out != NULL && file->write(result, out) && fclose(out) == 0;
         ASSERT(is_written);

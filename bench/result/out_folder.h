@@ -1,9 +1,10 @@
 /* out_folder.h: the folder that keeps everything about one run (`--out DIR`).
  *
  * docs/benchmarking/results.md lists its files. Other files in the folder are left alone.
- * result.json is written last and appears at once, so a folder that has it is complete and from one
- * run. Until then the folder has OUT_PARTIAL_NAME, which therefore remains of a run that failed or
- * was killed.
+ * The folder has OUT_PARTIAL_NAME from the start of a run until its result is in place.
+ *
+ * Invariant: only a run that went to its end replaces an earlier result, and only after it has
+ * written all its files.
  */
 #ifndef BENCH_RESULT_OUT_FOLDER_H
 #define BENCH_RESULT_OUT_FOLDER_H
@@ -13,6 +14,7 @@
 #include "engine/base/fault.h"
 
 #define OUT_PARTIAL_NAME   "result.json.partial"
+#define OUT_ASIDE_NAME     "incomplete"
 #define OUT_GENERATOR_NAME "generator.json"
 
 /* Create the folder and its parents, and check that files can be created in it, so that a run fails
@@ -22,13 +24,16 @@ MUST_USE int out_folder_prepare(const char *folder, struct fault *fault);
 /* The same for the folder of another flag, such as "dir". */
 MUST_USE int out_folder_prepare_for(const char *flag, const char *folder, struct fault *fault);
 
-/* Prepare the folder, mark its run as unfinished, and remove the result of an earlier run, which
- * would otherwise pass for that of this one. Returns as above. */
+/* Prepare the folder, and mark its run as unfinished. Returns as above. */
 MUST_USE int out_folder_begin(const char *folder, struct fault *fault);
 
 /* Prepare the folder, and replace the files of an earlier run by those of this judged result.
  * Returns as above. */
 MUST_USE int out_folder_write(const char *folder, const struct result *result, struct fault *fault);
+
+/* The same for a result that is one object, which is released. */
+MUST_USE int out_folder_write_summary(
+    const char *folder, const char *name, json_t *summary, bool ended_early, struct fault *fault);
 
 /* Return the text that the file of this name would have, which the caller frees; NULL if the result
  * has no such file. */

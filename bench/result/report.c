@@ -114,8 +114,8 @@ static void print_headline(const struct result *result, FILE *out, bool colors)
 static void print_writers(const struct result_config *config, FILE *out)
 {
     if (config->writers > 1) {
-        fprintf(out, "%u writers share the load, each with its own socket and session\n",
-                config->writers);
+        fprintf(out, "%u writers share the load, each with its own %s\n", config->writers,
+                config->target == NULL ? "socket and session" : "connection");
     } else if (config->target == NULL && config->closed && config->outstanding > 1) {
         fputs("one writer with one session packs these records into requests; --writers gives "
               "separate clients\n",
@@ -138,8 +138,8 @@ static void print_load(const struct result *result, FILE *out)
     print_text(out, " over ", config->net, "");
     if (config->mtu != 0) {
         fprintf(out, " (MTU %u)", config->mtu);
-    } else if (config->net != NULL) {
-        fputs(" (no MTU)", out);
+    } else if (config->frame_bytes != 0) {
+        fprintf(out, " (frames of %u bytes)", config->frame_bytes);
     }
     if (config->frames != NULL && strcmp(config->frames, "plain") != 0) {
         fprintf(out, ", %s", config->frames);
@@ -326,6 +326,10 @@ static void print_floor(const struct result *result, FILE *out)
         print_row(out, rows[i].title, rows[i].latency);
     }
     if (floors->commit == NULL) {
+        return;
+    }
+    if (result_beats_floor(result)) {
+        fputs("\nthe floor is NOT VALID, because the system was faster: there is no ratio\n", out);
         return;
     }
     fprintf(out, "\nresponse / floor:");
@@ -542,5 +546,5 @@ int result_print_report(const struct result *result, FILE *out, bool colors)
         print_text(out, i > 0 ? "; " : "", result->reasons[i], "");
     }
     fprintf(out, "%s\n", plain);
-    return FAULT_FAILED;
+    return result_code(result);
 }

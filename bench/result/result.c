@@ -12,7 +12,15 @@
 #define ACKED_MIN        0.99 /* Of the scheduled records. */
 #define DELAY_RATIO_MAX  0.10 /* Delay p99 of the sender to response p99. */
 #define DELAY_P99_MAX_NS 1000000u
-#define RATE_LOAD_MIN_S  0.5 /* A shorter load can fall into one pause of the machine. */
+#define UNREAD_MAX       0.01 /* Of the acknowledged records. */
+#define FLOOR_RATIO_MIN  0.95
+#define UNQUEUED_RATIO   0.9 /* Shortest service to its median, above which there is no queue. */
+#define LONG_PAUSE_NS    100000000u /* Of the machine. It can cause an election. */
+#define TIME_SLICE_NS    1e7        /* Shorter pauses of a node are those of a crowded CPU. */
+#define ABSENCE_MIN_S                                                                              \
+    1.0 /* A node that pauses for so long, and for half of the load, is absent.                    \
+         */
+#define RATE_LOAD_MIN_S 0.5 /* A shorter load can fall into one pause of the machine. */
 
 /* A percentile includes pauses if it is higher than the same percentile without them by this ratio.
  */
@@ -20,22 +28,6 @@
 
 const struct result_percentile result_percentiles[RESULT_PERCENTILES] = {
     {"p50", 50}, {"p90", 90}, {"p99", 99}, {"p99_9", 99.9}, {"p99_99", 99.99}};
-
-void result_take_load(struct result *result, struct load *load)
-{
-    load_remove_pauses(load);
-    result->load_s = (double)(load->end_ns - load->begin_ns) / 1e9;
-    result->backlog_grows =
-        !load->config.closed &&
-        (load->counts.unsent > 0 || backlog_grows(&load->backlog, load->config.rate_per_s));
-    result->counts = load->counts;
-    result->intervals = load->intervals.slots != NULL ? &load->intervals : NULL;
-    result->response = load->response;
-    result->outside = load->outside;
-    result->service = load->service;
-    result->delay = load->delay;
-    result->pauses = load->effect.sum;
-}
 
 void result_verify_count(struct result *result, struct result_count count)
 {
@@ -66,8 +58,15 @@ void result_invalid(struct result *result, const char *format, ...)
     }
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(result->reasons[result->reason_count++], RESULT_TEXT_BYTES, format, arguments);
+    vsnprintf(result->reasons[result->reason_count++], FAULT_TEXT_BYTES, format, arguments);
     va_end(arguments);
+}
+
+void result_fail(struct result *result, const struct fault *fault)
+{
+    result->ended_early = true;
+    result->failure = result->failure.code != 0 ? result->failure : *fault;
+    result_invalid(result, "%s", fault->text);
 }
 
 void result_lacks(struct result *result, const char *format, ...)
@@ -87,12 +86,31 @@ void result_lacks(struct result *result, const char *format, ...)
     result->lack_count += first == result->lack_count;
 }
 
+/* A system at its capacity has a queue, so most of its records take far longer than the fastest. */
+bool result_is_generator_limited(const struct result *result)
+{
+    const struct result_config *config = &result->config;
+    bool is_held_back = result->backlog_grows && result->window_was_full;
+    return (config->closed ? config->rate_max : is_held_back) &&
+           histogram_supports(result->service, 50) &&
+           (double)histogram_percentile(result->service, 0) >
+               UNQUEUED_RATIO * (double)histogram_percentile(result->service, 50);
+}
+
 static void judge_schedule(struct result *result)
 {
     const struct load_counts *counts = &result->counts;
     if (result->backlog_grows) {
-        result_invalid(result, "the backlog grows: %.0f records/s were due, and %.0f acknowledged",
-                       result_per_s(result, counts->scheduled), result_achieved_per_s(result));
+        char window[RESULT_TEXT_BYTES] = "";
+        if (result->window_was_full) {
+            (void)snprintf(window, sizeof(window),
+                           ", with the generator's limit of %u under way (--outstanding)",
+                           result->config.outstanding);
+        }
+        result_invalid(
+            result, "the backlog grows%s: %.0f records/s were due, and %.0f acknowledged%s",
+            result_is_generator_limited(result) ? " in the generator, not in the system" : "",
+            result_per_s(result, counts->scheduled), result_achieved_per_s(result), window);
     }
     if ((double)counts->acked < ACKED_MIN * (double)counts->scheduled) {
         result_invalid(result,
@@ -152,13 +170,19 @@ static void judge_records(struct result *result)
         result_invalid(
             result, "the system counts %" PRIu64 " records: %" PRIu64 " lost, %" PRIu64 " doubled",
             verify->records, verify->lost, verify->duplicated);
-    } else if (verify->lost > 0 || verify->duplicated > 0 || verify->out_of_order > 0 ||
-               verify->damaged > 0) {
+    } else if (verify_has_bad_records(verify)) {
         result_invalid(result,
                        "the %s: %" PRIu64 " lost, %" PRIu64 " doubled, %" PRIu64
                        " out of order, %" PRIu64 " damaged",
                        result->verify_by, verify->lost, verify->duplicated, verify->out_of_order,
                        verify->damaged);
+    }
+    if ((double)verify->unread > UNREAD_MAX * (double)verify->acked) {
+        result_invalid(
+            result,
+            "%" PRIu64 " of %" PRIu64
+            " records left the log before they were verified: give it a larger size and retention",
+            verify->unread, verify->acked);
     }
     if (verify->why != NULL) {
         result_invalid(result, "the %s: %s", result->verify_by, verify->why);
@@ -192,6 +216,29 @@ static void judge_readers(struct result *result)
     }
 }
 
+/* Replicas in this process share a thread and a disk, so none of them fails alone. An election
+ * among them is the machine's doing, as is one after a long pause. */
+static void judge_nodes(struct result *result)
+{
+    for (uint32_t i = 0; i < result->nodes.count; i++) {
+        const struct result_node *node = &result->nodes.list[i];
+        double paused_s =
+            ((double)node->counts[NODE_PAUSE_NS].value - (double)result->pauses.total_ns) / 1e9;
+        bool stood_still = paused_s > ABSENCE_MIN_S && paused_s > result->load_s / 2 &&
+                           paused_s * 1e9 > TIME_SLICE_NS * (double)node->counts[NODE_PAUSES].value;
+        if (node->absence != NULL || stood_still) {
+            result_invalid(result, "node %u did not take part in the whole load: it %s", node->id,
+                           node->absence != NULL ? node->absence : "stood still for most of it");
+        }
+    }
+    bool is_explained = result->in_process || result->config.slowed != 0 ||
+                        result->pauses.longest_ns >= LONG_PAUSE_NS;
+    if (result->elections > 0 && !is_explained) {
+        result_invalid(result,
+                       "the leader changed during the load; `thole bench failover` measures that");
+    }
+}
+
 bool result_includes_pauses(const struct result *result, double at)
 {
     if (!histogram_supports(result->response, at)) {
@@ -215,6 +262,11 @@ void result_judge_latencies(struct result *result)
         number++;
     }
     if (number == RESULT_TRUSTED) {
+        (void)snprintf(result->latency_why, sizeof(result->latency_why), "%s",
+                       result->elections > 0 ? "the leader changed during the load"
+                       : histogram_supports(result->response, 99)
+                           ? ""
+                           : "too few records for a p99, which needs 1000");
         return;
     }
     double at = result_percentiles[number].at;
@@ -234,11 +286,21 @@ void result_judge(struct result *result)
     judge_load(result);
     judge_records(result);
     judge_readers(result);
+    judge_nodes(result);
+    if (result_is_generator_limited(result)) {
+        result_lacks(result,
+                     "the system's capacity: it had no queue with the generator's %u records under "
+                     "way; give a higher --outstanding",
+                     result->config.outstanding);
+    }
     result_judge_latencies(result);
 }
 
 int result_code(const struct result *result)
 {
+    if (result->failure.code != 0) {
+        return result->failure.code;
+    }
     bool untrusted = result->strict && result->latency_why[0] != '\0';
     return result->reason_count == 0 && !untrusted ? 0 : FAULT_FAILED;
 }
@@ -252,7 +314,7 @@ bool result_per_record(const struct result *result, struct cost_count total, dou
     return true;
 }
 
-bool result_ratio(const struct result *result, double at, bool outside, double *ratio)
+static bool divide(const struct result *result, double at, bool outside, double *ratio)
 {
     const struct histogram *response = outside ? result->outside : result->response;
     const struct histogram *floor = outside ? result->floors.commit_outside : result->floors.commit;
@@ -262,6 +324,18 @@ bool result_ratio(const struct result *result, double at, bool outside, double *
     }
     *ratio = (double)histogram_percentile(response, at) / (double)histogram_percentile(floor, at);
     return true;
+}
+
+bool result_beats_floor(const struct result *result)
+{
+    double ratio = 0;
+    return (divide(result, 50, false, &ratio) && ratio < FLOOR_RATIO_MIN) ||
+           (divide(result, 50, true, &ratio) && ratio < FLOOR_RATIO_MIN);
+}
+
+bool result_ratio(const struct result *result, double at, bool outside, double *ratio)
+{
+    return !result_beats_floor(result) && divide(result, at, outside, ratio);
 }
 
 /* ---- The machine. ---- */

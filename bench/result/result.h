@@ -6,11 +6,10 @@
 #ifndef BENCH_RESULT_RESULT_H
 #define BENCH_RESULT_RESULT_H
 
-#include "bench/load/load.h"
 #include "bench/result/cost.h"
+#include "bench/result/counts.h"
 #include "bench/result/pauses.h"
 #include "bench/result/result_nodes.h"
-#include "bench/verify/verify.h"
 #include "engine/base/histogram.h"
 #include "engine/os/host.h"
 #include "engine/replica/replica.h"
@@ -48,12 +47,13 @@ struct result_config {
     char *const *command_line;   /* Its words, then NULL; NULL: unknown. */
     const char *name;            /* Of --name; NULL: none. */
     const char *target;          /* "etcd", "redis", ...; NULL: thole. */
-    const char *target_version;  /* NULL: unknown, or that of this program for thole. */
+    const char *target_version;  /* "": unknown; NULL: that of this program. */
     const char *target_settings; /* What an acknowledgement means there; NULL: not stated. */
     uint32_t nodes;
     uint32_t size_bytes;
     bool durable;
     const char *net;
+    uint32_t frame_bytes;   /* The largest frame of the client; 0: another system. */
     uint32_t mtu;           /* Between client and servers; 0: there is none, or it is unknown. */
     const char *frames;     /* port_keys_mode() of the client; NULL: another system. */
     const char *idle;       /* The mode, and what it chose: "auto (yield)". */
@@ -64,7 +64,7 @@ struct result_config {
     const char *client;
     double rate_per_s;
     uint32_t outstanding;
-    uint32_t writers; /* Of one group; only for thole. */
+    uint32_t writers; /* Of one group. */
     double duration_s;
     double warmup_s;
     uint64_t log_bytes;
@@ -131,6 +131,7 @@ struct result_generator {
     uint32_t number;        /* From 1; 0: the run has one generator. */
     uint32_t count;         /* Of all. */
     uint64_t start_date_ns; /* Of --start-at, since 1970; 0: not given. */
+    uint64_t cluster;       /* The id in the file, which all groups share. */
 };
 
 struct result {
@@ -144,9 +145,11 @@ struct result {
     struct result_machine machine; /* The client's. */
     struct result_nodes nodes;
     struct load_counts counts;
-    double load_s;                     /* Length of the measured load's schedule. */
-    bool backlog_grows;                /* An open loop offered more than the system served. */
-    double began_s;                    /* In seconds since 1970. */
+    double load_s;        /* Length of the measured load's schedule. */
+    bool backlog_grows;   /* An open loop offered more than the system served. */
+    bool window_was_full; /* Records of an open loop waited for room in the generator. */
+    uint64_t elections;   /* Terms that began during the load. */
+    double began_s;       /* In seconds since 1970. */
     const struct intervals *intervals; /* NULL: none were kept. */
     const struct histogram *response;
     const struct histogram *outside; /* Responses without what pauses explain. */
@@ -178,15 +181,13 @@ struct result {
     bool strict;      /* Untrusted latencies fail the run. */
     char latency_why[2 *
                      RESULT_TEXT_BYTES]; /* Why the latencies are not trusted; empty: they are. */
+    bool ended_early;                    /* By `failure`, or by an interrupt. */
+    struct fault failure;                /* Its code is 0 if there was none. */
     uint32_t reason_count;
-    char reasons[RESULT_REASONS_MAX][RESULT_TEXT_BYTES]; /* Why the run is invalid. */
+    char reasons[RESULT_REASONS_MAX][FAULT_TEXT_BYTES]; /* Why the run is invalid. */
     uint32_t lack_count;
     char lacks[RESULT_LACKS_MAX][RESULT_TEXT_BYTES]; /* What it could not measure, and why. */
 };
-
-/* Fill in the counts, length, histograms, intervals and pauses of a finished load. They live as
- * long as the load. */
-void result_take_load(struct result *result, struct load *load);
 
 /* For a system whose records are not read. All three include the warm-up. */
 struct result_count {
@@ -201,6 +202,15 @@ void result_verify_count(struct result *result, struct result_count count);
 /* Add a reason why the run is invalid. */
 void result_invalid(struct result *result, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+
+/* The run has failed, and is invalid. The first fault gives the exit code. */
+void result_fail(struct result *result, const struct fault *fault);
+
+/* Whether the system was faster than the floor by more than the noise. That is then no floor. */
+bool result_beats_floor(const struct result *result);
+
+/* Whether the generator's limit of records under way bounds the rate, and not the system. */
+bool result_is_generator_limited(const struct result *result);
 
 /* Add "WHAT: WHY" to what the result lacks, unless it is there. The run stays valid. */
 void result_lacks(struct result *result, const char *format, ...)
@@ -231,7 +241,7 @@ static inline double result_catch_up_per_s(const struct result_catch_up *catch_u
 }
 
 /* Divide the response by the floor of a commit, at one percentile; if `outside`, both without
- * pauses. Returns false if one of them is unknown. */
+ * pauses. Returns false if one of them is unknown, or the floor is not valid. */
 MUST_USE bool result_ratio(const struct result *result, double at, bool outside, double *ratio);
 
 /* Whether pauses raised this percentile of the response. */
@@ -243,7 +253,7 @@ void result_judge(struct result *result);
 /* Judge only the latencies. The reasons for which the run is invalid are complete. */
 void result_judge_latencies(struct result *result);
 
-/* Return the exit code of a judged result: 0 or FAULT_FAILED. */
+/* Return the exit code of a judged result: 0, that of its failure, or FAULT_FAILED. */
 int result_code(const struct result *result);
 
 /* Read the facts of this machine, and of the disk below `folder`. */

@@ -94,12 +94,16 @@ static json_t *config_json(const struct result *result)
         "cpu_time_limited", or_null(here, json_boolean(config->shares_cpu)));
     bool is_thole = config->target == NULL;
     json_object_set_new(object, "target", string(is_thole ? "thole" : config->target));
-    json_object_set_new(object, "target_version",
-                        text(is_thole ? build_version : config->target_version));
+    json_object_set_new(
+        object, "target_version",
+        text(is_thole && config->target_version == NULL ? build_version : config->target_version));
     json_object_set_new(object, "target_settings", text(config->target_settings));
     json_object_set_new(object, "mtu", or_null(config->mtu != 0, json_integer(config->mtu)));
+    json_object_set_new(object, "frame_bytes",
+                        or_null(config->frame_bytes != 0, json_integer(config->frame_bytes)));
     json_object_set_new(object, "frames", text(config->frames));
-    json_object_set_new(object, "writers", or_null(is_thole, json_integer(config->writers)));
+    json_object_set_new(object, "writers",
+                        or_null(is_thole || config->writers > 1, json_integer(config->writers)));
     json_object_set_new(object, "slow_disk", slow_disk_json(config));
     if (config->leader != 0) {
         json_object_set_new(object, "leader", json_integer(config->leader));
@@ -353,6 +357,14 @@ static json_t *one_json(const struct result *result)
     json_object_set_new(object, "cluster", cluster_json(&result->cluster));
     json_object_set_new(object, "refused_share", json_real(result_refused_share(result)));
     json_object_set_new(object, "backlog_grows", json_boolean(result->backlog_grows));
+    json_object_set_new(object, "generator_limited",
+                        json_boolean(result_is_generator_limited(result)));
+    json_object_set_new(object, "ended_early", json_boolean(result->ended_early));
+    json_object_set_new(object, "elections",
+                        or_null(result->config.target == NULL, payload_number(result->elections)));
+    json_object_set_new(
+        object, "floor_valid",
+        or_null(result->floors.commit != NULL, json_boolean(!result_beats_floor(result))));
     json_object_set_new(object, "latency_trusted", json_boolean(result->latency_why[0] == '\0'));
     json_object_set_new(object, "latency_why", text(result->latency_why));
     json_object_set_new(object, "pauses", pauses_json(result));
@@ -383,8 +395,10 @@ json_t *result_json(const struct result *result)
     if (generator->number > 0) {
         double late_ns = result->began_s * 1e9 - (double)generator->start_date_ns;
         json_object_set_new(object, "generator",
-                            json_pack("{s:i, s:i, s:o, s:I, s:o}", "number", (int)generator->number,
-                                      "count", (int)generator->count, "start_ms",
+                            json_pack("{s:o, s:i, s:i, s:o, s:I, s:o}", "cluster",
+                                      json_sprintf("%016" PRIx64, generator->cluster), "number",
+                                      (int)generator->number, "count", (int)generator->count,
+                                      "start_ms",
                                       payload_number(generator->start_date_ns / 1000000u),
                                       "late_ns", (json_int_t)(late_ns > 0 ? late_ns : 0),
                                       "first_offset", payload_number(result->first_offset)));

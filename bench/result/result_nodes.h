@@ -48,7 +48,8 @@ struct result_node {
     uint8_t id;
     struct nic_address address;
     bool has_answered;
-    uint64_t host_id;                                /* Of its machine; 0: unknown. */
+    const char *absence; /* Why it missed a part of the load; NULL: it did not. */
+    uint64_t host_id;    /* Of its machine; 0: unknown. */
     char facts[NODE_FACT_COUNT][STATS_TEXT_MAX + 1]; /* Printable ASCII; "": unknown. */
     uint32_t cpu_count;                              /* 0: unknown, as for the next. */
     uint32_t mtu;

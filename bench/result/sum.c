@@ -237,6 +237,9 @@ void result_sum_add(struct result_sum *sum,
         add_field(field, result, part, sum->part_count == 0);
     }
     add_intervals(sum, part->intervals);
+    result->elections += sum->part_count > 0 ? part->elections : 0;
+    result->ended_early = result->ended_early || part->ended_early;
+    result->window_was_full = result->window_was_full || part->window_was_full;
     if (result->floors_why[0] == '\0') {
         memcpy(result->floors_why, part->floors_why, sizeof(result->floors_why));
     }

@@ -1,5 +1,5 @@
-/* phases.c: see phases.h. */
-#include "bench/run/phases.h"
+/* phases.c: the course of the client thread of one group. See run.h. */
+#include "bench/run/run.h"
 
 #include "engine/base/text/units.h"
 #include "engine/node/poll_loop.h"
@@ -13,92 +13,89 @@
 
 #define TIMETABLE_GAP_NS 250000000ull /* After a phase, for its last answers and the verifier. */
 
-int phases_open(struct phases *phases, const struct phases_config *config, struct fault *fault)
+int run_open_client(struct run *run, struct nic *nic, struct fault *fault)
 {
-    phases->config = *config;
-    ticker_start(&phases->ticker); /* First, so that its thread is not pinned. */
-    if (config->team != NULL && config->team->thread_count > 1) {
-        (void)snprintf(phases->ticker.label, sizeof(phases->ticker.label), "group %2u, ",
-                       config->group);
+    struct load_config load = options_load(&run->options);
+    ticker_start(&run->ticker); /* First, so that its thread is not pinned. */
+    if (run->groups->count > 1) {
+        (void)snprintf(run->ticker.label, sizeof(run->ticker.label), "group %2u, ",
+                       run->options.group);
     }
-    if (config->driver.cpu >= 0 && poll_loop_pin(config->driver.cpu) != 0) {
+    if (run->placement.cpu >= 0 && poll_loop_pin(run->placement.cpu) != 0) {
         return fault_set(
             fault, FAULT_ENVIRONMENT,
             "cannot run on CPU %d: it does not exist or is not allowed to this process; "
             "choose another with --cpu",
-            config->driver.cpu);
+            run->placement.cpu);
     }
-    uint64_t bytes = load_memory_bytes(&config->load) + floor_run_memory_bytes(&config->load) +
-                     driver_memory_bytes() + BENCH_ALLOCATIONS_MAX * PAGE_BYTES +
-                     config->more_bytes;
-    if (mem_open(&phases->mem, bytes) != 0) {
+    uint64_t bytes = load_memory_bytes(&load) + floor_run_memory_bytes(&load) +
+                     driver_memory_bytes() + BENCH_ALLOCATIONS_MAX * PAGE_BYTES + run->more_bytes;
+    if (mem_open(&run->mem, bytes) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the client: lower --outstanding");
     }
-    load_init(&phases->load, &phases->mem, &config->load);
-    port_set_init(&phases->ports, config->nic);
-    floor_run_init(&phases->floor, &phases->mem, &config->load, config->record_bytes,
-                   &phases->ports);
-    driver_init(&phases->driver, &phases->mem, &config->driver);
+    load_init(&run->load, &run->mem, &load);
+    port_set_init(&run->ports, nic);
+    floor_run_init(&run->floor, &run->mem, &load, run->options.size_bytes, &run->ports);
+    driver_init(&run->driver, &run->mem, &run->placement);
     return 0;
 }
 
-void phases_close(struct phases *phases)
+/* Send one load, and verify it. A warm-up drops the records that are still due at its end. */
+static int run_load(struct run *run, uint64_t length_ns, bool measured, struct fault *fault)
 {
-    ticker_stop(&phases->ticker);
-    driver_stop(&phases->driver);
-    floor_run_close(&phases->floor);
-    port_set_close(&phases->ports);
-    if (phases->mem.base != NULL) {
-        mem_close(&phases->mem);
-    }
-}
-
-/* A warm-up drops the records that are still due at its end. */
-static int warm_up(struct phases *phases,
-                   const struct phases_system *system,
-                   uint64_t length_ns,
-                   struct fault *fault)
-{
-    struct load_plan plan = {&phases->load, system->sender, length_ns, 0};
-    if (length_ns == 0) {
-        return 0;
-    }
-    system->before_load(system->context, length_ns, false);
-    if (driver_run(&phases->driver, &plan, NULL, fault) != 0) {
-        return fault->code;
-    }
-    load_forget(&phases->load);
-    return system->after_load(system->context, false, fault);
-}
-
-static int measure(struct phases *phases, const struct phases_system *system, struct fault *fault)
-{
-    struct load_plan plan = {&phases->load, system->sender, phases->config.load.duration_ns,
-                             SENDER_PATIENCE_NS};
-    struct ticker *ticker = phases->ticker.started ? &phases->ticker : NULL;
+    const struct system *system = run->groups->system;
+    struct load_plan plan = {&run->load, run->sender, length_ns, measured ? SENDER_PATIENCE_NS : 0};
+    struct ticker *ticker = measured && run->ticker.started ? &run->ticker : NULL;
     if (ticker != NULL) {
-        ticker_follow(ticker, &phases->load);
+        ticker_follow(ticker, &run->load);
     }
-    system->before_load(system->context, plan.length_ns, true);
-    cost_meter_resume(&phases->meter);
-    phases->began_s = (double)team_date_ns() / 1e9;
-    int code = driver_run(&phases->driver, &plan, ticker, fault);
-    cost_meter_stop(&phases->meter);
-    ticker_stop(&phases->ticker);
-    return code != 0 ? code : system->after_load(system->context, true, fault);
+    system->before_load(run, measured);
+    if (run->verifier != NULL) {
+        verifier_watch(run->verifier, length_ns);
+    }
+    if (measured && run->readers != NULL) {
+        readers_measure(run->readers, &run->load);
+    }
+    if (measured) {
+        cost_meter_resume(&run->meter);
+        run->result.began_s = (double)clock_wall_ns() / 1e9;
+    }
+    int code = driver_run(&run->driver, &plan, ticker, fault);
+    if (measured) {
+        cost_meter_stop(&run->meter);
+        ticker_stop(&run->ticker);
+    }
+    if (code == 0 && run->readers != NULL) {
+        code = readers_settle(run->readers, fault);
+    }
+    int later = system->after_load(run, measured, code == 0 ? fault : &(struct fault){0});
+    if (run->verifier != NULL) {
+        verifier_read_all(run->verifier);
+    }
+    if (system->rest != NULL) {
+        system->rest(run, measured);
+    }
+    return code != 0 ? code : later;
 }
 
-static uint64_t floor_length_ns(const struct phases *phases)
+static int warm_up(struct run *run, uint64_t length_ns, struct fault *fault)
 {
-    uint64_t length_ns = phases->config.load.duration_ns / FLOOR_SHARE;
+    int code = length_ns > 0 ? run_load(run, length_ns, false, fault) : 0;
+    load_forget(&run->load);
+    return code;
+}
+
+static uint64_t floor_length_ns(const struct run *run)
+{
+    uint64_t length_ns = run->options.duration_ns / FLOOR_SHARE;
     length_ns = length_ns < FLOOR_MIN_NS ? FLOOR_MIN_NS : length_ns;
     return length_ns > FLOOR_MAX_NS ? FLOOR_MAX_NS : length_ns;
 }
 
-static void measure_floor(struct phases *phases, const struct phases_system *system)
+static void measure_floor(struct run *run)
 {
-    floor_run_measure(&phases->floor, &phases->driver, floor_length_ns(phases),
-                      system->write_pages(system->context));
+    floor_run_measure(&run->floor, &run->driver, floor_length_ns(run),
+                      run->groups->system->write_pages(run));
 }
 
 /* When each phase begins, from the start of the measured load, if the run has a start time. It
@@ -110,13 +107,13 @@ struct timetable {
     int64_t last_floor_ns;
 };
 
-static struct timetable timetable_of(const struct phases *phases)
+static struct timetable timetable_of(const struct run *run)
 {
-    int64_t half_ns = (int64_t)(phases->config.warmup_ns / 2 + TIMETABLE_GAP_NS);
-    uint64_t floor_ns = floor_length_ns(phases);
+    int64_t half_ns = (int64_t)(run->options.warmup_ns / 2 + TIMETABLE_GAP_NS);
+    uint64_t floor_ns = floor_length_ns(run);
     struct timetable table = {
         .second_half_ns = -half_ns,
-        .last_floor_ns = (int64_t)(phases->config.load.duration_ns + 2 * TIMETABLE_GAP_NS),
+        .last_floor_ns = (int64_t)(run->options.duration_ns + 2 * TIMETABLE_GAP_NS),
     };
     table.floor_ns = -half_ns - (int64_t)(floor_ns + floor_ns / 4 + TIMETABLE_GAP_NS);
     table.first_half_ns = table.floor_ns - half_ns;
@@ -132,46 +129,52 @@ static int refuse_late_start(uint64_t late_ns, struct fault *fault)
                      units_format_duration(late_ns, late));
 }
 
-int phases_run(struct phases *phases,
-               const struct phases_system *system,
-               pid_t replicas,
-               struct fault *fault)
+static int run_in_turn(struct run *run, struct fault *fault)
 {
-    struct team *team = phases->config.team;
-    struct timetable at = timetable_of(phases);
-    bool is_timed = team != NULL && team->start_date_ns != 0;
-    bool has_halves = floor_run_exists(&phases->floor) || is_timed;
-    uint64_t first_ns = has_halves ? phases->config.warmup_ns / 2 : 0;
-    mem_seal(&phases->mem);
-    if (driver_start(&phases->driver, replicas, fault) != 0) {
+    struct team *team = &run->groups->team;
+    struct timetable at = timetable_of(run);
+    bool is_timed = team->start_date_ns != 0;
+    bool has_halves = floor_run_exists(&run->floor) || is_timed;
+    uint64_t first_ns = has_halves ? run->options.warmup_ns / 2 : 0;
+    mem_seal(&run->mem);
+    if (driver_start(&run->driver, run->replicas_thread, fault) != 0) {
         return fault->code;
     }
     uint64_t late_ns = team_meet(team, at.first_half_ns);
     if (late_ns > 0) {
         return refuse_late_start(late_ns, fault);
     }
-    if (warm_up(phases, system, first_ns, fault) != 0) {
+    if (warm_up(run, first_ns, fault) != 0) {
         return fault->code;
     }
     (void)team_meet(team, at.floor_ns);
-    measure_floor(phases, system);
+    measure_floor(run);
     (void)team_meet(team, at.second_half_ns);
-    if (warm_up(phases, system, phases->config.warmup_ns - first_ns, fault) != 0) {
+    if (warm_up(run, run->options.warmup_ns - first_ns, fault) != 0) {
         return fault->code;
     }
     (void)team_meet(team, 0);
-    if (measure(phases, system, fault) != 0) {
+    if (run_load(run, run->options.duration_ns, true, fault) != 0) {
         return fault->code;
     }
-    (void)team_meet(team, floor_run_exists(&phases->floor) ? at.last_floor_ns : 0);
-    measure_floor(phases, system);
+    (void)team_meet(team, floor_run_exists(&run->floor) ? at.last_floor_ns : 0);
+    measure_floor(run);
     return 0;
 }
 
-void phases_result(struct phases *phases, struct result *result)
+int run_phases(struct run *run, struct fault *fault)
 {
-    result_take_load(result, &phases->load);
-    result->began_s = phases->began_s;
-    result->waits_known = phases->driver.watcher.knows_waits;
-    floor_run_result(&phases->floor, result);
+    struct result *result = &run->result;
+    int code = run_in_turn(run, fault);
+    if (result->began_s == 0) { /* The fault came before the measured load, which stays empty. */
+        uint64_t now_ns = clock_now_ns();
+        result->began_s = (double)clock_wall_ns() / 1e9;
+        load_begin(&run->load, now_ns, run->options.duration_ns);
+        load_stop(&run->load, now_ns);
+        load_finish(&run->load, now_ns);
+    }
+    load_result(&run->load, result);
+    result->waits_known = run->driver.watcher.knows_waits;
+    floor_run_result(&run->floor, result);
+    return code;
 }

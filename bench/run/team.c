@@ -19,14 +19,6 @@ struct member {
     pthread_t thread;
 };
 
-uint64_t team_date_ns(void)
-{
-    struct timespec date;
-    int result = clock_gettime(CLOCK_REALTIME, &date);
-    ASSERT(result == 0);
-    return (uint64_t)date.tv_sec * CLOCK_NS_PER_S + (uint64_t)date.tv_nsec;
-}
-
 /* The caller holds the mutex. */
 static void release_if_complete(struct team *team)
 {
@@ -39,9 +31,9 @@ static void release_if_complete(struct team *team)
 
 static uint64_t wait_until(const struct team *team, uint64_t due_ns)
 {
-    uint64_t now_ns = team_date_ns();
+    uint64_t now_ns = clock_wall_ns();
     uint64_t late_ns = now_ns > due_ns ? now_ns - due_ns : 0;
-    for (; now_ns < due_ns && *team->interrupted == 0; now_ns = team_date_ns()) {
+    for (; now_ns < due_ns && *team->interrupted == 0; now_ns = clock_wall_ns()) {
         clock_sleep_ns(due_ns - now_ns < NAP_NS ? due_ns - now_ns : NAP_NS);
     }
     return late_ns;
@@ -49,9 +41,6 @@ static uint64_t wait_until(const struct team *team, uint64_t due_ns)
 
 uint64_t team_meet(struct team *team, int64_t offset_ns)
 {
-    if (team == NULL) {
-        return 0;
-    }
     (void)pthread_mutex_lock(&team->mutex);
     uint64_t meeting = team->meeting_count;
     team->waiting_count++;

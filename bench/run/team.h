@@ -45,10 +45,7 @@ MUST_USE int team_run(struct team *team,
 int team_name_fault(uint32_t group_count, uint32_t group, struct fault *fault);
 
 /* Wait for the other threads, and then until `offset_ns` after the start time, if there is one.
- * Returns by how much that time had already passed. `team` may be NULL: a thread that is alone. */
+ * Returns by how much that time had already passed. */
 uint64_t team_meet(struct team *team, int64_t offset_ns);
-
-/* CLOCK_REALTIME in nanoseconds. */
-uint64_t team_date_ns(void);
 
 #endif

@@ -5,12 +5,6 @@
 
 #define OVERLOADED_SHARE 0.9 /* Of the offered rate. */
 
-/* A percentile needs ten samples beyond it (histogram_supports()). */
-const struct figure_latency figure_latencies[FIGURE_LATENCIES] = {
-    {"p50", "p50", 20},        {"p90", "p90", 100},          {"p99", "p99", 1000},
-    {"p99.9", "p99_9", 10000}, {"p99.99", "p99_99", 100000}, {"max", "max", 1},
-};
-
 static double number(const json_t *object, const char *key)
 {
     const json_t *value = json_object_get(object, key);
@@ -33,9 +27,11 @@ bool measurement_read(struct measurement *measurement, json_t *result, bool stri
     }
     double *figures = measurement->figures;
     for (uint32_t i = 0; i < FIGURE_LATENCIES; i++) {
-        figures[i] = number(response, figure_latencies[i].key);
+        figures[i] = metric_value(&figure_latencies[i], result);
     }
-    figures[FIGURE_FLOOR] = number(json_object_get(result, "floors_ns"), "commit_p50");
+    figures[FIGURE_FLOOR] = json_is_false(json_object_get(result, "floor_valid"))
+                                ? (double)NAN
+                                : number(json_object_get(result, "floors_ns"), "commit_p50");
     figures[FIGURE_ACHIEVED] = number(result, "achieved_per_s");
     measurement->is_overloaded =
         json_is_true(json_object_get(result, "backlog_grows")) ||
@@ -46,10 +42,8 @@ bool measurement_read(struct measurement *measurement, json_t *result, bool stri
          at = json_object_iter_next(refused, at)) {
         measurement->refused += (uint64_t)json_integer_value(json_object_iter_value(at));
     }
-    const json_t *verify = json_object_get(result, "verify");
-    measurement->has_bad_records = number(verify, "lost") > 0 || number(verify, "duplicated") > 0 ||
-                                   number(verify, "out_of_order") > 0 ||
-                                   number(verify, "damaged") > 0;
+    measurement->has_bad_records = metrics_show_bad_records(result);
+    measurement->is_generator_limited = json_is_true(json_object_get(result, "generator_limited"));
     return true;
 }
 

@@ -4,6 +4,7 @@
 #ifndef BENCH_SWEEP_MEASUREMENT_H
 #define BENCH_SWEEP_MEASUREMENT_H
 
+#include "bench/compare/metrics.h"
 #include "bench/result/statistics.h"
 #include "engine/base/assert.h"
 
@@ -27,12 +28,7 @@ enum figure {
 };
 #define FIGURE_LATENCIES (FIGURE_MAX + 1)
 
-struct figure_latency {
-    const char *name;
-    const char *key;  /* In the JSON object. */
-    uint64_t samples; /* A run with fewer does not report it. */
-};
-extern const struct figure_latency figure_latencies[FIGURE_LATENCIES];
+static const struct metric *const figure_latencies = &metrics[METRIC_FIRST_LATENCY];
 
 struct measurement {
     json_t *result;               /* The texts below point into it. */
@@ -41,6 +37,7 @@ struct measurement {
     const char *untrusted;        /* Why its latencies are not trusted; NULL: they are. */
     uint64_t refused;             /* Records. */
     bool is_overloaded;           /* The system did not keep up with an open loop. */
+    bool is_generator_limited;    /* Its own window bounded the rate. */
     bool has_bad_records;         /* Lost, doubled, out of order or damaged. */
 };
 

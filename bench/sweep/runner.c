@@ -120,16 +120,14 @@ static void wait_for_end(const struct runner *runner, struct child *child, int m
 static int read_result(const struct child *child, int output, json_t **result, struct fault *fault)
 {
     int code = WIFEXITED(child->status) ? WEXITSTATUS(child->status) : FAULT_INTERNAL;
-    bool may_have_result = code == 0 || code == FAULT_FAILED;
-    *result = may_have_result && lseek(output, 0, SEEK_SET) == 0
-                  ? json_loadfd(output, JSON_ALLOW_NUL, NULL)
-                  : NULL;
-    if (*result != NULL) {
+    *result = lseek(output, 0, SEEK_SET) == 0 ? json_loadfd(output, JSON_ALLOW_NUL, NULL) : NULL;
+    if (*result != NULL && code <= FAULT_FAILED &&
+        !json_is_true(json_object_get(*result, "ended_early"))) {
         return 0;
     }
     char end[CHILD_TEXT_BYTES];
-    fault_set(fault, code > 0 && code < FAULT_INTERNAL ? code : FAULT_INTERNAL,
-              "`bench run` %s and has no result", child_describe_end(child, end));
+    fault_set(fault, code > 0 && code < FAULT_INTERNAL ? code : FAULT_INTERNAL, "`bench run` %s%s",
+              child_describe_end(child, end), *result == NULL ? " and has no result" : "");
     return fault->code;
 }
 
@@ -224,7 +222,7 @@ int runner_run(const struct runner *runner,
     }
     free_words(&words);
     run_folder_close(&folders.logs);
-    if (code != 0) {
+    if (*result == NULL) {
         run_folder_close(&folders.out);
     }
     return code;

@@ -48,6 +48,7 @@ struct search {
     uint64_t capacity_per_s; /* Higher rates fail, whatever their runs show; 0: not decided. */
     uint32_t count;
     struct search_rate rates[SEARCH_RATES_MAX]; /* In the order in which they were tried. */
+    bool is_generator_limited; /* In one of its runs, so the system may reach more. */
 };
 
 /* What is known so far; a rate of 0 is none. */

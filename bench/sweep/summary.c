@@ -9,7 +9,6 @@
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/payload.h"
 
-#include <errno.h>
 #include <limits.h>
 #include <math.h>
 #include <string.h>
@@ -63,7 +62,7 @@ static json_t *row_json(const struct plan *plan, const struct sweep_row *row)
     }
     json_t *latencies = json_object();
     for (enum figure figure = 0; figure < FIGURE_LATENCIES; figure++) {
-        json_object_set_new(latencies, figure_latencies[figure].key,
+        json_object_set_new(latencies, metric_key(&figure_latencies[figure]),
                             figure_json(figure, row->figures[figure].median));
     }
     json_t *runs = json_array();
@@ -87,10 +86,10 @@ static json_t *objective_json(const struct objective *objective)
     for (uint32_t i = 0; i < FIGURE_LATENCIES; i++) {
         const struct objective_limit *limit = &objective->limits[i];
         if (limit->ns != 0) {
-            json_array_append_new(limits,
-                                  json_pack("{s:s, s:s, s:I}", "latency", figure_latencies[i].key,
-                                            "relation", limit->is_excluded ? "<" : "<=", "limit_ns",
-                                            (json_int_t)limit->ns));
+            json_array_append_new(limits, json_pack("{s:s, s:s, s:I}", "latency",
+                                                    metric_key(&figure_latencies[i]), "relation",
+                                                    limit->is_excluded ? "<" : "<=", "limit_ns",
+                                                    (json_int_t)limit->ns));
         }
     }
     return limits;
@@ -104,11 +103,12 @@ static json_t *searches_json(const struct sweep *sweep)
         const struct measurement *first = &sweep->runs[i].measurement;
         struct search_state state = search_state(&sweep->searches[i]);
         json_t *search = json_pack(
-            "{s:O?, s:O?, s:O?, s:o, s:o, s:b}", "nodes", measurement_config(first, "nodes"),
+            "{s:O?, s:O?, s:O?, s:o, s:o, s:b, s:b}", "nodes", measurement_config(first, "nodes"),
             "size_bytes", measurement_config(first, "size_bytes"), "writers",
             measurement_config(first, "writers"), "highest_rate_per_s",
             rate_json(state.passed_per_s), "failed_rate_per_s", rate_json(state.failed_per_s),
-            "complete", search_next(&sweep->searches[i]) == 0);
+            "complete", search_next(&sweep->searches[i]) == 0, "generator_limited",
+            sweep->searches[i].is_generator_limited);
         json_array_append_new(searches, with_groups(search, sweep->plan, first));
     }
     return searches;
@@ -172,13 +172,8 @@ static void print_argument(FILE *out, const char *path)
 int sweep_write_summary(const struct sweep *sweep, struct fault *fault)
 {
     const struct options *options = &sweep->plan->options;
-    char path[PATH_MAX];
-    (void)snprintf(path, sizeof(path), "%s/" SUMMARY_NAME, options->out);
-    FILE *file = fopen(path, "w");
-    bool is_written = file != NULL && result_dump(sweep_json(sweep), JSON_INDENT(2), file);
-    if (file_close_written(file) != 0 || !is_written) {
-        fault_set(fault, FAULT_ENVIRONMENT, "cannot write %.200s: %s", path, strerror(errno));
-        (void)remove(path);
+    if (out_folder_write_summary(options->out, SUMMARY_NAME, sweep_json(sweep), false, fault) !=
+        0) {
         return fault->code;
     }
     FILE *out = options->json ? stderr : stdout;

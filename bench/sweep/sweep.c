@@ -51,7 +51,7 @@ void sweep_row(const struct sweep *sweep, uint32_t number, struct sweep_row *row
 
 /* ---- Runs. ---- */
 
-/* Make the next run. Returns NULL, with `stopped` set, if it has no result. */
+/* Make the next run. Returns NULL, with `stopped` set, if it failed. Its result is kept. */
 static const struct measurement *
 measure(struct sweep *sweep, const struct runner *runner, struct point point, uint32_t runs_left)
 {
@@ -70,18 +70,18 @@ measure(struct sweep *sweep, const struct runner *runner, struct point point, ui
     progress_begin_run(runner->progress, label.text, runs_left);
     int code = runner_run(runner, &flags.flags, run->folder, &result, &fault);
     progress_end_run(runner->progress);
-    if (code == 0 && !measurement_read(&run->measurement, result, plan->options.strict)) {
+    if (result != NULL && !measurement_read(&run->measurement, result, plan->options.strict)) {
         json_decref(result);
-        fault_set(&fault, FAULT_INTERNAL, "`bench run` printed an object that is no result");
+        result = NULL;
+        code = fault_set(&fault, FAULT_INTERNAL, "`bench run` printed an object that is no result");
     }
-    if (fault.code != 0) {
+    if (code != 0) {
         fault_set(&sweep->stopped, fault.code, "the sweep stopped in run %u%s%s: %s",
                   sweep->run_count + 1, label.text[0] != '\0' ? " at " : "", label.text,
                   fault.text);
-        return NULL;
     }
-    sweep->run_count++;
-    return &run->measurement;
+    sweep->run_count += result != NULL;
+    return code == 0 ? &run->measurement : NULL;
 }
 
 static void run_lists(struct sweep *sweep, const struct runner *runner)
@@ -126,6 +126,7 @@ static void run_searches(struct sweep *sweep, const struct runner *runner)
             return;
         }
         char why[OBJECTIVE_TEXT_BYTES];
+        sweep->searches[i].is_generator_limited |= run->is_generator_limited;
         enum search_outcome miss = run->is_overloaded ? SEARCH_OVERLOADED : SEARCH_MISSED;
         search_record(&sweep->searches[i],
                       objective_is_met(&plan->objective, run, why) ? SEARCH_MET : miss,

@@ -200,7 +200,9 @@ static void print_notes(const struct sweep *sweep)
         }
     }
     if (is_untrusted) {
-        printf("%s* not trusted: percentiles up to p99 include pauses of the machine\n", gap);
+        printf("%s* not trusted: percentiles up to p99 include pauses of the machine or an "
+               "election, or lack samples\n",
+               gap);
     }
 }
 
@@ -222,6 +224,9 @@ static void print_answer(const struct sweep *sweep, uint32_t number)
     } else if (state.passed_per_s == 0) {
         printf("none from %s/s to %s/s\n", plan_value_text(AXIS_RATE, state.lowest.per_s, low),
                plan_value_text(AXIS_RATE, state.highest.per_s, high));
+    } else if (search->is_generator_limited) {
+        printf("at least %s/s, the limit of the generator: give a higher --outstanding\n",
+               plan_value_text(AXIS_RATE, state.passed_per_s, low));
     } else if (!is_complete || state.failed_per_s == 0) {
         printf("at least %s/s, %s\n", plan_value_text(AXIS_RATE, state.passed_per_s, low),
                is_complete ? "the limit of the search" : "the search is incomplete");

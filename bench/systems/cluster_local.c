@@ -6,6 +6,7 @@
 #define _GNU_SOURCE /* gettid() */
 #include "bench/systems/cluster_local.h"
 
+#include "bench/options/log_size.h"
 #include "engine/base/assert.h"
 #include "engine/config/config.h"
 #include "engine/tools/common/create_log.h"
@@ -26,32 +27,7 @@
 #define SLOW_TURN_NS     250000000u /* Then the next disk is the slow one. */
 #define CLOSE_NAP_NS     1000000
 #define CLOSE_NAPS_MAX   2000u
-#define SEGMENTS         64u /* Of one log, about, unless they would be too small. */
 #define FLOOR_FILE_BYTES (16u * 1024u * 1024u)
-
-/* Small segments keep a small log close to its retention. */
-static uint64_t segment_bytes_for(uint64_t log_bytes)
-{
-    uint64_t bytes = SEGMENT_BYTES_DEFAULT;
-    while (bytes > SEGMENT_BYTES_MIN && bytes * SEGMENTS > log_bytes) {
-        bytes /= 2;
-    }
-    return bytes;
-}
-
-uint64_t cluster_retention_max(uint64_t log_bytes)
-{
-    struct geometry geometry;
-    bool fits =
-        geometry_fit(&geometry, log_bytes, segment_bytes_for(log_bytes), WRITE_WINDOW_BYTES);
-    return fits ? geometry_retention_max(&geometry) : 0;
-}
-
-uint64_t cluster_retention_default(uint64_t log_bytes)
-{
-    uint64_t max_bytes = cluster_retention_max(log_bytes);
-    return log_bytes / 2 < max_bytes ? log_bytes / 2 : max_bytes;
-}
 
 /* ---- The tasks of the poll loop. ---- */
 
@@ -158,6 +134,7 @@ static struct replica_config replica_config(const struct cluster_local *cluster,
     struct replica_config config = replica_config_of(&defaults, cluster->addresses[number].id);
     config.cluster = cluster->cluster;
     config.group = CLUSTER_GROUP;
+    config.stopped_ns = &cluster->loop.clocks[0].stopped_ns; /* The replicas are the first set. */
     config.log_memory_bytes = cluster->config.log_memory_bytes;
     config.retention_bytes = cluster->config.retention_bytes;
     config.seed = cluster->config.seed * NODES_MAX + number;
@@ -211,7 +188,7 @@ static struct format_config choose_format(struct cluster_local *cluster, uint32_
         .cluster = cluster->cluster,
         .store = cluster->nodes[number].store,
         .node = cluster->addresses[number].id,
-        .segment_bytes = segment_bytes_for(cluster->config.log_bytes),
+        .segment_bytes = log_size_segment_bytes(cluster->config.log_bytes),
     };
 }
 

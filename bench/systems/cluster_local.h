@@ -24,12 +24,6 @@
 
 #define CLUSTER_GROUP 0u
 
-/* Return the largest retention for a log of this size, or 0 if the log is too small. */
-uint64_t cluster_retention_max(uint64_t log_bytes);
-
-/* Return half of the log, or that largest retention if it is less. */
-uint64_t cluster_retention_default(uint64_t log_bytes);
-
 /* Writes that are delayed on request. The disks take turns, so only one is slow at a time. */
 struct cluster_slow_disk {
     uint64_t delay_ns; /* 0: no disk is slow. */
@@ -112,11 +106,6 @@ MUST_USE int cluster_local_open(struct cluster_local *cluster,
 static inline void cluster_local_run_replicas(struct cluster_local *cluster)
 {
     poll_loop_select(&cluster->loop, cluster->replicas_set);
-}
-
-static inline void cluster_local_run_floor(struct cluster_local *cluster)
-{
-    poll_loop_select(&cluster->loop, cluster->floor_set);
 }
 
 static inline void cluster_local_pause(struct cluster_local *cluster)

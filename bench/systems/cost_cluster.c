@@ -1,6 +1,7 @@
 /* cost_cluster.c: see cost_cluster.h. */
 #include "bench/systems/cost_cluster.h"
 
+#include "engine/base/clock.h"
 #include "engine/base/text/units.h"
 #include "engine/replica/replica.h"
 #include "engine/wire/stats_latency.h"
@@ -36,12 +37,11 @@ struct cost_samples {
 
 /* ---- Asking. ---- */
 
-/* The reports of other nodes, and of silent ones, are not complete. */
-static void
-read_reports(struct cost_cluster *cost, raft_set nodes, struct report reports[NODES_MAX])
+void cost_cluster_read_reports(struct cluster_view *view,
+                               raft_set nodes,
+                               struct report reports[NODES_MAX])
 {
-    struct cluster_view *view = &cost->samples->view;
-    for (uint32_t i = 0; i < cost->cluster->node_count; i++) {
+    for (uint32_t i = 0; i < view->config.node_count; i++) {
         reports[i] = (struct report){0};
         if (view_has(view, nodes, i)) {
             ask_report(&view->asks[i], view_target(view, i, ASK_TIMEOUT_NS), REPORT_ALL,
@@ -56,9 +56,9 @@ static void read_counters(struct cost_cluster *cost, struct cost_sample_of_nodes
     const struct nic *port = nic_device(client_nic(cost->samples->view.client));
     uint64_t sent_bytes = port->counters.tx_bytes;
     sample->client_rx_bytes = port_set_rx_bytes(cost->client);
-    sample->asked_ns = cost_clock_ns(CLOCK_REALTIME).value;
-    read_reports(cost, cost->running, sample->stats);
-    sample->answered_ns = cost_clock_ns(CLOCK_REALTIME).value;
+    sample->asked_ns = clock_wall_ns();
+    cost_cluster_read_reports(&cost->samples->view, cost->running, sample->stats);
+    sample->answered_ns = clock_wall_ns();
     sample->query_bytes = port->counters.tx_bytes - sent_bytes;
 }
 
@@ -164,7 +164,7 @@ uint32_t cost_cluster_write_pages(struct cost_cluster *cost, uint8_t node)
     if (place >= cost->cluster->node_count) {
         return 0;
     }
-    read_reports(cost, cost->running & set_of(node), now);
+    cost_cluster_read_reports(&cost->samples->view, cost->running & set_of(node), now);
     const struct report *first = &cost->samples->first.stats[place];
     uint64_t writes = growth(first, &now[place], REPORT_log_writes).value;
     uint64_t pages = growth(first, &now[place], REPORT_log_write_pages).value;
@@ -208,6 +208,12 @@ static struct result_node describe_node(const struct cost_cluster *cost, uint32_
         node.counts[i] = growth(&samples->before.stats[place], &samples->after.stats[place],
                                 node_count_names[i].item);
     }
+    if (!first->is_complete) {
+        node.absence = "did not answer";
+    } else if (samples->after.asked_ns != 0 &&
+               !has_run_on(&samples->before.stats[place], &samples->after.stats[place])) {
+        node.absence = "stopped or restarted";
+    }
     compare_clocks(&samples->before, place, &node);
     compare_clocks(&samples->after, place, &node);
     return node;
@@ -215,7 +221,6 @@ static struct result_node describe_node(const struct cost_cluster *cost, uint32_
 
 static void say_what_lacks(const struct cost_cluster *cost, uint32_t place, struct result *result)
 {
-    const struct cost_samples *samples = cost->samples;
     const struct result_node *node = &result->nodes.list[place];
     uint64_t offset_ns = (uint64_t)llabs(node->clock_offset_ns);
     char offset[UNITS_TEXT_BYTES];
@@ -226,7 +231,7 @@ static void say_what_lacks(const struct cost_cluster *cost, uint32_t place, stru
                      "machine, CPU time, disk writes, pauses and stages of node %u: its version is "
                      "too old to report them",
                      node->id);
-    } else if (!has_run_on(&samples->before.stats[place], &samples->after.stats[place])) {
+    } else if (node->absence != NULL) {
         result_lacks(result, "costs of node %u: it stopped or restarted during the run", node->id);
     }
     if (offset_ns > node->clock_error_ns + CLOCKS_AGREE_NS) {
@@ -330,6 +335,10 @@ static void add_stages(struct cost_cluster *cost, struct cost_leader leader, str
         }
     }
     result->stages = samples->stages;
+    if (result->load_s * 1e9 > (double)REPLICA_STAGES_TIMED_NS) {
+        result_lacks(result,
+                     "exact stages after the first hour: nodes then time them by iterations");
+    }
 }
 
 void cost_cluster_result(struct cost_cluster *cost,

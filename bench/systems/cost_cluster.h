@@ -47,4 +47,9 @@ void cost_cluster_result(struct cost_cluster *cost,
 
 void cost_cluster_close(struct cost_cluster *cost);
 
+/* Ask these nodes. The reports of other nodes, and of silent ones, are not complete. */
+void cost_cluster_read_reports(struct cluster_view *view,
+                               raft_set nodes,
+                               struct report reports[NODES_MAX]);
+
 #endif

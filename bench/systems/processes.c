@@ -1,11 +1,12 @@
 /* processes.c: `bench run --processes`: a run against nodes that it starts and stops itself.
  * Once the nodes serve, the run is that of `bench run -c`. */
-#include "bench/options/options_bench.h"
+#include "bench/systems/systems.h"
 
 #include "bench/processes/node_processes.h"
-#include "engine/tools/common/command.h"
 
 #include <string.h>
+
+static struct node_processes nodes;
 
 /* Return the flag that nodes in processes of their own cannot follow, or NULL. */
 static const char *refused_flag(const struct options *options)
@@ -50,14 +51,14 @@ static void list_all_cpus(struct options *options)
     }
 }
 
-int processes_run(const struct options *options)
+int processes_start(struct groups *groups, const char **path, struct fault *fault)
 {
-    static struct node_processes nodes;
-    struct fault fault = {0};
-    struct options run = *options;
+    static struct options run;
+    run = *groups->options;
+    groups->options = &run;
     run.groups = run.groups > 0 ? run.groups : 1;
-    if (check_options(&run, &fault) != 0) {
-        return command_fail(&fault);
+    if (check_options(&run, fault) != 0) {
+        return fault->code;
     }
     list_all_cpus(&run);
     struct node_processes_config config = {
@@ -69,20 +70,21 @@ int processes_run(const struct options *options)
         .retention_bytes = run.retention_bytes,
         .idle = run.idle,
         .cpus = run.cpus.count > 0 ? run.cpus.list : NULL,
-        .interrupted = options_catch_interrupts(),
+        .interrupted = groups->team.interrupted,
     };
-    (void)signal(SIGPIPE, SIG_IGN); /* A closed stdout must not prevent the clean-up. */
-    int code = node_processes_open(&nodes, &config, &fault);
-    if (code == 0) {
-        code = options_run_cluster(&run, nodes.path);
-        (void)fflush(stdout);
-        /* The result may be valid without one node, but it is not that of the requested cluster. */
-        if (node_processes_check(&nodes, &fault) != 0) {
-            code = command_fail(&fault);
-        }
-    } else {
-        code = command_fail(&fault);
+    *path = nodes.path;
+    return node_processes_open(&nodes, &config, fault);
+}
+
+void processes_check(struct result *result)
+{
+    struct fault fault = {0};
+    if (node_processes_check(&nodes, &fault) != 0) {
+        result_fail(result, &fault);
     }
+}
+
+void processes_stop(void)
+{
     node_processes_close(&nodes);
-    return code;
 }

@@ -1,23 +1,19 @@
-/* running.c: one benchmark run against the running nodes of a cluster.
+/* running.c: the system of nodes that run in other processes.
  *
  * This process is the client, and sends over a kernel socket or a DPDK port. It can neither stop
  * the nodes nor read their memory: it queries their status, measures the floor in processes of its
  * own (bench/floor/floor_nodes.h), and verifies the records as bench/verify/verify_logs.h says.
  */
 #define _GNU_SOURCE /* CPU sets. */
-#include "bench/options/options.h"
+#include "bench/systems/systems.h"
 
-#include "bench/run/groups.h"
-#include "bench/run/phases.h"
 #include "bench/systems/client_sender.h"
 #include "bench/systems/cost_cluster.h"
 #include "engine/base/clock.h"
 #include "engine/node/polling_thread.h"
 #include "engine/tools/cluster/cluster.h"
-#include "engine/tools/common/command.h"
 #include "engine/tools/common/command_net.h"
 #include "engine/tools/common/create_log.h"
-#include "engine/tools/common/groups.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -28,70 +24,68 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define GENERATOR_UDP_PORT 7000u /* Of group 0 on a DPDK port. */
+#define GENERATOR_UDP_PORT 7000u       /* Of group 0 on a DPDK port. */
+#define STUCK_NS           2000000000u /* Of a node that lags and gains nothing. */
+#define NAP_NS             5000000u
 
-struct run_cluster {
-    const struct options *options;
-    struct result *result;
+struct running {
     struct config cluster; /* Of one group. */
-    struct phases_system system;
-    int common_cpu; /* idle_share_cpu(); -1: none. */
-    const volatile sig_atomic_t *interrupted;
     uint64_t payload_seed;
-    struct phases phases;
     struct client_sender sender;
-    struct ports ports;        /* One. */
-    struct verifier *verifier; /* NULL: the logs are in memory. */
-    struct readers *readers;   /* NULL: there are none. */
+    struct ports ports; /* One. */
     struct cost_cluster cost;
     char client_text[RESULT_TEXT_BYTES];
-    uint8_t leader; /* At the start. */
+    uint8_t leader; /* At the start of the measured load. */
     uint64_t term;  /* Of that leader. */
 
-    /* Once the verifier is open, its thread uses the rest. */
+    /* During a load and its verification, the verifier's thread uses the rest. */
     struct cluster_view nodes;
     bool query_is_open;
+    raft_set stuck;  /* Nodes that do not get the records of the load. */
     raft_set slowed; /* Nodes that reported a disk slowed on request. */
     raft_set posix;  /* Nodes that reported a disk without io_uring. */
     bool durable;    /* No node has said otherwise. */
 };
 
-static void note_disks(struct run_cluster *run, const struct node_answer answers[NODES_MAX])
+static void note_disks(struct run *run, const struct node_answer answers[NODES_MAX])
 {
-    const struct config *cluster = &run->cluster;
-    run->slowed |= health_slowed(cluster, answers);
-    run->posix |= health_posix(cluster, answers);
+    struct running *own = run->state;
+    const struct config *cluster = &own->cluster;
+    own->slowed |= health_slowed(cluster, answers);
+    own->posix |= health_posix(cluster, answers);
     for (uint32_t i = 0; i < cluster->node_count; i++) {
-        run->durable = run->durable && (!answers[i].reachable || answers[i].status.durable);
+        own->durable = own->durable && (!answers[i].reachable || answers[i].status.durable);
     }
 }
 
 static void get_status(void *context, uint64_t timeout_ns, struct node_answer answers[NODES_MAX])
 {
-    struct run_cluster *run = context;
-    run->nodes.status_timeout_ns = timeout_ns;
-    cluster_look(&run->nodes, plan_listed);
-    run->nodes.status_timeout_ns = ASK_TIMEOUT_NS;
-    memcpy(answers, run->nodes.answers, run->cluster.node_count * sizeof answers[0]);
+    struct run *run = context;
+    struct running *own = run->state;
+    own->nodes.status_timeout_ns = timeout_ns;
+    cluster_look(&own->nodes, plan_listed);
+    own->nodes.status_timeout_ns = ASK_TIMEOUT_NS;
+    memcpy(answers, own->nodes.answers, own->cluster.node_count * sizeof answers[0]);
     note_disks(run, answers);
 }
 
 static bool may_begin(struct cluster_view *nodes, void *context)
 {
-    struct run_cluster *run = context;
+    struct run *run = context;
     note_disks(run, nodes->answers);
     return nodes->health.available || *run->interrupted != 0;
 }
 
 /* Wait until a leader accepts appends. */
-static int find_leader(struct run_cluster *run, struct fault *fault)
+static int find_leader(struct run *run, struct fault *fault)
 {
-    const struct health *health = &run->nodes.health;
+    struct running *own = run->state;
+    const struct health *health = &own->nodes.health;
     cluster_wait_healthy(
-        &run->nodes,
+        &own->nodes,
         &(struct health_wait){.timeout_ns = SENDER_PATIENCE_NS, .ends = may_begin, .context = run});
-    if (run->nodes.denied.code != 0) {
-        *fault = run->nodes.denied;
+    if (own->nodes.denied.code != 0) {
+        *fault = own->nodes.denied;
         return fault->code;
     }
     if (!health->available && *run->interrupted == 0) {
@@ -99,18 +93,19 @@ static int find_leader(struct run_cluster *run, struct fault *fault)
         return fault_set(fault, FAULT_UNAVAILABLE, "no node takes appends: %s",
                          health_line(health, line));
     }
-    run->term = health->term;
-    run->leader = health->available ? health->leader : run->cluster.nodes[0].id;
+    own->term = health->term;
+    own->leader = health->available ? health->leader : own->cluster.nodes[0].id;
     return 0;
 }
 
 /* ---- The floor. ---- */
 
 /* Whether a process here can do what this node does in the floor. `fault` says why not. */
-static bool can_stand_in(const struct run_cluster *run, uint32_t number, struct fault *fault)
+static bool can_stand_in(const struct run *run, uint32_t number, struct fault *fault)
 {
-    const struct options *options = run->options;
-    const struct config_node *node = &run->cluster.nodes[number];
+    struct running *own = run->state;
+    const struct options *options = &run->options;
+    const struct config_node *node = &own->cluster.nodes[number];
     struct stat status;
     if (options->floor_namespaces[number] == NULL && !ports_address_is_local(node->address)) {
         fault_set(fault, FAULT_ENVIRONMENT,
@@ -126,7 +121,7 @@ static bool can_stand_in(const struct run_cluster *run, uint32_t number, struct 
                   node->id, node->spec);
         return false;
     }
-    if (run->cluster.durability != CONFIG_MEMORY &&
+    if (own->cluster.durability != CONFIG_MEMORY &&
         (stat(node->data, &status) != 0 || !S_ISDIR(status.st_mode))) {
         fault_set(fault, FAULT_ENVIRONMENT, "the data of node %u is no folder here", node->id);
         return false;
@@ -135,25 +130,26 @@ static bool can_stand_in(const struct run_cluster *run, uint32_t number, struct 
 }
 
 /* Start one process for each node. */
-static void fork_floor(struct run_cluster *run)
+static void fork_floor(struct run *run)
 {
-    const struct options *options = run->options;
-    const struct config *cluster = &run->cluster;
+    struct running *own = run->state;
+    const struct options *options = &run->options;
+    const struct config *cluster = &own->cluster;
     struct floor_nodes_config floor = {.cluster = cluster->cluster,
                                        .node_count = cluster->node_count,
                                        .net = options->floor_net_given ? &options->floor_net : NULL,
                                        .durable = cluster->durability == CONFIG_DSYNC,
                                        .idle = options->idle,
-                                       .common_cpu = run->common_cpu};
+                                       .common_cpu = run->placement.common_cpu};
     struct fault fault = {0};
     uint32_t leader = 0;
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         const struct config_node *node = &cluster->nodes[i];
         if (!can_stand_in(run, i, &fault)) {
-            floor_run_give_up(&run->phases.floor, fault.text);
+            floor_run_give_up(&run->floor, fault.text);
             return;
         }
-        leader = node->id == run->leader ? i : leader;
+        leader = node->id == own->leader ? i : leader;
         floor.nodes[i].id = node->id;
         floor.nodes[i].address = node->address;
         if (options->floor_net_given && options->floor_net.kind != NIC_UDP) {
@@ -163,7 +159,7 @@ static void fork_floor(struct run_cluster *run)
         floor.nodes[i].folder = node->data;
         floor.nodes[i].cpu = options->cpus.count > 1 ? options->cpus.list[i] : -1;
     }
-    floor_run_fork(&run->phases.floor, &floor, leader);
+    floor_run_fork(&run->floor, &floor, leader);
 }
 
 static bool wants_own_floor(const struct options *options)
@@ -171,14 +167,15 @@ static bool wants_own_floor(const struct options *options)
     return !options->no_floor && !floor_addresses_are_given(&options->floor_servers);
 }
 
-static int start_floor(struct run_cluster *run, struct fault *fault)
+static int start_floor(struct run *run, struct fault *fault)
 {
-    const struct options *options = run->options;
+    struct running *own = run->state;
+    const struct options *options = &run->options;
     if (options->no_floor) {
-        floor_run_give_up(&run->phases.floor, "not asked for");
+        floor_run_give_up(&run->floor, "not asked for");
     } else if (floor_addresses_are_given(&options->floor_servers)) {
-        return floor_run_use_servers(&run->phases.floor, &options->floor_servers,
-                                     options->config_path, run->leader, fault);
+        return floor_run_use_servers(&run->floor, &options->floor_servers, options->config_path,
+                                     own->leader, fault);
     } else {
         fork_floor(run);
     }
@@ -187,46 +184,89 @@ static int start_floor(struct run_cluster *run, struct fault *fault)
 
 /* ---- Around each load. ---- */
 
-static void before_load(void *context, uint64_t length_ns, bool measured)
+static void look(struct run *run)
 {
-    struct run_cluster *run = context;
-    if (measured) {
-        run->sender.has_commit = false;
-        cost_cluster_resume(&run->cost);
-    }
-    if (run->verifier != NULL) {
-        verifier_watch(run->verifier, length_ns);
-    }
-    if (measured && run->readers != NULL) {
-        readers_measure(run->readers, &run->phases.load);
-    }
+    struct running *own = run->state;
+    cluster_wait_healthy(&own->nodes, &(struct health_wait){.timeout_ns = 0});
+    note_disks(run, own->nodes.answers);
 }
 
-static int after_load(void *context, bool measured, struct fault *fault)
+static void before_load(struct run *run, bool measured)
 {
-    struct run_cluster *run = context;
-    const struct load_counts *counts = &run->phases.load.counts;
+    struct running *own = run->state;
+    if (!measured) {
+        return;
+    }
+    look(run);
+    if (own->nodes.health.available) {
+        own->leader = own->nodes.health.leader;
+        own->term = own->nodes.health.term;
+    }
+    own->sender.has_commit = false;
+    cost_cluster_resume(&own->cost);
+}
+
+static int after_load(struct run *run, bool measured, struct fault *fault)
+{
+    struct running *own = run->state;
+    const struct load_counts *counts = &run->load.counts;
+    if (measured) {
+        cost_cluster_stop(&own->cost);
+    }
     if (measured && counts->acked == 0 && counts->unanswered > 0 && *run->interrupted == 0) {
         return fault_set(fault, FAULT_UNAVAILABLE,
-                         "node %u leads, but none of %" PRIu64 " records was answered", run->leader,
+                         "node %u leads, but none of %" PRIu64 " records was answered", own->leader,
                          counts->unanswered);
-    }
-    if (run->readers != NULL && readers_settle(run->readers, fault) != 0) {
-        return fault->code;
-    }
-    if (measured) {
-        cost_cluster_stop(&run->cost);
-    }
-    if (run->verifier != NULL) {
-        verifier_read_all(run->verifier);
     }
     return 0;
 }
 
-static uint32_t write_pages(void *context)
+/* Whether a node that answers has the records of the load, or is getting them. */
+static bool follows(struct run *run, uint32_t place)
 {
-    struct run_cluster *run = context;
-    uint32_t pages = cost_cluster_write_pages(&run->cost, run->leader);
+    struct running *own = run->state;
+    const struct node_answer *answer = &own->nodes.answers[place];
+    uint64_t end_offset = own->sender.first_offset + run->load.counts.acked;
+    uint64_t first_index = answer->status.durable_index;
+    for (uint32_t nap = 0; nap < STUCK_NS / NAP_NS; nap++) {
+        if (answer->status.end_offset >= end_offset || answer->status.durable_index > first_index) {
+            return true;
+        }
+        clock_sleep_ns(NAP_NS);
+        look(run);
+        if (!answer->reachable) {
+            break;
+        }
+    }
+    return false;
+}
+
+/* Find out whether the leader has changed, and whether a node has stayed behind. */
+static void call_roll(struct run *run, bool measured)
+{
+    struct running *own = run->state;
+    if (!measured) {
+        return;
+    }
+    look(run);
+    const struct health *health = &own->nodes.health;
+    run->result.elections = health->term > own->term ? health->term - own->term : 0;
+    bool all_answer = true; /* Otherwise the verdict is clear, and each look would be slow. */
+    for (uint32_t i = 0; i < own->cluster.node_count; i++) {
+        all_answer = all_answer && own->nodes.answers[i].reachable;
+    }
+    for (uint32_t i = 0; i < own->cluster.node_count && all_answer; i++) {
+        uint8_t id = own->cluster.nodes[i].id;
+        if (own->sender.has_commit && !set_has(own->slowed, id) && !follows(run, i)) {
+            own->stuck |= set_of(id);
+        }
+    }
+}
+
+static uint32_t write_pages(struct run *run)
+{
+    struct running *own = run->state;
+    uint32_t pages = cost_cluster_write_pages(&own->cost, own->leader);
     if (pages == 0 && run->verifier != NULL) { /* An older node does not count its writes. */
         pages = verifier_write_pages(run->verifier);
     }
@@ -235,19 +275,20 @@ static uint32_t write_pages(void *context)
 
 /* ---- Opening. The other threads start before this one is pinned, to keep off its CPU. ---- */
 
-static int open_verifier(struct run_cluster *run, struct fault *fault)
+static int open_verifier(struct run *run, struct fault *fault)
 {
-    const struct config *cluster = &run->cluster;
+    struct running *own = run->state;
+    const struct config *cluster = &own->cluster;
     struct verify_logs_config logs = {
         .verify = {.node_count = cluster->node_count,
                    .cluster = cluster->cluster,
-                   .payload_seed = run->payload_seed,
-                   .record_bytes = run->options->size_bytes,
-                   .has_writers = run->options->writers > 1,
+                   .payload_seed = own->payload_seed,
+                   .record_bytes = run->options.size_bytes,
+                   .has_writers = run->options.writers > 1,
                    .shared = true},
         .retention_bytes = cluster->retention_bytes,
         .cluster = cluster,
-        .leader = run->leader,
+        .leader = own->leader,
         .status = get_status,
         .context = run,
         .interrupted = run->interrupted,
@@ -263,18 +304,19 @@ static int open_verifier(struct run_cluster *run, struct fault *fault)
     return cluster->durability != CONFIG_MEMORY ? verifier_open(&run->verifier, &logs, fault) : 0;
 }
 
-static int open_readers(struct run_cluster *run, struct fault *fault)
+static int open_readers(struct run *run, struct fault *fault)
 {
-    const struct options *options = run->options;
+    struct running *own = run->state;
+    const struct options *options = &run->options;
     if (options->tail_readers == 0 && !options->catch_up_reader) {
         return 0;
     }
     struct readers_config readers = {
-        .cluster = &run->cluster,
-        .leader = run->leader,
+        .cluster = &own->cluster,
+        .leader = own->leader,
         .tail_count = options->tail_readers,
         .catch_up = options->catch_up_reader,
-        .payload_seed = run->payload_seed,
+        .payload_seed = own->payload_seed,
         .record_bytes = options->size_bytes,
         .duration_ns = options->duration_ns,
         .interrupted = run->interrupted,
@@ -282,134 +324,99 @@ static int open_readers(struct run_cluster *run, struct fault *fault)
     return readers_open(&run->readers, &readers, fault);
 }
 
-static int open_client(struct run_cluster *run, struct sender *sender, struct fault *fault)
+static int open_client(struct run *run, struct fault *fault)
 {
-    const struct options *options = run->options;
+    struct running *own = run->state;
+    const struct options *options = &run->options;
     struct client_sender_config client = {
-        .ports = &run->phases.ports,
-        .payload_seed = run->payload_seed,
+        .ports = &run->ports,
+        .payload_seed = own->payload_seed,
         .record_bytes = options->size_bytes,
         .verifier = run->verifier,
         .readers = run->readers,
     };
-    if (log_client_open_port(&run->ports, &run->cluster, &client.port, fault) != 0) {
+    if (log_client_open_port(&own->ports, &own->cluster, &client.port, fault) != 0) {
         return fault->code;
     }
-    struct phases_config phases = {
-        .driver = {.idle = options->idle,
-                   .cpu = options_client_cpu(&options->cpus),
-                   .common_cpu = run->common_cpu,
-                   .beside_nodes = ports_address_is_local(run->cluster.nodes[0].address),
-                   .interrupted = run->interrupted},
-        .load = options_load(options),
-        .warmup_ns = options->warmup_ns,
-        .record_bytes = options->size_bytes,
-        .nic = run->ports.nics[0],
-        .team = options->team,
-        .group = options->group,
-    };
-    if (phases_open(&run->phases, &phases, fault) != 0 ||
-        port_set_grow(&run->phases.ports, options->writers, &run->cluster, fault) != 0 ||
-        cost_cluster_open(&run->cost, &run->cluster, &run->phases.ports, fault) != 0 ||
-        client_sender_open(&run->sender, &client, &run->phases.load, sender, fault) != 0) {
+    if (run_open_client(run, own->ports.nics[0], fault) != 0 ||
+        port_set_grow(&run->ports, options->writers, &own->cluster, fault) != 0 ||
+        cost_cluster_open(&own->cost, &own->cluster, &run->ports, fault) != 0 ||
+        client_sender_open(&own->sender, &client, &run->load, &run->sender, fault) != 0) {
         return fault->code;
     }
-    client_sender_set_leader(&run->sender, run->leader);
-    cost_meter_init(&run->phases.meter, NULL, 0, NULL);
+    client_sender_set_leader(&own->sender, own->leader);
+    if (options->verbose) {
+        (void)client_sender_print_memory(&own->sender, &run->mem, stderr);
+    }
+    ports_enter_thread(&own->ports);
     return 0;
 }
 
-static struct cost_leader lasting_leader(struct run_cluster *run)
+static void describe(struct run *run)
 {
-    const struct health *health = &run->nodes.health;
-    cluster_wait_healthy(&run->nodes, &(struct health_wait){.timeout_ns = 0});
-    note_disks(run, run->nodes.answers);
-    return (struct cost_leader){run->leader,
-                                health->leader == run->leader && health->term == run->term};
-}
-
-static void fill_result(struct run_cluster *run, struct result *result)
-{
-    const struct config *cluster = &run->cluster;
-    phases_result(&run->phases, result);
+    struct running *own = run->state;
+    struct result *result = &run->result;
+    const struct config *cluster = &own->cluster;
+    processes_check(result);
+    result->first_offset = own->sender.first_offset;
     result->cluster =
         (struct result_cluster){.id = cluster->cluster, .node_count = cluster->node_count};
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         result->cluster.addresses[i] = cluster->nodes[i].address;
     }
-    if (run->verifier != NULL) {
-        verifier_finish(run->verifier, result);
+    result->cost = cost_meter_result(&run->meter, COST_NO_LEADER);
+    cost_cluster_result(&own->cost, (struct cost_leader){own->leader, result->elections == 0},
+                        result);
+    for (uint32_t i = 0; i < result->nodes.count; i++) {
+        if (set_has(own->stuck, result->nodes.list[i].id)) {
+            result->nodes.list[i].absence = "does not get the records";
+        }
     }
-    if (run->readers != NULL) {
-        readers_finish(run->readers, result);
+    if (run->groups->count > 1) { /* A node counts the CPU time and flushes of all its groups. */
+        result->cost.leader_cpu_ns.known = result->cost.follower_cpu_ns.known = false;
+        result->cost.servers_cpu_ns.shared = result->cost.flushes.shared = true;
     }
-    result->cost = cost_meter_result(&run->phases.meter, COST_NO_LEADER);
-    cost_cluster_result(&run->cost, lasting_leader(run), result);
-    if (!run->options->no_floor) {
-        floor_run_describe(&run->phases.floor, result);
+    if (!run->options.no_floor) {
+        floor_run_describe(&run->floor, result);
     }
-    result->config.durable = cluster->durability == CONFIG_DSYNC && run->durable;
-    result->cluster.path = run->options->config_path;
+    result->config.durable = cluster->durability == CONFIG_DSYNC && own->durable;
+    result->cluster.path = run->options.config_path;
     result->config.nodes = cluster->node_count;
-    result->config.net = cluster->nodes[0].spec;
-    (void)snprintf(run->client_text, sizeof(run->client_text), "own process, %s",
-                   nic_kind_name(run->ports.spec.kind));
-    result->config.client = run->client_text;
+    uint32_t leader = answers_slot_of(cluster, own->leader) % cluster->node_count;
+    result->config.net = cluster->nodes[leader].spec;
+    result->config.target_version = result->nodes.list[leader].facts[NODE_VERSION];
+    result->config.frame_bytes = own->ports.nics[0]->frame_bytes_max;
+    (void)snprintf(own->client_text, sizeof(own->client_text), "own process, %s",
+                   nic_kind_name(own->ports.spec.kind));
+    result->config.client = own->client_text;
     result->config.log_bytes = cluster->size_bytes;
     result->config.retention_bytes = cluster->retention_bytes;
-    result->config.mtu = ports_mtu(&run->ports);
-    result->config.frames = port_keys_mode(run->ports.keyed[0]);
-    result->config.leader = run->leader;
-    result->config.slowed = run->slowed;
-    result->config.posix = run->posix;
+    result->config.mtu = ports_mtu(&own->ports);
+    result->config.frames = port_keys_mode(own->ports.keyed[0]);
+    result->config.leader = own->leader;
+    result->config.slowed = own->slowed;
+    result->config.posix = own->posix;
 }
 
-static int open_run(void *context, struct fault *fault)
+static int open_group(struct run *run, struct fault *fault)
 {
-    struct run_cluster *run = context;
-    run->system = (struct phases_system){.context = run,
-                                         .before_load = before_load,
-                                         .after_load = after_load,
-                                         .write_pages = write_pages};
-    if (open_verifier(run, fault) != 0 || open_readers(run, fault) != 0 ||
-        open_client(run, &run->system.sender, fault) != 0) {
-        return fault->code;
-    }
-    if (run->options->verbose) {
-        (void)client_sender_print_memory(&run->sender, &run->phases.mem, stderr);
-    }
-    return 0;
+    bool is_open = open_verifier(run, fault) == 0 && open_readers(run, fault) == 0 &&
+                   open_client(run, fault) == 0;
+    return is_open ? 0 : fault->code;
 }
 
-static int measure(void *context, struct fault *fault)
+static void close_group(struct run *run)
 {
-    struct run_cluster *run = context;
-    ports_enter_thread(&run->ports);
-    if (phases_run(&run->phases, &run->system, 0, fault) != 0) {
-        return fault->code;
-    }
-    fill_result(run, run->result);
-    run->result->first_offset = run->sender.first_offset;
-    groups_mark_shared(run->options, &run->result->cost);
-    run->result->cost.disk_bytes.shared = false; /* The nodes count them for each group. */
-    return 0;
-}
-
-static void close_run(void *context)
-{
-    struct run_cluster *run = context;
-    readers_close(run->readers);
-    verifier_close(run->verifier);
-    cost_cluster_close(&run->cost);
-    client_sender_close(&run->sender);
-    phases_close(&run->phases);
-    ports_close(&run->ports);
-    if (run->query_is_open) {
-        cluster_close(&run->nodes);
+    struct running *own = run->state;
+    cost_cluster_close(&own->cost);
+    client_sender_close(&own->sender);
+    ports_close(&own->ports);
+    if (own->query_is_open) {
+        cluster_close(&own->nodes);
     }
 }
 
-/* ---- The command. ---- */
+/* ---- The start. ---- */
 
 /* Check the flags that depend on the configuration. */
 static int
@@ -472,22 +479,56 @@ static const char *local_folder(const struct config *cluster)
     return ".";
 }
 
-/* Find the voters and the leader of one group. */
-static int ask_nodes(struct run_cluster *run, const char *path, struct fault *fault)
+/* A client's file may have only addresses, or be outdated. So the nodes say how they run. */
+static void learn_settings(struct run *run)
 {
-    if (cluster_keep_voters(&run->cluster, fault) != 0 ||
-        config_check_voters(&run->cluster, path, fault) != 0 ||
-        check_options(run->options, &run->cluster, fault) != 0) {
+    struct running *own = run->state;
+    static struct report reports[NODES_MAX]; /* Too large for the stack. */
+    struct config *cluster = &own->cluster;
+    raft_set answering = 0;
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        answering |= own->nodes.answers[i].reachable ? set_of(cluster->nodes[i].id) : 0;
+    }
+    cost_cluster_read_reports(&own->nodes, answering, reports);
+    cluster->durability = own->durable ? CONFIG_DSYNC : CONFIG_MEMORY;
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        struct config_node *node = &cluster->nodes[i];
+        const char *port = report_text(&reports[i], REPORT_port_spec);
+        if (strcmp(port, REPORT_NONE) != 0 && strncmp(node->spec, port, strlen(port)) != 0) {
+            (void)snprintf(node->spec, sizeof node->spec, "%s", port);
+        }
+        if (node->id == own->leader) {
+            cluster->retention_bytes =
+                report_number_or(&reports[i], REPORT_log_retention_bytes, cluster->retention_bytes);
+        }
+        if (node->id == own->leader && node->data[0] == '\0') {
+            cluster->size_bytes =
+                report_number_or(&reports[i], REPORT_log_ring_bytes, cluster->size_bytes);
+        }
+    }
+}
+
+/* Find the voters and the leader of one group. */
+static int ask_nodes(struct run *run, const char *path, struct fault *fault)
+{
+    struct running *own = run->state;
+    if (cluster_keep_voters(&own->cluster, fault) != 0 ||
+        config_check_voters(&own->cluster, path, fault) != 0 ||
+        check_options(&run->options, &own->cluster, fault) != 0) {
         return fault->code;
     }
-    run->query_is_open = cluster_open(&run->nodes, &run->cluster, NULL, fault) == 0;
-    return run->query_is_open ? find_leader(run, fault) : fault->code;
+    own->query_is_open = cluster_open(&own->nodes, &own->cluster, NULL, fault) == 0;
+    if (!own->query_is_open || find_leader(run, fault) != 0) {
+        return fault->code;
+    }
+    learn_settings(run);
+    return 0;
 }
 
 static int ask_all_groups(struct groups *groups, const char *path, struct fault *fault)
 {
     for (uint32_t i = 0; i < groups->count; i++) {
-        if (ask_nodes(groups->list[i].run, path, fault) != 0) {
+        if (ask_nodes(&groups->list[i], path, fault) != 0) {
             return team_name_fault(groups->count, i, fault);
         }
     }
@@ -510,10 +551,11 @@ static int ask_in_child(struct groups *groups, const char *path, struct fault *f
     if (child == 0) {
         (void)ask_all_groups(groups, path, fault);
         for (uint32_t i = 0; i < groups->count; i++) {
-            struct run_cluster *run = groups->list[i].run;
-            answers->voters[i] = run->cluster;
-            answers->leaders[i] = run->leader;
-            close_run(run);
+            struct run *run = &groups->list[i];
+            struct running *own = run->state;
+            answers->voters[i] = own->cluster;
+            answers->leaders[i] = own->leader;
+            close_group(run);
         }
         answers->fault = *fault;
         _exit(0);
@@ -522,28 +564,31 @@ static int ask_in_child(struct groups *groups, const char *path, struct fault *f
     }
     *fault = answers->fault;
     for (uint32_t i = 0; i < groups->count && fault->code == 0; i++) {
-        struct run_cluster *run = groups->list[i].run;
-        run->cluster = answers->voters[i];
-        run->leader = answers->leaders[i];
+        struct run *run = &groups->list[i];
+        struct running *own = run->state;
+        own->cluster = answers->voters[i];
+        own->leader = answers->leaders[i];
     }
     return fault->code;
 }
 
 /* Start the floor of one group. That forks, so it comes before threads. */
-static int prepare_run(struct run_cluster *run, const struct nic_spec *spec, struct fault *fault)
+static int prepare_run(struct run *run, const struct nic_spec *spec, struct fault *fault)
 {
-    const struct options *options = run->options;
-    const struct config *cluster = &run->cluster;
-    result_machine(&run->result->machine, local_folder(cluster));
-    int interrupt_cpu = run->result->machine.device.interrupt_cpu;
+    struct running *own = run->state;
+    const struct options *options = &run->options;
+    const struct config *cluster = &own->cluster;
+    result_machine(&run->result.machine, local_folder(cluster));
+    int interrupt_cpu = run->result.machine.device.interrupt_cpu;
     bool may_share = options->cpus.count == 0 && options->groups == 1;
-    run->common_cpu = may_share ? polling_thread_common_cpu(interrupt_cpu) : -1;
+    run->placement.common_cpu = may_share ? polling_thread_common_cpu(interrupt_cpu) : -1;
+    run->placement.beside_nodes = ports_address_is_local(cluster->nodes[0].address);
     if (options->group == 0) {
         warn_if_crowded(options, cluster);
     }
-    run->payload_seed = random_id(); /* No record of an earlier run looks like one of this. */
+    own->payload_seed = random_id(); /* No record of an earlier run looks like one of this. */
     if (nic_kind_is_link(spec->kind) && wants_own_floor(options)) {
-        floor_run_give_up(&run->phases.floor, "a link reaches only the node at its other end");
+        floor_run_give_up(&run->floor, "a link reaches only the node at its other end");
         return 0;
     }
     return start_floor(run, fault);
@@ -604,25 +649,26 @@ static int open_queues(struct groups *groups, struct client_port_config port, st
         if (shared_port_open(&channel, &port, fault) != 0) {
             return fault->code;
         }
-        ports_adopt_channel(&((struct run_cluster *)groups->list[port.queue].run)->ports, channel);
+        ports_adopt_channel(&((struct running *)groups->list[port.queue].state)->ports, channel);
     }
     return 0;
 }
 
-static int
-execute(struct groups *groups, const struct config *whole, const char *path, struct fault *fault)
+static int find_groups(struct groups *groups,
+                       const struct config *whole,
+                       const char *path,
+                       struct fault *fault)
 {
     struct client_port_config port = {0};
     if (parse_port(groups->options, &port, fault) != 0) {
         return fault->code;
     }
     for (uint32_t i = 0; i < groups->count; i++) {
-        struct run_cluster *run = groups->list[i].run;
-        config_group(whole, groups->options->group + i, &run->cluster);
-        run->options = &groups->list[i].options;
-        run->result = &groups->list[i].result;
-        run->interrupted = run->options->team->interrupted;
-        run->durable = true;
+        struct run *run = &groups->list[i];
+        struct running *own = run->state;
+        config_group(whole, groups->options->group + i, &own->cluster);
+        run->options.generator.cluster = whole->cluster;
+        own->durable = true;
     }
     if (port.spec.kind != NIC_UDP) {
         choose_port(groups, &port);
@@ -635,7 +681,7 @@ execute(struct groups *groups, const struct config *whole, const char *path, str
         return fault->code;
     }
     for (uint32_t i = 0; i < groups->count; i++) {
-        if (prepare_run(groups->list[i].run, &port.spec, fault) != 0) {
+        if (prepare_run(&groups->list[i], &port.spec, fault) != 0) {
             return team_name_fault(groups->count, i, fault);
         }
     }
@@ -643,33 +689,44 @@ execute(struct groups *groups, const struct config *whole, const char *path, str
         (open_queues(groups, port, fault) != 0 || ask_all_groups(groups, path, fault) != 0)) {
         return fault->code;
     }
-    return groups_measure(groups, (struct team_work){open_run, measure}, fault);
+    return 0;
 }
 
-int options_run_cluster(const struct options *options, const char *path)
+static int start(struct groups *groups, struct fault *fault)
 {
     static struct config whole; /* Too large for the stack. */
-    struct fault fault = {0};
-    if (config_load(&whole, path, &fault) != 0) {
-        return command_fail(&fault);
+    const char *path = groups->options->config_path;
+    if ((path == NULL && processes_start(groups, &path, fault) != 0) ||
+        config_load(&whole, path, fault) != 0) {
+        return fault->code;
     }
+    const struct options *options = groups->options;
     uint32_t count = options->group_given  ? 1
                      : options->groups > 0 ? options->groups
                                            : whole.group_count;
     if (options->group + count > whole.group_count) {
-        fault_set(&fault, FAULT_USAGE, "--%s %u: %.200s has %u group%s; give at most %u",
-                  options->group_given ? "group" : "groups",
-                  options->group_given ? options->group : count, path, whole.group_count,
-                  whole.group_count == 1 ? "" : "s", whole.group_count - options->group_given);
-        return command_fail(&fault);
+        return fault_set(fault, FAULT_USAGE, "--%s %u: %.200s has %u group%s; give at most %u",
+                         options->group_given ? "group" : "groups",
+                         options->group_given ? options->group : count, path, whole.group_count,
+                         whole.group_count == 1 ? "" : "s",
+                         whole.group_count - options->group_given);
     }
-    if (options_check_writer_count(options, count, &fault) != 0) {
-        return command_fail(&fault);
+    if (options_check_writer_count(options, count, fault) != 0 ||
+        groups_open(groups, count, fault) != 0) {
+        return fault->code;
     }
-    struct groups groups;
-    bool has_run = groups_open(&groups, options, count, sizeof(struct run_cluster), &fault) == 0 &&
-                   execute(&groups, &whole, path, &fault) == 0;
-    int code = has_run ? groups_print(&groups, "bench run") : command_fail(&fault);
-    groups_close(&groups, close_run);
-    return code;
+    return find_groups(groups, &whole, path, fault);
 }
+
+const struct system system_nodes = {
+    .state_bytes = sizeof(struct running),
+    .start = start,
+    .open = open_group,
+    .before_load = before_load,
+    .after_load = after_load,
+    .rest = call_roll,
+    .write_pages = write_pages,
+    .describe = describe,
+    .close = close_group,
+    .stop = processes_stop,
+};

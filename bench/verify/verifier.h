@@ -9,6 +9,7 @@
 #ifndef BENCH_VERIFY_VERIFIER_H
 #define BENCH_VERIFY_VERIFIER_H
 
+#include "bench/load/load.h"
 #include "bench/verify/verify_logs.h"
 
 struct verifier;

@@ -22,6 +22,7 @@
 #define BENCH_VERIFY_VERIFY_H
 
 #include "bench/load/record_payload.h"
+#include "bench/result/counts.h"
 #include "engine/base/limits.h"
 #include "engine/base/mem.h"
 #include "storage/disk.h"
@@ -87,19 +88,6 @@ struct verify_node {
     uint64_t pages;   /* and their pages. */
     uint64_t bytes_read;
     char why[VERIFY_WHY_BYTES]; /* The first error; empty: none. */
-};
-
-struct verify_result {
-    uint64_t acked;
-    uint64_t unread; /* Acknowledged, and gone before a quorum of the files was read there. */
-    uint64_t lost;   /* Acknowledged, but not at their offset in the files of a quorum. */
-    uint64_t duplicated;
-    uint64_t out_of_order;
-    uint64_t damaged;
-    uint64_t records; /* Read from the longest file. */
-    uint64_t foreign; /* Those of other clients among them. */
-    uint64_t bytes_read;
-    const char *why; /* The first error; NULL: none. */
 };
 
 struct verify {

@@ -267,6 +267,7 @@ void node_run(struct node *node)
     replica.has_fragile_port = node->config.spec->kind == NIC_AF_PACKET;
     replica.host = open_stats(node);
     replica.iterations = &node->loop.usage.iterations;
+    replica.stopped_ns = &node->loop.clocks[0].stopped_ns;
     replica.wall_clock = (struct replica_wall_clock){wall_offset_ns, node};
     node->replica = replica_create(&node->mem, &replica, node->keyed.nic, node->disk);
     if (node->config.verbose) {

@@ -19,7 +19,14 @@
 #define PARENTS_MAX 64u
 
 /* Fields of /proc/PID/stat, numbered as in proc(5). */
-enum { FIELD_STATE = 3, FIELD_PARENT = 4, FIELD_START_TIME = 22, FIELD_EXIT_CODE = 52 };
+enum {
+    FIELD_STATE = 3,
+    FIELD_PARENT = 4,
+    FIELD_CHILDREN_USER = 16,
+    FIELD_CHILDREN_SYSTEM = 17,
+    FIELD_START_TIME = 22,
+    FIELD_EXIT_CODE = 52
+};
 
 struct process_status process_status(int64_t pid)
 {
@@ -34,6 +41,8 @@ struct process_status process_status(int64_t pid)
             status.is_stopped = word[0] == 'T' || word[0] == 't';
         } else if (field == FIELD_PARENT) {
             status.parent = (pid_t)strtol(word, NULL, 10);
+        } else if (field == FIELD_CHILDREN_USER || field == FIELD_CHILDREN_SYSTEM) {
+            status.reaped_ticks += strtoull(word, NULL, 10);
         } else if (field == FIELD_START_TIME) {
             status.start = strtoull(word, NULL, 10);
         } else if (field == FIELD_EXIT_CODE) {

@@ -24,8 +24,9 @@ struct process_status {
     bool has_ended;  /* It is a zombie: its parent has not waited for it yet. */
     bool is_stopped; /* By a signal or a debugger. */
     pid_t parent;
-    uint64_t start;  /* In clock ticks since boot. */
-    int exit_status; /* Of a zombie, as waitpid() reports it. */
+    uint64_t start;        /* In clock ticks since boot. */
+    uint64_t reaped_ticks; /* CPU time of the descendants that have ended and were waited for. */
+    int exit_status;       /* Of a zombie, as waitpid() reports it. */
 };
 
 struct process_status process_status(int64_t pid);

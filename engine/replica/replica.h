@@ -73,6 +73,8 @@ struct replica_config {
     struct replica_host host;
     const struct latency *iterations; /* Of the poll loop, for STATS; borrowed. May be NULL. */
     struct replica_wall_clock wall_clock;
+    /* clock_now_ns() minus the clock of replica_poll(); borrowed. NULL: stages read no clock. */
+    const uint64_t *stopped_ns;
     enum wal_accept accept; /* Which damaged logs to open, and with what loss. */
     uint32_t level_newest;  /* 0: LEVEL_NEWEST. Tests simulate an older version with less. */
 };
@@ -226,6 +228,9 @@ const struct raft *replica_raft(const struct replica *replica);
 /* Exact histograms of the stages, by enum replica_stage. They are recorded while
  * replica_trace_stages() is on. */
 void replica_trace_stages(struct replica *replica, bool on);
+
+/* A request for the histogram of a stage makes the replica trace its stages for so long. */
+#define REPLICA_STAGES_TIMED_NS 3600000000000ull
 const struct histogram *replica_stages(const struct replica *replica);
 
 /* The log writes so far. A benchmark's floor imitates them. */

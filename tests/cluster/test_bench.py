@@ -179,7 +179,9 @@ class Bench(Roomy):
         out, error = process.communicate(timeout=harness.PATIENCE_S)
         self.assertEqual(process.returncode, 4, error)
         self.assertIn("no node takes appends", error)
-        self.assertEqual(out, "")
+        found = json.loads(out)
+        self.assertEqual((found["valid"], found["ended_early"]), (False, True))
+        self.assertGreater(found["counts"]["acked"], 0)
 
     def pause_often(self, process):
         """As if its machine stood still."""

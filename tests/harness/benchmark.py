@@ -17,7 +17,7 @@ def longer_and_longer(first_ms=100):
 
 
 def none_was_answered(process):
-    """Whether a run on nodes gave up without a result: they took over a second for each record."""
+    """Whether a run on nodes gave up: they took over a second for each record."""
     return process.returncode == 4 and "records was answered" in process.stderr
 
 

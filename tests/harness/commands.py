@@ -16,7 +16,8 @@ SMALL = ["--duration", "100ms", "--warmup", "0s", "--log-size", "16MiB", "--seed
 QUICK = [*SMALL, "--no-floor"]  # The floor spins for more than half a second.
 # The reasons for an invalid run that a slow host explains.
 LATE = re.compile("of the scheduled sends|the sender's own delay|of a closed loop were not answered"
-                  "|no record was acknowledged|the backlog grows")
+                  "|no record was acknowledged|the backlog grows|before they were verified"
+                  "|the leader changed")
 
 
 def is_optimized_at_link_time(program):

@@ -1,5 +1,6 @@
 /* test_bench_result.c: the rules of validity on both sides of each limit, and which values of the
  * JSON object are null. */
+#include "bench/load/load.h"
 #include "bench/result/result.h"
 #include "tests/support/cmocka.h"
 

@@ -161,6 +161,7 @@ write_histogram(struct replica *r, struct wire_stats request, struct wire_stats_
         name = "iteration";
         latency = r->config.iterations != NULL ? r->config.iterations : &empty;
     } else if (request.histogram != REPLICA_HISTOGRAM_COMMIT) {
+        replica_stages_requested(r);
         name = replica_stage_names[request.histogram - REPLICA_HISTOGRAM_FIRST_STAGE];
         latency = &r->status->stage_latencies[request.histogram - REPLICA_HISTOGRAM_FIRST_STAGE];
     }

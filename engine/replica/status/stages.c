@@ -1,8 +1,10 @@
 /* stages.c: how long entries that this replica led spent in each stage of a commit.
  *
- * The clock is read once an iteration, so what one iteration hands to the disk and to the port is
- * timed at the start of the next one.
+ * While stages are traced, each reads the clock at its end. Otherwise it takes the time of its
+ * iteration, which costs nothing. What an iteration hands to the disk and to the port is timed at
+ * the start of the next one.
  */
+#include "engine/base/clock.h"
 #include "engine/replica/status/status_internal.h"
 
 #include <string.h>
@@ -33,6 +35,27 @@ void replica_stage_sealed(struct replica *r, uint64_t index, uint64_t received_n
     replica_stage_ended(r, STAGE_RECEIVE, index);
 }
 
+static void set_tracing(struct replica *r, uint64_t until_ns)
+{
+    if (until_ns == 0) { /* Their readings may be later than the time of this iteration. */
+        memset(r->status->times, 0, sizeof r->status->times);
+    }
+    r->status->traced_until_ns = until_ns;
+}
+
+/* Returns the time at which the stage ends. */
+__attribute__((noinline, cold)) static uint64_t
+trace_stage(struct replica *r, enum replica_stage stage, uint64_t begin_ns)
+{
+    const uint64_t *stopped_ns = r->config.stopped_ns;
+    uint64_t now_ns = stopped_ns != NULL ? clock_now_ns() - *stopped_ns : r->context.now_ns;
+    histogram_record(&r->status->stages[stage], now_ns - begin_ns);
+    if (stage == STAGE_SUBMIT && now_ns >= r->status->traced_until_ns) {
+        set_tracing(r, 0);
+    }
+    return now_ns;
+}
+
 static void end_stage(struct replica *r, struct stage_times *times, enum replica_stage stage)
 {
     static const enum replica_stage before[STAGE_COUNT] = {
@@ -43,17 +66,15 @@ static void end_stage(struct replica *r, struct stage_times *times, enum replica
         [STAGE_REPLY] = STAGE_QUORUM,
     };
     uint64_t begin_ns = stage == STAGE_RECEIVE ? times->received_ns : times->end_ns[before[stage]];
-    uint64_t now_ns = r->context.now_ns;
     if (times->end_ns[stage] != 0 || begin_ns == 0) {
         return;
     }
+    uint64_t now_ns = UNLIKELY(r->status->traced_until_ns != 0) ? trace_stage(r, stage, begin_ns)
+                                                                : r->context.now_ns;
     times->end_ns[stage] = now_ns;
     latency_record(&r->status->stage_latencies[stage], now_ns - begin_ns);
     if (stage == STAGE_REPLY) {
         latency_record(&r->status->commit_latency, now_ns - times->received_ns);
-    }
-    if (r->status->tracing) {
-        histogram_record(&r->status->stages[stage], now_ns - begin_ns);
     }
 }
 
@@ -114,7 +135,12 @@ uint64_t replica_commit_stalled_ns(struct replica *r)
 
 void replica_trace_stages(struct replica *r, bool on)
 {
-    r->status->tracing = on;
+    set_tracing(r, on ? UINT64_MAX : 0);
+}
+
+void replica_stages_requested(struct replica *r)
+{
+    set_tracing(r, r->context.now_ns + REPLICA_STAGES_TIMED_NS);
 }
 
 const struct histogram *replica_stages(const struct replica *r)

@@ -20,7 +20,6 @@ struct stage_times {
 struct status_state {
     /* Health. */
     uint64_t expected_ns; /* The next poll was due then. */
-    bool tracing;         /* See replica_trace_stages(). */
     bool stalled;         /* This node's disk is too slow for a leader. */
     struct stall stall;
     uint64_t last_submit_ns;      /* disk->submit_ns at the last poll. */
@@ -29,11 +28,12 @@ struct status_state {
     uint64_t violation_ns;        /* When that number last grew; 0: never. */
 
     /* Stages. */
+    uint64_t traced_until_ns;         /* 0: they are not traced. */
     uint64_t stage_next[STAGE_COUNT]; /* Entries below it have ended the stage. */
     struct stage_times times[STAGE_ENTRIES];
     struct latency stage_latencies[STAGE_COUNT];
     struct latency commit_latency;
-    struct histogram stages[STAGE_COUNT]; /* Only while `tracing`. */
+    struct histogram stages[STAGE_COUNT]; /* Only while they are traced. */
 
     /* Entries above this commit index have waited at least since then. */
     uint64_t waiting_index;
@@ -54,5 +54,8 @@ void replica_fill_report(struct replica *r, struct report *report);
 
 /* stages.c: for how long a leader's entries have waited without a commit, at least. */
 uint64_t replica_commit_stalled_ns(struct replica *r);
+
+/* stages.c: a client reads the stages, so trace them for REPLICA_STAGES_TIMED_NS. */
+void replica_stages_requested(struct replica *r);
 
 #endif

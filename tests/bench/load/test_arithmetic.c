@@ -144,7 +144,7 @@ static void measure(struct load_config config, struct system system)
     uint64_t now_ns = BEGIN_NS;
     assert_int_equal(load_loop_run(&plan, &host, &now_ns, &fault), 0);
     result = (struct result){.config.closed = config.closed};
-    result_take_load(&result, &load);
+    load_result(&load, &result);
     result_judge(&result);
 }
 

@@ -178,15 +178,17 @@ class Folder(CommandCase):
             self.assert_says(process, out, "Not a directory", "--out")
         self.assertEqual(os.listdir(self.folder), ["file"])
 
-    def test_a_failed_write_is_reported_and_leaves_no_result(self):
+    def test_a_failed_write_is_reported_and_loses_no_result(self):
         os.mkdir(self.path("out"))
         with open(self.path("out/result.json"), "w", encoding="ascii") as out:
             out.write("{}")
-        os.symlink("/dev/full", self.path("out/response.hlog"))
+        os.symlink("/dev/full", self.path("out/.response.hlog.new"))
         process = thole("bench", "run", *TINY, "--out", "out", cwd=self.folder)
         self.assert_exit(process, 3)
         self.assert_says(process, "response.hlog", "No space left")
-        self.assertNotIn("result.json", os.listdir(self.path("out")))
+        self.assertIn("RESULT: ", process.stdout)
+        self.assertEqual(set(os.listdir(self.path("out"))), {"result.json", "result.json.partial"})
+        self.assertEqual(os.path.getsize(self.path("out/result.json")), len("{}"))
 
 
 if __name__ == "__main__":

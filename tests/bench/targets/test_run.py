@@ -149,7 +149,8 @@ class Protocol(TargetCase):
                 process = self.run_target(mock(behaviour), "--duration", "50s")
                 self.assert_exit(process, 1)
                 self.assert_says(process, *words)
-                self.assertEqual(process.stdout, "")
+                was_loaded = behaviour not in ("banner", "foreign_server", "server_twice")
+                self.assertEqual("RESULT: INVALID" in process.stdout, was_loaded)
         self.assert_nothing_is_left()
 
     def test_another_number_of_servers_than_asked_for_is_refused(self):
