@@ -9,6 +9,7 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define NS_PER_MS    1000000u
@@ -23,7 +24,9 @@ static void append(void *context, uint64_t first_number, uint32_t count, uint64_
     struct appender *appender = context;
     (void)now_ns;
     for (uint64_t number = first_number; number < first_number + count; number++) {
-        const uint8_t *payload = ledger_payload(&appender->ledger, number);
+        uint8_t *payload = appender->payload;
+        record_payload_fill(appender->logs[0].config.payload_seed, number, payload,
+                            appender->config.record_bytes);
         if (thole_append(appender->client, payload, appender->config.record_bytes, number) != 0) {
             fault_set(&appender->failure, FAULT_FAILED, "cannot append: %s",
                       thole_error_text(appender->client));
@@ -42,6 +45,8 @@ static void complete(void *context, const struct thole_completion *completion)
         return;
     }
     ASSERT(completion->tag == appender->ledger.first_number + appender->ledger.count);
+    struct ledger_record record = {completion->offset, load_oldest(&appender->load)->sent_ns,
+                                   now_ns};
     if (completion->reason == THOLE_TIMED_OUT) {
         fault_set(failure, FAULT_UNAVAILABLE,
                   "no leader committed a record for %s: try a longer --election or a lower --rate",
@@ -52,7 +57,7 @@ static void complete(void *context, const struct thole_completion *completion)
                   completion->reason == THOLE_FULL && !appender->config.is_shared
                       ? "; give a larger --log-size"
                       : "");
-    } else if (!ledger_acknowledge(&appender->ledger, completion->offset, now_ns)) {
+    } else if (!ledger_acknowledge(&appender->ledger, record)) {
         fault_set(failure, FAULT_ENVIRONMENT,
                   "no memory for the acknowledgements: give a lower --rate or --at");
     } else {
@@ -122,9 +127,8 @@ int appender_run_until(struct appender *appender, uint64_t number, struct fault 
     return code;
 }
 
-int appender_finish(struct appender *appender, struct fault *fault)
+int appender_settle(struct appender *appender, struct fault *fault)
 {
-    load_stop(&appender->load, clock_now_ns());
     while (check(appender, fault) == 0 && thole_pending(appender->client) > 0) {
         (void)thole_poll(appender->client, WAIT_MAX_MS);
     }
@@ -141,19 +145,20 @@ uint64_t appender_next_number(const struct appender *appender)
 static bool check_record(void *context, const struct thole_record *record)
 {
     struct appender *appender = context;
-    ledger_check_record(&appender->ledger, record);
+    ledger_check_record(&appender->ledger, appender->reading, record);
     if (record->offset >= appender->read_end) {
         appender->read_end = record->offset + 1;
     }
     return *appender->config.interrupted == 0;
 }
 
-int appender_verify(struct appender *appender, struct ledger_errors *errors, struct fault *fault)
+int appender_verify(struct appender *appender, struct verify_result *errors, struct fault *fault)
 {
-    *errors = (struct ledger_errors){0};
+    *errors = (struct verify_result){0};
     if (appender->config.is_shared && appender->ledger.records[0].offset != THOLE_NO_OFFSET) {
         appender->unread_offset = appender->ledger.records[0].offset;
     }
+    appender->reading = appender->logs;
     for (uint32_t node = 1; node <= NODE_ID_MAX; node++) {
         if (!set_has(appender->config.nodes, (uint8_t)node)) {
             continue;
@@ -176,7 +181,7 @@ int appender_verify(struct appender *appender, struct ledger_errors *errors, str
                                         : "");
             return fault->code;
         }
-        struct ledger_errors found = ledger_check_end(&appender->ledger);
+        struct verify_result found = ledger_check_end(&appender->ledger, appender->reading++);
         ledger_errors_add(errors, &found);
     }
     return 0;
@@ -190,19 +195,26 @@ int appender_open(struct appender *appender,
 {
     memset(appender, 0, sizeof *appender);
     appender->config = *config;
-    ledger_init(&appender->ledger, config->is_shared ? random_id() : config->seed,
-                config->record_bytes);
-    appender->ledger.is_shared = config->is_shared;
+    struct verify_config log = {.node_count = 1,
+                                .payload_seed = config->is_shared ? random_id() : config->seed,
+                                .record_bytes = config->record_bytes,
+                                .shared = config->is_shared};
+    uint32_t log_count = set_count(config->nodes);
+    ASSERT(log_count <= VOTERS_MAX);
     uint32_t records_max = QUEUE_BYTES / record_body_bytes(config->record_bytes);
     struct load_config load = {
         .rate_per_s = (double)config->rate_per_s,
         .outstanding_max = records_max < LOAD_OUTSTANDING_MAX ? records_max : LOAD_OUTSTANDING_MAX,
         .seed = config->seed,
     };
-    if (mem_open(&appender->mem, load_memory_bytes(&load)) != 0) {
+    if (mem_open(&appender->mem,
+                 load_memory_bytes(&load) + log_count * verify_memory_bytes(&log)) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for the load");
     }
     load_init(&appender->load, &appender->mem, &load);
+    for (uint32_t i = 0; i < log_count; i++) {
+        verify_init(&appender->logs[i], &appender->mem, &log, NULL);
+    }
     struct thole_options options = {
         .config_path = config->path,
         .session = config->is_shared ? NULL : "bench-failover",
@@ -231,5 +243,5 @@ void appender_close(struct appender *appender)
     if (appender->mem.base != NULL) {
         mem_close(&appender->mem);
     }
-    ledger_fini(&appender->ledger);
+    free(appender->ledger.records);
 }

@@ -32,6 +32,9 @@ struct appender {
     struct mem mem;
     struct load load;
     struct ledger ledger;
+    struct verify logs[VOTERS_MAX]; /* Of `nodes`, by ascending id. */
+    struct verify *reading;
+    uint8_t payload[RECORD_BYTES_MAX];
     uint64_t unread_offset; /* Where the records of this repetition begin. */
     uint64_t read_end;      /* The offset behind the last record that was read. */
     struct fault failure;   /* Of a callback. */
@@ -53,15 +56,16 @@ MUST_USE int appender_run_for(struct appender *appender, uint64_t length_ns, str
 /* The same until the record with this number is acknowledged. */
 MUST_USE int appender_run_until(struct appender *appender, uint64_t number, struct fault *fault);
 
-/* Stop the schedule, and wait until all appended records are acknowledged. */
-MUST_USE int appender_finish(struct appender *appender, struct fault *fault);
+/* Wait until all appended records are acknowledged. A caller that is about to block does so first,
+ * or its own delay would look like an outage. */
+MUST_USE int appender_settle(struct appender *appender, struct fault *fault);
 
 /* The number that the next appended record gets. */
 uint64_t appender_next_number(const struct appender *appender);
 
-/* After appender_finish(): read the records of the repetition from every node, and compare them
+/* After appender_settle(): read the records of the repetition from every node, and compare them
  * with the ledger. `errors` is the sum over the nodes. */
 MUST_USE int
-appender_verify(struct appender *appender, struct ledger_errors *errors, struct fault *fault);
+appender_verify(struct appender *appender, struct verify_result *errors, struct fault *fault);
 
 #endif

@@ -107,6 +107,26 @@ return_node(struct failover *run, struct failover_repetition *result, struct fau
     return FAULT_INTERNAL;
 }
 
+/* A user's command may end long before its node is back. The load runs until the node answers,
+ * because its return can cause an outage too. */
+static int await_node(struct failover *run, uint8_t node, struct fault *fault)
+{
+    uint64_t end_ns = clock_now_ns() + run->appender.config.timeout_ns;
+    while (is_users(run) && clock_now_ns() < end_ns) {
+        struct thole_status status;
+        bool known = thole_status(run->appender.client, &status, STATUS_WAIT_MS) == 0;
+        for (uint32_t i = 0; known && i < status.node_count; i++) {
+            if (status.nodes[i].id == node && status.nodes[i].reachable) {
+                return 0;
+            }
+        }
+        if (appender_run_for(&run->appender, aftermath_ns(run), fault) != 0) {
+            return fault->code;
+        }
+    }
+    return 0;
+}
+
 /* Run the load up to the fault, and inject it. */
 static int run_to_fault(struct failover *run,
                         struct failover_repetition *result,
@@ -147,18 +167,18 @@ int failover_repeat(struct failover *run, struct failover_repetition *result, st
     *result = (struct failover_repetition){0};
     if (run_to_fault(run, result, &cause, fault) != 0 ||
         appender_run_until(appender, cause.next_number, fault) != 0 ||
-        appender_run_for(appender, aftermath_ns(run), fault) != 0) {
+        appender_run_for(appender, aftermath_ns(run), fault) != 0 ||
+        appender_settle(appender, fault) != 0 || return_node(run, result, fault) != 0 ||
+        await_node(run, result->old_leader, fault) != 0 ||
+        appender_run_for(appender, aftermath_ns(run), fault) != 0 ||
+        appender_settle(appender, fault) != 0 || wait_healthy(run, result, fault) != 0) {
         return fault->code;
     }
-    result->outage = outage_find(&appender->ledger, &cause);
+    result->failover_ns = outage_find(&appender->ledger, &cause).length_ns;
+    result->outage = outage_longest(&appender->ledger, &cause);
     uint64_t before_ns =
         run->config.at_ns < aftermath_ns(run) ? run->config.at_ns : aftermath_ns(run);
     outage_count(&appender->ledger, &cause, before_ns, &result->timeline);
-    if (return_node(run, result, fault) != 0 ||
-        appender_run_for(appender, aftermath_ns(run), fault) != 0 ||
-        appender_finish(appender, fault) != 0 || wait_healthy(run, result, fault) != 0) {
-        return fault->code;
-    }
     result->acked = appender->ledger.count;
     return appender_verify(appender, &result->errors, fault);
 }

@@ -36,10 +36,11 @@ struct failover_repetition {
     uint64_t old_term;
     uint64_t new_term;
     uint64_t acked;
-    uint64_t dropped; /* Datagrams, by a cut. */
-    struct outage outage;
+    uint64_t dropped;     /* Datagrams, by a cut. */
+    uint64_t failover_ns; /* The outage that the fault itself caused. */
+    struct outage outage; /* The longest. */
     struct outage_timeline timeline;
-    struct ledger_errors errors; /* The sum over the logs of all nodes. */
+    struct verify_result errors; /* The sum over the logs of all nodes. */
 };
 
 /* Too large for the stack. */

@@ -20,6 +20,22 @@ struct outage outage_find(const struct ledger *ledger, const struct outage_cause
     return outage;
 }
 
+struct outage outage_longest(const struct ledger *ledger, const struct outage_cause *cause)
+{
+    struct outage outage = outage_find(ledger, cause);
+    uint64_t since_ns = 0;
+    for (uint64_t i = 0; i < ledger->count; i++) {
+        const struct ledger_record *record = &ledger->records[i];
+        since_ns = record->sent_ns > since_ns ? record->sent_ns : since_ns;
+        if (record->acked_ns - since_ns > outage.length_ns) {
+            outage =
+                (struct outage){(int64_t)(since_ns - cause->at_ns), record->acked_ns - since_ns};
+        }
+        since_ns = record->acked_ns;
+    }
+    return outage;
+}
+
 void outage_count(const struct ledger *ledger,
                   const struct outage_cause *cause,
                   uint64_t before_ns,

@@ -1,8 +1,8 @@
 /* outage.h: finds the time without commits in the acknowledgements of a repetition.
  *
- * Acknowledgements of the old leader may still arrive after the fault. So the outage is the longest
- * time between two acknowledgements, from the last one before the fault to that of the first record
- * that was appended after the fault. Only a new leader can have committed this record.
+ * Acknowledgements of the old leader may still arrive after the fault. So the failover is the
+ * longest time between two acknowledgements, from the last one before the fault to that of the
+ * first record that was appended after the fault. Only a new leader can have committed this record.
  */
 #ifndef BENCH_FAILOVER_OUTAGE_H
 #define BENCH_FAILOVER_OUTAGE_H
@@ -33,6 +33,10 @@ struct outage_timeline {
 
 /* The ledger has an acknowledgement before the fault, and that of record cause->next_number. */
 struct outage outage_find(const struct ledger *ledger, const struct outage_cause *cause);
+
+/* Return the longest outage of the whole repetition: the failover, or any other time in which a
+ * record waited and none was acknowledged. */
+struct outage outage_longest(const struct ledger *ledger, const struct outage_cause *cause);
 
 /* Count the acknowledgements from about `before_ns` before the fault to the last one. */
 void outage_count(const struct ledger *ledger,

@@ -18,7 +18,7 @@ struct totals {
     uint64_t worst_ns;
     uint64_t bound_ns;
     uint64_t acked;
-    struct ledger_errors errors;
+    struct verify_result errors;
 };
 
 static struct totals totals_of(const struct summary *summary)
@@ -44,7 +44,7 @@ static struct totals totals_of(const struct summary *summary)
 int summary_code(const struct summary *summary)
 {
     struct totals totals = totals_of(summary);
-    return ledger_errors_are_none(&totals.errors) ? summary->failure.code : FAULT_FAILED;
+    return verify_has_bad_records(&totals.errors) ? FAULT_FAILED : summary->failure.code;
 }
 
 static double in_timeouts(const struct summary *summary, uint64_t time_ns)
@@ -52,7 +52,7 @@ static double in_timeouts(const struct summary *summary, uint64_t time_ns)
     return (double)time_ns / (double)summary->config->nodes.election_max_ns;
 }
 
-static const char *errors_text(const struct ledger_errors *errors, char text[ERRORS_TEXT_BYTES])
+static const char *errors_text(const struct verify_result *errors, char text[ERRORS_TEXT_BYTES])
 {
     (void)snprintf(text, ERRORS_TEXT_BYTES,
                    "%" PRIu64 " lost, %" PRIu64 " duplicated, %" PRIu64 " out of order, %" PRIu64
@@ -104,7 +104,12 @@ void summary_print_last_row(const struct summary *summary, FILE *out)
     print_time(summary, text, last->outage.length_ns, out);
     fprintf(out, "  %u -> %u  %5" PRIu64 "  %9" PRIu64 "  %s\n", last->old_leader, last->new_leader,
             last->new_term - last->old_term, last->acked,
-            ledger_errors_are_none(&last->errors) ? "correct" : errors_text(&last->errors, text));
+            verify_has_bad_records(&last->errors) ? errors_text(&last->errors, text) : "correct");
+    if (last->outage.length_ns > last->failover_ns) {
+        fprintf(out,
+                "%12sthis outage began at %+.1f ms from the fault; the failover took %.1f ms\n", "",
+                (double)last->outage.start_ns / NS_PER_MS, (double)last->failover_ns / NS_PER_MS);
+    }
     (void)fflush(out);
 }
 
@@ -124,7 +129,7 @@ void summary_print_end(const struct summary *summary, FILE *out)
                 met ? "MET" : "NOT MET", met ? "at most" : "more than", OUTAGE_BOUND,
                 units_exact_duration(summary->config->nodes.election_max_ns, text));
     }
-    if (!ledger_errors_are_none(&totals.errors)) {
+    if (verify_has_bad_records(&totals.errors)) {
         fprintf(out, "RESULT: INVALID: the logs differ from the acknowledgements\n");
     } else if (summary->failure.code != 0) {
         fprintf(out, "RESULT: INVALID: the run ended after %u of %u repetitions\n", summary->count,
@@ -165,7 +170,7 @@ static json_t *config_json(const struct failover_config *config)
     return object;
 }
 
-static json_t *verify_json(uint64_t acked, const struct ledger_errors *errors)
+static json_t *verify_json(uint64_t acked, const struct verify_result *errors)
 {
     json_t *object = json_object();
     set_integer(object, "acked", acked);
@@ -192,6 +197,7 @@ static json_t *repetition_json(const struct failover_repetition *repetition, boo
     json_t *object = json_object();
     set_integer(object, "outage_ns", repetition->outage.length_ns);
     json_object_set_new(object, "outage_start_ns", json_integer(repetition->outage.start_ns));
+    set_integer(object, "failover_ns", repetition->failover_ns);
     set_integer(object, "old_leader", repetition->old_leader);
     set_integer(object, "new_leader", repetition->new_leader);
     set_integer(object, "old_term", repetition->old_term);
@@ -206,7 +212,7 @@ static json_t *reasons_json(const struct summary *summary, const struct totals *
 {
     json_t *reasons = json_array();
     char text[ERRORS_TEXT_BYTES];
-    if (!ledger_errors_are_none(&totals->errors)) {
+    if (verify_has_bad_records(&totals->errors)) {
         json_array_append_new(reasons, json_string(errors_text(&totals->errors, text)));
     }
     if (summary->failure.code != 0) {

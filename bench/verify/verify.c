@@ -203,6 +203,7 @@ static void check_acknowledged(struct verify *verify, uint32_t number, uint64_t 
             return;
         }
         run->missing[number]++;
+        node->moved += offset == node->next_offset && sequence != UINT64_MAX;
         set_error(node, "an acknowledged record is not at its offset", node->scan.position, offset);
         if (offset == node->next_offset) {
             return;
@@ -233,8 +234,10 @@ static void check_record(struct verify *verify,
         node->damaged++;
         set_error(node, "a record is not as it was sent", node->scan.position, node->next_offset);
     }
-    if (ours || !verify->config.shared) {
+    if (ours) { /* The id of any other record means nothing. */
         check_order(node, id);
+    }
+    if (ours || !verify->config.shared) {
         check_acknowledged(verify, number, record_id_number(id));
     } else {
         node->foreign++;
@@ -413,6 +416,7 @@ struct verify_result verify_finish(struct verify *verify)
             node->duplicated > result->duplicated ? node->duplicated : result->duplicated;
         result->out_of_order =
             node->out_of_order > result->out_of_order ? node->out_of_order : result->out_of_order;
+        result->moved = node->moved > result->moved ? node->moved : result->moved;
         result->damaged = node->damaged > result->damaged ? node->damaged : result->damaged;
         result->records = node->records > result->records ? node->records : result->records;
         result->foreign = node->foreign > result->foreign ? node->foreign : result->foreign;

@@ -80,6 +80,7 @@ struct verify_node {
     uint64_t newest;             /* The highest sequence + 1; 0: none. */
     uint64_t *newest_of_writers; /* The same for each writer. */
     uint64_t records;
+    uint64_t moved;
     uint64_t duplicated;
     uint64_t out_of_order;
     uint64_t damaged; /* Records that are not as this run sent them. */

@@ -5,28 +5,42 @@
 
 #include "tests/support/cmocka.h"
 
-#include <string.h>
+#include <stdlib.h>
 
 #define RECORD_BYTES 24u
 #define MS           1000000ull
 #define END          UINT64_MAX
 
 static struct ledger ledger;
+static struct verify checked;
+static struct mem mem;
+
+static void begin_log(void)
+{
+    struct verify_config config = {
+        .node_count = 1, .payload_seed = 7, .record_bytes = RECORD_BYTES};
+    if (mem.base != NULL) {
+        mem_close(&mem);
+    }
+    assert_int_equal(mem_open(&mem, verify_memory_bytes(&config)), 0);
+    verify_init(&checked, &mem, &config, NULL);
+}
 
 /* Acknowledge records at these times. Each has its number as its offset. */
 static void acknowledge(const uint64_t *times_ms)
 {
     for (; *times_ms != END; times_ms++) {
-        assert_true(
-            ledger_acknowledge(&ledger, ledger.first_number + ledger.count, *times_ms * MS));
+        struct ledger_record record = {ledger.first_number + ledger.count, 99 * MS, *times_ms * MS};
+        assert_true(ledger_acknowledge(&ledger, record));
     }
 }
 
 static int with_four_records(void **state)
 {
     (void)state;
-    ledger_fini(&ledger);
-    ledger_init(&ledger, 7, RECORD_BYTES);
+    free(ledger.records);
+    ledger = (struct ledger){0};
+    begin_log();
     acknowledge((const uint64_t[]){100, 150, 151, 152, END});
     return 0;
 }
@@ -35,24 +49,26 @@ static int with_four_records(void **state)
 static void check_record(uint64_t number, uint64_t offset, uint8_t flip)
 {
     uint8_t payload[RECORD_BYTES];
-    memcpy(payload, ledger_payload(&ledger, number), sizeof payload);
+    record_payload_fill(7, number, payload, RECORD_BYTES);
     payload[RECORD_BYTES - 1] ^= flip;
     struct thole_record record = {.offset = offset, .data = payload, .bytes = RECORD_BYTES};
-    ledger_check_record(&ledger, &record);
+    ledger_check_record(&ledger, &checked, &record);
 }
 
-static void assert_errors(struct ledger_errors expected)
+/* The next log is a new one, unless this one is correct. */
+static void assert_errors(struct verify_result expected)
 {
-    struct ledger_errors errors = ledger_check_end(&ledger);
-    assert_memory_equal(&errors, &expected, sizeof errors);
-    struct ledger_errors sum = {0};
-    assert_true(ledger_errors_are_none(&errors) == (memcmp(&sum, &expected, sizeof sum) == 0));
+    struct verify_result errors = ledger_check_end(&ledger, &checked);
+    struct verify_result sum = {0};
     ledger_errors_add(&sum, &errors);
     assert_memory_equal(&sum, &expected, sizeof sum);
+    if (verify_has_bad_records(&errors)) {
+        begin_log();
+    }
 }
 
 /* Check a log that has the records with these numbers. */
-static void assert_log(const uint64_t *numbers, struct ledger_errors expected)
+static void assert_log(const uint64_t *numbers, struct verify_result expected)
 {
     for (uint64_t offset = ledger.first_number; *numbers != END; offset++) {
         check_record(*numbers++, offset, 0);
@@ -63,49 +79,67 @@ static void assert_log(const uint64_t *numbers, struct ledger_errors expected)
 static void each_log_is_checked_on_its_own(void **state)
 {
     (void)state;
-    assert_log((const uint64_t[]){0, 1, 2, 3, END}, (struct ledger_errors){0});
-    assert_log((const uint64_t[]){END}, (struct ledger_errors){.lost = 4});
-    assert_log((const uint64_t[]){0, 1, 2, 3, END}, (struct ledger_errors){0});
+    assert_log((const uint64_t[]){0, 1, 2, 3, END}, (struct verify_result){0});
+    begin_log();
+    assert_log((const uint64_t[]){END}, (struct verify_result){.lost = 4});
+    assert_log((const uint64_t[]){0, 1, 2, 3, END}, (struct verify_result){0});
 }
 
 static void a_missing_record_is_lost(void **state)
 {
     (void)state;
-    assert_log((const uint64_t[]){0, 1, 2, END}, (struct ledger_errors){.lost = 1});
-    assert_log((const uint64_t[]){0, 2, 3, END}, (struct ledger_errors){.lost = 1, .moved = 2});
+    assert_log((const uint64_t[]){0, 1, 2, END}, (struct verify_result){.lost = 1});
+    assert_log((const uint64_t[]){0, 2, 3, END}, (struct verify_result){.lost = 3, .moved = 2});
 }
 
 static void a_second_copy_is_duplicated(void **state)
 {
     (void)state;
-    assert_log((const uint64_t[]){0, 1, 2, 3, 1, END}, (struct ledger_errors){.duplicated = 1});
+    assert_log((const uint64_t[]){0, 1, 2, 3, 1, END}, (struct verify_result){.duplicated = 1});
 }
 
 static void a_record_of_an_earlier_repetition_is_duplicated(void **state)
 {
     (void)state;
+    assert_log((const uint64_t[]){0, 1, 2, 3, END}, (struct verify_result){0});
     ledger_next_repetition(&ledger);
     acknowledge((const uint64_t[]){200, 201, END});
-    assert_log((const uint64_t[]){4, 5, END}, (struct ledger_errors){0});
-    assert_log((const uint64_t[]){4, 5, 3, END}, (struct ledger_errors){.duplicated = 1});
+    assert_log((const uint64_t[]){4, 5, 3, END}, (struct verify_result){.duplicated = 1});
 }
 
 static void swapped_records_are_out_of_order(void **state)
 {
     (void)state;
     assert_log((const uint64_t[]){0, 2, 1, 3, END},
-               (struct ledger_errors){.out_of_order = 1, .moved = 2});
+               (struct verify_result){.lost = 2, .out_of_order = 1, .moved = 2});
 }
 
 static void a_payload_that_was_never_sent_is_damaged(void **state)
 {
     (void)state;
-    assert_log((const uint64_t[]){0, 1, 2, 3, 4, END}, (struct ledger_errors){.damaged = 1});
     for (uint64_t number = 0; number < 4; number++) {
         check_record(number, number, number == 2);
     }
-    ledger_check_record(&ledger, &(struct thole_record){.offset = 4, .data = "", .bytes = 0});
-    assert_errors((struct ledger_errors){.lost = 1, .damaged = 2});
+    assert_errors((struct verify_result){.damaged = 1});
+}
+
+static void a_record_without_an_offset_must_be_there_too(void **state)
+{
+    (void)state;
+    ledger.records[3].offset = THOLE_NO_OFFSET;
+    assert_log((const uint64_t[]){0, 1, 2, END}, (struct verify_result){.lost = 1});
+    assert_log((const uint64_t[]){0, 1, 2, 3, END}, (struct verify_result){0});
+}
+
+static void the_longest_outage_may_come_before_or_after_the_failover(void **state)
+{
+    (void)state;
+    const struct outage_cause cause = {153 * MS, 4};
+    acknowledge((const uint64_t[]){180, 300, END});
+    assert_int_equal(outage_longest(&ledger, &cause).length_ns, 120 * MS);
+    assert_int_equal(outage_longest(&ledger, &cause).start_ns, 27 * MS);
+    ledger.records[5].sent_ns = 299 * MS; /* While no record waits, there is no outage. */
+    assert_int_equal(outage_longest(&ledger, &cause).length_ns, 50 * MS);
 }
 
 static void late_answers_of_the_old_leader_do_not_end_the_outage(void **state)
@@ -152,6 +186,9 @@ int main(void)
         cmocka_unit_test_setup(late_answers_of_the_old_leader_do_not_end_the_outage,
                                with_four_records),
         cmocka_unit_test_setup(the_outage_begins_with_the_last_acknowledgement, with_four_records),
+        cmocka_unit_test_setup(a_record_without_an_offset_must_be_there_too, with_four_records),
+        cmocka_unit_test_setup(the_longest_outage_may_come_before_or_after_the_failover,
+                               with_four_records),
         cmocka_unit_test_setup(the_timeline_widens_its_steps_to_fit, with_four_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
