@@ -12,15 +12,18 @@
 
 #include <string.h>
 
-/* The cookie of a write is the id of its round or probe, and above it its owner: the number of the
- * node that leads the round, or OWNER_PROBE. */
+/* The cookie of a write has the id of its first round or probe, their count, and its owner: the
+ * number of the node that leads the rounds, or OWNER_PROBE. */
+#define COUNT_SHIFT 48u
 #define OWNER_SHIFT 56u
 #define OWNER_PROBE VOTERS_MAX
-#define ID_MAX      ((1ull << OWNER_SHIFT) - 1)
+#define ID_MAX      ((1ull << COUNT_SHIFT) - 1)
+
+#define PAYLOAD_BYTES (UNCOMMITTED_MAX * ENTRY_BYTES_MAX)
 
 uint64_t floor_memory_bytes(void)
 {
-    return FLOOR_REQUESTS_MAX * sizeof(struct floor_request) + ENTRY_BYTES_MAX + 4 * PAGE_BYTES;
+    return FLOOR_REQUESTS_MAX * sizeof(struct floor_request) + PAYLOAD_BYTES + 4 * PAGE_BYTES;
 }
 
 void floor_init(struct floor *floor, struct mem *mem, const struct floor_config *config)
@@ -30,23 +33,41 @@ void floor_init(struct floor *floor, struct mem *mem, const struct floor_config 
     ASSERT(config->leader < config->node_count);
     ASSERT(floor_head_bytes(FLOOR_REPLY) <= floor_head_bytes(FLOOR_REQUEST));
     *floor = (struct floor){.config = *config};
+    floor->payload = mem_alloc(mem, "floor: payload", 1, PAYLOAD_BYTES, PAGE_BYTES);
+    memset(floor->payload, 0xa5, PAYLOAD_BYTES);
     floor->requests =
         mem_alloc(mem, "floor: requests", FLOOR_REQUESTS_MAX, sizeof(struct floor_request), 64);
-    floor->payload = mem_alloc(mem, "floor: payload", 1, ENTRY_BYTES_MAX, PAGE_BYTES);
-    memset(floor->payload, 0xa5, ENTRY_BYTES_MAX);
     for (uint32_t i = 0; i < config->node_count; i++) {
         floor->nodes[i] = (struct floor_node){
             .floor = floor, .number = i, .link = {config->nics[i], config->cluster}, .event = -1};
     }
 }
 
-static void submit_write(struct floor_node *node, uint32_t pages, uint32_t owner, uint64_t id)
+static void submit_queued(struct floor_node *node)
 {
+    const struct floor_write *write = &node->queued;
+    if (write->count > 0) {
+        floor_disk_write(node->disk, node->floor->payload, write->pages * PAGE_BYTES,
+                         (uint64_t)write->owner << OWNER_SHIFT |
+                             (uint64_t)write->count << COUNT_SHIFT | write->first_id);
+        node->queued.count = 0;
+    }
+}
+
+/* The rounds of one poll share a write, as the engine's entries do. */
+static void queue_write(struct floor_node *node, uint32_t pages, uint32_t owner, uint64_t id)
+{
+    struct floor_write *write = &node->queued;
     ASSERT(pages <= ENTRY_PAGES_MAX);
     ASSERT(id <= ID_MAX);
-    floor_disk_write(node->disk, node->floor->payload, pages * PAGE_BYTES,
-                     (uint64_t)owner << OWNER_SHIFT | id);
-    node->writes_in_flight++;
+    if (write->count == 0 || write->count == UNCOMMITTED_MAX || owner == OWNER_PROBE ||
+        write->owner != owner || write->first_id + write->count != id) {
+        submit_queued(node);
+        *write = (struct floor_write){.first_id = id, .owner = owner};
+        node->writes_in_flight++;
+    }
+    write->count++;
+    write->pages += pages;
 }
 
 static void
@@ -127,8 +148,7 @@ static void begin_round(struct floor *floor, uint64_t now_ns)
     };
     leader->outstanding = records_in_rounds(floor);
     uint32_t pages = entry_pages(body_bytes);
-    uint32_t pages_min = request_at(floor, first_request)->pages;
-    pages = pages > pages_min ? pages : pages_min;
+    leader->link.joins = request_at(floor, first_request)->joins;
     struct floor_frame frame = {.kind = FLOOR_FORWARD,
                                 .pages = (uint16_t)pages,
                                 .id = id,
@@ -143,7 +163,7 @@ static void begin_round(struct floor *floor, uint64_t now_ns)
     }
     floor_burst_flush(&burst);
     if (leader->disk != NULL) {
-        submit_write(leader, pages, leader->number, id);
+        queue_write(leader, pages, leader->number, id);
     } else {
         count_copy(floor, id);
     }
@@ -186,7 +206,7 @@ static void receive_request(struct floor *floor,
     floor->payload_bytes -= frame->bytes;
     if (floor->request_tail - floor->request_head < FLOOR_REQUESTS_MAX / 2) {
         *request_at(floor, floor->request_tail++) = (struct floor_request){
-            frame->id, received->from, frame->count, frame->bytes, frame->pages};
+            frame->id, received->from, frame->count, frame->bytes, frame->pages == FLOOR_IN_RUNS};
     }
 }
 
@@ -207,7 +227,7 @@ begin_probe(struct floor_node *node, const struct floor_frame *question, struct 
     floor->probes[id % FLOOR_PROBES_MAX] =
         (struct floor_probe){id, question->id, client, clock_now_ns()};
     if (writes) {
-        submit_write(node, question->pages, OWNER_PROBE, id);
+        queue_write(node, question->pages, OWNER_PROBE, id);
     } else {
         send_head(node, floor->config.addresses[question->peer], FLOOR_ECHO, id);
     }
@@ -250,7 +270,7 @@ receive_forward(struct floor_node *node, const struct floor_frame *frame, struct
     }
     node->outstanding = frame->outstanding;
     if (node->disk != NULL) {
-        submit_write(node, frame->pages, owner, frame->id);
+        queue_write(node, frame->pages, owner, frame->id);
     } else {
         send_head(node, from, FLOOR_ACK, frame->id);
     }
@@ -306,12 +326,14 @@ static uint32_t collect_writes(struct floor_node *node)
     for (uint32_t i = 0; i < count; i++) {
         uint32_t owner = (uint32_t)(cookies[i] >> OWNER_SHIFT);
         uint64_t id = cookies[i] & ID_MAX;
-        if (owner == OWNER_PROBE) {
-            end_probe(floor, id);
-        } else if (owner == node->number) {
-            count_copy(floor, id);
-        } else {
-            send_head(node, floor->config.addresses[owner], FLOOR_ACK, id);
+        for (uint64_t end = id + (uint8_t)(cookies[i] >> COUNT_SHIFT); id < end; id++) {
+            if (owner == OWNER_PROBE) {
+                end_probe(floor, id);
+            } else if (owner == node->number) {
+                count_copy(floor, id);
+            } else {
+                send_head(node, floor->config.addresses[owner], FLOOR_ACK, id);
+            }
         }
     }
     return count;
@@ -323,9 +345,13 @@ static int node_open(void *context, uint64_t now_ns, struct fault *fault)
 {
     (void)now_ns;
     struct floor_node *node = context;
-    return node->floor->config.durable
-               ? floor_disk_open(&node->disk, node->path, node->event, fault)
-               : 0;
+    int result = node->floor->config.durable
+                     ? floor_disk_open(&node->disk, node->path, node->event, fault)
+                     : 0;
+    if (node->disk != NULL) {
+        floor_disk_register(node->disk, node->floor->payload, PAYLOAD_BYTES);
+    }
+    return result;
 }
 
 static uint32_t node_poll(void *context, uint64_t now_ns)
@@ -339,10 +365,11 @@ static uint32_t node_poll(void *context, uint64_t now_ns)
     }
     nic_rx_release(node->link.nic, frames, count);
     uint32_t work = count + collect_writes(node);
-    if (node == leader_of(node->floor) && is_gate_open(node->floor, now_ns)) {
+    while (node == leader_of(node->floor) && is_gate_open(node->floor, now_ns)) {
         begin_round(node->floor, now_ns);
         work++;
     }
+    submit_queued(node);
     node->working = count > 0 || node->writes_in_flight > 0;
     return work;
 }

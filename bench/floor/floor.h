@@ -1,6 +1,6 @@
 /* floor.h: the commit floor: what a durable commit costs on this machine without the engine.
  *
- * The floor uses the threads, CPUs, ports, idle policy, frame sizes, write sizes and schedule of
+ * The floor uses the threads, CPUs, ports, idle policy, frame sizes, offloads and schedule of
  * the run, but no Raft, log or checksums. Its unit is a *round*, the counterpart of an entry:
  *
  *     the leader      collects requests as the engine's commit gate does, writes the round, and
@@ -56,7 +56,7 @@ struct floor_request {
     struct nic_address client;
     uint32_t count;
     uint32_t bytes;
-    uint32_t pages;
+    bool joins;
 };
 
 struct floor_round {
@@ -76,17 +76,26 @@ struct floor_probe {
     uint64_t began_ns;
 };
 
+/* One write, for a probe or for consecutive rounds of one leader. */
+struct floor_write {
+    uint64_t first_id;
+    uint32_t count;
+    uint32_t owner;
+    uint32_t pages;
+};
+
 struct floor;
 
 struct floor_node {
     struct floor *floor;
     uint32_t number; /* From 0. */
     struct floor_link link;
-    struct floor_disk *disk; /* NULL in memory mode. */
-    const char *path;        /* Of a file whose whole length has been written. */
-    int event;               /* The caller's eventfd for the disk; -1: none. */
-    uint32_t writes_in_flight;
-    uint32_t outstanding; /* Records without a reply when the latest round began. */
+    struct floor_disk *disk;   /* NULL in memory mode. */
+    const char *path;          /* Of a file whose whole length has been written. */
+    int event;                 /* The caller's eventfd for the disk; -1: none. */
+    struct floor_write queued; /* Until the end of the poll. */
+    uint32_t writes_in_flight; /* With that one. */
+    uint32_t outstanding;      /* Records without a reply when the latest round began. */
     uint64_t polled_ns;
     bool working; /* The last poll received a frame or left a write in flight. */
 };
@@ -94,7 +103,7 @@ struct floor_node {
 struct floor {
     struct floor_config config;
     struct floor_node nodes[VOTERS_MAX];
-    uint8_t *payload; /* Of frames and writes: ENTRY_BYTES_MAX arbitrary bytes. */
+    uint8_t *payload; /* Of frames and writes: arbitrary bytes. */
     /* The rest is the leader's. */
     struct floor_request *requests; /* Slot = number & (FLOOR_REQUESTS_MAX - 1). */
     uint64_t request_head;          /* The first that is in no round yet. */
@@ -121,7 +130,8 @@ struct floor_client {
     struct nic_address leader;
     struct load *load;
     uint32_t record_bytes;  /* Payload of one record. */
-    uint32_t write_pages;   /* The least that one write has. */
+    uint32_t write_pages;   /* Of a single write that the leader times. */
+    bool joins;             /* Runs of frames arrive. */
     const uint8_t *payload; /* ENTRY_BYTES_MAX arbitrary bytes. */
     uint64_t question_id;   /* Of the last question. */
     uint64_t answered_ns;   /* When its answer arrived; 0: not yet. */

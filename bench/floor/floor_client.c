@@ -24,7 +24,8 @@ uint32_t floor_frames_max(uint32_t outstanding_max, uint32_t record_bytes)
 
 static struct floor_link link_of(const struct floor_client *client, uint32_t port)
 {
-    return (struct floor_link){nic_device(client->ports->nics[port]), client->cluster};
+    return (struct floor_link){nic_device(client->ports->nics[port]), client->cluster,
+                               client->joins};
 }
 
 void floor_client_send(void *context, uint64_t first_sequence, uint32_t count, uint64_t now_ns)
@@ -39,7 +40,7 @@ void floor_client_send(void *context, uint64_t first_sequence, uint32_t count, u
     for (uint32_t sent = 0; sent < count;) {
         uint32_t records = count - sent < records_max ? count - sent : records_max;
         struct floor_frame frame = {.kind = FLOOR_REQUEST,
-                                    .pages = (uint16_t)client->write_pages,
+                                    .pages = client->joins ? FLOOR_IN_RUNS : FLOOR_SINGLY,
                                     .id = first_sequence + sent,
                                     .count = records,
                                     .bytes = records * record_bytes};
@@ -57,7 +58,7 @@ void floor_client_ask(struct floor_client *client,
     question.id = ++client->question_id;
     client->answered_ns = 0;
     struct floor_link link = link_of(client, 0);
-    floor_link_send(&link, to, &question, NULL);
+    floor_link_send(&link, to, &question, client->payload);
 }
 
 static uint32_t receive(struct floor_client *client, struct floor_link link, uint64_t now_ns)
@@ -72,7 +73,7 @@ static uint32_t receive(struct floor_client *client, struct floor_link link, uin
         if (!floor_link_decode(&link, &frames[i], &frame)) {
             continue;
         }
-        if (frame.kind == FLOOR_REPLY) {
+        if (frame.kind == FLOOR_REPLY && frame.count > 0) {
             load_answered(client->load, frame.id, frame.count, WIRE_OK, now_ns);
         } else if (frame.id == client->question_id && client->answered_ns == 0) {
             client->answer = frame;

@@ -17,6 +17,7 @@ struct floor_disk {
     struct io_uring ring;
     int fd;
     int event; /* -1: none. */
+    const void *registered;
     uint64_t file_bytes;
     uint64_t offset; /* Of the next write. */
     uint32_t in_flight;
@@ -72,6 +73,13 @@ int floor_disk_open(struct floor_disk **out, const char *path, int event, struct
     return 0;
 }
 
+void floor_disk_register(struct floor_disk *disk, void *buffer, uint32_t bytes)
+{
+    if (io_uring_register_buffers(&disk->ring, &(struct iovec){buffer, bytes}, 1) == 0) {
+        disk->registered = buffer;
+    }
+}
+
 void floor_disk_write(struct floor_disk *disk, const void *buffer, uint32_t bytes, uint64_t cookie)
 {
     ASSERT(bytes > 0);
@@ -90,7 +98,11 @@ void floor_disk_write(struct floor_disk *disk, const void *buffer, uint32_t byte
 
     struct io_uring_sqe *sqe = io_uring_get_sqe(&disk->ring);
     ASSERT(sqe != NULL);
-    io_uring_prep_write(sqe, 0, buffer, bytes, disk->offset);
+    if (buffer == disk->registered) {
+        io_uring_prep_write_fixed(sqe, 0, buffer, bytes, disk->offset, 0);
+    } else {
+        io_uring_prep_write(sqe, 0, buffer, bytes, disk->offset);
+    }
     sqe->flags |= IOSQE_FIXED_FILE;
     sqe->user_data = number;
     int submitted = io_uring_submit(&disk->ring);

@@ -21,6 +21,10 @@ struct floor_disk;
 MUST_USE int
 floor_disk_open(struct floor_disk **disk, const char *path, int event, struct fault *fault);
 
+/* Register a buffer with the kernel, as the engine does, if the limit of locked memory allows it.
+ */
+void floor_disk_register(struct floor_disk *disk, void *buffer, uint32_t bytes);
+
 /* Start a durable write behind the last one, or at the start of the file if it does not fit behind
  * it. `bytes` is a multiple of PAGE_BYTES. `buffer` is aligned to PAGE_BYTES and must not change
  * until floor_disk_poll() returns `cookie`. At most DISK_QUEUE_MAX writes are in flight. A write

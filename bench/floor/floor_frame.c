@@ -54,14 +54,13 @@ void floor_burst_add(struct floor_burst *burst,
         uint8_t *head = memset(burst->heads[burst->count], 0, WIRE_HEAD_BYTES_MAX);
         memcpy(head, &fragment, sizeof(fragment));
         memcpy(head + sizeof(fragment), &link->cluster, sizeof(link->cluster));
-        /* Only loopback is sure to deliver a run (net/udp/joining.h), and no frame is repeated. */
         burst->sends[burst->count++] =
             (struct nic_send){.to = to,
                               .head = head,
                               .body = bytes > 0 ? payload + sent_bytes : NULL,
                               .head_bytes = head_bytes,
                               .body_bytes = bytes,
-                              .goes_alone = !nic_is_loopback(to.ipv4)};
+                              .goes_alone = !link->joins};
         if (burst->count == TX_BURST_MAX) {
             floor_burst_flush(burst);
         }

@@ -13,6 +13,9 @@
 #define FLOOR_MAGIC           0x4c464854u /* "THFL" */
 #define FLOOR_FRAME_BYTES_MIN 24u
 
+/* Whether the port may join the frames of a round into runs (net/udp/joining.h). */
+enum { FLOOR_IN_RUNS, FLOOR_SINGLY };
+
 enum floor_frame_kind {
     FLOOR_REQUEST = 1,
     FLOOR_REPLY,
@@ -40,8 +43,10 @@ struct floor_frame {
     uint32_t magic; /* Set by floor_link_send(), as is `last`. */
     uint8_t kind;   /* enum floor_frame_kind */
     uint8_t last;   /* True in the last fragment. */
-    uint16_t pages; /* The least that the write for this frame has. */
-    uint64_t id;    /* Of the first record, of a round, or of a question. */
+    /* Of the write for this frame. A request has FLOOR_IN_RUNS or FLOOR_SINGLY, neither of which
+     * makes a server of 0.3.0 write more than the records need. */
+    uint16_t pages;
+    uint64_t id; /* Of the first record, of a round, or of a question. */
     union {
         uint32_t count;                 /* Records of a FLOOR_REQUEST or FLOOR_REPLY. */
         uint32_t outstanding;           /* Records without a reply, in FLOOR_FORWARD. */
@@ -58,6 +63,7 @@ _Static_assert(sizeof(struct floor_frame) == FLOOR_FRAME_BYTES_MIN, "the shortes
 struct floor_link {
     struct nic *nic;
     uint64_t cluster;
+    bool joins;
 };
 
 /* Send a frame with the first `frame->bytes` of `payload`, in as many fragments as the port needs.

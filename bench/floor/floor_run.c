@@ -189,6 +189,23 @@ static void check_servers(struct floor_run *floor, struct driver *driver)
     }
 }
 
+/* Some virtual links drop runs of frames, and the floor repeats no frame. So it joins frames only
+ * if a round without records gets through in that way. */
+static bool runs_arrive(struct floor_run *floor, struct driver *driver)
+{
+    struct floor_client *client = &floor->client;
+    struct floor_frame round = {
+        .kind = FLOOR_REQUEST, .pages = FLOOR_SINGLY, .bytes = 2 * FRAME_BYTES_MAX};
+    uint64_t timeout_ns = 2 * ask(floor, driver, client->leader, round, ROUND_WAIT_NS) + ATTEMPT_NS;
+    round.pages = FLOOR_IN_RUNS;
+    client->joins = true;
+    if (ask(floor, driver, client->leader, round, timeout_ns) != 0) {
+        return true;
+    }
+    clock_sleep_ns(FLOOR_ROUND_NS); /* Until the leader has given that round up. */
+    return false;
+}
+
 /* ---- Measuring. ---- */
 
 /* Ask the leader again and again. A busy machine or a long way gives few answers: then the part
@@ -245,6 +262,9 @@ static int poll_rounds(void *context, struct load *load, uint64_t now_ns, struct
 static void measure(struct floor_run *floor, struct driver *driver, uint64_t length_ns)
 {
     uint64_t part_ns = length_ns / PART_SHARE > PART_MIN_NS ? length_ns / PART_SHARE : PART_MIN_NS;
+    struct floor_client *client = &floor->client;
+    client->joins = client->joins || floor->local != NULL || nic_is_loopback(client->leader.ipv4) ||
+                    runs_arrive(floor, driver);
     measure_parts(floor, driver, part_ns);
     struct load_plan plan = {
         .load = &floor->load,

@@ -81,7 +81,7 @@ int floor_server_open(struct floor_server *server,
 {
     memset(server, 0, sizeof(*server));
     server->event = -1;
-    if (mem_open(&server->mem, floor_memory_bytes()) != 0) {
+    if (mem_open_huge(&server->mem, floor_memory_bytes()) != 0) {
         return fault_set(fault, FAULT_ENVIRONMENT, "no memory for a server of the floor");
     }
     if (open_port(server, config, fault) != 0) {
