@@ -55,7 +55,6 @@ if not client_only
   dpdk = dependency('libdpdk').as_system()
   uring = dependency('liburing')
   jansson = dependency('jansson')
-  libcrypto = dependency('libcrypto')
   threads = dependency('threads')
 endif
 # engine/seal/libsodium.c loads that library at run time, so nothing links it.
@@ -82,10 +81,19 @@ subdir('engine/raft')
 subdir('engine')
 subdir('bench')
 subdir('engine/tools')
+# thole executes thole-bench for the benchmark and the lab, so building the first builds both.
+program_dependencies = [engine, storage, net, jansson]
+commands = static_library(
+  'commands', node_sources, tool_sources, build_source, include_directories: root, dependencies: program_dependencies,
+)
+thole_bench = executable(
+  'thole-bench', lab_sources, include_directories: root, dependencies: [bench, program_dependencies],
+  link_whole: commands, link_with: thole_objects, link_args: commit_path_link_args, install: true,
+)
 thole = executable(
-  'thole', node_sources, tool_sources, build_source,
-  include_directories: root, dependencies: [bench, engine, storage, net, jansson, libcrypto],
-  link_with: thole_objects, link_args: commit_path_link_args, install: true,
+  'thole', bench_command_names, include_directories: root, dependencies: program_dependencies,
+  link_whole: commands, link_with: thole_objects, link_args: commit_path_link_args, install: true,
+  link_depends: thole_bench,
 )
 
 # The benchmark's driver for libraft is a program of its own, so that thole does not depend on that library. It is

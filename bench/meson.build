@@ -34,7 +34,7 @@ bench_sources = files(
 )
 libraft_driver_sources = files('ports/free_ports.c', 'targets/libraft_driver.c', 'targets/libraft_node.c')
 bench_dependencies = [
-  engine, storage, net, jansson, libcrypto, dependency('zlib'), cc.find_library('m'),
+  engine, storage, net, jansson, dependency('zlib'), cc.find_library('m'),
   dependency('hiredis').as_system(), dependency('libnghttp2'),
 ]
 subdir('page')

@@ -6,7 +6,7 @@
 # To build and to run.
 packages_build=(
     gcc libc6-dev meson ninja-build pkg-config
-    libdpdk-dev liburing-dev libisal-dev libjansson-dev libmnl-dev libsodium-dev libssl-dev
+    libdpdk-dev liburing-dev libisal-dev libjansson-dev libmnl-dev libsodium-dev
     libhiredis-dev libmicrohttpd-dev libnghttp2-dev zlib1g-dev libjs-dygraphs
 )
 # To configure any test, beside those.
@@ -31,7 +31,7 @@ packages_part_commands=("${packages_processes[@]}")
 packages_part_faults=("${packages_processes[@]}")
 packages_part_network=("${packages_processes[@]}" ethtool)
 packages_part_measure=("${packages_processes[@]}" dpdk-dev fio valgrind)
-packages_part_compat=("${packages_processes[@]}" git libinih-dev)
+packages_part_compat=("${packages_processes[@]}" git libinih-dev libssl-dev)
 packages_part_tools=(
     "${packages_processes[@]}" btrfs-progs f2fs-tools fish g++ mypy python3-dissononce systemd
     tshark xfsprogs zsh

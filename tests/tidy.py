@@ -95,7 +95,7 @@ FOLDER_USES = {
     'engine/tools/metrics': COMMANDS_USE,
     **{folder: [*COMMANDS_USE, 'engine/replica', *BENCH_FOLDERS[:at]]
        for at, folder in enumerate(BENCH_FOLDERS)},
-    'engine/tools': ['engine/tools/common', 'bench'],
+    'engine/tools': ['engine/os', 'engine/tools/common', 'bench'],
     'tests': ['engine', 'net', 'storage', 'bench', 'tests'],
 }
 INSTALLED_HEADER = 'engine/client/thole.h'  # It includes nothing of the project.

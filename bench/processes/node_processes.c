@@ -103,7 +103,12 @@ run_command(struct node_processes *nodes, const char *command, uint8_t node, str
         argv[count++] = "--cpu";
         argv[count++] = cpus;
     }
-    struct child_config child = {.argv = argv, .program = CHILD_THIS_PROGRAM, .messages = messages};
+    char program[PATH_MAX];
+    if (!child_find_sibling("thole", program)) {
+        return fault_set(fault, FAULT_ENVIRONMENT,
+                         "thole is neither beside this program nor in PATH");
+    }
+    struct child_config child = {.argv = argv, .program = program, .messages = messages};
     return child_start(&nodes->children[node - 1], &child, fault) == 0 ? 0 : fault->code;
 }
 

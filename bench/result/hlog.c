@@ -14,6 +14,7 @@
  * Source: HdrHistogram (Java), HistogramLogWriter and AbstractHistogram, encoding V2.
  */
 #include "bench/result/intervals.h"
+#include "engine/base/text/base64.h"
 
 #include <stdlib.h>
 #include <zlib.h>
@@ -80,21 +81,6 @@ static size_t encode(const struct interval *interval, uint8_t encoded[ENCODED_BY
     return (size_t)(end - encoded);
 }
 
-static void write_base64(const uint8_t *data, size_t bytes, FILE *out)
-{
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    for (size_t at = 0; at < bytes; at += 3) {
-        size_t left = bytes - at;
-        uint32_t group = 0;
-        for (size_t i = 0; i < 3; i++) {
-            group = group << 8 | (i < left ? data[at + i] : 0u);
-        }
-        for (size_t i = 0; i < 4; i++) {
-            fputc(i <= left ? digits[group >> (18 - 6 * i) & 63] : '=', out);
-        }
-    }
-}
-
 static bool write_histogram(const struct interval *interval, struct buffers *buffers, FILE *out)
 {
     size_t encoded_bytes = encode(interval, buffers->encoded);
@@ -105,7 +91,13 @@ static bool write_histogram(const struct interval *interval, struct buffers *buf
     }
     uint8_t *header = put_big_endian(buffers->compressed, COMPRESSED_COOKIE, 4);
     (void)put_big_endian(header, stream_bytes, 4);
-    write_base64(buffers->compressed, COMPRESSED_HEADER_BYTES + stream_bytes, out);
+    size_t bytes = COMPRESSED_HEADER_BYTES + stream_bytes;
+    for (size_t at = 0; at < bytes; at += 3) {
+        char text[4];
+        (void)fwrite(text, 1,
+                     base64_encode(buffers->compressed + at, bytes - at < 3 ? bytes - at : 3, text),
+                     out);
+    }
     return true;
 }
 

@@ -2,14 +2,11 @@
 #define _GNU_SOURCE /* wordexp */
 #include "bench/targets/line_client.h"
 #include "engine/os/child.h"
-#include "engine/os/file.h"
 
-#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 #include <wordexp.h>
 
 #define DRIVER "thole-libraft"
@@ -39,18 +36,6 @@ open_exec(struct target **target, const struct target_config *config, struct fau
     return code;
 }
 
-/* Search the folder of this program, then PATH. */
-static bool find_driver(char path[PATH_MAX])
-{
-    char self[PATH_MAX];
-    if (file_read_link(self, sizeof(self), CHILD_THIS_PROGRAM) &&
-        snprintf(path, PATH_MAX, "%s/" DRIVER, dirname(self)) < PATH_MAX &&
-        access(path, X_OK) == 0) {
-        return true;
-    }
-    return file_search(getenv("PATH"), DRIVER, X_OK, path);
-}
-
 static int
 open_libraft(struct target **target, const struct target_config *config, struct fault *fault)
 {
@@ -62,7 +47,7 @@ open_libraft(struct target **target, const struct target_config *config, struct 
         return fault_set(fault, FAULT_USAGE,
                          "libraft always flushes: leave out --durability memory");
     }
-    if (!find_driver(path)) {
+    if (!child_find_sibling(DRIVER, path)) {
         fault_set(fault, FAULT_ENVIRONMENT,
                   "libraft's driver " DRIVER " is neither beside this program nor in PATH. Build "
                   "it in thole's source folder with");

@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -251,4 +252,15 @@ int child_fault(const struct child *child, const char *name, int code, struct fa
     char messages[CHILD_TEXT_BYTES];
     return fault_set(fault, code, "%s %s: %s", name, child_describe_end(child, end),
                      child_last_messages(child, messages));
+}
+
+bool child_find_sibling(const char *name, char path[PATH_MAX])
+{
+    char self[PATH_MAX];
+    if (file_read_link(self, sizeof(self), CHILD_THIS_PROGRAM) &&
+        snprintf(path, PATH_MAX, "%s/%s", dirname(self), name) < PATH_MAX &&
+        access(path, X_OK) == 0) {
+        return true;
+    }
+    return file_search(getenv("PATH"), name, X_OK, path);
 }

@@ -47,6 +47,9 @@ struct child {
 MUST_USE int
 child_start(struct child *child, const struct child_config *config, struct fault *fault);
 
+/* Find another program of this project: in the folder of this one, or else in PATH. */
+MUST_USE bool child_find_sibling(const char *name, char path[PATH_MAX]);
+
 /* Whether the child has ended or was never started. Never blocks. When a child ends, the other
  * processes of its group are killed, unless it `keeps_group`. */
 bool child_has_ended(struct child *child);

@@ -3,7 +3,7 @@
 # `meson install --tags runtime,devel,completion` installs no service, and no dissector
 # (net/meson.build: `wireshark`).
 datadir = get_option('datadir')
-installed_targets = [thole, libthole, libthole_dpdk, libthole_static] # Tests of the installation need them built.
+installed_targets = [thole, thole_bench, libthole, libthole_dpdk, libthole_static] # Tests of the installation need them built.
 foreach shell, place : {
   'bash': ['thole', datadir / 'bash-completion' / 'completions'],
   'zsh': ['_thole', datadir / 'zsh' / 'site-functions'],

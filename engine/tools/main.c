@@ -1,8 +1,9 @@
 /* main.c: the list of all commands, and main(), which runs one.
  *
- * This is the only file of engine/ that includes the benchmark, and only to list its commands.
+ * Both programs have it. `thole` leaves benchmark and lab to `thole-bench` (bench_commands.c).
  */
 #include "bench/bench.h"
+#include "engine/os/child.h"
 #include "engine/tools/common/command.h"
 #include "engine/tools/common/command_net.h"
 
@@ -14,6 +15,7 @@
 #include <unistd.h>
 
 #define COMMAND_NAME_BYTES 64
+#define BENCH_PROGRAM      "thole-bench"
 
 /* The commands by task, in the order in which a newcomer needs them. */
 static const struct {
@@ -221,6 +223,23 @@ static int run(const struct command *command, int argc, char **argv)
     return code;
 }
 
+/* Become the second program, with the same words. Returns only if that fails. */
+static int execute_bench(const struct command *command, char **argv)
+{
+    char path[PATH_MAX];
+    struct fault fault = {0};
+    if (child_find_sibling(BENCH_PROGRAM, path)) {
+        (void)execv(path, argv);
+        fault_set(&fault, FAULT_ENVIRONMENT, "cannot run %.256s: %s", path, strerror(errno));
+    } else {
+        fault_set(&fault, FAULT_ENVIRONMENT,
+                  "`thole %s` needs the program " BENCH_PROGRAM
+                  ", which is neither beside this one nor in PATH: install or copy both",
+                  command->name);
+    }
+    return command_fail(&fault);
+}
+
 int main(int argc, char **argv)
 {
     if (argc < 2) {
@@ -239,6 +258,9 @@ int main(int argc, char **argv)
     }
     for (uint32_t i = 0; i < command_count; i++) {
         int words = words_matched(command_at(i), argc, argv);
+        if (words > 0 && command_at(i)->run == NULL) {
+            return execute_bench(command_at(i), argv);
+        }
         if (words > 0) {
             char name[COMMAND_NAME_BYTES + 8];
             snprintf(name, sizeof(name), "thole %s", command_at(i)->name);

@@ -25,7 +25,7 @@ view_sources = health_sources + files(
   'cluster/examine_paths.c', 'cluster/view.c',
 )
 tool_sources = view_sources + files(
-  'cmd_completion.c', 'cmd_version.c', 'main.c',
+  'cmd_version.c', 'main.c',
   'admin/cmd_check.c', 'admin/cmd_leader.c', 'admin/cmd_member.c', 'admin/cmd_net_stat.c',
   'admin/cmd_status.c', 'admin/cmd_trim.c', 'admin/cmd_upgrade.c', 'admin/member_refusal.c',
   'admin/member_replace.c', 'admin/member_steps.c', 'admin/member_trim.c',
@@ -41,9 +41,6 @@ tool_sources = view_sources + files(
   'doctor/doctor_judge.c', 'doctor/doctor_net.c',
   'inspect/cmd_log_diff.c', 'inspect/cmd_log_dump.c', 'inspect/cmd_log_ls.c', 'inspect/cmd_log_verify.c',
   'inspect/offline.c',
-  'lab/cmd_lab_net.c', 'lab/cmd_lab_node.c', 'lab/cmd_lab_shell.c', 'lab/cmd_lab_status.c',
-  'lab/cmd_lab_up.c', 'lab/end.c', 'lab/host.c', 'lab/keeper.c', 'lab/lab.c', 'lab/lab_arguments.c',
-  'lab/nodes.c', 'lab/switch.c',
   'metrics/cmd_metrics.c', 'metrics/collector.c', 'metrics/exposition.c', 'metrics/group_metrics.c',
   'metrics/http.c', 'metrics/report_metrics.c',
   'records/append_fault.c', 'records/append_outcomes.c', 'records/cmd_append.c', 'records/cmd_lock.c',
@@ -54,3 +51,12 @@ tool_sources = view_sources + files(
   'start/cmd_config.c', 'start/cmd_format.c', 'start/cmd_start.c', 'start/messages.c', 'start/notify.c',
   'start/start_log.c', 'start/start_serve.c',
 )
+
+# Only thole-bench has these. thole has their names.
+lab_sources = files(
+  'cmd_completion.c',
+  'lab/cmd_lab_net.c', 'lab/cmd_lab_node.c', 'lab/cmd_lab_shell.c', 'lab/cmd_lab_status.c',
+  'lab/cmd_lab_up.c', 'lab/end.c', 'lab/host.c', 'lab/keeper.c', 'lab/lab.c', 'lab/lab_arguments.c',
+  'lab/nodes.c', 'lab/switch.c',
+)
+bench_command_names = files('bench_commands.c')

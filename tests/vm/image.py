@@ -77,11 +77,13 @@ def fill(root, kernel_root, thole):
     busybox = debian_packages.unpack(debian_packages.Selection(
         (debian_packages.own_release(),), ("busybox-static",), whole=False))
     shutil.copy(next(busybox.glob("**/bin/busybox")), root / "bin/busybox")
-    shutil.copy(thole, root / "bin/thole")
+    programs = [thole, f"{thole}-bench"]
+    for program in programs:
+        shutil.copy(program, root / "bin")
     shutil.copy(HERE / "init", root / "init")
     (root / "init").chmod(0o755)
     drivers = [path for name in DRIVER_NAMES for path in DRIVERS.glob(f"pmds-*/librte_{name}.so*")]
-    for path in [*drivers, *XDP_PROGRAMS.glob("*.o"), *needed_libraries([thole, *drivers])]:
+    for path in [*drivers, *XDP_PROGRAMS.glob("*.o"), *needed_libraries([*programs, *drivers])]:
         copy_file(path, root)
     copy_modules(kernel_root, root)
 
@@ -92,7 +94,7 @@ def make(thole, selection, folder):
     kernel_root = debian_packages.unpack(selection)
     kernel = next(path for path in kernel_root.glob("**/vmlinuz*") if path.is_file())
     digest = hashlib.sha256(str(kernel_root).encode())
-    for path in [thole, HERE / "init", HERE / "image.py"]:
+    for path in [thole, f"{thole}-bench", HERE / "init", HERE / "image.py"]:
         digest.update(pathlib.Path(path).read_bytes())
     made = CACHE / f"guest-{digest.hexdigest()[:16]}.cpio.gz"
     if not made.exists():

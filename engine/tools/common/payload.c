@@ -3,9 +3,9 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/fault.h"
+#include "engine/base/text/base64.h"
 
 #include <inttypes.h>
-#include <openssl/evp.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,9 +25,7 @@ set_bytes(json_t *object, const char *key, const uint8_t *bytes, uint32_t count,
     }
     char longer[32];
     (void)snprintf(longer, sizeof longer, "%s_base64", key);
-    int made = EVP_EncodeBlock((unsigned char *)base64, bytes, (int)count);
-    ASSERT(made >= 0);
-    json_object_set_new(object, longer, json_stringn(base64, (size_t)made));
+    json_object_set_new(object, longer, json_stringn(base64, base64_encode(bytes, count, base64)));
 }
 
 void payload_json(json_t *object, const uint8_t *bytes, uint32_t count, char *base64)

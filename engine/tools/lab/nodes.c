@@ -4,6 +4,7 @@
 
 #include "engine/base/clock.h"
 #include "engine/keys/key_file.h"
+#include "engine/os/child.h"
 #include "engine/os/file.h"
 #include "engine/tools/cluster/cluster.h"
 #include "engine/tools/common/create_log.h"
@@ -134,10 +135,10 @@ void nodes_last_line(const struct lab *lab, uint32_t number, char line[NODES_LIN
 /* In the child: run the node's program; does not return. */
 static void exec_node(const struct lab *lab, uint32_t number, int output)
 {
-    char self[PATH_MAX];
+    char program[PATH_MAX];
     char node[16];
     char slow[64];
-    bool is_known = file_read_link(self, sizeof self, "/proc/self/exe");
+    bool is_known = child_find_sibling("thole", program);
     int null = open("/dev/null", O_RDONLY);
     if (!is_known || null < 0 || chdir(lab->dir) != 0 || dup2(null, 0) != 0 ||
         dup2(output, 1) != 1 || dup2(output, 2) != 2) {
@@ -147,9 +148,9 @@ static void exec_node(const struct lab *lab, uint32_t number, int output)
     (void)setsid();
     (void)snprintf(node, sizeof node, "%u", number);
     (void)snprintf(slow, sizeof slow, "0,file=n%u.slow", number);
-    (void)execl(self, "thole", "start", "-c", LAB_CONFIG, "--node", node, "--idle", lab->idle,
+    (void)execl(program, "thole", "start", "-c", LAB_CONFIG, "--node", node, "--idle", lab->idle,
                 "--slow-disk", slow, (char *)NULL);
-    dprintf(2, "cannot run %s: %s\n", self, strerror(errno));
+    dprintf(2, "cannot run %s: %s\n", program, strerror(errno));
     _exit(FAULT_ENVIRONMENT);
 }
 

@@ -43,10 +43,14 @@ static int nft(const struct lab *lab, const struct lab_text *text, struct fault 
 static int create_bridge(const struct lab *lab, struct fault *fault)
 {
     struct lab_text text = empty_input();
-    char queues[64] = "";
+    struct nic_spec spec;
+    bool has_mtu = nic_spec_parse(lab->spec, &spec) && spec.mtu != 0;
+    char settings[96]; /* Of both ends of a link. The bridge takes the MTU of its ports. */
+    int bytes =
+        snprintf(settings, sizeof settings, "mtu %u ", has_mtu ? spec.mtu : PORT_MTU_DEFAULT);
     if (lab->queue_count != 0) {
-        (void)snprintf(queues, sizeof queues, "numtxqueues %u numrxqueues %u ", lab->queue_count,
-                       lab->queue_count);
+        (void)snprintf(settings + bytes, sizeof settings - (size_t)bytes,
+                       "numtxqueues %u numrxqueues %u ", lab->queue_count, lab->queue_count);
     }
     lab_text_add(&text, "link add name br0 type bridge stp_state 0 mcast_snooping 0\n"
                         "link set br0 addrgenmode none\nlink set br0 up\n");
@@ -58,7 +62,7 @@ static int create_bridge(const struct lab *lab, struct fault *fault)
                      "link add name %s %stype veth peer name eth0 %snetns %s\n"
                      "link set dev %s addrgenmode none\n"
                      "link set dev %s master br0\nlink set dev %s up\n",
-                     name, queues, queues, path, name, name, name);
+                     name, settings, settings, path, name, name, name);
         if (strcmp(lab->spec, "udp") != 0) {
             /* A DPDK port would get the frames of UDP_SEGMENT as one packet, and drop it. */
             lab_text_add(&text, "link set dev %s gso_max_segs 1\n", name);

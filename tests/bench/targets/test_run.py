@@ -82,6 +82,7 @@ class Run(TargetCase):
 
     def test_a_missing_driver_of_libraft_is_explained(self):
         alone = shutil.copy(harness.THOLE, self.path("thole"))
+        shutil.copy(f"{harness.THOLE}-bench", self.folder)
         with unittest.mock.patch.object(harness, "THOLE", alone):
             process = self.run_target("libraft", env={**os.environ, "PATH": self.folder})
         self.assert_exit(process, 3)
