@@ -8,7 +8,7 @@ project(
 
 # A subproject is always the client library alone, and its warnings are not errors. The library alone is
 # compiled for the compiler's default CPU; on x86 the program needs SSE4.2, as DPDK does.
-client_only = get_option('client_only') or meson.is_subproject()
+client_only = get_option('client_only') or get_option('wheel') or meson.is_subproject()
 
 cc = meson.get_compiler('c')
 add_project_arguments(

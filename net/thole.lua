@@ -47,7 +47,7 @@ local CHANGE_OUTCOMES = {
     "no voter", "last voter", "too many voters", "too many members", "lags", "no quorum", "stale",
     "address taken", "old level", "full",
 }
-local POSITION_ACTIONS = {[0] = "list", "set", "remove"}
+local POSITION_ACTIONS = {[0] = "list", "set", "remove", "rewind"}
 local POSITION_OUTCOMES = {
     [0] = "done", "under way", "not leader", "beyond end", "too many", "full", "old level",
 }
@@ -261,7 +261,8 @@ local KINDS = {
     }, summary = {"received_sequence"}},
     [59] = {"READ_RANGE", "read_range", {
         {"offset", 8}, {"end", 8}, {"proof", 8, {hex = true}}, {"skip", 4}, {"received", 4},
-        {"window", 2}, {"frame_bytes", 2}, {"flags", 1, {flags = {{"once", 1}, {"asks", 2}}}},
+        {"window", 2}, {"frame_bytes", 2},
+        {"flags", 1, {flags = {{"once", 1}, {"asks", 2}, {"batches", 4}}}},
         zero(3),
     }, summary = {"offset", "received", "window"}},
     [60] = {"READ_PROOF", "read_proof", {{"proof", 8, {hex = true}}}, summary = {}},

@@ -26,7 +26,7 @@ FOLDER_FILES_MAX = 30  # In the product.
 
 PRODUCT = ['engine', 'net', 'storage', 'bench']
 FOLDERS = PRODUCT + ['tests', 'docs']
-TOP_LEVEL = FOLDERS + ['meson.build', 'meson_options.txt', 'README.md', 'LICENSE']
+TOP_LEVEL = FOLDERS + ['meson.build', 'meson_options.txt', 'README.md', 'LICENSE', 'pyproject.toml']
 TOP_LEVEL_MADE = ['build*', 'thole-*', '.*']  # What builds and runs leave behind; dotfiles.
 
 # Who may include which device library, and who must include it nowhere else.
@@ -98,7 +98,7 @@ FOLDER_USES = {
     'engine/tools': ['engine/os', 'engine/tools/common', 'bench'],
     'tests': ['engine', 'net', 'storage', 'bench', 'tests'],
 }
-INSTALLED_HEADER = 'engine/client/thole.h'  # It includes nothing of the project.
+INSTALLED_HEADER = 'engine/client/thole.h'  # It includes only thole_compat.h.
 
 PURE_FOLDER = 'engine/raft/'
 PURE_INCLUDES = ['stdbool.h', 'stddef.h', 'stdint.h', 'string.h']
@@ -294,7 +294,8 @@ def check_layers(tree):
             tree.find('layers', source.path, 1, 'FOLDER_USES of tests/tidy.py lacks this folder')
             continue
         for line, quoted, name in includes_of(source):
-            if quoted and (source.path == INSTALLED_HEADER or not may_include(source.path, name)):
+            if quoted and not (name == 'thole_compat.h' if source.path == INSTALLED_HEADER
+                               else may_include(source.path, name)):
                 used = ' '.join(FOLDER_USES[folder_of(source.path)])
                 tree.find('layers', source.path, line,
                           f'includes "{name}"; its folder may include: {used}')

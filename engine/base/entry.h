@@ -98,7 +98,8 @@ enum record_kind {
 struct record_header {
     uint32_t bytes; /* The length of the payload, 0 to RECORD_BYTES_MAX. */
     uint8_t kind;   /* enum record_kind */
-    uint8_t reserved[3];
+    uint8_t reserved[2];
+    uint8_t continues; /* 1: the next appended record of the entry is in the same batch. */
     uint64_t session;  /* 0: none. */
     uint64_t sequence; /* The number that the client gave to the record. */
 };
@@ -184,6 +185,9 @@ const char *entry_run_check(const uint8_t *entry,
 /* Add the valid records at `records` that continue a run of appended ones, which may be empty.
  * Returns their length, which is at most `records_bytes`. `records` needs no alignment. */
 uint32_t record_run_extend(struct record_run *run, const uint8_t *records, uint32_t records_bytes);
+
+/* Clear `continues` in the valid records from `cursor` to `end` of a body that is not sealed. */
+void entry_unmark_batches(uint8_t *entry, uint32_t cursor, uint32_t end);
 
 /* Write the node header, with magic, version and CRC, just before the entry is written to disk. */
 void node_header_seal(uint8_t *entry, const struct node_header *header);

@@ -26,6 +26,7 @@
 #define LEVEL_CHECKPOINTS 4u /* Checkpoints on disk, which no older program can outdate. */
 #define LEVEL_TIME        4u /* Times in entries; clocks in votes and ACKs. */
 #define LEVEL_COMMITS     5u /* ACKs that request each new commit index. */
+#define LEVEL_BATCHES     5u /* Records that say whether their batch continues. */
 #define LEVEL_NEWEST      5u
 
 #endif

@@ -35,12 +35,18 @@ static void count_outcome(void *context, const struct thole_completion *done)
             thole_reason_name(done->reason));
 }
 
-static bool count_record(void *context, const struct thole_record *record)
+static int count_records(struct thole *client, struct tally *tally)
 {
-    struct tally *tally = context;
+    struct thole_range range = {.size = sizeof range, .from = THOLE_START, .linearizable = true};
+    struct thole_reader *reader;
+    const struct thole_item *record;
     size_t bytes = strlen(tally->session);
-    tally->read += record->bytes > bytes && memcmp(record->data, tally->session, bytes) == 0;
-    return true;
+    int result = thole_reader_open(client, &range, &reader);
+    while (result >= 0 && (result = thole_reader_next(reader, &record, -1)) == 1) {
+        tally->read += record->bytes > bytes && memcmp(record->data, tally->session, bytes) == 0;
+    }
+    thole_reader_close(reader);
+    return result;
 }
 
 static int append_all(struct thole *client, struct tally *tally, uint64_t count)
@@ -66,12 +72,14 @@ static int append_all(struct thole *client, struct tally *tally, uint64_t count)
 
 static int print_status(struct thole *client)
 {
-    struct thole_status status;
-    if (thole_status(client, &status, 1000) != 0) {
+    struct thole_query query = {
+        .size = sizeof query, .timeout_ns = 1000000000, .verb = THOLE_GET_STATUS};
+    struct thole_answer answer = {.size = sizeof answer};
+    if (thole_ask(client, &query, &answer) != 0) {
         return -1;
     }
-    for (uint32_t i = 0; i < status.node_count; i++) {
-        const struct thole_node *node = &status.nodes[i];
+    for (uint32_t i = 0; i < answer.status.node_count; i++) {
+        const struct thole_node *node = &answer.status.nodes[i];
         printf("node %u at %s: %s\n", node->id, node->address,
                node->reachable ? thole_role_name(node->role) : "no answer");
     }
@@ -98,11 +106,9 @@ int main(int argc, char **argv)
         fprintf(stderr, "example: %s\n", error.text);
         return 3;
     }
-    struct thole_read read = {
-        .from = THOLE_START, .linearizable = true, .on_record = count_record, .context = &tally};
     int result = append_all(client, &tally, strtoull(argv[3], NULL, 10));
     if (result == 0) {
-        result = thole_read(client, &read);
+        result = count_records(client, &tally);
     }
     if (result == 0) {
         result = print_status(client);

@@ -144,9 +144,8 @@ static void load(struct map *map)
 /* ---- The log ---- */
 
 /* Records that are not commands belong to other applications. */
-static bool apply_record(void *context, const struct thole_record *record)
+static void apply_record(struct map *map, const struct thole_item *record)
 {
-    struct map *map = context;
     char line[LINE_BYTES];
     struct command command;
     snprintf(line, sizeof line, "%.*s", (int)record->bytes, (const char *)record->data);
@@ -157,15 +156,20 @@ static bool apply_record(void *context, const struct thole_record *record)
     if (map->offset % SAVE_EVERY == 0) {
         save(map);
     }
-    return true;
 }
 
 /* Apply every record that was acknowledged to any client before this call. */
 static void catch_up(struct thole *log, struct map *map)
 {
-    struct thole_read read = {
-        .from = map->offset, .linearizable = true, .on_record = apply_record, .context = map};
-    if (thole_read(log, &read) != 0) {
+    struct thole_range range = {.size = sizeof range, .from = map->offset, .linearizable = true};
+    struct thole_reader *reader;
+    const struct thole_item *record;
+    int result = thole_reader_open(log, &range, &reader);
+    while (result >= 0 && (result = thole_reader_next(reader, &record, -1)) == 1) {
+        apply_record(map, record);
+    }
+    thole_reader_close(reader);
+    if (result != 0) {
         errx(1, "%s", thole_error_text(log));
     }
 }

@@ -17,9 +17,10 @@ client_core_sources = seal_sources + files(
   'lock/epoch_swap.c', 'lock/lease_owner.c', 'lock/lock.c',
   'protocol/answers.c', 'protocol/ask.c', 'protocol/busy_poll.c', 'protocol/group_check.c',
   'protocol/client.c', 'protocol/client_leader.c', 'protocol/client_log.c', 'protocol/client_members.c',
-  'protocol/client_versions.c', 'protocol/survey.c', 'protocol/unavailable.c',
+  'protocol/client_reads.c', 'protocol/client_versions.c', 'protocol/survey.c', 'protocol/unavailable.c',
   'protocol/wait_limit.c', 'protocol/window.c',
   'reader/fetch.c', 'reader/read_buffer.c', 'reader/read_source.c', 'reader/read_stream.c',
+  'reader/record_queue.c',
   'writer/writer.c', 'writer/writer_answer.c', 'writer/writer_frames.c', 'writer/writer_leave.c',
   'writer/writer_queue.c', 'writer/writer_retry.c', 'writer/writer_send.c',
 )
@@ -36,10 +37,9 @@ client_core = declare_dependency(
 # soversion with every incompatible change of thole.h, also of struct thole_options.
 thole_soversion = '0'
 thole_sources = files(
-  'thole.c', 'thole_append.c', 'thole_fetch.c', 'thole_hosts.c', 'thole_keys.c', 'thole_lock.c',
-  'thole_net.c', 'thole_open.c', 'thole_position.c', 'thole_read.c', 'thole_session.c',
-  'thole_settings.c', 'thole_status.c',
-  'thole_wait.c',
+  'thole.c', 'thole_append.c', 'thole_compat.c', 'thole_hosts.c', 'thole_keys.c', 'thole_lock.c',
+  'thole_net.c', 'thole_open.c', 'thole_position.c', 'thole_read.c', 'thole_reader.c',
+  'thole_request.c', 'thole_session.c', 'thole_settings.c', 'thole_status.c', 'thole_wait.c',
 )
 thole_objects = static_library(
   'thole_objects', thole_sources, 'thole_version.c',
@@ -47,10 +47,18 @@ thole_objects = static_library(
   include_directories: root, dependencies: [client_core, net_socket],
 )
 thole_symbols = meson.current_source_dir() / 'thole.symbols'
+libthole_linking = {
+  'link_whole': thole_objects, 'dependencies': [client_core, net_socket], 'link_depends': thole_symbols,
+  'link_args': [commit_path_link_args, '-Wl,--version-script=' + thole_symbols],
+}
+if get_option('wheel')
+  python = import('python').find_installation(pure: false)
+  shared_library('thole', kwargs: libthole_linking, install: true, install_dir: python.get_install_dir(subdir: 'thole'))
+  install_subdir('thole', exclude_directories: '__pycache__', install_dir: python.get_install_dir())
+  subdir_done()
+endif
 libthole = shared_library(
-  'thole',
-  link_whole: thole_objects, dependencies: [client_core, net_socket],
-  link_args: [commit_path_link_args, '-Wl,--version-script=' + thole_symbols], link_depends: thole_symbols,
+  'thole', kwargs: libthole_linking,
   version: thole_soversion + '.' + meson.project_version().split('.')[1] + '.0',
   soversion: thole_soversion, install: true,
 )
@@ -85,11 +93,13 @@ foreach is_static : [prefers_static, not prefers_static]
   meson.override_dependency('libthole', libthole_dependency, static: is_static)
 endforeach
 
-install_headers('thole.h')
+install_headers('thole.h', 'thole_compat.h')
 import('pkgconfig').generate(
   name: 'libthole', filebase: 'libthole', description: 'Client of thole, a durable replicated log',
   libraries: ['-L${libdir}', '-lthole'], requires_private: ['libisal'],
 )
+
+subdir('cmake')
 
 # Install the binding in a folder below this prefix that the system's Python searches. With Debian's
 # Python, Meson finds such a folder only for the prefix /usr.

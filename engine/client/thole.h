@@ -26,9 +26,10 @@
  *
  * Only one thread at a time may use a client. The library starts no threads, does not change how
  * signals are handled, has no state besides its clients, and allocates all memory when a client
- * opens or gets a key. Only a DPDK port has threads, and state that its clients share.
- * A call that polls before it sleeps blocks signals between its system calls, so that a signal
- * still ends the wait. It restores the mask of its thread before any callback, and when it returns.
+ * opens or gets a key, except that of further readers and of thole_request_begin(). Only a DPDK
+ * port has threads, and state that its clients share. A call that polls before it sleeps blocks
+ * signals between its system calls, so that a signal still ends the wait. It restores the mask of
+ * its thread before any callback, and when it returns.
  *
  * A child of fork() must not use its parent's client. A failed assertion is a bug of the library
  * and aborts the process. Functions return 0 or more, or a negative errno; thole_error_text() then
@@ -64,6 +65,10 @@ extern "C" {
 #define THOLE_NO_OFFSET  UINT64_MAX       /* The cluster no longer knows the offset. */
 #define THOLE_START      UINT64_MAX       /* Read from the start of the log. */
 #define THOLE_END        (UINT64_MAX - 1) /* Read from the committed end of the log. */
+
+/* As the timeout of a reader or request: only look at what earlier polls have received. So an event
+ * loop can check all of them after one thole_poll(), and no check causes a new event. */
+#define THOLE_NO_POLL (-2)
 
 struct thole;
 
@@ -262,11 +267,12 @@ int thole_append_batch(struct thole *client,
                        uint64_t tag);
 
 /* Send queued records, process replies and call callbacks. Waits up to `timeout_ms` (-1: without
- * limit) for an event: an outcome, a record, the end of a read, or a lock that is acquired or lost.
+ * limit) for an event: an outcome, a record, the end of a read or request, or a lock that is
+ * acquired or lost.
  *
  * Returns the number of events that callbacks got or that thole_next() can return; 0 if the time
- * has passed, or if there is no append without an outcome, no read and no lock; -EINTR if a signal
- * ended the wait.
+ * has passed, or if there is no append without an outcome, no reader or request that waits, and no
+ * lock; -EINTR if a signal ended the wait.
  */
 int thole_poll(struct thole *client, int timeout_ms);
 
@@ -278,8 +284,13 @@ int thole_flush(struct thole *client);
 
 uint32_t thole_pending(const struct thole *client); /* The number of appends without an outcome. */
 
+/* Take back the newest `count` records, which then get no outcome. Returns 0, or -EINVAL if that is
+ * more than thole_unsent() or divides a batch. */
+int thole_withdraw(struct thole *client, uint32_t count);
+uint32_t thole_unsent(const struct thole *client);
+
 /* For an event loop. Call thole_poll(client, 0) when the descriptor is readable, when
- * thole_timeout_ms() has passed (-1: never), and after appends and thole_read_begin().
+ * thole_timeout_ms() has passed (-1: never), and after appends.
  *
  * That holds on every port. A card, memif and vhost raise no interrupt, so there the descriptor
  * signals a frame up to 2 ms late. While a reply is due, thole_timeout_ms() therefore returns 0 for
@@ -295,6 +306,17 @@ int64_t thole_timeout_ns(const struct thole *client);
  * event loop calls thole_look_up_hosts() where it may block. That returns false if none was due. */
 bool thole_lookup_is_due(const struct thole *client);
 bool thole_look_up_hosts(struct thole *client);
+
+/* The same in three steps. Only the second blocks, and another thread may run it while the client
+ * is used or closed. The first returns false if no lookup is due. From its first call on,
+ * thole_reopen() leaves lookups to the caller. */
+struct thole_lookup {
+    char hosts[THOLE_NODES_MAX][256];
+    uint32_t addresses[THOLE_NODES_MAX][4];
+};
+bool thole_lookup_begin(struct thole *client, struct thole_lookup *lookup);
+void thole_lookup_run(struct thole_lookup *lookup);
+void thole_lookup_end(struct thole *client, const struct thole_lookup *lookup);
 
 /* ---- Sessions ---- */
 
@@ -385,103 +407,93 @@ int thole_unlock(struct thole *client);
 
 /* ---- Reading ---- */
 
-struct thole_record {
-    uint64_t offset;
-    uint64_t term;
-    uint64_t session; /* The id of the session in which it was appended; 0: none. */
-    uint64_t sequence;
-    const void *data; /* In a callback it is valid only during the call. */
-    uint32_t bytes;
-};
-
-/* Return false to end the read. The callback may append, but must neither wait nor close the
- * client. */
-typedef bool (*thole_on_record)(void *context, const struct thole_record *record);
-
-struct thole_read {
-    uint64_t from;  /* An offset, THOLE_START or THOLE_END. */
-    uint64_t last;  /* Start so many records earlier, but not before the start of the log. */
-    uint64_t count; /* The maximum number of records; 0: no limit. */
-    bool follow;    /* Continue with records that are committed later. */
-    /* Include every record that was acknowledged to any client before this read began. Otherwise
-     * the read ends where the log of the node ends, which may lack the newest records. */
-    bool linearizable;
-    uint8_t node; /* The node to read from; 0: the leader, and a follower for old records. */
-    thole_on_record on_record;
-    void *context;
-};
-
-/* Read committed records in order, each once, also when nodes restart or the leader changes. A
- * client has one read at a time: thole_read_begin() starts it, thole_poll() calls on_record,
- * thole_reading() returns its state, and thole_read_stop() ends it early.
- *
- * thole_read_begin() returns 0, -EBUSY or -EINVAL. thole_reading() returns:
- *
- *     -EINPROGRESS   the read continues
- *     0              all records were delivered, or on_record returned false
- *     -ERANGE        the first record is trimmed, or behind the end of the log without `follow`
- *     -ESTALE        the cluster was formatted anew since this client has read its log, or the log
- *                    has lost committed records
- *     -ETIMEDOUT     there was no progress within the time limit
- *     -ECANCELED     thole_read_stop() was called
- *
- * Offsets are valid in the log that this client has read last. So after -ESTALE a read from an
- * offset fails again, and one from THOLE_START or THOLE_END reads the new log.
- */
-int thole_read_begin(struct thole *client, const struct thole_read *read);
-int thole_reading(const struct thole *client);
-void thole_read_stop(struct thole *client);
-
-/* Read in one call. Returns like thole_reading(), or -EINTR. Appends continue meanwhile, and their
- * outcomes are reported as usual. */
-int thole_read(struct thole *client, const struct thole_read *read);
-
-/* ---- Time ---- */
-
 /* From feature level 4 on, a record has the time at which the leader accepted it, in nanoseconds
  * since 1970 UTC. Times never decrease along the log, and several records may have the same. Older
  * records have THOLE_NO_TIME, which counts as earlier than any time. */
 #define THOLE_NO_TIME 0u
 
-/* In on_record: the time of that record. */
-uint64_t thole_record_time_ns(const struct thole *client);
+/* Read a time as `thole read --since` does: "10min", "yesterday", "2026-12-28 14:30 UTC". A local
+ * time that occurs twice is the earlier one. Returns 0, or -EINVAL and fills `error` if given. */
+int thole_parse_time(const char *text, uint64_t *time_ns, struct thole_error *error);
 
-/* Find the first record that has at least this time, or else the end of the log. The search
- * includes all records that were committed before the call, and are not trimmed. It counts as a
- * read, and returns like thole_read(). */
-int thole_offset_at(struct thole *client, uint64_t time_ns, uint64_t *offset);
-
-struct thole_period {
+/* What to read. It grows like struct thole_settings. */
+struct thole_range {
+    size_t size;       /* sizeof(struct thole_range) */
+    uint64_t from;     /* An offset, THOLE_START or THOLE_END. */
+    uint64_t last;     /* Start so many records earlier, but not before the start of the log. */
+    uint64_t count;    /* The maximum number of records; 0: no limit. */
     uint64_t since_ns; /* Only records with at least this time; 0: no limit. */
     uint64_t until_ns; /* Only records with an earlier time; 0: no limit. */
+    uint32_t node;     /* The node to read from; 0: the leader, and a follower for old records. */
+    bool follow;       /* Wait for later records, until one has at least the time until_ns. */
+    /* Include every record that was acknowledged to any client before this read began. Otherwise
+     * the read ends where the log of the node ends, which may lack the newest records. */
+    bool linearizable;
+    uint8_t reserved[2];
 };
 
-/* Like thole_read_begin() and thole_read(), as if the log had only the records of `period`. With
- * `follow` the read ends when a record behind the period is committed. */
-int thole_read_period_begin(struct thole *client,
-                            const struct thole_read *read,
-                            const struct thole_period *period);
-int thole_read_period(struct thole *client,
-                      const struct thole_read *read,
-                      const struct thole_period *period);
+/* A committed record. Later versions add members at the end. */
+struct thole_item {
+    uint64_t offset;
+    uint64_t term;
+    uint64_t session; /* The id of the session in which it was appended; 0: none. */
+    uint64_t sequence;
+    uint64_t time_ns;
+    const void *data;
+    uint32_t bytes;
+    bool continues; /* The next record is in the same batch. Never below feature level 5. */
+};
 
-/* ---- Positions of readers ---- */
+/* What a reader has found when it began. Each end is the offset after the last record. */
+struct thole_bounds {
+    size_t size;    /* The caller sets it to sizeof(struct thole_bounds). */
+    uint64_t start; /* Of the log. */
+    uint64_t end;
+    uint64_t period_start; /* Of the records from since_ns to until_ns that the node has. */
+    uint64_t period_end;
+    bool may_lack_records; /* Trimmed records may have been in the range of since_ns. */
+    uint8_t reserved[7];
+};
 
-#define THOLE_READER_NAME_MAX 40u
+struct thole_reader;
 
-/* Store in the cluster that the reader `name` needs the records from `offset` on. `thole trim` and
- * `thole status` then warn before a trim passes it. A position only rises: a lower one changes
- * nothing. Each new position costs a commit, so store it every second or so, not for every record.
+/* Open a reader, which returns committed records in order, each once, also when nodes restart or
+ * the leader changes. It does not wait: the next poll asks for the bounds. A client can have any
+ * number of readers. Each one after the first takes 1.5 MiB beside settings.memory_bytes.
  *
- * Returns 0 when the position is committed; -ERANGE if the log ends below `offset`; -ENOSPC if the
- * log is full or the cluster stores no further name; -ENOTSUP if it needs `thole upgrade`;
- * -ETIMEDOUT after settings.timeout_ns; -EINVAL; -EBUSY in a callback; -EINTR.
- */
-int thole_set_position(struct thole *client, const char *name, uint64_t offset);
+ * Returns 0 and sets `reader`; or -EINVAL, -E2BIG or -ENOMEM. */
+int thole_reader_open(struct thole *client,
+                      const struct thole_range *range,
+                      struct thole_reader **reader);
 
-/* Get a stored position. Just after a change of leader it may be an earlier one. Returns like
- * thole_set_position(), or -ENOENT if there is none. */
-int thole_get_position(struct thole *client, const char *name, uint64_t *offset);
+/* Wait up to `timeout_ms` (-1: without limit) for the next record. After one with `continues` the
+ * next call neither waits nor fails, unless range.count ends there. The records of a batch stay
+ * valid until the call after its last one.
+ *
+ *     1              `item` is set
+ *     0              the range has ended
+ *     -EINPROGRESS   the time has passed
+ *     -ETIMEDOUT     there was no progress within settings.timeout_ns
+ *     -EACCES, -EINTR, -EBUSY in a callback
+ *     -ERANGE        the next record is trimmed, or after the end of the log without `follow`
+ *     -ESTALE        the cluster was formatted anew since this client has read its log, or the log
+ *                    has lost committed records
+ *
+ * Only the last two errors are final. Offsets are valid in the log that this client has read last.
+ * So after -ESTALE a read from an offset fails again, and one from THOLE_START reads the new log.
+ */
+int thole_reader_next(struct thole_reader *reader, const struct thole_item **item, int timeout_ms);
+
+/* Wait for the bounds. This fetches no record, so it is also the way to find the offset of a time.
+ * Returns 0, or an error like thole_reader_next(). */
+int thole_reader_bounds(struct thole_reader *reader, struct thole_bounds *bounds, int timeout_ms);
+
+/* Replace `from`, `last` and `count` of the range, for example after a look at the bounds. Returns
+ * 0; -EBUSY after the first thole_reader_next(); -EINVAL or -E2BIG. */
+int thole_reader_narrow(struct thole_reader *reader, const struct thole_range *range);
+
+/* NULL is ignored. thole_close() closes the client's readers too. */
+void thole_reader_close(struct thole_reader *reader);
 
 /* ---- In two steps ---- */
 
@@ -500,51 +512,20 @@ uint32_t thole_peek(const struct thole *client,
  * nothing. */
 void thole_release(struct thole *client, uint64_t end);
 
-/* A read that copies records to memory of the caller. Set everything to zero except the first
- * group. A client can have any number of cursors. The library uses a cursor and its memory only
- * during thole_fetch(), so the caller may drop it at any other time. */
-struct thole_cursor {
-    /* Set by the caller. */
-    struct thole_read read;       /* What to read. on_record and context are not used. */
-    struct thole_record *records; /* An array of records_max elements, at least 1. */
-    void *data;                   /* A buffer of data_bytes, at least THOLE_RECORD_BYTES_MAX. */
-    uint32_t records_max;
-    uint32_t data_bytes;
-
-    /* Used by the library. */
-    uint32_t count; /* The number of valid records. */
-    bool begun;     /* `next` and `end` are the offsets of the remaining records. */
-    bool over;      /* There are no further records. */
-    uint64_t next;
-    uint64_t end;
-    uint64_t number; /* Identifies the read in the client. */
-    uint32_t log;    /* Identifies the log in which the offsets are valid. */
+struct thole_buffer {
+    struct thole_item *items;
+    void *data;          /* It gets their bytes, without gaps. */
+    uint32_t item_bytes; /* sizeof(struct thole_item) */
+    uint32_t items_max;  /* At least 1. */
+    uint32_t data_bytes; /* At least THOLE_RECORD_BYTES_MAX. */
 };
 
-/* Remove the records below the offset `taken`, which the caller has stored; 0: none. If no records
- * remain, wait up to `timeout_ms` (-1: without limit) for further ones. Appends continue meanwhile.
- *
- * Returns the number of records in cursor->records; 0 if there are no further records; -EAGAIN if
- * the time has passed or if thole_next() and thole_peek() have an outcome; -EINTR; -EBUSY during a
- * read of thole_read_begin(); -EINVAL; -ERANGE, -ESTALE and -ETIMEDOUT like thole_reading(). After
- * an error the next call continues.
- */
-int thole_fetch(struct thole *client, struct thole_cursor *cursor, uint64_t taken, int timeout_ms);
-
-/* The same for the records of a period, and with their times. */
-struct thole_timed_cursor {
-    struct thole_cursor cursor;
-    struct thole_period period;
-    uint64_t *times_ns; /* NULL, or an array that gets the time of each of cursor.records. */
-};
-int thole_fetch_period(struct thole *client,
-                       struct thole_timed_cursor *timed,
-                       uint64_t taken,
-                       int timeout_ms);
-
-/* For an event loop, after thole_fetch() has returned -EAGAIN: call it again when thole_fd() is
- * readable, or when this time has passed (-1: never). */
-int thole_fetch_timeout_ms(const struct thole *client);
+/* Drop the records below the offset `taken`, and copy the next ones. The copy ends with a batch,
+ * unless the first one exceeds the buffer. Returns how many, or like thole_reader_next(). */
+int thole_reader_copy(struct thole_reader *reader,
+                      uint64_t taken,
+                      const struct thole_buffer *buffer,
+                      int timeout_ms);
 
 /* ---- Status ---- */
 
@@ -571,9 +552,77 @@ struct thole_status {
     struct thole_node nodes[THOLE_NODES_MAX];
 };
 
-/* Request the status of every member, and wait until all have answered or the time has passed.
- * Returns 0 or -EINTR. Appends and a read continue meanwhile. */
-int thole_status(struct thole *client, struct thole_status *status, int timeout_ms);
+/* ---- Requests ---- */
+
+#define THOLE_READER_NAME_MAX 40u
+
+enum thole_verb {
+    /* The status of every member. One that is silent for the time limit is not `reachable`. */
+    THOLE_GET_STATUS = 1,
+
+    /* The number of groups that the nodes run, for thole_group_of_key(). */
+    THOLE_GET_GROUP_COUNT,
+
+    /* A position says that the reader `name` needs the records from the offset `value` on, so that
+     * `thole trim` and `thole status` warn before a trim passes it. SET only raises a stored one,
+     * and REWIND only lowers it. Each change costs a commit. All but FORGET answer with the stored
+     * position; just after a change of leader GET may find an earlier one.
+     *
+     * -ENOENT: GET or FORGET found none. -ERANGE: the log ends below `value`. -ENOSPC: the log is
+     * full, or the cluster stores no further name. -ENOTSUP: the cluster is too old. */
+    THOLE_GET_POSITION,
+    THOLE_SET_POSITION,
+    THOLE_REWIND_POSITION,
+    THOLE_FORGET_POSITION,
+
+    /* As thole_connect(). If it fails or is cancelled, the client stops opening the session. */
+    THOLE_CONNECT,
+
+    /* End the session `name`: its writer stops, and its numbers begin at 1 again. -ENOENT: there is
+     * none. -EPERM: it belongs to a lock. -ENOSPC and -ENOTSUP as above. */
+    THOLE_END_SESSION,
+
+    /* As thole_lock(), with the lease in `value`. The answer is the epoch. -EAGAIN: a holder is
+     * alive after timeout_ns, where 0 means no limit. If the request fails, or is closed before
+     * thole_request_wait() has returned 0, the client gives the lock up. */
+    THOLE_LOCK,
+
+    /* As thole_unlock(). If it is cancelled, the release no longer waits for appends. */
+    THOLE_UNLOCK,
+};
+
+/* Both grow like struct thole_settings. The caller sets their sizes. */
+struct thole_query {
+    size_t size;
+    const char *name;
+    uint64_t value;
+    uint64_t timeout_ns; /* Waiting time for the nodes. 0: settings.timeout_ns. */
+    enum thole_verb verb;
+    uint32_t reserved;
+};
+
+struct thole_answer {
+    size_t size;
+    uint64_t value;
+    struct thole_status status;
+};
+
+/* Carry out a request, and wait for its end. `answer` may be NULL. Returns 0, an error of the verb,
+ * -ETIMEDOUT, -EACCES, -EINVAL, -E2BIG, -EBUSY in a callback, or -EINTR, which cancels it. */
+int thole_ask(struct thole *client, const struct thole_query *query, struct thole_answer *answer);
+
+/* The same without waiting. Any number of requests proceed while the client polls. Each takes some
+ * memory, so thole_request_begin() may return -ENOMEM. thole_request_wait() returns -EINPROGRESS
+ * after `timeout_ms`; then and after -EINTR the request continues. */
+struct thole_request;
+int thole_request_begin(struct thole *client,
+                        const struct thole_query *query,
+                        struct thole_request **request);
+int thole_request_wait(struct thole_request *request, struct thole_answer *answer, int timeout_ms);
+
+/* Free a request, and cancel it if it has not ended. A frame that has left may still take effect.
+ * NULL is ignored. thole_close() closes the client's requests too. */
+void thole_request_close(struct thole_request *request);
 
 /* ---- Texts ---- */
 
@@ -584,28 +633,7 @@ const char *thole_outcome_name(enum thole_outcome outcome);
 const char *thole_reason_name(enum thole_reason reason);
 const char *thole_role_name(enum thole_role role);
 
-/* ---- Earlier ways to open ---- */
-
-/* These call thole_client_open() with the settings of the same names. */
-struct thole_options {
-    const char *config_path;
-    const char *addresses;
-    uint64_t cluster;
-    const char *session;
-    uint64_t memory_bytes;
-    uint64_t timeout_ns;
-    uint32_t records_max;
-    thole_on_completion on_completion;
-    void *context;
-};
-
-struct thole *thole_open(const struct thole_options *options, struct thole_error *error);
-struct thole *
-thole_open_group(const struct thole_options *options, uint32_t group, struct thole_error *error);
-struct thole *thole_open_with_key(const struct thole_options *options,
-                                  uint32_t group,
-                                  const char *key,
-                                  struct thole_error *error);
+#include "thole_compat.h"
 
 #ifdef __cplusplus
 }

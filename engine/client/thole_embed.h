@@ -1,5 +1,5 @@
 /* thole_embed.h: what programs of this project need from the library beyond thole.h: their own
- * port, clock and loop, appends in bursts, and reads in two steps. It is neither installed nor
+ * port, clock and loop, and appends in bursts. It is neither installed nor
  * exported.
  */
 #ifndef ENGINE_CLIENT_THOLE_EMBED_H
@@ -87,28 +87,6 @@ int thole_append_burst(struct thole *client, const struct thole_burst *burst);
  * an append. */
 struct thole_completion thole_refusal(struct thole *client);
 
-/* Like thole_read_begin(), but the read ends as soon as the `view` of thole_reader_fetch() is
- * known, and the offsets of `period` in it. */
-int thole_view_begin(struct thole *client,
-                     const struct thole_read *read,
-                     const struct thole_period *period);
-
-/* Those offsets. `end` is behind the last record. */
-struct thole_offsets {
-    uint64_t begin;
-    uint64_t end;
-};
-struct thole_offsets thole_view_offsets(const struct thole *client);
-
-/* After such a read has ended with 0, continue it with the range that `read` has in that view. It
- * may differ in `from`, `last`, `count` and `follow`. With `follow` it outlasts the time limit:
- * thole_read_is_overdue() is then true until the next progress, and the error says why. `period`
- * may have lost its since_ns. */
-void thole_view_continue(struct thole *client,
-                         const struct thole_read *read,
-                         const struct thole_period *period);
-bool thole_read_is_overdue(const struct thole *client);
-
 /* The error of thole_error_text(), with an exit code. */
 const struct fault *thole_fault(const struct thole *client);
 
@@ -120,7 +98,7 @@ bool thole_was_denied(const struct thole *client, struct fault *fault);
 struct client *thole_core(const struct thole *client);
 const struct writer *thole_writer(const struct thole *client);
 const struct mem *thole_memory(const struct thole *client);
-const struct fetch *thole_reader_fetch(const struct thole *client);
+const struct fetch *thole_reader_fetch(const struct thole_reader *reader);
 const struct config *thole_config(const struct thole *client);
 
 #endif

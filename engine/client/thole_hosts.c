@@ -19,21 +19,56 @@ bool thole_lookup_is_due(const struct thole *client)
     return has_names;
 }
 
-bool thole_look_up_hosts(struct thole *client)
+static bool begin(struct thole *client, struct thole_lookup *lookup)
 {
+    _Static_assert(sizeof lookup->hosts[0] == CONFIG_HOST_BYTES, "a lookup holds any name");
     if (!thole_lookup_is_due(client)) {
         return false;
     }
+    *lookup = (struct thole_lookup){0};
+    for (uint32_t i = 0; i < client->config.node_count; i++) {
+        memcpy(lookup->hosts[i], client->config.nodes[i].host, CONFIG_HOST_BYTES);
+        lookup->addresses[i][0] = client->config.nodes[i].address.ipv4;
+    }
+    return true;
+}
+
+bool thole_lookup_begin(struct thole *client, struct thole_lookup *lookup)
+{
+    client->caller_looks_up = true;
+    return begin(client, lookup);
+}
+
+void thole_lookup_run(struct thole_lookup *lookup)
+{
+    for (uint32_t i = 0; i < THOLE_NODES_MAX; i++) {
+        uint32_t ipv4 = 0;
+        if (lookup->hosts[i][0] != '\0' &&
+            config_host_resolve(lookup->hosts[i], lookup->addresses[i][0], &ipv4) == 0) {
+            lookup->addresses[i][0] = ipv4;
+        }
+    }
+}
+
+void thole_lookup_end(struct thole *client, const struct thole_lookup *lookup)
+{
     for (uint32_t i = 0; i < client->config.node_count; i++) {
         struct config_node *node = &client->config.nodes[i];
-        uint32_t ipv4 = 0;
-        if (node->host[0] != '\0' &&
-            config_host_resolve(node->host, node->address.ipv4, &ipv4) == 0 &&
-            ipv4 != node->address.ipv4) {
-            node->address = (struct nic_address){ipv4, node->port};
+        if (lookup->addresses[i][0] != node->address.ipv4) {
+            node->address = (struct nic_address){lookup->addresses[i][0], node->port};
             client_set_address(client->core, node->id, node->address);
         }
     }
     client->lookup_ns = clock_now_ns() + MEMBERS_LOOKUP_NS;
+}
+
+bool thole_look_up_hosts(struct thole *client)
+{
+    struct thole_lookup lookup;
+    if (!begin(client, &lookup)) {
+        return false;
+    }
+    thole_lookup_run(&lookup);
+    thole_lookup_end(client, &lookup);
     return true;
 }

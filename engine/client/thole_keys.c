@@ -133,7 +133,7 @@ uint32_t thole_deny(struct thole *client, bool all)
     lock_deny(&client->lock);
     client->event_count += client->lock.state != before;
     if (all) {
-        thole_reader_deny(client);
+        thole_readers_deny(client);
     }
     return work + (client->event_count != events_before);
 }

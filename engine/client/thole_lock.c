@@ -1,5 +1,5 @@
 /* thole_lock.c: the lock of the public library, by lock.h. */
-#include "engine/client/thole_internal.h"
+#include "engine/client/thole_request.h"
 
 #include "engine/base/clock.h"
 
@@ -72,6 +72,18 @@ uint32_t thole_lock_step(struct thole *client)
 static int begin(struct thole *client, const char *name, uint64_t lease_ns)
 {
     struct lock *lock = &client->lock;
+    lease_ns = lease_ns == 0 ? THOLE_LEASE_DEFAULT_NS : lease_ns;
+    if (name == NULL || name[0] == '\0' || strlen(name) > THOLE_LOCK_NAME_MAX) {
+        return thole_fail(client, -EINVAL, "the name of a lock has 1 to %u bytes",
+                          THOLE_LOCK_NAME_MAX);
+    }
+    if (lease_ns < THOLE_LEASE_MIN_NS || lease_ns > THOLE_LEASE_MAX_NS) {
+        return thole_fail(client, -EINVAL, "a lease lasts from 100 ms to 24 hours");
+    }
+    if (client->has_session_name) {
+        return thole_fail(client, -EINVAL,
+                          "a lock has its own session: open the client without options.session");
+    }
     if (lock_is_active(lock)) {
         bool continues = lock->state != LOCK_RELEASING && strcmp(name, name_of(lock)) == 0 &&
                          lease_ns == lock->config.lease_ns;
@@ -105,20 +117,8 @@ static bool lock_finished(const struct thole *client, uint64_t events_before)
 int thole_lock(struct thole *client, const char *name, uint64_t lease_ns, int timeout_ms)
 {
     const struct lock *lock = &client->lock;
-    lease_ns = lease_ns == 0 ? THOLE_LEASE_DEFAULT_NS : lease_ns;
     if (client->in_callback) {
         return thole_fail(client, -EBUSY, "a callback must not call thole_lock()");
-    }
-    if (name == NULL || name[0] == '\0' || strlen(name) > THOLE_LOCK_NAME_MAX) {
-        return thole_fail(client, -EINVAL, "the name of a lock has 1 to %u bytes",
-                          THOLE_LOCK_NAME_MAX);
-    }
-    if (lease_ns < THOLE_LEASE_MIN_NS || lease_ns > THOLE_LEASE_MAX_NS) {
-        return thole_fail(client, -EINVAL, "a lease lasts from 100 ms to 24 hours");
-    }
-    if (client->has_session_name) {
-        return thole_fail(client, -EINVAL,
-                          "a lock has its own session: open the client without options.session");
     }
     int result = begin(client, name, lease_ns);
     if (result == 0) {
@@ -154,4 +154,50 @@ int thole_unlock(struct thole *client)
         result = thole_run(client, lock_finished, -1);
     }
     return result != 0 || client->lock.end == LOCK_END_RELEASED ? result : fail_not_held(client);
+}
+
+int request_lock(struct thole_request *request)
+{
+    struct thole *client = request->client;
+    struct lock *lock = &client->lock;
+    const uint64_t now_ns = request->limit.polled_ns;
+    if (request->phase == PHASE_NEW) {
+        if (lock->state == LOCK_RELEASING) {
+            return -EINPROGRESS;
+        }
+        /* Only a request that acquires the lock gives it up again. */
+        request->phase = lock->state == LOCK_HELD ? PHASE_LOOKING : PHASE_ACTING;
+        int result = begin(client, request->name, request->query.value);
+        if (result != 0) {
+            return result;
+        }
+    }
+    if (lock_finished(client, 0)) {
+        request->answer.value = writer_epoch(client->writer);
+        return lock->state == LOCK_HELD ? 0 : fail_not_held(client);
+    }
+    uint64_t wait_ns = request->query.timeout_ns;
+    if (lock->holder_is_alive && wait_ns != 0 && now_ns - request->begun_ns >= wait_ns) {
+        lock_release(lock, now_ns);
+        return thole_fail(client, -EAGAIN, "another client holds lock `%s`", request->name);
+    }
+    return -EINPROGRESS;
+}
+
+int request_unlock(struct thole_request *request)
+{
+    struct thole *client = request->client;
+    if (request->phase == PHASE_NEW && writer_pending(client->writer) == 0) {
+        request->phase = PHASE_ACTING;
+        lock_release(&client->lock, request->limit.polled_ns);
+    }
+    if (request->phase == PHASE_ACTING && lock_finished(client, 0)) {
+        return client->lock.end == LOCK_END_RELEASED ? 0 : fail_not_held(client);
+    }
+    if (request->query.timeout_ns != 0 && wait_limit_is_over(&request->limit, 0)) {
+        lock_release(&client->lock, request->limit.polled_ns);
+        return thole_fail(client, -ETIMEDOUT, "the release of lock `%s` is not confirmed yet",
+                          name_of(&client->lock));
+    }
+    return -EINPROGRESS;
 }

@@ -3,6 +3,7 @@
 #include "engine/client/thole_internal.h"
 
 #include "engine/base/text/ascii.h"
+#include "engine/client/reader/record_queue.h"
 #include "engine/config/group.h"
 #include "engine/config/host_names.h"
 #include "net/udp/nic_socket.h"
@@ -206,8 +207,7 @@ static int check_bounds(const struct thole_options *options, struct fault *fault
 
 static uint64_t reader_bytes(const struct plan *plan)
 {
-    uint64_t bytes = plan->setup->only_asks ? 1 : fetch_memory_bytes();
-    return (bytes + PAGE_BYTES - 1) & ~(PAGE_BYTES - 1ull);
+    return plan->setup->only_asks ? 0 : thole_reader_memory_bytes();
 }
 
 static uint64_t plan_bytes(const struct plan *plan)
@@ -223,7 +223,9 @@ static uint64_t plan_bytes(const struct plan *plan)
 static int plan_fit(struct plan *plan, uint64_t memory_bytes, struct fault *fault)
 {
     plan->writer.bytes_max = WRITER_BYTES_MIN;
-    uint64_t least = plan_bytes(plan);
+    /* A reader's queue may exceed the limit, so that a limit that sufficed without it still does.
+     */
+    uint64_t least = plan_bytes(plan) - (plan->setup->only_asks ? 0 : sizeof(struct record_queue));
     if (memory_bytes < least) {
         fault_set(fault, FAULT_USAGE,
                   "options.memory_bytes: %llu are too few for options.records_max = %u: give at "
@@ -322,8 +324,10 @@ static void allocate_parts(struct thole *client, struct mem *mem, struct plan *p
     client->records_max = plan->writer.records_max;
     client->tags = mem_alloc(mem, "tags", plan->slots, sizeof(uint64_t), 64);
     client->done = mem_alloc(mem, "outcomes", plan->slots, sizeof(struct thole_completion), 64);
-    client->reader.pages = mem_alloc(mem, "reader", 1, reader_bytes(plan), PAGE_BYTES);
     client->core = client_init(mem, &plan->client, client->nic);
+    if (!plan->setup->only_asks) {
+        thole_readers_init(client, mem);
+    }
     plan->writer.client = client->core;
     client->writer = writer_init(mem, &plan->writer);
     if (plan->by_key.count != 0) {
@@ -396,6 +400,10 @@ void thole_close(struct thole *client)
         if (getpid() == client->process) { /* A child of fork() leaves the session to its parent. */
             writer_leave(client->writer);
         }
+        while (client->requests != NULL) {
+            thole_request_close(client->requests);
+        }
+        thole_readers_fini(client);
         if (client->owns_nic) {
             nic_close(client->nic);
         }

@@ -1,5 +1,7 @@
 /* thole_position.c: the public library stores and gets the positions of readers (POSITION). */
-#include "engine/client/thole_internal.h"
+#include "engine/client/thole_request.h"
+
+#include "engine/base/level.h"
 
 #include <errno.h>
 
@@ -25,54 +27,62 @@ static int check_outcome(struct thole *client, const struct wire_position_reply 
     }
 }
 
-static int carry_out(struct thole *client,
-                     const char *name,
-                     struct wire_position request,
-                     struct position_list *answer)
+static int send_action(struct thole_request *request,
+                       enum wire_position_action action,
+                       enum request_phase phase)
 {
-    if (client->in_callback) {
-        return thole_fail(client, -EBUSY, "a callback must neither store nor get a position");
+    bool has_offset = action == WIRE_POSITION_SET || action == WIRE_POSITION_REWIND;
+    struct wire_position position = {.action = (uint8_t)action,
+                                     .reader.offset = has_offset ? request->query.value : 0};
+    if (request->query.value > CLIENT_OFFSET_MAX) {
+        return thole_fail(request->client, -EINVAL, "no record has the offset %llu",
+                          (unsigned long long)request->query.value);
     }
-    if (name == NULL || !reader_set_name(&request.reader, name)) {
-        return thole_fail(client, -EINVAL, "the name of a reader has 1 to %u bytes",
+    if (!reader_set_name(&position.reader, request->name)) {
+        return thole_fail(request->client, -EINVAL, "the name of a reader has 1 to %u bytes",
                           READER_NAME_MAX);
     }
-    const struct ask_target leader = {.client = client->core, .timeout_ns = client->timeout_ns};
-    struct ask ask = {0};
-    ask_positions(&ask, leader, request, answer);
-    int result = thole_await(client, &ask);
-    if (ask.state == ASK_DENIED) {
-        return thole_fail_denied(client);
-    }
-    if (ask.state == ASK_TIMED_OUT) {
-        thole_fail_unavailable(client, &(struct unavailable){.waited_ns = client->timeout_ns,
-                                                             .any_reply = ask.has_reply});
-        return -ETIMEDOUT;
-    }
-    return result != 0 ? result : check_outcome(client, &answer->reply);
+    request->phase = phase;
+    ask_positions(&request->ask, request_leader(request), position, &request->positions);
+    return -EINPROGRESS;
 }
 
-int thole_set_position(struct thole *client, const char *name, uint64_t offset)
+/* An older leader would drop REWIND in silence, so the request asks for its version first. */
+static int begin_rewind(struct thole_request *request)
 {
-    if (offset > CLIENT_OFFSET_MAX) {
-        return thole_fail(client, -EINVAL, "no record has the offset %llu",
-                          (unsigned long long)offset);
+    if (request->phase == PHASE_NEW) {
+        request->phase = PHASE_LOOKING;
+        ask_report(&request->ask, request_leader(request), REPORT_FACTS, &request->report);
+        return -EINPROGRESS;
     }
-    struct position_list answer = {0};
-    struct wire_position request = {.action = WIRE_POSITION_SET, .reader = {.offset = offset}};
-    return carry_out(client, name, request, &answer);
+    if (report_number_or(&request->report, REPORT_level_known, LEVEL_FIRST) < LEVEL_BATCHES) {
+        return thole_fail(request->client, -ENOTSUP,
+                          "a node has a version before 0.4.0, and cannot set a position back: "
+                          "forget the position, and store it anew");
+    }
+    return send_action(request, WIRE_POSITION_REWIND, PHASE_ACTING);
 }
 
-int thole_get_position(struct thole *client, const char *name, uint64_t *offset)
+int request_position(struct thole_request *request)
 {
-    struct position_list answer = {0};
-    struct wire_position request = {.action = WIRE_POSITION_LIST};
-    int result = carry_out(client, name, request, &answer);
-    if (result == 0 && answer.count == 0) {
-        return thole_fail(client, -ENOENT, "reader `%s` has stored no position", name);
+    const enum thole_verb verb = request->query.verb;
+    const struct position_list *found = &request->positions;
+    if (verb == THOLE_REWIND_POSITION && request->phase != PHASE_ACTING) {
+        return begin_rewind(request);
     }
-    if (result == 0) {
-        *offset = answer.readers[0].offset;
+    if (request->phase == PHASE_NEW) {
+        return verb == THOLE_SET_POSITION ? send_action(request, WIRE_POSITION_SET, PHASE_ACTING)
+                                          : send_action(request, WIRE_POSITION_LIST, PHASE_LOOKING);
     }
-    return result;
+    int result = check_outcome(request->client, &found->reply);
+    if (result != 0 || (verb == THOLE_FORGET_POSITION && request->phase == PHASE_ACTING)) {
+        return result;
+    }
+    if (found->count == 0) {
+        return thole_fail(request->client, -ENOENT, "reader `%s` has stored no position",
+                          request->name);
+    }
+    request->answer.value = found->readers[0].offset;
+    return verb == THOLE_FORGET_POSITION ? send_action(request, WIRE_POSITION_REMOVE, PHASE_ACTING)
+                                         : 0;
 }

@@ -1,7 +1,8 @@
-/* thole_session.c: the public library opens a session, and explains why one has stopped. */
-#include "engine/client/thole_internal.h"
+/* thole_session.c: the public library opens and ends sessions, and explains why one has stopped. */
+#include "engine/client/thole_request.h"
 
 #include "engine/base/clock.h"
+#include "engine/base/level.h"
 #include "engine/base/text/units.h"
 
 #include <errno.h>
@@ -122,11 +123,8 @@ static bool connect_finished(const struct thole *client, uint64_t events_before)
     return writer_state(client->writer) == WRITER_OPEN || writer_is_stopped(client->writer);
 }
 
-int thole_connect(struct thole *client, int timeout_ms)
+static int begin_open(struct thole *client)
 {
-    if (client->in_callback) {
-        return thole_fail(client, -EBUSY, "a callback must not call thole_connect()");
-    }
     if (client->lock.state != LOCK_UNUSED) {
         return fail_uses_lock(client);
     }
@@ -136,15 +134,57 @@ int thole_connect(struct thole *client, int timeout_ms)
     if (writer_state(client->writer) == WRITER_IDLE) {
         writer_open(client->writer, clock_now_ns());
     }
-    int result = thole_run_waiting(client, connect_finished, timeout_ms);
-    if (result == 0 && writer_is_stopped(client->writer)) {
+    return 0;
+}
+
+static int result_of_open(struct thole *client, uint64_t waited_ns)
+{
+    if (writer_is_stopped(client->writer)) {
         return writer_state(client->writer) == WRITER_DENIED ? thole_fail_denied(client)
                                                              : thole_fail_just_stopped(client);
     }
-    if (result == -ETIMEDOUT) {
-        fail_writer_unavailable(client, (uint64_t)timeout_ms * THOLE_NS_PER_MS);
+    if (writer_state(client->writer) != WRITER_OPEN) {
+        fail_writer_unavailable(client, waited_ns);
+        return -ETIMEDOUT;
     }
-    return result;
+    return 0;
+}
+
+int thole_connect(struct thole *client, int timeout_ms)
+{
+    if (client->in_callback) {
+        return thole_fail(client, -EBUSY, "a callback must not call thole_connect()");
+    }
+    int result = begin_open(client);
+    if (result != 0) {
+        return result;
+    }
+    result = thole_run_waiting(client, connect_finished, timeout_ms);
+    return result == -EINTR ? result
+                            : result_of_open(client, (uint64_t)timeout_ms * THOLE_NS_PER_MS);
+}
+
+int request_connect(struct thole_request *request)
+{
+    struct thole *client = request->client;
+    bool begins = request->phase == PHASE_NEW || writer_state(client->writer) == WRITER_IDLE;
+    int result = begins ? begin_open(client) : 0;
+    request->phase = PHASE_ACTING;
+    if (result != 0) {
+        return result;
+    }
+    bool has_ended = connect_finished(client, 0) || wait_limit_is_over(&request->limit, 0);
+    return has_ended ? result_of_open(client, request->limit.limit_ns) : -EINPROGRESS;
+}
+
+void thole_cancel_open(struct thole *client)
+{
+    for (const struct thole_request *other = client->requests; other != NULL; other = other->next) {
+        if (other->query.verb == THOLE_CONNECT && other->result == -EINPROGRESS) {
+            return;
+        }
+    }
+    writer_cancel_open(client->writer);
 }
 
 int thole_set_first(struct thole *client, uint64_t sequence)
@@ -174,9 +214,65 @@ int thole_reopen(struct thole *client)
     }
     if (!client->in_callback) { /* It may run within thole_poll(client, 0). */
         client->lookup_ns = 0;
-        (void)thole_look_up_hosts(client);
+        if (!client->caller_looks_up) {
+            (void)thole_look_up_hosts(client);
+        }
     }
     client_accept_outdated(client->core);
     writer_reopen(client->writer, thole_random(client));
     return 0;
+}
+
+/* ---- Ending a session ---- */
+
+/* End the session if it is on the page that has arrived, or else ask for the next page. */
+static int search_page(struct thole_request *request)
+{
+    struct session_page *page = &request->sessions;
+    if (page->reply.level < LEVEL_SESSIONS) {
+        return thole_fail(request->client, -ENOTSUP,
+                          "ending a session needs `thole upgrade` first");
+    }
+    if (page->reply.count == 0) {
+        return thole_fail(request->client, -ENOENT, "there is no session `%s`", request->name);
+    }
+    for (uint32_t i = 0; i < page->reply.count; i++) {
+        const struct wire_session found = page->list[i];
+        if (found.name_bytes == strlen(request->name) &&
+            memcmp(found.name, request->name, found.name_bytes) == 0) {
+            request->phase = PHASE_ACTING;
+            request->frame = (struct wire_frame){.header.kind = WIRE_END, .end = {found.session}};
+            ask_exchange(&request->ask, request_leader(request), &request->frame);
+            return -EINPROGRESS;
+        }
+    }
+    ask_sessions(&request->ask, request_leader(request), page->list[page->reply.count - 1].session,
+                 page);
+    return -EINPROGRESS;
+}
+
+int request_end_session(struct thole_request *request)
+{
+    struct thole *client = request->client;
+    const char *name = request->name;
+    if (request->phase == PHASE_LOOKING) {
+        return search_page(request);
+    }
+    if (request->phase == PHASE_ACTING) { /* WIRE_FENCED: an earlier copy has ended it. */
+        bool is_full = request->frame.open_reply.status == WIRE_FULL;
+        return is_full ? thole_fail(client, -ENOSPC, "the log is full: see `thole check`") : 0;
+    }
+    if (name[0] == '\0' || strlen(name) > SESSION_NAME_MAX) {
+        return thole_fail(client, -EINVAL, "the name of a session has 1 to %u bytes",
+                          SESSION_NAME_MAX);
+    }
+    if (strstr(name, LOCK_PREFIX) == name || strstr(name, LOCK_LEASE_PREFIX) == name) {
+        return thole_fail(client, -EPERM,
+                          "session `%s` belongs to a lock: end it with `thole sessions --end`, "
+                          "which checks for a holder",
+                          name);
+    }
+    request->phase = PHASE_LOOKING;
+    ask_sessions(&request->ask, request_leader(request), 0, &request->sessions);
+    return -EINPROGRESS;
 }

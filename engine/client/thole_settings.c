@@ -1,41 +1,69 @@
-/* thole_settings.c: the public functions that open a client, from settings of any version. */
+/* thole_settings.c: accepts the structs of programs of any version, and opens a client from them.
+ */
 #include "engine/client/thole_internal.h"
 
 #include <errno.h>
 #include <stddef.h>
 
-#define SETTINGS_BYTES_MAX 4096u
+#define STRUCT_BYTES_MAX 4096u
 
 /* A caller need not zero padding, and a later version would find a new member there. */
 _Static_assert(sizeof(struct thole_settings) ==
                    offsetof(struct thole_settings, group_count) + sizeof(uint64_t),
                "the settings end without padding");
 
-/* Members that an older program lacks are 0. Those that only a newer program has must be 0. */
-static int
-copy_settings(const struct thole_settings *given, struct thole_settings *known, struct fault *fault)
+_Static_assert(sizeof(struct thole_range) == offsetof(struct thole_range, reserved) + 2,
+               "a range ends without padding");
+_Static_assert(sizeof(struct thole_query) == offsetof(struct thole_query, reserved) + 4,
+               "a query ends without padding");
+
+/* Returns 0 with the fault set if the size is impossible. */
+static size_t size_of(const char *name, const void *given, struct fault *fault)
 {
     if (given == NULL) {
-        fault_set(fault, FAULT_USAGE, "`settings` or `options` is NULL");
+        fault_set(fault, FAULT_USAGE, "`%s` is NULL", name);
+        return 0;
+    }
+    size_t bytes = *(const size_t *)given;
+    if (bytes <= sizeof bytes || bytes > STRUCT_BYTES_MAX || bytes % sizeof bytes != 0) {
+        fault_set(fault, FAULT_USAGE, "%s.size is %zu: set it to sizeof(struct thole_%s)", name,
+                  bytes, name);
+        return 0;
+    }
+    return bytes;
+}
+
+int thole_struct_in(
+    const char *name, const void *given, void *known, size_t bytes, struct fault *fault)
+{
+    size_t given_bytes = size_of(name, given, fault);
+    if (given_bytes == 0) {
         return -EINVAL;
     }
-    if (given->size <= sizeof given->size || given->size > SETTINGS_BYTES_MAX ||
-        given->size % _Alignof(struct thole_settings) != 0) {
-        fault_set(fault, FAULT_USAGE,
-                  "settings.size is %zu: set it to sizeof(struct thole_settings)", given->size);
-        return -EINVAL;
-    }
-    for (size_t at = sizeof *known; at < given->size; at++) {
+    for (size_t at = bytes; at < given_bytes; at++) {
         if (((const uint8_t *)given)[at] != 0) {
             fault_set(fault, FAULT_USAGE,
                       "the program uses a setting that libthole %s does not know, at byte %zu of "
-                      "struct thole_settings. Install the version for which it was built",
-                      thole_version(), at);
+                      "struct thole_%s. Install the version for which it was built",
+                      thole_version(), at, name);
             return -E2BIG;
         }
     }
-    *known = (struct thole_settings){0};
-    memcpy(known, given, given->size < sizeof *known ? given->size : sizeof *known);
+    memset(known, 0, bytes);
+    memcpy(known, given, given_bytes < bytes ? given_bytes : bytes);
+    return 0;
+}
+
+int thole_struct_out(
+    const char *name, void *given, const void *known, size_t bytes, struct fault *fault)
+{
+    size_t given_bytes = size_of(name, given, fault);
+    if (given_bytes == 0) {
+        return -EINVAL;
+    }
+    memset(given, 0, given_bytes);
+    memcpy(given, known, given_bytes < bytes ? given_bytes : bytes);
+    *(size_t *)given = given_bytes;
     return 0;
 }
 
@@ -68,7 +96,7 @@ struct thole *thole_client_open(const struct thole_settings *settings, struct th
     struct thole_settings known;
     struct fault fault = {0};
     struct thole *client = NULL;
-    int result = copy_settings(settings, &known, &fault);
+    int result = thole_struct_in("settings", settings, &known, sizeof known, &fault);
     result = result != 0 ? result : open_client(&known, &client, &fault);
     if (error != NULL) {
         _Static_assert(THOLE_ERROR_BYTES >= FAULT_TEXT_BYTES, "the text of a fault fits");
@@ -76,42 +104,4 @@ struct thole *thole_client_open(const struct thole_settings *settings, struct th
         (void)snprintf(error->text, sizeof error->text, "%s", fault.text);
     }
     return client;
-}
-
-/* ---- Earlier ways to open ---- */
-
-struct thole *thole_open(const struct thole_options *options, struct thole_error *error)
-{
-    return thole_open_with_key(options, 0, NULL, error);
-}
-
-struct thole *
-thole_open_group(const struct thole_options *options, uint32_t group, struct thole_error *error)
-{
-    return thole_open_with_key(options, group, NULL, error);
-}
-
-struct thole *thole_open_with_key(const struct thole_options *options,
-                                  uint32_t group,
-                                  const char *key,
-                                  struct thole_error *error)
-{
-    if (options == NULL) {
-        return thole_client_open(NULL, error);
-    }
-    const struct thole_settings settings = {
-        .size = sizeof settings,
-        .config_path = options->config_path,
-        .addresses = options->addresses,
-        .cluster = options->cluster,
-        .session = options->session,
-        .memory_bytes = options->memory_bytes,
-        .timeout_ns = options->timeout_ns,
-        .records_max = options->records_max,
-        .group = group,
-        .on_completion = options->on_completion,
-        .context = options->context,
-        .key = key,
-    };
-    return thole_client_open(&settings, error);
 }

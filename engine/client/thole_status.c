@@ -1,17 +1,11 @@
-/* thole_status.c: the status of the public library, by survey.h. */
-#include "engine/client/thole_internal.h"
+/* thole_status.c: the public library gets the status of the nodes, and their number of groups. */
+#include "engine/client/thole_request.h"
 
 #include <errno.h>
 
 _Static_assert(THOLE_NODES_MAX >= NODES_MAX, "a status holds every node");
 _Static_assert((int)THOLE_LEADER == (int)WIRE_LEADER, "roles are those of the wire");
 _Static_assert((int)THOLE_LEARNER == (int)WIRE_LEARNER, "roles are those of the wire");
-
-static bool status_finished(const struct thole *client, uint64_t events_before)
-{
-    (void)events_before;
-    return !client->survey.is_active;
-}
 
 static struct thole_node make_node(const struct client_node *node,
                                    const struct survey_answer *answer)
@@ -33,16 +27,20 @@ static struct thole_node make_node(const struct client_node *node,
     return found;
 }
 
-int thole_status(struct thole *client, struct thole_status *status, int timeout_ms)
+int request_status(struct thole_request *request)
 {
-    if (client->in_callback) {
-        return thole_fail(client, -EBUSY, "a callback must not call thole_status()");
+    const struct thole *client = request->client;
+    struct survey *survey = &request->survey;
+    if (request->phase == PHASE_NEW) {
+        request->phase = PHASE_ACTING;
+        survey_begin(survey, (struct survey_config){client->core, INT64_MAX});
     }
-    struct survey *survey = &client->survey;
+    (void)survey_poll(survey, request->limit.polled_ns);
+    if (survey->is_active && !wait_limit_is_over(&request->limit, 0)) {
+        return -EINPROGRESS;
+    }
+    struct thole_status *status = &request->answer.status;
     struct client_node nodes[NODES_MAX];
-    survey_begin(survey, (struct survey_config){client->core, INT64_MAX});
-    int result = thole_run_waiting(client, status_finished, timeout_ms);
-    survey_cancel(survey);
     *status = (struct thole_status){.node_count = client_members(client->core, nodes)};
     uint64_t leader_term = 0;
     raft_set strays = log_identity_strays(client_log(client->core));
@@ -58,5 +56,18 @@ int thole_status(struct thole *client, struct thole_status *status, int timeout_
             status->available = answer->status.accepts_proposals;
         }
     }
-    return result == -EINTR ? -EINTR : 0;
+    return 0;
+}
+
+int request_group_count(struct thole_request *request)
+{
+    if (request->phase == PHASE_NEW) {
+        request->phase = PHASE_ACTING;
+        ask_report(&request->ask, request_leader(request), REPORT_FACTS, &request->report);
+        return -EINPROGRESS;
+    }
+    struct group_tally tally = {0};
+    group_tally_add(&tally, &request->report);
+    request->answer.value = tally.most > tally.begun ? tally.most : tally.begun;
+    return 0;
 }

@@ -144,8 +144,7 @@ static int wait_for_device(struct thole *client, struct wait *wait, uint64_t now
 /* A reader that follows a busy log expects no reply, or it would poll all the time. */
 static bool expects_reply(const struct thole *client)
 {
-    return writer_pending(client->writer) > 0 ||
-           (thole_reader_is_active(client) && !client->reader.what.follow);
+    return writer_pending(client->writer) > 0 || thole_readers_wait(client, false);
 }
 
 int thole_wait(struct thole *client, const struct pollfd *others, uint32_t count, uint64_t until_ns)
@@ -205,24 +204,41 @@ int thole_run_waiting(struct thole *client, thole_finished finished, int timeout
     return result;
 }
 
+int thole_run_for(struct thole *client,
+                  thole_finished finished,
+                  const void *awaited,
+                  int timeout_ms)
+{
+    if (client->in_callback && timeout_ms != THOLE_NO_POLL) {
+        return thole_fail(client, -EBUSY, "a callback must not wait for a reader or a request");
+    }
+    const void *outer = client->awaited;
+    client->awaited = awaited;
+    int result = finished(client, client->event_count) ? 0
+                 : timeout_ms == THOLE_NO_POLL         ? -ETIMEDOUT
+                                                       : thole_run(client, finished, timeout_ms);
+    client->awaited = outer;
+    return result == -ETIMEDOUT ? -EINPROGRESS : result;
+}
+
 static bool ask_finished(const struct thole *client, uint64_t events_before)
 {
     (void)events_before;
-    return client->awaited->state != ASK_PENDING;
+    const struct ask *ask = client->awaited;
+    return ask->state != ASK_PENDING;
 }
 
 int thole_await(struct thole *client, struct ask *ask)
 {
-    client->awaited = ask;
-    int result = thole_run(client, ask_finished, -1);
-    client->awaited = NULL;
+    int result = thole_run_for(client, ask_finished, ask, -1);
     ask_cancel(ask);
     return result;
 }
 
 static bool poll_finished(const struct thole *client, uint64_t events_before)
 {
-    bool idle = writer_pending(client->writer) == 0 && !thole_reader_is_active(client) &&
+    bool idle = writer_pending(client->writer) == 0 && !thole_readers_wait(client, true) &&
+                client->compat.on_record == NULL && !thole_requests_wait(client) &&
                 !lock_is_active(&client->lock);
     return client->event_count > events_before || client->done_head < client->done_tail || idle;
 }
@@ -273,7 +289,7 @@ static uint64_t loop_due_ns(const struct thole *client, bool is_reply_due, uint6
 
 static bool is_waiting(const struct thole *client)
 {
-    return writer_pending(client->writer) > 0 || thole_reader_is_active(client);
+    return writer_pending(client->writer) > 0 || thole_readers_wait(client, true);
 }
 
 int thole_timeout_ms(const struct thole *client)
@@ -293,6 +309,6 @@ int thole_fetch_timeout_ms(const struct thole *client)
 {
     uint64_t now_ns = clock_now_ns();
     uint64_t due_ns = loop_due_ns(client, true, now_ns);
-    uint64_t fetch_ns = client->reader.paused_due_ns;
+    uint64_t fetch_ns = client->compat.paused_due_ns;
     return wait_ms(now_ns, fetch_ns < due_ns ? fetch_ns : due_ns);
 }

@@ -138,7 +138,7 @@ enum wire_status batcher_open_entry(struct batcher *batcher, const struct replic
     if (room != WIRE_OK) {
         return room;
     }
-    if (UNLIKELY(batcher->limits.needs_time && !replica_context_has_time(context))) {
+    if (UNLIKELY(batcher->limits.last_level >= LEVEL_TIME && !replica_context_has_time(context))) {
         return WIRE_BUSY;
     }
     if (end + LOG_RESERVE_BYTES > context->reusable_position + log->ring_bytes) {
@@ -290,6 +290,10 @@ static void append_records(struct batcher *batcher,
         ASSERT(batcher->body_bytes == 0);
     } else {
         entry_body_write(batcher->slot, batcher->body_bytes, request->records, request->bytes);
+    }
+    if (UNLIKELY(batcher->limits.last_level < LEVEL_BATCHES)) {
+        entry_unmark_batches(batcher->slot, batcher->body_bytes,
+                             batcher->body_bytes + request->bytes);
     }
     batcher->body_bytes += request->bytes;
     batcher->record_count += request->count;

@@ -54,9 +54,9 @@ struct batcher_limits {
     uint64_t member_ring_bytes;
     /* Where entries that batcher_create() makes must end, at the latest, in this node's log. */
     uint64_t create_position;
-    uint32_t level;  /* The feature level in force. */
-    bool trims;      /* A trim will make room in a full log, as with a retention. */
-    bool needs_time; /* The feature level gives each record a time. */
+    uint32_t level;      /* The feature level in force. */
+    bool trims;          /* A trim will make room in a full log, as with a retention. */
+    uint32_t last_level; /* At the end of the log. It decides about times and marks of batches. */
 };
 
 struct batcher {

@@ -307,6 +307,11 @@ pack_record(struct read_cursor *cursor, const uint8_t *entry, struct read_packin
     uint32_t skip = cursor->skip < record.bytes ? cursor->skip : record.bytes;
     uint32_t room = packing->bytes_max - packing->bytes;
     record.bytes -= skip;
+    if (record.continues != 0) { /* A batch ends with its entry, whatever its client has sent. */
+        const struct entry_header *header = entry_header_of(entry);
+        record.continues = packing->marks_batches &&
+                           cursor->offset + 1 < header->first_offset + header->record_count;
+    }
     uint64_t time_ns = packing->is_streamed ? entry_header_of(entry)->time_ns : 0;
     record.reserved[0] = time_ns != packing->time_ns;
     uint32_t time_bytes = wire_time_bytes(&record);

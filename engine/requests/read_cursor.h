@@ -42,8 +42,9 @@ struct read_packing {
     /* The caller sets these and zeroes the rest. */
     uint8_t *payload;
     uint32_t bytes_max;
-    bool is_streamed; /* Fill the frame with a piece of the last record. */
-    bool may_load;    /* The cursor may take a block or a search of the cache. */
+    bool is_streamed;   /* Fill the frame with a piece of the last record. */
+    bool marks_batches; /* The client knows record_header.continues. */
+    bool may_load;      /* The cursor may take a block or a search of the cache. */
 
     uint32_t bytes;
     uint32_t record_count;

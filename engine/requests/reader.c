@@ -77,6 +77,7 @@ enum read_stop reader_send_records(struct reader *reader,
         .payload = reader->payloads + (uint64_t)context->outbox->count * FRAME_BYTES_MAX,
         .bytes_max = read->frame_bytes - wire_head_bytes(WIRE_READ_REPLY),
         .is_streamed = frame.read_reply.streamed,
+        .marks_batches = read->marks_batches,
         .may_load = may_load,
     };
     enum read_stop stop = read_cursor_pack(&read->cursor, &reader->cache, context, &packing);
@@ -219,6 +220,7 @@ void reader_range(struct reader *reader,
         .hash = range->once ? hash_of(reader, &client, client.token) : proof,
         .cursor = read_cursor_at(range->offset, range->skip, range->end),
         .frame_bytes = frame_bytes_for(context, range->frame_bytes),
+        .marks_batches = range->batches,
         .number = range->received,
         .credit_end = range->received + range->window,
     };

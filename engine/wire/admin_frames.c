@@ -40,7 +40,8 @@ static bool position_is_valid(const struct wire_position *request)
 {
     return request->action < WIRE_POSITION_ACTION_COUNT && reader_is_valid(&request->reader) &&
            (request->action == WIRE_POSITION_LIST || request->reader.name[0] != '\0') &&
-           (request->action == WIRE_POSITION_SET || request->reader.offset == 0) &&
+           (request->action == WIRE_POSITION_SET || request->action == WIRE_POSITION_REWIND ||
+            request->reader.offset == 0) &&
            wire_all_zero(request->reserved, sizeof request->reserved);
 }
 

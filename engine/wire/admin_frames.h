@@ -150,13 +150,14 @@ enum wire_position_action {
     WIRE_POSITION_LIST,
     WIRE_POSITION_SET, /* A position only rises, so a late or repeated frame changes nothing. */
     WIRE_POSITION_REMOVE,
+    WIRE_POSITION_REWIND, /* Like SET, but it only falls. For nodes that know LEVEL_BATCHES. */
     WIRE_POSITION_ACTION_COUNT
 };
 
 struct wire_position {
     uint8_t action; /* An enum wire_position_action. */
     uint8_t reserved[7];
-    struct reader_position reader; /* The name may be empty with LIST. Only SET has an offset. */
+    struct reader_position reader; /* LIST needs no name. Only SET and REWIND have an offset. */
 };
 
 enum wire_position_outcome {

@@ -22,7 +22,8 @@ static enum wire_reason range_decode(const struct read_range_layout *fixed, stru
 {
     if ((fixed->offset | fixed->end) >= NUMBER_LIMIT || fixed->offset > fixed->end ||
         fixed->skip > RECORD_BYTES_MAX || fixed->frame_bytes < ENTRY_FRAME_BYTES_MIN ||
-        fixed->frame_bytes > FRAME_BYTES_MAX || fixed->flags > (RANGE_ONCE | RANGE_ASKS) ||
+        fixed->frame_bytes > FRAME_BYTES_MAX ||
+        fixed->flags > (RANGE_ONCE | RANGE_ASKS | RANGE_BATCHES) ||
         !wire_all_zero(fixed->reserved, sizeof fixed->reserved)) {
         return WIRE_DROP_bad_field;
     }
@@ -36,6 +37,7 @@ static enum wire_reason range_decode(const struct read_range_layout *fixed, stru
         .frame_bytes = fixed->frame_bytes,
         .once = (fixed->flags & RANGE_ONCE) != 0,
         .asks = (fixed->flags & RANGE_ASKS) != 0,
+        .batches = (fixed->flags & RANGE_BATCHES) != 0,
     };
     return WIRE_DROP_ok;
 }
@@ -64,7 +66,8 @@ static struct read_range_layout range_encode(const struct wire_read_range *range
         .received = range->received,
         .window = range->window,
         .frame_bytes = range->frame_bytes,
-        .flags = (uint8_t)((range->once ? RANGE_ONCE : 0u) | (range->asks ? RANGE_ASKS : 0u)),
+        .flags = (uint8_t)((range->once ? RANGE_ONCE : 0u) | (range->asks ? RANGE_ASKS : 0u) |
+                           (range->batches ? RANGE_BATCHES : 0u)),
     };
 }
 

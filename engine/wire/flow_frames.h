@@ -34,6 +34,7 @@ struct wire_read_range {
     uint16_t frame_bytes; /* The largest frame that the client accepts. */
     bool once;            /* A further stream that repairs a hole, and is never renewed. */
     bool asks;            /* Reply at once, without records, where the stream is. */
+    bool batches;         /* Records keep `continues`. Only for a node that knows LEVEL_BATCHES. */
 };
 
 /* A node pads a frame of a stream to its full size if fewer bytes than these remain. */

@@ -27,6 +27,7 @@
 #define REQUEST_ASKS         2u
 #define RANGE_ONCE           1u
 #define RANGE_ASKS           2u
+#define RANGE_BATCHES        4u
 #define STATUS_DURABLE       1u
 #define STATUS_BOOTSTRAPPED  2u
 #define STATUS_ACCEPTS       4u

@@ -499,8 +499,9 @@ struct wire_self {
     /* Of a node, or the random id of a client: to_incarnation must be this or 0. */
     uint64_t incarnation;
     uint16_t group;
-    uint8_t node;   /* 0: a client. */
-    raft_set peers; /* The nodes that may send to this node. Unused for a client. */
+    uint8_t node;      /* 0: a client. */
+    raft_set peers;    /* The nodes that may send to this node. Unused for a client. */
+    uint32_t lane_max; /* A client also has so many incarnations above its own, for its reads. */
 };
 
 /* Decode and check a frame. `data` may be any bytes, without alignment.

@@ -261,6 +261,7 @@ static void put_flow(const struct wire_frame *frame)
     put("read_range.flags", (range->once ? 1u : 0) | (range->asks ? 2u : 0));
     put("read_range.flags.once", range->once);
     put("read_range.flags.asks", range->asks);
+    put("read_range.flags.batches", range->batches);
 }
 
 static void put_status_reply(const struct wire_status_reply *reply)

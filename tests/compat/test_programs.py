@@ -150,6 +150,10 @@ class Library(Programs):
         program = self.compile(self.path("example.c"))
         said = self.run_program(program, made.path, "old", "1000", LD_LIBRARY_PATH=LIBRARIES)
         self.assertIn("1000 committed now, 0 not; 1000 found in the log", said)
+        for name in self.release.client_files:
+            if name.endswith(".c"):
+                self.run_program(*COMPILER, "-fsyntax-only", "-Wall", "-Werror", self.path(name),
+                                 "-I", os.path.join(harness.REPOSITORY, "engine", "client"))
         if "example_kv.c" in self.release.client_files:
             made, _ = self.healthy(size="8MiB")
             said = self.run_program(

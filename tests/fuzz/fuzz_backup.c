@@ -37,7 +37,7 @@ static void file_reseal(uint32_t count)
     }
     seal(file_bytes, at);
     uint32_t end = count - (uint32_t)sizeof(struct backup_trailer);
-    bool has_times = file_bytes[offsetof(struct backup_header, version)] == BACKUP_VERSION_TIMES;
+    bool has_times = file_bytes[offsetof(struct backup_header, version)] >= BACKUP_VERSION_TIMES;
     struct backup_record record;
     while (end - at >= sizeof record) {
         memcpy(&record, file_bytes + at, sizeof record);
@@ -64,7 +64,7 @@ static void read_whole(struct backup_writer *writer, FILE *again, uint32_t count
     backup_begin(writer, again, &reader.header);
     while (backup_next(&reader, &fault)) {
         ASSERT(reader.bytes <= RECORD_BYTES_MAX);
-        backup_put(writer, reader.time_ns, reader.payload, reader.bytes);
+        backup_put(writer, reader.time_ns, reader.payload, reader.bytes, reader.batch_bytes > 0);
     }
     backup_close(&reader);
     if (fault.code != 0) {

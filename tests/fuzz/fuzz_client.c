@@ -15,6 +15,7 @@
 #include "tests/fuzz/program.h"
 #include "tests/support/frames.h"
 
+#include <errno.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -85,12 +86,12 @@ struct client_world {
     uint64_t random_id;
     uint64_t completed_count; /* Completed appends of the library. */
     bool reading;
-    uint64_t read_next;  /* The lowest offset that may follow. */
-    uint64_t read_count; /* Every second read uses a cursor, ... */
-    bool fetching;       /* ... and each step is then one thole_fetch(). */
-    struct thole_cursor cursor;
-    struct thole_record cursor_records[CURSOR_RECORDS];
-    uint8_t cursor_data[CURSOR_BYTES];
+    uint64_t read_next;          /* The lowest offset that may follow. */
+    uint64_t read_count;         /* Every second read has no callback, ... */
+    struct thole_reader *reader; /* ... but this reader. */
+    struct thole_item items[CURSOR_RECORDS];
+    uint8_t data[CURSOR_BYTES];
+    struct survey survey;
 };
 
 struct program {
@@ -195,7 +196,7 @@ static void on_completion(void *context, const struct thole_completion *completi
 static bool on_record(void *context, const struct thole_record *record)
 {
     (void)context;
-    ASSERT(world->reading || world->fetching);
+    ASSERT(world->reading || world->reader != NULL);
     ASSERT(record->offset >= world->read_next);
     ASSERT(record->bytes <= RECORD_BYTES_MAX);
     world->read_next = record->offset + 1;
@@ -206,20 +207,20 @@ static bool on_record(void *context, const struct thole_record *record)
     return sum % 16 != 15;
 }
 
-/* Like thole_fetch(), but without waiting. */
-static void fetch_step(struct thole *library)
+static void copy_records(void)
 {
-    struct thole_cursor *cursor = &world->cursor;
-    cursor->count = 0;
-    bool began = thole_reader_resume(library, cursor) == 0;
-    (void)thole_step(library, world->now_ns);
-    for (uint32_t i = 0; i < cursor->count; i++) {
-        (void)on_record(NULL, &cursor->records[i]);
+    const struct thole_buffer buffer = {world->items, world->data, sizeof world->items[0],
+                                        CURSOR_RECORDS, CURSOR_BYTES};
+    int count = thole_reader_copy(world->reader, world->read_next, &buffer, THOLE_NO_POLL);
+    for (int i = 0; i < count; i++) {
+        const struct thole_item *item = &world->items[i];
+        (void)on_record(
+            NULL, &(struct thole_record){item->offset, .data = item->data, .bytes = item->bytes});
     }
-    if (began) {
-        thole_reader_pause(library);
+    if (count <= 0 && count != -EINPROGRESS) {
+        thole_reader_close(world->reader);
+        world->reader = NULL;
     }
-    world->fetching = began && library->reader.state != READING_NONE;
 }
 
 static void step(void)
@@ -227,10 +228,10 @@ static void step(void)
     struct thole *library = &world->library;
     world->ports[LIBRARY].sent = 0;
     world->ports[PLAIN].sent = 0;
-    if (world->fetching) {
-        fetch_step(library);
-    } else {
-        (void)thole_step(library, world->now_ns);
+    (void)thole_step(library, world->now_ns);
+    (void)survey_poll(&world->survey, world->now_ns);
+    if (world->reader != NULL) {
+        copy_records();
     }
     (void)client_poll(world->plain, world->now_ns);
     client_flush(world->plain);
@@ -345,19 +346,21 @@ static void operation_read(void)
         .node = (choice & 64) != 0 ? (uint8_t)(next_number(1) % (NODES + 1)) : 0,
         .on_record = on_record,
     };
+    thole_reader_close(world->reader); /* A second one would lie outside of the checkpoint. */
+    world->reader = NULL;
     if (world->read_count++ % 2 == 0) {
-        world->cursor = (struct thole_cursor){
-            .read = read,
-            .records = world->cursor_records,
-            .data = world->cursor_data,
-            .records_max = CURSOR_RECORDS,
-            .data_bytes = CURSOR_BYTES,
-        };
-        world->fetching = true;
+        const struct thole_range range = {sizeof range,
+                                          read.from,
+                                          read.last,
+                                          read.count,
+                                          .node = read.node,
+                                          .follow = read.follow,
+                                          .linearizable = read.linearizable};
+        thole_read_stop(&world->library);
+        (void)thole_reader_open(&world->library, &range, &world->reader);
         world->read_next = 0;
     } else if (thole_read_begin(&world->library, &read) == 0) {
         world->reading = true;
-        world->fetching = false;
         world->read_next = 0;
     }
 }
@@ -538,8 +541,7 @@ static void operation(enum operation what)
         operation_read();
         break;
     case OP_SURVEY:
-        survey_begin(&world->library.survey,
-                     (struct survey_config){world->library.core, ASK_TIMEOUT_NS});
+        survey_begin(&world->survey, (struct survey_config){world->library.core, ASK_TIMEOUT_NS});
         break;
     case OP_SESSION:
         operation_session();
@@ -593,13 +595,6 @@ static struct client_config client_config_of(uint32_t number)
     return config;
 }
 
-/* Replaces the function of thole_open.c, which is not linked because it opens a socket. */
-uint64_t thole_random(struct thole *client)
-{
-    (void)client;
-    return ++world->random_id;
-}
-
 /* The nodes confirm their log, so that the client sends requests. */
 static void library_confirm_log(struct thole *library)
 {
@@ -643,6 +638,7 @@ static void library_create(struct thole *library, struct mem *mem)
                                    .records_max = RECORDS_MAX,
                                    .bytes_max = 2 * WRITER_BYTES_MIN};
     library->nic = &world->ports[LIBRARY].nic;
+    prng_init(&library->prng, CLIENT_ID);
     library->timeout_ns = TIMEOUT_NS;
     library->on_completion = on_completion;
     library->mask = RECORDS_MAX - 1;
@@ -650,10 +646,8 @@ static void library_create(struct thole *library, struct mem *mem)
     library->config.node_count = NODES;
     library->tags = mem_alloc(mem, "tags", RECORDS_MAX, sizeof(uint64_t), 64);
     library->done = mem_alloc(mem, "outcomes", RECORDS_MAX, sizeof(struct thole_completion), 64);
-    library->reader.pages =
-        mem_alloc(mem, "reader", 1, (fetch_memory_bytes() + PAGE_BYTES - 1) & ~(PAGE_BYTES - 1ull),
-                  PAGE_BYTES);
     library->core = client_init(mem, &config, library->nic);
+    thole_readers_init(library, mem);
     writer.client = library->core;
     library->writer = writer_init(mem, &writer);
 }
@@ -693,7 +687,7 @@ static void expire_requests(void)
         step();
     }
     ASSERT(writer_pending(world->library.writer) == 0);
-    ASSERT(world->library.reader.state == READING_NONE);
+    ASSERT(world->library.readers == NULL);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

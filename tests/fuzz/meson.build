@@ -89,8 +89,8 @@ if has_libfuzzer
   foreach name, sources : fuzz_with_state
     fuzzers += executable(
       'fuzz_' + name, sources,
-      include_directories: root, link_with: [traced_lib, checkpoint_lib], dependencies: engine_fuzz_needs,
-      c_args: traced,
+      include_directories: root, link_with: [traced_lib, checkpoint_lib, thole_objects],
+      dependencies: engine_fuzz_needs + [net_socket], c_args: traced,
       link_args: libfuzzer + [
         '-Wl,--wrap=__asan_memcpy,--wrap=__asan_memmove,--wrap=__asan_memset',
       ],

@@ -462,6 +462,13 @@ static void append_apply(struct sim *sim,
     struct sim_record *record = record_of(sim, stream, header->sequence, "appends");
     condition_check(sim, record, true);
     batch_check(sim, record);
+    /* During an upgrade a client or the leader may have removed the marks. */
+    bool may_continue = record->batch_rest > 0 &&
+                        sim->committed[entry_header_of(entry)->index].level >= LEVEL_BATCHES;
+    if (header->continues != 0 ? !may_continue : may_continue && sim->upgrade_ns == 0) {
+        sim_violation(sim, "offset %" PRIu64 " has the mark %u, and %u records of its batch follow",
+                      sim->offset_end, header->continues, record->batch_rest);
+    }
     entry_body_read(entry, payload_offset, payload, header->bytes);
     if (header->bytes != record_bytes(sim, record->payload) ||
         !record_is(sim, record->payload, payload, header->bytes)) {
@@ -469,9 +476,12 @@ static void append_apply(struct sim *sim,
                       sim->offset_end);
     }
     ASSERT(sim->offset_end < SIM_OFFSETS_MAX);
-    sim->offsets[sim->offset_end] =
-        (struct sim_offset){header->session, header->sequence, record->payload,
-                            entry_header_of(entry)->term, entry_header_of(entry)->time_ns};
+    sim->offsets[sim->offset_end] = (struct sim_offset){header->session,
+                                                        header->sequence,
+                                                        record->payload,
+                                                        entry_header_of(entry)->term,
+                                                        entry_header_of(entry)->time_ns,
+                                                        header->continues != 0};
     record->outcome = SIM_APPENDED;
     record->offset = sim->offset_end;
     if (header->session != 0) {

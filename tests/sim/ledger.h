@@ -88,6 +88,7 @@ struct sim_offset {
     uint64_t payload;
     uint64_t term;
     uint64_t time_ns;
+    bool continues;
 };
 
 struct sim_ledger {

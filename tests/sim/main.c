@@ -46,6 +46,7 @@ static const char *const wanted_states[] = {
     "outcomes_repeated", "requests_repeated", "writers_filled", "writers_fenced",
     "writers_expired", "writers_timed_out", "writers_full", "writers_reopened", "fetched",
     "fetched_in_pieces", "fetched_at_tail", "fetched_from_chosen", "fetches_paused",
+    "fetched_in_batch",
     "fetches_completed", "fetches_trimmed", "requests_spanning", "request_pieces", "receipts",
     "frames_too_new", "read_streams", "read_repairs", "read_frames", "read_proofs",
     "read_blocks", "locks_acquired", "locks_broken", "batches", "batches_unsupported",

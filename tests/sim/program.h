@@ -3,7 +3,7 @@
 #define TESTS_SIM_PROGRAM_H
 
 #include "engine/client/lock/lock.h"
-#include "engine/client/reader/fetch.h"
+#include "engine/client/reader/record_queue.h"
 #include "engine/client/writer/writer.h"
 #include "tests/sim/machine.h"
 
@@ -49,6 +49,7 @@ enum sim_fetch_phase { SIM_NO_FETCH, SIM_VIEWING, SIM_FETCHING, SIM_PAUSED };
 struct sim_fetching {
     enum sim_fetch_phase phase;
     struct fetch fetch;
+    struct record_queue *queue;
     struct mem mem;
     uint64_t floor; /* End of the committed records when the fetch began. */
     uint64_t next;  /* The offset that it must deliver next. */

@@ -19,6 +19,7 @@ void fetching_start(struct sim_program *program)
     struct sim_fetching *fetching = &program->fetching;
     *fetching = (struct sim_fetching){.phase = SIM_NO_FETCH};
     fetching->mem.base = mem_alloc(&program->mem, "fetch", 1, fetch_memory_bytes(), PAGE_BYTES);
+    fetching->queue = mem_alloc(&program->mem, "queue", 1, sizeof *fetching->queue, 64);
 }
 
 static uint64_t distance_draw(struct prng *prng)
@@ -46,6 +47,36 @@ static void fetch_resume(struct sim *sim, struct sim_program *program)
     program_wake(sim, program);
 }
 
+static bool divides_batch(const struct sim *sim, uint64_t offset)
+{
+    return offset > 0 && offset <= sim->offset_end && sim->offsets[offset - 1].continues;
+}
+
+/* Pass the record through the library's queue, which must offer it when its batch is complete. */
+static void
+batch_check(struct sim *sim, const struct sim_program *program, const struct fetch_record *record)
+{
+    struct record_queue *queue = program->fetching.queue;
+    bool has_room = record_queue_put(queue, record);
+    bool must_hold = !program->is_older && divides_batch(sim, record->offset + 1);
+    if ((queue->whole < queue->count) != must_hold || (must_hold && !has_room)) {
+        sim_violation(sim, "program %u gets a wrong end of a batch at offset %" PRIu64,
+                      program->number, record->offset);
+    }
+    sim->totals->covers.fetched_in_batch += must_hold;
+    if (queue->whole == 0 || (has_room && record->offset % NEAR_RECORDS != 0)) {
+        return;
+    }
+    for (; queue->taken < queue->whole; queue->taken++) {
+        const struct thole_item *item = &queue->items[queue->taken];
+        if (!record_is(sim, sim->offsets[item->offset].payload, item->data, item->bytes)) {
+            sim_violation(sim, "the queue of program %u has changed offset %" PRIu64,
+                          program->number, item->offset);
+        }
+    }
+    record_queue_recycle(queue);
+}
+
 static void record_check(void *context, const struct fetch_record *record)
 {
     struct sim_program *program = context;
@@ -71,6 +102,7 @@ static void record_check(void *context, const struct fetch_record *record)
         sim_violation(sim, "program %u gets a wrong record at offset %" PRIu64, program->number,
                       record->offset);
     }
+    batch_check(sim, program, record);
     struct sim_cover_counters *covers = &sim->totals->covers;
     covers->fetched++;
     covers->fetched_in_pieces += record->bytes > program->nic.nic.frame_bytes_max;
@@ -82,20 +114,12 @@ static void record_check(void *context, const struct fetch_record *record)
     }
 }
 
-/* Like a program with slow callbacks, which gets one frame in each poll. */
-static bool is_slow(void *context)
-{
-    const struct sim_program *program = context;
-    return program->number == 1;
-}
-
 static void fetch_begin(struct sim *sim, struct sim_program *program)
 {
     struct sim_fetching *fetching = &program->fetching;
     struct prng *prng = &sim->random_client;
     uint8_t node = (uint8_t)prng_between(prng, 1, sim->swarm.node_count);
-    struct fetch_config config = {
-        .receive = record_check, .is_turn_over = is_slow, .context = program};
+    struct fetch_config config = {.receive = record_check, .context = program};
     config.node = prng_below(prng, 2) == 0 && client_has_node(program->client, node) ? node : 0;
     config.linearizable = prng_below(prng, 2) == 0;
     config.follows = prng_below(prng, 2) == 0;
@@ -125,6 +149,10 @@ static void view_check(struct sim *sim, const struct sim_program *program)
                       " and %" PRIu64,
                       program->number, view->end_offset, least, sim->offset_end);
     }
+    if (divides_batch(sim, view->start_offset) || divides_batch(sim, view->committed_offset)) {
+        sim_violation(sim, "program %u sees a log that starts or ends within a batch",
+                      program->number);
+    }
 }
 
 /* The record before the offset is earlier, unless a node has trimmed it. */
@@ -136,7 +164,7 @@ static void seek_check(struct sim *sim, const struct sim_program *program)
     bool is_early = offset < end && sim->offsets[offset].time_ns < fetching->sought_ns;
     bool is_late = offset > sim->clocks.trimmed_offset &&
                    sim->offsets[offset - 1].time_ns >= fetching->sought_ns;
-    if (offset > end || is_early || is_late) {
+    if (offset > end || is_early || is_late || divides_batch(sim, offset)) {
         sim_violation(sim, "program %u finds offset %" PRIu64 " for a time, which is too %s",
                       program->number, offset, is_early ? "early" : "late");
     }
@@ -176,6 +204,7 @@ static void range_begin(struct sim *sim, struct sim_program *program)
     } else if (draw < 5) {
         from = start - (draw == 3 && start > 0);
     }
+    record_queue_clear(fetching->queue);
     fetching->next = from;
     fetching->end = fetching->fetch.config.follows ? FETCH_NO_END : from + distance_draw(prng);
     fetching->pause_at = from + distance_draw(prng);

@@ -83,8 +83,14 @@ void route_request(struct sim *sim,
     static uint8_t body[ENTRY_BYTES_MAX];
     struct wire_request *request = &frame->request;
     uint32_t bytes = 0;
+    struct sim_stream *stream =
+        request->session != 0 ? ledger_session(sim, request->session) : NULL;
     for (uint32_t i = 0; i < request->record_count; i++) {
+        const struct sim_record *sent =
+            stream != NULL ? ledger_record(sim, stream, request->first_sequence + i) : NULL;
         const struct record_header header = {
+            /* A copy of a program's request has its marks, unless an older node might get it. */
+            .continues = sent != NULL && sent->batch_rest > 0 && sim->upgrade_ns == 0,
             .bytes = record_bytes(sim, payload + i),
             .session = request->session,
             .sequence = request->first_sequence + i,

@@ -62,6 +62,11 @@ uint32_t upgrade_level(struct sim *sim, uint32_t number)
 bool upgrade_refuses(const struct sim_node *node, const struct wire_frame *frame)
 {
     uint8_t kind = frame->header.kind;
+    bool has_marks = kind == WIRE_REQUEST && frame->request.offset == 0 &&
+                     frame->payload[offsetof(struct record_header, continues)] != 0;
+    if (has_marks || (kind == WIRE_READ_RANGE && frame->read_range.batches)) {
+        return node->level < LEVEL_BATCHES;
+    }
     return node->level < LEVEL_CLIENTS && (kind == WIRE_LEAVE || kind == WIRE_READ_RANGE ||
                                            (kind == WIRE_READ && frame->read.by_time) ||
                                            (kind == WIRE_REQUEST && frame->request.pipelined));

@@ -449,6 +449,7 @@ static void flow_random(struct prng *prng, enum wire_kind kind, struct wire_fram
     range->frame_bytes = (uint16_t)prng_between(prng, ENTRY_FRAME_BYTES_MIN, FRAME_BYTES_MAX);
     range->once = prng_chance(prng, 500000);
     range->asks = prng_chance(prng, 500000);
+    range->batches = range->proof % 2 == 1;
 }
 
 static void status_reply_random(struct prng *prng, struct wire_frame *frame)

@@ -1,7 +1,7 @@
 # The times of records: clocks, the retention by age, the search by time, and dates as typed.
 foreach name, needs : {
   'clocks': [engine],
-  'dates': [base, declare_dependency(sources: files('../../engine/tools/common/date.c'))],
+  'dates': [base],
   'search': [engine, reader_fixture],
 }
   test(

@@ -1,5 +1,5 @@
 /* test_dates.c: points in time as people type them, in Central Europe. */
-#include "engine/tools/common/date.h"
+#include "engine/base/text/date.h"
 #include "tests/support/cmocka.h"
 
 #include <stdlib.h>

@@ -180,7 +180,7 @@ class Backups(Timed):
         new.start()
         return online.read_bytes()[8], new.wait_healthy()["level"], new
 
-    def test_only_a_backup_with_times_has_format_2_and_restores_to_level_4(self):
+    def test_only_a_backup_with_times_has_a_later_format_and_keeps_its_level(self):
         empty, _ = self.healthy(count=1, raft=HASTY)
         version, level, made = self.copy(empty, "b1")
         self.assertEqual((version, level), (1, 1))
@@ -193,7 +193,7 @@ class Backups(Timed):
         times = self.times(made)
         self.assertEqual([one is None for one in times], [True, True, False, False])
         version, level, made = self.copy(made, "b2")
-        self.assertEqual((version, level, self.times(made)), (2, 4, times))
+        self.assertEqual((version, level, self.times(made)), (3, 5, times))
         self.assertEqual(self.read(made, "--since", "1h"), [(2, b"new"), (3, b"new")])
         self.assertEqual(self.read(made, "--until", "1h"), [(0, b"old"), (1, b"old")])
         self.assertFalse(self.warns(made, b"retention_age"))

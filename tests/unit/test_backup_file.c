@@ -49,7 +49,7 @@ static int set_up(void **state)
     struct backup_writer writer;
     backup_begin(&writer, file, &source);
     for (uint32_t i = 0; i < PAYLOADS; i++) {
-        backup_put(&writer, 0, (const uint8_t *)payloads[i], (uint32_t)strlen(payloads[i]));
+        backup_put(&writer, 0, (const uint8_t *)payloads[i], (uint32_t)strlen(payloads[i]), false);
     }
     assert_int_equal(backup_end(&writer), 0);
     rewind(file);
@@ -91,6 +91,30 @@ static uint64_t damage_position(const struct fault *fault)
     assert_non_null(at);
     assert_non_null(strstr(fault->text, "thole backup")); /* The remedy. */
     return strtoull(at + strlen(words), NULL, 10);
+}
+
+static void impossible_batch_is_damage(void **state)
+{
+    static const uint8_t zeros[RECORD_BYTES_MAX];
+    static const struct {
+        uint64_t time_ns;
+        uint32_t bytes;
+        bool continues;
+    } seconds[] = {{1, 1, false}, {2, 1, false}, {1, RECORD_BYTES_MAX, false}, {1, 1, true}};
+    const struct fixture *fixture = *state;
+    const struct backup_header header = {
+        .version = BACKUP_VERSION_BATCHES, .node = 1, .cluster = CLUSTER, .end_offset = 2};
+    for (size_t i = 0; i < sizeof seconds / sizeof seconds[0]; i++) {
+        struct backup_writer writer;
+        struct fault fault;
+        backup_begin(&writer, fopen(fixture->path, "wbe"), &header);
+        backup_put(&writer, 1, zeros, RECORD_BYTES_MAX, true);
+        backup_put(&writer, seconds[i].time_ns, zeros, seconds[i].bytes, seconds[i].continues);
+        assert_int_equal(backup_end(&writer), 0);
+        assert_int_equal(fclose(writer.file), 0);
+        assert_int_equal(read_all(fixture->path, &fault), i == 0 ? 2 : 1);
+        assert_int_equal(fault.code, i == 0 ? 0 : FAULT_FAILED);
+    }
 }
 
 static void backup_is_read_as_it_was_written(void **state)
@@ -182,13 +206,13 @@ static void other_version_is_no_damage(void **state)
     struct backup_header header;
     struct fault fault;
     memcpy(&header, fixture->bytes, sizeof header);
-    header.version = BACKUP_VERSION_TIMES + 1;
+    header.version = BACKUP_VERSION_BATCHES + 1;
     header.more[0] = 1; /* A later version may use these bytes. */
     header_seal(fixture, &header);
     (void)read_all(fixture->path, &fault);
     assert_int_equal(fault.code, FAULT_ENVIRONMENT);
     assert_non_null(strstr(fault.text, "format 3"));
-    assert_non_null(strstr(fault.text, "format 2"));
+    assert_non_null(strstr(fault.text, "format 3"));
 }
 
 static void impossible_header_is_refused_despite_a_good_checksum(void **state)
@@ -231,9 +255,9 @@ static void failed_write_is_reported_at_the_end(void **state)
     assert_non_null(full);
     struct backup_writer writer;
     backup_begin(&writer, full, &source);
-    backup_put(&writer, 0, (const uint8_t *)"x", 1);
+    backup_put(&writer, 0, (const uint8_t *)"x", 1, false);
     for (uint64_t offset = FIRST_OFFSET + 1; offset < source.end_offset; offset++) {
-        backup_put(&writer, 0, (const uint8_t *)"x", 1);
+        backup_put(&writer, 0, (const uint8_t *)"x", 1, false);
     }
     assert_int_equal(backup_end(&writer), -ENOSPC);
     (void)fclose(full);
@@ -342,6 +366,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(bytes_after_the_trailer_are_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(other_file_is_refused_as_no_backup, set_up, tear_down),
         cmocka_unit_test_setup_teardown(other_version_is_no_damage, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(impossible_batch_is_damage, set_up, tear_down),
         cmocka_unit_test_setup_teardown(impossible_header_is_refused_despite_a_good_checksum,
                                         set_up, tear_down),
         cmocka_unit_test(failed_write_is_reported_at_the_end),

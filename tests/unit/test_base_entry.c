@@ -498,7 +498,8 @@ static void wrong_record_is_named_although_all_crcs_are_valid(void **state)
     expect_wrong_byte(second + 4, RECORD_REGISTER, WRONG_COUNT);
     expect_wrong_byte(second + 4, RECORD_REFUSED, WRONG_COUNT);
     expect_wrong_byte(second + 8, 1, WRONG_COUNT); /* Now it has a session. */
-    expect_wrong_byte(second + 7, 1, "record reserved bytes not zero");
+    expect_wrong_byte(second + 6, 1, "record reserved bytes not zero");
+    expect_wrong_byte(second + 7, 2, "record reserved bytes not zero");
     expect_wrong_byte(second + 24 + 21, 1, "record padding not zero");
     expect_wrong_byte(second + 24 + 24, 1, "entry padding not zero");
     expect_wrong_byte(PAGE_BYTES - PAGE_MARK_BYTES - 1, 1, "entry padding not zero");

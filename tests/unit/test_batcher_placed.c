@@ -119,11 +119,12 @@ static void wrong_byte_in_any_header_or_padding_drops_the_request(void **state)
         if (at % FRAGMENT_BYTES - RECORD_HEADER_BYTES < PAYLOAD_BYTES) {
             continue;
         }
-        records[at] ^= 1;
+        uint8_t bit = at % FRAGMENT_BYTES == offsetof(struct record_header, continues) ? 2 : 1;
+        records[at] ^= bit;
         send_fragments(f, 0, RECORD_COUNT);
         assert_int_equal(f->batcher.staging.count, 0);
         assert_false(wire_records_check(records, sizeof records, &request.request));
-        records[at] ^= 1;
+        records[at] ^= bit;
     }
     assert_int_equal(f->counters.request_records, 0);
     send_fragments(f, 0, RECORD_COUNT);

@@ -135,35 +135,6 @@ static void paused_fetch_continues_without_reading_again(void **state)
     client_world_close(r.c);
 }
 
-static bool always(void *context)
-{
-    (void)context;
-    return true;
-}
-
-static void poll_ends_after_a_frame_when_its_turn_is_over(void **state)
-{
-    (void)state;
-    struct reading r;
-    begin(&r, world_open(FRAME_BYTES_USUAL, 0), 0, RECORDS);
-    r.fetch.config.is_turn_over = always;
-    fetch_range(&r.fetch, 0, RECORDS);
-    uint32_t waiting_max = 0;
-    for (uint32_t steps = 0; !fetch_is_done(&r.fetch); steps++) {
-        assert_true(steps < STEPS_MAX);
-        client_world_step(r.c);
-        const struct read_buffer *buffer = &r.fetch.stream.buffer;
-        uint32_t waiting = buffer->count;
-        waiting_max = waiting > waiting_max ? waiting : waiting_max;
-        assert_true(waiting == 0 || fetch_deadline_ns(&r.fetch) == 0);
-        (void)fetch_poll(&r.fetch, r.c->w->now_ns);
-        assert_true(buffer->count + 1 >= waiting);
-    }
-    assert_true(waiting_max > 1);
-    assert_int_equal(r.next_offset, RECORDS);
-    client_world_close(r.c);
-}
-
 static void tailing_fetch_gets_records_without_asking_for_each(void **state)
 {
     (void)state;
@@ -210,7 +181,6 @@ int main(void)
         cmocka_unit_test(only_the_holes_are_read_again),
         cmocka_unit_test(records_arrive_once_and_in_order_over_a_bad_network),
         cmocka_unit_test(paused_fetch_continues_without_reading_again),
-        cmocka_unit_test(poll_ends_after_a_frame_when_its_turn_is_over),
         cmocka_unit_test(tailing_fetch_gets_records_without_asking_for_each),
         cmocka_unit_test(fetch_continues_at_an_older_leader),
     };

@@ -169,7 +169,7 @@ static void read_range_with_a_bad_field_is_dropped(void **state)
     assert_int_equal(decode_with(range, 122, FRAME_BYTES_MAX, 2), OK);
     assert_int_equal(decode_with(range, 122, FRAME_BYTES_MAX + 1, 2), BAD);
     for (uint32_t flags = 0; flags <= UINT8_MAX; flags++) {
-        assert_int_equal(decode_with(range, 124, flags, 1), flags <= 3 ? OK : BAD);
+        assert_int_equal(decode_with(range, 124, flags, 1), flags <= 7 ? OK : BAD);
     }
     for (uint32_t at = 125; at < 128; at++) {
         assert_int_equal(decode_with(range, at, 1, 1), BAD);

@@ -69,8 +69,36 @@ struct client_read_result {
 
 typedef void (*client_read_done)(void *context, const struct client_read_result *result);
 
+struct open_read {
+    bool active;
+    bool to_leader; /* It was sent to the presumed leader. */
+    uint8_t node;
+    uint64_t token;
+    uint64_t sent_ns;
+    uint64_t successors; /* The client's counter then. */
+    struct wire_read what;
+    struct probes probes;
+    struct round_trip trip; /* Of all reads that do not wait for records. */
+    client_read_done done;
+    void *context;
+};
+
+/* A lane carries one READ and one stream at a time. A node keeps one stream for each incarnation of
+ * a client, so a lane adds its number to the client's. That works with nodes of every version. */
+struct read_lane {
+    struct read_lane *next; /* The one with the next higher number. */
+    uint32_t number;
+    struct open_read read;
+    uint64_t proofs[NODE_ID_MAX + 1]; /* What a READ_RANGE must contain, by node. */
+    /* Gets every frame of a stream. A READ_PROOF counts as an empty one with CLIENT_NEW_PROOF, if
+     * it has changed `proofs`. */
+    client_read_done receive_stream;
+    void *stream_context;
+};
+
 struct client_read {
-    uint8_t node; /* 0: the presumed leader. */
+    struct read_lane *lane; /* NULL: the first one. */
+    uint8_t node;           /* 0: the presumed leader. */
     struct wire_read what;
     client_read_done done;
     void *context;
@@ -95,7 +123,7 @@ struct client *client_init(struct mem *mem, const struct client_config *config, 
 uint32_t client_poll(struct client *client, uint64_t now_ns);
 
 /* Request committed records. A later client_poll() calls `read->done`, which may read again.
- * Returns false if another read has no result yet.
+ * Returns false if another read of the lane has no result yet.
  *
  * A read from the presumed leader also finds the actual one: if the node names another leader, or
  * does not answer, the client presumes that node or the next one to lead. A read changes nothing in
@@ -168,12 +196,19 @@ void client_listen(struct client *client,
                    client_listener receive,
                    void *context);
 
-/* Let client_poll() call `receive` for every frame of a stream. A READ_PROOF counts as an empty one
- * with CLIENT_NEW_PROOF, if it has changed client_proof(). */
-void client_listen_to_streams(struct client *client, client_read_done receive, void *context);
+/* Every client has one lane. A further one must not move until it is removed. */
+struct read_lane *client_first_lane(struct client *client);
+void client_add_lane(struct client *client, struct read_lane *lane);
+void client_remove_lane(struct client *client, const struct read_lane *lane);
 
-/* What a READ_RANGE to this node must contain. */
-uint64_t client_proof(const struct client *client, uint8_t node);
+/* End the lane's READ and stream without a callback. */
+void client_clear_lane(struct read_lane *lane);
+
+/* Like client_post(), for a READ or READ_RANGE. `node` is not 0. */
+void client_post_in_lane(struct client *client,
+                         const struct read_lane *lane,
+                         struct wire_frame *frame,
+                         uint8_t node);
 
 /* The node is silent. It may have restarted as a version that drops what the client sends, so
  * ask it again. What is known of it counts until it answers. */
@@ -192,6 +227,9 @@ void client_flush(struct client *client);
 
 /* Whether the node is known to accept the frames of LEVEL_CLIENTS. */
 bool client_node_is_current(const struct client *client, uint8_t node);
+
+/* The same for those of LEVEL_BATCHES. */
+bool client_node_knows_batches(const struct client *client, uint8_t node);
 
 /* False if the node is known not to answer MEMBERS. */
 bool client_node_lists_members(const struct client *client, uint8_t node);

@@ -6,20 +6,6 @@
 #include "engine/raft/quorum.h"
 #include "engine/wire/outbox.h"
 
-struct open_read {
-    bool active;
-    bool to_leader; /* It was sent to the presumed leader. */
-    uint8_t node;
-    uint64_t token;
-    uint64_t sent_ns;
-    uint64_t successors; /* The client's counter then. */
-    struct wire_read what;
-    struct probes probes;
-    struct round_trip trip; /* Of all reads that do not wait for records. */
-    client_read_done done;
-    void *context;
-};
-
 #define LISTENERS (WIRE_READ_PROOF - WIRE_REPLY + 1u) /* One for each kind of reply. */
 
 struct listener {
@@ -77,6 +63,7 @@ struct node_version {
     bool needs_recheck;  /* It was silent, and may have restarted with any incarnation. */
     bool is_known;
     bool is_current;    /* It knows the frames of LEVEL_CLIENTS. */
+    bool knows_batches; /* It knows LEVEL_BATCHES. */
     bool lacks_members; /* It does not answer MEMBERS. */
 };
 
@@ -102,10 +89,7 @@ struct client {
     struct leader_news news;
     struct known_members members;
     struct node_version versions[NODE_ID_MAX]; /* By slot. */
-    struct open_read read;
-    uint64_t proofs[NODE_ID_MAX + 1]; /* By node. */
-    client_read_done receive_stream;
-    void *stream_context;
+    struct read_lane lanes;                    /* Number 0, and the head of the list. */
     struct outbox outbox;
     struct listener listeners[LISTENERS];
     struct client_counters counters;
@@ -119,6 +103,14 @@ void client_queue(struct client *client, struct wire_frame *frame, uint32_t slot
 
 /* The same, to another address than the node's. */
 void client_queue_at(struct client *client, struct wire_frame *frame, struct client_node node);
+
+/* ---- client_reads.c ---- */
+
+void client_reads_receive(struct client *client,
+                          const struct wire_frame *frame,
+                          enum log_standing standing,
+                          uint64_t now_ns);
+uint32_t client_reads_poll(struct client *client, uint64_t now_ns);
 
 /* ---- ask.c ---- */
 

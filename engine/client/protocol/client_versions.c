@@ -27,6 +27,12 @@ bool client_node_is_current(const struct client *client, uint8_t node)
     return slot < client->config.node_count && client->versions[slot].is_current;
 }
 
+bool client_node_knows_batches(const struct client *client, uint8_t node)
+{
+    ASSERT(client_has_node(client, node));
+    return client->versions[client_slot(client, node)].knows_batches;
+}
+
 bool client_node_lists_members(const struct client *client, uint8_t node)
 {
     ASSERT(client_has_node(client, node));
@@ -128,6 +134,7 @@ void client_versions_receive(struct client *client, const struct wire_frame *fra
         version->is_known = true;
         version->needs_recheck = false;
         version->is_current = level >= LEVEL_CLIENTS && client->config.negotiates;
+        version->knows_batches = level >= LEVEL_BATCHES;
         version->lacks_members = level < LEVEL_MEMBERS;
     }
 }

@@ -36,8 +36,10 @@ void fetch_init(struct fetch *fetch,
     wait_limit_begin(&fetch->limit, config->timeout_ns == 0 ? UINT64_MAX : config->timeout_ns,
                      now_ns);
     fetch->pieces = mem_alloc(mem, "fetched record", 1, RECORD_BYTES_MAX, 64);
-    read_stream_init(&fetch->stream, mem, client);
-    client_listen_to_streams(client, receive_streamed, fetch);
+    struct read_lane *lane = config->lane != NULL ? config->lane : client_first_lane(client);
+    read_stream_init(&fetch->stream, mem, client, lane);
+    lane->receive_stream = receive_streamed;
+    lane->stream_context = fetch;
 }
 
 void fetch_seek(struct fetch *fetch, uint64_t time_ns)
@@ -121,6 +123,7 @@ static void deliver(struct fetch *fetch,
         .time_ns = fetch->time_ns,
         .payload = payload,
         .bytes = bytes,
+        .continues = header->continues != 0,
     };
     fetch->offset++;
     fetch->pieces_bytes = 0;
@@ -335,6 +338,7 @@ static void receive_offset(struct fetch *fetch, const struct client_read_result 
         return;
     }
     fetch->found_offset = reply->offset < end ? reply->offset : end;
+    fetch->found_is_first = reply->start_offset > 0 && reply->offset <= reply->start_offset;
     fetch->sought_ns = 0;
     note_progress(fetch);
 }
@@ -373,6 +377,7 @@ static void receive_read(void *context, const struct client_read_result *result)
 static void send_read(struct fetch *fetch, bool is_current)
 {
     struct client_read read = {
+        .lane = fetch->config.lane,
         .node = requires_proof(fetch) ? 0 : fetch->config.node,
         .what = {.offset = fetch->offset,
                  .skip = fetch->pieces_bytes,
@@ -461,8 +466,7 @@ static uint32_t poll_stream(struct fetch *fetch)
 {
     struct read_stream *stream = &fetch->stream;
     uint32_t work = 0;
-    bool is_turn_over = false;
-    for (; !is_turn_over && can_deliver(fetch); work++) {
+    for (; can_deliver(fetch); work++) {
         if (deliver_frame(fetch, read_buffer_at(&stream->buffer, 0))) {
             note_records(fetch);
             read_source_count(&fetch->source, read_buffer_at(&stream->buffer, 0));
@@ -470,8 +474,6 @@ static uint32_t poll_stream(struct fetch *fetch)
         if (!fetch_is_done(fetch)) { /* Otherwise the caller may continue within this frame. */
             read_buffer_pop(&stream->buffer);
         }
-        is_turn_over =
-            fetch->config.is_turn_over != NULL && fetch->config.is_turn_over(fetch->config.context);
     }
     if (fetch_is_done(fetch)) {
         /* A caller that pauses after each poll must not leave the node without credit. */
@@ -512,11 +514,18 @@ uint32_t fetch_poll(struct fetch *fetch, uint64_t now_ns)
     fetch->now_ns = now_ns;
     wait_limit_poll(&fetch->limit, now_ns);
     uint32_t work = client_poll(fetch->client, now_ns);
+    return work + fetch_step(fetch, now_ns);
+}
+
+uint32_t fetch_step(struct fetch *fetch, uint64_t now_ns)
+{
+    fetch->now_ns = now_ns;
+    wait_limit_poll(&fetch->limit, now_ns);
     if (fetch->log != 0 && fetch->log != client_log_number(fetch->client) &&
         !fetch_is_done(fetch)) {
         fetch->ended = FETCH_OTHER_LOG; /* The client knows it from other replies. */
     }
-    work += fetch->stream.node != 0 ? poll_stream(fetch) : 0;
+    uint32_t work = fetch->stream.node != 0 ? poll_stream(fetch) : 0;
     if (fetch->stream.node != 0 || fetch->read_pending || fetch_is_done(fetch) ||
         now_ns < fetch->next_read_ns || client_is_held(fetch->client) ||
         (fetch_reads_leader(fetch) && !client_await_leader(fetch->client, now_ns))) {
@@ -565,4 +574,9 @@ bool fetch_has_timed_out(const struct fetch *fetch)
 {
     return wait_limit_is_over(&fetch->limit, fetch->progress_mark) ||
            client_has_conflict(fetch->client);
+}
+
+void fetch_renew_timeout(struct fetch *fetch)
+{
+    note_progress(fetch);
 }

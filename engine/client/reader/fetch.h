@@ -35,6 +35,7 @@ struct fetch_record {
     uint64_t time_ns; /* 0: it has none, or the client does not negotiate. */
     const uint8_t *payload;
     uint32_t bytes;
+    bool continues; /* The next record is in the same batch. */
 };
 
 typedef void (*fetch_receive)(void *context, const struct fetch_record *record);
@@ -47,10 +48,8 @@ struct fetch_config {
     bool follows;         /* For the same: a reply without records counts as progress too. */
     uint32_t old_records; /* For read_source.h; 0: SOURCE_OLD_RECORDS. */
     fetch_receive receive;
-    /* Asked after each frame of a stream. True ends the poll, and the next one continues. May be
-     * NULL. */
-    bool (*is_turn_over)(void *context);
     void *context;
+    struct read_lane *lane; /* NULL: the client's first one. */
 };
 
 /* Where the log starts and ends, by the last reply. */
@@ -81,7 +80,8 @@ struct fetch {
     bool view_only;     /* fetch_range() was not called yet. */
     uint64_t sought_ns; /* The time of fetch_seek(), until its offset is known. */
     uint64_t found_offset;
-    uint64_t time_ns; /* Of the record that is being delivered. */
+    bool found_is_first; /* The record before it is trimmed, so its time is not known. */
+    uint64_t time_ns;    /* Of the record that is being delivered. */
     enum fetch_end ended;
     bool needs_proof; /* The next read must be linearizable, to confirm the end of the log. */
     bool read_pending;
@@ -107,7 +107,7 @@ struct fetch {
 
 uint64_t fetch_memory_bytes(void);
 
-/* Start a fetch. fetch_poll() then determines `view`. Only this fetch may read with `client`. To
+/* Start a fetch. fetch_poll() then determines `view`. Only this fetch may use its lane. To
  * refuse another log than the one of an earlier fetch, set `log` after this call. */
 void fetch_init(struct fetch *fetch,
                 struct mem *mem,
@@ -129,12 +129,18 @@ void fetch_stop(struct fetch *fetch);
 /* Process replies and send the next read. Returns the amount of work done. */
 uint32_t fetch_poll(struct fetch *fetch, uint64_t now_ns);
 
+/* The same for a caller that has just called client_poll(). */
+uint32_t fetch_step(struct fetch *fetch, uint64_t now_ns);
+
 /* When to call fetch_poll() at the latest if no frame arrives. */
 uint64_t fetch_deadline_ns(const struct fetch *fetch);
 
 /* Whether the last poll had waited for the whole timeout without progress. The fetch continues if
  * it is polled again. */
 bool fetch_has_timed_out(const struct fetch *fetch);
+
+/* Let the timeout begin anew. */
+void fetch_renew_timeout(struct fetch *fetch);
 
 /* Whether the view or the sought offset is known, the whole range is delivered, or the fetch has
  * `ended`. */

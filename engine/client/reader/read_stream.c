@@ -11,10 +11,13 @@ static uint32_t numbers_after(uint32_t number, uint32_t before)
     return (int32_t)(number - before) > 0 ? number - before : 0;
 }
 
-void read_stream_init(struct read_stream *stream, struct mem *mem, struct client *client)
+void read_stream_init(struct read_stream *stream,
+                      struct mem *mem,
+                      struct client *client,
+                      const struct read_lane *lane)
 {
     const struct nic *nic = client_nic(client);
-    *stream = (struct read_stream){.client = client};
+    *stream = (struct read_stream){.client = client, .lane = lane};
     read_buffer_init(&stream->buffer, mem, nic->frame_bytes_max);
     uint32_t bytes_min = RENEWAL_PART * nic->frame_bytes_max;
     uint32_t bytes_max = stream->buffer.capacity * nic->frame_bytes_max;
@@ -42,9 +45,10 @@ static void send_range(struct read_stream *stream, uint64_t token, struct wire_r
 {
     struct wire_frame frame = {.header = {.kind = WIRE_READ_RANGE, .token = token},
                                .read_range = range};
-    frame.read_range.proof = client_proof(stream->client, stream->node);
+    frame.read_range.proof = stream->lane->proofs[stream->node];
+    frame.read_range.batches = stream->has_batches;
     frame.read_range.frame_bytes = (uint16_t)stream->buffer.frame_bytes;
-    (void)client_post(stream->client, &frame, stream->node);
+    client_post_in_lane(stream->client, stream->lane, &frame, stream->node);
 }
 
 /* If the node has forgotten the stream, it continues where it was. */
@@ -86,10 +90,12 @@ void read_stream_open(
     read_stream_close(stream);
     *stream = (struct read_stream){
         .client = stream->client,
+        .lane = stream->lane,
         .buffer = stream->buffer,
         .trip = {.smoothed_ns = stream->trip.smoothed_ns, .spread_ns = stream->trip.spread_ns},
         .window = stream->window,
         .node = node,
+        .has_batches = client_node_knows_batches(stream->client, node),
         .token = client_new_token(stream->client),
         .end = end < CLIENT_OFFSET_MAX ? end : CLIENT_OFFSET_MAX,
         .sent = from,

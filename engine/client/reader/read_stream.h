@@ -16,10 +16,12 @@
 
 struct read_stream {
     struct client *client;
+    const struct read_lane *lane;
     struct read_buffer buffer;
     struct round_trip trip;
     struct window window;
-    uint8_t node; /* 0: the stream is closed. */
+    uint8_t node;     /* 0: the stream is closed. */
+    bool has_batches; /* The node marks them. */
     uint64_t token;
     uint64_t end;
     struct read_point sent; /* How far the node has sent. */
@@ -37,7 +39,10 @@ struct read_stream {
 };
 
 /* The stream is closed at first. Allocates READ_BUFFER_BYTES. */
-void read_stream_init(struct read_stream *stream, struct mem *mem, struct client *client);
+void read_stream_init(struct read_stream *stream,
+                      struct mem *mem,
+                      struct client *client,
+                      const struct read_lane *lane);
 
 /* Begin to read from `from` to before the offset `end`. */
 void read_stream_open(struct read_stream *stream,

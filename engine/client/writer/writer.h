@@ -126,6 +126,14 @@ MUST_USE bool writer_append_batch(struct writer *writer,
                                   uint32_t count,
                                   const uint64_t *expected_offset);
 
+/* Take back the newest `count` records. Returns false if that is more than writer_unsent(), or
+ * divides a batch. */
+MUST_USE bool writer_withdraw(struct writer *writer, uint32_t count);
+uint32_t writer_unsent(const struct writer *writer);
+
+/* Stop opening the session, unless a record waits for it. */
+void writer_cancel_open(struct writer *writer);
+
 /* REQUEST_BYTES_MAX, unless the writer has less memory than that. */
 uint32_t writer_batch_bytes_max(const struct writer *writer);
 

@@ -89,6 +89,16 @@ writer_queue_measure(const struct writer_queue *queue, uint32_t at, struct write
     return found;
 }
 
+void writer_queue_set_continues(struct writer_queue *queue,
+                                uint32_t at,
+                                uint32_t count,
+                                bool continues)
+{
+    for (uint32_t i = 0; i < count; i++, at += bytes_of(queue->bytes + at)) {
+        queue->bytes[at + offsetof(struct record_header, continues)] = continues;
+    }
+}
+
 struct writer_extent writer_queue_next_unit(const struct writer_queue *queue)
 {
     const struct writer_span *span = writer_queue_span(queue, queue->sent);
@@ -172,4 +182,30 @@ uint32_t writer_queue_pop(struct writer_queue *queue)
         queue->end_at = 0;
     }
     return count;
+}
+
+bool writer_queue_truncate(struct writer_queue *queue, uint64_t number)
+{
+    ASSERT(number >= queue->sent);
+    uint32_t end_at = 0;
+    uint64_t at = queue->head;
+    while (at < number) {
+        const struct writer_span *span = writer_queue_span(queue, at);
+        if (span->is_batch && at + span->count > number) {
+            return false;
+        }
+        writer_queue_split(queue, at, number);
+        end_at = span->at + span->bytes;
+        at += span->count;
+    }
+    while (at < queue->tail) {
+        struct writer_span *span = writer_queue_span(queue, at);
+        at += span->count;
+        span->count = 0;
+    }
+    writer_queue_close(queue);
+    queue->end_at = end_at;
+    queue->tail = number;
+    queue->marked = queue->marked < number ? queue->marked : number;
+    return true;
 }

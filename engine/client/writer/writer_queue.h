@@ -127,6 +127,12 @@ static inline struct writer_span *writer_queue_span(const struct writer_queue *q
 struct writer_extent
 writer_queue_measure(const struct writer_queue *queue, uint32_t at, struct writer_extent most);
 
+/* Set `continues` in `count` adjacent records from offset `at` on. */
+void writer_queue_set_continues(struct writer_queue *queue,
+                                uint32_t at,
+                                uint32_t count,
+                                bool continues);
+
 /* The least that a request can take next: a whole batch, or one record. */
 struct writer_extent writer_queue_next_unit(const struct writer_queue *queue);
 
@@ -135,6 +141,9 @@ struct writer_extent writer_queue_next_unit(const struct writer_queue *queue);
 struct writer_extent writer_queue_send(struct writer_queue *queue,
                                        struct writer_extent most,
                                        const struct record_header *first);
+
+/* Remove the waiting records from `number` on. Returns false if that would divide a batch. */
+MUST_USE bool writer_queue_truncate(struct writer_queue *queue, uint64_t number);
 
 /* Let the unsettled span that begins with record `number` end at `end`, if that lies inside it. */
 void writer_queue_split(struct writer_queue *queue, uint64_t number, uint64_t end);

@@ -11,6 +11,9 @@ static bool is_done(const struct positions *positions, const struct wire_positio
     if (request->action == WIRE_POSITION_SET) {
         return stored != NULL && stored->offset >= request->reader.offset;
     }
+    if (request->action == WIRE_POSITION_REWIND) {
+        return stored != NULL && stored->offset <= request->reader.offset;
+    }
     return request->action == WIRE_POSITION_LIST || stored == NULL;
 }
 

@@ -2,6 +2,7 @@
 #include "engine/tools/backup/backup_file.h"
 
 #include "engine/base/crc.h"
+#include "engine/base/entry.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -36,9 +37,10 @@ void backup_begin(struct backup_writer *writer, FILE *file, const struct backup_
     *writer = (struct backup_writer){.file = file,
                                      .next_offset = header->first_offset,
                                      .end_offset = header->end_offset,
-                                     .has_times = header->version == BACKUP_VERSION_TIMES};
+                                     .has_times = header->version >= BACKUP_VERSION_TIMES,
+                                     .has_batches = header->version >= BACKUP_VERSION_BATCHES};
     struct backup_header sealed = {
-        .version = writer->has_times ? BACKUP_VERSION_TIMES : BACKUP_VERSION,
+        .version = writer->has_times ? header->version : BACKUP_VERSION,
         .node = header->node,
         .cluster = header->cluster,
         .first_offset = header->first_offset,
@@ -52,13 +54,14 @@ void backup_begin(struct backup_writer *writer, FILE *file, const struct backup_
 void backup_put(struct backup_writer *writer,
                 uint64_t time_ns,
                 const uint8_t *payload,
-                uint32_t bytes)
+                uint32_t bytes,
+                bool continues)
 {
     ASSERT(bytes <= RECORD_BYTES_MAX);
     ASSERT(writer->next_offset < writer->end_offset);
     uint32_t time_bytes = writer->has_times ? sizeof time_ns : 0;
     struct backup_record record = {
-        .magic = BACKUP_RECORD_MAGIC,
+        .magic = continues && writer->has_batches ? BACKUP_BATCH_MAGIC : BACKUP_RECORD_MAGIC,
         .bytes = bytes,
         .offset = writer->next_offset,
         .payload_crc = crc32c(crc32c(0, &time_ns, time_bytes), payload, bytes),
@@ -131,7 +134,7 @@ static bool all_zero(const uint8_t *bytes, uint32_t count)
 
 static bool is_known(const struct backup_header *header)
 {
-    return header->version == BACKUP_VERSION || header->version == BACKUP_VERSION_TIMES;
+    return header->version >= BACKUP_VERSION && header->version <= BACKUP_VERSION_BATCHES;
 }
 
 static const char *header_check(const struct backup_header *header)
@@ -166,7 +169,7 @@ static int header_read(struct backup_reader *reader, struct fault *fault)
             fault, FAULT_ENVIRONMENT,
             "%.200s is a backup of format %u, and this program reads up to format %u: restore it "
             "with the program that made it",
-            reader->path, reader->header.version, BACKUP_VERSION_TIMES);
+            reader->path, reader->header.version, BACKUP_VERSION_BATCHES);
     }
     reader->next_offset = reader->header.first_offset;
     return fault->code;
@@ -194,6 +197,7 @@ int backup_open(struct backup_reader *reader, const char *path, struct fault *fa
     reader->file_crc = 0;
     reader->bytes = 0;
     reader->time_ns = 0;
+    reader->batch_bytes = 0;
     reader->file = fopen(path, "rbe");
     if (reader->file == NULL) {
         return fault_set(fault, FAULT_ENVIRONMENT, "cannot open the backup %.200s: %s", path,
@@ -244,8 +248,10 @@ bool backup_next(struct backup_reader *reader, struct fault *fault)
     if (!get_bytes(reader, &record, sizeof record, fault)) {
         return false;
     }
-    if (record.magic != BACKUP_RECORD_MAGIC || record.crc != crc32c(0, &record, RECORD_CRC_AT) ||
-        record.bytes > RECORD_BYTES_MAX) {
+    bool continues =
+        record.magic == BACKUP_BATCH_MAGIC && reader->header.version >= BACKUP_VERSION_BATCHES;
+    if ((record.magic != BACKUP_RECORD_MAGIC && !continues) ||
+        record.crc != crc32c(0, &record, RECORD_CRC_AT) || record.bytes > RECORD_BYTES_MAX) {
         damage_fault(reader, at, "the header of a record is wrong", fault);
         return false;
     }
@@ -255,7 +261,7 @@ bool backup_next(struct backup_reader *reader, struct fault *fault)
     }
     at = reader->at;
     uint64_t time_ns = 0;
-    uint32_t time_bytes = reader->header.version == BACKUP_VERSION_TIMES ? sizeof time_ns : 0;
+    uint32_t time_bytes = reader->header.version >= BACKUP_VERSION_TIMES ? sizeof time_ns : 0;
     if (!get_bytes(reader, &time_ns, time_bytes, fault) ||
         !get_bytes(reader, reader->payload, record.bytes, fault)) {
         return false;
@@ -269,6 +275,14 @@ bool backup_next(struct backup_reader *reader, struct fault *fault)
         damage_fault(reader, at, "the record has an impossible time", fault);
         return false;
     }
+    uint32_t batch_bytes = reader->batch_bytes + record_body_bytes(record.bytes);
+    if (batch_bytes > REQUEST_BYTES_MAX ||
+        (reader->batch_bytes > 0 && time_ns != reader->time_ns) ||
+        (continues && record.offset + 1 == reader->header.end_offset)) {
+        damage_fault(reader, at, "the record is in an impossible batch", fault);
+        return false;
+    }
+    reader->batch_bytes = continues ? batch_bytes : 0;
     reader->time_ns = time_ns;
     reader->bytes = record.bytes;
     reader->payload_bytes += record.bytes;

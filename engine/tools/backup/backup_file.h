@@ -1,7 +1,7 @@
 /* backup_file.h: writes and reads the file format of a backup.
  *
  *     header (64)   cluster, node, and the range of offsets
- *     record (24 + payload), one for each offset, in order; in format 2 with a time (8) between
+ *     record (24 + payload), one for each offset, in order; from format 2 with a time (8) between
  *     trailer (48)  the number of records, and a checksum of everything before it
  *
  * All integers are little endian, all checksums CRC-32C; see docs/reference/disk-format.md.
@@ -20,12 +20,14 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define BACKUP_HEADER_MAGIC  "THBACKUP"
-#define BACKUP_TRAILER_MAGIC "THBACKED"
-#define BACKUP_RECORD_MAGIC  0x43524854u /* "THRC" */
-#define BACKUP_VERSION       1u
-#define BACKUP_VERSION_TIMES 2u
-#define BACKUP_OFFSET_LIMIT  (1ull << 62) /* As of a log on disk. */
+#define BACKUP_HEADER_MAGIC    "THBACKUP"
+#define BACKUP_TRAILER_MAGIC   "THBACKED"
+#define BACKUP_RECORD_MAGIC    0x43524854u /* "THRC" */
+#define BACKUP_BATCH_MAGIC     0x42524854u /* "THRB": a record whose batch continues. */
+#define BACKUP_VERSION         1u
+#define BACKUP_VERSION_TIMES   2u
+#define BACKUP_VERSION_BATCHES 3u
+#define BACKUP_OFFSET_LIMIT    (1ull << 62) /* As of a log on disk. */
 
 struct backup_header {
     uint8_t magic[8];
@@ -44,7 +46,7 @@ struct backup_record {
     uint32_t magic;
     uint32_t bytes; /* Of the payload, which follows. */
     uint64_t offset;
-    uint32_t payload_crc; /* In format 2 of the time and the payload. */
+    uint32_t payload_crc; /* From format 2 of the time and the payload. */
     uint32_t crc;         /* Of the 20 bytes before. */
 };
 _Static_assert(sizeof(struct backup_record) == 24, "no padding in the header of a record");
@@ -65,6 +67,7 @@ struct backup_writer {
     FILE *file;
     int error;
     bool has_times;
+    bool has_batches;
     uint64_t next_offset;
     uint64_t end_offset;
     uint64_t record_count;
@@ -79,7 +82,8 @@ void backup_begin(struct backup_writer *writer, FILE *file, const struct backup_
 void backup_put(struct backup_writer *writer,
                 uint64_t time_ns,
                 const uint8_t *payload,
-                uint32_t bytes);
+                uint32_t bytes,
+                bool continues);
 
 /* Write the trailer after the last record, and flush. Returns 0 or -errno. */
 MUST_USE int backup_end(struct backup_writer *writer);
@@ -97,6 +101,7 @@ struct backup_reader {
     uint8_t payload[RECORD_BYTES_MAX]; /* Of the last record. */
     uint32_t bytes;                    /* Its length. */
     uint64_t time_ns;                  /* Its time; 0: none. */
+    uint32_t batch_bytes; /* Of its batch so far, as in an entry; 0: the batch ends with it. */
 };
 
 /* Open the file and read its header. Returns 0; or the code of the fault that it set, with nothing

@@ -34,10 +34,12 @@ static void copy_entry(struct backup_log *backup, const struct walk_item *item)
 {
     uint32_t cursor = 0;
     uint32_t payload_offset = 0;
+    uint64_t end_offset = item->header.first_offset + item->header.record_count;
     struct record_header record;
     while (entry_append_next(item->entry, &cursor, &record, &payload_offset)) {
         entry_body_read(item->entry, payload_offset, backup->payload, record.bytes);
-        backup_put(&backup->writer, item->header.time_ns, backup->payload, record.bytes);
+        backup_put(&backup->writer, item->header.time_ns, backup->payload, record.bytes,
+                   record.continues != 0 && backup->writer.next_offset + 1 < end_offset);
     }
     if (item->header.index > backup->offline.commit_index) {
         backup->uncommitted_count += item->header.record_count;
@@ -49,7 +51,9 @@ static int copy_records(struct backup_log *backup, struct fault *fault)
 {
     const struct recovery *found = &backup->offline.found;
     const struct backup_header header = {
-        .version = backup->offline.has_times ? BACKUP_VERSION_TIMES : BACKUP_VERSION,
+        .version = !backup->offline.has_times                       ? BACKUP_VERSION
+                   : found->version < layout_version(LEVEL_BATCHES) ? BACKUP_VERSION_TIMES
+                                                                    : BACKUP_VERSION_BATCHES,
         .node = found->node,
         .cluster = found->cluster,
         .first_offset = found->start.offset,

@@ -17,6 +17,8 @@
 
 #include "engine/base/text/units.h"
 
+#include "engine/base/level.h"
+
 #include <inttypes.h>
 
 struct backup {
@@ -26,6 +28,7 @@ struct backup {
     const struct fetch *fetch;
     struct backup_output output;
     struct backup_writer writer;
+    uint16_t version;
     bool begun; /* The header is written. */
     /* Only with --node: the member that knew of the most committed records before the copy began.
      */
@@ -39,11 +42,12 @@ struct backup {
 static const struct option_row backup_options[] = {
     OPTION_CONFIG(struct backup, reader.path),
     OPTION_GROUP,
-    {"node", "N", "Copy from this node (the leader)", OPTION_NODE(struct backup, reader.read.node)},
+    {"node", "N", "Copy from this node (the leader)",
+     OPTION_NODE(struct backup, reader.range.node)},
     {"linearizable", NULL,
      "Copy all records that were committed before the call: a leader confirms its leadership and "
      "says where the log ends (what the node knows to be committed)",
-     OPTION_SWITCH(struct backup, reader.read.linearizable)},
+     OPTION_SWITCH(struct backup, reader.range.linearizable)},
     OPTION_TABLE(backup_output_options),
     {0},
 };
@@ -68,7 +72,7 @@ static int check_source(struct backup *backup, struct fault *fault)
 {
     static struct cluster_view cluster; /* Large, like the next. */
     static struct config config;
-    uint8_t node = backup->reader.read.node;
+    uint8_t node = (uint8_t)backup->reader.range.node;
     const struct wire_status_reply *outsider = NULL;
     if (groups_config(backup->reader.path, &config, fault) != 0 ||
         cluster_open(&cluster, &config, backup->reader.path, fault) != 0) {
@@ -99,12 +103,43 @@ static int check_source(struct backup *backup, struct fault *fault)
     return fault->code;
 }
 
+/* Choose the oldest format that loses nothing, so that the cluster's older programs can restore the
+ * backup. Returns the code of the fault. */
+static int choose_version(struct backup *backup, struct fault *fault)
+{
+    static struct report report; /* Large. */
+    struct thole *client = backup->reader.client;
+    const struct thole_range timed = {sizeof timed, THOLE_START, .since_ns = 1,
+                                      .node = backup->reader.range.node,
+                                      .linearizable = backup->reader.range.linearizable};
+    struct thole_reader *search = NULL;
+    struct thole_bounds bounds = {0};
+    if (thole_reader_open(client, &timed, &search) != 0) {
+        *fault = *thole_fault(client);
+        return fault->code;
+    }
+    int code = record_reader_bounds(client, search, &bounds, fault);
+    thole_reader_close(search);
+    backup->version = BACKUP_VERSION;
+    if (code != 0 || bounds.period_start >= backup->reader.bounds.period_end) {
+        return code;
+    }
+    uint8_t node = backup->fetch->view.node;
+    const struct ask_target target = {
+        thole_core(client), {node, client_address(thole_core(client), node)}, ASK_TIMEOUT_NS};
+    struct ask ask = {0};
+    ask_report(&ask, target, REPORT_FACTS, &report);
+    bool lacks_batches = thole_await(client, &ask) == 0 && ask.state == ASK_ANSWERED &&
+                         report_number_or(&report, REPORT_level, LEVEL_NEWEST) < LEVEL_BATCHES;
+    backup->version = lacks_batches ? BACKUP_VERSION_TIMES : BACKUP_VERSION_BATCHES;
+    return 0;
+}
+
 static void begin(struct backup *backup, uint64_t first_offset)
 {
-    uint64_t end_offset = backup->reader.view.committed_offset;
-    bool has_times = thole_view_offsets(backup->reader.client).begin < end_offset;
+    uint64_t end_offset = backup->reader.bounds.period_end;
     struct backup_header header = {
-        .version = has_times ? BACKUP_VERSION_TIMES : BACKUP_VERSION,
+        .version = backup->version,
         .node = backup->fetch->view.node,
         .cluster = backup->config->cluster,
         .first_offset = first_offset,
@@ -114,15 +149,14 @@ static void begin(struct backup *backup, uint64_t first_offset)
     backup->begun = true;
 }
 
-static bool write_record(void *context, const struct thole_record *record)
+static bool write_record(void *context, const struct thole_item *record)
 {
     struct backup *backup = context;
     if (!backup->begun) {
         begin(backup, record->offset);
     }
     ASSERT(record->offset == backup->writer.next_offset);
-    backup_put(&backup->writer, thole_record_time_ns(backup->reader.client), record->data,
-               record->bytes);
+    backup_put(&backup->writer, record->time_ns, record->data, record->bytes, record->continues);
     return backup->writer.error == 0;
 }
 
@@ -243,21 +277,20 @@ static int back_up_group(void *arguments)
 {
     struct backup *backup = arguments;
     struct fault fault = {0};
-    backup->reader.read.from = THOLE_START;
-    backup->reader.read.on_record = write_record;
-    backup->reader.read.context = backup;
-    backup->reader.period.since_ns = 1; /* Only to learn whether any record has a time. */
-    if ((backup->reader.read.node != 0 && check_source(backup, &fault) != 0) ||
+    backup->reader.range.from = THOLE_START;
+    backup->reader.on_record = write_record;
+    backup->reader.context = backup;
+    if ((backup->reader.range.node != 0 && check_source(backup, &fault) != 0) ||
         record_reader_open(&backup->reader, &fault) != 0) {
         return command_fail(&fault);
     }
-    backup->reader.period.since_ns = 0;
     backup->config = thole_config(backup->reader.client);
-    backup->fetch = thole_reader_fetch(backup->reader.client);
+    backup->fetch = thole_reader_fetch(backup->reader.reader);
     const struct backup_extent extent = {.cluster = backup->config->cluster,
-                                         .end_offset = backup->reader.view.committed_offset};
+                                         .end_offset = backup->reader.bounds.period_end};
     int code = 0;
-    if (backup_output_open(&backup->output, backup->flags.path,
+    if (choose_version(backup, &fault) == 0 &&
+        backup_output_open(&backup->output, backup->flags.path,
                            backup->flags.replace ? NULL : &extent, &fault) == 0) {
         count_left_out(backup);
         (void)copy(backup, &fault);

@@ -25,7 +25,7 @@ static uint32_t configuration_crc(const struct config *config, const struct back
     for (uint32_t i = 0; i < config->node_count; i++) {
         const struct config_node *node = &config->nodes[i];
         crc = add(add(add(crc, node->id), node->address.ipv4), node->address.port);
-        if (header->version == BACKUP_VERSION_TIMES) { /* The log gets the addresses as typed. */
+        if (header->version >= BACKUP_VERSION_TIMES) { /* The log gets the addresses as typed. */
             crc = add(crc32c(crc, node->host, (uint32_t)strlen(node->host)), node->port);
         }
     }

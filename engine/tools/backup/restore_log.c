@@ -34,6 +34,8 @@ struct packer {
     uint64_t next_offset;
     uint32_t body_bytes; /* Of the open entry. */
     uint32_t record_count;
+    uint32_t batch_bytes; /* Of the unfinished batch at its end. */
+    uint32_t batch_count;
     uint64_t time_ns;
     /* The first time. The retention clock begins there, so no record expires at once. */
     uint64_t retention_ns;
@@ -70,27 +72,50 @@ static void packer_seal(struct packer *packer, enum entry_kind kind)
     packer->record_count = 0;
 }
 
-static void
-packer_add(struct packer *packer, uint64_t time_ns, const uint8_t *payload, uint32_t bytes)
+/* Seal the open entry. An unfinished batch moves to the next one, so that no trim divides it. */
+static void packer_seal_batches(struct packer *packer)
+{
+    static uint8_t batch[REQUEST_BYTES_MAX];
+    packer->body_bytes -= packer->batch_bytes;
+    packer->record_count -= packer->batch_count;
+    if (packer->entry != NULL) {
+        entry_body_read(packer->entry, packer->body_bytes, batch, packer->batch_bytes);
+    }
+    packer_seal(packer, ENTRY_CLIENT);
+    if (packer->entry != NULL) {
+        entry_body_write(packer->entry, 0, batch, packer->batch_bytes);
+    }
+    packer->body_bytes = packer->batch_bytes;
+    packer->record_count = packer->batch_count;
+}
+
+/* Add the record that was read last. */
+static void packer_add(struct packer *packer, const struct backup_reader *reader)
 {
     static const uint8_t zeros[8];
+    const uint64_t time_ns = reader->time_ns;
+    const uint32_t bytes = reader->bytes;
+    const bool continues = reader->batch_bytes > 0;
     uint32_t whole_bytes = record_body_bytes(bytes);
     uint32_t used_bytes = RECORD_HEADER_BYTES + bytes;
     if (packer->body_bytes + whole_bytes > entry_body_bytes_max(ENTRY_PAGES_MAX) ||
         (packer->record_count > 0 && time_ns != packer->time_ns)) {
-        packer_seal(packer, ENTRY_CLIENT);
+        packer_seal_batches(packer);
     }
     packer->time_ns = time_ns;
     packer->retention_ns = packer->retention_ns != 0 ? packer->retention_ns : time_ns;
     if (packer->entry != NULL) {
-        const struct record_header record = {.bytes = bytes, .kind = RECORD_APPEND};
+        const struct record_header record = {
+            .bytes = bytes, .kind = RECORD_APPEND, .continues = continues};
         uint32_t at = packer->body_bytes;
         entry_body_write(packer->entry, at, &record, sizeof record);
-        entry_body_write(packer->entry, at + RECORD_HEADER_BYTES, payload, bytes);
+        entry_body_write(packer->entry, at + RECORD_HEADER_BYTES, reader->payload, bytes);
         entry_body_write(packer->entry, at + used_bytes, zeros, whole_bytes - used_bytes);
     }
     packer->body_bytes += whole_bytes;
     packer->record_count++;
+    packer->batch_bytes = reader->batch_bytes;
+    packer->batch_count = continues ? packer->batch_count + 1 : 0;
 }
 
 /* It has no retention: the cluster adopts that of the files when all voters run. */
@@ -126,7 +151,7 @@ static int pack(struct restore *restore, struct packer *packer, struct fault *fa
     }
     packer_seal(packer, ENTRY_CONFIGURATION);
     while (packer->error == 0 && backup_next(reader, fault)) {
-        packer_add(packer, reader->time_ns, reader->payload, reader->bytes);
+        packer_add(packer, reader);
     }
     if (packer->error == 0 && fault->code == 0) {
         if (packer->record_count > 0) {
@@ -257,7 +282,9 @@ int restore_join(struct restore *restore, const struct restore_id *given, struct
                   "%.200s is not the backup of --restore-id: use the same file on every machine",
                   restore->backup_path);
     }
-    restore->configuration.level = restore->source.version == BACKUP_VERSION_TIMES ? LEVEL_TIME : 0;
+    restore->configuration.level = restore->source.version == BACKUP_VERSION_BATCHES ? LEVEL_BATCHES
+                                   : restore->source.version == BACKUP_VERSION_TIMES ? LEVEL_TIME
+                                                                                     : 0;
     for (uint32_t i = 0; i < config->node_count; i++) {
         uint8_t id = config->nodes[i].id;
         restore->configuration.voters |= 1ull << id;

@@ -129,6 +129,9 @@ static void print_record(struct dump *dump, const struct record_header *record, 
     if (record->session != 0 && numbered) {
         printf("(session %" PRIx64 ", sequence %" PRIu64 ") ", record->session, record->sequence);
     }
+    if (record->continues != 0) {
+        printf("(batch continues) ");
+    }
     if (!dump->hex && read_register(dump, record, &registration)) {
         print_register(&registration);
     } else if (!dump->hex && read_refused(dump, record, &refusal)) {
@@ -155,6 +158,9 @@ static json_t *record_json(struct dump *dump, const struct record_header *record
         {"sequence", payload_number_if(record->session != 0, record->sequence)},
         {0},
     });
+    if (record->continues != 0) {
+        json_object_set_new(object, "continues", json_true());
+    }
     payload_json(object, dump->payload, record->bytes, dump->base64);
     struct session_register registration;
     struct session_refused refusal;

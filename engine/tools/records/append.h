@@ -5,6 +5,7 @@
 #define ENGINE_TOOLS_RECORDS_APPEND_H
 
 #include "engine/tools/records/connect.h"
+#include "engine/tools/records/json_batch.h"
 #include "engine/tools/records/lines.h"
 
 #define APPEND_LINES_MAX  8192u  /* Without a printed outcome. */
@@ -17,9 +18,14 @@ struct append {
     bool expects;
     bool atomic; /* All lines are one batch. */
     bool json;
+    bool from_json;
     struct thole *client;
 
     struct lines lines;
+    struct json_batch batch;
+    const char
+        *wrong; /* With from_json: what is wrong with line `decoded`, which ends the input. */
+    uint64_t decoded;
     struct client_record records[APPEND_LINES_MAX]; /* The lines that were read last. */
     uint32_t record_count;
     uint32_t record_next; /* The first of them that the library has not accepted. */
@@ -46,8 +52,8 @@ int append_search(struct append *append, struct fault *fault);
 /* Write the offsets to stdout. The caller checks ferror(). */
 void append_flush(struct append *append);
 
-/* Set the fault for append->failure, or else for a line that is too long. It says which lines are
- * in the log, and how to continue. */
+/* Set the fault for append->failure, or else for a line that is too long or wrong. It says which
+ * lines are in the log, and how to continue. */
 void append_fault(const struct append *append, struct fault *fault);
 
 #endif

@@ -177,6 +177,11 @@ void append_fault(const struct append *append, struct fault *fault)
     append_advice(append, advice);
     switch (outcome->reason) {
     case THOLE_NONE:
+        if (append->wrong != NULL) {
+            fault_set(fault, FAULT_FAILED, "line %" PRIu64 " %s; %s", append->decoded,
+                      append->wrong, where);
+            return;
+        }
         ASSERT(append->lines.too_long);
         fault_set(fault, FAULT_FAILED,
                   "line %" PRIu64

@@ -7,8 +7,6 @@
  */
 #include "engine/tools/records/append.h"
 
-#include "engine/base/clock.h"
-
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -105,9 +103,8 @@ static bool next_lacks_offset(const struct append *append)
     return thole_peek(append->client, &next, 1, &end) == 1 && lacks_offset(&next);
 }
 
-static bool match_record(void *context, const struct thole_record *record)
+static bool match_record(struct append *append, const struct thole_item *record)
 {
-    struct append *append = context;
     uint64_t wanted = append->first + append->settled;
     append->search_offset = record->offset + 1;
     if (record->session != writer_session(thole_writer(append->client))) {
@@ -122,22 +119,22 @@ static bool match_record(void *context, const struct thole_record *record)
     return append->needs_search;
 }
 
-/* Returns like thole_reading(). */
+/* Returns 0, or an error of thole_reader_next(). */
 static int read_log(struct append *append)
 {
-    const struct thole_read read = {.from = append->search_offset,
-                                    .linearizable = true,
-                                    .on_record = match_record,
-                                    .context = append};
-    int result = thole_read_begin(append->client, &read);
+    const struct thole_range range = {sizeof range, append->search_offset, .linearizable = true};
+    struct thole_reader *reader = NULL;
+    int result = thole_reader_open(append->client, &range, &reader);
     ASSERT(result == 0);
-    while (thole_reading(append->client) == -EINPROGRESS) {
-        if (thole_step(append->client, clock_now_ns()) == 0) {
+    const struct thole_item *item = NULL;
+    do {
+        while ((result = thole_reader_next(reader, &item, 0)) == -EINPROGRESS) {
             append_flush(append);
             connect_wait(append->client, -1);
         }
-    }
-    return thole_reading(append->client);
+    } while (result == 1 && match_record(append, item));
+    thole_reader_close(reader);
+    return result < 0 ? result : 0;
 }
 
 int append_search(struct append *append, struct fault *fault)

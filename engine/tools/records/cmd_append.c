@@ -39,6 +39,9 @@ static const struct option_row append_options[] = {
      "Append all lines at adjacent offsets, or none: up to 1024 lines and 65120 bytes, with 24 to "
      "31 bytes more for each line",
      OPTION_SWITCH(struct append, atomic)},
+    {"from-json", NULL,
+     "Each line is an object of `thole read --json`: append its data, and keep its batch",
+     OPTION_SWITCH(struct append, from_json)},
     {"timeout", "DURATION", "Give up when a line is not acknowledged within this time (30s)",
      OPTION_DURATION(struct append, options.timeout_ns, 1, UINT64_MAX)},
     {"json", NULL, "Print {\"offset\":N} for each line", OPTION_SWITCH(struct append, json),
@@ -62,14 +65,42 @@ static bool has_lines(const struct append *append)
 
 static bool input_is_over(const struct append *append)
 {
-    return append->lines.ended || append->lines.too_long;
+    return append->lines.ended || append->lines.too_long || append->wrong != NULL;
+}
+
+/* Decode the lines that were read, until a batch is complete. Returns its number of records, or 0.
+ */
+static uint32_t decode_batch(struct append *append)
+{
+    struct json_batch *batch = &append->batch;
+    struct client_record line;
+    bool is_complete = false;
+    while (!is_complete && append->wrong == NULL && lines_next(&append->lines, &line, 1) == 1) {
+        append->decoded++;
+        append->wrong = json_batch_add(batch, line);
+        batch->continues |= append->atomic;
+        is_complete = !batch->continues;
+    }
+    if (append->wrong == NULL && append->lines.too_long) {
+        append->decoded++;
+        append->wrong = "is too long for a record";
+    } else if (append->wrong == NULL && append->lines.ended && batch->continues) {
+        append->wrong = append->atomic ? NULL : "ends the input within a batch";
+        batch->continues = false;
+        is_complete = true;
+    }
+    uint32_t count = is_complete && append->wrong == NULL ? batch->count : 0;
+    memcpy(append->records, batch->records, count * sizeof batch->records[0]);
+    return count;
 }
 
 /* Get further lines if none are left. Never blocks. Returns the code of the fault. */
 static int refill(struct append *append, struct fault *fault)
 {
     while (!has_lines(append)) {
-        append->record_count = lines_next(&append->lines, append->records, APPEND_LINES_MAX);
+        append->record_count = append->from_json
+                                   ? decode_batch(append)
+                                   : lines_next(&append->lines, append->records, APPEND_LINES_MAX);
         append->record_next = 0;
         if (has_lines(append) || input_is_over(append) || !lines_ready(&append->lines)) {
             break;
@@ -125,7 +156,7 @@ static uint32_t pass_lines(struct append *append, struct fault *fault)
             .records = append->records + append->record_next,
             .count = append->record_count - append->record_next,
             .expected_offset = append->expects ? &expected : NULL,
-            .is_batch = append->atomic,
+            .is_batch = append->atomic || (append->from_json && append->record_count > 1),
         };
         int result = thole_append_burst(append->client, &burst);
         if (result == -ESHUTDOWN && append->settled == append->accepted) {
@@ -187,8 +218,9 @@ static int append_run(void *arguments)
     }
     append->search_offset = THOLE_START;
     append->lines.fd = STDIN_FILENO;
+    append->lines.line_bytes_max = append->from_json ? LINES_JSON_BYTES_MAX : RECORD_BYTES_MAX;
     if (groups_config(append->options.config_path, &config, &fault) != 0 ||
-        (append->atomic && read_batch(append, &fault) != 0) ||
+        (append->atomic && !append->from_json && read_batch(append, &fault) != 0) ||
         connect_open(&append->options, &setup, &append->client, &fault) != 0) {
         return command_fail(&fault);
     }
@@ -204,7 +236,8 @@ static int append_run(void *arguments)
                   "cannot write to stdout: the offsets of lines up to %" PRIu64
                   " are lost, but these lines are in the log; later ones may be",
                   append->acked);
-    } else if (fault.code == 0 && (append->failed || append->lines.too_long)) {
+    } else if (fault.code == 0 &&
+               (append->failed || append->lines.too_long || append->wrong != NULL)) {
         append_fault(append, &fault);
     }
     thole_close(append->client);

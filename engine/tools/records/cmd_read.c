@@ -1,8 +1,8 @@
 /* cmd_read.c: `thole read` and `thole tail`: print committed records. The two commands differ only
  * in how they choose the range. */
 #define _DEFAULT_SOURCE /* fwrite_unlocked() */
+#include "engine/base/text/date.h"
 #include "engine/tools/common/command.h"
-#include "engine/tools/common/date.h"
 #include "engine/tools/common/groups.h"
 #include "engine/tools/common/payload.h"
 #include "engine/tools/records/record_reader.h"
@@ -17,9 +17,11 @@
 
 #define RECORDS_HELP                                                                               \
     "With --json each record is an object with offset, term, time (UTC), time_ns, and data, or "   \
-    "data_base64 if the bytes are not UTF-8.\n\n"                                                  \
+    "data_base64 if the bytes are not UTF-8. It has continues if the next record is in the same "  \
+    "batch.\n\n"                                                                                   \
     "TIME is a duration before now (10min, '2 days ago'), or a date (yesterday, 14:30, "           \
-    "2026-12-28, 'Dec 28 2:30pm', 2026-12-28T14:30:00Z). Without a zone it is local time. "        \
+    "2026-12-28, 'Dec 28 2:30pm', 2026-12-28T14:30:00Z). Without a zone it is local time, and "    \
+    "the earlier one if that occurs twice. "                                                       \
     "Records from before feature level 4 have no time, and count as older than any."
 
 struct read_command {
@@ -40,7 +42,7 @@ read_time(const struct option_row *row, const char *text, void *member, struct f
 
 static int check_period(void *arguments, struct fault *fault)
 {
-    const struct thole_period *period = &((struct read_command *)arguments)->reader.period;
+    const struct thole_range *period = &((struct read_command *)arguments)->reader.range;
     char since[DATE_TEXT_BYTES];
     char until[DATE_TEXT_BYTES];
     if (period->until_ns != 0 && period->since_ns > period->until_ns) {
@@ -54,13 +56,13 @@ static int check_period(void *arguments, struct fault *fault)
 /* Such a period is valid, but people seldom mean it. */
 static void warn_empty_period(const struct record_reader *reader)
 {
-    const struct thole_period *period = &reader->period;
+    const struct thole_range *period = &reader->range;
     char since[DATE_TEXT_BYTES];
     if (period->since_ns != 0 && period->since_ns == period->until_ns) {
         fprintf(stderr,
                 "thole: --since and --until are the same time (%s). A day means its 00:00\n",
                 date_format(period->since_ns, since));
-    } else if (!reader->read.follow && period->since_ns > clock_wall_ns()) {
+    } else if (!reader->range.follow && period->since_ns > clock_wall_ns()) {
         fprintf(stderr, "thole: --since (%s) lies in the future\n",
                 date_format(period->since_ns, since));
     }
@@ -70,27 +72,27 @@ static const struct option_row common_options[] = {
     OPTION_CONFIG(struct read_command, reader.path),
     OPTION_GROUP,
     {"node", "N", "Read from this node (the leader)",
-     OPTION_NODE(struct read_command, reader.read.node)},
+     OPTION_NODE(struct read_command, reader.range.node)},
     {"from", "OFFSET", "Start here (read: the log start; tail: the last ten)",
-     OPTION_NUMBER(struct read_command, reader.read.from, 0, CLIENT_OFFSET_MAX)},
+     OPTION_NUMBER(struct read_command, reader.range.from, 0, CLIENT_OFFSET_MAX)},
     {"since", "TIME", "Only records from this time on",
-     OPTION_READ(struct read_command, reader.period.since_ns, read_time)},
+     OPTION_READ(struct read_command, reader.range.since_ns, read_time)},
     {"until", "TIME", "Only records before this time",
-     OPTION_READ(struct read_command, reader.period.until_ns, read_time)},
+     OPTION_READ(struct read_command, reader.range.until_ns, read_time)},
     {"linearizable", NULL,
      "Everything that was committed before the call: a leader confirms the end (what the node "
      "knows)",
-     OPTION_SWITCH(struct read_command, reader.read.linearizable)},
+     OPTION_SWITCH(struct read_command, reader.range.linearizable)},
     {"json", NULL, "Print one JSON object a line", OPTION_SWITCH(struct read_command, json),
      .letter = 'j'},
     {0},
 };
 
-static bool print_json(void *context, const struct thole_record *record)
+static bool print_json(void *context, const struct thole_item *record)
 {
     static char base64[PAYLOAD_BASE64_BYTES];
-    const struct read_command *command = context;
-    uint64_t time_ns = thole_record_time_ns(command->reader.client);
+    (void)context;
+    uint64_t time_ns = record->time_ns;
     char date[DATE_TEXT_BYTES];
     json_t *object = json_object();
     json_object_set_new(object, "offset", payload_number(record->offset));
@@ -99,12 +101,15 @@ static bool print_json(void *context, const struct thole_record *record)
         json_object_set_new(object, "time", json_string(date_format(time_ns, date)));
         json_object_set_new(object, "time_ns", payload_number(time_ns));
     }
+    if (record->continues) {
+        json_object_set_new(object, "continues", json_true());
+    }
     payload_json(object, record->data, record->bytes, base64);
     (void)payload_print_json(object, JSON_COMPACT);
     return true;
 }
 
-static bool print_line(void *context, const struct thole_record *record)
+static bool print_line(void *context, const struct thole_item *record)
 {
     const struct read_command *command = context;
     if (command->is_terminal) {
@@ -122,8 +127,8 @@ static int print_records(struct read_command *command, void (*choose_range)(stru
     static char output[OUTPUT_BYTES];
     struct record_reader *reader = &command->reader;
     struct fault fault = {0};
-    reader->read.on_record = command->json ? print_json : print_line;
-    reader->read.context = command;
+    reader->on_record = command->json ? print_json : print_line;
+    reader->context = command;
     command->is_terminal = isatty(STDOUT_FILENO) == 1;
     (void)setvbuf(stdout, output, _IOFBF, sizeof output);
     if (record_reader_open(reader, &fault) != 0) {
@@ -148,8 +153,8 @@ static const struct option_row read_options[] = {
 
 static void choose_read_range(struct read_command *command)
 {
-    struct thole_read *read = &command->reader.read;
-    bool from_is_valid = read->from == THOLE_START || read->from <= command->reader.view.end_offset;
+    struct thole_range *read = &command->reader.range;
+    bool from_is_valid = read->from == THOLE_START || read->from <= command->reader.bounds.end;
     read->count = command->count;
     if (command->has_count && command->count == 0 && from_is_valid) {
         read->from = THOLE_END; /* For the library a count of 0 means no limit. */
@@ -177,7 +182,7 @@ const struct command command_read = {
         "Examples:\n  thole read -c cluster.ini --from 100 --count 10 --json\n"
         "  thole read -c cluster.ini --since yesterday --until 10min",
     .options = read_options,
-    .arguments = &(struct read_command){.reader.read.from = THOLE_START},
+    .arguments = &(struct read_command){.reader.range.from = THOLE_START},
     .check = check_period,
     .run = read_run,
 };
@@ -199,27 +204,28 @@ static const struct option_row tail_options[] = {
      OPTION_WITHIN(struct read_command, count, read_tail_count, 0, CLIENT_OFFSET_MAX),
      OPTION_GIVEN(struct read_command, has_count), .letter = 'n'},
     {"follow", NULL, "Continue with new records when they are committed",
-     OPTION_SWITCH(struct read_command, reader.read.follow), .letter = 'f'},
+     OPTION_SWITCH(struct read_command, reader.range.follow), .letter = 'f'},
     {0},
 };
 
 /* The records to print: from --from or --since on, the last -n, or those that are both. */
 static void choose_tail_range(struct read_command *command)
 {
-    const struct fetch_view *view = &command->reader.view;
-    struct thole_read *read = &command->reader.read;
-    const struct thole_offsets offsets = thole_view_offsets(command->reader.client);
-    uint64_t kept = offsets.end > offsets.begin ? offsets.end - offsets.begin : 0;
-    bool is_counted = command->has_count || command->reader.period.since_ns == 0;
+    const struct thole_bounds *bounds = &command->reader.bounds;
+    struct thole_range *read = &command->reader.range;
+    uint64_t kept =
+        bounds->period_end > bounds->period_start ? bounds->period_end - bounds->period_start : 0;
+    bool is_counted = command->has_count || command->reader.range.since_ns == 0;
     uint64_t count = is_counted && command->count < kept ? command->count : kept;
-    if (read->from == THOLE_START || (command->has_count && read->from <= offsets.end - count)) {
+    if (read->from == THOLE_START ||
+        (command->has_count && read->from <= bounds->period_end - count)) {
         read->from = THOLE_END;
-        read->last = count;
-    } else if (read->follow && read->from > view->end_offset) {
+        read->last = is_counted ? command->count : UINT64_MAX;
+    } else if (read->follow && read->from > bounds->end) {
         fprintf(stderr,
                 "thole: the log ends at offset %" PRIu64
                 ". Waiting for the record at offset %" PRIu64 "\n",
-                view->end_offset, read->from);
+                bounds->end, read->from);
     }
 }
 
@@ -245,7 +251,7 @@ const struct command command_tail = {
         "the nodes serve another log now; 4 there is no leader, or no answer.\n\n"
         "Example:\n  thole tail -c cluster.ini -n 3 -f",
     .options = tail_options,
-    .arguments = &(struct read_command){.reader.read.from = THOLE_START, .count = TAIL_RECORDS},
+    .arguments = &(struct read_command){.reader.range.from = THOLE_START, .count = TAIL_RECORDS},
     .check = check_period,
     .run = tail_run,
 };

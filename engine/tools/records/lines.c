@@ -17,11 +17,11 @@ uint32_t lines_next(struct lines *lines, struct client_record *records, uint32_t
         const uint8_t *line = lines->bytes + lines->begin;
         uint32_t rest_bytes = lines->end - lines->begin;
         const uint8_t *newline = memchr(line, '\n', rest_bytes);
-        if (newline == NULL && !lines->ended && rest_bytes <= RECORD_BYTES_MAX) {
+        if (newline == NULL && !lines->ended && rest_bytes <= lines->line_bytes_max) {
             break;
         }
         uint32_t line_bytes = newline == NULL ? rest_bytes : (uint32_t)(newline - line);
-        if (line_bytes > RECORD_BYTES_MAX) {
+        if (line_bytes > lines->line_bytes_max) {
             lines->too_long = true;
             break;
         }
@@ -63,7 +63,7 @@ int lines_read(struct lines *lines)
     memmove(lines->bytes, lines->bytes + lines->begin, lines->end - lines->begin);
     lines->end -= lines->begin;
     lines->begin = 0;
-    ASSERT(lines->end <= RECORD_BYTES_MAX);
+    ASSERT(lines->end <= lines->line_bytes_max);
     return read_more(lines);
 }
 

@@ -8,13 +8,15 @@
 
 #include "engine/client/protocol/client.h"
 
-#define LINES_BYTES (4u * (RECORD_BYTES_MAX + 1u))
+#define LINES_JSON_BYTES_MAX (7u * RECORD_BYTES_MAX) /* JSON writes a byte as up to six. */
+#define LINES_BYTES          (8u * RECORD_BYTES_MAX)
 
-/* Set `fd`, and everything else to zero. */
+/* Set `fd` and `line_bytes_max`, and everything else to zero. */
 struct lines {
     int fd;
+    uint32_t line_bytes_max;
     bool ended;     /* The descriptor has reached its end. */
-    bool too_long;  /* The next line is longer than RECORD_BYTES_MAX. */
+    bool too_long;  /* The next line is longer than that. */
     uint32_t begin; /* Of the bytes that no call has returned yet. */
     uint32_t end;
     uint8_t bytes[LINES_BYTES];

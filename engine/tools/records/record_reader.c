@@ -12,7 +12,7 @@
 #define CONFIG_INTERVAL_NS 1000000000u /* Between two reads of the configuration. */
 #define AWAIT_NODE_NS      1000000000u /* To learn of a node that the file lacks. */
 #define STATUS_INTERVAL_NS 200000000u
-#define STATUS_TIMEOUT_MS  1000
+#define STATUS_TIMEOUT_NS  1000000000u
 
 static int output_flush(struct fault *fault)
 {
@@ -39,58 +39,118 @@ static bool is_other_cluster(struct record_reader *reader, uint64_t now_ns)
  * passed that end, the reader asks the cluster from time to time. */
 static bool status_is_due(const struct record_reader *reader, uint64_t now_ns)
 {
-    const struct fetch *fetch = thole_reader_fetch(reader->client);
-    return reader->read.follow && reader->period.until_ns != 0 && fetch->stream.node != 0 &&
+    const struct fetch *fetch = thole_reader_fetch(reader->reader);
+    return reader->range.follow && reader->range.until_ns != 0 && fetch->stream.node != 0 &&
            fetch->stream.is_at_log_end && now_ns >= reader->status_due_ns &&
-           clock_wall_ns() > reader->period.until_ns + CLOCK_WRONG_NS;
+           clock_wall_ns() > reader->range.until_ns + CLOCK_WRONG_NS;
 }
 
 /* Whether the read has every record that the leader has accepted. An uncommitted one has its time
  * already. The read continues during this call. */
 static bool has_all_accepted(struct record_reader *reader)
 {
-    struct thole_status status;
-    int result = thole_status(reader->client, &status, STATUS_TIMEOUT_MS);
+    const struct thole_query query = {sizeof query, .timeout_ns = STATUS_TIMEOUT_NS,
+                                      .verb = THOLE_GET_STATUS};
+    struct thole_answer answer = {sizeof answer};
+    int result = thole_ask(reader->client, &query, &answer);
     reader->status_due_ns = clock_now_ns() + STATUS_INTERVAL_NS;
-    for (uint32_t i = 0; result == 0 && i < status.node_count; i++) {
-        const struct thole_node *node = &status.nodes[i];
-        if (node->id == status.leader) {
+    for (uint32_t i = 0; result == 0 && i < answer.status.node_count; i++) {
+        const struct thole_node *node = &answer.status.nodes[i];
+        if (node->id == answer.status.leader) {
             return !node->degraded && node->commit_index >= node->durable_index &&
-                   thole_reader_fetch(reader->client)->offset >= node->end_offset;
+                   thole_reader_fetch(reader->reader)->offset >= node->end_offset;
         }
     }
     return false;
 }
 
+/* A trim may also pass the start of the period while the first records are on their way. */
+static void warn_trimmed(struct record_reader *reader)
+{
+    struct thole_bounds now = {.size = sizeof now};
+    if (!reader->has_warned && thole_reader_bounds(reader->reader, &now, THOLE_NO_POLL) == 0 &&
+        now.may_lack_records) {
+        reader->has_warned = true;
+        fprintf(stderr,
+                "thole: the period of --since may be incomplete: the records before offset %" PRIu64
+                " are trimmed\n",
+                now.start);
+    }
+}
+
+/* Deliver the records that have arrived. Returns like thole_reader_next(), but never 1. */
+static int deliver(struct record_reader *reader)
+{
+    const struct thole_item *item = NULL;
+    int result = 0;
+    warn_trimmed(reader);
+    while ((result = thole_reader_next(reader->reader, &item, THOLE_NO_POLL)) == 1) {
+        if (!reader->on_record(reader->context, item)) {
+            return 0;
+        }
+    }
+    return result;
+}
+
+/* A read that follows the log outlasts an outage, and reports it once. Returns whether it is in
+ * one. */
+static bool is_in_outage(struct record_reader *reader, int result, uint64_t now_ns)
+{
+    bool was_in_outage =
+        reader->timed_out_ns != 0 && now_ns - reader->timed_out_ns < 2 * READ_TIMEOUT_NS;
+    if (result == -ETIMEDOUT) {
+        reader->timed_out_ns = now_ns;
+        if (!was_in_outage) {
+            fprintf(stderr, "thole: %s. Trying on\n", thole_error_text(reader->client));
+        }
+    }
+    return was_in_outage || result == -ETIMEDOUT;
+}
+
 /* Run the read until it ends. Returns the code of the fault. */
 static int run(struct record_reader *reader, struct fault *fault)
 {
-    struct thole *client = reader->client;
-    while (thole_reading(client) == -EINPROGRESS) {
+    bool has_all = false;
+    for (;;) {
         uint64_t now_ns = clock_now_ns();
-        bool was_overdue = thole_read_is_overdue(client);
-        uint32_t work = thole_step(client, now_ns);
-        if (thole_read_is_overdue(client) && is_other_cluster(reader, now_ns)) {
+        uint32_t work = thole_step(reader->client, now_ns);
+        int result = deliver(reader);
+        bool goes_on = result == -EINPROGRESS || (result == -ETIMEDOUT && reader->range.follow);
+        if (!goes_on || has_all) {
+            if (output_flush(fault) == 0 && !goes_on && result != 0) {
+                *fault = *thole_fault(reader->client);
+            }
+            return fault->code;
+        }
+        if (is_in_outage(reader, result, now_ns) && is_other_cluster(reader, now_ns)) {
             return fault_set(
                 fault, FAULT_FAILED,
                 "this is another log: %.200s names another [cluster] id than when this "
                 "command began",
                 reader->path);
         }
-        if (thole_read_is_overdue(client) && !was_overdue &&
-            thole_reading(client) == -EINPROGRESS) {
-            fprintf(stderr, "thole: %s. Trying on\n", thole_error_text(client));
-        }
         if ((work == 0 || ferror(stdout) != 0) && output_flush(fault) != 0) {
             return fault->code;
         }
-        if (work == 0 && !status_is_due(reader, now_ns)) {
-            connect_wait(client, -1);
-        } else if (work == 0 && has_all_accepted(reader) && thole_reading(client) == -EINPROGRESS) {
-            return output_flush(fault);
+        if (work == 0 && status_is_due(reader, now_ns)) {
+            has_all = has_all_accepted(reader);
+        } else if (work == 0) {
+            connect_wait(reader->client, -1);
         }
     }
-    if (output_flush(fault) == 0 && thole_reading(client) != 0) {
+}
+
+int record_reader_bounds(struct thole *client,
+                         struct thole_reader *reader,
+                         struct thole_bounds *bounds,
+                         struct fault *fault)
+{
+    int result = 0;
+    bounds->size = sizeof *bounds;
+    while ((result = thole_reader_bounds(reader, bounds, 0)) == -EINPROGRESS) {
+        connect_wait(client, -1);
+    }
+    if (result != 0) {
         *fault = *thole_fault(client);
     }
     return fault->code;
@@ -120,14 +180,14 @@ int record_reader_open(struct record_reader *reader, struct fault *fault)
         connect_open(&options, &setup, &reader->client, fault) != 0) {
         return fault->code;
     }
-    if (reader->read.node != 0) {
-        await_node(reader->client, reader->read.node);
+    if (reader->range.node != 0) {
+        await_node(reader->client, (uint8_t)reader->range.node);
     }
-    if (thole_view_begin(reader->client, &reader->read, &reader->period) != 0) {
-        fault_set(fault, FAULT_USAGE, "--node: there is no [node %u] in %.200s", reader->read.node,
+    reader->range.size = sizeof reader->range;
+    if (thole_reader_open(reader->client, &reader->range, &reader->reader) != 0) {
+        fault_set(fault, FAULT_USAGE, "--node: there is no [node %u] in %.200s", reader->range.node,
                   reader->path);
-    } else if (run(reader, fault) == 0) {
-        reader->view = thole_reader_fetch(reader->client)->view;
+    } else if (record_reader_bounds(reader->client, reader->reader, &reader->bounds, fault) == 0) {
         return 0;
     }
     thole_close(reader->client);
@@ -136,8 +196,9 @@ int record_reader_open(struct record_reader *reader, struct fault *fault)
 
 int record_reader_deliver(struct record_reader *reader, struct fault *fault)
 {
-    const struct fetch *fetch = thole_reader_fetch(reader->client);
-    thole_view_continue(reader->client, &reader->read, &reader->period);
+    const struct fetch *fetch = thole_reader_fetch(reader->reader);
+    int result = thole_reader_narrow(reader->reader, &reader->range);
+    ASSERT(result == 0);
     if (run(reader, fault) == FAULT_FAILED && fetch->ended == FETCH_TRIMMED) {
         fault_set(fault, FAULT_FAILED,
                   "offset %" PRIu64 " is trimmed: the log of node %u starts at %" PRIu64

@@ -10,18 +10,28 @@
 
 struct record_reader {
     const char *path;
-    struct thole_read read;
-    struct thole_period period;
+    struct thole_range range; /* record_reader_open() sets its size. */
+    bool (*on_record)(void *context, const struct thole_item *item); /* False ends the read. */
+    void *context;
 
     struct thole *client;
-    struct fetch_view view;  /* Where the log started and ended in record_reader_open(). */
+    struct thole_reader *reader;
+    struct thole_bounds bounds;
+    bool has_warned;         /* That the period may be incomplete. */
+    uint64_t timed_out_ns;   /* When a read that follows the log last timed out; 0: never. */
     uint64_t config_read_ns; /* When is_other_cluster() last read the configuration. */
     uint64_t status_due_ns;  /* When has_all_accepted() may ask again. */
 };
 
-/* Connect, and set reader->view. Returns 0, or non-zero with the fault set and nothing open.
- * Afterwards the caller may change the range of reader->read, and must close reader->client. */
+/* Connect, and set reader->bounds. Returns 0, or non-zero with the fault set and nothing open.
+ * Afterwards the caller may narrow reader->range, and must close reader->client. */
 MUST_USE int record_reader_open(struct record_reader *reader, struct fault *fault);
+
+/* Wait for the bounds of another reader of the client. Returns the code of the fault. */
+MUST_USE int record_reader_bounds(struct thole *client,
+                                  struct thole_reader *reader,
+                                  struct thole_bounds *bounds,
+                                  struct fault *fault);
 
 /* Deliver the records. Returns 0, or the code of the fault that it set. When it follows the log,
  * only a fault, a signal or the end of the period ends it. */

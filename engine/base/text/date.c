@@ -1,6 +1,6 @@
 /* date.c: see date.h. */
 #define _DEFAULT_SOURCE /* timegm() */
-#include "engine/tools/common/date.h"
+#include "engine/base/text/date.h"
 
 #include "engine/base/clock.h"
 #include "engine/base/limits.h"
@@ -206,6 +206,27 @@ static bool read_parts(struct date *date)
     return date->is_relative || date->hour >= 0;
 }
 
+static long zone_s_at(time_t seconds)
+{
+    struct tm local = {0};
+    (void)localtime_r(&seconds, &local);
+    return local.tm_gmtoff;
+}
+
+/* A local time that occurs twice or never has the zone from before the change, as in Python
+ * (PEP 495). mktime() may choose either. */
+static time_t local_seconds(struct tm *parts)
+{
+    const time_t day_s = 86400;
+    if (parts->tm_isdst >= 0) {
+        return mktime(parts);
+    }
+    time_t clock_s = timegm(parts);
+    long before_s = zone_s_at(clock_s - day_s);
+    long found_s = zone_s_at(clock_s - before_s);
+    return clock_s - (zone_s_at(clock_s - found_s) == found_s ? found_s : before_s);
+}
+
 static const char *resolve(const struct date *date, uint64_t now_ns, uint64_t *time_ns)
 {
     time_t seconds = (time_t)(now_ns / CLOCK_NS_PER_S) + date->zone_s;
@@ -227,7 +248,7 @@ static const char *resolve(const struct date *date, uint64_t now_ns, uint64_t *t
         return NO_DAY;
     }
     parts.tm_mday += date->days;
-    seconds = date->has_zone ? timegm(&parts) - date->zone_s : mktime(&parts);
+    seconds = date->has_zone ? timegm(&parts) - date->zone_s : local_seconds(&parts);
     if (seconds < 0 && date->year == 1970) {
         seconds = 0; /* East of Greenwich the year begins earlier. */
     }

@@ -9,8 +9,8 @@
  * Day, clock and zone combine, which covers ISO 8601, mail headers and the output of date(1). The
  * defaults are today, midnight and the local zone. 01/02/2026 is refused, because it is ambiguous.
  */
-#ifndef ENGINE_TOOLS_COMMON_DATE_H
-#define ENGINE_TOOLS_COMMON_DATE_H
+#ifndef ENGINE_BASE_TEXT_DATE_H
+#define ENGINE_BASE_TEXT_DATE_H
 
 #include "engine/base/assert.h"
 

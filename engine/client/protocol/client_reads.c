@@ -1,0 +1,244 @@
+/* client_reads.c: the lanes of a client: sends their READs, and passes each reply to its lane. */
+#include "engine/client/protocol/client_internal.h"
+
+struct read_lane *client_first_lane(struct client *client)
+{
+    return &client->lanes;
+}
+
+/* The lane gets the lowest free number, so its stream replaces an abandoned one at the node. */
+void client_add_lane(struct client *client, struct read_lane *lane)
+{
+    struct read_lane *before = &client->lanes;
+    while (before->next != NULL && before->next->number == before->number + 1) {
+        before = before->next;
+    }
+    *lane = (struct read_lane){.next = before->next, .number = before->number + 1};
+    before->next = lane;
+    if (lane->number > client->self.lane_max) {
+        client->self.lane_max = lane->number;
+    }
+}
+
+void client_remove_lane(struct client *client, const struct read_lane *lane)
+{
+    struct read_lane *before = &client->lanes;
+    while (before->next != lane) {
+        before = before->next;
+    }
+    before->next = lane->next;
+}
+
+void client_clear_lane(struct read_lane *lane)
+{
+    lane->read.active = false;
+    lane->receive_stream = NULL;
+}
+
+void client_post_in_lane(struct client *client,
+                         const struct read_lane *lane,
+                         struct wire_frame *frame,
+                         uint8_t node)
+{
+    frame->header.to = node;
+    frame->header.group = client->config.group;
+    frame->header.cluster = client->config.cluster;
+    frame->header.from_store = client->config.id;
+    frame->header.from_incarnation = client->config.id + lane->number;
+    client->counters.posts++;
+    outbox_put(&client->outbox, client_address(client, node), frame);
+}
+
+static void send_read(struct client *client, const struct read_lane *lane)
+{
+    struct wire_frame frame = {.header = {.kind = WIRE_READ, .token = lane->read.token},
+                               .read = lane->read.what};
+    frame.read.frame_bytes = (uint16_t)client->nic->frame_bytes_max;
+    client_post_in_lane(client, lane, &frame, lane->read.node);
+    client_flush(client);
+}
+
+bool client_read(struct client *client, uint64_t now_ns, const struct client_read *read)
+{
+    ASSERT(now_ns > 0);
+    ASSERT(read->done != NULL);
+    struct read_lane *lane = read->lane != NULL ? read->lane : &client->lanes;
+    if (lane->read.active) {
+        return false;
+    }
+    lane->read = (struct open_read){
+        .active = true,
+        .to_leader = read->node == 0,
+        .node = read->node == 0 ? client_leader(client) : read->node,
+        .token = client->next_token++,
+        .sent_ns = now_ns,
+        .successors = client->counters.successors,
+        .what = read->what,
+        .probes = read->what.waits ? (struct probes){0} : probes_begin(now_ns),
+        .trip = lane->read.trip,
+        .done = read->done,
+        .context = read->context,
+    };
+    send_read(client, lane);
+    client->counters.reads_sent++;
+    return true;
+}
+
+static struct client_read_result result_of(const struct client *client,
+                                           const struct wire_frame *frame,
+                                           enum log_standing standing,
+                                           uint64_t now_ns)
+{
+    /* A follower that is outdated only lags. A leader has begun a history of its own. */
+    bool is_of_log = standing == LOG_CURRENT ||
+                     (standing == LOG_OUTDATED && frame->read_reply.leader != frame->header.from);
+    return (struct client_read_result){
+        .outcome = CLIENT_ANSWERED,
+        .node = frame->header.from,
+        .token = frame->header.token,
+        .now_ns = now_ns,
+        .log = is_of_log ? client_log_number(client) : 0,
+        .reply = frame->read_reply,
+        .records = frame->payload,
+        .records_bytes = frame->payload_bytes,
+    };
+}
+
+static void pass_to_stream(struct client *client,
+                           const struct read_lane *lane,
+                           const struct client_read_result *result)
+{
+    if (lane->receive_stream != NULL) {
+        lane->receive_stream(lane->stream_context, result);
+    } else {
+        client->counters.replies_unasked++;
+    }
+}
+
+static void receive_proof(struct client *client,
+                          struct read_lane *lane,
+                          const struct wire_frame *frame,
+                          uint64_t now_ns)
+{
+    uint64_t *proof = &lane->proofs[frame->header.from];
+    if (*proof != frame->read_proof.proof) {
+        *proof = frame->read_proof.proof;
+        pass_to_stream(client, lane,
+                       &(struct client_read_result){.outcome = CLIENT_NEW_PROOF,
+                                                    .node = frame->header.from,
+                                                    .token = frame->header.token,
+                                                    .now_ns = now_ns});
+    }
+}
+
+static void receive_read_reply(struct client *client,
+                               struct read_lane *lane,
+                               const struct wire_frame *frame,
+                               enum log_standing standing,
+                               uint64_t now_ns)
+{
+    struct client_read_result result = result_of(client, frame, standing, now_ns);
+    if (frame->read_reply.streamed) {
+        pass_to_stream(client, lane, &result);
+        return;
+    }
+    const struct open_read *read = &lane->read;
+    if (!read->active || read->token != frame->header.token || read->node != frame->header.from) {
+        client->counters.reads_late++;
+        return;
+    }
+    if (read->to_leader) {
+        (void)client_follow_hint(client, read->node, frame->read_reply.leader, now_ns);
+    }
+    if (!read->what.waits) {
+        round_trip_add(&lane->read.trip, now_ns - read->sent_ns);
+    }
+    lane->read.active = false;
+    client->counters.reads_answered++;
+    lane->read.done(lane->read.context, &result);
+}
+
+void client_reads_receive(struct client *client,
+                          const struct wire_frame *frame,
+                          enum log_standing standing,
+                          uint64_t now_ns)
+{
+    uint64_t to = frame->header.to_incarnation;
+    struct read_lane *lane = &client->lanes;
+    while (lane != NULL && to != 0 && to != client->config.id + lane->number) {
+        lane = lane->next;
+    }
+    if (lane == NULL) {
+        client->counters.reads_late++;
+    } else if (frame->header.kind == WIRE_READ_REPLY) {
+        receive_read_reply(client, lane, frame, standing, now_ns);
+    } else {
+        receive_proof(client, lane, frame, now_ns);
+    }
+}
+
+static bool is_read_outdated(const struct client *client, const struct read_lane *lane)
+{
+    return lane->read.to_leader && lane->read.successors != client->counters.successors;
+}
+
+static uint64_t read_deadline_ns(const struct client *client, const struct read_lane *lane)
+{
+    const struct open_read *read = &lane->read;
+    if (!read->active) {
+        return UINT64_MAX;
+    }
+    uint64_t probe_ns =
+        is_read_outdated(client, lane) ? 0 : probes_due_ns(&read->probes, &read->trip);
+    uint64_t timeout_ns = read->sent_ns + client->config.read_timeout_ns;
+    return probe_ns < timeout_ns ? probe_ns : timeout_ns;
+}
+
+/* Probe the read, or end it if its timeout has passed or its leader has a successor. Returns the
+ * work done. */
+static uint32_t poll_read(struct client *client, struct read_lane *lane, uint64_t now_ns)
+{
+    struct open_read *read = &lane->read;
+    if (LIKELY(now_ns < read_deadline_ns(client, lane))) {
+        return 0;
+    }
+    if (!is_read_outdated(client, lane) &&
+        now_ns < read->sent_ns + client->config.read_timeout_ns) {
+        send_read(client, lane);
+        if (read->to_leader) {
+            client_note_probe(client, &read->probes, now_ns);
+        } else {
+            probes_sent(&read->probes, now_ns);
+        }
+        return 1;
+    }
+    struct client_read_result result = {.outcome = CLIENT_UNANSWERED, .node = lane->read.node};
+    if (lane->read.to_leader && result.node == client_leader(client)) {
+        client_choose_next_leader(client, now_ns);
+    } else if (!lane->read.to_leader) {
+        client_search(client, now_ns); /* The chosen node may have moved. */
+    }
+    lane->read.active = false;
+    client->counters.reads_unanswered++;
+    lane->read.done(lane->read.context, &result);
+    return 1;
+}
+
+uint32_t client_reads_poll(struct client *client, uint64_t now_ns)
+{
+    uint32_t work = 0;
+    for (struct read_lane *lane = &client->lanes; lane != NULL; lane = lane->next) {
+        work += poll_read(client, lane, now_ns);
+    }
+    return work;
+}
+
+uint64_t client_deadline_ns(const struct client *client)
+{
+    uint64_t due_ns = UINT64_MAX;
+    for (const struct read_lane *lane = &client->lanes; lane != NULL; lane = lane->next) {
+        uint64_t read_ns = read_deadline_ns(client, lane);
+        due_ns = read_ns < due_ns ? read_ns : due_ns;
+    }
+    return due_ns;
+}

@@ -1,0 +1,34 @@
+/* record_queue.h: keeps copies of fetched records, and offers them only in whole batches.
+ *
+ * Invariant: taken <= whole <= count, and the records from `whole` on are one unfinished batch.
+ * Records move only in record_queue_recycle(). Must not know where records come from.
+ */
+#ifndef ENGINE_CLIENT_READER_RECORD_QUEUE_H
+#define ENGINE_CLIENT_READER_RECORD_QUEUE_H
+
+#include "engine/client/reader/fetch.h"
+#include "engine/client/thole.h"
+
+/* With so much the queue is full. It has room for one more batch, which is at most an entry. */
+#define QUEUE_FULL_RECORDS 512u
+#define QUEUE_FULL_BYTES   65536u
+
+struct record_queue {
+    uint32_t taken; /* The caller advances it. */
+    uint32_t whole;
+    uint32_t count;
+    uint32_t bytes;
+    uint32_t batch_bytes; /* Of the unfinished batch, as in an entry. */
+    struct thole_item items[QUEUE_FULL_RECORDS + REQUEST_BYTES_MAX / RECORD_HEADER_BYTES + 1];
+    uint8_t data[QUEUE_FULL_BYTES + REQUEST_BYTES_MAX + RECORD_BYTES_MAX];
+};
+
+void record_queue_clear(struct record_queue *queue);
+
+/* Add a copy of the record. Returns false if the queue is full now. */
+MUST_USE bool record_queue_put(struct record_queue *queue, const struct fetch_record *record);
+
+/* Free the room of the whole batches, which are all taken. */
+void record_queue_recycle(struct record_queue *queue);
+
+#endif

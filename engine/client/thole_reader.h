@@ -1,0 +1,62 @@
+/* thole_reader.h: the state of a reader of the public library.
+ *
+ * Invariant: a reader fetches only while its queue has no whole batch. So one that the program
+ * leaves alone sends nothing, and does not time out.
+ */
+#ifndef ENGINE_CLIENT_THOLE_READER_H
+#define ENGINE_CLIENT_THOLE_READER_H
+
+#include "engine/client/reader/record_queue.h"
+#include "engine/client/thole_internal.h"
+
+enum reading_state {
+    READING_NEW,
+    READING_VIEW,  /* It determines where the log starts and ends. */
+    READING_SINCE, /* It looks for the start of its period, ... */
+    READING_UNTIL, /* ... and for the end. */
+    READING_READY, /* It has its bounds, and the program has not asked for a record. */
+    READING_RANGE,
+    READING_OVER,
+};
+
+struct thole_reader {
+    struct thole_reader *next; /* Among the open or the spare ones. */
+    struct thole *client;
+    struct thole_range range;
+    struct thole_bounds bounds; /* Its size is 0 until they are known. */
+    enum reading_state state;
+    int error; /* The reader pauses until the program has got it. Final in READING_OVER. */
+    struct fault fault;
+    bool wants_records;
+    bool has_delivered;
+    bool is_paused; /* Between two calls of thole_fetch(). */
+    bool resumes;   /* It needs no bounds: a cursor has set `end` and `log`. */
+    uint32_t log;   /* In which range.from is valid; 0: any. */
+    uint64_t end;   /* Of the range. While the queue is full, fetch.end is lower. */
+
+    /* thole_reader_open() zeroes only what comes before. */
+    struct fetch fetch;
+    struct read_lane *lane; /* `own_lane`, unless the reader is in the client's memory. */
+    struct read_lane own_lane;
+    struct mem mem; /* With `own_lane`: it contains this reader. */
+    uint8_t *pages; /* For `fetch`. */
+    struct record_queue queue;
+};
+
+/* Whether the next call of the program has a result. */
+static inline bool thole_reader_has_news(const struct thole_reader *reader)
+{
+    return reader->queue.whole > 0 || reader->error != 0 || reader->state == READING_OVER;
+}
+
+/* The program asks for records. Those that it has taken may become invalid. */
+void thole_reader_demand(struct thole_reader *reader);
+
+/* How many of the next records fit these limits: whole batches, or else a part of the first. */
+uint32_t
+thole_reader_fit(const struct thole_reader *reader, uint32_t count_max, uint32_t bytes_max);
+
+/* Like thole_reader_next(), but the record stays in the queue. */
+int thole_reader_await(struct thole_reader *reader, int timeout_ms);
+
+#endif

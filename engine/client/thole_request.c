@@ -1,0 +1,218 @@
+/* thole_request.c: begins, advances and cancels the requests of the public library. */
+#include "engine/client/thole_request.h"
+
+#include "engine/base/clock.h"
+
+#include <errno.h>
+
+static int (*const steps[])(struct thole_request *) = {
+    [THOLE_GET_STATUS] = request_status,
+    [THOLE_GET_GROUP_COUNT] = request_group_count,
+    [THOLE_GET_POSITION] = request_position,
+    [THOLE_SET_POSITION] = request_position,
+    [THOLE_REWIND_POSITION] = request_position,
+    [THOLE_FORGET_POSITION] = request_position,
+    [THOLE_CONNECT] = request_connect,
+    [THOLE_END_SESSION] = request_end_session,
+    [THOLE_LOCK] = request_lock,
+    [THOLE_UNLOCK] = request_unlock,
+};
+
+static int advance(struct thole_request *request)
+{
+    struct thole *client = request->client;
+    switch (request->ask.state) {
+    case ASK_PENDING:
+        return -EINPROGRESS;
+    case ASK_DENIED:
+        return thole_fail_denied(client);
+    case ASK_TIMED_OUT:
+        thole_fail_unavailable(client, &(struct unavailable){.waited_ns = request->limit.limit_ns,
+                                                             .any_reply = request->ask.has_reply});
+        return -ETIMEDOUT;
+    case ASK_IDLE:
+    case ASK_ANSWERED:
+        break;
+    }
+    return steps[request->query.verb](request);
+}
+
+static void finish(struct thole_request *request, int result)
+{
+    request->result = result;
+    request->fault = request->client->fault;
+    ask_cancel(&request->ask);
+    survey_cancel(&request->survey);
+    if (request->query.verb == THOLE_CONNECT) {
+        thole_cancel_open(request->client);
+    }
+}
+
+static uint32_t step(struct thole_request *request, uint64_t now_ns)
+{
+    if (request->begun_ns == 0) {
+        uint64_t timeout_ns = request->query.timeout_ns;
+        request->begun_ns = now_ns;
+        wait_limit_begin(&request->limit,
+                         timeout_ns != 0 ? timeout_ns : request->client->timeout_ns, now_ns);
+    }
+    wait_limit_poll(&request->limit, now_ns);
+    enum request_phase before = request->phase;
+    int result = advance(request);
+    if (result == -EINPROGRESS) {
+        return request->phase != before;
+    }
+    finish(request, result);
+    request->client->event_count++;
+    return 1;
+}
+
+uint32_t thole_requests_step(struct thole *client, uint64_t now_ns)
+{
+    uint32_t work = 0;
+    for (struct thole_request *request = client->requests; request != NULL;
+         request = request->next) {
+        work += request->result == -EINPROGRESS ? step(request, now_ns) : 0;
+    }
+    return work;
+}
+
+uint64_t thole_requests_deadline_ns(const struct thole *client)
+{
+    uint64_t due_ns = UINT64_MAX;
+    for (const struct thole_request *request = client->requests; request != NULL;
+         request = request->next) {
+        if (request->result == -EINPROGRESS) {
+            uint64_t limit_ns =
+                request->begun_ns == 0 ? 0 : wait_limit_deadline_ns(&request->limit, 0);
+            uint64_t survey_ns = survey_deadline_ns(&request->survey);
+            due_ns = limit_ns < due_ns ? limit_ns : due_ns;
+            due_ns = survey_ns < due_ns ? survey_ns : due_ns;
+        }
+    }
+    return due_ns;
+}
+
+bool thole_requests_wait(const struct thole *client)
+{
+    const struct thole_request *request = client->requests;
+    while (request != NULL && request->result != -EINPROGRESS) {
+        request = request->next;
+    }
+    return request != NULL;
+}
+
+/* ---- The calls of the program ---- */
+
+/* `request` is zeroed. It becomes the last of the list, so requests begin in their order. */
+static int
+begin(struct thole *client, const struct thole_query *query, struct thole_request *request)
+{
+    struct thole_query *known = &request->query;
+    int result = thole_struct_in("query", query, known, offsetof(struct thole_query, reserved),
+                                 &client->fault);
+    if (result != 0) {
+        return result;
+    }
+    if (known->verb == 0 || (size_t)known->verb >= sizeof steps / sizeof steps[0]) {
+        (void)thole_fail(client, -EINVAL, "query.verb is %d, which libthole %s does not know",
+                         (int)known->verb, thole_version());
+        return -EINVAL;
+    }
+    if (known->name != NULL) {
+        memcpy(request->name, known->name, strnlen(known->name, sizeof request->name - 1));
+    }
+    request->client = client;
+    request->result = -EINPROGRESS;
+    struct thole_request **link = &client->requests;
+    while (*link != NULL) {
+        link = &(*link)->next;
+    }
+    *link = request;
+    return 0;
+}
+
+static void end(struct thole_request *request)
+{
+    struct thole *client = request->client;
+    bool is_pending = request->result == -EINPROGRESS;
+    bool drops_lock = request->query.verb == THOLE_LOCK && request->phase == PHASE_ACTING &&
+                      (is_pending || (request->result == 0 && !request->was_collected));
+    if (drops_lock || (is_pending && request->query.verb == THOLE_UNLOCK)) {
+        lock_release(&client->lock, clock_now_ns());
+    }
+    if (is_pending) {
+        finish(request, -ECANCELED);
+    }
+    struct thole_request **link = &client->requests;
+    while (*link != request) {
+        link = &(*link)->next;
+    }
+    *link = request->next;
+}
+
+int thole_request_begin(struct thole *client,
+                        const struct thole_query *query,
+                        struct thole_request **request)
+{
+    struct mem mem;
+    *request = NULL;
+    if (mem_open(&mem, sizeof **request) != 0) {
+        return thole_fail(client, -ENOMEM, "no memory for a request");
+    }
+    struct thole_request *begun = mem_alloc(&mem, "request", 1, sizeof *begun, 64);
+    int result = begin(client, query, begun);
+    if (result != 0) {
+        mem_close(&mem);
+        return result;
+    }
+    begun->mem = mem;
+    *request = begun;
+    return 0;
+}
+
+static bool request_finished(const struct thole *client, uint64_t events_before)
+{
+    (void)events_before;
+    const struct thole_request *request = client->awaited;
+    return request->result != -EINPROGRESS;
+}
+
+int thole_request_wait(struct thole_request *request, struct thole_answer *answer, int timeout_ms)
+{
+    struct thole *client = request->client;
+    int result = thole_run_for(client, request_finished, request, timeout_ms);
+    if (result == 0 && request->result != 0) {
+        client->fault = request->fault;
+        return request->result;
+    }
+    if (result == 0 && answer != NULL) {
+        result =
+            thole_struct_out("answer", answer, &request->answer, sizeof *answer, &client->fault);
+    }
+    request->was_collected |= result == 0;
+    return result;
+}
+
+void thole_request_close(struct thole_request *request)
+{
+    if (request != NULL) {
+        struct mem mem = request->mem;
+        end(request);
+        mem_close(&mem);
+    }
+}
+
+int thole_ask(struct thole *client, const struct thole_query *query, struct thole_answer *answer)
+{
+    if (client->in_callback) {
+        return thole_fail(client, -EBUSY, "a callback must not wait for a request");
+    }
+    struct thole_request request = {0};
+    int result = begin(client, query, &request);
+    if (result == 0) {
+        result = thole_request_wait(&request, answer, -1);
+        end(&request);
+    }
+    return result;
+}
