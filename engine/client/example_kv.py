@@ -113,7 +113,7 @@ def main() -> int:
     try:
         with thole.Client(sys.argv[1], session=sys.argv[3] if sys.argv[3:] else None) as log:
             return serve(log, Map(sys.argv[2]))
-    except (OSError, ValueError, thole.NotCommitted) as error:
+    except (OSError, ValueError) as error:
         print(f"kv: {error}", file=sys.stderr)
         return 1
 

@@ -10,8 +10,8 @@ import subprocess
 import threading
 
 import harness
-from harness.cluster import HASTY, Light
 from harness.library import CLIENT, thole
+from harness.one_node import OneNode, on_a_loop
 
 WRITERS = 8
 EACH = 50  # Records of one writer.
@@ -23,15 +23,7 @@ def descriptors():
     return len(os.listdir("/proc/self/fd"))
 
 
-class OneNode(Light):
-    def setUp(self):
-        self.made = self.cluster(1, durability="memory", size="32MiB", raft=HASTY)
-        self.made.start()
-        self.made.wait_healthy()
-
-    def client(self, **options):
-        return self.enterContext(thole.Client(self.made.path, **options))
-
+class Writers(OneNode):
     def assert_log_has(self, offsets, records):
         """Each of RECORDS is at the offset that its writer got, and in the writer's order."""
         self.assertEqual([record.offset for record in records], list(range(WRITERS * EACH)))
@@ -72,7 +64,7 @@ class Arguments(OneNode):
         self.assertEqual(log.session.stopped, "none")
 
 
-class Threads(OneNode):
+class Threads(Writers):
     def setUp(self):
         super().setUp()
         self.pool = concurrent.futures.ThreadPoolExecutor(WRITERS + 2)
@@ -114,21 +106,11 @@ class Threads(OneNode):
         self.pool.submit(log.lock, "job").result(harness.PATIENCE_S)
 
 
-def on_a_loop(test):
-    """Run a coroutine as a test. An exception that only the loop would log fails it."""
-    async def watched(self):
-        logged = []
-        asyncio.get_running_loop().set_exception_handler(lambda _, what: logged.append(what))
-        await asyncio.wait_for(test(self), harness.PATIENCE_S)
-        self.assertEqual(logged, [])
-    return lambda self: asyncio.run(watched(self))
-
-
 async def collect(records):
     return [record async for record in records]
 
 
-class Asyncio(OneNode):
+class Asyncio(Writers):
     def open(self, **options):
         return thole.AsyncClient(self.made.path, **options)
 
@@ -223,7 +205,9 @@ class Asyncio(OneNode):
             calls = asyncio.gather(log.append(b"y"), anext(tail), log.flush(),
                                    return_exceptions=True)
             await asyncio.sleep(0.01)
-        self.assertEqual(list(map(type, await calls)), [thole.Unknown, ValueError, ValueError])
+            await log.close()
+        for error, kind in zip(await calls, [thole.Unknown, ValueError, ValueError]):
+            self.assertIsInstance(error, kind)
 
     @on_a_loop
     async def test_time_limits_pass_and_every_task_may_reopen(self):

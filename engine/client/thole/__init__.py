@@ -5,7 +5,7 @@
     with thole.Client("cluster.ini", session="billing") as log:
         offset = log.append(b"paid")                          # committed on a quorum of disks
         appends = [log.submit(b"line %d" % i) for i in range(1000)]
-        log.flush()
+        log.flush(check=True)                                 # raises if one has failed
         print(appends[-1].result())                           # an offset, or raises
         for record in log.read(linearizable=True):
             print(record.offset, record.data)
@@ -17,24 +17,28 @@
 Every append is committed at an offset, or raises `Refused` with a reason, or raises `Unknown` after
 the time limit; thole.h describes these outcomes. Threads may share a client, but only in the
 process that opened it. The environment variable THOLE_LIBRARY can name the library; otherwise it is
-the system's libthole.so.0.
+that of the wheel, or the system's libthole.so.0. Every exception of the package is an `Error`.
 
 An exception of a signal handler, such as KeyboardInterrupt, can occur at any time. It reaches the
 caller, and the next call continues with the next record, or with the remaining outcomes.
 """
 from typing import TYPE_CHECKING
 
-from ._client import Client, Lock, group_of_key, version
-from ._connection import COMPLETIONS_AT_ONCE, WAIT_MS, Append
+from ._client import Append, Client, Lock, group_of_key, version
+from ._connection import COMPLETIONS_AT_ONCE
 from ._native import STRUCTURES
-from ._reads import DATA_HELD_MAX, RECORDS_HELD_MAX, Records
+from ._reader import DATA_HELD_MAX, RECORDS_HELD_MAX
+from ._reads import Records
 from ._requests import SESSION_WAIT_S
 from ._times import Time
-from ._values import (END, FORGOTTEN, GROUPS_MAX, NO_OFFSET, OUTCOMES, REASONS, ROLES, START, Error,
-                      Node, NotCommitted, Record, Refused, Session, Status, TooManyNames, Unknown)
+from ._values import (END, FORGOTTEN, GROUPS_MAX, NO_OFFSET, OUTCOMES, REASONS, ROLES, START,
+                      Bounds, Error, Node, NotCommitted, Record, Refused, Session, Status,
+                      TooManyNames, Unknown, Unnoticed)
+from ._waiting import WAIT_MS
 
 if TYPE_CHECKING:
-    from ._async_client import AsyncClient, AsyncLock
+    from ._async_client import AsyncClient
+    from ._async_lock import AsyncLock
     from ._async_reads import AsyncRecords
 else:
     def __getattr__(name: str) -> type:
@@ -48,7 +52,7 @@ __all__ = [
     "Append", "AsyncClient", "AsyncLock", "AsyncRecords", "Client", "END", "Error", "FORGOTTEN",
     "GROUPS_MAX", "Lock", "NO_OFFSET", "Node", "NotCommitted", "OUTCOMES", "REASONS", "ROLES",
     "Record", "Records", "Refused", "START", "Session", "Status", "Time", "TooManyNames", "Unknown",
-    "group_of_key", "version",
+    "Bounds", "Unnoticed", "group_of_key", "version",
     # Details of the implementation that programs of earlier versions could import.
     "COMPLETIONS_AT_ONCE", "DATA_HELD_MAX", "RECORDS_HELD_MAX", "SESSION_WAIT_S", "STRUCTURES",
     "WAIT_MS",

@@ -2,28 +2,24 @@
 from __future__ import annotations
 
 import asyncio
-import collections
 import contextlib
 import errno
 import os
 from types import TracebackType
-from typing import AsyncIterator, Callable, Deque, Iterable, NamedTuple, Optional, Tuple, Type
+from typing import AsyncIterator, Iterable, Optional, Type
 
-from . import _native, _requests
+from . import _native
+from ._arguments import Data, Limit, batch_of, bytes_of, duration_ns, flag_of, number_of, text_of
+from ._async_appends import Entry, OffsetFuture, Submitted, numbers
+from ._async_lock import AsyncLock, LockWatch
 from ._async_reads import AsyncRecords
-from ._connection import Append, ConfigPath, Connection, Key, Settings
-from ._driver import Driver, Spares
-from ._native import library
-from ._requests import SESSION_WAIT_S, Limit
-from ._times import Time, nanoseconds, period, tail_length
-from ._values import (END, START, Data, Error, NotCommitted, Session, Status, Unknown, batch_of,
-                      bytes_of, name_of, node_of)
-
-
-class AsyncLock(NamedTuple):
-    """The lock of an `async with` block."""
-
-    token: int  # It grows with each holder.
+from ._connection import Connection, Payload
+from ._driver import Driver
+from ._reader import Reader, range_of
+from ._requests import GIVE_UP_S, SESSION_WAIT_S, Request
+from ._settings import ConfigPath, Key, Settings
+from ._times import Time, nanoseconds, tail_length
+from ._values import END, START, Error, Session, Status, WrongLoop, closed_error
 
 
 class AsyncClient:
@@ -36,6 +32,8 @@ class AsyncClient:
 
     Any tasks of one loop may share it. Their records enter the log in the order of their calls. The
     client opens with `async with`, or with its first call. The methods of Client have the details.
+
+    A cancelled call sends nothing more, except an append whose record was sent already.
     """
 
     def __init__(self, config: Optional[ConfigPath] = None, *, addresses: Optional[str] = None,
@@ -43,221 +41,206 @@ class AsyncClient:
                  timeout: float = 0.0, records_max: int = 0, group: int = 0,
                  key: Optional[Key] = None, net: Optional[str] = None,
                  group_count: int = 0) -> None:
-        if config is not None:  # Reads open it later, perhaps in another working folder.
-            config = os.path.join(os.getcwd(), os.fsdecode(config))
+        if config is not None:  # It is opened later, perhaps in another working folder.
+            config = os.path.join(os.getcwd(), os.fsdecode(text_of("config", config)))
         self._settings = Settings(
             config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key,
             net, group_count)
-        self._loop: Optional[asyncio.AbstractEventLoop] = None
         self._driver: Optional[Driver] = None
-        self._for_reads = Spares(self._settings)
-        self._for_requests = Spares(self._settings)
-        self._appends: Deque[Tuple[Append, asyncio.Future[Optional[int]]]] = collections.deque()
-        self._order = asyncio.Lock()  # Calls that wait for the opening or for room stay in order.
-        self._step_is_due = False
         self._is_locking = False  # A lock() block has begun.
-        self._contends = False  # It does not have the lock yet, and polls the connection itself.
-        self._is_closed = False
 
     async def __aenter__(self) -> AsyncClient:
-        await self._opened()
+        try:
+            await self._opened()
+        except asyncio.CancelledError:
+            await self.close()
+            raise
         return self
 
     async def __aexit__(self, kind: Optional[Type[BaseException]], value: Optional[BaseException],
                         traceback: Optional[TracebackType]) -> None:
-        await self.close()
+        """A block that ends normally waits for the outcomes of its appends."""
+        try:
+            if value is None and self.pending > 0:
+                await self._flushed()
+        finally:
+            await self.close()
 
     async def close(self) -> None:
-        """Close the client at once. Appends without an outcome raise Unknown."""
-        if self._is_closed:
-            return
-        self._check_caller()
-        self._is_closed = True
-        self._for_reads.close()
-        self._for_requests.close()
-        if self._driver is not None:
-            self._driver.close()
-        self._report_outcomes()
-        while self._appends:
-            _, future = self._appends.popleft()
-            if not future.done():
-                future.set_exception(Unknown("unknown", "none", 0, 0, "the client was closed"))
+        """Close the client at once: it sends nothing more. Pending appends raise Unknown."""
+        if self._driver is None or not self._driver.is_closed:
+            self._get_driver().close()
 
-    def _check_caller(self) -> None:
-        if self._is_closed:
-            raise ValueError("the client is closed")
-        loop = asyncio.get_running_loop()
-        self._loop = self._loop or loop
-        if loop is not self._loop:
-            raise RuntimeError("the client belongs to another event loop: open one for each loop")
+    def _get_driver(self) -> Driver:
+        driver = self._driver = self._driver or Driver(self._settings)
+        if driver.is_closed:
+            raise closed_error()
+        if asyncio.get_running_loop() is not driver.loop:
+            raise WrongLoop(errno.EINVAL,
+                            "the client belongs to another event loop: open one for each loop")
+        return driver
 
-    async def _open(self) -> Driver:
-        """The caller holds _order."""
-        if self._driver is None and not self._is_closed:
-            self._driver = await Driver.open(self._settings)
-            self._driver.on_ready = self._step
-            if self._is_closed:
-                self._driver.close()
-        if self._driver is None or self._is_closed:
-            raise ValueError("the client is closed")
-        return self._driver
+    async def _opened(self) -> Connection:
+        return await self._get_driver().until(lambda _: True)
 
-    async def _opened(self) -> Driver:
-        self._check_caller()
-        if self._driver is not None:
-            return self._driver
-        async with self._order:
-            return await self._open()
-
-    async def _read_spares(self) -> Spares:
-        self._check_caller()
-        return self._for_reads
+    async def _ask(self, verb: int, timeout: Optional[float], name: str = "",
+                   value: int = 0) -> Request:
+        driver = self._get_driver()
+        request = Request(await self._opened(), verb, timeout, name, value)
+        try:
+            await driver.until(lambda _: request.has_ended(), request.close)
+            return request
+        finally:
+            request.close()
+            driver.step_soon()
 
     # ---- Appends ----
 
-    def _step(self) -> None:
-        """Send, receive, and report outcomes. The loop calls this whenever that may be needed."""
-        self._step_is_due = False
-        driver = self._driver
-        if driver is None or driver.is_closed or driver.job_count > 0:
-            return
-        if not self._contends:
-            driver.connection.poll(0)
-            self._report_outcomes()
-            driver.watch(driver.connection.call(library.thole_timeout_ms))
-        driver.notify()
+    def _queue(self, data: Payload, expect: Optional[int],
+               future: Optional[OffsetFuture] = None) -> Entry:
+        driver = self._get_driver()
+        caller = driver.loop.create_future()
+        entry = Entry(data, expect, future or caller, caller)
+        driver.appends.backlog.append(entry)
+        driver.step_soon()
+        if future is not None and driver.connection is not None:
+            driver.appends.offer(driver.connection)
+        return entry
 
-    def _step_soon(self) -> None:
-        """One step sends the records of all tasks that run before it."""
-        if not self._step_is_due:
-            self._step_is_due = True
-            asyncio.get_running_loop().call_soon(self._step)
+    def _withdraw(self, entry: Entry) -> None:
+        entry.is_withdrawn, entry._is_awaited = True, False
+        if self._driver is not None:
+            self._driver.appends.has_cancelled = True
+            self._driver.step_soon()
 
-    def _report_outcomes(self) -> None:
-        while self._appends and self._appends[0][0].done():
-            append, future = self._appends.popleft()
-            if not future.cancelled():
-                try:
-                    future.set_result(append.result())
-                except NotCommitted as failure:
-                    future.set_exception(failure)
+    async def _wait(self, entry: Entry) -> OffsetFuture:
+        try:
+            await entry.caller
+            return entry.future
+        except asyncio.CancelledError:
+            self._withdraw(entry)
+            raise
 
-    async def _submit(self, offer: Callable[[Connection], Optional[Append]]
-                      ) -> asyncio.Future[Optional[int]]:
-        self._check_caller()
-        async with self._order:
-            driver = await self._open()
-            while (append := offer(await driver.idle())) is None:
-                await driver.notified()
-            future: asyncio.Future[Optional[int]] = asyncio.get_running_loop().create_future()
-            self._appends.append((append, future))
-            self._step_soon()
-            return future
-
-    async def submit(self, data: Data,
-                     expect: Optional[int] = None) -> asyncio.Future[Optional[int]]:
+    async def submit(self, data: Data, expect: Optional[int] = None) -> OffsetFuture:
         """Queue a record, and return the future of its offset. Waits only if too many appends have
         no outcome. Cancelling the future does not withdraw the record."""
-        record = bytes_of(data)
-        return await self._submit(lambda connection: connection.offer(record, expect))
+        return await self._wait(self._queue(bytes_of(data), expect, Submitted()))
 
     async def append(self, data: Data, expect: Optional[int] = None) -> Optional[int]:
         """Append a record and return its offset. A cancelled append may still be committed."""
-        return await (await self.submit(data, expect))
+        entry = self._queue(bytes_of(data), expect)
+        try:  # As _wait(). In a burst each further coroutine slows the garbage collector.
+            return await entry.caller
+        except asyncio.CancelledError:
+            self._withdraw(entry)
+            raise
 
     async def submit_batch(self, records: Iterable[Data],
-                           expect: Optional[int] = None) -> asyncio.Future[Optional[int]]:
+                           expect: Optional[int] = None) -> OffsetFuture:
         """Like submit(), for records that are committed together, or not at all."""
-        batch = batch_of(records)
-        return await self._submit(lambda connection: connection.offer(batch, expect))
+        return await self._wait(self._queue(batch_of(records), expect, Submitted()))
 
     async def append_batch(self, records: Iterable[Data],
                            expect: Optional[int] = None) -> Optional[int]:
         """Append a batch and return the offset of its first record."""
-        return await (await self.submit_batch(records, expect))
+        return (await self._wait(self._queue(batch_of(records), expect))).result()
 
     @property
     def pending(self) -> int:
         """The number of appends without an outcome."""
-        return len(self._appends)
+        driver = self._driver
+        return 0 if driver is None else len(driver.appends.backlog) + len(driver.appends.accepted)
 
-    async def flush(self) -> None:
-        """Wait until every earlier append has an outcome."""
-        driver = await self._opened()
-        async with self._order:
-            last = self._appends[-1][0] if self._appends else None
-        while last is not None and self._appends and not last.done():
-            await driver.notified()
-        await driver.idle()
+    async def _flushed(self) -> Connection:
+        driver, number = self._get_driver(), next(numbers)
+        return await driver.until(lambda _: not driver.appends.has_any_before(number))
+
+    async def flush(self, *, check: bool = False) -> int:
+        """Wait until every earlier append has an outcome. Returns or raises like that of Client."""
+        check = flag_of("check", check)
+        return (await self._flushed()).report_failures(check)
 
     # ---- The session ----
 
-    async def connect(self, timeout: float = SESSION_WAIT_S) -> Session:
+    async def connect(self, timeout: Optional[float] = SESSION_WAIT_S) -> Session:
         """Open the session now, and return it."""
-        return await (await self._opened()).start(_requests.connect, timeout)
+        await self._ask(_native.CONNECT, Limit(timeout).seconds)
+        return await self.session()
 
     async def session(self) -> Session:
-        return (await (await self._opened()).idle()).session()
+        connection = await self._opened()
+        self._get_driver().appends.offer(connection)  # `next` counts the earlier appends.
+        return connection.session()
 
     async def set_key(self, key: Key) -> None:
         """Use this line of `thole key new` from now on."""
-        (await (await self._opened()).idle()).set_key(key)
-        await self._for_reads.set_key(key)
-        await self._for_requests.set_key(key)
+        (await self._opened()).set_key(key)
+        self._get_driver().step_soon()
 
     async def set_first(self, sequence: int) -> None:
         """Give the next append this number, to repeat records whose outcome is unknown."""
-        (await (await self._opened()).idle()).call_checked(library.thole_set_first, sequence)
+        (await self._opened()).set_first(sequence)
 
     async def reopen(self) -> None:
         """Continue after the session has stopped. If it has not, nothing changes, so each task
         whose append has failed may call this."""
-        await self.flush()
-        await (await self._opened()).start(_reopen_if_stopped)
+        connection = await self._flushed()
+        if connection.uses_lock or connection.session().stopped != "none":
+            connection.reopen()
+
+    async def end_session(self, name: str, timeout: Optional[float] = None) -> bool:
+        """End a named session. Returns whether there was one."""
+        return (await self._ask(_native.END_SESSION, timeout, name)).has_found
 
     # ---- Locks ----
 
     @contextlib.asynccontextmanager
-    async def lock(self, name: str, *, lease: float = 0.0,
-                   wait: Optional[float] = None) -> AsyncIterator[AsyncLock]:
+    async def lock(self, name: str, *, lease: float = 0.0, wait: Optional[float] = None,
+                   cancel: bool = False) -> AsyncIterator[AsyncLock]:
         """Hold a lock during an `async with` block. The loop renews the lease. The lock belongs to
-        the client, so tasks that contend need a client each."""
-        driver = await self._opened()
+        the client, so tasks that contend need a client each.
+
+        If the lock is lost, the end of the block raises Error with errno.ENOLCK. With `cancel` the
+        loss ends the block at once. Otherwise it ends lost() of the lock, or causes a warning."""
+        holder = asyncio.current_task() if flag_of("cancel", cancel) else None
+        wait_s, lease_ns = Limit(wait, "wait").seconds, duration_ns("lease", lease)
         if self._is_locking:
             raise Error(errno.EBUSY, "the client is in a lock() block already: give each contender "
                         "its own client")
         self._is_locking = True
         try:
-            await self._acquire(driver, name, lease, Limit(wait))
+            connection = await self._flushed()
             try:
-                yield AsyncLock(driver.connection.session().epoch)
-            except BaseException:
-                if not driver.is_closed:
-                    await driver.start(_give_up_lock)
+                lock = AsyncLock((await self._ask(_native.LOCK, wait_s, name, lease_ns)).value)
+            except asyncio.CancelledError:
+                await self._give_up_lock()  # The cluster may have granted it just now.
                 raise
-            await driver.start(Connection.call_checked, library.thole_unlock)
+            connection.uses_lock = True
+            lock._watch = LockWatch(self._get_driver(), name, holder)
+            try:
+                yield lock
+                await self._flushed()
+            except BaseException as error:
+                if lock._watch.stop() and isinstance(error, asyncio.CancelledError):
+                    connection.call_checked(_native.library.thole_lock_left_ms)  # Says why.
+                await self._give_up_lock()
+                raise
+            lock._watch.stop()
+            if not connection.holds_lock():
+                loss = connection.error(-errno.ENOLCK)
+                await self._give_up_lock()
+                raise loss
+            await self._ask(_native.UNLOCK, None)
         finally:
             self._is_locking = False
 
-    async def _acquire(self, driver: Driver, name: str, lease: float, limit: Limit) -> None:
-        await self.flush()
-        self._contends = True
-        try:
-            while (result := (await driver.idle()).contend(name, lease, 0)) != 0:
-                if result == -errno.EAGAIN and limit.left_ms() == 0:
-                    raise Error(errno.EAGAIN, f"another client holds lock `{name}`")
-                await driver.ready(library.thole_timeout_ms)
-        except BaseException:
-            if driver.connection.uses_lock and not driver.is_closed:
-                driver.start(_give_up_lock)  # Later calls wait for it, but a cancellation does not.
-            raise
-        finally:
-            self._contends = False
-            self._step_soon()
+    async def _give_up_lock(self) -> None:
+        with contextlib.suppress(Error):  # The caller gets the exception that led here.
+            await self._ask(_native.UNLOCK, GIVE_UP_S)
 
     async def lease_left(self) -> float:
         """The rest of the lease in seconds; 0: the client holds no lock."""
-        return (await (await self._opened()).idle()).lease_left()
+        return (await self._opened()).lease_left()
 
     # ---- Reads and requests ----
 
@@ -265,44 +248,49 @@ class AsyncClient:
              linearizable: bool = False, node: int = 0, since: Optional[Time] = None,
              until: Optional[Time] = None) -> AsyncRecords:
         """Returns an iterator of committed records for `async for`."""
-        return AsyncRecords(self._read_spares, _native.Read(
-            from_=start, last=last, count=count, follow=follow, linearizable=linearizable,
-            node=node_of(node)), period(since, until))
+        return AsyncRecords(self._get_driver, Reader(
+            range_of(start, count, last, follow, linearizable, node, since, until)))
 
     def tail(self, last: Optional[int] = None, *, count: int = 0, linearizable: bool = False,
              node: int = 0, since: Optional[Time] = None,
              until: Optional[Time] = None) -> AsyncRecords:
-        """The last records, and then all new ones. `last` is 10, or unlimited with `since`."""
+        """The last records, and then all new ones. `last` is 10, or unlimited with `since`. It
+        counts from where the log ends at the first iteration, or at bounds() of the iterator."""
         return self.read(END, count, last=tail_length(last, since), follow=True,
                          linearizable=linearizable, node=node, since=since, until=until)
 
     async def offset_at(self, when: Time) -> int:
         """The offset of the first record with at least this time, or else the end of the log."""
-        self._check_caller()
-        return await self._for_requests.run(_requests.offset_at, nanoseconds(when))
+        nanoseconds(when)  # For read() None would be no error.
+        read = self.read(linearizable=True, since=when)
+        try:
+            return (await read.bounds()).period_start
+        finally:
+            await read.aclose()
 
-    async def set_position(self, name: str, offset: int) -> None:
+    async def set_position(self, name: str, offset: int, timeout: Optional[float] = None) -> int:
         """Store in the cluster that the reader `name` needs the records from `offset` on."""
-        self._check_caller()
-        await self._for_requests.run(Connection.call_checked, library.thole_set_position,
-                                     name_of(name), offset)
+        offset = number_of("offset", offset)
+        return (await self._ask(_native.SET_POSITION, timeout, name, offset)).position()
 
-    async def position(self, name: str) -> Optional[int]:
+    async def rewind_position(self, name: str, offset: int, timeout: Optional[float] = None) -> int:
+        """Like set_position(), to set a position back."""
+        offset = number_of("offset", offset)
+        return (await self._ask(_native.REWIND_POSITION, timeout, name, offset)).position()
+
+    async def forget_position(self, name: str, timeout: Optional[float] = None) -> bool:
+        """Remove the position of the reader `name`. Returns whether there was one."""
+        return (await self._ask(_native.FORGET_POSITION, timeout, name)).has_found
+
+    async def position(self, name: str, timeout: Optional[float] = None) -> Optional[int]:
         """The stored position of the reader `name`, or None."""
-        self._check_caller()
-        return await self._for_requests.run(_requests.position, name)
+        request = await self._ask(_native.GET_POSITION, timeout, name)
+        return request.value if request.has_found else None
 
     async def status(self, timeout: float = 1.0) -> Status:
         """The status of every member. Waits at most `timeout` seconds for their answers."""
-        self._check_caller()
-        return await self._for_requests.run(_requests.status, timeout)
+        return (await self._ask(_native.GET_STATUS, timeout)).status()
 
-
-def _give_up_lock(connection: Connection) -> None:
-    with contextlib.suppress(Error):  # The caller gets the exception that led here.
-        connection.call_checked(library.thole_unlock)
-
-
-def _reopen_if_stopped(connection: Connection) -> None:
-    if connection.uses_lock or connection.session().stopped != "none":
-        connection.reopen()
+    async def group_count(self, timeout: Optional[float] = None) -> int:
+        """The number of groups that the nodes run. This client has only the records of one."""
+        return (await self._ask(_native.GET_GROUP_COUNT, timeout)).value

@@ -1,89 +1,71 @@
-"""Reads on an asyncio event loop."""
+"""The iterators of an AsyncClient."""
 from __future__ import annotations
 
 import asyncio
-import weakref
-from typing import Awaitable, Callable, NamedTuple, Optional
+from typing import Callable, List, Optional
 
-from . import _native
-from ._driver import Driver, Spares
-from ._native import library
-from ._reads import Batches, Reader
-from ._values import Record
-
-
-class _Begun(NamedTuple):
-    driver: Driver
-    batches: Batches
-    give_back: Callable[[], object]  # Also called when the caller drops the iterator.
-
-
-def _give_back(loop: asyncio.AbstractEventLoop, spares: Spares, driver: Driver) -> None:
-    """The garbage collector may call this in any thread, and between any two statements."""
-    if not loop.is_closed():
-        loop.call_soon_threadsafe(spares.give_back, driver)
+from ._driver import Driver
+from ._reader import Reader
+from ._values import Bounds, Record
 
 
 class AsyncRecords:
-    """Committed records in order, each once, for `async for`. A cancelled wait loses no record.
-    After an Error there are no more."""
+    """Committed records in order, each once, for `async for`. It never waits within a batch. A
+    cancelled wait loses no record. After an Error there are no more."""
 
-    def __init__(self, spares: Callable[[], Awaitable[Spares]], read: _native.Read,
-                 period: _native.Period) -> None:
-        self._spares = spares
-        self._read = read
-        self._period = period
-        self._begun: Optional[_Begun] = None
-        self._is_closed = False
+    def __init__(self, get_driver: Callable[[], Driver], reader: Reader) -> None:
+        self._get_driver = get_driver
+        self._driver: Optional[Driver] = None
+        self._reader = reader
         self._turn = asyncio.Lock()  # Tasks may share the iterator.
 
     def __aiter__(self) -> AsyncRecords:
         return self
 
     async def __anext__(self) -> Record:
-        while not self._is_closed:
-            record = self._begun.batches.take() if self._begun else None
-            if record is not None:
-                return record
-            async with self._turn:
-                await self._fetch()
-        raise StopAsyncIteration
+        reader = self._reader
+        if reader.is_over or not reader.held.records:
+            await self._fetch()
+        return reader.held.records.popleft()
+
+    async def bounds(self) -> Bounds:
+        """Begin the read now if it has not begun, and return where the log started and ended."""
+        self._driver = self._get_driver()
+        await self._driver.until(self._reader.has_bounds)
+        return self._reader.bounds()
+
+    def batches(self) -> AsyncBatches:
+        """The same records, as one list for each batch. A record outside of a batch comes alone."""
+        return AsyncBatches(self)
 
     async def aclose(self) -> None:
         """End the read. Dropping the iterator has the same effect."""
-        self._is_closed = True
-        if self._begun is not None:
-            self._begun.batches.close()
-            self._begun.driver.notify()
-        async with self._turn:
-            self._end()
-
-    def _end(self) -> None:
-        self._is_closed = True
-        if self._begun is not None:
-            self._begun.give_back()
-            self._begun = None
-
-    async def _begin(self) -> _Begun:
-        spares = await self._spares()
-        driver = await spares.borrow()
-        give_back = weakref.finalize(self, _give_back, asyncio.get_running_loop(), spares, driver)
-        batches = Batches(Reader(driver.connection), self._read, self._period)
-        return _Begun(driver, batches, give_back)
+        self._reader.is_over = True
+        if self._driver is not None and self._driver.connection is not None:
+            self._reader.close(self._driver.connection)
+            self._driver.step_soon()
 
     async def _fetch(self) -> None:
-        """Wait until there are records, or the read has ended."""
-        await asyncio.sleep(0)  # Other tasks run between batches, however fast these arrive.
-        if self._is_closed:
-            return
-        self._begun = self._begun or await self._begin()
-        driver, batches, _ = self._begun
-        try:
-            while not self._is_closed:
-                await driver.idle()
-                if not batches.waits() or batches.advance(0):
-                    break
-                await driver.ready(library.thole_fetch_timeout_ms)
-        finally:
-            if not batches.waits() and not batches.has_records():
-                self._end()
+        """Wait until records are held."""
+        reader = self._reader
+        if not reader.is_over and not reader.held.records:
+            self._driver = self._get_driver()
+            async with self._turn:
+                await self._driver.until(reader.has_news)
+        if reader.is_over:
+            reader.raise_error()
+            raise StopAsyncIteration
+
+
+class AsyncBatches:
+    """It is no generator, because a cancelled wait would end that."""
+
+    def __init__(self, records: AsyncRecords) -> None:
+        self._records = records
+
+    def __aiter__(self) -> AsyncBatches:
+        return self
+
+    async def __anext__(self) -> List[Record]:
+        await self._records._fetch()
+        return self._records._reader.take_batch()

@@ -2,20 +2,25 @@
 from __future__ import annotations
 
 import collections
+import contextlib
 import errno
 import threading
 from types import TracebackType
 from typing import Iterable, Optional, Type, Union
 
-from . import _native, _requests
-from ._connection import (SHARED_WAIT_MS, WAIT_MS, Append, ConfigPath, Connection, GroupOfKey, Key,
-                          Settings)
+from . import _native
+from ._arguments import (NO_LIMIT, Data, Limit, batch_of, bytes_of, duration_ns, flag_of, number_of,
+                         utf8_of)
+from ._connection import Connection, Payload
 from ._native import library
-from ._reads import Batches, Reader, Records
-from ._requests import SESSION_WAIT_S, Limit
-from ._times import Time, nanoseconds, period, tail_length
-from ._values import (END, GROUPS_MAX, START, Data, Error, Session, Status, batch_of, bytes_of,
-                      name_of, node_of)
+from ._outcomes import Outcome
+from ._reader import Reader, range_of
+from ._reads import Latest, Queues, Records
+from ._requests import GIVE_UP_S, SESSION_WAIT_S, Request
+from ._settings import ConfigPath, GroupOfKey, Key, Settings
+from ._times import Time, nanoseconds, tail_length
+from ._values import END, GROUPS_MAX, START, Error, Session, Status, Unknown
+from ._waiting import WAIT_MS, Waiting
 
 
 def version() -> str:
@@ -25,10 +30,47 @@ def version() -> str:
 
 def group_of_key(key: Union[str, bytes], group_count: int) -> int:
     """The group of a key among `group_count` groups. Text counts as its bytes in UTF-8."""
-    if not 1 <= group_count <= GROUPS_MAX:
-        raise ValueError(f"group_count is {group_count}, but must be 1 to {GROUPS_MAX}")
-    data = key.encode() if isinstance(key, str) else memoryview(key).tobytes()
+    group_count = number_of("group_count", group_count, GROUPS_MAX, least=1)
+    data = utf8_of("key", key) if isinstance(key, str) else bytes_of(key)
     return GroupOfKey(library.thole_group_of_key(data, len(data), group_count))
+
+
+class Append(Outcome):
+    """An append whose outcome result() waits for. That of a batch describes its first record. A
+    failed one causes a warning if the program drops it without a look at its outcome."""
+
+    def __init__(self, waiting: Waiting) -> None:
+        self._waiting = waiting
+
+    def result(self, timeout: Optional[float] = None) -> Optional[int]:
+        """Wait for the outcome. Returns the offset, or raises Refused or Unknown. After `timeout`
+        seconds it raises Error with errno.ETIMEDOUT, and the append continues."""
+        limit = NO_LIMIT if timeout is None else Limit(timeout)
+        if not self._is_done and not self._waiting.until(self.done, limit, is_pure=True):
+            raise Error(errno.ETIMEDOUT, f"the append has no outcome after {timeout} s")
+        if self._failure is not None:
+            raise self._failure.look().error()
+        return self._offset
+
+    @property
+    def outcome(self) -> Optional[str]:
+        """One of OUTCOMES; None: not known yet."""
+        if not self._is_done:
+            return None
+        return "committed" if self._failure is None else self._failure.look().outcome
+
+    @property
+    def offset(self) -> Optional[int]:
+        """None: the record is not committed, or the cluster no longer knows its offset."""
+        return self._offset if self.outcome == "committed" else None
+
+    @property
+    def reason(self) -> str:
+        return "none" if self._failure is None else self._failure.look().reason
+
+    @property
+    def detail(self) -> int:
+        return 0 if self._failure is None else self._failure.look().detail
 
 
 class Lock:
@@ -43,11 +85,11 @@ class Lock:
 
     def __exit__(self, kind: Optional[Type[BaseException]], value: Optional[BaseException],
                  traceback: Optional[TracebackType]) -> None:
-        try:
+        if value is None:
             self._client.unlock()
-        except Error:
-            if value is None:  # Otherwise the caller gets the exception that ended the block.
-                raise
+        else:
+            with contextlib.suppress(Error):  # The caller gets the exception that ended the block.
+                self._client.unlock(GIVE_UP_S)
 
 
 class Client:
@@ -57,7 +99,9 @@ class Client:
     `net` chooses the network port in place of THOLE_NET, for example "memif:/run/thole/link".
 
     With a `group` from group_of_key(), all calls fail if the cluster has another number of groups
-    than the file, or than `group_count` if that is given."""
+    than the file, or than `group_count` if that is given.
+
+    The `timeout` of a call is in seconds. Without one, only that of the client limits its wait."""
 
     def __init__(self, config: Optional[ConfigPath] = None, *, addresses: Optional[str] = None,
                  cluster: int = 0, session: Optional[str] = None, memory_bytes: int = 0,
@@ -67,97 +111,150 @@ class Client:
         self._connection = Connection(Settings(
             config, addresses, cluster, session, memory_bytes, timeout, records_max, group, key,
             net, group_count))
-        self._reader = Reader(self._connection)
+        self._waiting = Waiting(self._connection)
+        self._latest = Latest()
         self._locker: Optional[threading.Thread] = None  # From lock() to unlock().
+        self._held_lock = False  # When the program last heard of it.
 
     def __enter__(self) -> Client:
         return self
 
     def __exit__(self, kind: Optional[Type[BaseException]], value: Optional[BaseException],
                  traceback: Optional[TracebackType]) -> None:
-        self.close()
+        """A block that ends normally waits for the outcomes of its appends."""
+        try:
+            if value is None and self._connection.is_usable():
+                self.flush()
+        finally:
+            self.close()
 
     def close(self) -> None:
-        """Close the client at once. Appends without an outcome stay unknown."""
-        self._connection.close()
+        """Close the client at once. Appends without an outcome stay unknown, with a warning."""
+        if self._connection.is_usable():
+            with self._connection.exclusive():
+                self._waiting.notify()
+                self._connection.close()
+        else:
+            self._connection.close()
 
-    def _open_read(self) -> Optional[Batches]:
+    def _open_read(self) -> Optional[Reader]:
         """The read that returned the last record, if the caller still has its iterator."""
-        latest = self._reader.latest
-        return None if latest is None else latest()
+        reader = None if self._latest.reader is None else self._latest.reader()
+        return None if reader is None or reader.is_over else reader
 
     def poll(self, timeout: Optional[float] = None) -> bool:
         """Send and receive, and wait for an event, at most `timeout` seconds. Returns True if there
         was one: an outcome, a record or the end of the current read, or the loss of the lock."""
-        connection = self._connection
+        connection, waiting, read = self._connection, self._waiting, self._open_read()
         limit = Limit(timeout)
-        while True:
-            with connection.exclusive():
-                left_ms = limit.left_ms()
-                most_ms = SHARED_WAIT_MS if connection.is_shared() else WAIT_MS
-                wait_ms = most_ms if left_ms < 0 else min(left_ms, most_ms)
-                read = self._open_read()
-                if read is not None and read.waits():
-                    result = read.fetch(wait_ms)
-                    came = connection.settle() > 0 or result not in (-errno.EAGAIN, -errno.EINTR)
-                    waits = True
-                else:
-                    result = connection.poll(wait_ms)
-                    came = result > 0 or read is not None and read.has_records()
-                    waits = (connection.call_held(library.thole_pending) > 0 or
-                             connection.call_held(library.thole_lock_left_ms) >= 0)
-            if came or result == -errno.EINTR:
-                return came
-            if left_ms == connection.held_wait_ms(wait_ms) or not waits:
-                return False
-            connection.pause()
+        settled_count, signal_count = connection.settled_count, waiting.signal_count
 
-    def submit(self, data: Data, expect: Optional[int] = None) -> Append:
-        """Queue a record and return its Append. Waits only if too many appends have no outcome.
-        With `expect`, the record is refused unless it gets that offset."""
-        record = data if isinstance(data, bytes) else bytes_of(data)
-        while True:
-            append = self._connection.offer(record, expect)
-            if append is not None:
-                return append
-            self._connection.wait()
+        def has_event() -> bool:
+            return (connection.settled_count != settled_count or
+                    (self._held_lock and not connection.holds_lock()) or
+                    (read is not None and read.has_news(connection)))
 
-    def append(self, data: Data, expect: Optional[int] = None) -> Optional[int]:
-        """Append a record, wait until it is committed, and return its offset."""
-        return self.submit(data, expect).result()
+        def is_over() -> bool:
+            return has_event() or waiting.signal_count != signal_count or not (
+                read or self._held_lock or connection.call_held(library.thole_pending))
+        with connection.exclusive():
+            waiting.poll(0)
+        waiting.until(is_over, limit)
+        with connection.exclusive():
+            came = has_event()
+            self._held_lock = connection.holds_lock()
+            return came
 
-    def submit_batch(self, records: Iterable[Data], expect: Optional[int] = None) -> Append:
-        """Like submit(), for records that are committed together at adjacent offsets, or not at
-        all. Raises Error with errno.EMSGSIZE if they exceed the limits of a batch."""
-        batch = batch_of(records)
-        while (append := self._connection.offer(batch, expect)) is None:
-            self._connection.wait()
+    # ---- Appends ----
+
+    def _submit(self, data: Payload, expect: Optional[int], limit: Limit) -> Append:
+        append = Append(self._waiting)
+        if not self._connection.offer(append, data, expect):
+            self._wait_for_room(append, data, expect, limit)
+        if self._waiting.watched_until_s:
+            self._waiting.send_soon()
         return append
 
-    def append_batch(self, records: Iterable[Data], expect: Optional[int] = None) -> Optional[int]:
+    def _wait_for_room(self, append: Append, data: Payload, expect: Optional[int],
+                       limit: Limit) -> None:
+        if not self._waiting.until(lambda: self._connection.offer(append, data, expect), limit):
+            raise Error(errno.ETIMEDOUT, f"nothing was appended: the client had no room within "
+                        f"{limit.seconds:g} s")
+
+    def _append(self, data: Payload, expect: Optional[int],
+                timeout: Optional[float]) -> Optional[int]:
+        limit = NO_LIMIT if timeout is None else Limit(timeout)
+        append = self._submit(data, expect, limit)
+        append._is_awaited = False  # The caller gets a result or an exception.
+        if not self._waiting.until(append.done, limit, is_pure=True):
+            raise Unknown("unknown", "timed_out", 0, 0, "the append continues")
+        return append.result()
+
+    def submit(self, data: Data, expect: Optional[int] = None, *,
+               timeout: Optional[float] = None) -> Append:
+        """Queue a record and return its Append. Waits only if too many appends have no outcome.
+        With `expect`, the record is refused unless it gets that offset."""
+        return self._submit(data if isinstance(data, bytes) else bytes_of(data), expect,
+                            NO_LIMIT if timeout is None else Limit(timeout))
+
+    def append(self, data: Data, expect: Optional[int] = None, *,
+               timeout: Optional[float] = None) -> Optional[int]:
+        """Append a record, wait until it is committed, and return its offset."""
+        return self._append(bytes_of(data), expect, timeout)
+
+    def submit_batch(self, records: Iterable[Data], expect: Optional[int] = None, *,
+                     timeout: Optional[float] = None) -> Append:
+        """Like submit(), for records that are committed together at adjacent offsets, or not at
+        all. Raises Error with errno.EMSGSIZE if they exceed the limits of a batch."""
+        return self._submit(batch_of(records), expect, Limit(timeout))
+
+    def append_batch(self, records: Iterable[Data], expect: Optional[int] = None, *,
+                     timeout: Optional[float] = None) -> Optional[int]:
         """Append a batch, wait until it is committed, and return the offset of its first record."""
-        return self.submit_batch(records, expect).result()
+        return self._append(batch_of(records), expect, timeout)
 
     @property
     def pending(self) -> int:
         """The number of appends without an outcome."""
         connection = self._connection
-        if not connection.is_open():
-            return len(connection.appends)
         with connection.exclusive():
+            if not connection.is_usable():
+                return len(connection.appends)
             connection.settle()
             return int(connection.call_held(library.thole_pending))
 
-    def flush(self) -> None:
-        """Wait until every append has an outcome, except those that other threads begin later."""
-        with self._connection.exclusive():
-            last = next(reversed(self._connection.appends.values()), None)
-        while self.pending > 0 and not (self._connection.is_shared() and last and last.done()):
-            self._connection.wait()
+    def flush(self, timeout: Optional[float] = None, *, check: bool = False) -> int:
+        """Wait until every append has an outcome, except those that other threads begin later.
+        Returns how many have failed since the last flush without a look of the program. With
+        `check` it raises the first of these failures instead."""
+        connection = self._connection
+        check = flag_of("check", check)
+        with connection.exclusive():
+            last = next(reversed(connection.appends.values()), None)
 
-    def connect(self, timeout: float = SESSION_WAIT_S) -> Session:
-        """Open the session now, and return it. It has used `next` - 1 sequence numbers so far."""
-        return _requests.connect(self._connection, timeout)
+        def is_flushed() -> object:
+            return self.pending == 0 or (len(connection.threads) > 1 and last and last.done())
+        if not self._waiting.until(is_flushed, Limit(timeout)):
+            raise Error(errno.ETIMEDOUT, f"some appends have no outcome after {timeout} s")
+        with connection.exclusive():
+            return connection.report_failures(check)
+
+    # ---- The session ----
+
+    def _ask(self, verb: int, timeout: Optional[float], name: str = "", value: int = 0) -> Request:
+        with contextlib.closing(Request(self._connection, verb, timeout, name, value)) as request:
+            self._waiting.until(request.has_ended, NO_LIMIT)
+            return request
+
+    def connect(self, timeout: Optional[float] = SESSION_WAIT_S) -> Session:
+        """Open the session now, and return it. It has used `next` - 1 sequence numbers so far.
+        With the timeout 0 the client goes on opening it during later calls."""
+        seconds = Limit(timeout).seconds
+        if seconds == 0:
+            self._connection.call_checked(library.thole_connect, 0)
+        else:
+            self._ask(_native.CONNECT, seconds)
+        return self.session
 
     @property
     def session(self) -> Session:
@@ -169,11 +266,18 @@ class Client:
 
     def set_first(self, sequence: int) -> None:
         """Give the next append this number, to repeat records whose outcome is unknown."""
-        self._connection.call_checked(library.thole_set_first, sequence)
+        self._connection.set_first(sequence)
 
     def reopen(self) -> None:
         """Continue after the session has stopped."""
         self._connection.reopen()
+
+    def end_session(self, name: str, timeout: Optional[float] = None) -> bool:
+        """End a named session: its writer stops, and its numbers begin at 1 again. Returns whether
+        there was one."""
+        return self._ask(_native.END_SESSION, timeout, name).has_found
+
+    # ---- Locks ----
 
     def lock(self, name: str, *, lease: float = 0.0, wait: Optional[float] = None) -> Lock:
         """Wait for a lock. From now on the client appends only while it holds one, and otherwise
@@ -181,78 +285,98 @@ class Client:
         the default). Locks do not nest, and threads that contend need a client each. thole.h has
         the details.
 
-        Raises Error with errno.EAGAIN if a holder is alive after `wait` seconds. After an exception
-        of a signal handler the client still contends: call lock() again, or unlock()."""
+        Raises Error with errno.EAGAIN if a holder is alive after `wait` seconds. After any
+        exception the client no longer contends."""
         with self._connection.exclusive():
             locker = self._locker
             if locker not in (None, threading.current_thread()):
                 raise Error(errno.EBUSY, "another thread has called lock() on this client, and "
                             "not yet unlock(): give each contender its own client")
             self._locker = threading.current_thread()
-        limit = Limit(wait)
         try:
-            while (result := self._connection.contend(name, lease, WAIT_MS)) != 0:
-                if result == -errno.EAGAIN and limit.left_ms() == 0:
-                    self.unlock()
-                    raise Error(errno.EAGAIN, f"another client holds lock `{name}`")
-                self._connection.pause()
-        except Error:
+            self._ask(_native.LOCK, Limit(wait, "wait").seconds, name, duration_ns("lease", lease))
+        except BaseException:
             self._locker = locker
             raise
+        self._connection.uses_lock = self._held_lock = True
         return Lock(self)
 
     def lease_left(self) -> float:
         """The rest of the lease in seconds; 0: the client holds no lock."""
         return self._connection.lease_left()
 
-    def unlock(self) -> None:
+    def unlock(self, timeout: Optional[float] = None) -> None:
         """Wait until every append has an outcome, and release the lock. Raises Error with
         errno.ENOLCK if the lock was lost before."""
-        self.flush()
-        with self._connection.exclusive():
-            self._locker = None
-            self._connection.call_checked(library.thole_unlock)
+        try:
+            self._ask(_native.UNLOCK, timeout)
+        finally:
+            self._locker, self._held_lock = None, False
+
+    # ---- Reads ----
 
     def read(self, start: int = START, count: int = 0, *, last: int = 0, follow: bool = False,
              linearizable: bool = False, node: int = 0, since: Optional[Time] = None,
-             until: Optional[Time] = None) -> Records:
+             until: Optional[Time] = None, timeout: Optional[float] = None) -> Records:
         """Returns an iterator of committed records, in order, each once. It starts at `start`, or
         `last` records before that, and ends after `count` records or at the committed end. With
-        `follow` it waits there for further records.
+        `follow` it waits there for further records. `timeout` limits each wait. The read begins
+        with the first next() or bounds() of the iterator.
 
         Only records from the time `since` on and before `until` count. A time is a datetime, a
-        timedelta before now, or nanoseconds as from time.time_ns().
+        timedelta before now, nanoseconds as from time.time_ns(), or a text such as "yesterday".
 
         Raises Error with errno.ERANGE if the log does not have the offset, and with errno.ESTALE if
         the nodes serve another log than the one that this client has read before: read the new one
         from START."""
-        return Records(collections.deque.popleft, Batches(self._reader, _native.Read(
-            from_=start, last=last, count=count, follow=follow, linearizable=linearizable,
-            node=node_of(node)), period(since, until)))
+        reader = Reader(range_of(start, count, last, follow, linearizable, node, since, until))
+        return Records(collections.deque.popleft,
+                       Queues(self._waiting, self._latest, reader, timeout))
 
     def tail(self, last: Optional[int] = None, *, count: int = 0, linearizable: bool = False,
-             node: int = 0, since: Optional[Time] = None,
-             until: Optional[Time] = None) -> Records:
-        """The last records, and then all new ones. `last` is 10, or unlimited with `since`."""
-        return self.read(END, count, last=tail_length(last, since), follow=True,
-                         linearizable=linearizable, node=node, since=since, until=until)
+             node: int = 0, since: Optional[Time] = None, until: Optional[Time] = None,
+             timeout: Optional[float] = None) -> Records:
+        """The last records, and then all new ones. `last` is 10, or unlimited with `since`. It
+        counts from where the log ends at the first next(). So call bounds() of the iterator before
+        you cause a record that it must return."""
+        return self.read(END, count, last=tail_length(last, since), follow=True, node=node,
+                         linearizable=linearizable, since=since, until=until, timeout=timeout)
 
-    def offset_at(self, when: Time) -> int:
+    def offset_at(self, when: Time, timeout: Optional[float] = None) -> int:
         """The offset of the first record with at least this time, or else the end of the log."""
-        return _requests.offset_at(self._connection, nanoseconds(when))
+        nanoseconds(when)  # For read() None would be no error.
+        with contextlib.closing(self.read(linearizable=True, since=when, timeout=timeout)) as read:
+            return read.bounds().period_start
 
-    def set_position(self, name: str, offset: int) -> None:
-        """Store in the cluster that the reader `name` needs the records from `offset` on. A
-        position only rises. thole.h has the details."""
-        self._connection.call_checked(library.thole_set_position, name_of(name), offset)
+    # ---- Positions and status ----
 
-    def position(self, name: str) -> Optional[int]:
+    def set_position(self, name: str, offset: int, timeout: Optional[float] = None) -> int:
+        """Store in the cluster that the reader `name` needs the records from `offset` on. A higher
+        position stays, with a warning. Returns the stored one."""
+        offset = number_of("offset", offset)
+        return self._ask(_native.SET_POSITION, timeout, name, offset).position()
+
+    def rewind_position(self, name: str, offset: int, timeout: Optional[float] = None) -> int:
+        """Like set_position(), to set a position back. A lower one stays."""
+        offset = number_of("offset", offset)
+        return self._ask(_native.REWIND_POSITION, timeout, name, offset).position()
+
+    def forget_position(self, name: str, timeout: Optional[float] = None) -> bool:
+        """Remove the position of the reader `name`. Returns whether there was one."""
+        return self._ask(_native.FORGET_POSITION, timeout, name).has_found
+
+    def position(self, name: str, timeout: Optional[float] = None) -> Optional[int]:
         """The stored position of the reader `name`, or None."""
-        return _requests.position(self._connection, name)
+        request = self._ask(_native.GET_POSITION, timeout, name)
+        return request.value if request.has_found else None
 
     def status(self, timeout: float = 1.0) -> Status:
         """The status of every member. Waits at most `timeout` seconds for their answers."""
-        return _requests.status(self._connection, timeout)
+        return self._ask(_native.GET_STATUS, timeout).status()
+
+    def group_count(self, timeout: Optional[float] = None) -> int:
+        """The number of groups that the nodes run. This client has only the records of one."""
+        return self._ask(_native.GET_GROUP_COUNT, timeout).value
 
     def fileno(self) -> int:
         """For select() and event loops: call poll(0) when this descriptor is readable or wait_s()
@@ -263,6 +387,6 @@ class Client:
         """Seconds after which to call poll() even if nothing arrives; None: never."""
         wait_ms: int = self._connection.call(library.thole_timeout_ms)
         read = self._open_read()
-        if read is not None and read.waits():
+        if read is not None and not read.held.records:
             wait_ms = WAIT_MS if wait_ms < 0 else min(wait_ms, WAIT_MS)
         return None if wait_ms < 0 else wait_ms / 1000

@@ -4,7 +4,7 @@ from __future__ import annotations
 import ctypes
 import os
 import struct
-from typing import Any, Dict
+from typing import Any, Callable, Dict, Optional
 
 
 class Completion(ctypes.Structure):
@@ -23,7 +23,11 @@ class Options(ctypes.Structure):
                 ("records_max", ctypes.c_uint32), ("on_completion", ctypes.c_void_p),
                 ("context", ctypes.c_void_p)]
 
+
 GROUPS_OF_FILE = 0xffffffff
+NO_POLL = -2
+(GET_STATUS, GET_GROUP_COUNT, GET_POSITION, SET_POSITION, REWIND_POSITION, FORGET_POSITION, CONNECT,
+ END_SESSION, LOCK, UNLOCK) = range(1, 11)
 
 
 class Settings(ctypes.Structure):
@@ -91,11 +95,52 @@ class Status(ctypes.Structure):
                 ("available", ctypes.c_bool), ("nodes", Node * 16)]
 
 
+class Range(ctypes.Structure):
+    _fields_ = [("size", ctypes.c_size_t), ("from_", ctypes.c_uint64), ("last", ctypes.c_uint64),
+                ("count", ctypes.c_uint64), ("since_ns", ctypes.c_uint64),
+                ("until_ns", ctypes.c_uint64), ("node", ctypes.c_uint32),
+                ("follow", ctypes.c_bool), ("linearizable", ctypes.c_bool)]
+
+
+class Item(ctypes.Structure):
+    _fields_ = [("offset", ctypes.c_uint64), ("term", ctypes.c_uint64),
+                ("session", ctypes.c_uint64), ("sequence", ctypes.c_uint64),
+                ("time_ns", ctypes.c_uint64), ("data", ctypes.c_void_p),
+                ("bytes", ctypes.c_uint32), ("continues", ctypes.c_bool)]
+
+
+class Bounds(ctypes.Structure):
+    _fields_ = [("size", ctypes.c_size_t), ("start", ctypes.c_uint64), ("end", ctypes.c_uint64),
+                ("period_start", ctypes.c_uint64), ("period_end", ctypes.c_uint64),
+                ("may_lack_records", ctypes.c_bool)]
+
+
+class Buffer(ctypes.Structure):
+    _fields_ = [("items", ctypes.c_void_p), ("data", ctypes.c_void_p),
+                ("item_bytes", ctypes.c_uint32), ("items_max", ctypes.c_uint32),
+                ("data_bytes", ctypes.c_uint32)]
+
+
+class Query(ctypes.Structure):
+    _fields_ = [("size", ctypes.c_size_t), ("name", ctypes.c_char_p), ("value", ctypes.c_uint64),
+                ("timeout_ns", ctypes.c_uint64), ("verb", ctypes.c_int)]
+
+
+class Answer(ctypes.Structure):
+    _fields_ = [("size", ctypes.c_size_t), ("value", ctypes.c_uint64), ("status", Status)]
+
+
+class Lookup(ctypes.Structure):
+    _fields_ = [("hosts", ctypes.c_char * 256 * 16), ("addresses", ctypes.c_uint32 * 4 * 16)]
+
+
 STRUCTURES = {"thole_completion": Completion, "thole_options": Options, "thole_error": Error,
               "thole_session": Session, "thole_record": Record, "thole_read": Read,
               "thole_cursor": Cursor, "thole_node": Node, "thole_status": Status,
               "thole_period": Period, "thole_data": Data, "thole_timed_cursor": TimedCursor,
-              "thole_settings": Settings}
+              "thole_settings": Settings, "thole_range": Range, "thole_item": Item,
+              "thole_bounds": Bounds, "thole_buffer": Buffer, "thole_query": Query,
+              "thole_answer": Answer, "thole_lookup": Lookup}
 
 
 class _Closed(ctypes.c_void_p):
@@ -106,16 +151,21 @@ class Handle(ctypes.c_void_p):
     """A client of libthole. It is closed with its last reference at the latest."""
 
     _close: Any
+    after_close: Optional[Callable[[], None]] = None
 
     def close(self) -> None:
-        close, client = self._close, self.value
+        close, client, after_close = self._close, self.value, self.after_close
         self.value = None  # Before the call, so that an exception cannot cause a second one.
         self.__class__ = _Closed  # type: ignore[assignment]
         if client is not None:
             close(client)
+            if after_close is not None:
+                after_close()
 
     __del__ = close
 
+
+Part = ctypes.c_void_p  # A reader or a request of a client.
 
 _FUNCTIONS: Dict[str, Any] = {
     "thole_client_open": (Handle, [ctypes.POINTER(Settings), ctypes.POINTER(Error)]),
@@ -134,36 +184,54 @@ _FUNCTIONS: Dict[str, Any] = {
     "thole_pending": (ctypes.c_uint32, [Handle]),
     "thole_fd": (ctypes.c_int, [Handle]),
     "thole_timeout_ms": (ctypes.c_int, [Handle]),
-    "thole_lookup_is_due": (ctypes.c_bool, [Handle]),
-    "thole_look_up_hosts": (ctypes.c_bool, [Handle]),
+    "thole_withdraw": (ctypes.c_int, [Handle, ctypes.c_uint32]),
+    "thole_unsent": (ctypes.c_uint32, [Handle]),
+    "thole_lookup_begin": (ctypes.c_bool, [Handle, ctypes.POINTER(Lookup)]),
+    "thole_lookup_run": (None, [ctypes.POINTER(Lookup)]),
+    "thole_lookup_end": (None, [Handle, ctypes.POINTER(Lookup)]),
     "thole_connect": (ctypes.c_int, [Handle, ctypes.c_int]),
     "thole_session": (None, [Handle, ctypes.POINTER(Session)]),
     "thole_set_first": (ctypes.c_int, [Handle, ctypes.c_uint64]),
     "thole_reopen": (ctypes.c_int, [Handle]),
     "thole_lock": (ctypes.c_int, [Handle, ctypes.c_char_p, ctypes.c_uint64, ctypes.c_int]),
     "thole_lock_left_ms": (ctypes.c_int, [Handle]),
-    "thole_unlock": (ctypes.c_int, [Handle]),
-    "thole_fetch_period": (ctypes.c_int, [Handle, ctypes.POINTER(TimedCursor), ctypes.c_uint64,
-                                          ctypes.c_int]),
-    "thole_offset_at": (ctypes.c_int, [Handle, ctypes.c_uint64, ctypes.POINTER(ctypes.c_uint64)]),
-    "thole_fetch_timeout_ms": (ctypes.c_int, [Handle]),
-    "thole_set_position": (ctypes.c_int, [Handle, ctypes.c_char_p, ctypes.c_uint64]),
-    "thole_get_position": (ctypes.c_int, [Handle, ctypes.c_char_p,
-                                          ctypes.POINTER(ctypes.c_uint64)]),
-    "thole_status": (ctypes.c_int, [Handle, ctypes.POINTER(Status), ctypes.c_int]),
+    "thole_parse_time": (ctypes.c_int, [ctypes.c_char_p, ctypes.POINTER(ctypes.c_uint64),
+                                        ctypes.POINTER(Error)]),
+    "thole_reader_open": (ctypes.c_int, [Handle, ctypes.POINTER(Range), ctypes.POINTER(Part)]),
+    "thole_reader_bounds": (ctypes.c_int, [Part, ctypes.POINTER(Bounds), ctypes.c_int]),
+    "thole_reader_copy": (ctypes.c_int, [Part, ctypes.c_uint64, ctypes.POINTER(Buffer),
+                                         ctypes.c_int]),
+    "thole_reader_close": (None, [Part]),
+    "thole_request_begin": (ctypes.c_int, [Handle, ctypes.POINTER(Query), ctypes.POINTER(Part)]),
+    "thole_request_wait": (ctypes.c_int, [Part, ctypes.POINTER(Answer), ctypes.c_int]),
+    "thole_request_close": (None, [Part]),
     "thole_error_text": (ctypes.c_char_p, [Handle]),
     "thole_version": (ctypes.c_char_p, []),
 }
 
 
-def _load() -> ctypes.CDLL:
-    library = ctypes.CDLL(os.environ.get("THOLE_LIBRARY", "libthole.so.0"))
+def _load(kind: Callable[[str], ctypes.CDLL]) -> ctypes.CDLL:
+    bundled = os.path.join(os.path.dirname(__file__), "libthole.so")  # A wheel has it.
+    named = os.environ.get("THOLE_LIBRARY")
+    path = named or (bundled if os.path.exists(bundled) else "libthole.so.0")
+    remedy = ("Correct or unset the variable THOLE_LIBRARY" if named else
+              "Install the packages libthole0 and libisal2, run `pip install` on thole's source, "
+              "or set THOLE_LIBRARY to the library's path")
+    try:
+        loaded = kind(path)
+    except OSError as error:
+        raise ImportError(f"cannot load libthole: {error}. {remedy}", path=path) from None
     for name, (result, arguments) in _FUNCTIONS.items():
-        function = getattr(library, name)
+        if not hasattr(loaded, name):
+            raise ImportError(f"{path} is older than this package, or not libthole: it lacks "
+                              f"{name}(). {remedy}", path=path)
+        function = getattr(loaded, name)
         function.restype = result
         function.argtypes = arguments
-    return library
+    return loaded
 
 
-library = _load()
+# Only calls that may block release the GIL. Otherwise each call would switch between threads.
+library = _load(ctypes.PyDLL)
+blocking = _load(ctypes.CDLL)
 Handle._close = library.thole_close  # This reference stays valid while the interpreter ends.

@@ -1,65 +1,67 @@
-"""Requests for which libthole always waits. They hold the connection until they have an answer."""
+"""The requests of libthole, for both kinds of client. Nothing here waits."""
 from __future__ import annotations
 
 import ctypes
 import errno
-import time
+import warnings
 from typing import Optional
 
 from . import _native
+from ._arguments import Limit, name_of
 from ._connection import Connection
 from ._native import library
-from ._values import ROLES, Error, Node, Session, Status, name_of
+from ._values import ROLES, Node, Status, Unnoticed
 
 SESSION_WAIT_S = 30
+# After an exception a lock() block waits so long for the release. Then its lease frees the lock.
+GIVE_UP_S = 0.5
 
 
-class Limit:
-    """The remaining time of a timeout in seconds. None and negative values mean no limit."""
+class Request:
+    """Call has_ended() until it is true, and then close(), which otherwise cancels the request."""
 
-    def __init__(self, timeout: Optional[float]) -> None:
-        self._whole_ms = -1 if timeout is None else int(timeout * 1000)
-        self._end_s = time.monotonic() + self._whole_ms / 1000
+    def __init__(self, connection: Connection, verb: int, timeout: Optional[float], name: str = "",
+                 value: int = 0) -> None:
+        self.has_found = True  # False: there is no position or session of this name.
+        self._connection = connection
+        self._query = _native.Query(ctypes.sizeof(_native.Query), name_of("name", name), value,
+                                    0 if timeout is None else Limit(timeout).whole_ns(), verb)
+        self._answer = _native.Answer(ctypes.sizeof(_native.Answer))
+        self._part = _native.Part()
 
-    def left_ms(self) -> int:
-        if self._whole_ms <= 0:
-            return self._whole_ms
-        return max(0, round((self._end_s - time.monotonic()) * 1000))
+    def has_ended(self) -> bool:
+        """The first call begins the request. Raises its error. Call it within exclusive()."""
+        connection = self._connection
+        if not self._part:
+            connection.adopt(self, library.thole_request_close, self._part)
+            connection.call_checked(library.thole_request_begin, self._query, self._part)
+        result = connection.call_part(library.thole_request_wait, self._part, self._answer,
+                                      _native.NO_POLL)
+        self.has_found = result != -errno.ENOENT
+        if self.has_found and result != -errno.EINPROGRESS:
+            connection.check(result)
+        return result != -errno.EINPROGRESS
 
+    def close(self) -> None:
+        with self._connection.exclusive():
+            self._connection.close_part(library.thole_request_close, self._part)
 
-def connect(connection: Connection, timeout: float) -> Session:
-    limit = Limit(timeout)
-    with connection.exclusive():
-        result = -errno.EINTR
-        while result == -errno.EINTR:  # A signal handler has run without an exception.
-            result = connection.call_held(library.thole_connect, limit.left_ms())
-        connection.check(result)
-        return connection.session()
+    @property
+    def value(self) -> int:
+        return int(self._answer.value)
 
+    def position(self) -> int:
+        """The stored position. Warns if it is not the requested one."""
+        if self.value != self._query.value:
+            remedy = ("rewind_position() sets it back" if self.value > self._query.value else
+                      "set_position() advances it")
+            warnings.warn(f"the position of `{self._query.name.decode()}` has not changed: "
+                          f"{remedy}", Unnoticed, stacklevel=3)
+        return self.value
 
-def offset_at(connection: Connection, time_ns: int) -> int:
-    offset = ctypes.c_uint64()
-    connection.call_checked(library.thole_offset_at, time_ns, ctypes.byref(offset))
-    return offset.value
-
-
-def position(connection: Connection, name: str) -> Optional[int]:
-    offset = ctypes.c_uint64()
-    try:
-        connection.call_checked(library.thole_get_position, name_of(name), ctypes.byref(offset))
-    except Error as error:
-        if error.errno == errno.ENOENT:
-            return None
-        raise
-    return offset.value
-
-
-def status(connection: Connection, timeout: float) -> Status:
-    found = _native.Status()
-    limit = Limit(timeout)
-    while connection.call(library.thole_status, ctypes.byref(found), limit.left_ms()) != 0:
-        pass  # A signal handler has run without an exception.
-    nodes = [Node(node.id, node.address.decode(), node.reachable, ROLES[node.role], node.term,
-                  node.commit_index, node.durable_index, node.start_offset, node.end_offset,
-                  node.durable, node.degraded) for node in found.nodes[:found.node_count]]
-    return Status(found.leader or None, found.available, nodes)
+    def status(self) -> Status:
+        found = self._answer.status
+        nodes = [Node(node.id, node.address.decode(), node.reachable, ROLES[node.role], node.term,
+                      node.commit_index, node.durable_index, node.start_offset, node.end_offset,
+                      node.durable, node.degraded) for node in found.nodes[:found.node_count]]
+        return Status(found.leader or None, found.available, nodes)

@@ -1,16 +1,19 @@
 """Converts the times that callers give to those of libthole."""
 from __future__ import annotations
 
+import ctypes
 import datetime
+import errno
 import time
 from typing import Optional, Union
 
 from . import _native
-from ._values import EPOCH
+from ._arguments import name_of
+from ._values import InvalidType, InvalidValue
 
 # A datetime without a zone is local time. A timedelta counts back from now. An int is nanoseconds
-# since 1970, as from time.time_ns().
-Time = Union[datetime.datetime, datetime.date, datetime.timedelta, int]
+# since 1970, as from time.time_ns(). A text means the same as for `thole read --since`.
+Time = Union[datetime.datetime, datetime.date, datetime.timedelta, int, str]
 
 _MICROSECOND = datetime.timedelta(microseconds=1)
 _TIME_NS_MAX = 2**63 - 1
@@ -26,26 +29,23 @@ def nanoseconds(when: Time) -> int:
     elif isinstance(when, datetime.date):
         if not isinstance(when, datetime.datetime):
             when = datetime.datetime.combine(when, datetime.time())
-        if not datetime.MINYEAR < when.year < datetime.MAXYEAR:  # astimezone() would overflow.
+        if not datetime.MINYEAR < when.year < datetime.MAXYEAR:  # timestamp() would overflow.
             return 1 if when.year == datetime.MINYEAR else _TIME_NS_MAX
-        count = (when.astimezone(datetime.timezone.utc) - EPOCH) // _MICROSECOND * 1000
-    elif not isinstance(when, int):
-        raise TypeError("a time is a datetime, a timedelta before now, or nanoseconds as from "
-                        f"time.time_ns(), not {type(when).__name__}")
+        count = round(when.replace(microsecond=0).timestamp()) * 10**9 + when.microsecond * 1000
+    elif isinstance(when, str):
+        parsed, error = ctypes.c_uint64(), _native.Error()
+        if _native.library.thole_parse_time(name_of("time", when), parsed, error) != 0:
+            raise InvalidValue(error.code, error.text.decode(errors="replace"))
+        count = parsed.value
+    elif isinstance(when, bool) or not isinstance(when, int):
+        raise InvalidType(errno.EINVAL, "a time is a datetime, a timedelta before now, a text, or "
+                          f"nanoseconds as from time.time_ns(), not {type(when).__name__}")
     elif when != 0 and when < _PLAUSIBLE_NS_MIN:
-        raise ValueError(f"{when} is too small for nanoseconds since 1970: use time.time_ns(), "
-                         "a datetime or a timedelta")
+        raise InvalidValue(errno.EINVAL, f"{when} is too small for nanoseconds since 1970: use "
+                           "time.time_ns(), a datetime or a timedelta")
     else:
         count = when
     return max(1, min(count, _TIME_NS_MAX))
-
-
-def period(since: Optional[Time], until: Optional[Time]) -> _native.Period:
-    since_ns = 0 if since is None else nanoseconds(since)
-    until_ns = 0 if until is None else nanoseconds(until)
-    if since_ns > until_ns > 0:
-        raise ValueError("`since` is later than `until`")
-    return _native.Period(since_ns, until_ns)
 
 
 def tail_length(last: Optional[int], since: Optional[Time]) -> int:

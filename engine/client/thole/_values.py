@@ -3,7 +3,7 @@ from __future__ import annotations
 
 import datetime
 import errno
-from typing import Any, Iterable, List, NamedTuple, Optional, Sequence, SupportsBytes, Tuple, Union
+from typing import Any, List, NamedTuple, Optional, Sequence, Tuple
 
 NO_OFFSET = 2**64 - 1
 START = 2**64 - 1
@@ -18,39 +18,6 @@ ROLES = ("follower", "candidate", "leader", "learner")
 GROUPS_MAX = 64
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
 
-Data = Union[bytes, bytearray, memoryview, SupportsBytes]
-
-
-def bytes_of(data: Data) -> bytes:
-    """The bytes of a record. Unlike bytes(), this refuses numbers and lists."""
-    if isinstance(data, bytes):
-        return data
-    try:
-        return bytes(data if hasattr(data, "__bytes__") else memoryview(data))
-    except TypeError:
-        remedy = "call its encode()" if isinstance(data, str) else "serialize it first"
-        raise TypeError(f"a record is bytes, not {type(data).__name__}: {remedy}") from None
-
-
-def batch_of(records: Iterable[Data]) -> List[bytes]:
-    if isinstance(records, (str, bytes, bytearray, memoryview)):
-        raise TypeError(f"a batch is a list of records, not {type(records).__name__}")
-    return [bytes_of(record) for record in records]
-
-
-def name_of(name: str) -> bytes:
-    """A name for libthole, which would ignore everything behind a NUL character."""
-    if "\0" in name:
-        raise ValueError(f"the name {name!r} contains a NUL character")
-    return name.encode()
-
-
-def node_of(node: int) -> int:
-    """A node id for libthole, which gets only its lowest byte."""
-    if not 0 <= node <= NODE_ID_MAX:
-        raise Error(errno.EINVAL, f"there is no node {node}: ids are 1 to {NODE_ID_MAX}")
-    return node
-
 
 class _RecordFields(NamedTuple):
     offset: int
@@ -61,11 +28,17 @@ class _RecordFields(NamedTuple):
 
 
 class Record(_RecordFields):
-    """Programs unpack a record into five values, so its time is no part of the tuple."""
+    """Programs unpack a record into five values, so its properties are no part of the tuple."""
 
     # The records of one fetch share one __dict__ with these, which saves an allocation for each.
     _first_offset = 0
     _times_ns: Sequence[int] = ()
+    _marks = b""
+
+    @property
+    def continues(self) -> bool:
+        """Whether the next record is in the same batch. Never below feature level 5."""
+        return bool(self._marks and self._marks[self.offset - self._first_offset])
 
     @property
     def time_ns(self) -> Optional[int]:
@@ -83,7 +56,18 @@ class Record(_RecordFields):
 
     def __reduce__(self) -> Tuple[Any, ...]:
         return type(self), tuple(self), {"_first_offset": self.offset,
-                                         "_times_ns": (self.time_ns or 0,)}
+                                         "_times_ns": (self.time_ns or 0,),
+                                         "_marks": bytes([self.continues])}
+
+
+class Bounds(NamedTuple):
+    """What a read has found when it began. Each end is the offset after the last record."""
+
+    start: int  # Of the log.
+    end: int
+    period_start: int  # Of the records from `since` to `until`.
+    period_end: int
+    may_lack_records: bool  # Trimmed records may have been in the period.
 
 
 class Session(NamedTuple):
@@ -117,7 +101,27 @@ class Error(OSError):
     """A call failed. It has an errno and a text that says what to do."""
 
 
-class NotCommitted(Exception):
+class InvalidValue(Error, ValueError):
+    """An argument is out of range, or the client is closed."""
+
+
+class InvalidType(Error, TypeError):
+    """An argument has a wrong type."""
+
+
+class WrongLoop(Error, RuntimeError):
+    """An AsyncClient belongs to another event loop."""
+
+
+def closed_error() -> Error:
+    return InvalidValue(errno.EBADF, "the client is closed")
+
+
+class Unnoticed(RuntimeWarning):
+    """Something did not go as the program asked, and it has got no exception for that."""
+
+
+class NotCommitted(Error):
     """An append is not known to be committed. `reason` is one of REASONS. `sequence` is the
     record's number in its session; 0: it got none."""
 

@@ -1,0 +1,53 @@
+"""The lock of an `async with` block, and how its task learns of a loss."""
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import warnings
+from typing import Any, NamedTuple, Optional
+
+from ._driver import Driver
+from ._values import Error, Unnoticed
+
+
+class _LockFields(NamedTuple):
+    token: int  # It grows with each holder.
+
+
+class AsyncLock(_LockFields):
+    """The lock of an `async with` block."""
+
+    _watch: LockWatch
+
+    async def lost(self) -> None:
+        """Wait until the client no longer holds the lock."""
+        self._watch.listener_count += 1
+        try:
+            await asyncio.wait([self._watch.task])
+        finally:
+            self._watch.listener_count -= 1
+
+
+class LockWatch:
+    """Cancels `holder` when the lock is lost. Without one it warns, unless a task awaits lost()."""
+
+    def __init__(self, driver: Driver, name: str, holder: Optional[asyncio.Task[Any]]) -> None:
+        self.listener_count = 0
+        self._holder = holder
+        self._has_cancelled = False
+        self.task = driver.loop.create_task(self._run(driver, name))
+
+    async def _run(self, driver: Driver, name: str) -> None:
+        with contextlib.suppress(Error):  # A closed client has lost its lock too.
+            await driver.until(lambda connection: not connection.holds_lock())
+        if self._holder is not None:
+            self._has_cancelled = self._holder.cancel()
+        elif self.listener_count == 0:
+            warnings.warn(f"lock `{name}` is lost, and its block still runs: pass cancel=True to "
+                          "lock(), or await lost()", Unnoticed)
+
+    def stop(self) -> bool:
+        """Returns whether this watch has cancelled the holder, and nothing else has."""
+        self.task.cancel()
+        uncancel = getattr(self._holder, "uncancel", lambda: 0)  # Python 3.11 has it.
+        return self._has_cancelled and uncancel() == 0

@@ -1,0 +1,153 @@
+"""A reader of libthole, for both kinds of client. Nothing here waits."""
+from __future__ import annotations
+
+import array
+import collections
+import ctypes
+import errno
+import io
+import itertools
+import warnings
+from typing import Callable, Deque, List, NamedTuple, Optional
+
+from . import _native
+from ._arguments import UINT64_MAX, flag_of, number_of
+from ._connection import Connection
+from ._native import NO_POLL, library
+from ._times import Time, nanoseconds
+from ._values import END, NODE_ID_MAX, START, Bounds, InvalidValue, Record, Unnoticed
+
+# What a read fetches at once. Any batch fits.
+RECORDS_HELD_MAX = 1024
+DATA_HELD_MAX = 128 << 10
+
+_ITEM_BYTES = ctypes.sizeof(_native.Item)
+_set_attributes = vars(Record)["__dict__"].__set__
+
+
+def range_of(start: int, count: int, last: int, follow: bool, linearizable: bool, node: int,
+             since: Optional[Time], until: Optional[Time]) -> _native.Range:
+    if isinstance(start, int) and start < 0:
+        raise InvalidValue(errno.EINVAL, f"there is no offset {start}: count from the end with "
+                           f"read(END, last={-start})")
+    since_ns = 0 if since is None else nanoseconds(since)
+    until_ns = 0 if until is None else nanoseconds(until)
+    if since_ns > until_ns > 0:
+        raise InvalidValue(errno.EINVAL, "`since` is later than `until`")
+    return _native.Range(
+        ctypes.sizeof(_native.Range), start if start in (START, END) else number_of("start", start),
+        number_of("last", last, UINT64_MAX), number_of("count", count, UINT64_MAX), since_ns,
+        until_ns, number_of("node", node, NODE_ID_MAX), flag_of("follow", follow),
+        flag_of("linearizable", linearizable))
+
+
+class _Held(NamedTuple):
+    records: Deque[Record]
+    end: int  # The offset after the last record.
+
+
+class Reader:
+    """It holds whole batches, and gets further ones when the caller has removed all records."""
+
+    def __init__(self, wanted: _native.Range) -> None:
+        self.held = _Held(collections.deque(), 0)
+        self.is_over = False
+        self._wanted = wanted
+        self._may_warn = wanted.since_ns != 0
+        self._part = _native.Part()
+        self._bounds = _native.Bounds(ctypes.sizeof(_native.Bounds))
+        self._has_bounds = False
+        self._items = bytearray(RECORDS_HELD_MAX * _ITEM_BYTES)
+        self._data = bytearray(DATA_HELD_MAX)
+        self._buffer = _native.Buffer(ctypes.addressof(ctypes.c_char.from_buffer(self._items)),
+                                      ctypes.addressof(ctypes.c_char.from_buffer(self._data)),
+                                      _ITEM_BYTES, RECORDS_HELD_MAX, DATA_HELD_MAX)
+        self._error: Optional[OSError] = None
+
+    # ---- Within exclusive() ----
+
+    def has_bounds(self, connection: Connection) -> bool:
+        """Whether bounds() has a result. The first call begins the read."""
+        if not self._part and not self.is_over:
+            connection.adopt(self, library.thole_reader_close, self._part)
+            self._note(connection,
+                       connection.call_held(library.thole_reader_open, self._wanted, self._part))
+        if not self.is_over:
+            result = connection.call_part(library.thole_reader_bounds, self._part, self._bounds,
+                                          NO_POLL)
+            self._has_bounds = result == 0
+            self._note(connection, result)
+        return self._has_bounds or self.is_over
+
+    def has_news(self, connection: Connection) -> bool:
+        """Fetch records if none are held. Returns whether there are some, or the read is over."""
+        held = self.held
+        if held.end == 0:  # Until the first record a trim may change the bounds.
+            self.has_bounds(connection)
+        if self._may_warn and self._bounds.may_lack_records:
+            self._may_warn = False
+            warnings.warn("the period of `since` may be incomplete: the records before offset "
+                          f"{self._bounds.start} are trimmed", Unnoticed)
+        if held.records or self.is_over:
+            return True
+        count = connection.call_part(library.thole_reader_copy, self._part, held.end, self._buffer,
+                                     NO_POLL)
+        if count == 0:
+            self.close(connection)
+        elif count > 0:
+            records = self._unpack(count)
+            # Only this assignment stores the records. If an exception prevents it, libthole returns
+            # the same ones again. If a signal handler has read meanwhile, these are outdated.
+            if self.held is held:
+                self.held = _Held(records, records[-1].offset + 1)
+        self._note(connection, count)
+        return count != -errno.EINPROGRESS
+
+    def close(self, connection: Connection) -> None:
+        self.is_over = True
+        connection.close_part(library.thole_reader_close, self._part)
+
+    def _note(self, connection: Connection, result: int) -> None:
+        if result < 0 and result != -errno.EINPROGRESS:
+            self._error = connection.error(result)
+            self.close(connection)
+
+    def _unpack(self, count: int) -> Deque[Record]:
+        """Works on whole columns, so that no Python code runs for a single record."""
+        rows = memoryview(self._items)[:count * _ITEM_BYTES]
+        words, step = rows.cast("Q"), _ITEM_BYTES // 8
+        sizes = rows.cast("I")[_native.Item.bytes.offset // 4::2 * step].tolist()
+        data = io.BytesIO(memoryview(self._data)[:sum(sizes)])
+        fields = zip(words[0::step], words[1::step], words[2::step], words[3::step],
+                     map(data.read, sizes))
+        new: Callable[..., Record] = tuple.__new__  # Record() is a Python function around it.
+        records = collections.deque(map(new, itertools.repeat(Record), fields))
+        shared = {"_first_offset": words[0], "_times_ns": array.array("Q", bytes(words[4::step])),
+                  "_marks": bytes(rows[_native.Item.continues.offset::_ITEM_BYTES])}
+        collections.deque(map(_set_attributes, records, itertools.repeat(shared)), maxlen=0)
+        return records
+
+    # ---- Results ----
+
+    def raise_error(self) -> None:
+        """Raise the error that has ended the read, once."""
+        error, self._error = self._error, None
+        if error is not None:
+            raise error
+
+    def bounds(self) -> Bounds:
+        if not self._has_bounds:
+            self.raise_error()
+            raise InvalidValue(errno.EBADF, "the read is closed")
+        self._may_warn = self._may_warn and not self._bounds.may_lack_records
+        return Bounds(*[getattr(self._bounds, name) for name in Bounds._fields])
+
+    def take_batch(self) -> List[Record]:
+        """Remove the first held batch in one step, so that no exception leaves a part of it."""
+        records = self.held.records
+        count = 0
+        for record in records:
+            count += 1
+            if not record.continues:
+                break
+        return [*itertools.starmap(records.popleft, [()] * count)]

@@ -1,0 +1,136 @@
+"""How the calls of a Client wait.
+
+A single thread waits in libthole, which has the lowest latency. With several threads, or under
+gevent, no call holds the mutex while it waits. One of them watches the socket. The others sleep
+until it wakes them, so their records share requests.
+"""
+from __future__ import annotations
+
+import ctypes
+import errno
+import math
+import os
+import select
+import threading
+import time
+import types
+from typing import Callable, Dict, Optional
+
+from . import _native
+from ._arguments import Limit
+from ._connection import Connection
+from ._native import blocking, library
+from ._values import Error
+
+# The longest sleep. A signal that arrives just before a C function waits does not interrupt it, and
+# an exception may keep a thread from waking its successor.
+WAIT_MS = 100
+
+Check = Callable[[], object]
+
+_libc = ctypes.PyDLL(None)  # os.write() would release the GIL while the mutex is held.
+
+
+class Waiting:
+    def __init__(self, connection: Connection) -> None:
+        self.connection = connection
+        self.signal_count = 0  # Waits in libthole that a signal has ended.
+        self._sleepers: Dict[threading.Lock, Optional[Check]] = {}
+        self.watched_until_s = 0.0  # Another thread watches the socket at most until then.
+        self._bell = -1  # An eventfd that wakes that thread.
+        self._has_rung = False
+
+    def until(self, check: Check, limit: Limit, is_pure: bool = False) -> bool:
+        """Poll until check() is true. Returns False if the time has passed. check() runs within
+        exclusive(), and if it `is_pure` also in other threads."""
+        connection = self.connection
+        wait_s = math.inf
+        try:
+            while True:
+                gate = None
+                with connection.exclusive():
+                    if check():
+                        return True
+                    if wait_s == 0:
+                        return False
+                    wait_s = min(limit.left_s(), WAIT_MS / 1000)
+                    if wait_s == 0 or (len(connection.threads) == 1 and
+                                       isinstance(select.select, types.BuiltinFunctionType)):
+                        self.poll(math.ceil(wait_s * 1000))
+                        continue
+                    if time.monotonic() < self.watched_until_s:
+                        gate = threading.Lock()
+                        gate.acquire()
+                        self._sleepers[gate] = check if is_pure else None
+                        self._ring()
+                    elif self.poll(0) > 0:
+                        continue
+                    else:
+                        self._begin_watch()
+                if gate is None:
+                    self._watch(wait_s)
+                elif not gate.acquire(True, wait_s):
+                    self._sleepers.pop(gate, None)
+                elif is_pure and check():
+                    return True
+        finally:
+            if self._sleepers and self.watched_until_s == 0:
+                self._wake(*list(self._sleepers)[:1])
+
+    def poll(self, wait_ms: int) -> int:
+        """Poll once, within exclusive(), and wake the threads that this may concern."""
+        result = self.connection.poll(wait_ms)
+        self.signal_count += result == -errno.EINTR
+        if result > 0 and self._bell >= 0:
+            self.notify()
+        return result
+
+    def notify(self) -> None:
+        """Something has changed. Call it within exclusive()."""
+        self._wake(*[gate for gate, check in list(self._sleepers.items())
+                     if check is None or check()])
+        self._ring()
+
+    def send_soon(self) -> None:
+        """Let the thread that watches the socket, if there is one, send a new record."""
+        with self.connection.exclusive():
+            self._ring()
+
+    def _wake(self, *gates: threading.Lock) -> None:
+        for gate in gates:
+            if self._sleepers.pop(gate, gate) is not gate:
+                gate.release()
+
+    def _ring(self) -> None:
+        if not self._has_rung and self.watched_until_s != 0 and self.connection.descriptors:
+            self._has_rung = True
+            _libc.eventfd_write(self._bell, ctypes.c_uint64(1))
+
+    def _begin_watch(self) -> None:
+        if self._bell < 0:
+            self._bell = _libc.eventfd(0, os.O_CLOEXEC | os.O_NONBLOCK)
+            if self._bell < 0:
+                raise Error(errno.EMFILE, "no descriptor is left for the threads of the client")
+            self.connection.descriptors.append(self._bell)
+        if self._has_rung:
+            _libc.eventfd_read(self._bell, ctypes.byref(ctypes.c_uint64()))
+            self._has_rung = False
+        self.watched_until_s = time.monotonic() + 2 * WAIT_MS / 1000
+
+    def _watch(self, wait_s: float) -> None:
+        connection = self.connection
+        try:
+            with connection.exclusive():
+                looks_up = connection.call_held(library.thole_lookup_begin, connection.lookup)
+                due_ms = connection.call_held(library.thole_timeout_ms)
+                sources = select.poll()
+                sources.register(connection.call_held(library.thole_fd), select.POLLIN)
+                sources.register(self._bell, select.POLLIN)
+            if looks_up:
+                lookup = _native.Lookup.from_buffer_copy(connection.lookup)
+                blocking.thole_lookup_run(lookup)
+                connection.call(library.thole_lookup_end, lookup)
+            else:
+                sources.poll(wait_s * 1000 if due_ms < 0 else min(due_ms, wait_s * 1000))
+        finally:
+            self.watched_until_s = 0
