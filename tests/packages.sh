@@ -35,6 +35,7 @@ packages_part_compat=("${packages_processes[@]}" git libinih-dev libssl-dev)
 packages_part_tools=(
     "${packages_processes[@]}" btrfs-progs f2fs-tools fish g++ mypy python3-dissononce systemd
     tshark xfsprogs zsh
+    cmake git patchelf python3-gevent python3-mesonpy python3-venv
 )
 packages_part_peers=(chromium default-jre-headless libhdrhistogram-java "${packages_libraft[@]}")
 packages_part_sanitizers=("${packages_clang[@]}" "${packages_processes[@]}" llvm)

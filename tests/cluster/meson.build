@@ -37,6 +37,12 @@ python_tests += {
     'file': files('test_client_ports.py'), 'depends': [file_copy, libthole_dpdk], 'suite': ['default'],
   },
 }
+foreach name, part : {
+  'cancel': 'faults', 'manual': 'commands', 'outcomes': 'commands', 'pip': 'tools', 'python_speed': 'measure',
+  'readers': 'commands',
+}
+  python_tests += {'cluster_' + name: {'file': files('test_' + name + '.py'), 'suite': [part], 'timeout': 900}}
+endforeach
 python_tests += {'cluster_catch_up': {'file': files('test_catch_up.py'), 'suite': ['measure']}}
 python_tests += {
   'cluster_key_cost': {'file': files('test_key_cost.py'), 'depends': speed_programs, 'suite': ['measure']},

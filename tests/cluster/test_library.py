@@ -49,6 +49,7 @@ class FromC(Light):
                   encoding="utf-8") as file:
             options = {option["name"]: option["value"] for option in json.load(file)}
         libdir = os.path.join(options["prefix"], options["libdir"])
+        self.prefix = self.root + options["prefix"]
         self.libdir = self.root + libdir
         self.example = self.root + os.path.join(
             options["prefix"], options["datadir"], "doc", "libthole", "example.c")
@@ -109,6 +110,21 @@ class FromC(Light):
         run("c++", "-Wall", "-Wextra", "-Wpedantic", "-Werror", path,
             *self.flags("--cflags", "--libs"), "-o", program)
         run(program, env={**os.environ, "LD_LIBRARY_PATH": self.libdir})
+
+    @harness.part("tools")
+    def test_cmake_finds_the_library(self):
+        harness.need_programs("cmake")
+        build = os.path.join(self.made.folder, "cmake")
+        with open(os.path.join(self.made.folder, "CMakeLists.txt"), "w", encoding="utf-8") as out:
+            out.write("cmake_minimum_required(VERSION 3.13)\nproject(user C)\n"
+                      f'find_package(thole 0.4 REQUIRED)\nadd_executable(user "{self.example}")\n'
+                      "target_link_libraries(user PRIVATE thole::thole)\n")
+        run("cmake", "-GNinja", "-S", self.made.folder, "-B", build,
+            f"-DCMAKE_PREFIX_PATH={self.prefix}")
+        run("cmake", "--build", build)
+        self.made.format()
+        self.made.start()
+        self.assertIn("3 committed", self.run_example(os.path.join(build, "user"), "cmake", 3))
 
     def test_the_binding_declares_what_the_header_does(self):
         source = os.path.join(self.made.folder, "layout.c")

@@ -1,0 +1,76 @@
+"""The examples in docs/coding run, and each one that appends fails if its record is refused."""
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import textwrap
+
+import harness
+from harness.cluster import Light
+from harness.library import CLIENT
+
+PYTHON = """
+import asyncio, datetime, os, thole
+if "REFUSE" in os.environ:  # Every append gets a condition that does not hold.
+    offer = thole._connection.Connection.offer
+    thole._connection.Connection.offer = lambda *given: offer(*given[:-1], 1 << 40)
+lines = [b"line"] * (20 if "REFUSE" in os.environ else 10)
+async def main(log):
+%s
+asyncio.run(main(thole.Client("cluster.ini")))
+"""
+C = """
+#include <err.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <thole.h>
+#define WRONG (1ull << 40)
+#define thole_append(log, data, bytes, tag) (getenv("REFUSE") ? \\
+    thole_append_at(log, data, bytes, WRONG, tag) : thole_append(log, data, bytes, tag))
+#define thole_append_batch(log, data, count, offset, tag) \\
+    thole_append_batch(log, data, count, getenv("REFUSE") ? WRONG : offset, tag)
+int main(void) {
+    struct thole_settings outer = {.size = sizeof outer, .config_path = "cluster.ini"};
+    struct thole *log = thole_client_open(&outer, NULL);
+    { %s }
+    thole_close(log);
+}
+"""
+
+
+class Manual(Light):
+    def check(self, language, command_of):
+        made, _ = self.healthy(count=1)
+        self.folder = made.folder
+        pages = sorted(pathlib.Path(harness.REPOSITORY, "docs", "coding").glob("*.md"))
+        examples = re.findall(f"```{language}\n(.*?)```",
+                              "".join(page.read_text() for page in pages), re.S)
+        self.assertGreater(len(examples), 3)
+        for example in examples:
+            command = command_of(example)
+            for more in [{}, {"REFUSE": "1"}] if re.search("append|submit", example) else [{}]:
+                with self.subTest(example=example, **more):
+                    done = subprocess.run(command, cwd=made.folder, text=True, capture_output=True,
+                                          env={**os.environ, "PYTHONPATH": CLIENT, **more},
+                                          timeout=harness.PATIENCE_S)
+                    self.assert_exit(done, len(more))
+                    self.assertRegex(done.stderr, "refused" if more else "^$")
+
+    def test_python(self):
+        self.check("python",
+                   lambda text: [sys.executable, "-c", PYTHON % textwrap.indent(text, "    ")])
+
+    def test_c(self):
+        def build(text):
+            library = os.environ["THOLE_LIBRARY"]
+            subprocess.run(["cc", "-Wall", "-Werror", "-I", CLIENT, "-xc", "-", "-xnone", library,
+                            "-Wl,-rpath," + os.path.dirname(library), "-o", self.path("example")],
+                           input=C % text, text=True, check=True)
+            return [self.path("example")]
+        self.check("c", build)
+
+
+if __name__ == "__main__":
+    harness.main()

@@ -1,0 +1,168 @@
+"""In Python no failure looks like success: warnings, arguments, timeouts and requests."""
+import asyncio
+import contextlib
+import datetime
+import errno
+import gc
+import os
+import subprocess
+import sys
+import time
+import unittest.mock
+import warnings
+
+import harness
+from harness.library import CLIENT, thole
+from harness.one_node import OneNode, on_a_loop
+
+GEVENT = """
+from gevent import monkey, sleep, spawn
+monkey.patch_all()
+import sys, thole
+with thole.Client(sys.argv[1]) as log:
+    tail = spawn(list, log.read(0, 20, follow=True))
+    sleep(0.05)  # This never returns if the tail blocks the process.
+    offsets = [one.get() for one in [spawn(log.append, b"x") for _ in range(20)]]
+    assert sorted(offsets) == [record.offset for record in tail.get()]
+"""
+
+
+class Outcomes(OneNode):
+    @contextlib.contextmanager
+    def warns(self, count):
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always")
+            yield
+            gc.collect()
+        self.assertEqual([one.category for one in caught], [thole.Unnoticed] * count)
+
+    def python(self, code, **env):
+        return subprocess.run(["/usr/bin/python3" if code is GEVENT else sys.executable, "-c", code,
+                               self.made.path], env={**os.environ, "PYTHONPATH": CLIENT, **env},
+                              text=True, capture_output=True, timeout=harness.PATIENCE_S)
+
+    def test_a_block_flushes_unless_an_exception_ends_it(self):
+        with self.warns(0), thole.Client(self.made.path) as log:
+            log.submit(b"kept")
+        with self.warns(1), self.assertRaises(KeyError), thole.Client(self.made.path) as log:
+            log.submit(b"lost")
+            raise KeyError
+        self.assertEqual([record.data for record in self.client().read()], [b"kept"])
+
+    def test_only_a_failure_without_a_look_warns(self):
+        log = self.client()
+        with self.warns(1):
+            appends = [log.submit(b"x", expect=7) for _ in range(3)]
+            self.assertRaises(thole.Refused, appends[0].result)
+            self.assertEqual((log.flush(), log.flush(), appends[1].outcome), (2, 0, "refused"))
+            del appends
+        with self.warns(0):
+            self.assertRaises(thole.Refused, log.append, b"x", expect=7)
+            self.assertEqual(log.flush(check=True), 0)
+
+    def test_the_end_of_a_program_warns(self):
+        for rest in "log.submit(b'x')", "kept = log.submit(b'x', expect=7); log.flush()":
+            done = self.python(f"import sys, thole; log = thole.Client(sys.argv[1]); {rest}")
+            self.assert_exit(done, 0, "Unnoticed")
+
+    @on_a_loop
+    async def test_asyncio_flushes_and_warns_alike(self):
+        with self.warns(1):
+            async with thole.AsyncClient(self.made.path) as log:
+                with self.assertRaises(thole.Refused):
+                    await (await log.submit(b"x", expect=7))
+                await asyncio.gather(await log.submit(b"x", expect=7), return_exceptions=True)
+                await log.submit(b"x", expect=7)
+                self.assertEqual(await log.flush(), 1)
+                last = await log.submit(b"x")
+        self.assertEqual(last.result(), 0)
+
+    def test_every_wrong_argument_is_an_error_of_the_package(self):
+        log = self.client()
+        numbers = [log.read, log.tail, log.set_first, lambda x: log.append(b"", x),
+                   lambda x: log.append_batch([b""], x), lambda x: log.set_position("r", x),
+                   lambda x: log.rewind_position("r", x), lambda x: thole.group_of_key("k", x),
+                   *(lambda x, key=key: log.read(**{key: x}) for key in ("count", "last", "node")),
+                   *(lambda x, key=key: self.client(**{key: x}) for key in (
+                       "cluster", "memory_bytes", "records_max", "group", "group_count"))]
+        names = [log.position, log.forget_position, log.end_session, log.lock, log.set_key,
+                 log.offset_at, log.append_batch, thole.Client, lambda x: self.client(session=x)]
+        times = [log.poll, log.flush, log.connect, log.status, lambda x: self.client(timeout=x),
+                 lambda x: log.lock("job", lease=x), lambda x: log.lock("job", wait=x),
+                 lambda x: log.read(timeout=x), lambda x: log.read(follow=x)]
+        for calls, values in [(numbers, [-1, 2**64 + 1, 1.5, "1", True]),
+                              (names, [5, "", "a\0b", "x" * 300, "\ud800"]),
+                              (times, ["1", float("nan"), [1]])]:
+            for number, call in enumerate(calls):
+                for value in values:
+                    with self.subTest(number=number, value=value):
+                        self.assertRaises(thole.Error, call, value)
+        self.assertEqual(log.append(b"x", timeout=float("inf")), 0)
+
+    def test_each_wait_takes_a_timeout(self):
+        log = self.client(records_max=2, timeout=3600)
+        self.made[1].pause()
+        self.assertRaises(thole.Unknown, log.append, b"0", timeout=0.01)
+        append, records = log.submit(b"1"), log.read(0, 2, follow=True, timeout=0.01)
+        for call, *arguments in [
+                [append.result], [log.flush], [log.submit, b""], [log.connect], [log.group_count],
+                [log.position, "r"], [log.set_position, "r", 0], [log.end_session, "s"],
+                [log.offset_at, "now"], [log.unlock], [lambda timeout: next(records)]]:
+            with self.assertRaises(thole.Error) as caught:
+                call(*arguments, timeout=0.01)
+            self.assertEqual(caught.exception.errno, errno.ETIMEDOUT)
+        self.made[1].resume()
+        self.assertEqual(append.result(), 1)
+
+        def has_first():
+            with contextlib.suppress(thole.Error):
+                return next(records).data == b"0"
+        self.made.wait(has_first, "the read continues")
+
+    def test_a_position_moves_both_ways_and_is_forgotten(self):
+        log = self.client()
+        log.append_batch([b"x"] * 9)
+        with self.warns(2):
+            self.assertEqual([log.set_position("r", 7), log.set_position("r", 3),
+                              log.rewind_position("r", 3), log.rewind_position("r", 5),
+                              log.position("r")], [7, 7, 3, 3, 3])
+        self.assertEqual([log.forget_position("r"), log.forget_position("r"), log.position("r")],
+                         [True, False, None])
+
+    def test_a_session_on_a_later_page_ends(self):
+        for number in range(40):
+            with thole.Client(self.made.path, session=f"s{number}", memory_bytes=4 << 20) as one:
+                one.append(b"x")
+        log = self.client()
+        self.assertEqual([log.end_session("s39"), log.end_session("s39")], [True, False])
+        self.assertEqual([self.client(session=name).connect().next for name in ("s38", "s39")],
+                         [2, 1])
+        self.assertRaises(thole.Error, log.end_session, "lease:job")
+
+    def test_the_nodes_say_how_many_groups_they_run(self):
+        made, _ = self.healthy(count=1, groups=3)
+        with thole.Client(made.path, group=2) as log:
+            self.assertEqual((log.group_count(), self.client().group_count()), (3, 1))
+
+    def test_a_text_and_a_datetime_agree_around_each_change_of_the_zone(self):
+        self.addCleanup(time.tzset)
+        for zone in "AAA-1BBB,M3.5.0,M10.5.0/3", "AAA11BBB,M10.5.0,M3.5.0":
+            with unittest.mock.patch.dict(os.environ, TZ=zone):
+                time.tzset()
+                for day in datetime.datetime(2026, 3, 28), datetime.datetime(2026, 10, 24):
+                    for when in (day + datetime.timedelta(minutes=30 * n) for n in range(144)):
+                        self.assertEqual(thole._times.nanoseconds(str(when)),
+                                         thole._times.nanoseconds(when), when)
+
+    def test_a_missing_or_older_library_is_an_import_error(self):
+        for path in self.path("missing.so"), "libm.so.6":
+            self.assert_exit(self.python("import thole", THOLE_LIBRARY=path), 1, "ImportError",
+                             "THOLE_LIBRARY")
+
+    @harness.part("tools")
+    def test_greenlets_run_while_others_wait(self):
+        self.assert_exit(self.python(GEVENT), 0)
+
+
+if __name__ == "__main__":
+    harness.main()
