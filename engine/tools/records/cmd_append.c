@@ -218,7 +218,7 @@ static int append_run(void *arguments)
     }
     append->search_offset = THOLE_START;
     append->lines.fd = STDIN_FILENO;
-    append->lines.line_bytes_max = append->from_json ? LINES_JSON_BYTES_MAX : RECORD_BYTES_MAX;
+    append->lines.are_json = append->from_json;
     if (groups_config(append->options.config_path, &config, &fault) != 0 ||
         (append->atomic && !append->from_json && read_batch(append, &fault) != 0) ||
         connect_open(&append->options, &setup, &append->client, &fault) != 0) {

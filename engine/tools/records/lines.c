@@ -9,6 +9,11 @@
 #include <string.h>
 #include <unistd.h>
 
+static uint32_t line_bytes_max(const struct lines *lines)
+{
+    return lines->are_json ? LINES_JSON_BYTES_MAX : RECORD_BYTES_MAX;
+}
+
 uint32_t lines_next(struct lines *lines, struct client_record *records, uint32_t max)
 {
     ASSERT(max > 0);
@@ -17,11 +22,11 @@ uint32_t lines_next(struct lines *lines, struct client_record *records, uint32_t
         const uint8_t *line = lines->bytes + lines->begin;
         uint32_t rest_bytes = lines->end - lines->begin;
         const uint8_t *newline = memchr(line, '\n', rest_bytes);
-        if (newline == NULL && !lines->ended && rest_bytes <= lines->line_bytes_max) {
+        if (newline == NULL && !lines->ended && rest_bytes <= line_bytes_max(lines)) {
             break;
         }
         uint32_t line_bytes = newline == NULL ? rest_bytes : (uint32_t)(newline - line);
-        if (line_bytes > lines->line_bytes_max) {
+        if (line_bytes > line_bytes_max(lines)) {
             lines->too_long = true;
             break;
         }
@@ -63,7 +68,7 @@ int lines_read(struct lines *lines)
     memmove(lines->bytes, lines->bytes + lines->begin, lines->end - lines->begin);
     lines->end -= lines->begin;
     lines->begin = 0;
-    ASSERT(lines->end <= lines->line_bytes_max);
+    ASSERT(lines->end <= line_bytes_max(lines));
     return read_more(lines);
 }
 

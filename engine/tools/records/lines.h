@@ -11,10 +11,10 @@
 #define LINES_JSON_BYTES_MAX (7u * RECORD_BYTES_MAX) /* JSON writes a byte as up to six. */
 #define LINES_BYTES          (8u * RECORD_BYTES_MAX)
 
-/* Set `fd` and `line_bytes_max`, and everything else to zero. */
+/* Set `fd` and perhaps `are_json`, and everything else to zero. */
 struct lines {
     int fd;
-    uint32_t line_bytes_max;
+    bool are_json;  /* A line has up to LINES_JSON_BYTES_MAX, and otherwise RECORD_BYTES_MAX. */
     bool ended;     /* The descriptor has reached its end. */
     bool too_long;  /* The next line is longer than that. */
     uint32_t begin; /* Of the bytes that no call has returned yet. */
