@@ -30,6 +30,7 @@ BUGS = [
     "accused_is_not_bound",  # A node that is told that its disk went back takes no vote bound.
     "age_jumps_with_new_leader",  # A new leader sets the retention clock to the wall clocks.
     "batch_divided",  # A writer may end a request within a large batch.
+    "cancelled_plan_asks_on",  # The survey of a cancelled examination goes on.
     "checkpoint_before_durable",  # A checkpoint covers entries that are only queued for the disk.
     "checkpoint_slices_differ",  # A commit changes a session that a later slice saves.
     "checkpoint_with_uncommitted_sessions",  # It has the sessions of later entries.
@@ -111,6 +112,7 @@ SKIPPED = 77
 GAMES = {
     "accused_is_not_bound": "--back",
     "age_jumps_with_new_leader": "--age",
+    "cancelled_plan_asks_on": "--commands",
     "repair_of_what_stands": "--rot",
     "scrub_before_durable": "--rot",
     "snapshot_without_sessions": "--behind",

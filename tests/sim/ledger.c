@@ -551,13 +551,17 @@ static void restated_apply(struct sim *sim,
     sim->totals->covers.restated++;
 }
 
-/* No operator ends sessions here, so this must be the replacement of a session without a name. Only
- * the leader knows which ones are idle. */
+/* Unless an operator has requested it, this must be the replacement of a session without a name.
+ * Only the leader knows which ones are idle. */
 static void ended_apply(struct sim *sim, const uint8_t *entry, const struct record_header *header)
 {
     uint32_t slot = UINT32_MAX;
     for (uint32_t i = 0; i < sim->ledger.slot_count; i++) {
         const struct sim_stream *stream = &sim->ledger.streams[sim->ledger.slots[i]];
+        if (stream->session == header->session && stream->end_is_requested) {
+            slot_end(sim, i);
+            return;
+        }
         slot = stream->session == header->session && stream->name_bytes == 0 ? i : slot;
     }
     if (slot == UINT32_MAX || unnamed_count(sim) < SESSIONS_UNNAMED_MIN / 4 * 3 ||

@@ -58,6 +58,7 @@ struct sim_stream {
     uint32_t newest_register; /* Its last registration, in `registers`. */
     uint32_t digest;          /* Checksum of the session, as every replica stores it. */
     bool ended;               /* It was ended or evicted. */
+    bool end_is_requested;    /* By an operator. */
     uint8_t name_bytes;
     uint8_t run_count;
     uint8_t name[SESSION_NAME_MAX];

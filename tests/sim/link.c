@@ -39,6 +39,11 @@ bool link_decode_reply(const struct sim_frame *frame,
     return wire_decode(&self, frame->data, frame->bytes, decoded, &ignored) == WIRE_DROP_ok;
 }
 
+static bool is_operator(const struct sim *sim, uint32_t endpoint)
+{
+    return sim->has_commands && endpoint == SIM_OPERATOR;
+}
+
 static uint32_t frame_allocate(struct sim *sim)
 {
     return sim->frame_free_count == 0 ? UINT32_MAX : sim->frame_free[--sim->frame_free_count];
@@ -123,6 +128,9 @@ static uint32_t tx_burst(struct nic *nic, const struct nic_send *sends, uint32_t
         if (port->endpoint >= SIM_FIRST_PROGRAM &&
             !program_sent(port->sim, port->endpoint - SIM_FIRST_PROGRAM, &sends[i])) {
             continue;
+        }
+        if (is_operator(port->sim, port->endpoint)) {
+            commands_sent(port->sim, &sends[i]);
         }
         if (sends[i].to.port != port_of(port->sim, to) &&
             !stray_node_is_at(port->sim, sends[i].to)) {
@@ -426,9 +434,10 @@ static uint32_t frame_fill(struct sim *sim, uint32_t from, uint32_t to, const st
  * any new node, and would then be a member that no check sees. */
 static void stray_send(struct sim *sim, uint32_t to, const struct nic_send *send)
 {
-    bool is_reached = to < sim->swarm.node_count
-                          ? to != sim->stray.number
-                          : to >= SIM_FIRST_PROGRAM && to < SIM_UNKNOWN_SENDER;
+    bool is_reached =
+        to < sim->swarm.node_count
+            ? to != sim->stray.number
+            : is_operator(sim, to) || (to >= SIM_FIRST_PROGRAM && to < SIM_UNKNOWN_SENDER);
     bool joins =
         sim->stray.kind == SIM_NEW_LOG && ((const uint8_t *)send->head)[KIND_OFFSET] == WIRE_ACK;
     uint32_t slot =
@@ -451,7 +460,11 @@ void link_send(struct sim *sim, uint32_t from, uint32_t to, const struct nic_sen
     struct sim_frame *frame = &sim->frames[slot];
     frame->to_stray = stray_node_is_at(sim, send->to);
     frame->stray_kind = (uint8_t)sim->stray.kind;
-    if (from < sim->swarm.node_count) {
+    uint8_t kind = link_frame_kind(frame);
+    if (from < sim->swarm.node_count && to < sim->swarm.node_count &&
+        (kind == WIRE_PATH || kind == WIRE_PATH_REPLY)) {
+        answers_allowed_check(sim, from, to); /* A test of a path is no part of Raft. */
+    } else if (from < sim->swarm.node_count) {
         check_sent(sim, from, to, frame);
     }
     frame_leave(sim, slot, once);
@@ -558,6 +571,9 @@ bool link_deliver(struct sim *sim, const struct sim_event *event)
         struct sim_program *program = &sim->programs[event->target - SIM_FIRST_PROGRAM];
         program_wake(sim, program);
         return rx_push(sim, &program->nic, event->slot);
+    }
+    if (is_operator(sim, event->target)) {
+        return rx_push(sim, commands_receive(sim, frame), event->slot);
     }
     if (event->target >= sim->swarm.node_count) {
         scripted_receive(sim, event->target - sim->swarm.node_count, frame);

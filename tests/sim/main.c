@@ -15,6 +15,9 @@
  *     sim --seeds FIRST:COUNT --latency WORD    measure the events that have WORD in their names;
  *                                               `all`: every event
  *
+ * --commands adds an operator's program to the plain run, --members, --mistakes or --keys.
+ * --covered then requires the states of that program.
+ *
  * Exit code 0: no violation. With --covered also: every state that the mode must reach was reached.
  * 1: otherwise. 2: wrong usage.
  */
@@ -93,6 +96,18 @@ static const char *const wanted_key_states[] = {
 static const char *const wanted_age_states[] = {
     "expiries", "expiries_hastened", "times_found", "clocks_outvoted", "restarts", NULL,
 };
+static const char *const wanted_command_states[] = {
+    "examinations", "examinations_cancelled", "leaders_named", "verdicts_healthy",
+    "groups_confirmed", "groups_refused", "asks_cancelled", "asks_timed_out", "asked_reports",
+    "asked_histograms", "asked_sessions", "asked_ends", "asked_positions",
+    "asked_trims", "asked_transfers", "asked_upgrades", NULL,
+};
+static const char *const wanted_command_plain_states[] = {
+    "asked_long_lists", NULL,
+};
+static const char *const wanted_command_member_states[] = {
+    "asked_changes", "verdicts_unhealthy", NULL,
+};
 /* clang-format on */
 
 struct mode {
@@ -100,6 +115,7 @@ struct mode {
     const struct sim_mode *run;
     const char *const *wanted;
     bool wants_often; /* Each of these states must occur in one seed of a hundred. */
+    bool allows_commands;
 };
 
 static const struct mode modes[] = {
@@ -107,10 +123,12 @@ static const struct mode modes[] = {
     {"--back", &rollback_mode, wanted_rollback_states},
     {"--minority", &minority_mode, wanted_minority_states},
     {"--behind", &behind_mode, wanted_behind_states},
-    {"--members", &members_mode, wanted_member_states, .wants_often = true},
+    {"--members", &members_mode, wanted_member_states, .wants_often = true,
+     .allows_commands = true},
     {"--full", &full_mode, wanted_full_states},
-    {"--mistakes", &mistakes_mode, wanted_mistake_states, .wants_often = true},
-    {"--keys", &keys_mode, wanted_key_states},
+    {"--mistakes", &mistakes_mode, wanted_mistake_states, .wants_often = true,
+     .allows_commands = true},
+    {"--keys", &keys_mode, wanted_key_states, .allows_commands = true},
     {"--age", &age_mode, wanted_age_states},
 };
 
@@ -123,6 +141,7 @@ struct options {
     bool json;
     bool hash;
     bool covered;
+    bool commands;
     const struct mode *mode; /* NULL: none. */
     const char *latency;     /* The word of --latency; NULL: not given. */
 };
@@ -136,7 +155,8 @@ static uint64_t seeds_with[COVER_COUNT]; /* How many seeds reached each state. *
 static const char usage[] =
     "usage: sim --seeds FIRST:COUNT | --seed N  [--json] [--hash] [--events-max N] [--covered]\n"
     "       [--harm STRIDE | --rot | --back | --minority | --behind | --members | --full |\n"
-    "        --mistakes | --keys | --age | --latency WORD]\n";
+    "        --mistakes | --keys | --age | --latency WORD]\n"
+    "       [--commands], alone or with --members, --mistakes or --keys\n";
 
 static bool number_parse(const char *text, char until, uint64_t *number, const char **rest)
 {
@@ -160,8 +180,8 @@ static bool option_parse(struct options *options, int count, char **texts, int *
 {
     const char *name = texts[(*at)++];
     const char *rest = NULL;
-    bool *flags[] = {&options->json, &options->hash, &options->covered};
-    static const char *const flag_names[] = {"--json", "--hash", "--covered"};
+    bool *flags[] = {&options->json, &options->hash, &options->covered, &options->commands};
+    static const char *const flag_names[] = {"--json", "--hash", "--covered", "--commands"};
     for (uint32_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
         if (strcmp(name, flag_names[i]) == 0) {
             *flags[i] = true;
@@ -303,6 +323,11 @@ static bool states_are_frequent(const char *const *wanted)
 static bool is_covered(const struct options *options)
 {
     const struct mode *mode = options->mode;
+    if (options->commands) {
+        return states_are_covered(wanted_command_states) &&
+               states_are_covered(mode == NULL ? wanted_command_plain_states
+                                               : wanted_command_member_states);
+    }
     if (mode != NULL) {
         return mode->wants_often ? states_are_frequent(mode->wanted)
                                  : states_are_covered(mode->wanted);
@@ -359,12 +384,15 @@ int main(int count, char **texts)
             return 2;
         }
     }
-    if (options.count == 0) {
+    bool allows_commands = options.latency == NULL && options.stride == 0 &&
+                           (options.mode == NULL || options.mode->allows_commands);
+    if (options.count == 0 || (options.commands && !allows_commands)) {
         fputs(usage, stderr);
         return 2;
     }
     sim_init(&sim, &totals);
     sim.trace = options.trace;
+    sim.has_commands = options.commands;
     double begin = seconds_of(CLOCK_MONOTONIC);
     double cpu_begin = seconds_of(CLOCK_PROCESS_CPUTIME_ID);
     uint64_t hash = 0;
@@ -382,6 +410,7 @@ int main(int count, char **texts)
         json_print(seconds_of(CLOCK_MONOTONIC) - begin,
                    seconds_of(CLOCK_PROCESS_CPUTIME_ID) - cpu_begin, hash);
     }
+    fflush(stdout);
     bool covered = !options.covered || is_covered(&options);
     return totals.violations == 0 && covered ? 0 : 1;
 }

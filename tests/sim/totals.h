@@ -56,6 +56,11 @@ COUNTERS_DECLARE(sim_fault, SIM_FAULTS);
     X(strays_superseded) X(stray_claims) X(programs_misled) X(discards_refused)                    \
     X(handshakes) X(sealed_by_chacha) X(held_frames) X(keys_rotated) X(replays_dropped)            \
     X(clocks_outvoted) X(times_stood) X(expiries) X(expiries_hastened) X(times_found)              \
+    X(examinations) X(examinations_cancelled) X(leaders_named) X(verdicts_healthy)                 \
+    X(verdicts_unhealthy) X(verdicts_repeated) X(groups_confirmed) X(groups_refused)               \
+    X(asks_cancelled) X(asks_timed_out) X(asked_reports) X(asked_histograms) X(asked_sessions)     \
+    X(asked_ends) X(asked_positions) X(asked_long_lists) X(asked_trims) X(asked_transfers)         \
+    X(asked_upgrades) X(asked_changes)                                                             \
     X(wrong_tags) X(forged_refusals) X(forged_changes) X(forged_inventions) X(forged_repeats)
 COUNTERS_DECLARE(sim_cover, SIM_COVERS);
 

@@ -8,8 +8,9 @@
 
 #include <string.h>
 
-#define SURVEYS_MAX 3u /* The members may change between a survey and the request for their list.  \
-                        */
+#define SURVEYS_MAX                                                                                \
+    3u /* The members may change between a survey and the request for their list.                  \
+        */
 
 static enum answer_stray find_stray(const struct log_identity *log, uint8_t node)
 {
