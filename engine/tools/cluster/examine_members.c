@@ -100,6 +100,21 @@ static bool is_survey_outdated(const struct cluster_view *view)
 
 /* ---- The nodes of the view. ---- */
 
+/* Otherwise such a node would count as a voter again whenever no list of members arrives. */
+static void drop_former_members(struct cluster_view *view)
+{
+    struct config *config = &view->config;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < config->node_count; i++) {
+        uint8_t id = config->nodes[i].id;
+        if (set_has(client_log(view->client)->listed, id) ||
+            member_list_find(&view->members, id) != NULL) {
+            config->nodes[count++] = config->nodes[i];
+        }
+    }
+    config->node_count = count;
+}
+
 /* A new member gets a free slot, or that of a node that is no member. */
 static void add_member(struct config *config, const struct member_list *members, uint8_t id)
 {
@@ -157,6 +172,9 @@ bool examine_members(struct cluster_view *view)
         return false;
     }
     view->members.address[0] = '\0';
+    if (is_decisive(&view->members)) {
+        drop_former_members(view);
+    }
     for (uint32_t i = 0; i < view->members.reply.count && is_decisive(&view->members); i++) {
         if (!set_has(answers_all_nodes(&view->config), view->members.list[i].id)) {
             add_member(&view->config, &view->members, view->members.list[i].id);

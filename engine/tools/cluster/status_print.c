@@ -13,16 +13,13 @@ static const char *address_text(struct nic_address address, char text[NIC_ADDRES
     return address.port == 0 ? "host not found" : nic_address_text(address, text);
 }
 
-/* The slots in config->nodes to show, ascending by id: those of the file, and all members. */
-static uint32_t sort_nodes(const struct config *config,
-                           const struct node_answer *answers,
-                           uint32_t slots[NODES_MAX])
+/* The slots in config->nodes, ascending by id. */
+static uint32_t sort_nodes(const struct config *config, uint32_t slots[NODES_MAX])
 {
     uint32_t count = 0;
     for (uint8_t id = 1; id <= NODE_ID_MAX; id++) {
         for (uint32_t i = 0; i < config->node_count; i++) {
-            bool has_left = config->nodes[i].given == 0 && answers[i].member == ANSWER_OUTSIDER;
-            if (config->nodes[i].id == id && !has_left) {
+            if (config->nodes[i].id == id) {
                 slots[count++] = i;
             }
         }
@@ -104,7 +101,7 @@ void status_print_table(const struct config *config,
            narrow ? "    log end log used"
                   : "    durable  log start    log end  dropped  durability log used");
     uint32_t slots[NODES_MAX];
-    uint32_t count = sort_nodes(config, answers, slots);
+    uint32_t count = sort_nodes(config, slots);
     for (uint32_t i = 0; i < count; i++) {
         print_node(&config->nodes[slots[i]], &answers[slots[i]], health, narrow);
     }
@@ -194,7 +191,7 @@ json_t *status_object(const struct config *config,
 {
     json_t *nodes = json_array();
     uint32_t slots[NODES_MAX];
-    uint32_t count = sort_nodes(config, answers, slots);
+    uint32_t count = sort_nodes(config, slots);
     for (uint32_t i = 0; i < count; i++) {
         (void)json_array_append_new(
             nodes, node_object(&config->nodes[slots[i]], &answers[slots[i]], health));
