@@ -9,6 +9,7 @@ from harness import cluster, metrics, thole
 SAMPLES = 80
 ALWAYS = [1] * SAMPLES
 NODES = range(1, 8)
+SILENT = ['alertname="TholeNodeDown",node="3"', 'alertname="TholeNodeOftenSilent",node="3"']
 
 
 def series(name, values, **labels):
@@ -41,7 +42,7 @@ class Alerts(cluster.Light):
         found = metrics.Samples(thole("metrics", "-c", self.cluster(1).path).stdout)
         often = ([1] * 9 + [0]) * (SAMPLES // 10)
         inputs = [series("cluster_member_up", [0] * SAMPLES, member=3)]
-        fired = ['alertname="TholeNodeDown",node="3"']
+        fired = list(SILENT)
         for kind, alert in ("failure", "TholeCheckFails"), ("warning", "TholeCheckWarns"):
             names = set(found.by("finding", "finding", kind=kind))
             self.assertTrue(names)
@@ -56,7 +57,7 @@ class Alerts(cluster.Light):
             return sum(sample >= 4 * turn for turn in (node, node + len(NODES)))
 
         def is_up(node, sample):
-            return restarts(node, sample) == restarts(node, sample + 3)
+            return restarts(node, sample) == restarts(node, sample + 4)
         samples = range(SAMPLES)
         healthy = [int(all(is_up(node, at) for node in NODES)) for at in samples]
         inputs = [
@@ -80,11 +81,18 @@ class Alerts(cluster.Light):
             ([series("raft_failovers_total", jump(0, 3), node=1, instance=at) for at in "ab"], []),
             ([series("cluster_term", jump(1, 12)), series("cluster_voters", [3] * SAMPLES)], often))
 
+    def test_faults_that_come_and_go_fire(self):
+        self.assert_fired(
+            ([series("cluster_member_up", [0, 0, 0, 1] * 20, member=3)], SILENT[1:]),
+            ([series("cluster_member_up", [up] * SAMPLES, member=3, instance=up) for up in (0, 1)],
+             SILENT[1:]),
+            ([series("cluster_available", [0, 0, 1] * 27)], ['alertname="TholeUnavailable"']))
+
     def test_a_machine_that_dies_with_its_exporter_is_named(self):
         inputs = [series("node_up", [1] * 8 + ["stale"], node=3, instance="c"),
                   series("node_up", ALWAYS, node=1, instance="a"),
                   series("cluster_member_up", [1] * 8 + [0] * SAMPLES, member=3, instance="a")]
-        self.assert_fired((inputs, ['alertname="TholeNodeDown",node="3"']))
+        self.assert_fired((inputs, SILENT))
 
 
 if __name__ == "__main__":

@@ -12,7 +12,9 @@ groups:
           description: See `systemctl status thole-metrics` and the job "thole" in prometheus.yml.
 
       - alert: TholeUnavailable
-        expr: max by (cluster_id, group) (thole_cluster_available) == 0
+        expr: |
+          max by (cluster_id, group) (thole_cluster_available) == 0
+          or max by (cluster_id, group) (avg_over_time(thole_cluster_available[1m])) <= 0.5
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -29,6 +31,17 @@ groups:
         annotations:
           summary: "Node {{ $labels.node }} of group {{ $labels.group }} does not answer."
           description: Start it, or use `thole member replace` if its machine is lost.
+
+      # This also finds a node that only one exporter cannot reach.
+      - alert: TholeNodeOftenSilent
+        expr: |
+          min by (cluster_id, group, node) (label_replace(
+            avg_over_time(thole_cluster_member_up[5m]), "node", "$1", "member", "(.*)")) < 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node }} of group {{ $labels.group }} misses most requests."
+          description: Check its machine, and the network between it and each exporter.
 
       # The counter also has the starts between two scrapes. A node in memory mode lacks it.
       - alert: TholeNodeRestartsOften
@@ -73,7 +86,7 @@ groups:
 
       - alert: TholeUnhealthy
         expr: max by (cluster_id, group) (thole_cluster_healthy) == 0
-        for: 10m
+        for: 15m
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.group }} stays unhealthy."
