@@ -91,6 +91,9 @@ class Findings(keys.Case):
         for wanted in {"file_outdated"}, set():
             made.wait(lambda: names_in(metrics.get(url)[2], made.watched) == wanted, str(wanted))
             own.write_text(whole)
+        own.write_text(whole.replace("[node 1]", "keys = missing\n[node 1]"))
+        before = metrics.get(url)[2]
+        made.wait(lambda: metrics.get(url)[2] != before, "it goes on with the last good file")
 
 
 if __name__ == "__main__":

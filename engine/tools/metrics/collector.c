@@ -79,6 +79,16 @@ static bool use_file(struct config *file, uint32_t group_count)
     return fits;
 }
 
+/* Read the file, and try its keys and addresses. Returns the code of the fault. */
+static int try_file(struct config *file, const char *path, struct fault *fault)
+{
+    static struct cluster_view trial; /* Large. */
+    if (config_load(file, path, fault) == 0 && cluster_open(&trial, file, path, fault) == 0) {
+        cluster_close(&trial);
+    }
+    return fault->code;
+}
+
 /* A corrected file ends the findings about it. Its number of groups rises before the cluster's
  * does, so only a lower one counts. */
 static int follow_file(struct collector *collector, struct fault *fault)
@@ -93,7 +103,7 @@ static int follow_file(struct collector *collector, struct fault *fault)
     }
     collector->file_stamp = stamp;
     uint32_t count = groups_file()->group_count;
-    if (config_load(&file, collector->path, &wrong) != 0) {
+    if (try_file(&file, collector->path, &wrong) != 0) {
         fprintf(stderr, "the changed configuration is not used:\n");
         (void)command_fail(&wrong);
     } else if (use_file(&file, file.group_count < count && !groups_has_choice() ? file.group_count
