@@ -124,10 +124,10 @@ static void fault_timeout(struct cluster_view *cluster)
         return;
     }
     warn_still_full(cluster);
-    fault_set(
-        &cluster->fault, FAULT_UNAVAILABLE,
-        "no leader confirmed the trim within %u s, but it may still happen. The cluster is %.300s",
-        TRIM_TIMEOUT_S, health_line(&cluster->health, line));
+    fault_set(&cluster->fault, FAULT_UNAVAILABLE,
+              "no leader confirmed the trim within %u s, but it may still happen. From here the "
+              "cluster is %.300s",
+              TRIM_TIMEOUT_S, health_line(&cluster->health, line));
 }
 
 /* Returns whether the log is trimmed; if not, the fault says why. */

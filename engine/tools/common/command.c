@@ -45,7 +45,8 @@ uint32_t command_columns(FILE *stream)
 int command_watch(bool watch, bool json, int (*once)(void *context), void *context)
 {
     int code = once(context);
-    while (watch && fflush(stdout) == 0 && code != FAULT_INTERNAL && code != FAULT_DENIED) {
+    while (watch && fflush(stdout) == 0 && ferror(stdout) == 0 && code != FAULT_INTERNAL &&
+           code != FAULT_DENIED) {
         clock_sleep_ns(CLOCK_NS_PER_S);
         if (!json) {
             printf(command_has_colors(stdout) ? "\033[H\033[2J" : "\n");

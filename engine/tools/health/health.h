@@ -75,7 +75,7 @@ void health_judge(struct health *health,
 /* For a cluster in which no node that answers leads. */
 static inline const char *health_name_no_leader(const struct health *health)
 {
-    return health->naming != 0 ? "no leader answers" : "there is no leader";
+    return health->naming != 0 ? "the leader is not reached" : "there is no leader";
 }
 
 /* Add a note or a warning, by the finding's severity. */
